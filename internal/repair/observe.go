@@ -42,7 +42,7 @@ func (r *Repairer) Observe(ctx context.Context, readings ...Reading) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.cfg.Deadline, readWait))
 	defer cancel()
 	for _, s := range shortages {
-		for ; s.asked > 0 && s.good <= r.rep.Quorum().K; s.asked-- {
+		for ; s.asked > 0 && s.good <= r.member.Quorum.K; s.asked-- {
 			select {
 			case err := <-s.answers:
 				if err == nil {
@@ -61,7 +61,7 @@ func (r *Repairer) Trigger(readings ...Reading) { r.request(readings) }
 // request queues the repairs that readings call for, and returns those that are worth a wait. A holder's word that it
 // is repairing never is, so a false one delays nobody.
 func (r *Repairer) request(readings []Reading) (shortages []shortage) {
-	repairing := r.rep.RepairingNodes()
+	repairing := r.inspector.RepairingNodes()
 	for _, reading := range readings {
 		sawLoss := reading.sawLoss()
 		if !sawLoss && len(repairing) == 0 {
@@ -90,10 +90,10 @@ func (r *Repairer) request(readings []Reading) (shortages []shortage) {
 // and otherwise only those of them that are repairing.
 func (r *Repairer) doubtful(reading Reading, repairing []dsv.NodeID) (ask []dsv.NodeID, good int) {
 	v := reading.Version
-	if !v.Live() || r.rep.Age(r.rep.PartitionOf(v.Path.NS), v.ShareSetE) < onItsWay {
+	if !v.Live() || r.parts.Age(r.parts.PartitionOf(v.Path.NS), v.ShareSetE) < onItsWay {
 		return nil, 0
 	}
-	holders, err := r.rep.Holders(v.Path.NS)
+	holders, err := r.parts.Holders(v.Path.NS)
 	if err != nil {
 		return nil, 0
 	}
@@ -113,7 +113,7 @@ func (r *Repairer) doubtful(reading Reading, repairing []dsv.NodeID) (ask []dsv.
 			}
 		}
 	}
-	if good+presumedGood > r.rep.Quorum().K+r.cfg.TriggerBuffer {
+	if good+presumedGood > r.member.Quorum.K+r.cfg.TriggerBuffer {
 		return nil, 0
 	}
 	return ask, good

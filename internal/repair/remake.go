@@ -38,10 +38,10 @@ func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (ma
 	defer cancel()
 	jobs := lists.Map(missing, func(h state.MissingShard) *job { return &job{MissingShard: h} })
 	p := missing[0].Set.Tx.Partition
-	for conf := r.rep.ConfigOf(p); conf.Epoch > 0 && len(jobs) > 0; {
+	for conf := r.parts.ConfigOf(p); conf.Epoch > 0 && len(jobs) > 0; {
 		n := 0 // how many go into one question
 		for size := 0; n < len(jobs) && size <= replica.HelpBytes>>r.slow.Load(); n++ {
-			size += shard.EncodedSize(jobs[n].PaddedSize, r.rep.Quorum().K)
+			size += shard.EncodedSize(jobs[n].PaddedSize, r.member.Quorum.K)
 		}
 		made += r.repairGroup(ctx, slices.Concat(conf.Owners[p], conf.Heirs(p)), jobs[:n])
 		unreadable = append(unreadable, lists.Pick(jobs[:n], func(j *job) (state.ShardRef, bool) { return j.ShardRef, j.unreadable })...)
@@ -53,18 +53,18 @@ func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (ma
 // repairGroup tries one choice of helpers after the other, until all shards are made again. A helper is an index
 // of holders: the n owners by rank, and then their learners, who may have the k-th shard.
 func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs []*job) (made int) {
-	own, err := r.rep.Rank(jobs[0].Path.NS)
+	own, err := r.parts.Rank(jobs[0].Path.NS)
 	if err != nil {
 		return 0
 	}
-	var others, doubted, twin []int                   // twin is the other holder of this rank: the owner or its heir
-	q, away, wait := r.rep.Quorum(), false, unfixable // away: a holder that may have shards does not answer
+	var others, doubted, twin []int                    // twin is the other holder of this rank: the owner or its heir
+	q, away, wait := r.member.Quorum, false, unfixable // away: a holder that may have shards does not answer
 	p := jobs[0].Set.Tx.Partition
 	for i, h := range holders {
-		store := r.rep.StoreOf(p, h)
+		store := r.parts.StoreOf(p, h)
 		joined := store.ID != dsv.StoreID{}
 		switch _, doubt := r.doubted.Load(h); {
-		case h == "" || h == r.rep.Node():
+		case h == "" || h == r.member.Node:
 		case store.Ended, i >= q.N && !joined: // as after a theft; an heir that has not started has nothing
 			wait = storeless
 		case !joined || !r.cfg.Peers.Reachable(h): // after a restore, an owner may still bring its backup
@@ -78,7 +78,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		}
 	}
 	others = append(others, doubted...)
-	owner, all := holders[own] == r.rep.Node(), len(jobs)
+	owner, all := holders[own] == r.member.Node, len(jobs)
 	var failed []*job
 	for tries := 0; len(jobs) > 0 && ctx.Err() == nil; {
 		choice := jobs[0].helpers(others, q)
@@ -118,7 +118,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		}
 	}
 	if len(lost) > 0 {
-		if err := r.rep.Shards().Postpone(ctx, wait, lost...); err != nil {
+		if err := r.shards.Postpone(ctx, wait, lost...); err != nil {
 			r.cfg.Logger.Error("lost shards could not be put off", "err", err)
 		}
 	}
@@ -163,14 +163,14 @@ func firstChoice(chosen, rest []int, k int, good func([]int) bool) []int {
 func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choice []int, jobs []*job) (left []*job) {
 	q := replica.HelpRequest{Rank: own, Stores: map[int]dsv.StoreID{}}
 	for _, helper := range choice {
-		q.Stores[helper%r.rep.Quorum().N] = r.rep.StoreOf(jobs[0].Set.Tx.Partition, holders[helper]).ID
+		q.Stores[helper%r.member.Quorum.N] = r.parts.StoreOf(jobs[0].Set.Tx.Partition, holders[helper]).ID
 	}
 	for _, j := range jobs {
 		if q.Lost = append(q.Lost, j.ShardRef); len(j.wrong) > 0 {
 			q.Lost[len(q.Lost)-1].Set = dsv.ShareSet{} // so each helper checks its own shard against its digest
 		}
 	}
-	h, err := shard.NewHelpers(r.rep.Quorum(), own, q.Stores)
+	h, err := shard.NewHelpers(r.member.Quorum, own, q.Stores)
 	if err != nil {
 		return jobs
 	}
@@ -203,7 +203,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 			case refused[at]: // maybe because it does not know the store of another helper
 				j.later = true
 			case found == state.ShardGood:
-				parts[helper%r.rep.Quorum().N] = answers[at][i].Part
+				parts[helper%r.member.Quorum.N] = answers[at][i].Part
 			case found == state.ShardNotAsked:
 				j.later, j.lacks = true, append(j.lacks, helper)
 			default:
@@ -227,7 +227,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	if len(remade) == 0 {
 		return left
 	}
-	if err := r.rep.Shards().StoreRepaired(ctx, remade); err != nil {
+	if err := r.shards.StoreRepaired(ctx, remade); err != nil {
 		r.cfg.Logger.Warn("shards that were made again could not be stored", "err", err)
 		for _, j := range jobs {
 			j.later, j.lacks = true, append(j.lacks, choice...)

@@ -20,7 +20,14 @@ import (
 
 // Config of a repairer.
 type Config struct {
-	Replica       *replica.Replica
+	// These are parts of the node's replica.
+	Member     replica.Member
+	Health     *health.Monitor
+	Database   *replica.Database
+	Partitions *replica.Partitions
+	Shards     *replica.Shards
+	Inspector  *replica.Inspector
+
 	Peers         *peer.Peers   // New sets its Repair
 	TriggerBuffer int           // see the package comment
 	Deadline      time.Duration // how long a read waits for the repair that it began; 0 is 50 ms
@@ -29,8 +36,14 @@ type Config struct {
 
 // Repairer makes the lost shards of one node again.
 type Repairer struct {
-	cfg     Config
-	rep     *replica.Replica
+	cfg       Config
+	member    replica.Member
+	health    *health.Monitor
+	db        *replica.Database
+	parts     *replica.Partitions
+	shards    *replica.Shards
+	inspector *replica.Inspector
+
 	tasks   *replica.Tasks
 	started time.Time
 	first   chan struct{} // full while maxFirst shards are made again for reads
@@ -58,8 +71,20 @@ const (
 // New makes a repairer; Start begins the loop, Close ends everything.
 func New(cfg Config) *Repairer {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	r := &Repairer{cfg: cfg, rep: cfg.Replica, tasks: replica.NewTasks(), started: time.Now().Truncate(time.Microsecond), first: make(chan struct{}, maxFirst)}
-	r.unreadable = make([]atomic.Pointer[losses], r.rep.Partitions())
+	r := &Repairer{
+		member:    cfg.Member,
+		health:    cfg.Health,
+		db:        cfg.Database,
+		parts:     cfg.Partitions,
+		shards:    cfg.Shards,
+		inspector: cfg.Inspector,
+
+		cfg:     cfg,
+		tasks:   replica.NewTasks(),
+		started: time.Now().Truncate(time.Microsecond),
+		first:   make(chan struct{}, maxFirst),
+	}
+	r.unreadable = make([]atomic.Pointer[losses], r.parts.Count())
 	r.requests = requests{tasks: r.tasks, send: cfg.Peers.AskRepair, queues: map[dsv.NodeID]*queue{}}
 	cfg.Peers.Repair = r.repairForRead
 	return r
@@ -79,7 +104,7 @@ func (r *Repairer) repairForRead(ctx context.Context, l state.ShardRef) error {
 	case <-time.After(readWait): // the read has ended, and requests that wait here would fill the link
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node is busy with other lost shards")
 	}
-	if err := r.rep.Health().Refusal(health.StopsApplying, health.DiskLow); err != nil {
+	if err := r.health.Refusal(health.StopsApplying, health.DiskLow); err != nil {
 		return err
 	}
 	_, err, _ := r.asked.Do(fmt.Sprint(l.Path, ":", l.Version), func() (any, error) { return nil, r.repairIfDue(ctx, l) })
@@ -87,7 +112,7 @@ func (r *Repairer) repairForRead(ctx context.Context, l state.ShardRef) error {
 }
 
 func (r *Repairer) repairIfDue(ctx context.Context, l state.ShardRef) error {
-	h, ok, err := r.rep.Shards().DueForRepair(l)
+	h, ok, err := r.shards.DueForRepair(l)
 	if err != nil || !ok {
 		return err
 	}

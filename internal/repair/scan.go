@@ -34,7 +34,7 @@ func (r *Repairer) loop() {
 		var found, made int
 		if r.shouldScan() {
 			found, made = r.scanAll()
-			stats := r.rep.Stats()
+			stats := r.inspector.Stats()
 			if stats.Missing < fewest {
 				fewest, fewestSince = stats.Missing, time.Now()
 			}
@@ -52,17 +52,17 @@ func (r *Repairer) loop() {
 
 // shouldScan reports whether there may be work, and the node has started and can store shards.
 func (r *Repairer) shouldScan() bool {
-	if r.rep.Health().Has(health.DelaysStart, health.StopsApplying, health.DiskLow) {
+	if r.health.Has(health.DelaysStart, health.StopsApplying, health.DiskLow) {
 		return false
 	}
-	return r.rep.Stats().Missing > 0 || r.rep.Shards().Filling() || r.Unreadable() > 0
+	return r.inspector.Stats().Missing > 0 || r.shards.Filling() || r.Unreadable() > 0
 }
 
 func (r *Repairer) endFilling() {
 	if r.tasks.Ctx.Err() != nil { // The scan was cut short.
 		return
 	}
-	if err := r.rep.Shards().EndFilling(r.tasks.Ctx); err != nil {
+	if err := r.shards.EndFilling(r.tasks.Ctx); err != nil {
 		r.cfg.Logger.Warn("this node has its shards and could not note it; it tries again", "err", err)
 	}
 }
@@ -74,11 +74,11 @@ const pagesAtOnce = 2
 // scanAll is scan for all partitions.
 func (r *Repairer) scanAll() (found, made int) {
 	var f, m atomic.Int64
-	r.rep.Shards().Survey(func() (first replica.FirstDue) {
-		byPartition := make([]replica.FirstDue, r.rep.Partitions())
+	r.shards.Survey(func() (first replica.FirstDue) {
+		byPartition := make([]replica.FirstDue, r.parts.Count())
 		var group errgroup.Group
 		group.SetLimit(pagesAtOnce)
-		for p := range dsv.Partition(r.rep.Partitions()) {
+		for p := range dsv.Partition(r.parts.Count()) {
 			group.Go(func() error {
 				byPartition[p] = r.scan(p, &f, &m)
 				return nil
@@ -99,9 +99,9 @@ func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) (first repli
 	var after []byte
 	unreadable := new(losses)
 	var pages errgroup.Group
-	pages.SetLimit(max(1, pagesAtOnce/r.rep.Partitions()))
+	pages.SetLimit(max(1, pagesAtOnce/r.parts.Count()))
 	for {
-		page, next, err := r.rep.Shards().Missing(p, after, pageSize)
+		page, next, err := r.shards.Missing(p, after, pageSize)
 		if err != nil {
 			r.cfg.Logger.Error("the list of lost shards could not be read", "partition", p, "err", err)
 			found.Add(1)

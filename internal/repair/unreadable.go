@@ -57,8 +57,8 @@ func (r *Repairer) UnreadableVersions() (versions []meta.Version) {
 // versionOf returns the version of a shard, or the zero Version if the store does not tell. Messages need it because
 // a ShardRef has the stored number, and after a purge callers know the version by another one.
 func (r *Repairer) versionOf(ref state.ShardRef) meta.Version {
-	v, _ := replica.Read(r.rep, func(tx store.Txn) (meta.Version, error) {
-		v, _, err := meta.LookupVersion(tx, r.rep.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
+	v, _ := replica.Read(r.db, func(tx store.Txn) (meta.Version, error) {
+		v, _, err := meta.LookupVersion(tx, r.parts.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
 		return v, err
 	})
 	return v

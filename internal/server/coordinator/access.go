@@ -201,7 +201,7 @@ func (au *Authenticator) reauthorize(ctx context.Context, s *Session, a Access) 
 	if err != nil {
 		return nil, err
 	}
-	protected := au.rep.Protected()
+	protected := au.parts.Protected()
 	if caller.Revision == s.Caller.Revision && slices.Equal(protected, s.Protected) {
 		return s, nil
 	}
@@ -226,8 +226,8 @@ type Command struct {
 // authorizeCommand is Authorize for a Command, which has a signature instead of a session.
 // Signed settings do not come here: every node verifies them when it applies the log.
 func (c *Cluster) authorizeCommand(m Command) error {
-	store := c.rep.Identity().ID()
-	return c.rep.VerifyAdmin(m.Author, func(key []byte) bool {
-		return proof.Verify(key, m.Signature, proof.Command, c.rep.ClusterID(), store[:], m.Connection, m.Text)
+	store := c.identity.ID()
+	return c.settings.VerifyAdmin(m.Author, func(key []byte) bool {
+		return proof.Verify(key, m.Signature, proof.Command, c.member.ClusterID, store[:], m.Connection, m.Text)
 	})
 }

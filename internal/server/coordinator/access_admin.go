@@ -5,13 +5,20 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
 // AccessAdmin lists, explains and changes tokens, roles, issuers and bindings. It reads and writes no secret.
 type AccessAdmin struct {
-	rep     *replica.Replica
+	member    replica.Member
+	health    *health.Monitor
+	db        *replica.Database
+	parts     *replica.Partitions
+	freshness *replica.Freshness
+	settings  *replica.Settings
+
 	peers   *peer.Peers
 	timeout time.Duration      // of one request
 	polling singleflight.Group // by member: see hasSettings
@@ -19,7 +26,13 @@ type AccessAdmin struct {
 
 func newAccessAdmin(cfg Config) *AccessAdmin {
 	return &AccessAdmin{
-		rep:     cfg.Replica,
+		member:    cfg.Member,
+		health:    cfg.Health,
+		db:        cfg.Database,
+		parts:     cfg.Partitions,
+		freshness: cfg.Freshness,
+		settings:  cfg.Settings,
+
 		peers:   cfg.Peers,
 		timeout: cfg.Timeout,
 	}
@@ -30,7 +43,7 @@ func (a *AccessAdmin) admit(s *Session, bytes int) error {
 	if err := s.Authorize(OnCluster()); err != nil {
 		return err
 	}
-	if err := a.rep.CheckIsolation(); err != nil {
+	if err := a.freshness.CheckIsolation(); err != nil {
 		return err
 	}
 	return s.Reserve(bytes)

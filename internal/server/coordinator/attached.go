@@ -11,8 +11,8 @@ import (
 
 // attachmentGuard decides whether a caller gets the values of attached records. Holders decide again.
 type attachmentGuard struct {
-	rep *replica.Replica
-	by  *Session
+	shards *replica.Shards
+	by     *Session
 }
 
 // secretOf returns the secret that a match is attached to, and false if it has no value or is not attached.
@@ -20,7 +20,7 @@ func (g attachmentGuard) secretOf(tx store.Txn, m match) (dsv.Path, bool, error)
 	if !m.version.Labeled || m.err != nil {
 		return dsv.Path{}, false, nil
 	}
-	return g.rep.Shards().AttachedTo(tx, m.version.Path)
+	return g.shards.AttachedTo(tx, m.version.Path)
 }
 
 // authorize refuses the value of a match that is attached to a secret which the caller may not read.

@@ -13,13 +13,14 @@ import (
 
 // moveFinder is the [auditquery.Moves] of one query of the audit log.
 type moveFinder struct {
-	rep     *replica.Replica
+	db      *replica.Database
+	parts   *replica.Partitions
 	tracker meta.Tracker
 }
 
 // Follow takes what it cannot read as moved to an unknown place, so that no leaked value is called destroyed in error.
 func (f moveFinder) Follow(path dsv.Path, set dsv.ShareSet) (now auditquery.MovedVersion, moved bool) {
-	err := f.rep.View(func(tx store.Txn) error {
+	err := f.db.View(func(tx store.Txn) error {
 		left, err := f.tracker.Departures(tx, path)
 		n, found := left.Numbers[set]
 		if err != nil || !found {
@@ -40,7 +41,7 @@ func (f moveFinder) Follow(path dsv.Path, set dsv.ShareSet) (now auditquery.Move
 
 // describe returns only the name while this node has not applied the whole copy.
 func (f moveFinder) describe(tx store.Txn, at meta.Location) (auditquery.MovedVersion, error) {
-	p := f.rep.PartitionOf(at.Path.NS)
+	p := f.parts.PartitionOf(at.Path.NS)
 	out := auditquery.MovedVersion{Path: at.Path}
 	secret, _, err := meta.LookupSecret(tx, p, at.Path)
 	if err != nil || secret.GetImporting() {
@@ -57,15 +58,15 @@ func (f moveFinder) describe(tx store.Txn, at meta.Location) (auditquery.MovedVe
 // Into reads the rows of all secrets, since only the old name notes a move. For one secret that no import has brought,
 // it reads nothing more.
 func (f moveFinder) Into(filter dsv.AuditFilter) ([]auditquery.Move, error) {
-	return replica.Read(f.rep, func(tx store.Txn) (found []auditquery.Move, _ error) {
+	return replica.Read(f.db, func(tx store.Txn) (found []auditquery.Move, _ error) {
 		if path, err := dsv.ParsePath(filter.Namespace, filter.Key); err == nil {
-			first, _, err := meta.LookupPublic(tx, f.rep.PartitionOf(path.NS), path, 1)
+			first, _, err := meta.LookupPublic(tx, f.parts.PartitionOf(path.NS), path, 1)
 			if err != nil || first.Imported == nil {
 				return nil, err
 			}
 		}
 		var all []meta.Move
-		for p := range dsv.Partition(f.rep.Partitions()) {
+		for p := range dsv.Partition(f.parts.Count()) {
 			if err := meta.EachMove(tx, p, func(m meta.Move) { all = append(all, m) }); err != nil {
 				return nil, err
 			}
@@ -91,11 +92,11 @@ func (f moveFinder) Into(filter dsv.AuditFilter) ([]auditquery.Move, error) {
 func (f moveFinder) moveOf(tx store.Txn, m meta.Move, now dsv.Path) (auditquery.Move, error) {
 	out := auditquery.Move{From: m.From, Now: now, Until: cmp.Or(m.At, time.Now().UnixMicro())}
 	for n := m.First(); n <= m.Last; n++ {
-		original, _, err := meta.LookupVersion(tx, f.rep.PartitionOf(m.From.NS), m.From, n)
+		original, _, err := meta.LookupVersion(tx, f.parts.PartitionOf(m.From.NS), m.From, n)
 		if err != nil {
 			return out, err
 		}
-		copied, _, err := meta.LookupVersion(tx, f.rep.PartitionOf(m.To.NS), m.To, m.InCopy(n))
+		copied, _, err := meta.LookupVersion(tx, f.parts.PartitionOf(m.To.NS), m.To, m.InCopy(n))
 		if err != nil {
 			return out, err
 		}

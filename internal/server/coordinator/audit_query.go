@@ -24,7 +24,11 @@ const auditsAtOnce = 2
 
 // AuditReader answers queries of the audit log from the records of all members.
 type AuditReader struct {
-	rep     *replica.Replica
+	member    replica.Member
+	db        *replica.Database
+	parts     *replica.Partitions
+	freshness *replica.Freshness
+
 	peers   *peer.Peers
 	keep    time.Duration // as Config.AuditKeep
 	queries limit.Queue   // by account
@@ -32,7 +36,11 @@ type AuditReader struct {
 
 func newAuditReader(cfg Config) *AuditReader {
 	return &AuditReader{
-		rep:   cfg.Replica,
+		member:    cfg.Member,
+		db:        cfg.Database,
+		parts:     cfg.Partitions,
+		freshness: cfg.Freshness,
+
 		peers: cfg.Peers,
 		keep:  cfg.AuditKeep,
 	}
@@ -98,7 +106,7 @@ func queryAudit[T any](
 		return none, err
 	}
 	s.Trail.Describe(audit.Entry{Detail: name})
-	if err := r.rep.CheckIsolation(); err != nil {
+	if err := r.freshness.CheckIsolation(); err != nil {
 		return none, err
 	}
 	release, err := r.queries.Acquire(ctx, s.Caller.Account, 1, auditsAtOnce)
@@ -106,7 +114,7 @@ func queryAudit[T any](
 		return none, err
 	}
 	defer release()
-	versions := versionFinder{rep: r.rep, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
+	versions := versionFinder{db: r.db, parts: r.parts, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
 	scope := audit.ScopeOf(s.Caller)
 	callerSince, secretSince := r.auditSubjectsSince(f)
 	answer, err := run(auditquery.New(auditquery.Config{
@@ -114,20 +122,20 @@ func queryAudit[T any](
 		SecretSince: secretSince,
 		Cluster:     r.peers.AuditCluster(s.proof(auth.Audit), scope),
 		Scope:       scope,
-		ClusterID:   r.rep.ClusterID(),
-		K:           r.rep.Quorum().K,
+		ClusterID:   r.member.ClusterID,
+		K:           r.member.Quorum.K,
 		Keep:        r.keep,
 		Version:     versions.find,
-		Moves:       moveFinder{rep: r.rep, tracker: meta.NewTracker(r.rep.Partitions())},
+		Moves:       moveFinder{db: r.db, parts: r.parts, tracker: meta.NewTracker(r.parts.Count())},
 	}))
-	s.Trail.Describe(audit.Entry{Detail: queryDetail(r.rep, name, f.Caller, answer)})
+	s.Trail.Describe(audit.Entry{Detail: queryDetail(r.db, name, f.Caller, answer)})
 	return answer, err
 }
 
 // auditSubjectsSince returns when the caller and the secret of a filter came to be. A time is 0 where that is not
 // certain, so that the query covers all time.
 func (r *AuditReader) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int64) {
-	_ = r.rep.View(func(tx store.Txn) error {
+	_ = r.db.View(func(tx store.Txn) error {
 		if created, err := control.CallerSince(tx, f.Caller); err == nil {
 			caller = created
 		}
@@ -135,12 +143,12 @@ func (r *AuditReader) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int6
 		if err != nil {
 			return nil
 		}
-		first, ok, err := meta.LookupVersion(tx, r.rep.PartitionOf(path.NS), path, 1)
+		first, ok, err := meta.LookupVersion(tx, r.parts.PartitionOf(path.NS), path, 1)
 		if !ok || err != nil || first.Imported != nil || len(first.Intervals) == 0 {
 			return nil
 		}
 		// An older secret may have moved to this name since.
-		if present, _, err := meta.LookupPublic(tx, r.rep.PartitionOf(path.NS), path, 1); err == nil && present.Imported == nil {
+		if present, _, err := meta.LookupPublic(tx, r.parts.PartitionOf(path.NS), path, 1); err == nil && present.Imported == nil {
 			secret = first.Intervals[0].From
 		}
 		return nil
@@ -159,7 +167,8 @@ func notInFuture(t int64) int64 {
 
 // versionFinder finds versions by their share sets, for one query.
 type versionFinder struct {
-	rep     *replica.Replica
+	db      *replica.Database
+	parts   *replica.Partitions
 	known   map[dsv.ShareSet]foundVersion
 	scanned map[dsv.Path]uint64 // secrets whose versions are all known, each with the last one that was purged
 }
@@ -175,7 +184,7 @@ func (f versionFinder) find(path dsv.Path, set dsv.ShareSet, hint uint64) (numbe
 	_, known := f.known[set]
 	_, scanned := f.scanned[path]
 	if !known && !scanned {
-		_ = f.rep.View(func(tx store.Txn) error { return f.lookUp(tx, path, set, hint) })
+		_ = f.db.View(func(tx store.Txn) error { return f.lookUp(tx, path, set, hint) })
 	}
 	if v, ok := f.known[set]; ok {
 		return v.number, v.state
@@ -201,7 +210,7 @@ func auditState(v meta.Version, last uint64) string {
 }
 
 func (f versionFinder) lookUp(tx store.Txn, path dsv.Path, set dsv.ShareSet, hint uint64) error {
-	p := f.rep.PartitionOf(path.NS)
+	p := f.parts.PartitionOf(path.NS)
 	last, _, err := meta.LookupPublic(tx, p, path, 0)
 	if err != nil {
 		return err

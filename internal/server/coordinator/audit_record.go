@@ -39,7 +39,7 @@ var verbOperations = map[auth.Verb]dsv.AuditOp{
 func (s *Session) recordAccess(a Access, denial error) {
 	e := audit.Entry{Operation: verbOperations[a.Verbs], Path: a.place()}
 	if a.isSearch() && s.Trail != nil {
-		e.Path = knownPart(s.rep, e.Path)
+		e.Path = knownPart(s.db, s.parts, e.Path)
 	}
 	if denial == nil {
 		s.Trail.Describe(e)
@@ -128,7 +128,7 @@ func (s *Session) recordWrites(req *txn.Request, written []dsv.Written, err erro
 func (a *AccessAdmin) describeSetting(ctx context.Context, set *metapb.Setting, err error) {
 	e := audit.Entry{Operation: dsv.AuditAdmin, Detail: "setting"}
 	if err == nil || dsv.KindOf(err) == dsv.KindUnknownOutcome {
-		e.Caller = authorOf(a.rep, set.Author)
+		e.Caller = authorOf(a.db, set.Author)
 		e.Detail = control.Summary(set)
 	}
 	audit.TrailOf(ctx).Describe(e)
@@ -139,15 +139,15 @@ func (c *Cluster) admitCommand(ctx context.Context, m Command, name string) erro
 	e := audit.Entry{Operation: dsv.AuditAdmin, Detail: name}
 	err := c.authorizeCommand(m)
 	if err == nil {
-		e.Caller = authorOf(c.rep, m.Author)
+		e.Caller = authorOf(c.db, m.Author)
 	}
 	audit.TrailOf(ctx).Describe(e)
 	return err
 }
 
-func authorOf(rep *replica.Replica, id string) audit.Caller {
+func authorOf(db *replica.Database, id string) audit.Caller {
 	author := audit.Author(id)
-	token, _ := replica.Read(rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, id) })
+	token, _ := replica.Read(db, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, id) })
 	author.Name = token.GetName() // Without it, the id is enough.
 	return author
 }
@@ -156,7 +156,7 @@ func authorOf(rep *replica.Replica, id string) audit.Caller {
 // genuine, since anybody can present the id of another. Its records have a budget of their own, so that a revoked child
 // cannot use up that of its parent.
 func (au *Authenticator) RefusedCaller(token dsv.Secret) audit.Caller {
-	signer, err := auth.ParseSigner(au.rep.ClusterID(), token.Reveal())
+	signer, err := auth.ParseSigner(au.member.ClusterID, token.Reveal())
 	if err != nil {
 		return audit.Caller{}
 	}
@@ -171,7 +171,7 @@ func (au *Authenticator) refusedSigner(signer *auth.Signer) audit.Caller {
 		}
 		return audit.Caller{ID: chain.CallerID(), Name: chain.LoginName(), Account: "binding:" + chain.RootID(), Refused: true}
 	}
-	root, _ := replica.Read(au.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
+	root, _ := replica.Read(au.db, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
 	if !au.loginService.IsGenuine(signer, auth.TokenKey(root)) {
 		return audit.Caller{}
 	}

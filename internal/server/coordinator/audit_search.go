@@ -24,25 +24,25 @@ func (a Access) isSearch() bool {
 
 // knownPart returns a path if a secret has or had it, and otherwise the nearest namespace with a secret in or below
 // it. What cannot be looked up counts as unknown.
-func knownPart(rep *replica.Replica, path dsv.Path) (known dsv.Path) {
-	if rep == nil || path.NS.IsZero() {
+func knownPart(db *replica.Database, parts *replica.Partitions, path dsv.Path) (known dsv.Path) {
+	if db == nil || path.NS.IsZero() {
 		return known
 	}
-	_ = rep.View(func(tx store.Txn) error {
+	_ = db.View(func(tx store.Txn) error {
 		if !path.Key.IsZero() {
-			if _, exists, _ := meta.LookupSecret(tx, rep.PartitionOf(path.NS), path); exists {
+			if _, exists, _ := meta.LookupSecret(tx, parts.PartitionOf(path.NS), path); exists {
 				known = path
 				return nil
 			}
 		}
-		if hasSecrets(rep, tx, path.NS) {
+		if hasSecrets(parts, tx, path.NS) {
 			known.NS = path.NS
 			return nil
 		}
 		segments := strings.Split(path.NS.String(), "/")
 		for i := range segments {
 			ns, err := dsv.ParseNamespace(strings.Join(segments[:i+1], "/"))
-			if err != nil || !hasSecrets(rep, tx, ns) && !hasSecretsBelow(rep, tx, ns) {
+			if err != nil || !hasSecrets(parts, tx, ns) && !hasSecretsBelow(parts, tx, ns) {
 				break
 			}
 			known.NS = ns
@@ -52,13 +52,13 @@ func knownPart(rep *replica.Replica, path dsv.Path) (known dsv.Path) {
 	return known
 }
 
-func hasSecrets(rep *replica.Replica, tx store.Txn, ns dsv.Namespace) bool {
-	first, _ := meta.NextNamespace(tx, rep.PartitionOf(ns), ns.String(), "")
+func hasSecrets(parts *replica.Partitions, tx store.Txn, ns dsv.Namespace) bool {
+	first, _ := meta.NextNamespace(tx, parts.PartitionOf(ns), ns.String(), "")
 	return first == ns
 }
 
-func hasSecretsBelow(rep *replica.Replica, tx store.Txn, ns dsv.Namespace) bool {
-	for p := range dsv.Partition(rep.Partitions()) {
+func hasSecretsBelow(parts *replica.Partitions, tx store.Txn, ns dsv.Namespace) bool {
+	for p := range dsv.Partition(parts.Count()) {
 		if first, _ := meta.NextNamespace(tx, p, ns.String()+"/", ""); !first.IsZero() {
 			return true
 		}
@@ -67,8 +67,8 @@ func hasSecretsBelow(rep *replica.Replica, tx store.Txn, ns dsv.Namespace) bool 
 }
 
 // namesToken reports whether a caller is the id of a token, or the name of one that is not revoked.
-func namesToken(rep *replica.Replica, caller string) (found bool) {
-	_ = rep.View(func(tx store.Txn) error {
+func namesToken(db *replica.Database, caller string) (found bool) {
+	_ = db.View(func(tx store.Txn) error {
 		if id, isID := strings.CutPrefix(caller, "token:"); isID && auth.IsID(id) {
 			token, err := control.Token(tx, id)
 			found = token.GetCreatedUs() != 0 // Any id can be revoked, and then has a tombstone without a time.
@@ -98,11 +98,11 @@ func showsCaller(answer any, caller string) bool {
 }
 
 // queryDetail returns the detail of the record of a query.
-func queryDetail(rep *replica.Replica, name, caller string, answer any) string {
+func queryDetail(db *replica.Database, name, caller string, answer any) string {
 	switch {
 	case caller == "":
 		return name
-	case showsCaller(answer, caller) || namesToken(rep, caller):
+	case showsCaller(answer, caller) || namesToken(db, caller):
 		return name + " " + caller
 	}
 	return name + " (unknown caller)"

@@ -25,7 +25,11 @@ const (
 
 // Authenticator turns the token of a request into a [Session], and explains why it refuses one.
 type Authenticator struct {
-	rep          *replica.Replica
+	member replica.Member
+	health *health.Monitor
+	db     *replica.Database
+	parts  *replica.Partitions
+
 	loginService *login.Service
 
 	signers      *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
@@ -35,7 +39,11 @@ type Authenticator struct {
 func newAuthenticator(cfg Config) *Authenticator {
 	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // It fails only without a size.
 	return &Authenticator{
-		rep:          cfg.Replica,
+		member: cfg.Member,
+		health: cfg.Health,
+		db:     cfg.Database,
+		parts:  cfg.Partitions,
+
 		loginService: cfg.Logins,
 		signers:      signers,
 	}
@@ -44,21 +52,21 @@ func newAuthenticator(cfg Config) *Authenticator {
 // Authenticate returns the session of the bearer of a token. It reads only the settings that this node has
 // applied.
 func (au *Authenticator) Authenticate(ctx context.Context, token dsv.Secret) (*Session, error) {
-	if err := au.rep.Health().CanAuthenticate(); err != nil {
+	if err := au.health.CanAuthenticate(); err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256(token.Reveal())
 	signer, cached := au.signers.Get(sum)
 	if !cached {
 		var err error
-		signer, err = auth.ParseSigner(au.rep.ClusterID(), token.Reveal())
+		signer, err = auth.ParseSigner(au.member.ClusterID, token.Reveal())
 		if err != nil {
 			return nil, cmp.Or(au.loginService.RefuseEndToEndJWT(ctx, token), err)
 		}
 	}
 	caller, err := au.callerOf(ctx, signer, signer.Chain)
 	if err != nil {
-		return nil, cmp.Or(au.rep.Health().Refusal(health.TokensUnread), err)
+		return nil, cmp.Or(au.health.Refusal(health.TokensUnread), err)
 	}
 	if err := authorizeBearer(caller); err != nil {
 		au.loginService.NoteExposedToken(ctx, caller, signer)
@@ -67,7 +75,7 @@ func (au *Authenticator) Authenticate(ctx context.Context, token dsv.Secret) (*S
 	if !cached {
 		au.cacheSigner(sum, signer)
 	}
-	return &Session{Caller: caller, Signer: signer, Protected: au.rep.Protected(), level: au.rep.Config().Level, rep: au.rep}, nil
+	return &Session{Caller: caller, Signer: signer, Protected: au.parts.Protected(), level: au.parts.Config().Level, db: au.db, parts: au.parts}, nil
 }
 
 // callerOf returns the caller of a chain, or without one that of the signer's static token.
@@ -75,7 +83,7 @@ func (au *Authenticator) callerOf(ctx context.Context, signer *auth.Signer, chai
 	if chain != nil {
 		return au.loginService.Authenticate(ctx, chain)
 	}
-	return au.rep.Tokens().Authenticate(signer, time.Now().UnixMicro())
+	return au.parts.Tokens().Authenticate(signer, time.Now().UnixMicro())
 }
 
 // cacheSigner keeps a signer for a while, because deriving its key takes longer than reading a secret.

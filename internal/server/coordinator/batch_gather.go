@@ -36,7 +36,7 @@ type batchRead struct {
 // readTogether fills in up to peer.MaxBatch small values. answered is as for readValues.
 func (sec *Secrets) readTogether(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
 	ns := wanted[0].version.Path.NS
-	holders, err := sec.rep.Holders(ns)
+	holders, err := sec.parts.Holders(ns)
 	if err != nil {
 		return wanted[0].failure(err)
 	}
@@ -45,7 +45,7 @@ func (sec *Secrets) readTogether(ctx context.Context, s *Session, wanted []wante
 		return wanted[0].failure(err)
 	}
 	defer release()
-	r := &batchRead{secrets: sec, by: s, wanted: wanted, holders: holders, quorum: sec.rep.Quorum()}
+	r := &batchRead{secrets: sec, by: s, wanted: wanted, holders: holders, quorum: sec.member.Quorum}
 	if err := r.reauthorize(ctx); err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func (r *batchRead) combineAll(ctx context.Context) (first error) {
 func (r *batchRead) combine(ctx context.Context, i int) (dsv.Secret, error) {
 	shards := &r.shards[i]
 	if version := r.wanted[i].version; shards.count() >= r.quorum.K {
-		return shards.combine(r.quorum, r.secrets.rep.ClusterID(), version.Path, version)
+		return shards.combine(r.quorum, r.secrets.member.ClusterID, version.Path, version)
 	}
 	single := r.single(i)
 	single.shards = *shards

@@ -42,7 +42,7 @@ func (sec *Secrets) Read(
 	}
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	p := sec.rep.PartitionOf(ns)
+	p := sec.parts.PartitionOf(ns)
 	fresh, err := sec.waitFresh(ctx, p, how, nil)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (sec *Secrets) Read(
 		last := slices.MaxFunc(asked, func(a, b Question) int { return a.At.Compare(b.At) })
 		sec.moveClock(ctx, dsv.ReadOptions{At: last.At}, p)
 	}
-	head := sec.rep.Head(p) // before the snapshot
+	head := sec.parts.Head(p) // before the snapshot
 	out := make([]Answer, len(asked))
 	versions := make([]meta.Version, len(asked)) // A purge may give the public numbers to other versions meanwhile.
 	size := 0
@@ -62,7 +62,7 @@ func (sec *Secrets) Read(
 			o := dsv.ReadOptions{Version: q.Version, At: q.At}
 			m, err := sec.version(s, path, o)(tx)
 			if err == nil && q.Value {
-				err = attachmentGuard{sec.rep, s}.authorize(tx, m)
+				err = attachmentGuard{sec.shards, s}.authorize(tx, m)
 			}
 			if err != nil {
 				return match{}, err
@@ -165,10 +165,10 @@ func (sec *Secrets) readValues(
 ) error {
 	var group errgroup.Group
 	group.SetLimit(getsAtOnce)
-	together := len(wanted) > 1 && sec.rep.ConfigOf(p).Level >= meta.BatchFetchLevel
+	together := len(wanted) > 1 && sec.parts.ConfigOf(p).Level >= meta.BatchFetchLevel
 	var small []wantedValue
 	for _, w := range wanted {
-		if together && w.version.PaddedSize/sec.rep.Quorum().K <= smallRead {
+		if together && w.version.PaddedSize/sec.member.Quorum.K <= smallRead {
 			small = append(small, w)
 		} else {
 			group.Go(func() error { return sec.readAlone(ctx, s, w) })

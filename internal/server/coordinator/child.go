@@ -43,10 +43,10 @@ func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (ds
 	if err := lg.checkLoginLevel(); err != nil {
 		return dsv.Login{}, err
 	}
-	if err := lg.rep.CheckIsolation(); err != nil {
+	if err := lg.freshness.CheckIsolation(); err != nil {
 		return dsv.Login{}, err
 	}
-	if !keeps.IsZero() && lg.rep.Config().Level < auth.ChildrenLevel {
+	if !keeps.IsZero() && lg.parts.Config().Level < auth.ChildrenLevel {
 		return dsv.Login{}, errChildrenLevel
 	}
 	link, err := lg.childEnds(s, q.Life)
@@ -54,7 +54,7 @@ func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (ds
 		return dsv.Login{}, err
 	}
 	link.Keeps = keeps
-	if lg.rep.Config().Level >= auth.ChildrenLevel {
+	if lg.parts.Config().Level >= auth.ChildrenLevel {
 		link.Label = auth.CleanLabel(q.Label)
 		link.Label = link.Label[:min(len(link.Label), auth.MaxLabel)]
 	}
@@ -74,7 +74,7 @@ func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (ds
 func (lg *Logins) childEnds(s *Session, life auth.Lifetime) (link auth.Link, _ error) {
 	life.TTL = min(cmp.Or(life.TTL, auth.DefaultTTL), auth.MaxTTL)
 	parentEnd := s.Caller.ExpiresMicros
-	canRenew := lg.rep.Config().Level >= auth.RenewalLevel
+	canRenew := lg.parts.Config().Level >= auth.RenewalLevel
 	switch {
 	case life.Periodic && !canRenew:
 		return link, errPeriodLevel
@@ -113,7 +113,7 @@ func (lg *Logins) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef)
 	if err != nil {
 		return err
 	}
-	if chain != signer.Chain && lg.rep.Config().Level < auth.ChildrenLevel {
+	if chain != signer.Chain && lg.parts.Config().Level < auth.ChildrenLevel {
 		return errChildrenLevel
 	}
 	_, err = lg.callerOfRef(ctx, ref, signer, chain)
@@ -156,7 +156,7 @@ func (lg *Logins) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth.Cha
 		chain, err := s.Signer.ChainOf(ref.Accessor)
 		return s.Signer, chain, err
 	}
-	signer, err := auth.ParseSigner(lg.rep.ClusterID(), ref.Token.Reveal())
+	signer, err := auth.ParseSigner(lg.member.ClusterID, ref.Token.Reveal())
 	if err != nil {
 		return nil, nil, request.ErrNoToken
 	}
@@ -172,6 +172,6 @@ func (lg *Logins) hasLapsed(ref dsv.TokenRef, chain *auth.Chain) bool {
 	if chain == nil {
 		return true
 	}
-	_, err := lg.rep.Tokens().CallerOf(chain, time.Now().UnixMicro())
+	_, err := lg.parts.Tokens().CallerOf(chain, time.Now().UnixMicro())
 	return err != nil || hasPassed(lg.loginService.EndOf(chain))
 }

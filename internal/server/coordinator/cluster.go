@@ -13,7 +13,11 @@ import (
 
 // Cluster reports the status of the cluster, and carries out the commands that an admin sends to this node.
 type Cluster struct {
-	rep     *replica.Replica
+	member   replica.Member
+	db       *replica.Database
+	identity *replica.StoreIdentity
+	settings *replica.Settings
+
 	status  *status.Reporter
 	repair  *repair.Repairer
 	reshare func(context.Context, dsv.KeeperSet) error
@@ -23,7 +27,11 @@ type Cluster struct {
 
 func newCluster(cfg Config) *Cluster {
 	return &Cluster{
-		rep:     cfg.Replica,
+		member:   cfg.Member,
+		db:       cfg.Database,
+		identity: cfg.Identity,
+		settings: cfg.Settings,
+
 		status:  cfg.Status,
 		repair:  cfg.Repair,
 		reshare: cfg.Reshare,

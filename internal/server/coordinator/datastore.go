@@ -28,10 +28,10 @@ func (a *AccessAdmin) ListTokens(ctx context.Context, s *Session, q dsv.TokenQue
 	if err != nil {
 		return dsv.TokenPage{}, err
 	}
-	query.Unindexed = !a.rep.Cache().Indexed()
+	query.Unindexed = !a.settings.Cache().Indexed()
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	found, err := replica.Read(a.rep, func(tx store.Txn) (datastore.Result[*metapb.Token], error) {
+	found, err := replica.Read(a.db, func(tx store.Txn) (datastore.Result[*metapb.Token], error) {
 		return control.Tokens().Find(datastore.Cancelable(ctx, tx), query)
 	})
 	if err != nil {
@@ -44,7 +44,7 @@ func (a *AccessAdmin) ListTokens(ctx context.Context, s *Session, q dsv.TokenQue
 			return dsv.TokenPage{}, err
 		}
 		token := auth.Describe(t)
-		token.DeletedRoles = a.rep.Tokens().Policy().DeletedRoles(auth.TokenRoles(t))
+		token.DeletedRoles = a.parts.Tokens().Policy().DeletedRoles(auth.TokenRoles(t))
 		page.Tokens = append(page.Tokens, token)
 	}
 	if found.More {
@@ -88,5 +88,5 @@ func (a *AccessAdmin) VerifyStore(ctx context.Context, s *Session, reload uint64
 	end, _ := ctx.Deadline()
 	ctx, stop := context.WithTimeout(ctx, time.Until(end)/2)
 	defer stop()
-	return a.rep.VerifyStore(ctx, reload)
+	return a.settings.VerifyStore(ctx, reload)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta"
@@ -39,7 +40,16 @@ var errOrdinaryToken = dsv.E(dsv.KindDenied, dsv.CodeAdministration,
 
 // EndToEnd serves end-to-end clients, which send each request to several members on direct connections.
 type EndToEnd struct {
-	rep          *replica.Replica
+	member    replica.Member
+	log       *commitlog.Log
+	health    *health.Monitor
+	db        *replica.Database
+	parts     *replica.Partitions
+	appender  *replica.Appender
+	shards    *replica.Shards
+	freshness *replica.Freshness
+	clock     *replica.LogClock
+
 	authn        *Authenticator
 	secrets      *Secrets
 	logins       *Logins
@@ -51,7 +61,16 @@ type EndToEnd struct {
 
 func newEndToEnd(cfg Config, authn *Authenticator, secrets *Secrets, logins *Logins) *EndToEnd {
 	return &EndToEnd{
-		rep:          cfg.Replica,
+		member:    cfg.Member,
+		log:       cfg.Log,
+		health:    cfg.Health,
+		db:        cfg.Database,
+		parts:     cfg.Partitions,
+		appender:  cfg.Appender,
+		shards:    cfg.Shards,
+		freshness: cfg.Freshness,
+		clock:     cfg.Clock,
+
 		authn:        authn,
 		secrets:      secrets,
 		logins:       logins,
@@ -65,29 +84,29 @@ func newEndToEnd(cfg Config, authn *Authenticator, secrets *Secrets, logins *Log
 // AuthenticateDirect is Authenticate for an end-to-end client. It tells the trail of a genuine token that it refuses.
 func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *Direct, trail *audit.Trail) (*Session, error) {
 	if d.Snapshot == nil {
-		d.Config = e.rep.Config().Sum
+		d.Config = e.parts.Config().Sum
 	}
-	if err := e.rep.Health().CanAuthenticate(); err != nil {
+	if err := e.health.CanAuthenticate(); err != nil {
 		return nil, err
 	}
-	signer, err := auth.SignerOf(e.rep.ClusterID(), d.Caller, d.Key)
+	signer, err := auth.SignerOf(e.member.ClusterID, d.Caller, d.Key)
 	if err != nil {
 		return nil, Unauthenticated(unknownToken)
 	}
 	caller, err := e.authn.callerOf(ctx, signer, signer.Chain)
 	if err == nil && caller.EndToEnd {
-		return &Session{Caller: caller, Signer: signer, Protected: e.rep.Protected(), Direct: d, rep: e.rep}, nil
+		return &Session{Caller: caller, Signer: signer, Protected: e.parts.Protected(), Direct: d, db: e.db, parts: e.parts}, nil
 	}
 	trail.Describe(audit.Entry{Caller: e.authn.refusedSigner(signer)})
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
 		err = Unauthenticated(e.authn.explainSigner(signer))
 	}
-	return nil, cmp.Or(e.rep.Health().Refusal(health.TokensUnread), err, error(errOrdinaryToken))
+	return nil, cmp.Or(e.health.Refusal(health.TokensUnread), err, error(errOrdinaryToken))
 }
 
 // Configs returns all CONFIGs up to the active one, as meta.ReadChain reads them. They are public.
 func (e *EndToEnd) Configs() ([][]byte, error) {
-	all, err := replica.Read(e.rep, control.Configs)
+	all, err := replica.Read(e.db, control.Configs)
 	return meta.WriteChain(all), err
 }
 

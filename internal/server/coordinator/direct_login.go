@@ -18,8 +18,8 @@ type DirectLogin struct {
 
 // DirectLogin returns this node as it serves an end-to-end client that has no token yet.
 func (e *EndToEnd) DirectLogin(d *Direct, address string) (DirectLogin, error) {
-	d.Config = e.rep.Config().Sum
-	return DirectLogin{e, e.loginService.Direct(d.Key, address)}, e.rep.Health().CanAuthenticate()
+	d.Config = e.parts.Config().Sum
+	return DirectLogin{e, e.loginService.Direct(d.Key, address)}, e.health.CanAuthenticate()
 }
 
 // Keys is [login.Direct.Keys].
@@ -50,5 +50,5 @@ func (l DirectLogin) failure(ctx context.Context, known dsv.Login, err error) er
 		return nil
 	}
 	describeLogin(ctx, "jwt", known, err)
-	return cmp.Or(l.server.rep.Health().Refusal(health.TokensUnread), err)
+	return cmp.Or(l.server.health.Refusal(health.TokensUnread), err)
 }

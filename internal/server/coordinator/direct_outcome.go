@@ -17,7 +17,7 @@ import (
 // Outcome waits for the verdict of one of the caller's transactions, for half the time of a request at most.
 func (h Holder) Outcome(ctx context.Context, q direct.Outcome) (direct.Verdict, error) {
 	t, err := dsv.ParseTxID(q.Operation)
-	if err != nil || int(t.Partition) >= h.server.rep.Partitions() {
+	if err != nil || int(t.Partition) >= h.server.parts.Count() {
 		return direct.Verdict{}, direct.ErrMalformed
 	}
 	return h.awaitVerdict(ctx, t, q.Epoch)
@@ -27,11 +27,11 @@ func (h Holder) awaitVerdict(ctx context.Context, t dsv.TxID, epoch uint64) (dir
 	ctx, cancel := context.WithTimeout(ctx, h.server.timeout/2)
 	defer cancel()
 	for {
-		next := dsv.Position{Partition: t.Partition, Offset: h.server.rep.Applied(t.Partition) + 1}
+		next := dsv.Position{Partition: t.Partition, Offset: h.server.parts.Applied(t.Partition) + 1}
 		if v, err := h.verdict(t, epoch); err != nil || v.Status.State != meta.TxNone {
 			return v, err
 		}
-		if ctx.Err() != nil || h.server.rep.WaitApplied(ctx, next) != nil {
+		if ctx.Err() != nil || h.server.parts.WaitApplied(ctx, next) != nil {
 			return direct.Verdict{}, request.UnknownOutcome(t)
 		}
 	}
@@ -40,9 +40,9 @@ func (h Holder) awaitVerdict(ctx context.Context, t dsv.TxID, epoch uint64) (dir
 // verdict returns what this node has applied of a transaction whose PREPARE has an epoch.
 func (h Holder) verdict(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
 	// The epoch is read first. A COMMIT that the later snapshot lacks then comes after that CONFIG, and is void.
-	superseded := epoch != 0 && h.server.rep.ConfigOf(t.Partition).Epoch > epoch
+	superseded := epoch != 0 && h.server.parts.ConfigOf(t.Partition).Epoch > epoch
 	st, err := h.server.secrets.lookupTx(t)
-	if err = cmp.Or(h.server.rep.Health().CanRead(t.Partition), err); err != nil {
+	if err = cmp.Or(h.server.health.CanRead(t.Partition), err); err != nil {
 		return direct.Verdict{}, err
 	}
 	decided := st.State == meta.TxCommitted || st.State == meta.TxRejected
@@ -65,7 +65,7 @@ func (h Holder) verdict(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
 	case result.GetKind() == metapb.OpKind_SET_LIMITS:
 		v.Limits, err = h.server.secrets.appliedLimits(path.NS, v.Position())
 	case result.GetLabeled():
-		v.Labels, err = replica.Read(h.server.rep, func(tx store.Txn) (dsv.Labels, error) { return meta.LookupLabels(tx, t.Partition, path) })
+		v.Labels, err = replica.Read(h.server.db, func(tx store.Txn) (dsv.Labels, error) { return meta.LookupLabels(tx, t.Partition, path) })
 	}
 	return v, err
 }

@@ -25,13 +25,13 @@ import (
 // runAlone is run for an end-to-end client. The only evidence is this holder's own: it waits for the verdicts of what
 // it has staged and for the client's floor, or else for a barrier. It combines no value.
 func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
-	rep, d := r.secrets.rep, r.q.by.Direct
-	r.ownersChangedAt = rep.Head(r.partition).OwnersChangedAt
-	d.Config = rep.ConfigOf(r.partition).Sum
-	if !rep.CurrentStore(r.partition, rep.Node(), rep.Identity().ID()) {
+	d := r.q.by.Direct
+	r.ownersChangedAt = r.secrets.parts.Head(r.partition).OwnersChangedAt
+	d.Config = r.secrets.parts.ConfigOf(r.partition).Sum
+	if !r.secrets.parts.CurrentStore(r.partition, r.secrets.member.Node, r.secrets.identity.ID()) {
 		return result{}, replica.ErrNotJoined
 	}
-	countedAt := rep.Applied(r.partition)
+	countedAt := r.secrets.parts.Applied(r.partition)
 	skipped := !r.q.fresh && r.countOwn()
 	r.pending = skipped
 	r.decided = d.Floor
@@ -129,7 +129,7 @@ func readOptionsOf(q direct.Question) dsv.ReadOptions {
 
 // look finds the version of each question, and fills in progress.
 func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys []dsv.Key, progress *direct.Progress) ([]match, error) {
-	p := h.server.rep.PartitionOf(ns)
+	p := h.server.parts.PartitionOf(ns)
 	if err := h.s.Reserve(len(keys) * 2 * versionBytes); err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 			if matches[i], err = find(tx); err != nil {
 				break
 			}
-			secret, isAttached, err := attachmentGuard{h.server.rep, h.s}.secretOf(tx, matches[i])
+			secret, isAttached, err := attachmentGuard{h.server.shards, h.s}.secretOf(tx, matches[i])
 			if err != nil {
 				return match{}, err
 			}
@@ -176,7 +176,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 		return nil, err
 	}
 	progress.Pending = r.pending
-	progress.Lag = h.server.rep.Lag(p)
+	progress.Lag = h.server.freshness.Lag(p)
 	for i, o := range options {
 		if h.server.secrets.notFinal(o, *h.s.Direct.Snapshot) {
 			progress.NotFinal = append(progress.NotFinal, i)
@@ -188,7 +188,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 	}
 	for _, p := range attached {
 		if err == nil {
-			err = attachmentGuard{h.server.rep, now}.authorizePair(p.record, p.secret)
+			err = attachmentGuard{h.server.shards, now}.authorizePair(p.record, p.secret)
 		}
 	}
 	return matches, err
@@ -219,7 +219,7 @@ func (h Holder) item(path dsv.Path, q direct.Read, index int, m match) (direct.I
 	if !q.Current {
 		return item, nil
 	}
-	inherited, err := h.server.rep.Shards().InheritedLimits(path.NS)
+	inherited, err := h.server.shards.InheritedLimits(path.NS)
 	item.Current = new(request.CurrentOf(m.version, inherited))
 	return item, err
 }
@@ -263,7 +263,7 @@ func (h Holder) triggerRepair(items []direct.Item, matches []match, shards [][]b
 	if first < 0 || h.server.repair == nil {
 		return
 	}
-	rank, err := h.server.rep.Rank(matches[first].version.Path.NS)
+	rank, err := h.server.parts.Rank(matches[first].version.Path.NS)
 	if err != nil { // This node has lost its rank meanwhile.
 		return
 	}
@@ -282,20 +282,19 @@ func (h Holder) triggerRepair(items []direct.Item, matches []match, shards [][]b
 
 // fetchShards reads the small shards in one batch, and each other one by itself.
 func (h Holder) fetchShards(ctx context.Context, items []direct.Item, matches []match) ([][]byte, error) {
-	rep := h.server.rep
 	shards := make([][]byte, len(items))
 	batch := replica.FetchRequest{Local: true, EndToEnd: true}
 	var places []int
 	for i, m := range matches {
 		switch v := m.version; {
 		case items[i].ShareSet == nil:
-		case len(items) > 1 && shard.EncodedSize(v.PaddedSize, rep.Quorum().K) <= replica.MaxBatchShard:
+		case len(items) > 1 && shard.EncodedSize(v.PaddedSize, h.server.member.Quorum.K) <= replica.MaxBatchShard:
 			batch.Path.NS = v.Path.NS
 			batch.Batch = append(batch.Batch, state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet})
 			places = append(places, i)
 		default:
 			alone := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Local: true, Next: math.MaxInt64, EndToEnd: true}
-			answer, err := rep.Shards().Fetch(ctx, alone)
+			answer, err := h.server.shards.Fetch(ctx, alone)
 			if err != nil {
 				return shards, err
 			}
@@ -305,7 +304,7 @@ func (h Holder) fetchShards(ctx context.Context, items []direct.Item, matches []
 	if len(places) == 0 {
 		return shards, nil
 	}
-	answer, err := rep.Shards().Fetch(ctx, batch)
+	answer, err := h.server.shards.Fetch(ctx, batch)
 	for i, b := range answer.Batch {
 		shards[places[i]] = b
 	}

@@ -19,7 +19,7 @@ func (h Holder) Child(_ context.Context, q direct.Child) (terms direct.ChildTerm
 	}
 	terms.Login = h.s.bearerOf(h.s.Caller.Narrowed(terms.Keeps), h.s.Signer, h.s.Signer.Chain).Describe()
 	terms.Login.TTL = 0 // It depends on this node's clock.
-	terms.Restore, err = replica.Read(h.server.rep, control.LastRestore)
+	terms.Restore, err = replica.Read(h.server.db, control.LastRestore)
 	return terms, err
 }
 

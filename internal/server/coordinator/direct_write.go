@@ -25,14 +25,13 @@ import (
 // Begin returns what a client needs to build PREPARE. It fails if the log does not answer, since that is the last
 // moment at which the client can be told that nothing took effect.
 func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.Begun, _ error) {
-	rep := h.server.rep
 	w, err := h.authorizeBegin(q)
 	if err != nil {
 		return out, err
 	}
 	h.s.Trail.OmitSuccess()
-	p := rep.PartitionOf(w.NS)
-	conf := rep.ConfigOf(p)
+	p := h.server.parts.PartitionOf(w.NS)
+	conf := h.server.parts.ConfigOf(p)
 	h.s.Direct.Config = conf.Sum
 	if _, out.KeyUsed, err = h.server.runner.Answered(w); err != nil {
 		return out, err
@@ -42,8 +41,8 @@ func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.Begun, _ 
 			return out, err
 		}
 	}
-	out.T0 = rep.EstimateE(p)
-	err = rep.View(func(tx store.Txn) (err error) {
+	out.T0 = h.server.parts.EstimateE(p)
+	err = h.server.db.View(func(tx store.Txn) (err error) {
 		out.Basis, err = w.ReadBasis(tx, conf)
 		if err != nil || !h.s.Can(OnSecret(auth.Read, w.Path(0))) {
 			return err
@@ -92,14 +91,13 @@ func (h Holder) writeUnder(key direct.Key) (*request.Write, error) {
 
 // probeLog returns nil if this node may append to a partition, and the log has just answered.
 func (h Holder) probeLog(ctx context.Context, p dsv.Partition) error {
-	rep := h.server.rep
-	if err := rep.Health().CanWrite(p); err != nil {
+	if err := h.server.health.CanWrite(p); err != nil {
 		return err
 	}
-	if err := rep.SyncClock(ctx, p); err != nil || rep.Log().Good() {
+	if err := h.server.appender.SyncClock(ctx, p); err != nil || h.server.log.Good() {
 		return err
 	}
-	_, err := rep.Barrier(ctx, p)
+	_, err := h.server.appender.Barrier(ctx, p)
 	return err
 }
 
@@ -127,7 +125,7 @@ func (h Holder) Stage(ctx context.Context, q direct.Stage, prepare []byte, shard
 		return nil, err
 	}
 	h.s.Trail.OmitSuccess()
-	return h.server.rep.Shards().Stage(ctx, replica.StageRequest{
+	return h.server.shards.Stage(ctx, replica.StageRequest{
 		Prepare:  p,
 		From:     dsv.NodeID(p.Msg.GetCoordinator()),
 		Shards:   shards,
@@ -144,7 +142,7 @@ func (h Holder) readPrepare(ctx context.Context, b []byte) (*meta.Prepare, error
 		return nil, errBusy
 	}
 	defer unlock()
-	p, err := h.server.rep.Shards().ReadPrepare(bytes.Clone(b)) // The request's body gets wiped.
+	p, err := h.server.shards.ReadPrepare(bytes.Clone(b)) // The request's body gets wiped.
 	if err != nil {
 		return nil, err
 	}
@@ -182,7 +180,7 @@ func (h Holder) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) err
 	if err := new(request.WriteOf(p)).CheckExpiries(); err != nil {
 		return err
 	}
-	return h.server.rep.CheckWriteTime(ctx, p)
+	return h.server.clock.CheckWriteTime(ctx, p)
 }
 
 // Commit appends the COMMIT of an undecided transaction if it would count, and is Outcome from then on. The holder that
@@ -199,13 +197,13 @@ func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (di
 	if err != nil {
 		return direct.Verdict{}, err
 	}
-	if err := h.server.rep.Health().CanWrite(p.Tx.Partition); err != nil {
+	if err := h.server.health.CanWrite(p.Tx.Partition); err != nil {
 		return direct.Verdict{}, err
 	}
-	if err := h.server.rep.SyncClock(ctx, p.Tx.Partition); err != nil {
+	if err := h.server.appender.SyncClock(ctx, p.Tx.Partition); err != nil {
 		return direct.Verdict{}, err
 	}
-	if err := h.server.rep.Append(p.Tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}, nil); err != nil {
+	if err := h.server.appender.Append(p.Tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}, nil); err != nil {
 		return direct.Verdict{}, replica.LogError(err)
 	}
 	v, err := h.awaitVerdict(context.WithoutCancel(ctx), p.Tx, p.Msg.GetEpoch()) // A client that leaves is recorded too.
@@ -215,8 +213,7 @@ func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (di
 
 // verifyCommit returns a COMMIT with w acknowledgements that the holders' current stores have signed.
 func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, error) {
-	rep := h.server.rep
-	holders, err := rep.Holders(p.NS)
+	holders, err := h.server.parts.Holders(p.NS)
 	if err != nil {
 		return nil, err
 	}
@@ -227,11 +224,11 @@ func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, 
 	commit := &metapb.Commit{Prepare: p.Bytes, Preimage: q.Preimage}
 	for rank, holder := range holders {
 		i := slices.IndexFunc(q.Acks, func(a *metapb.Ack) bool { return int(a.GetHolder()) == rank })
-		signed := i >= 0 && rep.Shards().Acknowledged(q.Acks[i], p.Digest)
-		if signed && rep.CurrentStore(p.Tx.Partition, holder, dsv.StoreID(q.Acks[i].GetStoreId())) {
+		signed := i >= 0 && h.server.shards.Acknowledged(q.Acks[i], p.Digest)
+		if signed && h.server.parts.CurrentStore(p.Tx.Partition, holder, dsv.StoreID(q.Acks[i].GetStoreId())) {
 			commit.Acks = append(commit.Acks, q.Acks[i])
 		}
-		if len(commit.Acks) == rep.Quorum().W { // Every node would have to verify a spare one.
+		if len(commit.Acks) == h.server.member.Quorum.W { // Every node would have to verify a spare one.
 			return commit, nil
 		}
 	}

@@ -40,9 +40,9 @@ func (sec *Secrets) Entry(ctx context.Context, s *Session, path dsv.Path, versio
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
 	lookup := func(tx store.Txn) (match, error) {
-		v, ok, err := meta.LookupPublic(tx, sec.rep.PartitionOf(path.NS), path, version)
+		v, ok, err := meta.LookupPublic(tx, sec.parts.PartitionOf(path.NS), path, version)
 		if !ok || v.Trimmed {
-			return match{err: whereabouts{sec.rep, s}.notFound(tx, path)}, err
+			return match{err: whereabouts{sec.db, sec.parts, s}.notFound(tx, path)}, err
 		}
 		out = entryOf(v, time.Now().UnixMicro())
 		if !out.Readable {
@@ -77,16 +77,16 @@ func (sec *Secrets) WriteEntry(
 	defer cancel()
 
 	// This node may be behind. The log checks what it assumes, or else it has to catch up first.
-	p := sec.rep.PartitionOf(ns)
+	p := sec.parts.PartitionOf(ns)
 	hasPlain := plain.Reveal() != nil
-	checked := hasPlain && sec.rep.ConfigOf(p).Level >= meta.IfPlainLevel
+	checked := hasPlain && sec.parts.ConfigOf(p).Level >= meta.IfPlainLevel
 	if hasPlain && !checked {
 		if _, err := sec.waitFresh(ctx, p, dsv.Index, nil); err != nil {
 			return dsv.Written{}, false, err
 		}
 	}
 	isPlain := func() (bool, error) {
-		return replica.Read(sec.rep, func(tx store.Txn) (bool, error) { return meta.IsPlain(tx, p, path) })
+		return replica.Read(sec.db, func(tx store.Txn) (bool, error) { return meta.IsPlain(tx, p, path) })
 	}
 	if wasPlain, err = isPlain(); err != nil {
 		return dsv.Written{}, false, err
@@ -122,7 +122,7 @@ func (sec *Secrets) Entries(ctx context.Context, s *Session, path dsv.Path) (dsv
 	var versions []meta.Version
 	charge := chargeVersions(s)
 	metadata, err := sec.readMetadata(ctx, s, path, dsv.ReadOptions{}, func(tx store.Txn, row *metapb.SecretRow) (err error) {
-		versions, err = meta.HistoryAfter(tx, sec.rep.PartitionOf(path.NS), path, row.GetTrimmedTo(), charge)
+		versions, err = meta.HistoryAfter(tx, sec.parts.PartitionOf(path.NS), path, row.GetTrimmedTo(), charge)
 		return err
 	})
 	if err != nil {

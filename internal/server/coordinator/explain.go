@@ -13,13 +13,13 @@ import (
 // Who returns one page of the bindings and tokens that have a right to a secret, whether it exists or not. next is the
 // after of the next page, "" on the last.
 func (a *AccessAdmin) Who(_ context.Context, s *Session, path dsv.Path, after string) (_ []dsv.Rights, next string, _ error) {
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.rep, path), Detail: "who has access"})
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.db, a.parts, path), Detail: "who has access"})
 	if err := a.admit(s, 4*policyPageSize); err != nil {
 		return nil, "", err
 	}
 	list := []dsv.Rights{}
 	page := new(policyPage)
-	for cursor, rights := range a.rep.Tokens().Who(path, after, time.Now().UnixMicro()) {
+	for cursor, rights := range a.parts.Tokens().Who(path, after, time.Now().UnixMicro()) {
 		rights = a.withProtection(rights, path)
 		if len(rights.Verbs) == 0 {
 			continue
@@ -33,8 +33,8 @@ func (a *AccessAdmin) Who(_ context.Context, s *Session, path dsv.Path, after st
 
 // Explain says what a subject may do with a secret, whether it exists or not. Any caller may ask about itself.
 func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who dsv.Subject) (dsv.Rights, error) {
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.rep, path), Detail: "rights"})
-	if err := a.rep.CheckIsolation(); err != nil {
+	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.db, a.parts, path), Detail: "rights"})
+	if err := a.freshness.CheckIsolation(); err != nil {
 		return dsv.Rights{}, err
 	}
 	if err := s.Reserve(4 * policyPageSize); err != nil {
@@ -44,7 +44,7 @@ func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who 
 		if err := s.Authorize(OnCluster()); err != nil {
 			return dsv.Rights{}, err
 		}
-		rights, err := a.rep.Tokens().Explain(who, path, time.Now().UnixMicro())
+		rights, err := a.parts.Tokens().Explain(who, path, time.Now().UnixMicro())
 		return a.withProtection(rights, path), err
 	}
 	rights := auth.Explain(s.Caller, path)
@@ -57,8 +57,8 @@ func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who 
 
 // withProtection takes from an explanation the verbs that a protected prefix refuses.
 func (a *AccessAdmin) withProtection(rights dsv.Rights, path dsv.Path) dsv.Rights {
-	if !a.rep.Protected().Covers(path.NS.String()) {
+	if !a.parts.Protected().Covers(path.NS.String()) {
 		return rights
 	}
-	return a.rep.Tokens().UnderProtection(rights)
+	return a.parts.Tokens().UnderProtection(rights)
 }

@@ -14,7 +14,7 @@ import (
 func (sec *Secrets) waitFresh(
 	ctx context.Context, p dsv.Partition, how dsv.Consistency, from *dsv.Position,
 ) (bool, error) {
-	if err := sec.rep.Health().CanRead(p); err != nil {
+	if err := sec.health.CanRead(p); err != nil {
 		return false, err
 	}
 	switch {
@@ -30,7 +30,7 @@ func (sec *Secrets) waitFresh(
 }
 
 func (sec *Secrets) waitApplied(ctx context.Context, pos dsv.Position) error {
-	err := sec.rep.WaitApplied(ctx, pos)
+	err := sec.parts.WaitApplied(ctx, pos)
 	if err == nil || dsv.KindOf(err) == dsv.KindUnavailable { // Such an error names its cause.
 		return err
 	}
@@ -49,7 +49,7 @@ func (sec *Secrets) waitApplied(ctx context.Context, pos dsv.Position) error {
 func (sec *Secrets) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv.Partition]int64) (err error) {
 	end, told := ends[p]
 	if !told {
-		if end, err = sec.rep.Log().EndOffset(ctx, p); err != nil { // it fails at once if the log is silent
+		if end, err = sec.log.EndOffset(ctx, p); err != nil { // it fails at once if the log is silent
 			e := *dsv.AsError(replica.LogError(err))
 			if e.Code == dsv.CodeLogUnavailable {
 				e.Detail = mayLackState
@@ -60,7 +60,7 @@ func (sec *Secrets) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv.P
 	if err := sec.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil {
 		return err
 	}
-	if sec.rep.Ended(p) || sec.rep.Sync().Behind(p) {
+	if sec.parts.Ended(p) || sec.sync.Behind(p) {
 		return replica.ErrLogSilent
 	}
 	return nil

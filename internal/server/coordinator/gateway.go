@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -17,7 +19,21 @@ import (
 
 // Config configures a Gateway.
 type Config struct {
-	Replica *replica.Replica
+	// These are parts of the node's replica.
+	Member     replica.Member
+	Log        *commitlog.Log
+	Health     *health.Monitor
+	Database   *replica.Database
+	Partitions *replica.Partitions
+	Appender   *replica.Appender
+	Notifier   *replica.Notifier
+	Shards     *replica.Shards
+	Identity   *replica.StoreIdentity
+	Sync       *replica.SyncMonitor
+	Freshness  *replica.Freshness
+	Clock      *replica.LogClock
+	Settings   *replica.Settings
+
 	Peers   *peer.Peers
 	Runner  *txn.Runner
 	Repair  *repair.Repairer

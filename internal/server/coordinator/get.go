@@ -39,7 +39,7 @@ func (sec *Secrets) get(
 	}
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	p := sec.rep.PartitionOf(path.NS)
+	p := sec.parts.PartitionOf(path.NS)
 	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err != nil {
 		return dsv.Found{}, err
@@ -47,7 +47,7 @@ func (sec *Secrets) get(
 	if !fresh {
 		sec.moveClock(ctx, o, p)
 	}
-	mayChange := sec.notFinal(o, sec.rep.Head(p))
+	mayChange := sec.notFinal(o, sec.parts.Head(p))
 	q := &query{path: path, by: s, verb: auth.Read, lookup: sec.withLabels(sec.version(s, path, o)), value: value, fresh: fresh, hold: s.Hold}
 	q.version = o.Version
 	r, err := sec.read(ctx, q)
@@ -63,7 +63,7 @@ func (sec *Secrets) get(
 	f.TTLSeconds = sec.limitTTL(r.version)
 	f.Position = r.position
 	f.NotFinal = mayChange
-	f.Lag = sec.rep.Lag(p)
+	f.Lag = sec.freshness.Lag(p)
 	return f, nil
 }
 
@@ -71,8 +71,8 @@ func asksForLatest(o dsv.ReadOptions) bool { return o.Version == 0 && o.At.IsZer
 
 // moveClock appends a TICK if the log clock has not passed the instant that a read asks for.
 func (sec *Secrets) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
-	if sec.notFinal(o, sec.rep.Head(p)) && sec.rep.Idle(p) >= clockEvery {
-		_, _ = sec.rep.Barrier(ctx, p)
+	if sec.notFinal(o, sec.parts.Head(p)) && sec.parts.Idle(p) >= clockEvery {
+		_, _ = sec.appender.Barrier(ctx, p)
 	}
 }
 
@@ -80,19 +80,19 @@ func (sec *Secrets) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Part
 // applied here, has not passed: its answer may still change. While that clock is wrong, none is
 // final.
 func (sec *Secrets) notFinal(o dsv.ReadOptions, head meta.Head) bool {
-	return !o.At.IsZero() && (o.At.UnixMicro() >= head.T || sec.rep.ClockAhead(head.T) > 0)
+	return !o.At.IsZero() && (o.At.UnixMicro() >= head.T || sec.clock.ClockAhead(head.T) > 0)
 }
 
 // version is the lookup of the version that o asks for.
 func (sec *Secrets) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(store.Txn) (match, error) {
-	p := sec.rep.PartitionOf(path.NS)
+	p := sec.parts.PartitionOf(path.NS)
 	return func(tx store.Txn) (m match, err error) {
 		var ok bool
 		switch {
 		case o.Version > 0:
 			m.version, ok, err = meta.LookupPublic(tx, p, path, o.Version)
 		case !o.At.IsZero():
-			if err := sec.rep.CheckReadTime(tx, path, o.At); err != nil {
+			if err := sec.clock.CheckReadTime(tx, path, o.At); err != nil {
 				return match{}, err
 			}
 			m.version, ok, err = meta.AsOf(tx, p, path, o.At.UnixMicro())
@@ -102,7 +102,7 @@ func (sec *Secrets) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(s
 		m.version = m.version.At(time.Now().UnixMicro())
 		switch {
 		case !ok:
-			m.err = whereabouts{sec.rep, s}.explain(tx, errNotFound, path, o.At)
+			m.err = whereabouts{sec.db, sec.parts, s}.explain(tx, errNotFound, path, o.At)
 		case m.version.Destroyed:
 			m.err = errDestroyed
 		case m.version.Deleted != nil:
@@ -117,7 +117,7 @@ func (sec *Secrets) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(s
 // stored is the lookup of a version that was found before, by its meta.Version.Number.
 func (sec *Secrets) stored(path dsv.Path, number uint64) func(store.Txn) (match, error) {
 	return func(tx store.Txn) (match, error) {
-		v, ok, err := meta.LookupVersion(tx, sec.rep.PartitionOf(path.NS), path, number)
+		v, ok, err := meta.LookupVersion(tx, sec.parts.PartitionOf(path.NS), path, number)
 		switch {
 		case !ok:
 			return match{err: errNotFound}, err

@@ -15,12 +15,13 @@ import (
 // whereabouts tells one caller what became of the secrets that had a name. It tells nothing below meta.GoneLevel, because
 // an end-to-end client needs equal answers, also from nodes of an earlier release.
 type whereabouts struct {
-	rep *replica.Replica
-	to  *Session
+	db    *replica.Database
+	parts *replica.Partitions
+	to    *Session
 }
 
 func (w whereabouts) tells(ns dsv.Namespace) bool {
-	return w.rep.ConfigOf(w.rep.PartitionOf(ns)).Level >= meta.GoneLevel
+	return w.parts.ConfigOf(w.parts.PartitionOf(ns)).Level >= meta.GoneLevel
 }
 
 // shown returns a name as text, or "" if the caller may not know of it.
@@ -38,7 +39,7 @@ func (w whereabouts) explain(tx store.Txn, notFound error, path dsv.Path, at tim
 	if !w.tells(path.NS) {
 		return notFound
 	}
-	tracker := meta.NewTracker(w.rep.Partitions())
+	tracker := meta.NewTracker(w.parts.Count())
 	var absence meta.Absence
 	var err error
 	if at.IsZero() {
@@ -60,7 +61,7 @@ func (w whereabouts) notFound(tx store.Txn, path dsv.Path) error {
 // explainRejection is explain for any error of a write.
 func (w whereabouts) explainRejection(write *request.Write, err error) error {
 	if path, missing := write.Missing(err); missing {
-		_ = w.rep.View(func(tx store.Txn) error {
+		_ = w.db.View(func(tx store.Txn) error {
 			err = w.explain(tx, err, path, time.Time{})
 			return nil
 		})
@@ -74,7 +75,7 @@ func (w whereabouts) movesFrom(tx store.Txn, ns dsv.Namespace, names []meta.List
 		if !name.Moved || !w.tells(ns) {
 			continue
 		}
-		tracker := meta.NewTracker(w.rep.Partitions())
+		tracker := meta.NewTracker(w.parts.Count())
 		left, err := tracker.Departures(tx, dsv.Path{NS: ns, Key: name.Key})
 		if err != nil {
 			return nil, err

@@ -22,7 +22,7 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 	}
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	fresh, err := sec.waitFresh(ctx, sec.rep.PartitionOf(path.NS), o.Consistency, o.MinPosition)
+	fresh, err := sec.waitFresh(ctx, sec.parts.PartitionOf(path.NS), o.Consistency, o.MinPosition)
 	if err != nil {
 		return dsv.History{}, request.WithOp(err, "history", path.String())
 	}
@@ -38,7 +38,7 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 		Position:  pos,
 	}
 	now := time.Now().UnixMicro()
-	conf := sec.rep.ConfigOf(pos.Partition)
+	conf := sec.parts.ConfigOf(pos.Partition)
 	for i, v := range versions {
 		out.Versions[i] = describe(v.At(now))
 		out.Versions[i].Stolen = sec.isExposed(v.Stolen)
@@ -47,7 +47,7 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 		out.Versions[i].WasStolen = conf.Level >= meta.ExposureLevel && sec.isExposed(v.WasStolen)
 		noteAuthors(out.Authors, out.Versions[i])
 	}
-	return out, sec.nameAuthors(sec.rep.PartitionOf(path.NS), out.Authors)
+	return out, sec.nameAuthors(sec.parts.PartitionOf(path.NS), out.Authors)
 }
 
 // exposureOf returns no exposure while an import could not take it.
@@ -108,7 +108,7 @@ func noteAuthors(authors map[string]string, v dsv.Version) {
 
 // nameAuthors sets the value of each author in the map to the name of the author's token or login.
 func (sec *Secrets) nameAuthors(p dsv.Partition, authors map[string]string) error {
-	return sec.rep.View(func(tx store.Txn) error {
+	return sec.db.View(func(tx store.Txn) error {
 		for author := range authors {
 			name, err := authorName(tx, p, author)
 			if err != nil {
@@ -153,10 +153,10 @@ func (sec *Secrets) versions(
 ) (list []meta.Version, _ dsv.Position, _ error) {
 	charge := chargeVersions(s)
 	lookup := func(tx store.Txn) (m match, err error) {
-		list, err = meta.History(tx, sec.rep.PartitionOf(path.NS), path, charge)
+		list, err = meta.History(tx, sec.parts.PartitionOf(path.NS), path, charge)
 		if err != nil || len(list) == 0 {
 			list = nil // A part of the list would lack the newest version.
-			m.err = whereabouts{sec.rep, s}.notFound(tx, path)
+			m.err = whereabouts{sec.db, sec.parts, s}.notFound(tx, path)
 		}
 		return m, err
 	}

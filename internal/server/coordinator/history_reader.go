@@ -18,13 +18,17 @@ import (
 
 // HistoryReader answers questions about the past of a whole namespace, by the rules of package history. It reads no value.
 type HistoryReader struct {
-	rep     *replica.Replica
+	parts *replica.Partitions
+	clock *replica.LogClock
+
 	secrets *Secrets
 }
 
 func newHistoryReader(cfg Config, secrets *Secrets) *HistoryReader {
 	return &HistoryReader{
-		rep:     cfg.Replica,
+		parts: cfg.Partitions,
+		clock: cfg.Clock,
+
 		secrets: secrets,
 	}
 }
@@ -34,7 +38,7 @@ func (h *HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv
 	out.Namespace = ns.String()
 	out.Position, err = h.scan(ctx, s, ns, o.Consistency, o.MinPosition, func(scan *historyScan) error {
 		if !o.Since.IsZero() {
-			if err := h.rep.CheckHistoryTime(scan.tx, scan.partition); err != nil {
+			if err := h.clock.CheckHistoryTime(scan.tx, scan.partition); err != nil {
 				return err
 			}
 		}
@@ -60,12 +64,12 @@ func (h *HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv
 func (h *HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error) {
 	var out dsv.RollbackPlan
 	position, err := h.scan(ctx, s, ns, o.Consistency, o.MinPosition, func(scan *historyScan) error {
-		if err := h.rep.CheckHistoryTime(scan.tx, scan.partition); err != nil {
+		if err := h.clock.CheckHistoryTime(scan.tx, scan.partition); err != nil {
 			return err
 		}
 		out = dsv.RollbackPlan{Namespace: ns.String(), At: dsv.Time{Time: o.At}, Steps: []dsv.RollbackStep{}}
 		out.Partial = !scan.by.Can(OnNamespace(auth.List, ns))
-		inherited, err := meta.EffectiveLimits(scan.tx, h.rep.Partitions(), ns)
+		inherited, err := meta.EffectiveLimits(scan.tx, h.parts.Count(), ns)
 		if err != nil {
 			return err
 		}
@@ -107,7 +111,7 @@ func (h *HistoryReader) scan(
 	}
 	ctx, cancel := h.secrets.deadline(ctx)
 	defer cancel()
-	fresh, err := h.secrets.waitFresh(ctx, h.rep.PartitionOf(ns), how, from)
+	fresh, err := h.secrets.waitFresh(ctx, h.parts.PartitionOf(ns), how, from)
 	if err != nil {
 		return dsv.Position{}, err
 	}
@@ -134,7 +138,7 @@ type historyScan struct {
 }
 
 func newHistoryScan(sec *Secrets, s *Session, tx store.Txn, ns dsv.Namespace) *historyScan {
-	p := sec.rep.PartitionOf(ns)
+	p := sec.parts.PartitionOf(ns)
 	return &historyScan{
 		secrets: sec, by: s, tx: meta.InOrder(tx), ns: ns, partition: p, now: time.Now(),
 		untouched: meta.Untouched{Partition: p}, names: map[string]string{},
@@ -284,9 +288,9 @@ func (h *historyScan) secret(path dsv.Path, row *metapb.SecretRow, inherited *me
 			return s, err
 		}
 	}
-	absence, err := meta.NewTracker(h.secrets.rep.Partitions()).AbsenceAt(h.tx, path, at.UnixMicro())
+	absence, err := meta.NewTracker(h.secrets.parts.Count()).AbsenceAt(h.tx, path, at.UnixMicro())
 	s.Gone = absence.Gone
-	s.MovedTo = whereabouts{h.secrets.rep, h.by}.shown(absence.To)
+	s.MovedTo = whereabouts{h.secrets.db, h.secrets.parts, h.by}.shown(absence.To)
 	return s, err
 }
 

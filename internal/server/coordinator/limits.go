@@ -60,7 +60,7 @@ func (sec *Secrets) turn(ctx context.Context, queue string) (end func(), _ error
 func (sec *Secrets) view(ctx context.Context, queue string, freeScans int, f func(store.Txn) error) error {
 	end := func() {}
 	defer func() { end() }()
-	return sec.rep.View(func(tx store.Txn) error {
+	return sec.db.View(func(tx store.Txn) error {
 		return f(pacedTxn{tx, func() (err error) {
 			freeScans--
 			switch {

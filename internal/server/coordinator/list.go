@@ -25,7 +25,7 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 	}
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	p := sec.rep.PartitionOf(ns)
+	p := sec.parts.PartitionOf(ns)
 	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err == nil {
 		s, err = sec.authn.reauthorize(ctx, s, access)
@@ -49,7 +49,7 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 			})
 			out.Names = append([]dsv.Name{}, lists.Map(names, sec.name)...)
 			if o.SyncMarks && err == nil {
-				out.Moves, err = whereabouts{sec.rep, s}.movesFrom(tx, ns, names)
+				out.Moves, err = whereabouts{sec.db, sec.parts, s}.movesFrom(tx, ns, names)
 				for i, n := range names {
 					out.Names[i].Changed = n.Changed
 					out.Names[i].SyncMark = n.SyncMark
@@ -66,7 +66,7 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 			return match{}, err
 		})
 	}
-	out.Lag = sec.rep.Lag(p)
+	out.Lag = sec.freshness.Lag(p)
 	return out, request.WithOp(err, "list", "") // An error may be logged, and the text of a search must not be.
 }
 
@@ -83,7 +83,7 @@ func (sec *Secrets) name(n meta.Listed) dsv.Name {
 }
 
 // isExposed reports whether a version needs a successor if thieves have so many of its shards.
-func (sec *Secrets) isExposed(stolen int) bool { return stolen >= sec.rep.Quorum().K-1 }
+func (sec *Secrets) isExposed(stolen int) bool { return stolen >= sec.member.Quorum.K-1 }
 
 // Namespaces returns one page of the namespaces in which the caller may list a secret. o.Limit must be set.
 // Namespaces lie in all partitions, so unless o asks for a local answer, it waits for the end of each.
@@ -92,17 +92,17 @@ func (sec *Secrets) Namespaces(ctx context.Context, s *Session, o dsv.ListOption
 	if err != nil {
 		return out, err
 	}
-	if err := sec.rep.CheckIsolation(); err != nil {
+	if err := sec.freshness.CheckIsolation(); err != nil {
 		return out, err
 	}
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
 	var ends map[dsv.Partition]int64
 	if o.Consistency != dsv.Local {
-		ends = sec.rep.Log().Ends(ctx)
+		ends = sec.log.Ends(ctx)
 	}
-	for p := range dsv.Partition(sec.rep.Partitions()) {
-		err := sec.rep.Health().CanRead(p)
+	for p := range dsv.Partition(sec.parts.Count()) {
+		err := sec.health.CanRead(p)
 		if err == nil && o.Consistency != dsv.Local {
 			err = sec.waitEnd(ctx, p, ends)
 		}

@@ -26,7 +26,11 @@ var (
 
 // Logins issues, describes, renews and revokes short-lived tokens: those of logins, and children of other tokens.
 type Logins struct {
-	rep          *replica.Replica
+	member    replica.Member
+	health    *health.Monitor
+	parts     *replica.Partitions
+	freshness *replica.Freshness
+
 	authn        *Authenticator
 	loginService *login.Service
 	timeout      time.Duration // of one request
@@ -34,7 +38,11 @@ type Logins struct {
 
 func newLogins(cfg Config, authn *Authenticator) *Logins {
 	return &Logins{
-		rep:          cfg.Replica,
+		member:    cfg.Member,
+		health:    cfg.Health,
+		parts:     cfg.Partitions,
+		freshness: cfg.Freshness,
+
 		authn:        authn,
 		loginService: cfg.Logins,
 		timeout:      cfg.Timeout,
@@ -45,14 +53,14 @@ func newLogins(cfg Config, authn *Authenticator) *Logins {
 // result still names issuer, binding and caller, as far as they are known.
 func (lg *Logins) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Login, err error) {
 	defer func() { describeLogin(ctx, "jwt", l, err) }()
-	if err := cmp.Or(lg.rep.Health().CanAuthenticate(), lg.checkLoginLevel()); err != nil {
+	if err := cmp.Or(lg.health.CanAuthenticate(), lg.checkLoginLevel()); err != nil {
 		return dsv.Login{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, lg.timeout)
 	defer cancel()
 	l, err = lg.loginService.Login(ctx, q)
 	if err != nil {
-		return l, cmp.Or(lg.rep.Health().Refusal(health.TokensUnread), err)
+		return l, cmp.Or(lg.health.Refusal(health.TokensUnread), err)
 	}
 	return l, nil
 }
@@ -86,7 +94,7 @@ func (lg *Logins) RevokeSelf(ctx context.Context, s *Session) error {
 }
 
 func (lg *Logins) checkLoginLevel() error {
-	if lg.rep.Config().Level < auth.PolicyLevel {
+	if lg.parts.Config().Level < auth.PolicyLevel {
 		return errLoginLevel
 	}
 	return nil

@@ -31,7 +31,7 @@ func (sec *Secrets) readMetadata(
 	}
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	p := sec.rep.PartitionOf(path.NS)
+	p := sec.parts.PartitionOf(path.NS)
 	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err != nil {
 		return out, err
@@ -39,7 +39,7 @@ func (sec *Secrets) readMetadata(
 	lookup := func(tx store.Txn) (match, error) {
 		row, _, err := meta.LookupSecret(tx, p, path)
 		if err != nil || !meta.Exists(row) {
-			return match{err: whereabouts{sec.rep, s}.notFound(tx, path)}, err
+			return match{err: whereabouts{sec.db, sec.parts, s}.notFound(tx, path)}, err
 		}
 		out, err = sec.metadataOf(tx, path, row)
 		if err == nil && also != nil {
@@ -52,13 +52,13 @@ func (sec *Secrets) readMetadata(
 		return dsv.Metadata{}, err
 	}
 	out.Position = r.position
-	out.Level = sec.rep.ConfigOf(p).Level
+	out.Level = sec.parts.ConfigOf(p).Level
 	return out, nil
 }
 
 func (sec *Secrets) metadataOf(tx store.Txn, path dsv.Path, row *metapb.SecretRow) (dsv.Metadata, error) {
-	p := sec.rep.PartitionOf(path.NS)
-	inherited, err := meta.EffectiveLimits(tx, sec.rep.Partitions(), path.NS)
+	p := sec.parts.PartitionOf(path.NS)
+	inherited, err := meta.EffectiveLimits(tx, sec.parts.Count(), path.NS)
 	if err != nil {
 		return dsv.Metadata{}, err
 	}
@@ -102,7 +102,7 @@ func (sec *Secrets) limitTTL(v meta.Version) int64 {
 	if v.Expires == 0 || len(v.Intervals) == 0 {
 		return 0
 	}
-	inherited, _ := sec.rep.Shards().InheritedLimits(v.Path.NS) // Without them, the expiry counts as the writer's own.
+	inherited, _ := sec.shards.InheritedLimits(v.Path.NS) // Without them, the expiry counts as the writer's own.
 	ttl := int64(meta.CombineLimits(v.Limits, inherited).GetTtlS())
 	if v.Expires != v.Intervals[len(v.Intervals)-1].From+ttl*dsv.MicrosPerSecond {
 		return 0
@@ -115,7 +115,7 @@ func (sec *Secrets) withLabels(lookup func(store.Txn) (match, error)) func(store
 	return func(tx store.Txn) (match, error) {
 		m, err := lookup(tx)
 		if err == nil && m.version.Labeled {
-			m.labels, err = meta.LookupLabels(tx, sec.rep.PartitionOf(m.version.Path.NS), m.version.Path)
+			m.labels, err = meta.LookupLabels(tx, sec.parts.PartitionOf(m.version.Path.NS), m.version.Path)
 		}
 		return m, err
 	}
@@ -126,7 +126,7 @@ func (sec *Secrets) written(req *txn.Request, st meta.TxStatus, tx dsv.TxID, pos
 	out := request.Results(req.NS, st, tx, pos)
 	if len(out) == 1 && st.Results[0].GetLabeled() {
 		// The write has taken effect, so it must not fail if the labels cannot be read.
-		out[0].Labels, _ = replica.Read(sec.rep, func(tx store.Txn) (dsv.Labels, error) {
+		out[0].Labels, _ = replica.Read(sec.db, func(tx store.Txn) (dsv.Labels, error) {
 			return meta.LookupLabels(tx, pos.Partition, dsv.Path{NS: req.NS, Key: req.Ops[0].Key})
 		})
 	}
@@ -148,7 +148,7 @@ func (sec *Secrets) Limits(
 	}
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	fresh, err := sec.waitFresh(ctx, sec.rep.PartitionOf(ns), o.Consistency, o.MinPosition)
+	fresh, err := sec.waitFresh(ctx, sec.parts.PartitionOf(ns), o.Consistency, o.MinPosition)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
@@ -161,16 +161,16 @@ func (sec *Secrets) Limits(
 
 // appliedLimits returns the limits of a namespace from this node's state, which has reached pos.
 func (sec *Secrets) appliedLimits(ns dsv.Namespace, pos dsv.Position) (dsv.NamespaceLimits, error) {
-	return replica.Read(sec.rep, func(tx store.Txn) (dsv.NamespaceLimits, error) {
+	return replica.Read(sec.db, func(tx store.Txn) (dsv.NamespaceLimits, error) {
 		own, err := meta.LookupLimits(tx, pos.Partition, ns)
 		if err != nil {
 			return dsv.NamespaceLimits{}, err
 		}
-		all, err := meta.EffectiveLimits(tx, sec.rep.Partitions(), ns)
+		all, err := meta.EffectiveLimits(tx, sec.parts.Count(), ns)
 		if err != nil {
 			return dsv.NamespaceLimits{}, err
 		}
-		lock, err := meta.LockOver(tx, sec.rep.Partitions(), ns)
+		lock, err := meta.LockOver(tx, sec.parts.Count(), ns)
 		return dsv.NamespaceLimits{
 			Namespace: ns.String(),
 			Limits:    limitsOf(own),

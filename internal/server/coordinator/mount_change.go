@@ -175,9 +175,9 @@ func (t *MountTable) awaitMembers(ctx context.Context, p dsv.Partition) {
 	const pause = 10 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, settingWait)
 	defer cancel()
-	applied := dsv.Position{Partition: p, Offset: t.rep.Applied(p)}
-	lists.AtOnce(t.rep.Config().Members, func(_ int, member dsv.NodeID) {
-		for member != t.rep.Node() && ctx.Err() == nil && t.isBehind(ctx, member, applied) {
+	applied := dsv.Position{Partition: p, Offset: t.parts.Applied(p)}
+	lists.AtOnce(t.parts.Config().Members, func(_ int, member dsv.NodeID) {
+		for member != t.member.Node && ctx.Err() == nil && t.isBehind(ctx, member, applied) {
 			sleep.For(ctx, pause)
 		}
 	})

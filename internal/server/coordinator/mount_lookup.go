@@ -54,22 +54,22 @@ func pathOfMount(row *metapb.Mount) dsv.Namespace {
 }
 
 func (t *MountTable) mountPartition(ns dsv.Namespace) dsv.Partition {
-	return t.rep.PartitionOf(meta.MountHome(ns))
+	return t.parts.PartitionOf(meta.MountHome(ns))
 }
 
 func (t *MountTable) hasMountLevel(ns dsv.Namespace) bool {
-	return t.rep.ConfigOf(t.mountPartition(ns)).Level >= meta.MountLevel
+	return t.parts.ConfigOf(t.mountPartition(ns)).Level >= meta.MountLevel
 }
 
 // AppliedMount returns the enabled mount in which a namespace lies as far as this node knows, or the zero Mount.
 // It authorizes nobody, and asks no other node.
 func (t *MountTable) AppliedMount(ns dsv.Namespace) (dsv.Mount, error) {
 	p := t.mountPartition(ns)
-	applied := t.rep.Applied(p) // This comes first, so that the snapshot is at least as new.
+	applied := t.parts.Applied(p) // This comes first, so that the snapshot is at least as new.
 	if cached, ok := t.cache.Peek(ns); ok && cached.applied == applied {
 		return cached.mount, nil
 	}
-	row, err := replica.Read(t.rep, func(tx store.Txn) (*metapb.Mount, error) { return meta.EnabledMountOf(tx, p, ns) })
+	row, err := replica.Read(t.db, func(tx store.Txn) (*metapb.Mount, error) { return meta.EnabledMountOf(tx, p, ns) })
 	if err == nil {
 		t.cache.Add(ns, cachedMount{applied, mountOf(row)})
 	}
@@ -115,14 +115,14 @@ func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, how d
 	if err != nil {
 		return nil, err
 	}
-	if err := t.rep.CheckIsolation(); err != nil {
+	if err := t.freshness.CheckIsolation(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := t.rows.deadline(ctx)
 	defer cancel()
 	var ends map[dsv.Partition]int64
 	if how != dsv.Local {
-		ends = t.rep.Log().Ends(ctx)
+		ends = t.log.Ends(ctx)
 	}
 	mounts := []dsv.Mount{}
 	add := func(row *metapb.Mount) error {
@@ -132,11 +132,11 @@ func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, how d
 		mounts = append(mounts, mountOf(row))
 		return s.Reserve(mountBytes + 3*(len(row.GetPath())+len(row.GetDescription())))
 	}
-	for p := range dsv.Partition(t.rep.Partitions()) {
+	for p := range dsv.Partition(t.parts.Count()) {
 		if tree != auth.Everything && p != t.mountPartition(tree.Namespace()) {
 			continue
 		}
-		err := t.rep.Health().CanRead(p)
+		err := t.health.CanRead(p)
 		if err == nil && how != dsv.Local {
 			err = t.rows.waitEnd(ctx, p, ends)
 		}

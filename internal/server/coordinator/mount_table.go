@@ -7,7 +7,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/parse"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/txn"
@@ -16,7 +18,14 @@ import (
 
 // MountTable finds, enables, tunes and disables the mounts of Vault's clients.
 type MountTable struct {
-	rep     *replica.Replica
+	member    replica.Member
+	log       *commitlog.Log
+	health    *health.Monitor
+	db        *replica.Database
+	parts     *replica.Partitions
+	shards    *replica.Shards
+	freshness *replica.Freshness
+
 	peers   *peer.Peers
 	rows    mountRows
 	secrets mountContents
@@ -47,7 +56,14 @@ type mountContents interface {
 func newMountTable(cfg Config, secrets *Secrets) *MountTable {
 	cache, _ := lru.New[dsv.Namespace, cachedMount](maxCachedMounts) // It fails only without a size.
 	return &MountTable{
-		rep:     cfg.Replica,
+		member:    cfg.Member,
+		log:       cfg.Log,
+		health:    cfg.Health,
+		db:        cfg.Database,
+		parts:     cfg.Partitions,
+		shards:    cfg.Shards,
+		freshness: cfg.Freshness,
+
 		peers:   cfg.Peers,
 		rows:    secrets,
 		secrets: secrets,

@@ -22,10 +22,10 @@ var errOutcomeForgotten = dsv.E(dsv.KindGone, dsv.CodeForgotten,
 func (sec *Secrets) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.Outcome, error) {
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	if int(t.Partition) >= sec.rep.Partitions() {
+	if int(t.Partition) >= sec.parts.Count() {
 		return dsv.Outcome{}, dsv.Invalid("operation", "is not an operation id of this cluster")
 	}
-	if err := sec.rep.Health().CanRead(t.Partition); err != nil {
+	if err := sec.health.CanRead(t.Partition); err != nil {
 		return dsv.Outcome{}, err
 	}
 	st, err := sec.lookupTx(t)
@@ -77,5 +77,5 @@ func (s *Session) mayHaveWritten(st meta.TxStatus) bool {
 }
 
 func (sec *Secrets) lookupTx(t dsv.TxID) (meta.TxStatus, error) {
-	return replica.Read(sec.rep, func(tx store.Txn) (meta.TxStatus, error) { return meta.LookupTx(tx, t) })
+	return replica.Read(sec.db, func(tx store.Txn) (meta.TxStatus, error) { return meta.LookupTx(tx, t) })
 }

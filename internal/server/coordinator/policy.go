@@ -19,7 +19,7 @@ func (a *AccessAdmin) ListPolicy(_ context.Context, s *Session, after string) (_
 	if err := a.admit(s, 4*policyPageSize); err != nil {
 		return dsv.Policy{}, "", err
 	}
-	policy := a.rep.Tokens().Policy()
+	policy := a.parts.Tokens().Policy()
 	list := dsv.Policy{Roles: []dsv.Role{}, Issuers: []dsv.Issuer{}, Bindings: []dsv.Binding{}}
 	page := &policyPage{after: after}
 	// The cursors ascend, because a blank sorts before every character of a name.
@@ -64,24 +64,24 @@ func addToPage[T any](page *policyPage, list *[]T, cursor string, describe func(
 
 // HasIssuer reports whether this node knows an issuer of that name. A refused login tells anybody as much.
 func (a *AccessAdmin) HasIssuer(name string) bool {
-	return a.rep.Tokens().Policy().IssuerNamed(name) != nil
+	return a.parts.Tokens().Policy().IssuerNamed(name) != nil
 }
 
 // HasEndToEndIssuer reports whether JWTs with these claims are for an end-to-end issuer. A refused login tells anybody
 // as much.
 func (a *AccessAdmin) HasEndToEndIssuer(iss, audience string) (bool, error) {
-	if err := a.rep.Health().CanAuthenticate(); err != nil {
+	if err := a.health.CanAuthenticate(); err != nil {
 		return false, err
 	}
-	for _, i := range a.rep.Tokens().Policy().Issuers() {
+	for _, i := range a.parts.Tokens().Policy().Issuers() {
 		if i.EndToEnd && i.Issuer == iss && i.Audience == audience {
 			return true, nil
 		}
 	}
-	return false, a.rep.Health().Refusal(health.TokensUnread)
+	return false, a.health.Refusal(health.TokensUnread)
 }
 
 // HasBinding reports whether this node knows a binding. Nobody may learn that before a JWT's signature is verified.
 func (a *AccessAdmin) HasBinding(issuer, name string) bool {
-	return a.rep.Tokens().Policy().BindingNamed(issuer, name) != nil
+	return a.parts.Tokens().Policy().BindingNamed(issuer, name) != nil
 }

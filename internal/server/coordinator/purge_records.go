@@ -28,8 +28,8 @@ func (sec *Secrets) runWithRecords(
 	}
 	written, position, err := sec.transact(ctx, s, req, compare)
 	if err != nil && dsv.KindOf(err) == dsv.KindNotFound && sec.purgesRecordsAgain(s, req.NS, ops) {
-		p := sec.rep.PartitionOf(req.NS)
-		position = dsv.Position{Partition: p, Offset: sec.rep.Applied(p)}
+		p := sec.parts.PartitionOf(req.NS)
+		position = dsv.Position{Partition: p, Offset: sec.parts.Applied(p)}
 		written = lists.Map(ops, func(op dsv.Op) dsv.Written {
 			return dsv.Written{Namespace: req.NS.String(), Key: op.Key.String(), Unchanged: true, Position: position}
 		})
@@ -44,12 +44,12 @@ func (sec *Secrets) runWithRecords(
 
 // recordOf returns the record that a secret's labels name, and false unless that is attached to it.
 func (sec *Secrets) recordOf(secret dsv.Path) (record dsv.Path, found bool, err error) {
-	err = sec.rep.View(func(tx store.Txn) error {
-		labels, err := meta.LookupLabels(tx, sec.rep.PartitionOf(secret.NS), secret)
+	err = sec.db.View(func(tx store.Txn) error {
+		labels, err := meta.LookupLabels(tx, sec.parts.PartitionOf(secret.NS), secret)
 		if record, found = attachment.RecordOf(secret, labels); !found {
 			return err
 		}
-		owner, isAttached, err := sec.rep.Shards().AttachedTo(tx, record)
+		owner, isAttached, err := sec.shards.AttachedTo(tx, record)
 		found = isAttached && owner == secret
 		return err
 	})
@@ -77,7 +77,7 @@ func (sec *Secrets) recordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (
 		}
 		err = s.Authorize(OnSecret(auth.Destroy, record))
 		if err == nil {
-			err = sec.rep.Shards().CheckUnlocked(record.NS)
+			err = sec.shards.CheckUnlocked(record.NS)
 		}
 		if obstacle := dsv.AsError(err); obstacle != nil {
 			detail := fmt.Sprintf("%s has the passwords of %s and must be purged with it, but %s", record, secret, obstacle.Detail)
@@ -123,9 +123,9 @@ func (sec *Secrets) purgesRecordsAgain(s *Session, ns dsv.Namespace, ops []dsv.O
 		}
 		paths = append(paths, record, secret)
 	}
-	arePurged, err := replica.Read(sec.rep, func(tx store.Txn) (bool, error) {
+	arePurged, err := replica.Read(sec.db, func(tx store.Txn) (bool, error) {
 		for _, path := range paths {
-			absence, err := meta.NewTracker(sec.rep.Partitions()).Absence(tx, path)
+			absence, err := meta.NewTracker(sec.parts.Count()).Absence(tx, path)
 			if err != nil || absence.Gone != dsv.GonePurged {
 				return false, err
 			}

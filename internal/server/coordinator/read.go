@@ -115,21 +115,21 @@ const smallRead = 4 << 10
 
 // read answers a query. With an error that is a 404 or 410, the result has the position.
 func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
-	p := sec.rep.PartitionOf(q.path.NS)
-	err := sec.rep.Health().CanRead(p)
+	p := sec.parts.PartitionOf(q.path.NS)
+	err := sec.health.CanRead(p)
 	if err == nil && q.verb != auth.Read && !q.mounts { // any node answers HEAD alone
-		err = sec.rep.CheckIsolation()
+		err = sec.freshness.CheckIsolation()
 	}
 	if err != nil {
 		return result{}, err
 	}
-	if q.path.Extended() && sec.rep.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
+	if q.path.Extended() && sec.parts.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
 		return result{}, request.ErrLevel
 	}
 	if _, err := sec.authn.reauthorize(ctx, q.by, q.access()); err != nil { // The request may have waited for a position.
 		return result{}, err
 	}
-	holders, err := sec.rep.Holders(q.path.NS)
+	holders, err := sec.parts.Holders(q.path.NS)
 	if err != nil {
 		return result{}, err
 	}
@@ -164,9 +164,9 @@ func (sec *Secrets) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {
 	return &quorumRead{
 		secrets:      sec,
 		q:            q,
-		partition:    sec.rep.PartitionOf(q.path.NS),
+		partition:    sec.parts.PartitionOf(q.path.NS),
 		holders:      holders,
-		k:            sec.rep.Quorum().K,
+		k:            sec.member.Quorum.K,
 		confirmation: confirmation{confirmed: q.fresh, decided: -1, staged: stagedWrites{}},
 		shards:       newCombiner(),
 	}
@@ -182,7 +182,7 @@ func (r *quorumRead) close() {
 
 // look evaluates the query on a new snapshot.
 func (r *quorumRead) look(ctx context.Context) error {
-	r.applied = r.secrets.rep.Applied(r.partition)
+	r.applied = r.secrets.parts.Applied(r.partition)
 	queue := r.q.by.Caller.Account
 	freeScans := 0
 	switch {
@@ -198,7 +198,7 @@ func (r *quorumRead) look(ctx context.Context) error {
 		}
 		r.match, err = r.q.lookup(tx)
 		if err == nil && r.q.value {
-			err = attachmentGuard{r.secrets.rep, r.q.by}.authorize(tx, r.match)
+			err = attachmentGuard{r.secrets.shards, r.q.by}.authorize(tx, r.match)
 		}
 		if err != nil {
 			return err
@@ -258,7 +258,7 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 }
 
 func (r *quorumRead) resultWithValue() (result, error) {
-	value, err := r.shards.combine(r.secrets.rep.Quorum(), r.secrets.rep.ClusterID(), r.q.path, &r.match.version)
+	value, err := r.shards.combine(r.secrets.member.Quorum, r.secrets.member.ClusterID, r.q.path, &r.match.version)
 	if err != nil {
 		return result{}, err
 	}

@@ -38,13 +38,13 @@ type confirmation struct {
 func (r *quorumRead) count(a replica.Answer) {
 	r.replies++
 	r.unnamed = r.unnamed || len(a.Staged) >= replica.MaxStaged
-	r.staged.add(a, r.secrets.rep.Identity().ID())
+	r.staged.add(a, r.secrets.identity.ID())
 }
 
 // toleratesLiar reports whether one of the replies may be false: any n-w+2 holders include two that have
 // staged an acknowledged write.
 func (r *quorumRead) toleratesLiar() bool {
-	return r.replies >= len(r.holders)-r.secrets.rep.Quorum().W+2
+	return r.replies >= len(r.holders)-r.secrets.member.Quorum.W+2
 }
 
 // enough reports whether the replies can confirm a state. Where k replies tolerate no false one, as with four
@@ -81,7 +81,7 @@ func (r *quorumRead) confirm(ctx context.Context) error {
 	}
 	r.confirmed = true
 	r.pending = r.pending || !r.toleratesLiar()
-	if simple && r.secrets.rep.Applied(r.partition) == r.applied {
+	if simple && r.secrets.parts.Applied(r.partition) == r.applied {
 		return nil // nothing was applied since the lookup
 	}
 	return r.lookAgain(ctx)
@@ -97,8 +97,8 @@ func (r *quorumRead) settle(ctx context.Context) error {
 		clear(r.staged)
 	}
 	// A partition that has ended decides nothing more.
-	known := !r.unnamed && (r.secrets.rep.Ended(r.partition) || r.awaitDecisions(ctx))
-	if known && r.secrets.rep.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
+	known := !r.unnamed && (r.secrets.parts.Ended(r.partition) || r.awaitDecisions(ctx))
+	if known && r.secrets.parts.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
 		return nil
 	}
 	return r.barrier(ctx)
@@ -113,7 +113,7 @@ func (r *quorumRead) barrier(ctx context.Context) error {
 	if r.q.purpose == dsv.AuditCompare && !r.confirmed && len(r.staged) > 0 {
 		return errPending
 	}
-	_, err := r.secrets.rep.Barrier(ctx, r.partition)
+	_, err := r.secrets.appender.Barrier(ctx, r.partition)
 	if err != nil {
 		return r.explain(ctx, err)
 	}
@@ -125,7 +125,7 @@ func (r *quorumRead) barrier(ctx context.Context) error {
 
 // limitWait bounds a wait for records. While they come from peers, all waits of a read share pullWait instead.
 func (r *quorumRead) limitWait(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
-	if !r.secrets.rep.Pulling(r.partition) {
+	if !r.secrets.freshness.Pulling(r.partition) {
 		return context.WithTimeout(ctx, limit)
 	}
 	if r.pullUntil.IsZero() {
@@ -138,12 +138,12 @@ func (r *quorumRead) limitWait(ctx context.Context, limit time.Duration) (contex
 // does not wait long, because a holder may name an offset that no log has: a barrier proves as
 // much.
 func (r *quorumRead) waitDecided(ctx context.Context) error {
-	if r.secrets.rep.Applied(r.partition) >= r.decided {
+	if r.secrets.parts.Applied(r.partition) >= r.decided {
 		return nil
 	}
 	short, cancel := r.limitWait(ctx, appliedWait)
 	defer cancel()
-	err := r.secrets.rep.WaitApplied(short, dsv.Position{Partition: r.partition, Offset: r.decided})
+	err := r.secrets.parts.WaitApplied(short, dsv.Position{Partition: r.partition, Offset: r.decided})
 	switch {
 	case err == nil, errors.Is(err, replica.ErrStopped):
 		return err
@@ -171,11 +171,11 @@ func (r *quorumRead) awaitDecisions(ctx context.Context) bool {
 
 func (r *quorumRead) awaitDecision(ctx context.Context, t dsv.TxID) bool {
 	for {
-		next := dsv.Position{Partition: r.partition, Offset: r.secrets.rep.Applied(r.partition) + 1}
+		next := dsv.Position{Partition: r.partition, Offset: r.secrets.parts.Applied(r.partition) + 1}
 		if s, err := r.secrets.lookupTx(t); err != nil || s.State != meta.TxNone {
 			return err == nil
 		}
-		if ctx.Err() != nil || r.secrets.rep.WaitApplied(ctx, next) != nil {
+		if ctx.Err() != nil || r.secrets.parts.WaitApplied(ctx, next) != nil {
 			return false
 		}
 	}

@@ -16,7 +16,7 @@ func (r *quorumRead) ask(ctx context.Context) {
 	r.close() // the round before, if there was one
 	r.recordFetch(nil)
 	clear(r.shards.states)
-	r.ownersChangedAt = r.secrets.rep.Head(r.partition).OwnersChangedAt
+	r.ownersChangedAt = r.secrets.parts.Head(r.partition).OwnersChangedAt
 	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed, Next: max(r.applied+1, 0), Mounts: r.q.mounts}
 	req.Describe = !r.confirmed && (r.q.version > 0 || r.q.path.Key.IsZero())
 	if r.wantsValue() {
@@ -31,7 +31,7 @@ func (r *quorumRead) ask(ctx context.Context) {
 	if len(had) < len(r.holders) && !r.match.shareSet().IsZero() {
 		r.gathering.Prefer(func(rank int) bool { return !slices.Contains(had, uint32(rank)) })
 	}
-	if r.confirmed || len(r.holders)-r.secrets.rep.Quorum().W+2 <= r.k {
+	if r.confirmed || len(r.holders)-r.secrets.member.Quorum.W+2 <= r.k {
 		r.gathering.Start(r.k)
 	} else {
 		r.gathering.More(r.k + 1) // k replies would tolerate no false one.
@@ -68,7 +68,7 @@ func (r *quorumRead) take(reply peer.Reply) {
 	if !r.confirmed {
 		r.count(answer)
 	}
-	found := r.shards.add(r.secrets.rep.Quorum(), &r.match.version, reply.Rank, answer.State, answer.Shard)
+	found := r.shards.add(r.secrets.member.Quorum, &r.match.version, reply.Rank, answer.State, answer.Shard)
 	if found != answer.State {
 		r.secrets.warnOfShard(reply.Node, r.q.path)
 	}
@@ -88,7 +88,7 @@ func (sec *Secrets) warnOfShard(holder dsv.NodeID, path dsv.Path) {
 // further than this node has applied, or why the holder failed.
 func (r *quorumRead) accept(reply peer.Reply) bool {
 	answer := reply.Answer
-	newerLog := max(answer.Decided, answer.OwnersChangedAt) >= r.secrets.rep.Log().First()+dsv.LogPlaces
+	newerLog := max(answer.Decided, answer.OwnersChangedAt) >= r.secrets.log.First()+dsv.LogPlaces
 	if newerLog {
 		r.ahead = errOldLog
 	} else {
@@ -99,7 +99,7 @@ func (r *quorumRead) accept(reply peer.Reply) bool {
 		}
 	}
 	if reply.Err == nil {
-		if r.confirmed || !newerLog && r.secrets.rep.CurrentStore(r.partition, reply.Node, answer.Store) {
+		if r.confirmed || !newerLog && r.secrets.parts.CurrentStore(r.partition, reply.Node, answer.Store) {
 			return true
 		}
 	}

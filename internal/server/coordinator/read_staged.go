@@ -64,7 +64,7 @@ func (r *quorumRead) unaffected(path dsv.Path, number uint64, staged stagedWrite
 	if number == 0 || len(staged) == 0 {
 		return false
 	}
-	stays, err := replica.Read(r.secrets.rep, func(tx store.Txn) (bool, error) {
+	stays, err := replica.Read(r.secrets.db, func(tx store.Txn) (bool, error) {
 		secret, _, err := meta.LookupSecret(tx, r.partition, path)
 		if err != nil || number >= meta.LastPublic(secret) {
 			return false, err
@@ -90,11 +90,11 @@ func (r *quorumRead) unaffected(path dsv.Path, number uint64, staged stagedWrite
 func (r *quorumRead) countOwn() (skipped bool) {
 	keys := r.q.onlyKeys
 	if len(keys) == 0 {
-		r.count(r.secrets.rep.Shards().Undecided(replica.FetchRequest{Path: r.q.path, Mounts: r.q.mounts, Describe: true}))
+		r.count(r.secrets.shards.Undecided(replica.FetchRequest{Path: r.q.path, Mounts: r.q.mounts, Describe: true}))
 	}
 	for i, key := range keys {
 		path := dsv.Path{NS: r.q.path.NS, Key: key}
-		own := r.secrets.rep.Shards().Undecided(replica.FetchRequest{Path: path, Describe: true})
+		own := r.secrets.shards.Undecided(replica.FetchRequest{Path: path, Describe: true})
 		if i < len(r.q.onlyVersions) {
 			staged := stagedWrites{}
 			staged.add(own, own.Store)
@@ -126,8 +126,8 @@ func (r *quorumRead) explain(ctx context.Context, err error) error {
 		return err
 	}
 	e := *dsv.AsError(err)
-	writes, _ := replica.Read(r.secrets.rep, r.staged.undecided) // Without them, the text is only less exact.
-	if len(writes) == 0 || r.secrets.rep.Applied(r.partition) < r.decided {
+	writes, _ := replica.Read(r.secrets.db, r.staged.undecided) // Without them, the text is only less exact.
+	if len(writes) == 0 || r.secrets.parts.Applied(r.partition) < r.decided {
 		e.Detail = mayLackState
 		return &e
 	}
@@ -135,7 +135,7 @@ func (r *quorumRead) explain(ctx context.Context, err error) error {
 	if key := r.blockingKey(ctx, writes); !key.IsZero() {
 		target = key.String()
 	}
-	if r.secrets.rep.Pulling(r.partition) {
+	if r.secrets.freshness.Pulling(r.partition) {
 		e.Detail = "this node does not reach the log, and a write to " + target + " is undecided. Use another node"
 		return &e
 	}

@@ -24,7 +24,7 @@ func Unauthenticated(cause string) *dsv.Error {
 // ExplainRefusal says why Authenticate has refused a token. Only who has the whole token learns what became of it.
 // So the answer does not tell whether an id exists.
 func (au *Authenticator) ExplainRefusal(token dsv.Secret) string {
-	signer, err := auth.ParseSigner(au.rep.ClusterID(), token.Reveal())
+	signer, err := auth.ParseSigner(au.member.ClusterID, token.Reveal())
 	switch {
 	case err != nil && bytes.HasPrefix(token.Reveal(), []byte("eyJ")):
 		return "this is a JWT and no token: log in with it to get one"
@@ -51,7 +51,7 @@ func (au *Authenticator) explainSigner(signer *auth.Signer) string {
 	case chain != nil && chain.Pass != nil:
 		return "too few of the nodes that signed this login are still in the cluster, or it is not genuine: log in again"
 	}
-	root, _ := replica.Read(au.rep, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
+	root, _ := replica.Read(au.db, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
 	switch {
 	case !au.loginService.IsGenuine(signer, auth.TokenKey(root)):
 		return unknownToken
@@ -60,7 +60,7 @@ func (au *Authenticator) explainSigner(signer *auth.Signer) string {
 	case chain != nil:
 		return "the token was revoked, or one that it was made from: get a new one"
 	}
-	revoked, _ := replica.Read(au.rep, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, signer.ID) })
+	revoked, _ := replica.Read(au.db, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, signer.ID) })
 	if revoked == nil {
 		return "the token has only just reached this node: try again"
 	}

@@ -26,7 +26,7 @@ func (sec *Secrets) repeat(
 	ctx context.Context, s *Session, req *txn.Request, first dsv.TxID,
 ) ([]dsv.Written, dsv.Position, error) {
 	st, err := sec.lookupTx(first)
-	if err = cmp.Or(sec.rep.Health().CanRead(first.Partition), err); err != nil { // The log may have lost that outcome.
+	if err = cmp.Or(sec.health.CanRead(first.Partition), err); err != nil { // The log may have lost that outcome.
 		return nil, dsv.Position{}, err
 	}
 	stored := func(path dsv.Path, version uint64) (dsv.Secret, error) {

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/base/limit"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/txn"
@@ -15,7 +17,18 @@ import (
 // Secrets reads, lists and writes secrets and their metadata. The other parts of a gateway that need the data of a
 // namespace read it through Secrets, so that every read is confirmed by the same protocol.
 type Secrets struct {
-	rep     *replica.Replica
+	member    replica.Member
+	log       *commitlog.Log
+	health    *health.Monitor
+	db        *replica.Database
+	parts     *replica.Partitions
+	appender  *replica.Appender
+	shards    *replica.Shards
+	identity  *replica.StoreIdentity
+	sync      *replica.SyncMonitor
+	freshness *replica.Freshness
+	clock     *replica.LogClock
+
 	authn   *Authenticator
 	peers   *peer.Peers
 	runner  *txn.Runner
@@ -31,7 +44,18 @@ type Secrets struct {
 
 func newSecrets(cfg Config, authn *Authenticator) *Secrets {
 	return &Secrets{
-		rep:     cfg.Replica,
+		member:    cfg.Member,
+		log:       cfg.Log,
+		health:    cfg.Health,
+		db:        cfg.Database,
+		parts:     cfg.Partitions,
+		appender:  cfg.Appender,
+		shards:    cfg.Shards,
+		identity:  cfg.Identity,
+		sync:      cfg.Sync,
+		freshness: cfg.Freshness,
+		clock:     cfg.Clock,
+
 		authn:   authn,
 		peers:   cfg.Peers,
 		runner:  cfg.Runner,

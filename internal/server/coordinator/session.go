@@ -27,7 +27,9 @@ type Session struct {
 
 	level uint32 // of the cluster, which decides the form of accessors
 
-	rep *replica.Replica // tells which names of a search the trail may keep
+	// These tell which names of a search the trail may keep.
+	db    *replica.Database
+	parts *replica.Partitions
 }
 
 // Reserve announces that an answer is about to take so many bytes of memory. It fails if the caller's quota

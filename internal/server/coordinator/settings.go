@@ -14,7 +14,7 @@ import (
 )
 
 // SettingScope returns what settings have to be signed for. It needs no token, as all tokens may be lost.
-func (a *AccessAdmin) SettingScope() (dsv.SettingScope, error) { return a.rep.SettingScope() }
+func (a *AccessAdmin) SettingScope() (dsv.SettingScope, error) { return a.settings.SettingScope() }
 
 // settingWait is how long PutSetting waits for members that answer and have not applied the
 // setting.
@@ -34,21 +34,21 @@ func (a *AccessAdmin) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 		Author:    q.Author,
 		Signature: q.Signature,
 	}
-	revision, stray, err := a.rep.PutSetting(ctx, set)
+	revision, stray, err := a.settings.PutSetting(ctx, set)
 	a.describeSetting(ctx, set, err)
 	if err != nil {
 		return dsv.SettingApplied{}, request.WithOp(err, q.Type, "")
 	}
 	ctx, stop := context.WithTimeout(ctx, settingWait)
 	defer stop()
-	members := append([]dsv.NodeID{}, a.rep.Config().Members...) // sorted
+	members := append([]dsv.NodeID{}, a.parts.Config().Members...) // sorted
 	lists.AtOnce(members, func(i int, m dsv.NodeID) {
-		if m == a.rep.Node() || a.hasSettings(ctx, m, revision) {
+		if m == a.member.Node || a.hasSettings(ctx, m, revision) {
 			members[i] = ""
 		}
 	})
 	out := dsv.SettingApplied{Missing: slices.DeleteFunc(members, func(m dsv.NodeID) bool { return m == "" })}
-	out.K = a.rep.Quorum().K
+	out.K = a.member.Quorum.K
 	if stray {
 		detail := "no token has this id, and none can be made with it from now on"
 		if len(out.Missing) > 0 {

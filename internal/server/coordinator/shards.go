@@ -26,7 +26,7 @@ func (sec *Secrets) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.
 	}
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
-	holders, err := sec.rep.Holders(path.NS)
+	holders, err := sec.parts.Holders(path.NS)
 	if err != nil {
 		return out, err
 	}
@@ -52,7 +52,7 @@ func (sec *Secrets) shardsOf(
 ) dsv.VersionShards {
 	out := dsv.VersionShards{Version: v.Public(), ShareSet: v.ShareSet.String()}
 	// No shard is sent, but each holder decrypts its own, so the probe counts like a read.
-	release, err := acquireTransit(ctx, &sec.reads, s, int64(v.PaddedSize/sec.rep.Quorum().K))
+	release, err := acquireTransit(ctx, &sec.reads, s, int64(v.PaddedSize/sec.member.Quorum.K))
 	if err == nil {
 		defer release()
 	}
@@ -84,12 +84,12 @@ func (sec *Secrets) shardsOf(
 
 // probeOwn returns the state of this node's shard for an end-to-end client.
 func (sec *Secrets) probeOwn(ctx context.Context, probe replica.FetchRequest, holders []dsv.NodeID) dsv.HolderShard {
-	own := dsv.HolderShard{Node: sec.rep.Node(), Rank: slices.Index(holders, sec.rep.Node()), State: state.ShardNotAsked.String()}
+	own := dsv.HolderShard{Node: sec.member.Node, Rank: slices.Index(holders, sec.member.Node), State: state.ShardNotAsked.String()}
 	if ctx.Err() != nil {
 		return own
 	}
 	probe.EndToEnd = true
-	if answer, err := sec.rep.Shards().Fetch(ctx, probe); err == nil {
+	if answer, err := sec.shards.Fetch(ctx, probe); err == nil {
 		own.State = answer.State.String()
 	}
 	return own

@@ -9,8 +9,10 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -25,7 +27,13 @@ var errPositionGone = dsv.E(dsv.KindGone, dsv.CodeForgotten,
 
 // Watcher reports which secrets have changed in a namespace, or in a tree of namespaces. It reads no value.
 type Watcher struct {
-	rep     *replica.Replica
+	log       *commitlog.Log
+	health    *health.Monitor
+	db        *replica.Database
+	parts     *replica.Partitions
+	notifier  *replica.Notifier
+	freshness *replica.Freshness
+
 	authn   *Authenticator
 	secrets *Secrets
 	timeout time.Duration // of one request
@@ -33,7 +41,13 @@ type Watcher struct {
 
 func newWatcher(cfg Config, authn *Authenticator, secrets *Secrets) *Watcher {
 	return &Watcher{
-		rep:     cfg.Replica,
+		log:       cfg.Log,
+		health:    cfg.Health,
+		db:        cfg.Database,
+		parts:     cfg.Partitions,
+		notifier:  cfg.Notifier,
+		freshness: cfg.Freshness,
+
 		authn:   authn,
 		secrets: secrets,
 		timeout: cfg.Timeout,
@@ -64,7 +78,7 @@ func (wt *Watcher) Watch(
 	}
 	ctx, cancel := context.WithTimeout(ctx, wt.timeout)
 	defer cancel()
-	p := wt.rep.PartitionOf(ns)
+	p := wt.parts.PartitionOf(ns)
 	out.Changes = []dsv.Name{}
 	told := cmp.Or(request.Micros(asOf), time.Now().UnixMicro())
 	out.AsOf = dsv.TimeOf(told)
@@ -72,13 +86,13 @@ func (wt *Watcher) Watch(
 		out.Position, err = wt.presentPosition(ctx, s, ns)
 		return out, err
 	}
-	if from.Partition != p || from.Offset < wt.rep.Log().First()-1 {
+	if from.Partition != p || from.Offset < wt.log.First()-1 {
 		return out, errPositionGone
 	}
 	if _, err := wt.secrets.waitFresh(ctx, p, dsv.Local, from); err != nil {
 		return out, err
 	}
-	nextExpiry, err := replica.Read(wt.rep, func(tx store.Txn) (int64, error) { return meta.NextExpiry(tx, p, ns, told) })
+	nextExpiry, err := replica.Read(wt.db, func(tx store.Txn) (int64, error) { return meta.NextExpiry(tx, p, ns, told) })
 	if err != nil {
 		return out, err
 	}
@@ -87,17 +101,17 @@ func (wt *Watcher) Watch(
 		if s, err = wt.authn.reauthorize(ctx, s, access); err != nil {
 			return out, err
 		}
-		if wt.rep.Touched(ns) > from.Offset || meta.Expired(nextExpiry, time.Now().UnixMicro()) {
+		if wt.notifier.Touched(ns) > from.Offset || meta.Expired(nextExpiry, time.Now().UnixMicro()) {
 			break
 		}
 		if !time.Now().After(end) {
 			continue
 		}
-		if wt.rep.Lag(p) > 0 || wt.rep.Ended(p) { // Another node may know of more changes.
+		if wt.freshness.Lag(p) > 0 || wt.parts.Ended(p) { // Another node may know of more changes.
 			return out, replica.ErrLogSilent
 		}
 		out.Position = *from
-		return out, wt.rep.CheckIsolation()
+		return out, wt.freshness.CheckIsolation()
 	}
 	now := time.Now().UnixMicro()
 	out.AsOf = dsv.TimeOf(now)

@@ -25,7 +25,7 @@ func (wt *Watcher) WatchTree(ctx context.Context, s *Session, below, cursor stri
 	if err := s.Authorize(w.access); err != nil {
 		return dsv.TreeChanges{}, err
 	}
-	if err := wt.rep.CheckIsolation(); err != nil {
+	if err := wt.freshness.CheckIsolation(); err != nil {
 		return dsv.TreeChanges{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, wt.timeout)
@@ -60,27 +60,26 @@ type treeChange struct {
 // begin sets the cursor to the end of the log. A node that pulls begins at what it has, and so may also report a
 // change of the moment before.
 func (w *treeWatch) begin(ctx context.Context) error {
-	rep := w.watcher.rep
-	w.cursor = request.TreeCursor{AsOf: time.Now().UnixMicro(), First: rep.Log().First()}
-	ends := rep.Log().Ends(ctx)
-	for p := range dsv.Partition(rep.Partitions()) {
-		if err := rep.Health().CanRead(p); err != nil {
+	w.cursor = request.TreeCursor{AsOf: time.Now().UnixMicro(), First: w.watcher.log.First()}
+	ends := w.watcher.log.Ends(ctx)
+	for p := range dsv.Partition(w.watcher.parts.Count()) {
+		if err := w.watcher.health.CanRead(p); err != nil {
 			return err
 		}
-		if err := w.watcher.secrets.waitEnd(ctx, p, ends); err != nil && !rep.Pulling(p) {
+		if err := w.watcher.secrets.waitEnd(ctx, p, ends); err != nil && !w.watcher.freshness.Pulling(p) {
 			return err
 		}
-		w.cursor.Offsets = append(w.cursor.Offsets, rep.Applied(p))
+		w.cursor.Offsets = append(w.cursor.Offsets, w.watcher.parts.Applied(p))
 	}
 	return nil
 }
 
 // resume waits until this node has reached a cursor, which another node may have returned.
 func (w *treeWatch) resume(ctx context.Context, cursor string) (err error) {
-	if w.cursor, err = request.ParseTreeCursor(cursor, w.watcher.rep.Partitions()); err != nil {
+	if w.cursor, err = request.ParseTreeCursor(cursor, w.watcher.parts.Count()); err != nil {
 		return err
 	}
-	if w.cursor.First < w.watcher.rep.Log().First() {
+	if w.cursor.First < w.watcher.log.First() {
 		return errPositionGone
 	}
 	for p, offset := range w.cursor.Offsets {
@@ -101,12 +100,12 @@ func (w *treeWatch) wait(ctx context.Context) error {
 			return err
 		}
 	}
-	for p := range dsv.Partition(w.watcher.rep.Partitions()) {
-		if w.watcher.rep.Lag(p) > 0 || w.watcher.rep.Ended(p) { // Another node may know of more changes.
+	for p := range dsv.Partition(w.watcher.parts.Count()) {
+		if w.watcher.freshness.Lag(p) > 0 || w.watcher.parts.Ended(p) { // Another node may know of more changes.
 			return replica.ErrLogSilent
 		}
 	}
-	return w.watcher.rep.CheckIsolation()
+	return w.watcher.freshness.CheckIsolation()
 }
 
 // advance scans each partition that has new records, or an expiry that has come.
@@ -115,11 +114,11 @@ func (w *treeWatch) advance(ctx context.Context) (err error) {
 		return err
 	}
 	now := max(time.Now().UnixMicro(), w.cursor.AsOf)
-	for p := range dsv.Partition(w.watcher.rep.Partitions()) {
-		if err := w.watcher.rep.Health().CanRead(p); err != nil {
+	for p := range dsv.Partition(w.watcher.parts.Count()) {
+		if err := w.watcher.health.CanRead(p); err != nil {
 			return err
 		}
-		applied := w.watcher.rep.Applied(p)
+		applied := w.watcher.parts.Applied(p)
 		if applied <= w.cursor.Offsets[p] && now < w.nextExpiry[p] {
 			continue
 		}
@@ -149,7 +148,7 @@ func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) erro
 		if expiry != 0 {
 			w.nextExpiry[p] = min(w.nextExpiry[p], expiry)
 		}
-		if w.watcher.rep.Touched(ns) <= since && !meta.Expired(expiry, now) {
+		if w.watcher.notifier.Touched(ns) <= since && !meta.Expired(expiry, now) {
 			continue
 		}
 		changed, more, err := meta.List(tx, p, changesQuery(w.s, ns, since, w.cursor.AsOf, now))

@@ -21,7 +21,7 @@ func (sec *Secrets) Write(ctx context.Context, s *Session, ns dsv.Namespace, op 
 	if err := s.CheckWrite(ns, op, m); err != nil {
 		return dsv.Written{}, err
 	}
-	if err := request.CheckPositions(sec.rep.PartitionOf(ns), op); err != nil {
+	if err := request.CheckPositions(sec.parts.PartitionOf(ns), op); err != nil {
 		return dsv.Written{}, err
 	}
 	req := sec.request(s, ns, []dsv.Op{op}, m)
@@ -47,7 +47,7 @@ func (sec *Secrets) Batch(
 	if err := s.CheckBatch(ns, ops, m); err != nil {
 		return dsv.BatchResult{}, err
 	}
-	if err := request.CheckPositions(sec.rep.PartitionOf(ns), ops...); err != nil {
+	if err := request.CheckPositions(sec.parts.PartitionOf(ns), ops...); err != nil {
 		return dsv.BatchResult{}, err
 	}
 	if ops[0].Kind == dsv.OpGet {
@@ -59,7 +59,7 @@ func (sec *Secrets) Batch(
 }
 
 func (sec *Secrets) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) *txn.Request {
-	if sec.rep.ConfigOf(sec.rep.PartitionOf(ns)).Level < meta.ChecksLevel {
+	if sec.parts.ConfigOf(sec.parts.PartitionOf(ns)).Level < meta.ChecksLevel {
 		m.Preconditions = nil
 	}
 	return &txn.Request{Write: request.NewWrite(s.author(), ns, ops, m), Proof: s.proof(0), Sent: new(sync.WaitGroup)}
@@ -82,7 +82,7 @@ func (sec *Secrets) run(
 func (sec *Secrets) transact(
 	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
 ) (_ []dsv.Written, _ dsv.Position, err error) {
-	defer func() { err = whereabouts{sec.rep, s}.explainRejection(&req.Write, err) }()
+	defer func() { err = whereabouts{sec.db, sec.parts, s}.explainRejection(&req.Write, err) }()
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
 	first, known, err := sec.runner.Answered(&req.Write)
@@ -139,7 +139,7 @@ func (sec *Secrets) transact(
 func (sec *Secrets) transitSize(req *txn.Request) int64 {
 	size := int64(0)
 	for _, op := range req.Ops {
-		size += int64(op.Value.Len()*3/2/sec.rep.Quorum().K) + 1<<10 // Padding adds up to a half.
+		size += int64(op.Value.Len()*3/2/sec.member.Quorum.K) + 1<<10 // Padding adds up to a half.
 	}
 	return min(size, maxTransit)
 }
@@ -169,7 +169,7 @@ func (sec *Secrets) unchanged(
 		return meta.Version{}, dsv.Position{}, nil
 	}
 	trims := func() bool {
-		trims, _ := replica.Read(sec.rep, func(tx store.Txn) (bool, error) { return meta.WritesTrim(tx, sec.rep.Partitions(), path) })
+		trims, _ := replica.Read(sec.db, func(tx store.Txn) (bool, error) { return meta.WritesTrim(tx, sec.parts.Count(), path) })
 		return trims // A store that cannot be read fails the write itself.
 	}
 	var got result
@@ -197,7 +197,7 @@ func (sec *Secrets) unchanged(
 	if err != nil || got.pending || !got.value.Equal(op.Value) {
 		return meta.Version{}, got.position, nil
 	}
-	inherited, err := sec.rep.Shards().InheritedLimits(ns)
+	inherited, err := sec.shards.InheritedLimits(ns)
 	if err != nil || !compare.Unchanged(op, request.CurrentOf(got.version, inherited), got.value) {
 		return meta.Version{}, got.position, nil
 	}

@@ -21,17 +21,17 @@ func (s *Service) Child(parent *auth.Signer, link auth.Link) (dsv.Secret, *auth.
 	if chain.Pass != nil {
 		chain = s.withoutDeadEndorsements(*chain)
 	}
-	return chain.Text(secret, s.rep.Quorum().K), chain, nil
+	return chain.Text(secret, s.member.Quorum.K), chain, nil
 }
 
 // withoutDeadEndorsements drops the signatures of replaced stores. A text that has room for only some signatures
 // could otherwise keep those, and lose the ones that count.
 func (s *Service) withoutDeadEndorsements(chain auth.Chain) *auth.Chain {
-	stores := s.rep.SettledStores()
+	stores := s.parts.SettledStores()
 	pass := chain.Pass.Bytes()
 	chain.Endorsements = slices.DeleteFunc(slices.Clone(chain.Endorsements), func(e auth.Endorsement) bool {
 		for _, store := range stores {
-			if e.By(store, s.rep.ClusterID(), pass) {
+			if e.By(store, s.member.ClusterID, pass) {
 				return false
 			}
 		}

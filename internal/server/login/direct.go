@@ -12,7 +12,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/jwt"
-	"github.com/dsvault/dsv/internal/server/peer"
 )
 
 // maxProving is how many proofs from one address a member verifies at a time.
@@ -33,7 +32,7 @@ func (s *Service) Direct(key ed25519.PublicKey, address string) Direct {
 
 // Keys returns the sorted public keys of end-to-end issuers that may have signed a JWT.
 func (d Direct) Keys(ctx context.Context, q direct.Login) ([][]byte, error) {
-	policy := d.s.rep.Tokens().Policy()
+	policy := d.s.parts.Tokens().Policy()
 	a, err := d.applicant(ctx, policy, q, nil)
 	if err != nil {
 		return nil, err
@@ -58,7 +57,7 @@ func (d Direct) Keys(ctx context.Context, q direct.Login) ([][]byte, error) {
 // Terms returns the pass that a JWT is good for. With an error, the result still names issuer, binding and caller, as
 // far as they are known.
 func (d Direct) Terms(ctx context.Context, q direct.Login) (direct.LoginTerms, error) {
-	settings := d.s.rep.Tokens()
+	settings := d.s.parts.Tokens()
 	a, err := d.applicant(ctx, settings.Policy(), q, d.key)
 	if err != nil {
 		return direct.LoginTerms{}, err
@@ -70,7 +69,7 @@ func (d Direct) Terms(ctx context.Context, q direct.Login) (direct.LoginTerms, e
 	pass := bindings.pass(settings.Revision(), [ed25519.PublicKeySize]byte{})
 	pass.EndMicros = 1 // A pass without any end is malformed.
 	stores := map[dsv.NodeID][]byte{}
-	for member, store := range d.s.rep.SettledStores() {
+	for member, store := range d.s.parts.SettledStores() {
 		stores[member] = store[:]
 	}
 	terms := bindings.terms()
@@ -91,10 +90,10 @@ func (d Direct) Endorse(ctx context.Context, q direct.Login) (signature []byte, 
 	if !bytes.Equal(pass.Key[:], d.key) {
 		return nil, l, refusal(dsv.ReasonSignature, "the login token has another key than this connection")
 	}
-	if err := peer.AwaitSettings(ctx, d.s.rep, pass.Settings); err != nil {
+	if err := d.s.parts.AwaitSettings(ctx, pass.Settings); err != nil {
 		return nil, l, err
 	}
-	settings := d.s.rep.Tokens()
+	settings := d.s.parts.Tokens()
 	q.Binding = "" // The pass names the bindings.
 	a, err := d.applicant(ctx, settings.Policy(), q, q.Pass)
 	if err != nil {
@@ -113,7 +112,7 @@ func (d Direct) Endorse(ctx context.Context, q direct.Login) (signature []byte, 
 	if err := checkPass(settings.Policy(), pass, terms, a.jwt, time.Now()); err != nil {
 		return nil, l, withoutClock(err)
 	}
-	return d.s.rep.Identity().Endorse(q.Pass), describePass(settings, terms, pass, a.jwt), nil
+	return d.s.identity.Endorse(q.Pass), describePass(settings, terms, pass, a.jwt), nil
 }
 
 // applicant reads a request whose proof counts only if it was made for boundTo.
@@ -137,7 +136,7 @@ func (d Direct) applicant(ctx context.Context, policy *auth.Policy, q direct.Log
 			return nil, errBusy
 		}
 		defer release()
-		if !key.VerifyProof(t, q.Proof, jwt.Context{Cluster: d.s.rep.ClusterID(), Pass: boundTo}) {
+		if !key.VerifyProof(t, q.Proof, jwt.Context{Cluster: d.s.member.ClusterID, Pass: boundTo}) {
 			return nil, refusal(dsv.ReasonSignature, "the client does not prove to have the JWT's signature")
 		}
 		return key, nil

@@ -8,7 +8,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/jwt"
-	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -22,10 +21,10 @@ func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endor
 	if err != nil {
 		return nil, err
 	}
-	if err := peer.AwaitSettings(ctx, s.rep, pass.Settings); err != nil {
+	if err := s.parts.AwaitSettings(ctx, pass.Settings); err != nil {
 		return nil, err
 	}
-	settings := s.rep.Tokens()
+	settings := s.parts.Tokens()
 	terms, err := s.termsOf(settings, pass)
 	if err != nil {
 		return nil, err
@@ -50,10 +49,10 @@ func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endor
 		return nil, errBusy
 	}
 	defer release()
-	if !key.VerifyProof(t, q.GetProof(), jwt.Context{Cluster: s.rep.ClusterID(), Pass: q.GetPass()}) {
+	if !key.VerifyProof(t, q.GetProof(), jwt.Context{Cluster: s.member.ClusterID, Pass: q.GetPass()}) {
 		return nil, refusal(dsv.ReasonSignature, "%s does not prove to have the JWT's signature", gateway)
 	}
-	return &wire.Endorsement{Signature: s.rep.Identity().Endorse(q.GetPass())}, nil
+	return &wire.Endorsement{Signature: s.identity.Endorse(q.GetPass())}, nil
 }
 
 var errTermsChanged = refusal(dsv.ReasonUnknownBinding, "the binding, its issuer or its role has changed")
@@ -64,7 +63,7 @@ func (s *Service) termsOf(settings *auth.TokenSet, pass *auth.Pass) (auth.Terms,
 	if !ok {
 		return terms, errTermsChanged
 	}
-	if err := terms.CheckTogether(s.rep.Config().Level); err != nil {
+	if err := terms.CheckTogether(s.parts.Config().Level); err != nil {
 		return terms, refusal(dsv.ReasonAmbiguous, "the bindings of the login token cannot add up: %v", err)
 	}
 	return terms, nil

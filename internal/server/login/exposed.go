@@ -16,7 +16,6 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
@@ -133,13 +132,13 @@ func (s *Service) NoteExposedJWT(ctx context.Context, issuer, name string, until
 func (s *Service) noteExposure(ctx context.Context, e exposure) {
 	s.exposed.writing.Lock()
 	defer s.exposed.writing.Unlock()
-	e.Node = s.rep.Node()
+	e.Node = s.member.Node
 	e.SeenMicros = time.Now().UnixMicro()
 	if !s.wantsExposure(e) {
 		return
 	}
 	s.indexExposure(e)
-	if err := s.rep.PutOwn(context.WithoutCancel(ctx), e.row()); err != nil {
+	if err := s.db.PutOwn(context.WithoutCancel(ctx), e.row()); err != nil {
 		s.logger.Warn("cannot store that an end-to-end credential is exposed, so only other members keep it", "remedy", e.remedy(), "err", err)
 	}
 }
@@ -150,7 +149,7 @@ func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error 
 		return nil
 	}
 	// A token that this node does not know yet would seem to be revoked.
-	if err := peer.AwaitSettings(ctx, s.rep, page.GetSettings()); err != nil {
+	if err := s.parts.AwaitSettings(ctx, page.GetSettings()); err != nil {
 		return err
 	}
 	s.exposed.writing.Lock()
@@ -165,7 +164,7 @@ func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error 
 		if s.hasEnded(e) || !s.wantsExposure(e) {
 			continue
 		}
-		if err := s.rep.PutOwn(ctx, e.row()); err != nil {
+		if err := s.db.PutOwn(ctx, e.row()); err != nil {
 			return err
 		}
 		s.indexExposure(e)
@@ -188,17 +187,17 @@ func (s *Service) hasEnded(e exposure) bool {
 	switch {
 	case e.EndMicros != 0 && time.Now().UnixMicro() >= e.EndMicros:
 		return true
-	case s.rep.Health().CanAuthenticate() != nil:
+	case s.health.CanAuthenticate() != nil:
 		return false
 	case e.chain != nil:
 		_, err := s.callerOf(e.chain)
 		return err != nil
 	case e.Issuer != "":
-		policy := s.rep.Tokens().Policy()
+		policy := s.parts.Tokens().Policy()
 		logout := policy.LogoutOf(e.Issuer, e.Name)
 		return policy.IssuerNamed(e.Issuer) == nil || logout != nil && logout.AtMicros >= e.SeenMicros
 	}
-	return !s.rep.Tokens().Has(e.Token)
+	return !s.parts.Tokens().Has(e.Token)
 }
 
 // Exposed returns a finding for each end-to-end credential that a gateway has seen and that still counts.
@@ -222,7 +221,7 @@ func (s *Service) sweepExposures(ctx context.Context) error {
 		if !s.hasEnded(e) {
 			continue
 		}
-		if err := s.rep.DeleteOwn(ctx, []byte(key)); err != nil {
+		if err := s.db.DeleteOwn(ctx, []byte(key)); err != nil {
 			return err
 		}
 		s.exposed.byKey.Delete(key)

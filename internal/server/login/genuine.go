@@ -10,7 +10,7 @@ import (
 func (s *Service) IsGenuine(signer *auth.Signer, staticKey []byte) bool {
 	rootKey := staticKey
 	if chain := signer.Chain; chain != nil && chain.Pass != nil {
-		k := s.rep.Quorum().K
+		k := s.member.Quorum.K
 		if len(chain.Endorsements) > k+auth.SpareEndorsements {
 			return false
 		}

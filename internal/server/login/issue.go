@@ -19,7 +19,7 @@ const (
 // Login verifies a JWT, and returns a pass that at least k members have signed. The JWT's signature stays on this
 // node. With an error, the result still names issuer, binding and caller, as far as they are known.
 func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error) {
-	settings := s.rep.Tokens()
+	settings := s.parts.Tokens()
 	if err := s.RefuseEndToEndJWT(ctx, q.JWT); err != nil {
 		return dsv.Login{}, err
 	}
@@ -47,10 +47,10 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	defer fresh.Secret.Wipe()
 	pass := bindings.pass(settings.Revision(), fresh.Public())
 	request := &wire.Endorse{Pass: pass.Bytes(), UnsignedJwt: t.Unsigned, Key: first.key.Fingerprint[:]}
-	request.Proof = first.key.Prove(t, signature, jwt.Context{Cluster: s.rep.ClusterID(), Pass: request.Pass})
+	request.Proof = first.key.Prove(t, signature, jwt.Context{Cluster: s.member.ClusterID, Pass: request.Pass})
 	ask := func(ctx context.Context, member dsv.NodeID) (*wire.Endorsement, error) {
-		if member == s.rep.Node() { // This node has verified the JWT itself, and needs no proof.
-			return &wire.Endorsement{Signature: s.rep.Identity().Endorse(request.Pass)}, nil
+		if member == s.member.Node { // This node has verified the JWT itself, and needs no proof.
+			return &wire.Endorsement{Signature: s.identity.Endorse(request.Pass)}, nil
 		}
 		return s.peers.Endorse(ctx, member, request)
 	}
@@ -61,8 +61,8 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 
 	chain := auth.NewChain(auth.Chain{Pass: pass, Endorsements: endorsements})
 	l := describePass(settings, bindings.terms(), pass, t)
-	l.Token = chain.Text(fresh.Secret, s.rep.Quorum().K)
-	l.Accessor = chain.AccessorTextAt(s.rep.Config().Level)
+	l.Token = chain.Text(fresh.Secret, s.member.Quorum.K)
+	l.Accessor = chain.AccessorTextAt(s.parts.Config().Level)
 	l.Expires, l.TTL = Lifetime(pass.EndMicros)
 	return l, nil
 }
@@ -79,16 +79,16 @@ func (s *Service) collectEndorsements(
 	ctx context.Context, verb string, label proof.Label, message []byte,
 	ask func(context.Context, dsv.NodeID) (*wire.Endorsement, error),
 ) ([]auth.Endorsement, error) {
-	stores := s.rep.SettledStores()
-	k := s.rep.Quorum().K
+	stores := s.parts.SettledStores()
+	k := s.member.Quorum.K
 	q := quorum{need: k, want: k + auth.SpareEndorsements, verb: verb}
-	return askAll(ctx, s.rep.Config().Members, q, func(ctx context.Context, member dsv.NodeID) (auth.Endorsement, error) {
+	return askAll(ctx, s.parts.Config().Members, q, func(ctx context.Context, member dsv.NodeID) (auth.Endorsement, error) {
 		answer, err := ask(ctx, member)
 		if err != nil {
 			return auth.Endorsement{}, err
 		}
 		e := auth.NewEndorsement(stores[member], answer.GetSignature())
-		if !e.Signs(stores[member], label, s.rep.ClusterID(), message) {
+		if !e.Signs(stores[member], label, s.member.ClusterID, message) {
 			return auth.Endorsement{}, unavailable("its signature is not one of its active store")
 		}
 		return e, nil

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/dial"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
@@ -35,7 +36,11 @@ var errFetching = errors.New("it has not answered yet")
 // keyring has the keys of the issuers. It fetches them at an issuer's first login and regularly from then on, and
 // keeps the last good set in the store.
 type keyring struct {
-	rep    *replica.Replica
+	member replica.Member
+	health *health.Monitor
+	db     *replica.Database
+	parts  *replica.Partitions
+
 	tasks  *replica.Tasks
 	dialer dial.Func
 	logger *slog.Logger
@@ -62,8 +67,18 @@ type keySource struct {
 	fetching chan struct{} // is closed when the running fetch ends; nil if none runs
 }
 
-func newKeyring(rep *replica.Replica, tasks *replica.Tasks, dialer dial.Func, logger *slog.Logger) *keyring {
-	return &keyring{rep: rep, tasks: tasks, dialer: dialer, logger: logger, sources: map[sourceID]*keySource{}}
+func newKeyring(cfg Config, tasks *replica.Tasks, logger *slog.Logger) *keyring {
+	return &keyring{
+		member: cfg.Member,
+		health: cfg.Health,
+		db:     cfg.Database,
+		parts:  cfg.Partitions,
+
+		tasks:   tasks,
+		dialer:  cfg.Dial,
+		logger:  logger,
+		sources: map[sourceID]*keySource{},
+	}
 }
 
 func (r *keyring) load(tx store.Txn) error {
@@ -102,7 +117,7 @@ func (r *keyring) find(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, s
 	case err != nil && issuer.Keys != "":
 		return nil, refusal(dsv.ReasonKey, "the keys of the issuer %s cannot be used: %v", issuer.Name, err)
 	case err != nil || set == nil:
-		return nil, unavailable("%s cannot get the keys of the issuer %s: %.400v", r.rep.Node(), issuer.Name, err)
+		return nil, unavailable("%s cannot get the keys of the issuer %s: %.400v", r.member.Node, issuer.Name, err)
 	case set.Unusable[t.KeyID] != nil:
 		return nil, refusal(dsv.ReasonKey, "the key %.64q of the issuer %s cannot be used: %v", t.KeyID, issuer.Name, set.Unusable[t.KeyID])
 	}
@@ -204,7 +219,7 @@ func (r *keyring) fetch(ctx context.Context, issuer *auth.Issuer, source *keySou
 
 // save reports whether it has stored a key set. If not, the next fetch tries again.
 func (r *keyring) save(ctx context.Context, issuer *auth.Issuer, text []byte) bool {
-	err := r.rep.PutOwn(ctx, store.Row{Key: state.IssuerKeysKey(sourceOf(issuer)), Value: text})
+	err := r.db.PutOwn(ctx, store.Row{Key: state.IssuerKeysKey(sourceOf(issuer)), Value: text})
 	if err != nil && ctx.Err() == nil {
 		r.logger.Warn("cannot store the keys of an issuer", "issuer", issuer.Name, "err", err)
 	}
@@ -226,7 +241,7 @@ func parseKeySet(issuer *auth.Issuer, text []byte) (*jwt.KeySet, error) {
 
 // upkeep fetches the key sets that are due, and drops those of issuers that were changed or deleted.
 func (r *keyring) upkeep(ctx context.Context) error {
-	if r.rep.Health().CanAuthenticate() != nil { // The settings may be incomplete.
+	if r.health.CanAuthenticate() != nil { // The settings may be incomplete.
 		return nil
 	}
 	inUse, dropped := r.prune()
@@ -236,7 +251,7 @@ func (r *keyring) upkeep(ctx context.Context) error {
 	if len(dropped) == 0 {
 		return nil
 	}
-	return r.rep.DeleteOwn(ctx, dropped...)
+	return r.db.DeleteOwn(ctx, dropped...)
 }
 
 // prune forgets the sources that no issuer has any more. It returns the others, and the keys of the rows to delete.
@@ -244,7 +259,7 @@ func (r *keyring) prune() (inUse map[*auth.Issuer]*keySource, dropped [][]byte) 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	issuers := map[sourceID]*auth.Issuer{}
-	for _, issuer := range r.rep.Tokens().Policy().Issuers() {
+	for _, issuer := range r.parts.Tokens().Policy().Issuers() {
 		issuers[sourceOf(issuer)] = issuer
 	}
 	inUse = map[*auth.Issuer]*keySource{}
@@ -268,7 +283,7 @@ type keyFailure struct {
 
 // failures returns the current issuers whose keys could not be got at the last try.
 func (r *keyring) failures() (failures []keyFailure) {
-	for _, issuer := range r.rep.Tokens().Policy().Issuers() {
+	for _, issuer := range r.parts.Tokens().Policy().Issuers() {
 		id := sourceOf(issuer)
 		r.mu.Lock()
 		if source := r.sources[id]; source != nil && source.err != nil {

@@ -40,7 +40,7 @@ func (s *Service) RefuseEndToEndJWT(ctx context.Context, text dsv.Secret) (refus
 		return nil
 	}
 	defer signature.Wipe()
-	for _, issuer := range s.rep.Tokens().Policy().Issuers() {
+	for _, issuer := range s.parts.Tokens().Policy().Issuers() {
 		if !auth.HasEndToEndAudience(issuer, t.Claims) || checkOrigin(issuer, t) != nil {
 			continue
 		}
@@ -60,7 +60,7 @@ func (s *Service) noteExposedCallers(ctx context.Context, issuer *auth.Issuer, t
 	if !limited || time.Since(expires) >= jwt.Leeway {
 		return
 	}
-	policy := s.rep.Tokens().Policy()
+	policy := s.parts.Tokens().Policy()
 	longest := map[string]time.Duration{}
 	for _, binding := range bindingsOf(policy, issuer, "") {
 		if name, err := binding.Match(t.Claims); err == nil {

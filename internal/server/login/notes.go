@@ -32,7 +32,7 @@ var (
 
 // notes is the index of the notes in the store. It numbers each change, so that other members can ask for what is new.
 type notes struct {
-	rep     *replica.Replica
+	db      *replica.Database
 	process uint64 // random, and never 0: the numbers begin again at each start
 
 	mu       sync.RWMutex
@@ -69,8 +69,8 @@ type quota struct {
 	revoked bool
 }
 
-func newNotes(rep *replica.Replica) *notes {
-	return &notes{rep: rep, process: rand.Uint64() | 1, current: map[auth.Accessor]*noteEntry{}, held: map[quota]int{}}
+func newNotes(db *replica.Database) *notes {
+	return &notes{db: db, process: rand.Uint64() | 1, current: map[auth.Accessor]*noteEntry{}, held: map[quota]int{}}
 }
 
 // stateOf returns what the durable notes say of a token.

@@ -7,17 +7,16 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
 // spread sends a note to all members. It succeeds once all but k-1 have stored it, so that every k include one of them.
 func (s *Service) spread(ctx context.Context, n note, verb string) error {
-	request := &wire.Notes{Settings: s.rep.Tokens().Revision(), Notes: []*wire.Note{n.message()}}
-	members := s.rep.Config().Members
-	q := quorum{need: len(members) - (s.rep.Quorum().K - 1), want: len(members), verb: verb}
+	request := &wire.Notes{Settings: s.parts.Tokens().Revision(), Notes: []*wire.Note{n.message()}}
+	members := s.parts.Config().Members
+	q := quorum{need: len(members) - (s.member.Quorum.K - 1), want: len(members), verb: verb}
 	_, err := askAll(ctx, members, q, func(whileNeeded context.Context, member dsv.NodeID) (struct{}, error) {
-		if member != s.rep.Node() {
+		if member != s.member.Node {
 			return struct{}{}, s.peers.PutNotes(whileNeeded, member, request)
 		}
 		_, err := s.PutNotes(ctx, member, request) // This node is waited for, since the caller comes back to it.
@@ -40,7 +39,7 @@ func (s *Service) PutNotes(ctx context.Context, _ dsv.NodeID, q *wire.Notes) (*w
 
 // takeNotes stores what is genuine and new in some notes, and returns why it has refused others.
 func (s *Service) takeNotes(ctx context.Context, q *wire.Notes) (refused []error, _ error) {
-	if err := peer.AwaitSettings(ctx, s.rep, q.GetSettings()); err != nil {
+	if err := s.parts.AwaitSettings(ctx, q.GetSettings()); err != nil {
 		return nil, err
 	}
 	var taken []note
@@ -62,7 +61,7 @@ func (s *Service) takeNotes(ctx context.Context, q *wire.Notes) (refused []error
 // member can revoke or renew a token that it was not shown, or fill the stores of the others.
 func (s *Service) checkNote(ctx context.Context, n note) (note, error) {
 	carried := n.renewals
-	if slices.ContainsFunc(carried, func(r auth.Renewal) bool { return len(r.Endorsements) > s.rep.Quorum().K+auth.SpareEndorsements }) {
+	if slices.ContainsFunc(carried, func(r auth.Renewal) bool { return len(r.Endorsements) > s.member.Quorum.K+auth.SpareEndorsements }) {
 		return note{}, errEnded
 	}
 	n.renewals = slices.DeleteFunc(slices.Clone(carried), func(r auth.Renewal) bool {
@@ -71,7 +70,7 @@ func (s *Service) checkNote(ctx context.Context, n note) (note, error) {
 	if len(n.renewals) == 0 && (!n.revokes() || s.HasNote(n.chain)) {
 		return note{}, nil
 	}
-	if n.revokes() && !s.rep.Tokens().VerifyRevocation(s.rep.ClusterID(), n.chain, n.revocation) {
+	if n.revokes() && !s.parts.Tokens().VerifyRevocation(s.member.ClusterID, n.chain, n.revocation) {
 		return note{}, errEnded
 	}
 	if err := s.verifySettled(n.chain, carried...); err != nil {

@@ -39,7 +39,7 @@ func (ns *notes) add(ctx context.Context, list []note) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	if err := ns.rep.PutOwn(ctx, rows...); err != nil {
+	if err := ns.db.PutOwn(ctx, rows...); err != nil {
 		return err
 	}
 	for _, n := range list {
@@ -53,7 +53,7 @@ func (ns *notes) add(ctx context.Context, list []note) error {
 func (ns *notes) sweep(ctx context.Context) error {
 	expired := ns.forget(time.Now().Add(-jwt.Leeway).UnixMicro())
 	for keys := range slices.Chunk(expired, peer.MaxNotes) {
-		if err := ns.rep.DeleteOwn(ctx, keys...); err != nil {
+		if err := ns.db.DeleteOwn(ctx, keys...); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (ns *notes) renewalsOf(accessors []auth.Accessor) (renewals []auth.Renewal,
 // read returns the zero note if a sweep has taken the row. It has a transaction of its own, because an earlier one might
 // lack a row that the index has by now.
 func (ns *notes) read(key []byte) (note, error) {
-	return replica.Read(ns.rep, func(tx store.Txn) (note, error) {
+	return replica.Read(ns.db, func(tx store.Txn) (note, error) {
 		value, err := store.Value(tx, key)
 		if err != nil || value == nil {
 			return note{}, err

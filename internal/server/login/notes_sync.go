@@ -87,7 +87,7 @@ func (ns *noteSources) unread(k int) bool {
 }
 
 // LacksNotes implements [peer.Logins].
-func (s *Service) LacksNotes() bool { return s.sources.unread(s.rep.Quorum().K) }
+func (s *Service) LacksNotes() bool { return s.sources.unread(s.member.Quorum.K) }
 
 // NewestNote implements [peer.Logins].
 func (s *Service) NewestNote() *wire.NoteCursor { return s.notes.newest() }
@@ -95,14 +95,14 @@ func (s *Service) NewestNote() *wire.NoteCursor { return s.notes.newest() }
 // ListNotes implements [peer.Logins].
 func (s *Service) ListNotes(_ context.Context, _ dsv.NodeID, after *wire.NoteCursor) (*wire.NoteList, error) {
 	page := s.notes.list(after)
-	page.Settings = s.rep.Tokens().Revision()
+	page.Settings = s.parts.Tokens().Revision()
 	return page, nil
 }
 
 // GetNotes implements [peer.Logins].
 func (s *Service) GetNotes(_ context.Context, _ dsv.NodeID, q *wire.NoteList) (*wire.Notes, error) {
 	found, err := s.notes.get(q.GetAccessors())
-	return &wire.Notes{Settings: s.rep.Tokens().Revision(), Notes: found}, err
+	return &wire.Notes{Settings: s.parts.Tokens().Revision(), Notes: found}, err
 }
 
 // HeardOfNotes begins to fetch the notes of a member that this node has not seen.

@@ -10,7 +10,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/jwt"
 	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -50,12 +49,12 @@ func (s *Service) Renew(ctx context.Context, token *auth.Signer, increment time.
 func (s *Service) withEndorsements(ctx context.Context, chain *auth.Chain, r auth.Renewal) (_ auth.Renewal, err error) {
 	r.Endorsements = nil
 	request := &wire.Renew{
-		Settings: s.rep.Tokens().Revision(),
+		Settings: s.parts.Tokens().Revision(),
 		Chain:    []byte(chain.UpTo(r.Generation).Encoded()),
 		Renewal:  r.Bytes(),
 	}
 	ask := func(ctx context.Context, member dsv.NodeID) (*wire.Endorsement, error) {
-		if member == s.rep.Node() {
+		if member == s.member.Node {
 			return s.EndorseRenewal(ctx, member, request)
 		}
 		return s.peers.EndorseRenewal(ctx, member, request)
@@ -75,7 +74,7 @@ func (s *Service) EndorseRenewal(ctx context.Context, _ dsv.NodeID, q *wire.Rene
 	if err != nil {
 		return nil, err
 	}
-	if err := peer.AwaitSettings(ctx, s.rep, q.GetSettings()); err != nil {
+	if err := s.parts.AwaitSettings(ctx, q.GetSettings()); err != nil {
 		return nil, err
 	}
 	if _, err := s.authenticateAlone(ctx, chain); err != nil {
@@ -84,13 +83,13 @@ func (s *Service) EndorseRenewal(ctx context.Context, _ dsv.NodeID, q *wire.Rene
 	if err := cmp.Or(s.checkRequest(chain, r), s.notes.roomToRenew(chain, r.Generation)); err != nil {
 		return nil, err
 	}
-	return &wire.Endorsement{Signature: s.rep.Identity().EndorseRenewal(r.Signed(chain))}, nil
+	return &wire.Endorsement{Signature: s.identity.EndorseRenewal(r.Signed(chain))}, nil
 }
 
 // checkRequest returns nil if a token has signed its renewal, and the end is at most one step ahead.
 func (s *Service) checkRequest(chain *auth.Chain, r auth.Renewal) error {
 	switch {
-	case !r.ByToken(s.rep.ClusterID(), chain):
+	case !r.ByToken(s.member.ClusterID, chain):
 		return errEnded
 	case r.EndMicros > chain.At(r.Generation).Lease.Reach(time.Now().Add(jwt.Leeway)):
 		return unavailable("the renewal reaches further than its token allows: compare the clocks of the nodes")
@@ -125,8 +124,8 @@ func (s *Service) checkRenewals(ctx context.Context, n note) (note, error) {
 
 // isEndorsed reports whether the active stores of k members have signed a renewal.
 func (s *Service) isEndorsed(chain *auth.Chain, r auth.Renewal) bool {
-	hasSigned := func(store dsv.StoreID) bool { return r.EndorsedBy(store, s.rep.ClusterID(), chain) }
-	return len(s.signersBy(s.settledNow(), hasSigned)) == s.rep.Quorum().K
+	hasSigned := func(store dsv.StoreID) bool { return r.EndorsedBy(store, s.member.ClusterID, chain) }
+	return len(s.signersBy(s.settledNow(), hasSigned)) == s.member.Quorum.K
 }
 
 // lookUpRenewals takes the notes that at least k members have for a chain. One of any k has each renewal that has
@@ -143,10 +142,10 @@ func (s *Service) lookUpRenewals(ctx context.Context, chain *auth.Chain) error {
 	}
 	defer release()
 	request := &wire.NoteList{Accessors: lists.Map(chain.Lineage(), func(a auth.Accessor) []byte { return a[:] })}
-	members := s.rep.Config().Members
-	q := quorum{need: s.rep.Quorum().K, want: len(members), verb: "tell whether the token was renewed"}
+	members := s.parts.Config().Members
+	q := quorum{need: s.member.Quorum.K, want: len(members), verb: "tell whether the token was renewed"}
 	_, err = askAll(ctx, members, q, func(whileNeeded context.Context, member dsv.NodeID) (struct{}, error) {
-		if member == s.rep.Node() {
+		if member == s.member.Node {
 			return struct{}{}, nil
 		}
 		return struct{}{}, s.lookUpAt(whileNeeded, member, request)

@@ -14,11 +14,11 @@ type knownRestore struct {
 // lastRestore returns the id of the restore that this cluster comes from, or "". Children are signed for it, so a
 // restore ends all earlier ones. It has to, since no backup has the notes that revoke them.
 func (s *Service) lastRestore() (string, error) {
-	epoch := s.rep.ControlEpoch()
+	epoch := s.parts.ControlEpoch()
 	if known := s.restore.Load(); known != nil && known.epoch == epoch {
 		return known.id, nil
 	}
-	id, err := replica.Read(s.rep, control.LastRestore)
+	id, err := replica.Read(s.db, control.LastRestore)
 	if err != nil {
 		return "", err
 	}

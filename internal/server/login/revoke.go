@@ -32,7 +32,7 @@ func (s *Service) Revoke(ctx context.Context, by *auth.Signer, chain *auth.Chain
 // TakeRevocation verifies and stores the note of an end-to-end client, which sends it to all members itself.
 func (s *Service) TakeRevocation(ctx context.Context, chain *auth.Chain, signature []byte) error {
 	n := note{chain: chain, revocation: signature}
-	_, err := s.PutNotes(ctx, s.rep.Node(), &wire.Notes{Notes: []*wire.Note{n.message()}})
+	_, err := s.PutNotes(ctx, s.member.Node, &wire.Notes{Notes: []*wire.Note{n.message()}})
 	return err
 }
 
@@ -64,7 +64,7 @@ func (s *Service) checkRevocation(n note) (note, error) {
 			return note{}, err
 		}
 		// The renewal of a pass replaces the one by which a new member could tell that the pass is genuine.
-		if own == 0 && len(s.signersOf(n.chain, s.settledNow(), r)) < s.rep.Quorum().K {
+		if own == 0 && len(s.signersOf(n.chain, s.settledNow(), r)) < s.member.Quorum.K {
 			return note{}, errUnendorsed
 		}
 		end = r.EndMicros

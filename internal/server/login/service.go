@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/dial"
 	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
 )
@@ -23,15 +24,28 @@ const upkeepEvery = 15 * time.Second
 
 // Config configures a Service. Dial and Logger are optional.
 type Config struct {
-	Replica *replica.Replica
-	Peers   *peer.Peers
-	Dial    dial.Func // reaches issuers
-	Logger  *slog.Logger
+	// These are parts of the node's replica.
+	Member     replica.Member
+	Health     *health.Monitor
+	Database   *replica.Database
+	Partitions *replica.Partitions
+	Identity   *replica.StoreIdentity
+	Sync       *replica.SyncMonitor
+
+	Peers  *peer.Peers
+	Dial   dial.Func // reaches issuers
+	Logger *slog.Logger
 }
 
 // Service is the part of a node that deals with logins. It is safe for concurrent use.
 type Service struct {
-	rep    *replica.Replica
+	member   replica.Member
+	health   *health.Monitor
+	db       *replica.Database
+	parts    *replica.Partitions
+	identity *replica.StoreIdentity
+	sync     *replica.SyncMonitor
+
 	peers  *peer.Peers
 	logger *slog.Logger
 	tasks  *replica.Tasks
@@ -55,15 +69,21 @@ type Service struct {
 // used, and call Close before the replica is closed.
 func New(cfg Config) (*Service, error) {
 	s := &Service{
-		rep:      cfg.Replica,
+		member:   cfg.Member,
+		health:   cfg.Health,
+		db:       cfg.Database,
+		parts:    cfg.Partitions,
+		identity: cfg.Identity,
+		sync:     cfg.Sync,
+
 		peers:    cfg.Peers,
 		logger:   cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 		tasks:    replica.NewTasks(),
-		notes:    newNotes(cfg.Replica),
+		notes:    newNotes(cfg.Database),
 		verified: crypt.Must(lru.New[string, *verifiedChain](maxVerified)),
 	}
-	s.keys = newKeyring(s.rep, s.tasks, cfg.Dial, s.logger)
-	if err := errors.Join(s.rep.View(s.keys.load), s.rep.View(s.notes.load), s.rep.View(s.loadExposures)); err != nil {
+	s.keys = newKeyring(cfg, s.tasks, s.logger)
+	if err := errors.Join(s.db.View(s.keys.load), s.db.View(s.notes.load), s.db.View(s.loadExposures)); err != nil {
 		return nil, err
 	}
 	cfg.Peers.Logins = s

@@ -68,7 +68,7 @@ func (s *Service) authenticateAlone(ctx context.Context, chain *auth.Chain) (*au
 		return nil, err
 	}
 	if chain.Pass != nil {
-		if err := peer.AwaitSettings(ctx, s.rep, chain.Pass.Settings); err != nil {
+		if err := s.parts.AwaitSettings(ctx, chain.Pass.Settings); err != nil {
 			return nil, err
 		}
 	}
@@ -78,7 +78,7 @@ func (s *Service) authenticateAlone(ctx context.Context, chain *auth.Chain) (*au
 // Judge returns the caller for whom a gateway asks this node about a partition.
 func (s *Service) Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller, error) {
 	v, err := s.verify(string(chain), func(member dsv.NodeID) dsv.StoreID {
-		if store := s.rep.StoreOf(p, member); !store.Ended {
+		if store := s.parts.StoreOf(p, member); !store.Ended {
 			return store.ID
 		}
 		return dsv.StoreID{}
@@ -86,7 +86,7 @@ func (s *Service) Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller,
 	if err != nil {
 		return nil, err
 	}
-	if !v.speaksTo(s.rep.ClusterID(), statement, s.rep.Identity().OwnStores(p)) {
+	if !v.speaksTo(s.member.ClusterID, statement, s.identity.OwnStores(p)) {
 		return nil, peer.ErrOtherStore
 	}
 	return s.callerOf(v.Chain)
@@ -115,7 +115,7 @@ func (s *Service) callerBySettings(chain *auth.Chain, now time.Time) (*auth.Call
 	if chain.EndMicros() > now.Add(auth.MaxTTL+jwt.Leeway).UnixMicro() {
 		return nil, errEnded
 	}
-	return s.rep.Tokens().CallerOf(chain, now.UnixMicro())
+	return s.parts.Tokens().CallerOf(chain, now.UnixMicro())
 }
 
 // verifySettled is verify where no partition is named. Only stores that are active in all of them count, so that the
@@ -132,7 +132,7 @@ func (s *Service) verifySettled(chain *auth.Chain, carried ...auth.Renewal) erro
 
 // settledNow takes a new look at the stores that are active in all partitions.
 func (s *Service) settledNow() activeStore {
-	stores := &settledStores{of: s.rep.SettledStores(), at: time.Now()}
+	stores := &settledStores{of: s.parts.SettledStores(), at: time.Now()}
 	s.settled.Store(stores)
 	return func(member dsv.NodeID) dsv.StoreID { return stores.of[member] }
 }
@@ -148,10 +148,10 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 		return nil, err
 	}
 	now := time.Now().UnixMicro()
-	if now >= chain.HardEndMicros() || len(chain.Endorsements) > s.rep.Quorum().K+auth.SpareEndorsements {
+	if now >= chain.HardEndMicros() || len(chain.Endorsements) > s.member.Quorum.K+auth.SpareEndorsements {
 		return nil, errEnded
 	}
-	if chain.Level() > max(s.rep.Config().Level, auth.PolicyLevel) {
+	if chain.Level() > max(s.parts.Config().Level, auth.PolicyLevel) {
 		return nil, errTooEarly
 	}
 	restore, err := s.lastRestore()
@@ -163,10 +163,10 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 		return nil, err
 	}
 	v := &verifiedChain{Chain: chain, restore: restore, signers: signers}
-	if !v.endorsed(s.rep.Quorum().K, active) {
+	if !v.endorsed(s.member.Quorum.K, active) {
 		return nil, errUnendorsed
 	}
-	if err := s.rep.Tokens().VerifyLinks(s.rep.ClusterID(), restore, chain, now); err != nil {
+	if err := s.parts.Tokens().VerifyLinks(s.member.ClusterID, restore, chain, now); err != nil {
 		return nil, err
 	}
 	s.verified.Add(chain.Encoded(), v)
@@ -176,7 +176,7 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 // remembered returns a chain that was verified before and whose signers are still active, or nil.
 func (s *Service) remembered(encoded string, active activeStore) *verifiedChain {
 	v, ok := s.verified.Get(encoded)
-	if !ok || !v.endorsed(s.rep.Quorum().K, active) {
+	if !ok || !v.endorsed(s.member.Quorum.K, active) {
 		return nil
 	}
 	if restore, err := s.lastRestore(); err != nil || restore != v.restore {
@@ -188,7 +188,7 @@ func (s *Service) remembered(encoded string, active activeStore) *verifiedChain 
 // knownSigners is signersOf with the renewal that this node has stored, beside the carried ones.
 func (s *Service) knownSigners(chain *auth.Chain, active activeStore, carried []auth.Renewal) ([]signer, error) {
 	signers := s.signersOf(chain, active, carried...)
-	if len(signers) == s.rep.Quorum().K {
+	if len(signers) == s.member.Quorum.K {
 		return signers, nil
 	}
 	stored, err := s.notes.renewalsOf(chain.Lineage()[:1])
@@ -205,17 +205,17 @@ func (s *Service) signersOf(chain *auth.Chain, active activeStore, renewals ...a
 	}
 	pass := chain.Pass.Bytes()
 	return s.signersBy(active, func(store dsv.StoreID) bool {
-		onPass := func(e auth.Endorsement) bool { return e.By(store, s.rep.ClusterID(), pass) }
-		onRenewal := func(r auth.Renewal) bool { return r.Generation == 0 && r.EndorsedBy(store, s.rep.ClusterID(), chain) }
+		onPass := func(e auth.Endorsement) bool { return e.By(store, s.member.ClusterID, pass) }
+		onRenewal := func(r auth.Renewal) bool { return r.Generation == 0 && r.EndorsedBy(store, s.member.ClusterID, chain) }
 		return slices.ContainsFunc(chain.Endorsements, onPass) || slices.ContainsFunc(renewals, onRenewal)
 	})
 }
 
 // signersBy returns up to k distinct members whose active stores have signed something.
 func (s *Service) signersBy(active activeStore, hasSigned func(dsv.StoreID) bool) (signers []signer) {
-	for _, member := range s.rep.Config().Members {
+	for _, member := range s.parts.Config().Members {
 		store := active(member)
-		if len(signers) < s.rep.Quorum().K && hasSigned(store) {
+		if len(signers) < s.member.Quorum.K && hasSigned(store) {
 			signers = append(signers, signer{member, store})
 		}
 	}
@@ -245,8 +245,8 @@ func (v *verifiedChain) speaksTo(cluster string, statement []byte, stores []dsv.
 
 // lags reports whether other nodes have applied records, and so maybe a JOIN, that this one is still to apply.
 func (s *Service) lags() bool {
-	for p := range dsv.Partition(s.rep.Partitions()) {
-		if s.rep.Sync().Behind(p) && !s.rep.StopOf(p).Stopped() {
+	for p := range dsv.Partition(s.parts.Count()) {
+		if s.sync.Behind(p) && !s.parts.StopOf(p).Stopped() {
 			return true
 		}
 	}

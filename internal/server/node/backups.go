@@ -216,8 +216,8 @@ func (p probe) Backups(answers map[dsv.NodeID]*wire.Info) status.Backups {
 		told.Protection = info.GetBackupProtection()
 		p.n.backups.note(node, told)
 	}
-	p.n.backups.noteTrim(p.n.Replica().Shards().LastTrim())
-	conf := p.n.Replica().Config()
+	p.n.backups.noteTrim(p.n.Replica().Shards.LastTrim())
+	conf := p.n.Replica().Partitions.Config()
 	b := p.n.backups.summary(conf)
 	b.Practice = conf.IsPractice()
 	if !p.n.dir.memory {

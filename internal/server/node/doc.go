@@ -17,4 +17,7 @@
 //   - logFollower connects the replica to the log, and notices when another log has replaced it.
 //   - peerMonitor polls the other members for the state of their replicas.
 //   - fileWatcher rereads the node's files, and finds what would make the next start fail.
+//
+// This is the only package that knows the whole replica. unseal.go gives the gateway, the peers and the others the
+// parts of it that they use.
 package node

@@ -34,8 +34,8 @@ func (m *expiryMetrics) report(add api.AddMetric, rep *replica.Replica) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if now := time.Now(); !now.Before(m.until) {
-		counts, err := replica.Read(rep, func(tx store.Txn) (expiryCounts, error) {
-			return countExpiries(tx, rep.Partitions(), now)
+		counts, err := replica.Read(rep.Database, func(tx store.Txn) (expiryCounts, error) {
+			return countExpiries(tx, rep.Partitions.Count(), now)
 		})
 		if err != nil {
 			return

@@ -50,7 +50,7 @@ func (n *Node) logCopy() (generation, stance uint32) {
 	if o == nil {
 		return 0, uint32(divergence.Unknown)
 	}
-	c := status.CopyOf(o.rep)
+	c := status.CopyOf(o.rep.Member.Node, o.rep.Log, o.rep.Partitions, o.rep.Health)
 	if c.Stance == divergence.Follows && n.seal.isSet() {
 		c.Stance = divergence.Waits
 	}
@@ -59,14 +59,14 @@ func (n *Node) logCopy() (generation, stance uint32) {
 
 func (n *Node) progress() []*wire.Progress {
 	if rep := n.Replica(); rep != nil {
-		return rep.Progress()
+		return rep.Gossip.Progress()
 	}
 	return nil
 }
 
 func (n *Node) hearProgress(from dsv.NodeID, progress []*wire.Progress) {
 	if rep := n.Replica(); rep != nil {
-		rep.HearProgress(from, progress)
+		rep.Gossip.HearProgress(from, progress)
 	}
 }
 
@@ -77,12 +77,12 @@ func (n *Node) empty() bool {
 	if o == nil {
 		return false
 	}
-	stats := o.rep.Stats()
+	stats := o.rep.Inspector.Stats()
 	mostlyMissing := stats.Missing > stats.Shards // as in a member that has just become a holder
-	if o.rep.Health().Has(health.EmptyDisk) {
+	if o.rep.Health.Has(health.EmptyDisk) {
 		return true
 	}
-	return !sealed && (o.rep.Shards().Filling() || mostlyMissing)
+	return !sealed && (o.rep.Shards.Filling() || mostlyMissing)
 }
 
 // filled returns the other members that serve and have their shards.

@@ -45,17 +45,17 @@ func newCheck(name string, failure, remark *health.Finding) api.Check {
 }
 
 func storageCheck(rep *replica.Replica) api.Check {
-	return newCheck("storage", rep.Health().Find(health.FailsReadiness), rep.Health().Find(health.LogDamaged))
+	return newCheck("storage", rep.Health.Find(health.FailsReadiness), rep.Health.Find(health.LogDamaged))
 }
 
 func (n *Node) shardsCheck(rep *replica.Replica) api.Check {
-	failure := rep.Health().Find(health.StoreFilling)
+	failure := rep.Health.Find(health.StoreFilling)
 	if n.diskless() {
 		failure = health.StoreDeleted.Newf("the store was deleted, moved or mounted over. Do not restart this node yet")
 	}
 	// Missing shards fail no check: a compromised node can make all others miss some, and would then get every caller.
 	var remark *health.Finding
-	if rep.Stats().Missing > 0 {
+	if rep.Inspector.Stats().Missing > 0 {
 		remark = health.MissingShards.Newf("this node misses shards: dsvctl status counts them")
 	}
 	return newCheck("shards", failure, remark)
@@ -74,7 +74,7 @@ func (n *Node) certificateCheck() api.Check {
 
 // quorumCheck says whether this node could serve a "read" or a "write" of every secret now.
 func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
-	conf := rep.Config()
+	conf := rep.Partitions.Config()
 	holders := n.fewestHolders(rep)
 	const tooFew = "too few nodes are connected to this node, accept callers and have joined the log: %d, and %ss need %d"
 
@@ -86,7 +86,7 @@ func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 	case holders < conf.Q.W:
 		failure = health.NoWriteQuorum.Newf(tooFew, holders, "write", conf.Q.W)
 	default:
-		failure = rep.Health().Find(health.StallsWrites, health.DiskLow, health.LogThroughPeers)
+		failure = rep.Health.Find(health.StallsWrites, health.DiskLow, health.LogThroughPeers)
 	}
 	return newCheck(need, failure, nil)
 }
@@ -94,17 +94,17 @@ func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 // fewestHolders counts, for each partition, the holders that are connected, accept callers and have joined it. It
 // returns the smallest count. Nobody can join a partition that has stopped, which is a finding of its own.
 func (n *Node) fewestHolders(rep *replica.Replica) int {
-	conf := rep.Config()
+	conf := rep.Partitions.Config()
 	fewest := conf.Q.N
 	for i, holders := range conf.Owners {
 		p := dsv.Partition(i)
 		fewest = min(fewest, lists.Count(holders, func(id dsv.NodeID) bool {
 			answer := n.monitor.lastAnswer(id)
 			joined := !replica.Unjoined(answer, p)
-			if id == rep.Node() {
-				joined = rep.StoreOf(p, id).ID == rep.Identity().ID()
+			if id == rep.Member.Node {
+				joined = rep.Partitions.StoreOf(p, id).ID == rep.Identity.ID()
 			}
-			return n.peers.Reachable(id) && !answer.GetRefusing() && (joined || rep.StopOf(p).Stopped())
+			return n.peers.Reachable(id) && !answer.GetRefusing() && (joined || rep.Partitions.StopOf(p).Stopped())
 		}))
 	}
 	return fewest
@@ -178,7 +178,7 @@ func (n *Node) cacheDrift() *health.Finding {
 	if o == nil {
 		return nil
 	}
-	return o.rep.Health().Find(health.CacheDrift)
+	return o.rep.Health.Find(health.CacheDrift)
 }
 
 // failingIssuers returns the finding about issuers whose keys this node cannot get, or nil.

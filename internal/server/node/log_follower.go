@@ -154,13 +154,13 @@ func (f *logFollower) follow(ctx context.Context, l *commitlog.Log, rep *replica
 		return err
 	}
 	for {
-		err := rep.Health().Check(health.DelaysStart)
+		err := rep.Health.Check(health.DelaysStart)
 		if err == nil {
 			break
 		}
 		f.seal.waitFor(err)
-		if rep.Err() != nil || !sleep.For(ctx, 20*time.Millisecond) {
-			return cmp.Or(rep.Err(), ctx.Err())
+		if rep.Lifecycle.Err() != nil || !sleep.For(ctx, 20*time.Millisecond) {
+			return cmp.Or(rep.Lifecycle.Err(), ctx.Err())
 		}
 	}
 	f.log.Info("this node follows the log")
@@ -188,7 +188,7 @@ func (f *logFollower) connect(
 		case wrongTopics:
 			err = fmt.Errorf("%w; dsvctl init --dir DIR corrects settings, and makes the topics of a new cluster. "+
 				"After a restore or a move, the node waits for the new log", err)
-			readable := !rep.Health().Has(health.PreventsServing)
+			readable := !rep.Health.Has(health.PreventsServing)
 			if !missing && !readable {
 				return err
 			}

@@ -90,10 +90,10 @@ func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current s
 
 // followsWell reports whether the replica has a CONFIG, and nothing suggests that it reads the wrong log.
 func (f *logFollower) followsWell(o *opened) bool {
-	if o.rep.Health().Has(health.LogDamaged, health.LeftBehind) {
+	if o.rep.Health.Has(health.LogDamaged, health.LeftBehind) {
 		return false
 	}
-	return !f.topicsRefused() && o.rep.Config().Epoch > 0
+	return !f.topicsRefused() && o.rep.Partitions.Config().Epoch > 0
 }
 
 // searchOtherLog looks for a newer generation of the log, or for a snapshot in the current one that replaces records
@@ -104,14 +104,14 @@ func (f *logFollower) searchOtherLog(
 ) (found, listed bool, err error) {
 	client, _ := f.nextClient() // A reload logs the faults of the file.
 	client.Generation = current.Number
-	newest, err := recovery.Newer(ctx, client, o.rep.Config())
+	newest, err := recovery.Newer(ctx, client, o.rep.Partitions.Config())
 	found = newest > current.Number
 	listed = err == nil
 	switch {
 	case found:
 		client.Generation = newest
 		_, err = recovery.Behind(ctx, o.store, client)
-	case listed && o.rep.Health().Has(health.LogDamaged):
+	case listed && o.rep.Health.Has(health.LogDamaged):
 		found, err = recovery.Behind(ctx, o.store, f.clientFor(current))
 	}
 	return found, listed, err

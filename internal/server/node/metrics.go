@@ -11,7 +11,7 @@ import (
 // metrics gives /metrics the figures of this node alone. It may be called only once the node is open.
 func (n *Node) metrics(add api.AddMetric) {
 	o := n.opened.Load()
-	stats, findings := o.rep.Stats(), o.rep.Health()
+	stats, findings := o.rep.Inspector.Stats(), o.rep.Health
 	count := func(name, help string, value int64) { add(name, help, float64(value), nil) }
 	flag := func(name, help string, set bool) {
 		var value int64
@@ -41,8 +41,8 @@ func (n *Node) metrics(add api.AddMetric) {
 		int64(len(o.log.OutOfSync())))
 	count("dsv_settings_revision",
 		"How far this node has applied the changes of tokens. Nodes differ only while one is behind.",
-		int64(o.rep.Tokens().Revision()))
-	addCacheMetrics(add, o.rep.Cache())
+		int64(o.rep.Partitions.Tokens().Revision()))
+	addCacheMetrics(add, o.rep.Settings.Cache())
 
 	logins := o.logins.Stats()
 	count("dsv_login_issuers_failing", "Issuers whose keys this node could not get at the last try.",

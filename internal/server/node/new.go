@@ -169,5 +169,5 @@ func (n *Node) participates() bool {
 		return false
 	}
 	rep := n.Replica()
-	return !rep.Health().Has(health.PreventsServing) || rep.Health().Has(health.LogDamaged)
+	return !rep.Health.Has(health.PreventsServing) || rep.Health.Has(health.LogDamaged)
 }

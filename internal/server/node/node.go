@@ -132,7 +132,7 @@ func (n *Node) fail(cause error) {
 		} else {
 			n.seal.setCause(health.ReplicaFailed.Newf("the node has stopped: %w", cause))
 		}
-		n.peers.Open(nil)
+		n.peers.Seal()
 		n.log.Error("the node stops", "err", cause)
 		n.setCause(cause)
 	})
@@ -172,7 +172,7 @@ func (n *Node) Close() (err error) {
 		if n.gossip != nil {
 			err = n.gossip.Close()
 		}
-		n.peers.Open(nil)
+		n.peers.Seal()
 		n.audit.Finish(n.auditCluster())
 		if n.pool != nil {
 			n.pool.Close()

@@ -63,7 +63,7 @@ func (p *peerMonitor) poll(ctx context.Context, rep *replica.Replica) {
 		defer mu.Unlock()
 		infos[m.ID] = info
 	})
-	rep.Sync().Observe(infos)
+	rep.Sync.Observe(infos)
 	p.compareDigests(rep)
 }
 
@@ -80,7 +80,7 @@ func (p *peerMonitor) compareDigests(rep *replica.Replica) {
 	var found []string
 	for _, m := range p.members.all() {
 		positions := p.lastAnswer(m.ID).GetPositions()
-		i := slices.IndexFunc(positions, rep.Sync().Differs)
+		i := slices.IndexFunc(positions, rep.Sync.Differs)
 		if i >= 0 {
 			partition := state.PartitionName(dsv.Partition(positions[i].Partition))
 			found = append(found,

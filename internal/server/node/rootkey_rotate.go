@@ -135,8 +135,8 @@ func (k *rootKey) dropRetired(ctx context.Context, o *opened) error {
 // isRepaired reports whether rep certainly has all its shards on disk. The end of filling is written after the last
 // shard, and that write waits for the disk.
 func isRepaired(rep *replica.Replica) bool {
-	if rep.Shards().Filling() {
+	if rep.Shards.Filling() {
 		return false
 	}
-	return rep.Whole() && rep.Current() && rep.Sync().Confirmed()
+	return rep.Freshness.Whole() && rep.Freshness.Current() && rep.Sync.Confirmed()
 }

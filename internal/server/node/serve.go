@@ -72,7 +72,7 @@ func serveOnce(ctx context.Context, cfg config.Config, world World) error {
 
 	filling := func() bool {
 		rep := n.Replica()
-		return rep != nil && rep.Shards().Filling()
+		return rep != nil && rep.Shards.Filling()
 	}
 	tuning, stopTuning := context.WithCancel(ctx)
 	n.wg.Go(func() { tuneRuntime(tuning, filling) })

@@ -3,9 +3,13 @@ package node
 import (
 	"fmt"
 
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 // maxBackups is how many backups a node sends at a time.
@@ -34,9 +38,9 @@ func (n *Node) storeSource(o *opened) recovery.Source {
 
 // replicaSource returns a copy of s that also answers the questions that need a replica.
 func (n *Node) replicaSource(s recovery.Source, rep *replica.Replica) *recovery.Source {
-	s.Partitions = rep.Partitions() // A node with an empty store may have learned the number meanwhile.
+	s.Partitions = rep.Partitions.Count() // A node with an empty store may have learned the number meanwhile.
 	s.Host = sourceHost{n: n, rep: rep}
-	s.Replica = sourceReplica{Replica: rep, n: n}
+	s.Replica = sourceReplica{rep: rep, n: n}
 	return &s
 }
 
@@ -47,26 +51,40 @@ type sourceHost struct {
 }
 
 func (h sourceHost) Follows() bool {
-	lost := h.rep != nil && h.rep.Health().Has(health.LogLost)
+	lost := h.rep != nil && h.rep.Health.Has(health.LogLost)
 	return !lost && h.n.follower.hasLog()
 }
 
 func (h sourceHost) NextLog(generation int) (recovery.Report, error) { return h.n.nextLog(generation) }
 
-// sourceReplica implements recovery.Replica. It adds what only the node knows to the answers of its replica.
+// sourceReplica implements recovery.Replica from the parts of a replica, and adds what only the node knows.
 type sourceReplica struct {
-	*replica.Replica
-	n *Node
+	rep *replica.Replica
+	n   *Node
+}
+
+func (r sourceReplica) Config() meta.Config               { return r.rep.Partitions.Config() }
+func (r sourceReplica) StopOf(p dsv.Partition) state.Stop { return r.rep.Partitions.StopOf(p) }
+func (r sourceReplica) Current() bool                     { return r.rep.Freshness.Current() }
+func (r sourceReplica) Fresh(spare bool) bool             { return r.rep.Freshness.Fresh(spare) }
+func (r sourceReplica) Leave(generation int)              { r.rep.Leave(generation) }
+
+func (r sourceReplica) VerifyBackup(id string, signed func(key []byte) bool) error {
+	return r.rep.Settings.VerifyBackup(id, signed)
+}
+
+func (r sourceReplica) Append(p dsv.Partition, rec *metapb.Record, done func(int64, error)) error {
+	return r.rep.Appender.Append(p, rec, done)
 }
 
 // Whole also requires the replica to be current, because a node that is isolated does not know what it lacks.
-func (r sourceReplica) Whole() bool { return r.n.settled() && r.Replica.Whole() && r.Current() }
+func (r sourceReplica) Whole() bool { return r.n.settled() && r.rep.Freshness.Whole() && r.Current() }
 
 func (r sourceReplica) CanApply() error {
 	if r.n.dir.isFull() {
-		return fmt.Errorf("the disk of %s is full", r.Node())
+		return fmt.Errorf("the disk of %s is full", r.rep.Member.Node)
 	}
-	return r.Health().Refusal(health.StopsApplying)
+	return r.rep.Health.Refusal(health.StopsApplying)
 }
 
 func (r sourceReplica) MissingKeepers() int { return r.n.key.missingKeepers() }

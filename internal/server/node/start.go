@@ -72,7 +72,7 @@ func (n *Node) sealFinding() *health.Finding {
 	}
 	var position int64
 	if rep := n.Replica(); rep != nil {
-		position = rep.StartPosition()
+		position = rep.Partitions.StartPosition()
 	}
 	return n.start.judge(cause.Error(), position)
 }

@@ -56,7 +56,7 @@ func (n *Node) describe(info *wire.Info) {
 	}
 	info.Unreadable = o.repair.Unreadable()
 	// A node that hears too few others does not know what it lacks, so it must also be current.
-	info.Whole = info.Whole && o.rep.Current() && n.settled()
+	info.Whole = info.Whole && o.rep.Freshness.Current() && n.settled()
 }
 
 // addWarning makes the status of other nodes, of any version, show a finding for the sender of info. The cause must be
@@ -151,8 +151,8 @@ func (p probe) member(m config.Member) dsv.MemberStatus {
 	s.Lag = 0
 	o := p.n.opened.Load()
 	for _, at := range answer.Positions {
-		if o != nil && int(at.Partition) < o.rep.Partitions() {
-			s.Lag += max(0, o.rep.Applied(dsv.Partition(at.Partition))-at.Offset)
+		if o != nil && int(at.Partition) < o.rep.Partitions.Count() {
+			s.Lag += max(0, o.rep.Partitions.Applied(dsv.Partition(at.Partition))-at.Offset)
 		}
 	}
 	return s

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/login"
+	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/status"
 	"github.com/dsvault/dsv/internal/server/txn"
@@ -111,13 +112,31 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 	if err := n.openReplica(ctx, o); err != nil {
 		return nil, generation, n.dir.withAdvice(fmt.Errorf("read the store in %s: %w", n.backend, err))
 	}
-	o.logins, err = login.New(login.Config{Replica: o.rep, Peers: n.peers, Dial: n.world.Dial, Logger: n.log})
+	o.logins, err = login.New(login.Config{
+		Member:     o.rep.Member,
+		Health:     o.rep.Health,
+		Database:   o.rep.Database,
+		Partitions: o.rep.Partitions,
+		Identity:   o.rep.Identity,
+		Sync:       o.rep.Sync,
+		Peers:      n.peers,
+		Dial:       n.world.Dial,
+		Logger:     n.log,
+	})
 	if err != nil {
 		return nil, generation, n.dir.withAdvice(fmt.Errorf("read the logins in the store: %w", err))
 	}
-	o.rep.Health().Register(o.detectDatabaseAway, health.DatabaseAway)
+	o.rep.Health.Register(o.detectDatabaseAway, health.DatabaseAway)
 	n.source.Store(n.replicaSource(source, o.rep))
-	n.peers.Connect(o.rep)
+	n.peers.Connect(&peer.Local{
+		Member:     o.rep.Member,
+		Database:   o.rep.Database,
+		Partitions: o.rep.Partitions,
+		Shards:     o.rep.Shards,
+		Identity:   o.rep.Identity,
+		Inspector:  o.rep.Inspector,
+		Recent:     o.rep.Recent,
+	})
 	n.openGateway(o)
 	n.opened.Store(o)
 	return o, generation, nil
@@ -164,32 +183,69 @@ func (n *Node) openReplica(ctx context.Context, o *opened) error {
 
 // openGateway sets the parts of o that work on top of its replica.
 func (n *Node) openGateway(o *opened) {
-	o.runner = txn.New(o.rep, n.peers)
+	o.runner = txn.New(txn.Config{
+		Member:     o.rep.Member,
+		Log:        o.rep.Log,
+		Health:     o.rep.Health,
+		Lifecycle:  o.rep.Lifecycle,
+		Database:   o.rep.Database,
+		Partitions: o.rep.Partitions,
+		Appender:   o.rep.Appender,
+		Notifier:   o.rep.Notifier,
+		Shards:     o.rep.Shards,
+		Clock:      o.rep.Clock,
+		Peers:      n.peers,
+	})
 	o.repair = repair.New(repair.Config{
-		Replica:       o.rep,
+		Member:        o.rep.Member,
+		Health:        o.rep.Health,
+		Database:      o.rep.Database,
+		Partitions:    o.rep.Partitions,
+		Shards:        o.rep.Shards,
+		Inspector:     o.rep.Inspector,
 		Peers:         n.peers,
 		TriggerBuffer: n.cfg.Repair.TriggerBuffer,
 		Deadline:      n.cfg.Repair.Deadline,
 		Logger:        n.log,
 	})
 	o.status = status.New(status.Config{
-		Replica: o.rep,
-		Peers:   n.peers,
-		Probe:   probe{n},
-		Timeout: n.cfg.API.RequestTimeout,
+		Member:     o.rep.Member,
+		Log:        o.rep.Log,
+		Health:     o.rep.Health,
+		Database:   o.rep.Database,
+		Partitions: o.rep.Partitions,
+		Identity:   o.rep.Identity,
+		Sync:       o.rep.Sync,
+		Clock:      o.rep.Clock,
+		Inspector:  o.rep.Inspector,
+		Peers:      n.peers,
+		Probe:      probe{n},
+		Timeout:    n.cfg.API.RequestTimeout,
 	})
 	o.gateway = coordinator.New(coordinator.Config{
-		Replica:   o.rep,
-		Peers:     n.peers,
-		Runner:    o.runner,
-		Repair:    o.repair,
-		Logins:    o.logins,
-		Status:    o.status,
-		Reshare:   n.key.reshare,
-		AuditKeep: n.cfg.Audit.Keep,
-		Rotate:    n.rotate,
-		Timeout:   n.cfg.API.RequestTimeout,
-		Logger:    n.log,
+		Member:     o.rep.Member,
+		Log:        o.rep.Log,
+		Health:     o.rep.Health,
+		Database:   o.rep.Database,
+		Partitions: o.rep.Partitions,
+		Appender:   o.rep.Appender,
+		Notifier:   o.rep.Notifier,
+		Shards:     o.rep.Shards,
+		Identity:   o.rep.Identity,
+		Sync:       o.rep.Sync,
+		Freshness:  o.rep.Freshness,
+		Clock:      o.rep.Clock,
+		Settings:   o.rep.Settings,
+		Peers:      n.peers,
+		Runner:     o.runner,
+		Repair:     o.repair,
+		Logins:     o.logins,
+		Status:     o.status,
+		Reshare:    n.key.reshare,
+		AuditKeep:  n.cfg.Audit.Keep,
+		Rotate:     n.rotate,
+		Timeout:    n.cfg.API.RequestTimeout,
+		Logger:     n.log,
 	})
 	o.served = api.GatewayOf(o.gateway)
 }
@@ -200,8 +256,8 @@ func (n *Node) followLog(ctx context.Context, o *opened, generation state.Genera
 	n.wg.Go(func() {
 		select {
 		case <-ctx.Done():
-		case <-o.rep.Failed():
-			n.fail(n.dir.withAdvice(o.rep.Err()))
+		case <-o.rep.Lifecycle.Failed():
+			n.fail(n.dir.withAdvice(o.rep.Lifecycle.Err()))
 		}
 	})
 	n.wg.Go(func() { n.follower.watchGenerations(ctx, o, generation, n) })
@@ -236,19 +292,19 @@ func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}
 			return ctx.Err()
 		case <-time.After(wait):
 		}
-		logDown := o.log.Down() || o.rep.Health().Has(health.LogClosed)
-		progressing := !o.rep.Health().Has(health.StopsApplying) && (!logDown || o.rep.ReadingBacklog())
+		logDown := o.log.Down() || o.rep.Health.Has(health.LogClosed)
+		progressing := !o.rep.Health.Has(health.StopsApplying) && (!logDown || o.rep.Partitions.ReadingBacklog())
 		if progressing || o.store.Hangs() || o.databaseAway() { // A disk that hangs may answer in a moment.
 			continue
 		}
 
-		err := o.rep.Health().Check(health.PreventsServing)
+		err := o.rep.Health.Check(health.PreventsServing)
 		if err != nil && logDown {
 			err = fmt.Errorf("the log does not answer or takes no records, and this node needs it: %w", err)
 		}
 		if err == nil {
 			n.monitor.poll(ctx, o.rep)
-			err = o.rep.Health().CanAuthenticate()
+			err = o.rep.Health.CanAuthenticate()
 		}
 		if err == nil {
 			n.log.Warn("this node serves without the log for now: reads of what it knows, and no writes")
@@ -264,7 +320,7 @@ func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}
 // beginServing admits the other members, compares the replica with theirs, and lifts the seal.
 func (n *Node) beginServing(ctx context.Context, o *opened) error {
 	n.wg.Go(func() { n.monitor.run(ctx, o.rep) })
-	n.peers.Open(o.rep)
+	n.peers.Open()
 	n.monitor.awaitConnections(ctx)
 	n.monitor.poll(ctx, o.rep) // The node trusts what it has read only after this comparison.
 	o.logins.AwaitNotes(ctx)
@@ -283,7 +339,7 @@ func (n *Node) beginServing(ctx context.Context, o *opened) error {
 	})
 	n.seal.lift()
 	n.gossip.Tell() // If this node died before its next turn, the others would go on calling it sealed.
-	n.log.Info("open", "store", o.rep.Identity().ID().String())
+	n.log.Info("open", "store", o.rep.Identity.ID().String())
 	close(n.ready)
 	return nil
 }

@@ -18,9 +18,9 @@ import (
 // fetch is the only way in which a shard gets to a reader, also if this node is the gateway. If it cannot be recorded,
 // the answer has no shard, and still tells what this holder knows of the newest state.
 func (p *Peers) fetch(
-	ctx context.Context, rep *replica.Replica, q replica.FetchRequest, caller audit.Caller, gateway dsv.NodeID,
+	ctx context.Context, local *Local, q replica.FetchRequest, caller audit.Caller, gateway dsv.NodeID,
 ) (replica.Answer, error) {
-	a, err := rep.Shards().Fetch(ctx, q)
+	a, err := local.Shards.Fetch(ctx, q)
 	if err != nil {
 		return a, err
 	}
@@ -73,27 +73,27 @@ type auditCluster struct {
 	scope audit.Scope
 }
 
-func (c auditCluster) Members() []dsv.NodeID { return c.peers.stores.Load().Config().Members }
+func (c auditCluster) Members() []dsv.NodeID { return c.peers.local.Load().Partitions.Config().Members }
 
-func (c auditCluster) Removed() []dsv.NodeID { return c.peers.stores.Load().Config().Removed }
+func (c auditCluster) Removed() []dsv.NodeID { return c.peers.local.Load().Partitions.Config().Removed }
 
 func (c auditCluster) Original(node dsv.NodeID) (original, known bool) {
-	rep := c.peers.stores.Load()
-	for p := range dsv.Partition(rep.Partitions()) {
-		s := rep.StoreOf(p, node)
+	local := c.peers.local.Load()
+	for p := range dsv.Partition(local.Partitions.Count()) {
+		s := local.Partitions.StoreOf(p, node)
 		if s.Since != 0 {
 			return false, true
 		}
-		if s.Number == 0 || node == rep.Node() && !hasJoined(rep, p) {
+		if s.Number == 0 || node == local.Member.Node && !hasJoined(local, p) {
 			return false, false
 		}
 	}
-	restored, err := replica.Read(rep, func(tx store.Txn) (bool, error) { return control.WasRestored(tx, string(node)) })
+	restored, err := replica.Read(local.Database, func(tx store.Txn) (bool, error) { return control.WasRestored(tx, string(node)) })
 	return !restored && err == nil, err == nil
 }
 
 func (c auditCluster) KeyOf(node dsv.NodeID) []byte {
-	return c.peers.stores.Load().Config().KeyOf(node)
+	return c.peers.local.Load().Partitions.Config().KeyOf(node)
 }
 
 func (c auditCluster) Ask(ctx context.Context, to dsv.NodeID, q *auditpb.Request) (_ *auditpb.Response, err error) {
@@ -126,7 +126,7 @@ func (p *Peers) answerAudit(ctx context.Context, scope audit.Scope, q *auditpb.R
 // auditsAtOnce bounds the questions of one member about this node's audit log.
 const auditsAtOnce = 4
 
-func (p *Peers) serveAudit(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) ([]byte, error) {
+func (p *Peers) serveAudit(ctx context.Context, local *Local, from dsv.NodeID, req []byte) ([]byte, error) {
 	m := new(wire.Audit)
 	if wire.Unmarshal(req, m, 0) != nil {
 		return nil, errMessage
@@ -134,7 +134,7 @@ func (p *Peers) serveAudit(ctx context.Context, rep *replica.Replica, from dsv.N
 	var scope audit.Scope
 	queue := string(from) + " heads" // A question for the heads that a node keeps waits for such questions.
 	if m.Proof != nil {
-		caller, err := p.authenticate(ctx, rep, m.Proof, noNamespace)
+		caller, err := p.authenticate(ctx, local, m.Proof, noNamespace)
 		if err != nil {
 			return nil, err
 		}

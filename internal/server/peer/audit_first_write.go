@@ -25,15 +25,15 @@ func (c auditCluster) FirstWrite() (micros int64, known bool) {
 	if first.found {
 		return first.micros, true
 	}
-	rep := c.peers.stores.Load()
-	for p := range dsv.Partition(rep.Partitions()) {
-		if !hasJoined(rep, p) { // A new store may still lack the oldest versions.
+	local := c.peers.local.Load()
+	for p := range dsv.Partition(local.Partitions.Count()) {
+		if !hasJoined(local, p) { // A new store may still lack the oldest versions.
 			return 0, false
 		}
 	}
 	micros = math.MaxInt64
-	for p := range dsv.Partition(rep.Partitions()) {
-		at, err := firstWriteIn(rep, p)
+	for p := range dsv.Partition(local.Partitions.Count()) {
+		at, err := firstWriteIn(local, p)
 		if err != nil {
 			return 0, false
 		}
@@ -45,17 +45,17 @@ func (c auditCluster) FirstWrite() (micros int64, known bool) {
 }
 
 // hasJoined reports whether this node has applied a partition up to the JOIN of its present store.
-func hasJoined(rep *replica.Replica, p dsv.Partition) bool {
-	return slices.Contains(rep.Identity().OwnStores(p), rep.StoreOf(p, rep.Node()).ID)
+func hasJoined(local *Local, p dsv.Partition) bool {
+	return slices.Contains(local.Identity.OwnStores(p), local.Partitions.StoreOf(p, local.Member.Node).ID)
 }
 
 // firstWriteIn also counts destroyed and purged versions, whose rows stay.
-func firstWriteIn(rep *replica.Replica, p dsv.Partition) (int64, error) {
+func firstWriteIn(local *Local, p dsv.Partition) (int64, error) {
 	first := int64(math.MaxInt64)
 	var after []byte
 	for {
 		var next []byte
-		page, err := replica.Read(rep, func(tx store.Txn) (page []meta.Version, err error) {
+		page, err := replica.Read(local.Database, func(tx store.Txn) (page []meta.Version, err error) {
 			page, next, err = meta.Versions(tx, p, after, store.PageRows)
 			return page, err
 		})

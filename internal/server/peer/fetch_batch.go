@@ -19,14 +19,14 @@ const MaxBatch = 64
 const batchesAtOnce = 32
 
 // serveFetchBatch gives no shard unless the caller may read all the secrets.
-func (p *Peers) serveFetchBatch(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) (_ []byte, err error) {
+func (p *Peers) serveFetchBatch(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
 	q, proof, err := decodeFetchBatch(req)
 	if err != nil {
 		return nil, err
 	}
 	span := p.Tracer.Continue(proof.GetSpan(), spanFetch)
 	defer func() { span.End(err) }()
-	caller, err := p.authenticate(ctx, rep, proof, q.Path.NS)
+	caller, err := p.authenticate(ctx, local, proof, q.Path.NS)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func (p *Peers) serveFetchBatch(ctx context.Context, rep *replica.Replica, from 
 	}
 	defer release()
 	q.Caller = caller
-	a, err := p.fetch(ctx, rep, q, audit.CallerOf(caller), from)
+	a, err := p.fetch(ctx, local, q, audit.CallerOf(caller), from)
 	defer a.Wipe()
 	if err != nil {
 		return nil, err

@@ -152,9 +152,9 @@ func (g *Gathering) ask(n int) []int {
 
 func (g *Gathering) askLocal(rank int) {
 	r := Reply{Node: g.peers.self, Rank: rank}
-	if rep := g.peers.rep.Load(); rep != nil {
+	if local := g.peers.serving.Load(); local != nil {
 		span := g.proof.Span.Child(spanFetch)
-		r.Answer, r.Err = g.peers.fetch(g.ctx, rep, g.req, g.proof.Reader, g.peers.self)
+		r.Answer, r.Err = g.peers.fetch(g.ctx, local, g.req, g.proof.Reader, g.peers.self)
 		span.End(r.Err)
 	} else {
 		r.Err = errSealed

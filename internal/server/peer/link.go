@@ -96,7 +96,7 @@ func shown(c *tls.Config) (own *tls.Certificate) {
 
 // Stores proves to other nodes which store this node has, and checks their proofs. So a thief who has
 // only a node's configuration folder, with its certificate and keys, can connect to nobody.
-// *replica.Replica implements it.
+// *replica.StoreIdentity implements it.
 type Stores interface {
 	// Hello returns what the store says in a hello. Its keys sign binding, which belongs to one connection.
 	Hello(binding []byte) *wire.Hello

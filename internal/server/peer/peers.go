@@ -17,6 +17,17 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
+// Local has the parts of this node's replica from which it serves requests.
+type Local struct {
+	Member     replica.Member
+	Database   *replica.Database
+	Partitions *replica.Partitions
+	Shards     *replica.Shards
+	Identity   *replica.StoreIdentity
+	Inspector  *replica.Inspector
+	Recent     *replica.RecentRecords
+}
+
 // Peers sends requests to the members of the cluster and serves theirs. Requests
 // to this node itself go to the replica directly.
 type Peers struct {
@@ -36,13 +47,13 @@ type Peers struct {
 	pool     *Pool
 	owed     limit.Quota // bytes: see maxOwed
 	ranking  ranking
-	rep      atomic.Pointer[replica.Replica]
-	reading  limit.Queue                     // by member: see readPrepare
-	auditing limit.Queue                     // by member: see serveAudit
-	fetching limit.Queue                     // by member: see batchesAtOnce
-	pulling  limit.Queue                     // by member: see servePull
-	lacking  sync.Map                        // dsv.NodeID -> true while it says that it lacks shards
-	stores   atomic.Pointer[replica.Replica] // rep, and before that what is not served yet
+	local    atomic.Pointer[Local] // nil before Connect
+	serving  atomic.Pointer[Local] // the same as local, but nil while the node is sealed
+	reading  limit.Queue           // by member: see readPrepare
+	auditing limit.Queue           // by member: see serveAudit
+	fetching limit.Queue           // by member: see batchesAtOnce
+	pulling  limit.Queue           // by member: see servePull
+	lacking  sync.Map              // dsv.NodeID -> true while it says that it lacks shards
 
 	firstWrite firstWrite
 }
@@ -54,19 +65,22 @@ func NewPeers(self dsv.NodeID) *Peers { return &Peers{self: self} }
 // Use sets the pool, before the first request.
 func (p *Peers) Use(pool *Pool) { p.pool = pool }
 
-// Connect lets the pool connect in the name of the store that rep has.
-func (p *Peers) Connect(rep *replica.Replica) { p.stores.Store(rep) }
+// Connect lets the pool connect in the name of the local store. The node stays sealed until Open.
+func (p *Peers) Connect(local *Local) { p.local.Store(local) }
 
 // Stores is the function for PoolConfig.Stores.
 func (p *Peers) Stores() (Stores, error) {
-	if rep := p.stores.Load(); rep != nil {
-		return rep.Identity(), nil
+	if local := p.local.Load(); local != nil {
+		return local.Identity, nil
 	}
 	return nil, errSealed
 }
 
-// Open lets the node serve requests from rep; after Open(nil) it is sealed again.
-func (p *Peers) Open(rep *replica.Replica) { p.rep.Store(rep) }
+// Open lets the node serve requests from what Connect was given.
+func (p *Peers) Open() { p.serving.Store(p.local.Load()) }
+
+// Seal makes the node refuse requests again, as it does before Open.
+func (p *Peers) Seal() { p.serving.Store(nil) }
 
 // Reachable reports whether a member can be asked now.
 func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Connected(n) }
@@ -77,9 +91,9 @@ func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Conn
 // Another node may never answer: done stays in memory until then, or until GiveUp is called.
 func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest, proof Proof, done func(*metapb.Ack, error)) GiveUp {
 	if to == p.self {
-		if rep := p.rep.Load(); rep != nil {
+		if local := p.serving.Load(); local != nil {
 			span := proof.Span.Child(spanStage)
-			ack, err := rep.Shards().Stage(ctx, q)
+			ack, err := local.Shards.Stage(ctx, q)
 			span.End(err)
 			done(ack, err)
 		} else {
@@ -106,11 +120,11 @@ func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest
 // proof returns the proof for the store of a member that holds shards of ns, as far as this
 // node knows it.
 func (p *Peers) proof(proof Proof, ns dsv.Namespace, to dsv.NodeID) (*wire.Proof, error) {
-	rep := p.rep.Load()
-	if rep == nil {
+	local := p.serving.Load()
+	if local == nil {
 		return nil, errSealed
 	}
-	store := rep.StoreOf(rep.PartitionOf(ns), to).ID
+	store := local.Partitions.StoreOf(local.Partitions.PartitionOf(ns), to).ID
 	if store == (dsv.StoreID{}) {
 		return nil, replica.ErrNotJoined
 	}
@@ -125,8 +139,8 @@ var errSealed = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeSealed, Deta
 // Abort asks a holder to drop what was staged there. It does not wait for the answer.
 func (p *Peers) Abort(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 	if to == p.self {
-		if rep := p.rep.Load(); rep != nil {
-			_ = rep.Shards().Abort(ctx, p.self, t)
+		if local := p.serving.Load(); local != nil {
+			_ = local.Shards.Abort(ctx, p.self, t)
 		}
 		return
 	}
@@ -142,12 +156,12 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	info, elements := new(wire.Info), 2*p.stores.Load().Partitions()+1+maxOldChanges // each has less than 1 KiB
+	info, elements := new(wire.Info), 2*p.local.Load().Partitions.Count()+1+maxOldChanges // each has less than 1 KiB
 	if len(resp) > maxSmallAnswer+elements<<10 || wire.Unmarshal(resp, info, elements) != nil {
 		return nil, errMessage
 	}
 	p.lacking.Store(to, !info.Whole)
-	if p.rep.Load() != nil && p.Logins != nil {
+	if p.serving.Load() != nil && p.Logins != nil {
 		p.Logins.HeardOfNotes(to, info.GetNotes())
 	}
 	info.Warning, info.Displaced, info.People, info.Trusts, info.Keepers = clip(info.Warning), clip(info.Displaced), clip(info.People), clip(info.Trusts), clip(info.Keepers)

@@ -35,17 +35,17 @@ func (p *Peers) Pull(ctx context.Context, to dsv.NodeID, q *wire.Pull) (*wire.Pu
 }
 
 // servePull answers one pull of each member at a time, which bounds the work that a flood of them can cause.
-func (p *Peers) servePull(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) ([]byte, error) {
+func (p *Peers) servePull(ctx context.Context, local *Local, from dsv.NodeID, req []byte) ([]byte, error) {
 	unlock, err := p.pulling.Lock(ctx, string(from))
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
 	q := new(wire.Pull)
-	if wire.Unmarshal(req, q, rep.Partitions()+1) != nil {
+	if wire.Unmarshal(req, q, local.Partitions.Count()+1) != nil {
 		return nil, errMessage
 	}
-	answer, err := rep.ServePull(ctx, q)
+	answer, err := local.Recent.ServePull(ctx, q)
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"math"
 	"slices"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -23,22 +21,22 @@ const serveTimeout = 5 * time.Second
 // Serve is the Handler of the pool: it checks the caller's rights and asks the
 // replica.
 func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
-	rep := p.rep.Load()
-	if rep == nil {
+	local := p.serving.Load()
+	if local == nil {
 		return nil, errSealed
 	}
 	if kind == kindFetch { // only authorizeFetch may wait, and it has a limit of its own
-		return p.serveFetch(ctx, rep, from, req)
+		return p.serveFetch(ctx, local, from, req)
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
 	switch kind {
 	case kindStage:
-		return p.serveStage(ctx, rep, from, req)
+		return p.serveStage(ctx, local, from, req)
 	case kindStageGroup:
-		return p.serveStageGroup(ctx, rep, from, req)
+		return p.serveStageGroup(ctx, local, from, req)
 	case kindFetchBatch:
-		return p.serveFetchBatch(ctx, rep, from, req)
+		return p.serveFetchBatch(ctx, local, from, req)
 	case kindRevoke:
 		m := new(wire.Revoke)
 		err1 := wire.Unmarshal(req, m, 0)
@@ -46,13 +44,13 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		if err1 != nil || err2 != nil {
 			return nil, errMessage
 		}
-		return nil, rep.Shards().Abort(ctx, from, t)
+		return nil, local.Shards.Abort(ctx, from, t)
 	case kindHelp:
 		q, err := decodeHelp(req)
 		if err != nil {
 			return nil, err
 		}
-		parts, err := rep.Shards().Help(ctx, from, q)
+		parts, err := local.Shards.Help(ctx, from, q)
 		if err != nil {
 			return nil, err
 		}
@@ -71,35 +69,35 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 	case kindEndorse, kindRenew, kindPutNotes, kindListNotes, kindGetNotes:
 		return p.serveLogins(ctx, from, kind, req)
 	case kindAudit:
-		return p.serveAudit(ctx, rep, from, req)
+		return p.serveAudit(ctx, local, from, req)
 	case kindPull:
-		return p.servePull(ctx, rep, from, req)
+		return p.servePull(ctx, local, from, req)
 	case kindInfo:
-		return wire.Marshal(p.info(rep)), nil
+		return wire.Marshal(p.info(local)), nil
 	}
 	return nil, dsv.Invalid("kind", "is not one this node knows")
 }
 
-func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) (_ []byte, err error) {
+func (p *Peers) serveStage(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
 	m, err := decodeStage(req)
 	defer crypt.Wipe(m.Shards)
 	span := p.Tracer.Continue(m.Proof.GetSpan(), spanStage)
 	defer func() { span.End(err) }()
 	if err == nil {
-		err = AwaitSettings(ctx, rep, m.Proof.GetRevision()) // first: a PREPARE takes more memory once it is read
+		err = local.Partitions.AwaitSettings(ctx, m.Proof.GetRevision()) // first: a PREPARE takes more memory once it is read
 	}
 	if err != nil {
 		return nil, err
 	}
 	q := replica.StageRequest{From: from, Shards: m.Shards}
-	q.Prepare, err = p.readPrepare(ctx, rep, from, m.Prepare)
+	q.Prepare, err = p.readPrepare(ctx, local, from, m.Prepare)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.authorizeStage(ctx, rep, q.Prepare, m.Proof); err != nil {
+	if err := p.authorizeStage(ctx, local, q.Prepare, m.Proof); err != nil {
 		return nil, err
 	}
-	ack, err := rep.Shards().Stage(ctx, q)
+	ack, err := local.Shards.Stage(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +105,7 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 }
 
 // authorizeStage returns an error unless the proof shows a caller who may make all operations of a PREPARE.
-func (p *Peers) authorizeStage(ctx context.Context, rep *replica.Replica, q *meta.Prepare, proof *wire.Proof) error {
+func (p *Peers) authorizeStage(ctx context.Context, local *Local, q *meta.Prepare, proof *wire.Proof) error {
 	if !namesItsCaller(q.Msg, proof) {
 		return dsv.Invalid("caller", "is not who has signed")
 	}
@@ -115,7 +113,7 @@ func (p *Peers) authorizeStage(ctx context.Context, rep *replica.Replica, q *met
 	if slices.ContainsFunc(q.Msg.GetOps(), unknown) {
 		return dsv.Invalid("kind", "is not one this node knows")
 	}
-	caller, err := p.authenticate(ctx, rep, proof, q.NS)
+	caller, err := p.authenticate(ctx, local, proof, q.NS)
 	if err != nil {
 		return err
 	}
@@ -146,7 +144,7 @@ func AllowPrepare(caller *auth.Caller, q *meta.Prepare) error {
 }
 
 // readPrepare decodes one PREPARE of each member at a time, because a forged one takes much time and memory.
-func (p *Peers) readPrepare(ctx context.Context, rep *replica.Replica, from dsv.NodeID, b []byte) (*meta.Prepare, error) {
+func (p *Peers) readPrepare(ctx context.Context, local *Local, from dsv.NodeID, b []byte) (*meta.Prepare, error) {
 	unlock, err := p.reading.Lock(ctx, string(from))
 	if err != nil {
 		return nil, err
@@ -155,10 +153,10 @@ func (p *Peers) readPrepare(ctx context.Context, rep *replica.Replica, from dsv.
 	if err := ctx.Err(); err != nil { // Nobody waits for the answer any more.
 		return nil, err
 	}
-	return rep.Shards().ReadPrepare(b)
+	return local.Shards.ReadPrepare(b)
 }
 
-func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) (_ []byte, err error) {
+func (p *Peers) serveFetch(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
 	q, proof, err := decodeFetch(req)
 	if err != nil {
 		return nil, err
@@ -169,12 +167,12 @@ func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, from dsv.N
 	if !q.Set.IsZero() && !q.Probe {
 		verbs |= auth.Read
 	}
-	caller, err := p.authorizeFetch(ctx, rep, proof, verbs, q.Path)
+	caller, err := p.authorizeFetch(ctx, local, proof, verbs, q.Path)
 	if err != nil {
 		return nil, err
 	}
 	q.Caller = caller
-	a, err := p.fetch(ctx, rep, q, audit.CallerOf(caller), from)
+	a, err := p.fetch(ctx, local, q, audit.CallerOf(caller), from)
 	defer clear(a.Shard)
 	if err != nil {
 		return nil, err
@@ -182,28 +180,15 @@ func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, from dsv.N
 	return encodeAnswer(a), nil
 }
 
-// AwaitSettings waits until this node has a revision of the settings that another node has gone by.
-func AwaitSettings(ctx context.Context, rep *replica.Replica, revision uint64) error {
-	if err := rep.Health().CanAuthenticate(); err != nil || rep.Tokens().Revision() >= revision {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
-	defer cancel()
-	if err := rep.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: int64(min(revision, math.MaxInt64)) - 1}); err != nil {
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: string(rep.Node()) + " does not know the newest tokens yet: try again, or ask dsvctl status", Err: err}
-	}
-	return nil
-}
-
 // authorizeFetch decides whether a fetch may be served, by the caller's own proof, at
 // the revision the coordinator authorized by or a newer one.
 func (p *Peers) authorizeFetch(
-	ctx context.Context, rep *replica.Replica, proof *wire.Proof, verbs auth.Verb, path dsv.Path,
+	ctx context.Context, local *Local, proof *wire.Proof, verbs auth.Verb, path dsv.Path,
 ) (*auth.Caller, error) {
 	if verbs == 0 {
 		return nil, auth.ErrDenied
 	}
-	caller, err := p.authenticate(ctx, rep, proof, path.NS)
+	caller, err := p.authenticate(ctx, local, proof, path.NS)
 	if err != nil {
 		return nil, err
 	}
@@ -212,12 +197,12 @@ func (p *Peers) authorizeFetch(
 
 // authenticate returns the caller whom a proof shows, for a request about a namespace.
 func (p *Peers) authenticate(
-	ctx context.Context, rep *replica.Replica, proof *wire.Proof, ns dsv.Namespace,
+	ctx context.Context, local *Local, proof *wire.Proof, ns dsv.Namespace,
 ) (*auth.Caller, error) {
-	if err := AwaitSettings(ctx, rep, proof.GetRevision()); err != nil {
+	if err := local.Partitions.AwaitSettings(ctx, proof.GetRevision()); err != nil {
 		return nil, err
 	}
-	caller, err := p.judge(rep, proof, rep.PartitionOf(ns))
+	caller, err := p.judge(local, proof, local.Partitions.PartitionOf(ns))
 	if err == auth.ErrOtherStore { // errors.Is would match every error with the same code.
 		return nil, ErrOtherStore
 	}
@@ -228,10 +213,10 @@ func (p *Peers) authenticate(
 }
 
 // judge returns the caller whom a proof shows to this node's store in a partition.
-func (p *Peers) judge(rep *replica.Replica, proof *wire.Proof, in dsv.Partition) (*auth.Caller, error) {
+func (p *Peers) judge(local *Local, proof *wire.Proof, in dsv.Partition) (*auth.Caller, error) {
 	if len(proof.GetChain()) == 0 {
-		stores := rep.Identity().OwnStores(in)
-		return rep.Tokens().Judge(rep.ClusterID(), proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), stores...)
+		stores := local.Identity.OwnStores(in)
+		return local.Partitions.Tokens().Judge(local.Member.ClusterID, proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), stores...)
 	}
 	if p.Logins == nil {
 		return nil, errSealed
@@ -249,8 +234,8 @@ func namesItsCaller(m *metapb.Prepare, proof *wire.Proof) bool {
 }
 
 // info returns what this node reports about itself.
-func (p *Peers) info(rep *replica.Replica) *wire.Info {
-	info := rep.Info()
+func (p *Peers) info(local *Local) *wire.Info {
+	info := local.Inspector.Info()
 	info.Whole = info.Whole && !p.LacksNotes()
 	if p.Logins != nil {
 		info.Notes = p.Logins.NewestNote()

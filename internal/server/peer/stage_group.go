@@ -21,9 +21,9 @@ func (p *Peers) StageGroup(
 	ctx context.Context, to dsv.NodeID, requests []replica.StageRequest, proofs []Proof, done func([]*metapb.Ack, error),
 ) GiveUp {
 	if to == p.self {
-		if rep := p.rep.Load(); rep != nil {
+		if local := p.serving.Load(); local != nil {
 			spans := localGroupSpans(proofs)
-			acks, err := rep.Shards().StageGroup(ctx, requests)
+			acks, err := local.Shards.StageGroup(ctx, requests)
 			spans.end(err)
 			done(acks, err)
 		} else {
@@ -75,7 +75,7 @@ func decodeStagedGroup(b []byte, digests [][32]byte) ([]*metapb.Ack, error) {
 	return acks, nil
 }
 
-func (p *Peers) serveStageGroup(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) (_ []byte, err error) {
+func (p *Peers) serveStageGroup(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
 	m := new(wire.StageGroup)
 	defer func() {
 		for _, stage := range m.Stages {
@@ -87,11 +87,11 @@ func (p *Peers) serveStageGroup(ctx context.Context, rep *replica.Replica, from 
 	}
 	spans := p.remoteGroupSpans(m.Stages)
 	defer func() { spans.end(err) }()
-	requests, err := p.readGroup(ctx, rep, from, m.Stages)
+	requests, err := p.readGroup(ctx, local, from, m.Stages)
 	if err != nil {
 		return nil, err
 	}
-	acks, err := rep.Shards().StageGroup(ctx, requests)
+	acks, err := local.Shards.StageGroup(ctx, requests)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (p *Peers) serveStageGroup(ctx context.Context, rep *replica.Replica, from 
 // readGroup returns a request for each stage, which is empty unless the stage can be authorized at once. Like
 // readPrepare, it works on one message of each member at a time.
 func (p *Peers) readGroup(
-	ctx context.Context, rep *replica.Replica, from dsv.NodeID, stages []*wire.Stage,
+	ctx context.Context, local *Local, from dsv.NodeID, stages []*wire.Stage,
 ) ([]replica.StageRequest, error) {
 	unlock, err := p.reading.Lock(ctx, string(from))
 	if err != nil {
@@ -121,8 +121,8 @@ func (p *Peers) readGroup(
 		if len(m.Prepare) > meta.MaxGroupedPrepare {
 			return nil, errMessage
 		}
-		prepare, err := rep.Shards().ReadPrepare(m.Prepare)
-		if err == nil && prepare.Groupable() && p.authorizeStage(sleep.Never, rep, prepare, m.Proof) == nil {
+		prepare, err := local.Shards.ReadPrepare(m.Prepare)
+		if err == nil && prepare.Groupable() && p.authorizeStage(sleep.Never, local, prepare, m.Proof) == nil {
 			requests[i] = replica.StageRequest{Prepare: prepare, From: from, Shards: m.Shards}
 		}
 	}

@@ -45,17 +45,17 @@ func LogError(err error) error {
 	return &e
 }
 
-// appender appends this node's records to the log, and runs its barriers.
-type appender struct {
+// Appender appends this node's records to the log, and runs its barriers.
+type Appender struct {
 	env      *env
-	life     *lifecycle
-	parts    *partitions
+	life     *Lifecycle
+	parts    *Partitions
 	health   *health.Monitor
 	barriers map[dsv.Partition]*barrierQueue // The map itself never changes.
 }
 
-func newAppender(e *env, life *lifecycle, parts *partitions, monitor *health.Monitor) *appender {
-	a := &appender{env: e, life: life, parts: parts, health: monitor, barriers: map[dsv.Partition]*barrierQueue{}}
+func newAppender(e *env, life *Lifecycle, parts *Partitions, monitor *health.Monitor) *Appender {
+	a := &Appender{env: e, life: life, parts: parts, health: monitor, barriers: map[dsv.Partition]*barrierQueue{}}
 	for _, p := range parts.all {
 		a.barriers[p.id] = new(barrierQueue)
 	}
@@ -64,7 +64,7 @@ func newAppender(e *env, life *lifecycle, parts *partitions, monitor *health.Mon
 
 // Append encodes a record and hands it to the log. Unless Append fails or done is nil, done is called with the
 // offset once the log has answered.
-func (a *appender) Append(p dsv.Partition, rec *metapb.Record, done func(int64, error)) error {
+func (a *Appender) Append(p dsv.Partition, rec *metapb.Record, done func(int64, error)) error {
 	if a.parts.Ended(p) {
 		return state.ErrEnded
 	}
@@ -79,7 +79,7 @@ func (a *appender) Append(p dsv.Partition, rec *metapb.Record, done func(int64, 
 //
 // If the record lands where k other holders have applied records already, the log has lost those, and the partition
 // stops.
-func (a *appender) send(ctx context.Context, p dsv.Partition, rec *metapb.Record) (offset int64, sent bool, err error) {
+func (a *Appender) send(ctx context.Context, p dsv.Partition, rec *metapb.Record) (offset int64, sent bool, err error) {
 	applied := a.parts.Applied(p)
 	ahead := a.parts.part(p).ahead.Load()
 	var at int64

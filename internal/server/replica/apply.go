@@ -26,13 +26,13 @@ const logEvery = 60
 // applier reads the log, applies its records to the store, and publishes their effects to the other parts.
 type applier struct {
 	*env
-	db       *database
-	parts    *partitions
+	db       *Database
+	parts    *Partitions
 	identity *StoreIdentity
 	shards   *Shards
 	owners   *ownerTracker
-	notifier *notifier
-	recent   *recentRecords
+	notifier *Notifier
+	recent   *RecentRecords
 	puller   *puller
 
 	fail     func(error)
@@ -282,8 +282,8 @@ func (a *applier) putEpoch(tx store.Txn, rec entry) error {
 // Cursors returns where to continue reading each partition.
 func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	from := map[dsv.Partition]commitlog.Cursor{}
-	err := r.View(func(tx store.Txn) error {
-		for _, p := range r.all {
+	err := r.Database.View(func(tx store.Txn) error {
+		for _, p := range r.Partitions.all {
 			head := p.headNow()
 			c := commitlog.Cursor{Next: head.Offset + 1, Time: head.At, Epoch: -1}
 			row, err := store.Value(tx, state.EpochKey(p.id))

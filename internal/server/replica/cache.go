@@ -20,12 +20,12 @@ var errCacheStale = retryLater("this node has not heard from its store for 10 s,
 	"so it cannot tell which tokens are valid; use another node")
 
 // Cache returns the settings cache.
-func (r *Replica) Cache() *cache.Cache { return r.cache }
+func (se *Settings) Cache() *cache.Cache { return se.parts.cache }
 
-func (r *Replica) openCache(cfg Config) (err error) {
-	r.cache, err = cache.Open(r.tasks.Ctx, cache.Config{
+func (se *Settings) openCache(cfg Config) (err error) {
+	se.parts.cache, err = cache.Open(se.life.tasks.Ctx, cache.Config{
 		Store:    cfg.Store,
-		Logger:   r.env.logger,
+		Logger:   se.env.logger,
 		MinPause: cfg.ReloadMin,
 		MaxPause: cfg.ReloadMax,
 	})
@@ -33,31 +33,31 @@ func (r *Replica) openCache(cfg Config) (err error) {
 }
 
 // cacheLoop runs the cache, and stops the replica if the store is damaged or lost.
-func (r *Replica) cacheLoop(ctx context.Context) {
-	err := r.cache.Run(ctx)
+func (se *Settings) cacheLoop(ctx context.Context) {
+	err := se.parts.cache.Run(ctx)
 	if errors.Is(err, control.ErrDigest) {
 		err = fmt.Errorf("%w: %w", state.ErrDamaged, err)
 	}
 	if ctx.Err() == nil {
-		r.fail(err)
+		se.life.fail(err)
 	}
 }
 
 // VerifyStore is cache.Cache.Verify, with errors for a client.
-func (r *Replica) VerifyStore(ctx context.Context, reload uint64) (dsv.StoreReport, error) {
-	report, err := r.cache.Verify(ctx, reload)
-	report.Node = r.Node()
+func (se *Settings) VerifyStore(ctx context.Context, reload uint64) (dsv.StoreReport, error) {
+	report, err := se.parts.cache.Verify(ctx, reload)
+	report.Node = se.env.node
 	if errors.Is(err, control.ErrDigest) {
 		return report, dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("the settings in the store of %s are damaged, "+
-			"so it has taken none of them, and stops. See docs/runbooks/cache-drift.md", r.Node()))
+			"so it has taken none of them, and stops. See docs/runbooks/cache-drift.md", se.env.node))
 	}
-	return report, r.clientError(err)
+	return report, se.db.clientError(err)
 }
 
-func (r *Replica) cacheStale() bool { return r.cache.Silence() >= cache.MaxSilence }
+func (se *Settings) cacheStale() bool { return se.parts.cache.Silence() >= cache.MaxSilence }
 
-func (r *Replica) detectDrift() *health.Finding {
-	stats := r.cache.Stats()
+func (se *Settings) detectDrift() *health.Finding {
+	stats := se.parts.cache.Stats()
 	if time.Since(stats.LastDriftAt) >= driftShown {
 		return nil
 	}

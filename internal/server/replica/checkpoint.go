@@ -47,10 +47,10 @@ const (
 type checkpointer struct {
 	*env
 	tasks    *Tasks
-	db       *database
-	parts    *partitions
+	db       *Database
+	parts    *Partitions
 	identity *StoreIdentity
-	appender *appender
+	appender *Appender
 	health   *health.Monitor
 
 	keepLog     time.Duration
@@ -108,7 +108,7 @@ func (c *checkpointer) isWitness(p dsv.Partition) bool {
 }
 
 func (c *checkpointer) readRow(p dsv.Partition) (*metapb.CheckpointRow, error) {
-	return read(c.db, func(tx store.Txn) (*metapb.CheckpointRow, error) { return meta.ReadCheckpoint(tx, p) })
+	return Read(c.db, func(tx store.Txn) (*metapb.CheckpointRow, error) { return meta.ReadCheckpoint(tx, p) })
 }
 
 // trim deletes the records before the newest complete checkpoint, if keepLog has expired for that checkpoint. It
@@ -131,7 +131,7 @@ func (c *checkpointer) expired(ctx context.Context, p dsv.Partition, row *metapb
 		return true, nil
 	}
 	key := state.CheckpointSeenKey(p)
-	seen, err := read(c.db, func(tx store.Txn) ([]byte, error) { return store.Value(tx, key) })
+	seen, err := Read(c.db, func(tx store.Txn) ([]byte, error) { return store.Value(tx, key) })
 	if err != nil {
 		return false, err
 	}

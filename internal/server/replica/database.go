@@ -8,15 +8,15 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// database runs store transactions, and turns the errors of the store into those for clients.
-type database struct {
+// Database runs store transactions, and turns the errors of the store into those for clients.
+type Database struct {
 	store     store.Store
 	onFailure func(error) // is called when the disk has failed
 	attached  attachedIndex
 }
 
-func newDatabase(st store.Store, onFailure func(error)) *database {
-	db := &database{onFailure: onFailure}
+func newDatabase(st store.Store, onFailure func(error)) *Database {
+	db := &Database{onFailure: onFailure}
 	db.store = indexingStore{st, &db.attached}
 	return db
 }
@@ -28,14 +28,12 @@ func withSync(tx store.Txn) error { return tx.Commit() }
 func noSync(tx store.Txn) error   { return tx.CommitNoSync() }
 
 // View runs f on a snapshot of the newest applied state. It waits for no writer.
-func (db *database) View(f func(store.Txn) error) error {
+func (db *Database) View(f func(store.Txn) error) error {
 	return db.clientError(store.View(context.Background(), db.store, f))
 }
 
-// Read is Replica.View for an f with a result.
-func Read[T any](r *Replica, f func(store.Txn) (T, error)) (T, error) { return read(r.database, f) }
-
-func read[T any](db *database, f func(store.Txn) (T, error)) (v T, err error) {
+// Read is [Database.View] for an f with a result.
+func Read[T any](db *Database, f func(store.Txn) (T, error)) (v T, err error) {
 	err = db.View(func(tx store.Txn) (err error) {
 		v, err = f(tx)
 		return err
@@ -45,17 +43,17 @@ func read[T any](db *database, f func(store.Txn) (T, error)) (v T, err error) {
 
 // transact runs f in a transaction and commits it, unless f returns an error. ctx limits only the wait for the
 // transaction to begin.
-func (db *database) transact(ctx context.Context, mode store.Mode, commit commitFunc, f func(store.Txn) error) error {
+func (db *Database) transact(ctx context.Context, mode store.Mode, commit commitFunc, f func(store.Txn) error) error {
 	return db.clientError(store.Transact(ctx, db.store, mode, commit, f))
 }
 
 // update is a transact that returns when all that f wrote and read is on the disk.
-func (db *database) update(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
+func (db *Database) update(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
 	return db.transact(ctx, mode, withSync, f)
 }
 
 // delete durably removes one row.
-func (db *database) delete(ctx context.Context, key []byte) error {
+func (db *Database) delete(ctx context.Context, key []byte) error {
 	return db.update(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
 		_, err := tx.Delete(key)
 		return err
@@ -63,12 +61,12 @@ func (db *database) delete(ctx context.Context, key []byte) error {
 }
 
 // sync returns when all that is committed is on the disk.
-func (db *database) sync(ctx context.Context) error {
+func (db *Database) sync(ctx context.Context) error {
 	return db.update(ctx, store.ReadOnly, func(store.Txn) error { return nil })
 }
 
 // clientError returns the error that a client gets for err. It stops the replica if the disk has failed.
-func (db *database) clientError(err error) error {
+func (db *Database) clientError(err error) error {
 	switch {
 	case errors.Is(err, store.ErrFailed):
 		db.onFailure(err)

@@ -5,25 +5,35 @@
 //
 // # Parts
 //
-// A [Replica] assembles these parts, each of which owns its fields:
+// A [Replica] only assembles its parts and runs them. Other packages take the parts that they use, never the whole:
 //
-//	lifecycle      ends the goroutines, and remembers why the replica failed
-//	database       runs store transactions, and turns their errors into those for clients
-//	partitions     holds what is applied in memory: heads, CONFIGs, stores and tokens
-//	applier        reads the log and applies it (feed.go, apply.go)
-//	puller         gets records from peers while Kafka delivers none (pull.go, tally.go)
-//	recentRecords  keeps the newest records for peers that pull
-//	appender       appends records, and runs barriers (append.go, tick.go)
-//	notifier       tells coordinators and watchers what was applied
-//	Shards         stages, serves and removes shards, and knows which are missing
-//	scrubber       compares the stored shards with the versions
-//	StoreIdentity  holds the keys by which peers know this store
-//	joiner         makes this store the current one of its node
-//	ownerTracker   learns when enough peers have applied a change of holders
-//	SyncMonitor    compares this copy with those of the peers
-//	checkpointer   writes checkpoints into the log, and trims it
+//	Member      names this node, its cluster and the quorum
+//	Lifecycle   says whether the replica has stopped, and why
+//	Database    runs store transactions, and turns their errors into those for clients
+//	Partitions  holds what is applied in memory: heads, CONFIGs, stores and tokens
+//	Appender    appends records, and runs barriers (append.go, tick.go)
+//	Notifier    tells gateways and watchers what was applied
+//	Shards      stages, serves and removes shards, and knows which are missing
+//	Identity    holds the keys by which peers know this store
+//	Sync        compares this copy with those of the peers
+//	Freshness   reports how up to date this copy is
+//	Clock       refuses what would go by a wrong time of the log (log_time.go)
+//	Settings    changes the settings, and verifies the signatures of admins
+//	Inspector   reports what this copy holds (report.go)
+//	Recent      keeps the newest records for peers that pull
+//	Gossip      exchanges with the peers how far each has applied the log (progress.go)
 //
-// findings.go lists the detectors behind [Replica.Health].
+// These parts work in the background, and no other package sees them:
+//
+//	applier       reads the log and applies it (feed.go, apply.go)
+//	puller        gets records from peers while Kafka delivers none (pull.go, tally.go)
+//	scrubber      compares the stored shards with the versions
+//	joiner        makes this store the current one of its node
+//	ownerTracker  learns when enough peers have applied a change of holders
+//	checkpointer  writes checkpoints into the log, and trims it
+//	upkeep        removes what has expired, and finishes changes of the members
+//
+// findings.go lists the detectors behind Replica.Health.
 //
 // # Applying the log
 //

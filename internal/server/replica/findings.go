@@ -17,59 +17,59 @@ import (
 // registerDetectors lists all that a replica can find wrong with itself. The catalog of package health says which
 // gates each kind closes. Where several findings close a gate, the client gets the cause of the first one here.
 func (r *Replica) registerDetectors(cfg Config) {
-	h, log := r.health, r.env.log
+	h, log := r.Health, r.env.log
 
 	// Reads and writes.
-	h.Register(r.detectFailure, health.ReplicaFailed)
-	h.RegisterPartition(r.detectStop, health.PartitionStopped)
+	h.Register(r.Lifecycle.detectFailure, health.ReplicaFailed)
+	h.RegisterPartition(r.Partitions.detectStop, health.PartitionStopped)
 	h.Register(r.applier.detectBlocked, health.StoreGone, health.DiskFull, health.VersionTooOld, health.ApplyRetrying)
 	if cfg.Hangs != nil {
-		hangsAlone := func() bool { return cfg.Hangs() && r.peers.view().hangsAlone }
+		hangsAlone := func() bool { return cfg.Hangs() && r.Sync.view().hangsAlone }
 		r.registerIf(health.DiskHangs, cfg.Hangs, errDiskHangs(cfg.Node))
 		r.registerIf(health.DiskHangsAlone, hangsAlone, errDiskHangs(cfg.Node))
 	}
 	if cfg.Room != nil {
 		r.registerIf(health.DiskLow, func() bool { return !cfg.Room() }, errDiskFull(cfg.Node))
 	}
-	h.RegisterPartition(r.detectSilence, health.PartitionSilent)
+	h.RegisterPartition(r.Partitions.detectSilence, health.PartitionSilent)
 
 	// The start.
 	h.Register(r.joiner.detectWrongKey, health.MemberKeyMismatch)
 	h.Register(r.joiner.detectEmptyDisk, health.EmptyDisk)
-	h.Register(r.detectNoState, health.AllPartitionsStopped, health.Unconfigured, health.NoTokens)
-	h.Register(r.detectStarting, health.NotMember, health.CatchingUp)
+	h.Register(r.Partitions.detectNoState, health.AllPartitionsStopped, health.Unconfigured, health.NoTokens)
+	h.Register(r.joiner.detectStarting, health.NotMember, health.CatchingUp)
 
 	// Tokens.
-	r.registerIf(health.LeftBehind, r.peers.leftBehind, errLeftBehind)
-	h.Register(r.detectSettingsDiverged, health.SettingsDiverged)
-	r.registerIf(health.ReadsOldLog, r.peers.readsOldLog, errLeftBehind)
-	r.registerIf(health.NotJoined, r.hearsNoRevocations, errNotJoinedYet)
-	h.Register(r.detectMissedSetting, health.TokensStale)
-	r.registerIf(health.TokensStale, r.tokensStale, errTokensStale)
-	r.registerIf(health.CacheStale, r.cacheStale, errCacheStale)
-	h.Register(r.detectDrift, health.CacheDrift)
-	r.registerIf(health.TokensUnread, func() bool { return !r.control.complete.Load() }, errTokensUnread)
+	r.registerIf(health.LeftBehind, r.Sync.leftBehind, errLeftBehind)
+	h.Register(r.Settings.detectSettingsDiverged, health.SettingsDiverged)
+	r.registerIf(health.ReadsOldLog, r.Sync.readsOldLog, errLeftBehind)
+	r.registerIf(health.NotJoined, r.Settings.hearsNoRevocations, errNotJoinedYet)
+	h.Register(r.Settings.detectMissedSetting, health.TokensStale)
+	r.registerIf(health.TokensStale, r.Settings.tokensStale, errTokensStale)
+	r.registerIf(health.CacheStale, r.Settings.cacheStale, errCacheStale)
+	h.Register(r.Settings.detectDrift, health.CacheDrift)
+	r.registerIf(health.TokensUnread, func() bool { return !r.Partitions.control.complete.Load() }, errTokensUnread)
 
 	// The log.
-	r.registerIf(health.LogDown, func() bool { return log.Down() && !r.throughPeers() }, ErrLogDown)
-	r.registerIf(health.LogThroughPeers, r.throughPeers, errThroughPeers)
+	r.registerIf(health.LogDown, func() bool { return log.Down() && !r.Freshness.throughPeers() }, ErrLogDown)
+	r.registerIf(health.LogThroughPeers, r.Freshness.throughPeers, errThroughPeers)
 	h.Register(r.puller.detectCutOff, health.LogCutOff)
-	h.Register(func() *health.Finding { return health.LogDamaged.Because(r.damage()) }, health.LogDamaged)
+	h.Register(func() *health.Finding { return health.LogDamaged.Because(r.Partitions.damage()) }, health.LogDamaged)
 	r.registerIf(health.LogTruncated, r.checkpointer.logTruncated, errLogTruncated)
-	r.registerIf(health.LogClosed, r.anyEnded, errLogClosed)
-	r.registerIf(health.LogLost, r.logLost, errLogLost)
+	r.registerIf(health.LogClosed, r.Partitions.anyEnded, errLogClosed)
+	r.registerIf(health.LogLost, r.Partitions.logLost, errLogLost)
 	h.Register(r.checkpointer.detectTrimRefused, health.TrimRefused)
 
 	// The store.
 	h.Register(r.owners.detectUnconfirmed, health.OwnersUnconfirmed)
 	h.Register(r.joiner.detectReplaced, health.StoreReplaced)
-	r.registerIf(health.StoreFilling, r.shards.Filling, errFilling)
-	h.Register(r.shards.detectUndecided, health.WriteUndecided)
+	r.registerIf(health.StoreFilling, r.Shards.Filling, errFilling)
+	h.Register(r.Shards.detectUndecided, health.WriteUndecided)
 }
 
 // registerIf registers a finding whose cause is always the same.
 func (r *Replica) registerIf(kind *health.Kind, holds func() bool, cause error) {
-	r.health.Register(func() *health.Finding {
+	r.Health.Register(func() *health.Finding {
 		if !holds() {
 			return nil
 		}
@@ -114,15 +114,15 @@ func errDiskFull(node dsv.NodeID) error {
 	}
 }
 
-func (r *Replica) detectFailure() *health.Finding {
-	err := r.Err()
+func (l *Lifecycle) detectFailure() *health.Finding {
+	err := l.Err()
 	if err == nil {
 		return nil
 	}
 	return health.ReplicaFailed.Because(errStoppedBy(err))
 }
 
-func (ps *partitions) detectStop(p dsv.Partition) *health.Finding {
+func (ps *Partitions) detectStop(p dsv.Partition) *health.Finding {
 	stop := ps.StopOf(p)
 	if !stop.Stopped() {
 		return nil
@@ -131,7 +131,7 @@ func (ps *partitions) detectStop(p dsv.Partition) *health.Finding {
 		"the part of the log that this namespace lies in is damaged ("+stop.Detail+"); `dsvctl status` says what to do"))
 }
 
-func (ps *partitions) detectSilence(p dsv.Partition) *health.Finding {
+func (ps *Partitions) detectSilence(p dsv.Partition) *health.Finding {
 	if ps.env.log.Silent(p) || ps.env.log.Blocked(p) || ps.Ended(p) {
 		return health.PartitionSilent.Because(ErrLogSilent)
 	}
@@ -139,7 +139,7 @@ func (ps *partitions) detectSilence(p dsv.Partition) *health.Finding {
 }
 
 // damage returns an error that names the partitions that have stopped, or nil if none has.
-func (ps *partitions) damage() error {
+func (ps *Partitions) damage() error {
 	var names []string
 	var detail string
 	for _, p := range ps.all {
@@ -162,7 +162,7 @@ func (ps *partitions) damage() error {
 
 // detectNoState finds out whether this node lacks a state to answer from. It needs settings, at least one partition
 // that has not stopped, and a CONFIG in each such partition. It does not need the log.
-func (ps *partitions) detectNoState() *health.Finding {
+func (ps *Partitions) detectNoState() *health.Finding {
 	unconfigured := lists.Count(ps.data, func(p *part) bool { return !p.stopped() && p.conf.Load() == nil })
 	switch {
 	case lists.Count(ps.data, (*part).stopped) == len(ps.data):
@@ -176,17 +176,17 @@ func (ps *partitions) detectNoState() *health.Finding {
 }
 
 // detectStarting finds out whether this node has yet to read or join a partition that has not stopped.
-func (r *Replica) detectStarting() *health.Finding {
-	incomplete := lists.Count(r.data, func(p *part) bool {
-		return !p.stopped() && (!p.complete.Load() || !r.identity.joined(p.id))
+func (j *joiner) detectStarting() *health.Finding {
+	incomplete := lists.Count(j.parts.data, func(p *part) bool {
+		return !p.stopped() && (!p.complete.Load() || !j.identity.joined(p.id))
 	})
 	switch {
-	case slices.ContainsFunc(r.all, func(p *part) bool { return !r.isMember(p) }):
+	case slices.ContainsFunc(j.parts.all, func(p *part) bool { return !j.parts.isMember(p) }):
 		return health.NotMember.Newf(
 			"the cluster does not have this node as a member yet: dsvctl member add or replace makes it one")
 	case incomplete > 0:
-		return health.CatchingUp.Newf("catching up with the log, %d of %d partitions", len(r.data)-incomplete, len(r.data))
-	case !r.control.complete.Load() && !r.control.stopped():
+		return health.CatchingUp.Newf("catching up with the log, %d of %d partitions", len(j.parts.data)-incomplete, len(j.parts.data))
+	case !j.parts.control.complete.Load() && !j.parts.control.stopped():
 		return health.CatchingUp.Newf("reading the settings from the log")
 	}
 	return nil
@@ -194,10 +194,10 @@ func (r *Replica) detectStarting() *health.Finding {
 
 // StartPosition returns a number that changes while this node applies records of the partitions that it has not yet
 // read to their ends.
-func (r *Replica) StartPosition() (sum int64) {
-	for _, p := range r.all {
+func (ps *Partitions) StartPosition() (sum int64) {
+	for _, p := range ps.all {
 		if !p.complete.Load() {
-			sum += r.Applied(p.id)
+			sum += ps.Applied(p.id)
 		}
 	}
 	return sum
@@ -205,13 +205,13 @@ func (r *Replica) StartPosition() (sum int64) {
 
 // detectSettingsDiverged finds out whether the control topic has stopped here, while a token may be revoked
 // elsewhere. Where fewer than k other copies go on, none can be revoked, and the cluster keeps serving.
-func (r *Replica) detectSettingsDiverged() *health.Finding {
-	stop := r.StopOf(commitlog.Control)
+func (se *Settings) detectSettingsDiverged() *health.Finding {
+	stop := se.parts.StopOf(commitlog.Control)
 	if !stop.Stopped() {
 		return nil
 	}
-	heard := r.peers.heard.Load()
-	stoppedEverywhere := heard != nil && heard.following < r.env.quorum.K
+	heard := se.sync.heard.Load()
+	stoppedEverywhere := heard != nil && heard.following < se.env.quorum.K
 	if stoppedEverywhere && stop.Reason != state.Outvoted {
 		return nil
 	}
@@ -220,22 +220,22 @@ func (r *Replica) detectSettingsDiverged() *health.Finding {
 }
 
 // hearsNoRevocations reports whether this node has a new disk or key, with which it cannot know of revocations yet.
-func (r *Replica) hearsNoRevocations() bool {
-	filling := r.shards.Filling()
-	recognized := func(p *part) bool { return r.identity.recognized(p.id) }
-	if filling && !slices.ContainsFunc(r.data, recognized) { // The others do not admit it, so they tell it nothing.
+func (se *Settings) hearsNoRevocations() bool {
+	filling := se.shards.Filling()
+	recognized := func(p *part) bool { return se.identity.recognized(p.id) }
+	if filling && !slices.ContainsFunc(se.parts.data, recognized) { // The others do not admit it, so they tell it nothing.
 		return true
 	}
 	// A restore revokes the old tokens ahead of the CONFIG that has this node's new key.
-	conf := r.ConfigOf(commitlog.Control)
-	return conf.Generation < r.env.log.Generation() && (filling || r.identity.checkMemberKey(*conf) != nil)
+	conf := se.parts.ConfigOf(commitlog.Control)
+	return conf.Generation < se.env.log.Generation() && (filling || se.identity.checkMemberKey(*conf) != nil)
 }
 
 // detectMissedSetting finds out whether a fault of this node keeps it from applying a setting that another node has.
 // It does not wait for k others, because so many may have the same fault, and then have enough shards for a reader.
-func (r *Replica) detectMissedSetting() *health.Finding {
-	heard := r.peers.view()
-	if heard.missedRevision <= r.Tokens().Revision() {
+func (se *Settings) detectMissedSetting() *health.Finding {
+	heard := se.sync.view()
+	if heard.missedRevision <= se.parts.Tokens().Revision() {
 		return nil
 	}
 	refusal := *dsv.AsError(heard.stuckBy.Cause)
@@ -244,9 +244,9 @@ func (r *Replica) detectMissedSetting() *health.Finding {
 }
 
 // tokensStale reports whether other nodes have newer settings than this node may lag behind.
-func (r *Replica) tokensStale() bool {
-	heard, own := r.peers.view(), r.Tokens().Revision()
-	if heard.startRevision > own && !r.control.complete.Load() {
+func (se *Settings) tokensStale() bool {
+	heard, own := se.sync.view(), se.parts.Tokens().Revision()
+	if heard.startRevision > own && !se.parts.control.complete.Load() {
 		return true
 	}
 	return heard.revision > own && time.Since(heard.behindSince) >= maxBehind

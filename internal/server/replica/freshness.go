@@ -11,8 +11,6 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 )
 
-// The methods in this file say how up to date the copy is. They look alike, but each proves something else.
-
 const (
 	// isolatedAfter is how long too few peers may vouch for the settings before CheckIsolation asks the log.
 	isolatedAfter = time.Minute
@@ -20,26 +18,39 @@ const (
 	freshWithin = 10 * time.Second
 )
 
+// Freshness reports how up to date this node's copy is. Its methods look alike, but each proves something else.
+type Freshness struct {
+	env      *env
+	health   *health.Monitor
+	life     *Lifecycle
+	parts    *Partitions
+	appender *Appender
+	shards   *Shards
+	sync     *SyncMonitor
+	applier  *applier
+	puller   *puller
+}
+
 // Whole reports whether this node has all its shards, as far as it knows: it keeps up with the log, has looked for
 // its shards after an unclean close, and misses none. While a part of the log is damaged no node is whole, because
 // a replacement could not read that part.
-func (r *Replica) Whole() bool {
-	if !r.shards.knowsMissing() || r.shards.counts.missing.Load() != 0 {
+func (f *Freshness) Whole() bool {
+	if !f.shards.knowsMissing() || f.shards.counts.missing.Load() != 0 {
 		return false
 	}
-	return !r.health.Has(health.DelaysStart, health.LogDamaged) && !slices.ContainsFunc(r.all, (*part).doubtful)
+	return !f.health.Has(health.DelaysStart, health.LogDamaged) && !slices.ContainsFunc(f.parts.all, (*part).doubtful)
 }
 
 // Current reports whether other nodes show that this one has the cluster's present state. That also holds while
 // Kafka is down for all nodes, or has lost records that this node has.
-func (r *Replica) Current() bool {
-	if r.health.Has(health.StopsApplying) {
+func (f *Freshness) Current() bool {
+	if f.health.Has(health.StopsApplying) {
 		return false
 	}
-	if r.shards.Filling() && !r.shards.knowsMissing() {
+	if f.shards.Filling() && !f.shards.knowsMissing() {
 		return false
 	}
-	return r.peers.inSync()
+	return f.sync.inSync()
 }
 
 // Fresh reports whether this node gets, within ten seconds, all that is in the log now.
@@ -47,40 +58,40 @@ func (r *Replica) Current() bool {
 // A deposed leader reports an old end, but takes no barrier, and a forged log takes a barrier too. So a barrier must
 // pass in each partition, and other holders must confirm the state after it. With spare, a quiet log stays as it is:
 // a barrier runs only where something is staged, since w holders have staged each write, and needs no confirmation.
-func (r *Replica) Fresh(spare bool) bool {
-	ctx, cancel := context.WithTimeout(r.tasks.Ctx, freshWithin)
+func (f *Freshness) Fresh(spare bool) bool {
+	ctx, cancel := context.WithTimeout(f.life.tasks.Ctx, freshWithin)
 	defer cancel()
-	ends := r.env.log.Ends(ctx)
-	fresh := make([]bool, len(r.all))
+	ends := f.env.log.Ends(ctx)
+	fresh := make([]bool, len(f.parts.all))
 	// All partitions are tested at once, because there may be a thousand, and Kafka may be far away.
-	lists.AtOnce(r.all, func(i int, p *part) {
+	lists.AtOnce(f.parts.all, func(i int, p *part) {
 		switch {
-		case spare && r.Ended(p.id):
+		case spare && f.parts.Ended(p.id):
 			fresh[i] = true
-		case p == r.control, spare && r.shards.staged[p.id].empty():
-			fresh[i] = r.reachesEnd(ctx, p, ends)
+		case p == f.parts.control, spare && f.shards.staged[p.id].empty():
+			fresh[i] = f.reachesEnd(ctx, p, ends)
 		default:
-			fresh[i] = r.passesBarrier(ctx, p, !spare)
+			fresh[i] = f.passesBarrier(ctx, p, !spare)
 		}
 	})
 	return !slices.Contains(fresh, false)
 }
 
 // reachesEnd reports whether this node applies a partition up to the end that the log has reported.
-func (r *Replica) reachesEnd(ctx context.Context, p *part, ends map[dsv.Partition]int64) bool {
+func (f *Freshness) reachesEnd(ctx context.Context, p *part, ends map[dsv.Partition]int64) bool {
 	end, known := ends[p.id]
-	if !known || r.env.log.Gone() != "" || p.stopped() {
+	if !known || f.env.log.Gone() != "" || p.stopped() {
 		return false
 	}
-	return r.await(ctx, p, end-1) == nil
+	return f.parts.await(ctx, p, end-1) == nil
 }
 
 // passesBarrier reports whether a barrier passes, and with confirm also whether other holders share the state after it.
-func (r *Replica) passesBarrier(ctx context.Context, p *part, confirm bool) bool {
-	if _, err := r.Barrier(ctx, p.id); err != nil {
+func (f *Freshness) passesBarrier(ctx context.Context, p *part, confirm bool) bool {
+	if _, err := f.appender.Barrier(ctx, p.id); err != nil {
 		return false
 	}
-	applied := r.Applied(p.id)
+	applied := f.parts.Applied(p.id)
 	for confirm && p.agreedOffset() < applied {
 		time.Sleep(50 * time.Millisecond)
 		if ctx.Err() != nil {
@@ -93,21 +104,21 @@ func (r *Replica) passesBarrier(ctx context.Context, p *part, confirm bool) bool
 // CheckIsolation returns an error if this node may have missed a revocation. It is for requests that no holder
 // authorizes. Once fewer than k-1 others have vouched for this node's settings for a minute, each call asks the log,
 // for a second at most.
-func (r *Replica) CheckIsolation() error {
-	since := r.peers.view().isolatedSince
+func (f *Freshness) CheckIsolation() error {
+	since := f.sync.view().isolatedSince
 	if since.IsZero() || time.Since(since) < isolatedAfter {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(r.running, time.Second)
+	ctx, cancel := context.WithTimeout(f.life.running, time.Second)
 	defer cancel()
-	end, err := r.env.log.EndOffset(ctx, commitlog.Control)
-	if err == nil && r.Idle(0) >= isolatedAfter {
+	end, err := f.env.log.EndOffset(ctx, commitlog.Control)
+	if err == nil && f.parts.Idle(0) >= isolatedAfter {
 		// A deposed leader reports its old end, but takes no record. The TICK goes to partition 0, because the
 		// control topic has no tail.
-		_, err = r.Barrier(ctx, 0)
+		_, err = f.appender.Barrier(ctx, 0)
 	}
-	followsLog := err == nil && !r.anyEnded() && !r.control.stopped()
-	if followsLog && r.Applied(commitlog.Control) >= end-1 {
+	followsLog := err == nil && !f.parts.anyEnded() && !f.parts.control.stopped()
+	if followsLog && f.parts.Applied(commitlog.Control) >= end-1 {
 		return nil
 	}
 	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node does not follow the log, "+
@@ -116,14 +127,14 @@ func (r *Replica) CheckIsolation() error {
 
 // Lag returns how old an answer from this node's copy of a partition may be. It is 0 while the node follows the log
 // and keeps up with the others. Otherwise it is the time since the newest record, and at least 1 ms.
-func (r *Replica) Lag(id dsv.Partition) time.Duration {
-	p := r.part(id)
-	readsKafka := r.readsKafka(p) && !r.env.log.Blocked(id)
-	applying := !p.stopped() && !r.applier.isBlocked()
-	if (readsKafka || r.Pulling(id)) && applying && !p.behind() {
+func (f *Freshness) Lag(id dsv.Partition) time.Duration {
+	p := f.parts.part(id)
+	readsKafka := f.parts.readsKafka(p) && !f.env.log.Blocked(id)
+	applying := !p.stopped() && !f.applier.isBlocked()
+	if (readsKafka || f.Pulling(id)) && applying && !p.behind() {
 		return 0
 	}
-	lag := r.Idle(id) // This counts from the start at most.
+	lag := f.parts.Idle(id) // This counts from the start at most.
 	if t := p.headNow().T; t > 0 {
 		lag = max(lag, time.Since(time.UnixMicro(t)))
 	}

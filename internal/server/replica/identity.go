@@ -34,7 +34,7 @@ const (
 // who it is to nodes that have not read its JOIN yet.
 type StoreIdentity struct {
 	*env
-	parts *partitions
+	parts *Partitions
 
 	// These do not change after openIdentity.
 	member    ed25519.PrivateKey
@@ -50,7 +50,7 @@ type StoreIdentity struct {
 }
 
 // openIdentity reads the keys of the store, or durably gives it new ones.
-func openIdentity(e *env, cfg Config, db *database, parts *partitions) (*StoreIdentity, error) {
+func openIdentity(e *env, cfg Config, db *Database, parts *Partitions) (*StoreIdentity, error) {
 	id := &StoreIdentity{
 		env:      e,
 		parts:    parts,

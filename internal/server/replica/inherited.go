@@ -22,7 +22,7 @@ const limitsEvery = 5 * time.Millisecond
 
 // InheritedLimits returns the limits that a write to a namespace has to carry, as far as this node has applied them.
 func (s *Shards) InheritedLimits(ns dsv.Namespace) (*metapb.Limits, error) {
-	return read(s.db, func(tx store.Txn) (*metapb.Limits, error) { return meta.InheritedLimits(tx, len(s.staged), ns) })
+	return Read(s.db, func(tx store.Txn) (*metapb.Limits, error) { return meta.InheritedLimits(tx, len(s.staged), ns) })
 }
 
 // checkLimits refuses a write that does not carry the limits of its namespace. The log cannot check them, and a

@@ -22,9 +22,9 @@ const joinEvery = 200 * time.Millisecond
 // end, and appends a JOIN with the next number. If another JOIN comes first, its own is void, and it tries again.
 type joiner struct {
 	*env
-	parts       *partitions
+	parts       *Partitions
 	identity    *StoreIdentity
-	appender    *appender
+	appender    *Appender
 	shards      *Shards
 	filledPeers func() []dsv.NodeID // may be nil
 

@@ -140,7 +140,7 @@ func (s *Shards) evictKept(ctx context.Context, now time.Time) error {
 	}
 	through := now.Add(-keepTrimmedFor)
 	if crowded {
-		oldest, err := read(s.db, s.oldestBeyondRoom)
+		oldest, err := Read(s.db, s.oldestBeyondRoom)
 		if err != nil {
 			return err
 		}

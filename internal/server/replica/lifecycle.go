@@ -17,8 +17,8 @@ func errStoppedBy(cause error) error {
 	return &e
 }
 
-// lifecycle owns the goroutines of a replica, and remembers why the replica failed.
-type lifecycle struct {
+// Lifecycle owns the goroutines of a replica, and remembers why the replica failed.
+type Lifecycle struct {
 	logger *slog.Logger
 	tasks  *Tasks
 
@@ -28,31 +28,25 @@ type lifecycle struct {
 	cancel    context.CancelFunc
 }
 
-func newLifecycle(logger *slog.Logger) *lifecycle {
-	l := &lifecycle{logger: logger, tasks: NewTasks()}
+func newLifecycle(logger *slog.Logger) *Lifecycle {
+	l := &Lifecycle{logger: logger, tasks: NewTasks()}
 	l.failed, l.setFailed = context.WithCancelCause(context.Background())
 	l.running, l.cancel = context.WithCancel(l.failed)
 	return l
 }
 
-// Close ends all work and waits for it. The caller closes the log and the store afterwards.
-func (l *lifecycle) Close() {
-	l.cancel()
-	l.tasks.Close()
-}
-
 // Failed is closed when the replica cannot go on: a record could not be applied, the configuration differs from the
 // cluster's, or another process runs as this node.
-func (l *lifecycle) Failed() <-chan struct{} { return l.failed.Done() }
+func (l *Lifecycle) Failed() <-chan struct{} { return l.failed.Done() }
 
 // Err returns why Failed was closed, and nil before that.
-func (l *lifecycle) Err() error { return context.Cause(l.failed) }
+func (l *Lifecycle) Err() error { return context.Cause(l.failed) }
 
 // Stopped is closed when the replica has failed or is closed.
-func (l *lifecycle) Stopped() <-chan struct{} { return l.running.Done() }
+func (l *Lifecycle) Stopped() <-chan struct{} { return l.running.Done() }
 
 // fail stops the replica. The first cause stays.
-func (l *lifecycle) fail(cause error) {
+func (l *Lifecycle) fail(cause error) {
 	if l.Err() == nil {
 		l.setFailed(cause)
 		l.logger.Error("this node stops applying the log", "err", cause)

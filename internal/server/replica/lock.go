@@ -16,7 +16,7 @@ import (
 
 // CheckUnlocked returns an error with dsv.CodeLocked if a namespace is locked, as far as this node has applied the log.
 func (s *Shards) CheckUnlocked(ns dsv.Namespace) error {
-	by, err := read(s.db, func(tx store.Txn) (dsv.Namespace, error) { return meta.LockOver(tx, len(s.staged), ns) })
+	by, err := Read(s.db, func(tx store.Txn) (dsv.Namespace, error) { return meta.LockOver(tx, len(s.staged), ns) })
 	if err != nil || by.IsZero() {
 		return err
 	}

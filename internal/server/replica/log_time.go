@@ -1,7 +1,5 @@
 package replica
 
-// This file compares the log's time with the clocks of the nodes, and refuses what would be wrong by it.
-
 import (
 	"context"
 	"math"
@@ -42,13 +40,21 @@ func othersLead(reports []*wire.Info) time.Duration {
 	return median
 }
 
+// LogClock compares the log's time with the clocks of the nodes, and refuses what would be wrong by it.
+type LogClock struct {
+	db       *Database
+	parts    *Partitions
+	appender *Appender
+	sync     *SyncMonitor
+}
+
 // agreedNow returns the time that most nodes have, in microseconds. So a node with a wrong clock of its own does not
 // blame the log.
-func (r *Replica) agreedNow() int64 { return time.Now().Add(r.peers.view().othersLead).UnixMicro() }
+func (c *LogClock) agreedNow() int64 { return time.Now().Add(c.sync.view().othersLead).UnixMicro() }
 
 // ClockAhead returns how far the log time t is ahead of the nodes' clocks, or 0 if they agree with it.
-func (r *Replica) ClockAhead(t int64) time.Duration {
-	lead := time.UnixMicro(t).Sub(time.UnixMicro(r.agreedNow()))
+func (c *LogClock) ClockAhead(t int64) time.Duration {
+	lead := time.UnixMicro(t).Sub(time.UnixMicro(c.agreedNow()))
 	if lead < sameClocks {
 		return 0
 	}
@@ -57,29 +63,29 @@ func (r *Replica) ClockAhead(t int64) time.Duration {
 
 // learnAppendTime appends a TICK to a quiet partition, since only a record shows that a broker's clock has jumped.
 // If none comes soon, the caller goes by the last record.
-func (r *Replica) learnAppendTime(ctx context.Context, p dsv.Partition) {
-	if r.Idle(p) < appendTimeAge {
+func (c *LogClock) learnAppendTime(ctx context.Context, p dsv.Partition) {
+	if c.parts.Idle(p) < appendTimeAge {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxRecordsWait)
 	defer cancel()
-	_, _ = r.Barrier(ctx, p)
+	_, _ = c.appender.Barrier(ctx, p)
 }
 
 // CheckWriteTime refuses a write to which the log's time would give a wrong expiry or verdict.
-func (r *Replica) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
+func (c *LogClock) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
 	misjudgedAt := func(t int64) (dsv.Key, error) {
-		return Read(r, func(tx store.Txn) (dsv.Key, error) { return p.MisjudgedKey(tx, r.agreedNow(), t) })
+		return Read(c.db, func(tx store.Txn) (dsv.Key, error) { return p.MisjudgedKey(tx, c.agreedNow(), t) })
 	}
-	if r.Idle(p.Tx.Partition) >= appendTimeAge { // A jump may be unseen, which matters if any jump would harm this write.
+	if c.parts.Idle(p.Tx.Partition) >= appendTimeAge { // A jump may be unseen, which matters if any jump would harm this write.
 		key, err := misjudgedAt(math.MaxInt64)
 		if err != nil || key.IsZero() {
 			return err
 		}
-		r.learnAppendTime(ctx, p.Tx.Partition)
+		c.learnAppendTime(ctx, p.Tx.Partition)
 	}
-	t := r.Head(p.Tx.Partition).T
-	if !meta.IsAhead(t, r.agreedNow()) {
+	t := c.parts.Head(p.Tx.Partition).T
+	if !meta.IsAhead(t, c.agreedNow()) {
 		return nil
 	}
 	key, err := misjudgedAt(t)
@@ -90,8 +96,8 @@ func (r *Replica) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
 }
 
 // CheckReadTime refuses a read at an instant, if a change of the secret may be dated to the wrong side of it.
-func (r *Replica) CheckReadTime(tx store.Txn, path dsv.Path, at time.Time) error {
-	misdated, err := meta.Misdated(tx, r.PartitionOf(path.NS), path, at.UnixMicro(), r.agreedNow())
+func (c *LogClock) CheckReadTime(tx store.Txn, path dsv.Path, at time.Time) error {
+	misdated, err := meta.Misdated(tx, c.parts.PartitionOf(path.NS), path, at.UnixMicro(), c.agreedNow())
 	if err != nil || !misdated {
 		return err
 	}
@@ -99,9 +105,9 @@ func (r *Replica) CheckReadTime(tx store.Txn, path dsv.Path, at time.Time) error
 }
 
 // CheckHistoryTime refuses a question about what has changed in a partition since some time, while its time is ahead.
-func (r *Replica) CheckHistoryTime(tx store.Txn, p dsv.Partition) error {
+func (c *LogClock) CheckHistoryTime(tx store.Txn, p dsv.Partition) error {
 	head, err := meta.ReadHead(tx, p)
-	if err != nil || !meta.IsAhead(head.T, r.agreedNow()) {
+	if err != nil || !meta.IsAhead(head.T, c.agreedNow()) {
 		return err
 	}
 	return request.ClockAhead("it is not known what has changed since that time")
@@ -109,12 +115,12 @@ func (r *Replica) CheckHistoryTime(tx store.Txn, p dsv.Partition) error {
 
 // checkSettingTime refuses a token that would get a wrong expiry. The control topic has no T, so only the present
 // clock of its broker matters.
-func (r *Replica) checkSettingTime(ctx context.Context, s *metapb.Setting) error {
+func (c *LogClock) checkSettingTime(ctx context.Context, s *metapb.Setting) error {
 	if !control.CreatesExpiringToken(s) {
 		return nil
 	}
-	r.learnAppendTime(ctx, commitlog.Control)
-	if !meta.IsAhead(r.Head(commitlog.Control).At, r.agreedNow()) {
+	c.learnAppendTime(ctx, commitlog.Control)
+	if !meta.IsAhead(c.parts.Head(commitlog.Control).At, c.agreedNow()) {
 		return nil
 	}
 	return request.ClockAhead("this token would expire too late")
@@ -122,12 +128,12 @@ func (r *Replica) checkSettingTime(ctx context.Context, s *metapb.Setting) error
 
 // explainVoidSetting returns an error if a setting had no effect only because its author had expired by the broker's
 // clock, and otherwise nil.
-func (r *Replica) explainVoidSetting(s *metapb.Setting) error {
-	now, at := r.agreedNow(), r.Head(commitlog.Control).At
+func (c *LogClock) explainVoidSetting(s *metapb.Setting) error {
+	now, at := c.agreedNow(), c.parts.Head(commitlog.Control).At
 	if !meta.IsAhead(at, now) {
 		return nil
 	}
-	byClock, err := Read(r, func(tx store.Txn) (bool, error) {
+	byClock, err := Read(c.db, func(tx store.Txn) (bool, error) {
 		conf, _, err := meta.ReadConfig(tx, commitlog.Control)
 		return control.Validate(tx, conf, s, now) == nil && control.Validate(tx, conf, s, at) != nil, err
 	})

@@ -21,7 +21,7 @@ func (id *StoreIdentity) EndorseRenewal(renewal []byte) []byte {
 
 // SettledStores returns the store of each member that has the same current store in all partitions. Partitions that
 // have stopped learn of no new store, and are left out unless all have stopped.
-func (ps *partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {
+func (ps *Partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {
 	running := slices.DeleteFunc(slices.Clone(ps.data), (*part).stopped)
 	if len(running) == 0 {
 		running = ps.data
@@ -38,7 +38,7 @@ func (ps *partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {
 }
 
 // PutOwn durably writes rows that are this node's own, and follow from no record.
-func (db *database) PutOwn(ctx context.Context, rows ...store.Row) error {
+func (db *Database) PutOwn(ctx context.Context, rows ...store.Row) error {
 	return db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
 		for _, row := range rows {
 			if err := tx.Put(row.Key, row.Value); err != nil {
@@ -50,7 +50,7 @@ func (db *database) PutOwn(ctx context.Context, rows ...store.Row) error {
 }
 
 // DeleteOwn removes rows of PutOwn, also on a full disk. A power cut may bring them back.
-func (db *database) DeleteOwn(ctx context.Context, keys ...[]byte) error {
+func (db *Database) DeleteOwn(ctx context.Context, keys ...[]byte) error {
 	return db.transact(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
 		for _, key := range keys {
 			if _, err := tx.Delete(key); err != nil {

@@ -25,17 +25,17 @@ type Event struct {
 	Position dsv.Position
 }
 
-// notifier tells coordinators and watchers what was applied.
-type notifier struct {
-	parts   *partitions
+// Notifier tells gateways and watchers what was applied.
+type Notifier struct {
+	parts   *Partitions
 	touched [][touchCounters]atomic.Int64 // by partition and by the hash of a namespace: the offset of the newest commit
 
 	mu        sync.Mutex
 	followers map[dsv.TxID]chan Event
 }
 
-func newNotifier(parts *partitions) *notifier {
-	return &notifier{
+func newNotifier(parts *Partitions) *Notifier {
+	return &Notifier{
 		parts:     parts,
 		touched:   make([][touchCounters]atomic.Int64, len(parts.data)),
 		followers: map[dsv.TxID]chan Event{},
@@ -44,7 +44,7 @@ func newNotifier(parts *partitions) *notifier {
 
 // Follow returns the events of one transaction from now on, until stop is called. Only the transaction's coordinator
 // may call it. If the channel is full, events are dropped, but never the decision.
-func (n *notifier) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
+func (n *Notifier) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
 	c := make(chan Event, eventBuffer)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -57,7 +57,7 @@ func (n *notifier) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
 }
 
 // deliver passes events to their followers. It does not block.
-func (n *notifier) deliver(events []Event) {
+func (n *Notifier) deliver(events []Event) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, e := range events {
@@ -73,7 +73,7 @@ func (n *notifier) deliver(events []Event) {
 }
 
 // noteCommits remembers which namespaces the committed transactions among events have changed.
-func (n *notifier) noteCommits(events []Event) {
+func (n *Notifier) noteCommits(events []Event) {
 	for _, e := range events {
 		if e.Decided != nil && e.Decided.Status.State == meta.TxCommitted {
 			n.touchedAt(e.Decided.NS).Store(e.Position.Offset)
@@ -82,7 +82,7 @@ func (n *notifier) noteCommits(events []Event) {
 }
 
 // Touched returns an offset after which this node has applied no change of a namespace. It reads no row.
-func (n *notifier) Touched(ns dsv.Namespace) int64 {
+func (n *Notifier) Touched(ns dsv.Namespace) int64 {
 	return max(n.touchedAt(ns).Load(), n.parts.part(n.parts.PartitionOf(ns)).first)
 }
 
@@ -90,6 +90,6 @@ func (n *notifier) Touched(ns dsv.Namespace) int64 {
 var touchSeed = maphash.MakeSeed()
 
 // touchedAt returns a counter that some namespaces of one partition share.
-func (n *notifier) touchedAt(ns dsv.Namespace) *atomic.Int64 {
+func (n *Notifier) touchedAt(ns dsv.Namespace) *atomic.Int64 {
 	return &n.touched[n.parts.PartitionOf(ns)][maphash.String(touchSeed, ns.String())%touchCounters]
 }

@@ -39,15 +39,15 @@ var ErrOwners = retryLater("a disk, a member or a key has changed, and too few n
 type ownerTracker struct {
 	*env
 	tasks    *Tasks
-	db       *database
-	parts    *partitions
+	db       *Database
+	parts    *Partitions
 	identity *StoreIdentity
 
 	confirmed []atomic.Int64 // by partition: all changes up to this offset are confirmed
 	changed   chan struct{}  // has an element after a change
 }
 
-func newOwnerTracker(e *env, tasks *Tasks, db *database, parts *partitions, identity *StoreIdentity) *ownerTracker {
+func newOwnerTracker(e *env, tasks *Tasks, db *Database, parts *Partitions, identity *StoreIdentity) *ownerTracker {
 	return &ownerTracker{
 		env:       e,
 		tasks:     tasks,

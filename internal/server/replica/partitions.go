@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -24,11 +25,11 @@ func retryLater(detail string) *dsv.Error {
 	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second, Detail: detail}
 }
 
-// partitions holds in memory what this node has applied: the head, the CONFIG and the stores of each partition, and
+// Partitions holds in memory what this node has applied: the head, the CONFIG and the stores of each partition, and
 // the tokens. Its methods that take a dsv.Partition also take commitlog.Control, unless they concern stores or shards.
-type partitions struct {
+type Partitions struct {
 	env    *env
-	life   *lifecycle
+	life   *Lifecycle
 	health *health.Monitor
 
 	data    []*part // by id
@@ -39,8 +40,8 @@ type partitions struct {
 	protectedBefore dsv.Protected // by the CONFIGs that this store had applied before the start
 }
 
-func newPartitions(e *env, count int, life *lifecycle, monitor *health.Monitor) *partitions {
-	ps := &partitions{env: e, life: life, health: monitor, control: &part{id: commitlog.Control}}
+func newPartitions(e *env, count int, life *Lifecycle, monitor *health.Monitor) *Partitions {
+	ps := &Partitions{env: e, life: life, health: monitor, control: &part{id: commitlog.Control}}
 	for id := range count {
 		ps.data = append(ps.data, &part{id: dsv.Partition(id)})
 	}
@@ -48,7 +49,7 @@ func newPartitions(e *env, count int, life *lifecycle, monitor *health.Monitor) 
 	return ps
 }
 
-func (ps *partitions) part(p dsv.Partition) *part {
+func (ps *Partitions) part(p dsv.Partition) *part {
 	if p == commitlog.Control {
 		return ps.control
 	}
@@ -56,41 +57,63 @@ func (ps *partitions) part(p dsv.Partition) *part {
 }
 
 // find returns the partition that another node has named, or nil if there is none.
-func (ps *partitions) find(id uint32) *part {
+func (ps *Partitions) find(id uint32) *part {
 	if id != uint32(commitlog.Control) && id >= uint32(len(ps.data)) {
 		return nil
 	}
 	return ps.part(dsv.Partition(id))
 }
 
-// Partitions returns the number of partitions, without the control topic.
-func (ps *partitions) Partitions() int { return len(ps.data) }
+// Count returns the number of partitions, without the control topic.
+func (ps *Partitions) Count() int { return len(ps.data) }
 
 // PartitionOf returns the partition of a namespace.
-func (ps *partitions) PartitionOf(ns dsv.Namespace) dsv.Partition {
+func (ps *Partitions) PartitionOf(ns dsv.Namespace) dsv.Partition {
 	return cachedPartitionOf(ns, len(ps.data))
 }
 
 // Tokens returns the active tokens.
-func (ps *partitions) Tokens() *auth.TokenSet { return ps.cache.Settings() }
+func (ps *Partitions) Tokens() *auth.TokenSet { return ps.cache.Settings() }
 
 // Head returns the position and the clocks of a partition.
-func (ps *partitions) Head(p dsv.Partition) meta.Head { return ps.part(p).headNow() }
+func (ps *Partitions) Head(p dsv.Partition) meta.Head { return ps.part(p).headNow() }
 
 // Applied returns the newest applied offset of a partition, which is -1 before the first record.
-func (ps *partitions) Applied(p dsv.Partition) int64 { return ps.Head(p).Offset }
+func (ps *Partitions) Applied(p dsv.Partition) int64 { return ps.Head(p).Offset }
 
 // WaitApplied waits until the record at pos is applied here. While a finding stops this node from applying records,
 // it does not wait, and returns the cause of that finding.
-func (ps *partitions) WaitApplied(ctx context.Context, pos dsv.Position) error {
+func (ps *Partitions) WaitApplied(ctx context.Context, pos dsv.Position) error {
 	if err := ps.health.Refusal(health.StopsApplying); err != nil && ps.Applied(pos.Partition) < pos.Offset {
 		return err
 	}
 	return ps.await(ctx, ps.part(pos.Partition), pos.Offset)
 }
 
+// maxSettingsWait is how long AwaitSettings waits at most.
+const maxSettingsWait = 5 * time.Second
+
+// AwaitSettings waits until this node has a revision of the settings that another node has gone by.
+func (ps *Partitions) AwaitSettings(ctx context.Context, revision uint64) error {
+	if err := ps.health.CanAuthenticate(); err != nil || ps.Tokens().Revision() >= revision {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxSettingsWait)
+	defer cancel()
+	pos := dsv.Position{Partition: commitlog.Control, Offset: int64(min(revision, math.MaxInt64)) - 1}
+	if err := ps.WaitApplied(ctx, pos); err != nil {
+		return &dsv.Error{
+			Kind:   dsv.KindUnavailable,
+			Code:   dsv.CodeNotReady,
+			Detail: string(ps.env.node) + " does not know the newest tokens yet: try again, or ask dsvctl status",
+			Err:    err,
+		}
+	}
+	return nil
+}
+
 // await waits until an offset is applied, even while this node applies no records.
-func (ps *partitions) await(ctx context.Context, p *part, offset int64) error {
+func (ps *Partitions) await(ctx context.Context, p *part, offset int64) error {
 	for next := p.nextHead(offset); next != nil; next = p.nextHead(offset) {
 		select {
 		case <-next:
@@ -106,7 +129,7 @@ func (ps *partitions) await(ctx context.Context, p *part, offset int64) error {
 // EstimateE returns what the clock E would be after a record that is appended now: E at the newest applied record
 // plus the time since then, but at most meta.MaxStep more. So two nodes that have applied the same records differ by
 // no more than that.
-func (ps *partitions) EstimateE(id dsv.Partition) int64 {
+func (ps *Partitions) EstimateE(id dsv.Partition) int64 {
 	p := ps.part(id)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -117,7 +140,7 @@ func (ps *partitions) EstimateE(id dsv.Partition) int64 {
 }
 
 // Idle returns how long ago the newest record of a partition was applied here.
-func (ps *partitions) Idle(id dsv.Partition) time.Duration {
+func (ps *Partitions) Idle(id dsv.Partition) time.Duration {
 	p := ps.part(id)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -126,7 +149,7 @@ func (ps *partitions) Idle(id dsv.Partition) time.Duration {
 
 // Age returns how long ago, at least, the partition's clock E was at e. It includes the time since the newest
 // record, so it grows while the partition is quiet.
-func (ps *partitions) Age(p dsv.Partition, e int64) time.Duration {
+func (ps *Partitions) Age(p dsv.Partition, e int64) time.Duration {
 	return time.Duration(ps.Head(p).E-e)*time.Microsecond + ps.Idle(p)
 }
 
@@ -134,17 +157,17 @@ var noConfig meta.Config
 
 // ConfigOf returns the CONFIG of a partition, which is the zero Config before the first one. The caller must not
 // change it.
-func (ps *partitions) ConfigOf(p dsv.Partition) *meta.Config {
+func (ps *Partitions) ConfigOf(p dsv.Partition) *meta.Config {
 	return cmp.Or(ps.part(p).conf.Load(), &noConfig)
 }
 
 // ControlEpoch returns the epoch of the CONFIG that is in force in the control topic.
-func (ps *partitions) ControlEpoch() uint64 { return ps.ConfigOf(commitlog.Control).Epoch }
+func (ps *Partitions) ControlEpoch() uint64 { return ps.ConfigOf(commitlog.Control).Epoch }
 
 // Config returns the newest CONFIG of any partition, which is the zero Config before the first one.
-func (ps *partitions) Config() meta.Config { return *ps.newestConfig() }
+func (ps *Partitions) Config() meta.Config { return *ps.newestConfig() }
 
-func (ps *partitions) newestConfig() *meta.Config {
+func (ps *Partitions) newestConfig() *meta.Config {
 	newest := &noConfig
 	for _, p := range ps.all {
 		if conf := ps.ConfigOf(p.id); conf.Epoch > newest.Epoch {
@@ -155,7 +178,7 @@ func (ps *partitions) newestConfig() *meta.Config {
 }
 
 // checkConfig refuses a CONFIG that differs from this node's configuration, or that removes this node.
-func (ps *partitions) checkConfig(c meta.Config) error {
+func (ps *Partitions) checkConfig(c meta.Config) error {
 	differs := func(key string, cluster, own any) error {
 		return fmt.Errorf("this node's configuration differs from the cluster's: "+
 			"%s is %v here, but the cluster was made with %v", key, own, cluster)
@@ -175,14 +198,14 @@ func (ps *partitions) checkConfig(c meta.Config) error {
 }
 
 // isMember reports whether the CONFIG of a partition names this node, or there is none yet.
-func (ps *partitions) isMember(p *part) bool {
+func (ps *Partitions) isMember(p *part) bool {
 	conf := p.conf.Load()
 	return conf == nil || slices.Contains(conf.Members, ps.env.node)
 }
 
 // Holders returns the n members that hold the shards of a namespace, in rank order. It fails before the partition
 // has a CONFIG. The caller must not change the slice.
-func (ps *partitions) Holders(ns dsv.Namespace) ([]dsv.NodeID, error) {
+func (ps *Partitions) Holders(ns dsv.Namespace) ([]dsv.NodeID, error) {
 	p := ps.PartitionOf(ns)
 	conf := ps.ConfigOf(p)
 	if conf.Epoch == 0 {
@@ -193,7 +216,7 @@ func (ps *partitions) Holders(ns dsv.Namespace) ([]dsv.NodeID, error) {
 
 // votersOf returns the members whose records count when this node pulls p: its other holders by the newest CONFIG,
 // and for the control topic the other holders of any partition.
-func (ps *partitions) votersOf(p dsv.Partition) []dsv.NodeID {
+func (ps *Partitions) votersOf(p dsv.Partition) []dsv.NodeID {
 	conf := ps.newestConfig()
 	owners := conf.Owners
 	if int(p) < len(owners) {
@@ -207,7 +230,7 @@ func (ps *partitions) votersOf(p dsv.Partition) []dsv.NodeID {
 
 // Rank returns which shard of a namespace's secrets this node has, as a holder or as a learner. It returns
 // ErrNotHolder if the node is neither.
-func (ps *partitions) Rank(ns dsv.Namespace) (int, error) {
+func (ps *Partitions) Rank(ns dsv.Namespace) (int, error) {
 	p := ps.PartitionOf(ns)
 	conf := ps.ConfigOf(p)
 	if conf.Epoch == 0 {
@@ -221,22 +244,22 @@ func (ps *partitions) Rank(ns dsv.Namespace) (int, error) {
 }
 
 // StoreOf returns the current store of a node in a partition. Its ID is zero if the node has none.
-func (ps *partitions) StoreOf(p dsv.Partition, n dsv.NodeID) meta.Store {
+func (ps *Partitions) StoreOf(p dsv.Partition, n dsv.NodeID) meta.Store {
 	return (*ps.part(p).stores.Load())[n]
 }
 
 // CurrentStore reports whether id is the current store of a node in a partition. Only the acknowledgements and
 // answers of that store count.
-func (ps *partitions) CurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
+func (ps *Partitions) CurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
 	s, joined := (*ps.part(p).stores.Load())[n]
 	return joined && !s.Ended && s.ID == id
 }
 
 // StopOf returns whether and why a partition has stopped.
-func (ps *partitions) StopOf(p dsv.Partition) state.Stop { return ps.part(p).stopNow() }
+func (ps *Partitions) StopOf(p dsv.Partition) state.Stop { return ps.part(p).stopNow() }
 
 // stopForPeers stops a partition because of what other nodes have applied, unless it has stopped already.
-func (ps *partitions) stopForPeers(p *part, stop state.Stop) {
+func (ps *Partitions) stopForPeers(p *part, stop state.Stop) {
 	if p.stop.CompareAndSwap(nil, &stop) {
 		ps.leaveIfClosed()
 		ps.env.logger.Error("a partition of the log stops", "partition", p.id, "why", stop.Detail)
@@ -245,42 +268,42 @@ func (ps *partitions) stopForPeers(p *part, stop state.Stop) {
 
 // Ended reports whether this node has applied a partition to the end of a closed log. Later records are in
 // another log.
-func (ps *partitions) Ended(p dsv.Partition) bool { return ps.closesLog(ps.ConfigOf(p)) }
+func (ps *Partitions) Ended(p dsv.Partition) bool { return ps.closesLog(ps.ConfigOf(p)) }
 
 // closesLog reports whether a CONFIG is the last record of the log that this node reads.
-func (ps *partitions) closesLog(c *meta.Config) bool {
+func (ps *Partitions) closesLog(c *meta.Config) bool {
 	return c.Closed && c.Generation == ps.env.log.Generation()
 }
 
-func (ps *partitions) anyEnded() bool {
+func (ps *Partitions) anyEnded() bool {
 	return slices.ContainsFunc(ps.all, func(p *part) bool { return ps.Ended(p.id) })
 }
 
 // hasLog reports whether p has not stopped, and its topic is not gone.
-func (ps *partitions) hasLog(p *part) bool { return !p.stopped() && ps.env.log.Gone() == "" }
+func (ps *Partitions) hasLog(p *part) bool { return !p.stopped() && ps.env.log.Gone() == "" }
 
 // readsKafka reports whether this node gets the new records of p from Kafka.
-func (ps *partitions) readsKafka(p *part) bool {
+func (ps *Partitions) readsKafka(p *part) bool {
 	return p.complete.Load() && !p.stopped() && !ps.env.log.Silent(p.id)
 }
 
 // logLost reports whether this process is done with its log: the topics are gone, or every partition has stopped
 // or ended.
-func (ps *partitions) logLost() bool {
+func (ps *Partitions) logLost() bool {
 	running := func(p *part) bool { return !p.stopped() && !ps.Ended(p.id) }
 	return ps.env.log.Gone() != "" || !slices.ContainsFunc(ps.all, running)
 }
 
 // leaveIfClosed leaves a closed log once every partition has ended or stopped. From then on it is as if the topics
 // were gone.
-func (ps *partitions) leaveIfClosed() {
+func (ps *Partitions) leaveIfClosed() {
 	if ps.logLost() && ps.anyEnded() {
 		ps.env.log.Leave()
 	}
 }
 
 // ReadingBacklog reports whether the log is giving this node records that it had before the start.
-func (ps *partitions) ReadingBacklog() bool {
+func (ps *Partitions) ReadingBacklog() bool {
 	return slices.ContainsFunc(ps.all, func(p *part) bool {
 		return !p.complete.Load() && !ps.env.log.Silent(p.id) && !ps.Ended(p.id)
 	})

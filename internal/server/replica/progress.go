@@ -9,9 +9,10 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// gossipedProgress is what gossip says of how far the voters are. Any member can forge gossip, so it only starts pulls.
-type gossipedProgress struct {
-	parts *partitions
+// ProgressGossip tells gossip how far this node has applied the log, and keeps what gossip says of the voters. Any
+// member can forge gossip, so it only starts pulls.
+type ProgressGossip struct {
+	parts *Partitions
 
 	mu    sync.Mutex
 	heard map[dsv.Partition]heardProgress
@@ -25,22 +26,22 @@ type heardProgress struct {
 }
 
 // Progress returns what this node gossips about each partition and the control topic.
-func (r *Replica) Progress() []*wire.Progress {
-	return lists.Map(r.all, func(p *part) *wire.Progress {
-		return &wire.Progress{Partition: uint32(p.id), Offset: p.headNow().Offset, ReadsKafka: r.readsKafka(p)}
+func (g *ProgressGossip) Progress() []*wire.Progress {
+	return lists.Map(g.parts.all, func(p *part) *wire.Progress {
+		return &wire.Progress{Partition: uint32(p.id), Offset: p.headNow().Offset, ReadsKafka: g.parts.readsKafka(p)}
 	})
 }
 
 // HearProgress takes what a member has gossiped about some partitions. It does not block.
-func (r *Replica) HearProgress(from dsv.NodeID, progress []*wire.Progress) {
+func (g *ProgressGossip) HearProgress(from dsv.NodeID, progress []*wire.Progress) {
 	for _, at := range progress {
-		if p := r.find(at.GetPartition()); p != nil {
-			r.puller.progress.hear(p.id, from, at)
+		if p := g.parts.find(at.GetPartition()); p != nil {
+			g.hear(p.id, from, at)
 		}
 	}
 }
 
-func (g *gossipedProgress) hear(p dsv.Partition, from dsv.NodeID, at *wire.Progress) {
+func (g *ProgressGossip) hear(p dsv.Partition, from dsv.NodeID, at *wire.Progress) {
 	voters := g.parts.votersOf(p)
 	if !slices.Contains(voters, from) {
 		return
@@ -61,7 +62,7 @@ func (g *gossipedProgress) hear(p dsv.Partition, from dsv.NodeID, at *wire.Progr
 }
 
 // of returns the highest offset of p that k voters have applied or -1, and how many voters read p from Kafka.
-func (g *gossipedProgress) of(p dsv.Partition) (ahead int64, readers int) {
+func (g *ProgressGossip) of(p dsv.Partition) (ahead int64, readers int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	heard, ok := g.heard[p]

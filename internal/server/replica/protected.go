@@ -11,7 +11,7 @@ import (
 
 // Protected returns the protected prefixes by the newest CONFIG of any partition, so a control topic that lags hides
 // none. The caller must not change them.
-func (ps *partitions) Protected() dsv.Protected {
+func (ps *Partitions) Protected() dsv.Protected {
 	newest := ps.newestConfig()
 	if newest.Generation < ps.env.log.Generation() { // The snapshots of a rebuilt log may be older than this node's shards.
 		return newest.Protected.With(ps.protectedBefore...)

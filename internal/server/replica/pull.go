@@ -45,10 +45,10 @@ type Peers interface {
 type puller struct {
 	*env
 	tasks    *Tasks
-	parts    *partitions
+	parts    *Partitions
 	identity *StoreIdentity
 	health   *health.Monitor
-	progress *gossipedProgress
+	progress *ProgressGossip
 
 	active atomic.Bool // pulls is not empty; a healthy node's feed looks at nothing else
 
@@ -57,14 +57,14 @@ type puller struct {
 	asking map[dsv.NodeID]bool // the voters for which askVoter runs
 }
 
-func newPuller(e *env, tasks *Tasks, parts *partitions, identity *StoreIdentity, monitor *health.Monitor) *puller {
+func newPuller(e *env, tasks *Tasks, parts *Partitions, identity *StoreIdentity, monitor *health.Monitor) *puller {
 	return &puller{
 		env:      e,
 		tasks:    tasks,
 		parts:    parts,
 		identity: identity,
 		health:   monitor,
-		progress: &gossipedProgress{parts: parts, heard: map[dsv.Partition]heardProgress{}},
+		progress: &ProgressGossip{parts: parts, heard: map[dsv.Partition]heardProgress{}},
 		pulls:    map[dsv.Partition]*pull{},
 		asking:   map[dsv.NodeID]bool{},
 	}

@@ -89,15 +89,15 @@ func Stalled(report *wire.Info) bool { return report.GetStalled() && !report.Get
 
 // Pulling reports whether a partition keeps up through the peers, while this node cannot read it from Kafka or
 // append to it.
-func (r *Replica) Pulling(p dsv.Partition) bool {
-	return r.puller.active.Load() && r.env.log.Silent(p) && r.puller.obstacle(r.part(p)) == nil
+func (f *Freshness) Pulling(p dsv.Partition) bool {
+	return f.puller.active.Load() && f.env.log.Silent(p) && f.puller.obstacle(f.parts.part(p)) == nil
 }
 
 // throughPeers reports whether some partitions are Pulling, and Kafka serves all the others.
-func (r *Replica) throughPeers() bool {
-	pulling := func(p *part) bool { return r.Pulling(p.id) }
-	stuck := func(p *part) bool { return r.env.log.Silent(p.id) && !r.Pulling(p.id) }
-	return slices.ContainsFunc(r.all, pulling) && !slices.ContainsFunc(r.all, stuck)
+func (f *Freshness) throughPeers() bool {
+	pulling := func(p *part) bool { return f.Pulling(p.id) }
+	stuck := func(p *part) bool { return f.env.log.Silent(p.id) && !f.Pulling(p.id) }
+	return slices.ContainsFunc(f.parts.all, pulling) && !slices.ContainsFunc(f.parts.all, stuck)
 }
 
 // watchCut notes since when p gets records neither from Kafka nor from the peers, although k voters read it from

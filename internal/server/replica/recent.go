@@ -31,9 +31,9 @@ const (
 	maxPullWait = 500 * time.Millisecond
 )
 
-// recentRecords keeps the newest applied records in memory, and serves them to members that pull.
-type recentRecords struct {
-	parts *partitions
+// RecentRecords keeps the newest applied records in memory, and serves them to members that pull.
+type RecentRecords struct {
+	parts *Partitions
 
 	mu        sync.Mutex
 	windows   map[dsv.Partition]*window
@@ -52,7 +52,7 @@ type window struct {
 func (w *window) first() int64 { return w.applied + 1 - int64(len(w.records)) }
 
 // load begins each window at the head of its partition.
-func (rr *recentRecords) load() {
+func (rr *RecentRecords) load() {
 	rr.windows = map[dsv.Partition]*window{}
 	for _, p := range rr.parts.all {
 		head := p.headNow()
@@ -61,7 +61,7 @@ func (rr *recentRecords) load() {
 }
 
 // add takes applied records, and the head after each of them.
-func (rr *recentRecords) add(records []commitlog.Record, heads []meta.Head) {
+func (rr *RecentRecords) add(records []commitlog.Record, heads []meta.Head) {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
 	for i := range records {
@@ -89,14 +89,14 @@ func (rr *recentRecords) add(records []commitlog.Record, heads []meta.Head) {
 	}
 }
 
-func (rr *recentRecords) account(p dsv.Partition, bytes int) {
+func (rr *RecentRecords) account(p dsv.Partition, bytes int) {
 	rr.windows[p].bytes += bytes
 	if p != commitlog.Control {
 		rr.dataBytes += bytes
 	}
 }
 
-func (rr *recentRecords) dropOldest(p dsv.Partition) {
+func (rr *RecentRecords) dropOldest(p dsv.Partition) {
 	w := rr.windows[p]
 	rr.account(p, -len(w.records[0])-recordOverhead)
 	w.records[0] = nil
@@ -104,7 +104,7 @@ func (rr *recentRecords) dropOldest(p dsv.Partition) {
 }
 
 // evict enforces the limits. It takes from the largest partition, so that a busy one leaves the others alone.
-func (rr *recentRecords) evict() {
+func (rr *RecentRecords) evict() {
 	for rr.windows[commitlog.Control].bytes > maxRecentControlBytes {
 		rr.dropOldest(commitlog.Control)
 	}
@@ -119,7 +119,7 @@ func (rr *recentRecords) evict() {
 }
 
 // release drops the records up to an offset that all members have applied.
-func (rr *recentRecords) release(p dsv.Partition, offset int64) {
+func (rr *RecentRecords) release(p dsv.Partition, offset int64) {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
 	w := rr.windows[p]
@@ -129,16 +129,16 @@ func (rr *recentRecords) release(p dsv.Partition, offset int64) {
 }
 
 // ServePull answers another member's pull, as soon as there is a record for it or its wait is over.
-func (r *Replica) ServePull(ctx context.Context, q *wire.Pull) (*wire.Pulled, error) {
+func (rr *RecentRecords) ServePull(ctx context.Context, q *wire.Pull) (*wire.Pulled, error) {
 	for _, wanted := range q.GetRanges() {
-		if r.find(wanted.GetPartition()) == nil {
+		if rr.parts.find(wanted.GetPartition()) == nil {
 			return nil, dsv.Invalid("partition", "does not exist")
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(time.Duration(q.GetWaitMs())*time.Millisecond, maxPullWait))
 	defer cancel()
 	for {
-		answer, added := r.recent.read(q)
+		answer, added := rr.read(q)
 		if added == nil || ctx.Err() != nil {
 			return answer, nil
 		}
@@ -150,7 +150,7 @@ func (r *Replica) ServePull(ctx context.Context, q *wire.Pull) (*wire.Pulled, er
 }
 
 // read returns the answer to a pull. If that has no record, it also returns a channel that is closed with the next.
-func (rr *recentRecords) read(q *wire.Pull) (*wire.Pulled, <-chan struct{}) {
+func (rr *RecentRecords) read(q *wire.Pull) (*wire.Pulled, <-chan struct{}) {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
 	answer := new(wire.Pulled)

@@ -79,10 +79,10 @@ func (s *Shards) anyDue() bool {
 
 // RepairingNodes returns the members that reported wire.Info.Repairing in the last poll, and this node if it has
 // shards due for repair. The caller must not change the result.
-func (r *Replica) RepairingNodes() []dsv.NodeID {
-	others := r.peers.view().repairing
-	if r.shards.anyDue() {
-		return append(slices.Clip(others), r.Node())
+func (in *Inspector) RepairingNodes() []dsv.NodeID {
+	others := in.sync.view().repairing
+	if in.shards.anyDue() {
+		return append(slices.Clip(others), in.env.node)
 	}
 	return others
 }

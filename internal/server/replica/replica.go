@@ -12,7 +12,6 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
@@ -71,26 +70,43 @@ type env struct {
 	logger    *slog.Logger
 }
 
-// Replica is one node's copy of the cluster's data. It is safe for concurrent use.
+// Member says which node of which cluster a replica belongs to. It never changes.
+type Member struct {
+	Node      dsv.NodeID
+	ClusterID string
+	Quorum    dsv.Quorum
+}
+
+// Replica is one node's copy of the cluster's data. It assembles the parts below, and runs them. Only the node knows
+// the whole, and gives each other package the parts that it uses. The parts are safe for concurrent use, and nobody
+// may replace them.
 type Replica struct {
-	*lifecycle
-	*database
-	*partitions
-	*appender
-	*notifier
+	Member     Member
+	Log        *commitlog.Log
+	Health     *health.Monitor
+	Lifecycle  *Lifecycle
+	Database   *Database
+	Partitions *Partitions
+	Appender   *Appender
+	Notifier   *Notifier
+	Shards     *Shards
+	Identity   *StoreIdentity
+	Sync       *SyncMonitor
+	Freshness  *Freshness
+	Clock      *LogClock
+	Settings   *Settings
+	Inspector  *Inspector
+	Recent     *RecentRecords
+	Gossip     *ProgressGossip
 
 	env          *env
-	health       *health.Monitor
-	identity     *StoreIdentity
-	shards       *Shards
-	peers        *SyncMonitor
 	owners       *ownerTracker
 	joiner       *joiner
 	scrubber     *scrubber
 	checkpointer *checkpointer
-	recent       *recentRecords
 	puller       *puller
 	applier      *applier
+	upkeep       *upkeep
 }
 
 // New opens the replica in a store, and verifies all its metadata. It returns state.ErrDamaged if some are lost, and
@@ -106,24 +122,31 @@ func New(cfg Config) (*Replica, error) {
 		log:       cfg.Log,
 		logger:    cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
-	r := &Replica{env: e, health: new(health.Monitor), lifecycle: newLifecycle(e.logger)}
-	r.database = newDatabase(cfg.Store, r.fail)
-	r.partitions = newPartitions(e, cfg.Partitions, r.lifecycle, r.health)
-	identity, err := openIdentity(e, cfg, r.database, r.partitions)
+	r := &Replica{
+		Member:    Member{Node: cfg.Node, ClusterID: cfg.ClusterID, Quorum: cfg.Quorum},
+		Log:       cfg.Log,
+		Health:    new(health.Monitor),
+		Lifecycle: newLifecycle(e.logger),
+		env:       e,
+	}
+	r.Database = newDatabase(cfg.Store, r.Lifecycle.fail)
+	r.Partitions = newPartitions(e, cfg.Partitions, r.Lifecycle, r.Health)
+	identity, err := openIdentity(e, cfg, r.Database, r.Partitions)
 	if err != nil {
 		return nil, err
 	}
-	r.identity = identity
+	r.Identity = identity
 	r.assemble(cfg)
+	r.assembleServices()
 	r.registerDetectors(cfg)
 
 	if err := r.verify(); err != nil {
 		return nil, err
 	}
-	if err := r.View(r.load); err != nil {
+	if err := r.Database.View(r.load); err != nil {
 		return nil, err
 	}
-	if err := r.openCache(cfg); err != nil {
+	if err := r.Settings.openCache(cfg); err != nil {
 		r.Close()
 		return nil, err
 	}
@@ -133,21 +156,22 @@ func New(cfg Config) (*Replica, error) {
 
 // assemble makes the parts that stand on the partitions and the identity. Each depends only on earlier ones.
 func (r *Replica) assemble(cfg Config) {
-	e, life, db, parts := r.env, r.lifecycle, r.database, r.partitions
-	r.appender = newAppender(e, life, parts, r.health)
-	r.notifier = newNotifier(parts)
-	r.owners = newOwnerTracker(e, life.tasks, db, parts, r.identity)
-	r.shards = newShards(e, cfg, db, parts, r.identity, r.owners, r.health)
-	r.recent = &recentRecords{parts: parts}
-	r.peers = &SyncMonitor{env: e, parts: parts, identity: r.identity, health: r.health, recent: r.recent}
-	r.puller = newPuller(e, life.tasks, parts, r.identity, r.health)
-	r.scrubber = &scrubber{env: e, db: db, parts: parts, identity: r.identity, shards: r.shards, onChecked: cfg.Checked}
+	e, life, db, parts := r.env, r.Lifecycle, r.Database, r.Partitions
+	r.Appender = newAppender(e, life, parts, r.Health)
+	r.Notifier = newNotifier(parts)
+	r.owners = newOwnerTracker(e, life.tasks, db, parts, r.Identity)
+	r.Shards = newShards(e, cfg, db, parts, r.Identity, r.owners, r.Health)
+	r.Recent = &RecentRecords{parts: parts}
+	r.Sync = &SyncMonitor{env: e, parts: parts, identity: r.Identity, health: r.Health, recent: r.Recent}
+	r.puller = newPuller(e, life.tasks, parts, r.Identity, r.Health)
+	r.Gossip = r.puller.progress
+	r.scrubber = &scrubber{env: e, db: db, parts: parts, identity: r.Identity, shards: r.Shards, onChecked: cfg.Checked}
 	r.joiner = &joiner{
 		env:         e,
 		parts:       parts,
-		identity:    r.identity,
-		appender:    r.appender,
-		shards:      r.shards,
+		identity:    r.Identity,
+		appender:    r.Appender,
+		shards:      r.Shards,
 		filledPeers: cfg.Filled,
 		joinAt:      make([]atomic.Int64, cfg.Partitions),
 	}
@@ -156,9 +180,9 @@ func (r *Replica) assemble(cfg Config) {
 		tasks:       life.tasks,
 		db:          db,
 		parts:       parts,
-		identity:    r.identity,
-		appender:    r.appender,
-		health:      r.health,
+		identity:    r.Identity,
+		appender:    r.Appender,
+		health:      r.Health,
 		keepLog:     cfg.KeepLog,
 		incarnation: cfg.Incarnation,
 		progress:    make([]checkpointProgress, cfg.Partitions),
@@ -167,22 +191,76 @@ func (r *Replica) assemble(cfg Config) {
 		env:      e,
 		db:       db,
 		parts:    parts,
-		identity: r.identity,
-		shards:   r.shards,
+		identity: r.Identity,
+		shards:   r.Shards,
 		owners:   r.owners,
-		notifier: r.notifier,
-		recent:   r.recent,
+		notifier: r.Notifier,
+		recent:   r.Recent,
 		puller:   r.puller,
 		fail:     life.fail,
-		onTick:   r.appender.tickApplied,
+		onTick:   r.Appender.tickApplied,
 		onMark:   r.checkpointer.markApplied,
 		onConfig: cfg.Changed,
 	}
 }
 
+// assembleServices makes the parts that have no state of their own. They work on the parts that assemble has made.
+func (r *Replica) assembleServices() {
+	e := r.env
+	r.Freshness = &Freshness{
+		env:      e,
+		health:   r.Health,
+		life:     r.Lifecycle,
+		parts:    r.Partitions,
+		appender: r.Appender,
+		shards:   r.Shards,
+		sync:     r.Sync,
+		applier:  r.applier,
+		puller:   r.puller,
+	}
+	r.Clock = &LogClock{
+		db:       r.Database,
+		parts:    r.Partitions,
+		appender: r.Appender,
+		sync:     r.Sync,
+	}
+	r.Settings = &Settings{
+		env:       e,
+		health:    r.Health,
+		life:      r.Lifecycle,
+		db:        r.Database,
+		parts:     r.Partitions,
+		appender:  r.Appender,
+		shards:    r.Shards,
+		identity:  r.Identity,
+		sync:      r.Sync,
+		freshness: r.Freshness,
+		clock:     r.Clock,
+	}
+	r.Inspector = &Inspector{
+		env:       e,
+		health:    r.Health,
+		parts:     r.Partitions,
+		shards:    r.Shards,
+		sync:      r.Sync,
+		freshness: r.Freshness,
+		owners:    r.owners,
+	}
+	r.upkeep = &upkeep{
+		env:      e,
+		db:       r.Database,
+		parts:    r.Partitions,
+		appender: r.Appender,
+		shards:   r.Shards,
+		sync:     r.Sync,
+		applier:  r.applier,
+		scrubber: r.scrubber,
+	}
+}
+
 // load reads into memory what is needed often: CONFIGs, heads, stores and counters.
 func (r *Replica) load(tx store.Txn) error {
-	for _, p := range r.all {
+	for _, p := range r.Partitions.all {
 		conf, ok, err := meta.ReadConfig(tx, p.id)
 		if err != nil {
 			return err
@@ -190,33 +268,33 @@ func (r *Replica) load(tx store.Txn) error {
 		if !ok {
 			continue
 		}
-		if err := r.checkConfig(conf); err != nil {
+		if err := r.Partitions.checkConfig(conf); err != nil {
 			return err
 		}
 		p.conf.Store(&conf)
 	}
-	for _, p := range r.data {
-		if err := r.attached.load(tx, p.id); err != nil {
+	for _, p := range r.Partitions.data {
+		if err := r.Database.attached.load(tx, p.id); err != nil {
 			return err
 		}
 		if err := r.loadPart(tx, p); err != nil {
 			return err
 		}
 	}
-	if !state.Absent(tx, state.LeftKey(r.env.log.Generation())) {
-		r.env.log.Leave()
+	if !state.Absent(tx, state.LeftKey(r.Log.Generation())) {
+		r.Log.Leave()
 	}
 	head, err := control.ReadHead(tx)
 	if err != nil {
 		return err
 	}
-	r.control.setHead(head)
-	r.recent.load()
-	r.protectedBefore, err = control.SeenProtected(tx)
+	r.Partitions.control.setHead(head)
+	r.Recent.load()
+	r.Partitions.protectedBefore, err = control.SeenProtected(tx)
 	if err != nil {
 		return err
 	}
-	return r.shards.load(tx)
+	return r.Shards.load(tx)
 }
 
 func (r *Replica) loadPart(tx store.Txn, p *part) error {
@@ -233,19 +311,19 @@ func (r *Replica) loadPart(tx store.Txn, p *part) error {
 	if err := r.owners.load(tx, head, p.id); err != nil {
 		return err
 	}
-	return r.identity.loadStores(tx, p.id)
+	return r.Identity.loadStores(tx, p.id)
 }
 
 // Start begins all work that needs no Kafka, which includes applying the records of peers. It returns at once.
 func (r *Replica) Start(peers Peers) {
 	r.spawn(
 		r.applier.run,
-		r.membersLoop,
-		r.settleLoop,
+		r.upkeep.membersLoop,
+		r.upkeep.settleLoop,
 		r.scrubber.run,
 		r.verifyLoop,
-		r.cacheLoop,
-		r.shards.noteMissingLoop,
+		r.Settings.cacheLoop,
+		r.Shards.noteMissingLoop,
 		func(ctx context.Context) { r.owners.run(ctx, peers) },
 		func(ctx context.Context) { r.puller.run(ctx, peers) },
 	)
@@ -254,67 +332,36 @@ func (r *Replica) Start(peers Peers) {
 // ReadLog begins to read the connected log at from, which Cursors has returned. It returns at once. The start is
 // complete when Health has no finding that delays it.
 func (r *Replica) ReadLog(from map[dsv.Partition]commitlog.Cursor) error {
-	if err := r.env.log.Start(from); err != nil {
+	if err := r.Log.Start(from); err != nil {
 		return err
 	}
-	r.leaveIfClosed()
+	r.Partitions.leaveIfClosed()
 	r.spawn(r.joiner.run, r.checkpointer.run)
 	return nil
 }
 
 func (r *Replica) spawn(loops ...func(context.Context)) {
 	for _, loop := range loops {
-		r.tasks.Go(func() { loop(r.tasks.Ctx) })
+		r.Lifecycle.tasks.Go(func() { loop(r.Lifecycle.tasks.Ctx) })
 	}
+}
+
+// Close ends all work and waits for it. The caller closes the log and the store afterwards.
+func (r *Replica) Close() {
+	r.Lifecycle.cancel()
+	r.Lifecycle.tasks.Close()
 }
 
 // Leave makes this store neither read nor write its log again, even after a restart, because the operator builds a
 // new log on its state. It does nothing if the store follows a later generation, which another run may have made.
 func (r *Replica) Leave(generation int) {
-	own := r.env.log.Generation()
+	own := r.Log.Generation()
 	if own > generation {
 		return
 	}
-	r.env.log.Leave()
+	r.Log.Leave()
 	// A disk that is too full to note this takes no writes either.
-	_ = r.update(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
+	_ = r.Database.update(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
 		return tx.Put(state.LeftKey(own), nil)
 	})
 }
-
-// LastVersion returns the number of a secret's last version here, or 0 if it has none or cannot be read.
-func (r *Replica) LastVersion(path dsv.Path) uint64 {
-	return lastVersion(r.database, r.PartitionOf(path.NS), path)
-}
-
-func lastVersion(db *database, p dsv.Partition, path dsv.Path) uint64 {
-	secret, _ := read(db, func(tx store.Txn) (*metapb.SecretRow, error) {
-		secret, _, err := meta.LookupSecret(tx, p, path)
-		return secret, err
-	})
-	return secret.GetLastVersion()
-}
-
-// Health returns the gates and the findings of this node.
-func (r *Replica) Health() *health.Monitor { return r.health }
-
-// Shards returns the shards of this node.
-func (r *Replica) Shards() *Shards { return r.shards }
-
-// Identity returns the identity of this node's store.
-func (r *Replica) Identity() *StoreIdentity { return r.identity }
-
-// Sync returns what compares this copy with those of the other nodes.
-func (r *Replica) Sync() *SyncMonitor { return r.peers }
-
-// Node returns the name of this node.
-func (r *Replica) Node() dsv.NodeID { return r.env.node }
-
-// ClusterID returns the id of the cluster.
-func (r *Replica) ClusterID() string { return r.env.clusterID }
-
-// Quorum returns the cluster's k, n and w.
-func (r *Replica) Quorum() dsv.Quorum { return r.env.quorum }
-
-// Log returns the log that this replica follows.
-func (r *Replica) Log() *commitlog.Log { return r.env.log }

@@ -32,23 +32,34 @@ type PartitionStats struct {
 	Digest    [32]byte
 }
 
+// Inspector reports what this node's copy holds, for the status, the metrics and the other nodes.
+type Inspector struct {
+	env       *env
+	health    *health.Monitor
+	parts     *Partitions
+	shards    *Shards
+	sync      *SyncMonitor
+	freshness *Freshness
+	owners    *ownerTracker
+}
+
 // Stats returns the current counters.
-func (r *Replica) Stats() Stats {
-	counts := &r.shards.counts
+func (in *Inspector) Stats() Stats {
+	counts := &in.shards.counts
 	s := Stats{
 		Shards:      counts.shards.Load(),
 		Missing:     counts.missing.Load(),
 		Damaged:     counts.damaged.Load(),
 		Staged:      counts.staged.Load(),
 		StagedBytes: counts.stagedBytes.Used(),
-		Level:       r.ConfigOf(0).Level,
+		Level:       in.parts.ConfigOf(0).Level,
 	}
-	for _, p := range r.data {
+	for _, p := range in.parts.data {
 		ps := PartitionStats{
 			Partition: p.id,
-			Begin:     r.env.log.LastBegin(p.id),
+			Begin:     in.env.log.LastBegin(p.id),
 			Stop:      p.stopNow(),
-			Staged:    r.shards.staged[p.id].len(),
+			Staged:    in.shards.staged[p.id].len(),
 		}
 		p.mu.Lock()
 		ps.Head, ps.DigestAt, ps.Digest = p.head, p.digestAt, p.digests[p.digestAt]
@@ -59,30 +70,30 @@ func (r *Replica) Stats() Stats {
 }
 
 // Info returns what this replica reports to other nodes about its copy.
-func (r *Replica) Info() *wire.Info {
-	stats := r.Stats()
+func (in *Inspector) Info() *wire.Info {
+	stats := in.Stats()
 	info := &wire.Info{
 		Shards:          stats.Shards,
 		Holes:           stats.Missing,
-		Repairing:       r.shards.anyDue() || !r.shards.knowsMissing(),
+		Repairing:       in.shards.anyDue() || !in.shards.knowsMissing(),
 		Staged:          stats.Staged,
-		Settings:        r.Tokens().Revision(),
-		Epoch:           r.Config().Epoch,
-		Whole:           r.Whole(),
-		Owners:          r.owners.report(),
-		Positions:       r.peers.Positions(),
-		Stalled:         r.health.Has(health.StallsWrites),
-		Refusing:        r.health.Has(health.ClosesAuthenticate),
+		Settings:        in.parts.Tokens().Revision(),
+		Epoch:           in.parts.Config().Epoch,
+		Whole:           in.freshness.Whole(),
+		Owners:          in.owners.report(),
+		Positions:       in.sync.Positions(),
+		Stalled:         in.health.Has(health.StallsWrites),
+		Refusing:        in.health.Has(health.ClosesAuthenticate),
 		Level:           meta.Level,
 		Clock:           time.Now().Unix(),
-		SettingsStopped: r.control.stopped(),
+		SettingsStopped: in.parts.control.stopped(),
 	}
-	if !info.Stalled && r.throughPeers() {
+	if !info.Stalled && in.freshness.throughPeers() {
 		info.Stalled = true // See Stalled.
 		info.ThroughPeers = true
-		info.Outage = uint32(r.env.log.Outage().Cause)
+		info.Outage = uint32(in.env.log.Outage().Cause)
 	}
-	if f := r.health.Find(health.StoreReplaced); f != nil {
+	if f := in.health.Find(health.StoreReplaced); f != nil {
 		info.Displaced = f.Error()
 	}
 	for _, p := range stats.Partitions {

@@ -37,8 +37,8 @@ func (p pace) rest(ctx context.Context, began time.Time) {
 // those of destroyed versions, unless they are kept for backups, and those that have long belonged to no version.
 type scrubber struct {
 	*env
-	db        *database
-	parts     *partitions
+	db        *Database
+	parts     *Partitions
 	identity  *StoreIdentity
 	shards    *Shards
 	onChecked func() // may be nil

@@ -15,72 +15,88 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
+// Settings changes the settings through the control topic, and verifies the signatures of admins. It also keeps the
+// settings cache (cache.go), and detects when the tokens in it are stale (findings.go). [Partitions.Tokens] reads them.
+type Settings struct {
+	env       *env
+	health    *health.Monitor
+	life      *Lifecycle
+	db        *Database
+	parts     *Partitions
+	appender  *Appender
+	shards    *Shards
+	identity  *StoreIdentity
+	sync      *SyncMonitor
+	freshness *Freshness
+	clock     *LogClock
+}
+
 // SettingScope returns what settings have to be signed for now.
-func (r *Replica) SettingScope() (dsv.SettingScope, error) {
-	conf := r.control.conf.Load()
+func (se *Settings) SettingScope() (dsv.SettingScope, error) {
+	conf := se.parts.control.conf.Load()
 	if conf == nil {
 		return dsv.SettingScope{}, errUnconfigured
 	}
-	return conf.Scope(), r.health.CanAuthenticate()
+	return conf.Scope(), se.health.CanAuthenticate()
 }
 
 // VerifyAdmin returns nil if this node may verify tokens, id is an active token of an administrator, and signed
 // accepts its key.
-func (r *Replica) VerifyAdmin(id string, signed func(key []byte) bool) error {
-	if err := r.mayVerify(); err != nil {
+func (se *Settings) VerifyAdmin(id string, signed func(key []byte) bool) error {
+	if err := se.mayVerify(); err != nil {
 		return err
 	}
-	return r.Tokens().VerifyAdmin(id, time.Now().UnixMicro(), signed)
+	return se.parts.Tokens().VerifyAdmin(id, time.Now().UnixMicro(), signed)
 }
 
 // VerifyBackup is VerifyAdmin for a token that may make backups.
-func (r *Replica) VerifyBackup(id string, signed func(key []byte) bool) error {
-	if err := r.mayVerify(); err != nil {
+func (se *Settings) VerifyBackup(id string, signed func(key []byte) bool) error {
+	if err := se.mayVerify(); err != nil {
 		return err
 	}
-	return r.Tokens().VerifyBackup(id, time.Now().UnixMicro(), signed)
+	return se.parts.Tokens().VerifyBackup(id, time.Now().UnixMicro(), signed)
 }
 
-func (r *Replica) mayVerify() error {
+func (se *Settings) mayVerify() error {
 	// CheckIsolation comes first, because the tokens may be brought up to date while it waits.
-	if err := r.CheckIsolation(); err != nil {
+	if err := se.freshness.CheckIsolation(); err != nil {
 		return err
 	}
-	return r.health.CanAuthenticate()
+	return se.health.CanAuthenticate()
 }
 
 // PutSetting appends a setting and waits until it is applied here. It returns the revision of the settings with it,
 // and whether it has revoked an id that no token ever had. A setting that would have no effect is not appended: a
 // repeated revocation or change of the policy succeeds, and any other is refused.
-func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision uint64, stray bool, err error) {
-	if err := r.health.Refusal(health.StopsApplying, health.LeftBehind); err != nil {
+func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision uint64, stray bool, err error) {
+	if err := se.health.Refusal(health.StopsApplying, health.LeftBehind); err != nil {
 		return 0, false, err
 	}
-	if r.control.stopped() {
+	if se.parts.control.stopped() {
 		return 0, false, dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,
 			"the settings are damaged in the log, so no token can be made or revoked; `dsvctl status` says what to do")
 	}
-	offset, err := Read(r, func(tx store.Txn) (int64, error) { return precheckSetting(tx, s) })
+	offset, err := Read(se.db, func(tx store.Txn) (int64, error) { return precheckSetting(tx, s) })
 	if err != nil {
 		return 0, false, err
 	}
 	if offset < 0 {
-		if err := r.checkSettingTime(ctx, s); err != nil {
+		if err := se.clock.checkSettingTime(ctx, s); err != nil {
 			return 0, false, err
 		}
 		var sent bool
-		offset, sent, err = r.send(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
+		offset, sent, err = se.appender.send(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
 		if !sent {
 			return 0, false, LogError(err)
 		}
 	}
 	if err == nil {
 		// A log that has lost what others have applied proves nothing, so this node must catch up with them too.
-		pos := dsv.Position{Partition: commitlog.Control, Offset: max(offset, r.control.ahead.Load())}
-		err = r.WaitApplied(ctx, pos)
+		pos := dsv.Position{Partition: commitlog.Control, Offset: max(offset, se.parts.control.ahead.Load())}
+		err = se.parts.WaitApplied(ctx, pos)
 	}
-	tombstone, readErr := Read(r, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, s.GetId()) })
-	tookEffect, holdsErr := Read(r, func(tx store.Txn) (bool, error) { return control.Holds(tx, s) })
+	tombstone, readErr := Read(se.db, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, s.GetId()) })
+	tookEffect, holdsErr := Read(se.db, func(tx store.Txn) (bool, error) { return control.Holds(tx, s) })
 	if err := cmp.Or(err, readErr, holdsErr); err != nil {
 		return 0, false, &dsv.Error{
 			Kind: dsv.KindUnknownOutcome,
@@ -92,7 +108,7 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 	}
 
 	if !tookEffect {
-		if err := r.explainVoidSetting(s); err != nil {
+		if err := se.clock.explainVoidSetting(s); err != nil {
 			return 0, false, err
 		}
 		// Its author was revoked first, or its new token is revoked already.
@@ -101,7 +117,7 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 				"Or somebody tampers with the log: so revoke a new token that you cannot use")
 	}
 	// The revision is lower than the offset suggests if another record had done the same.
-	revision = min(uint64(offset)+1, r.Tokens().Revision())
+	revision = min(uint64(offset)+1, se.parts.Tokens().Revision())
 	revokesToken := control.IsRevocation(s) && s.GetType() == auth.TokenType
 	return revision, revokesToken && tombstone != nil && tombstone.GetCreatedUs() == 0, nil
 }

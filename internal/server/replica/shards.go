@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
@@ -24,8 +25,8 @@ import (
 // trimmed version stays a while for backups (keep.go).
 type Shards struct {
 	*env
-	db       *database
-	parts    *partitions
+	db       *Database
+	parts    *Partitions
 	identity *StoreIdentity
 	owners   *ownerTracker
 	health   *health.Monitor
@@ -75,7 +76,7 @@ type freedRoom struct {
 }
 
 func newShards(
-	e *env, cfg Config, db *database, parts *partitions, identity *StoreIdentity, owners *ownerTracker, h *health.Monitor,
+	e *env, cfg Config, db *Database, parts *Partitions, identity *StoreIdentity, owners *ownerTracker, h *health.Monitor,
 ) *Shards {
 	roots := newRoots(e.clusterID)
 	s := &Shards{
@@ -217,4 +218,14 @@ func (s *Shards) detectUndecided() *health.Finding {
 	}
 	return health.WriteUndecided.Newf("this node has waited over a minute for the decision of operation %s. "+
 		"If that lasts, the brokers keep it back", t)
+}
+
+// LastVersion returns the number of a secret's last version here, or 0 if it has none or cannot be read.
+func (s *Shards) LastVersion(path dsv.Path) uint64 {
+	p := s.parts.PartitionOf(path.NS)
+	secret, _ := Read(s.db, func(tx store.Txn) (*metapb.SecretRow, error) {
+		secret, _, err := meta.LookupSecret(tx, p, path)
+		return secret, err
+	})
+	return secret.GetLastVersion()
 }

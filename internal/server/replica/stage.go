@@ -217,7 +217,7 @@ func (s *Shards) lacksVersion(q StageRequest) bool {
 			continue
 		}
 		path := q.Path(i)
-		if o.GetKnownVersion() > lastVersion(s.db, s.parts.PartitionOf(path.NS), path) {
+		if o.GetKnownVersion() > s.LastVersion(path) {
 			return true
 		}
 	}

@@ -19,10 +19,10 @@ import (
 // Decision 26 has the rule, and tests/model/forks.pml its model.
 type SyncMonitor struct {
 	*env
-	parts    *partitions
+	parts    *Partitions
 	identity *StoreIdentity
 	health   *health.Monitor
-	recent   *recentRecords
+	recent   *RecentRecords
 
 	heard        atomic.Pointer[peerView]  // nil before the first call of Observe
 	leftBehindAt atomic.Pointer[time.Time] // when k others first reported a later log, or nil

@@ -44,7 +44,7 @@ type barrier struct {
 //
 // Barrier returns ErrLogSilent if the log takes no TICK. While this node applies no records, it returns the cause
 // of that and appends nothing.
-func (a *appender) Barrier(ctx context.Context, p dsv.Partition) (_ dsv.Position, err error) {
+func (a *Appender) Barrier(ctx context.Context, p dsv.Partition) (_ dsv.Position, err error) {
 	span := tracing.FromContext(ctx).Child("log barrier")
 	defer func() { span.End(err) }()
 	if err := cmp.Or(a.health.CanRead(p), a.health.Refusal(health.StopsApplying)); err != nil {
@@ -71,7 +71,7 @@ func (a *appender) Barrier(ctx context.Context, p dsv.Partition) (_ dsv.Position
 }
 
 // nextBarrier returns a barrier whose TICK is not appended yet. It is appended once the barrier before has ended.
-func (a *appender) nextBarrier(p dsv.Partition) *barrier {
+func (a *Appender) nextBarrier(p dsv.Partition) *barrier {
 	q := a.barriers[p]
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -93,7 +93,7 @@ func (a *appender) nextBarrier(p dsv.Partition) *barrier {
 	return b
 }
 
-func (a *appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
+func (a *Appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 	// The barrier before may have found a loss, and more TICKs would hide that loss from other nodes.
 	if err := a.health.CanRead(p); err != nil {
 		return dsv.Position{}, err
@@ -126,13 +126,13 @@ func (a *appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 }
 
 // tickApplied notes that a TICK was read, which may be that of the barrier under way.
-func (a *appender) tickApplied(p dsv.Partition, nonce uint64) {
+func (a *Appender) tickApplied(p dsv.Partition, nonce uint64) {
 	a.barriers[p].nonce.CompareAndSwap(nonce, 0)
 }
 
 // SyncClock runs a barrier once after the start, and whenever k other holders are ahead. A coordinator calls it before
 // it writes: holders refuse a start time from an old clock, and a write into a log that has lost records is lost.
-func (a *appender) SyncClock(ctx context.Context, p dsv.Partition) error {
+func (a *Appender) SyncClock(ctx context.Context, p dsv.Partition) error {
 	if a.ClockSynced(p) {
 		return nil
 	}
@@ -144,6 +144,6 @@ func (a *appender) SyncClock(ctx context.Context, p dsv.Partition) error {
 }
 
 // ClockSynced reports whether SyncClock would return without a barrier.
-func (a *appender) ClockSynced(p dsv.Partition) bool {
+func (a *Appender) ClockSynced(p dsv.Partition) bool {
 	return a.barriers[p].synced.Load() && a.parts.Applied(p) >= a.parts.part(p).ahead.Load()
 }

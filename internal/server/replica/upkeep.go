@@ -26,27 +26,39 @@ const (
 	roundsPerTurn = int(time.Second / membersEvery)
 )
 
+// upkeep runs the periodic work that no request and no log record triggers.
+type upkeep struct {
+	env      *env
+	db       *Database
+	parts    *Partitions
+	appender *Appender
+	shards   *Shards
+	sync     *SyncMonitor
+	applier  *applier
+	scrubber *scrubber
+}
+
 // settleLoop removes the remaining shards of destroyed versions, and staged transactions that can no longer commit.
 // It also appends TICKs to quiet partitions: without records the log's clock stands still, and a staged transaction
 // would never expire.
-func (r *Replica) settleLoop(ctx context.Context) {
+func (u *upkeep) settleLoop(ctx context.Context) {
 	for sleep.For(ctx, settleEvery) {
-		if err := r.shards.clearDestroyed(ctx); err != nil && ctx.Err() == nil {
-			r.env.logger.Warn("shards of destroyed versions could not be removed; this node tries again", "err", err)
+		if err := u.shards.clearDestroyed(ctx); err != nil && ctx.Err() == nil {
+			u.env.logger.Warn("shards of destroyed versions could not be removed; this node tries again", "err", err)
 		}
-		if err := r.shards.evictKept(ctx, time.Now()); err != nil && ctx.Err() == nil {
-			r.env.logger.Warn("shards that were kept for backups could not be removed; this node tries again", "err", err)
+		if err := u.shards.evictKept(ctx, time.Now()); err != nil && ctx.Err() == nil {
+			u.env.logger.Warn("shards that were kept for backups could not be removed; this node tries again", "err", err)
 		}
-		for _, p := range r.data {
-			if p.stopped() || r.applier.isBlocked() {
+		for _, p := range u.parts.data {
+			if p.stopped() || u.applier.isBlocked() {
 				continue
 			}
-			if err := r.shards.sweep(ctx, p); err != nil && ctx.Err() == nil {
-				r.env.logger.Warn("expired staged shards could not be removed; this node tries again",
+			if err := u.shards.sweep(ctx, p); err != nil && ctx.Err() == nil {
+				u.env.logger.Warn("expired staged shards could not be removed; this node tries again",
 					"partition", p.id, "err", err)
 			}
-			if r.needsTick(p) || r.standsBehind(p) {
-				r.nextBarrier(p.id) // A plain TICK could take the offset of a lost record unnoticed.
+			if u.needsTick(p) || u.standsBehind(p) {
+				u.appender.nextBarrier(p.id) // A plain TICK could take the offset of a lost record unnoticed.
 			}
 		}
 	}
@@ -54,37 +66,37 @@ func (r *Replica) settleLoop(ctx context.Context) {
 
 // needsTick reports whether this node should append a TICK now. It says so one time in three, so that not all nodes
 // append one at once.
-func (r *Replica) needsTick(p *part) bool {
-	waiting := !r.shards.staged[p.id].empty() && r.Idle(p.id) >= quietFor
-	return waiting && !r.env.log.Blocked(p.id) && rand.IntN(3) == 0
+func (u *upkeep) needsTick(p *part) bool {
+	waiting := !u.shards.staged[p.id].empty() && u.parts.Idle(p.id) >= quietFor
+	return waiting && !u.env.log.Blocked(p.id) && rand.IntN(3) == 0
 }
 
 // standsBehind reports whether the log gives this node no records, although k others have applied more of it. A
 // barrier then shows whether the log has lost them.
-func (r *Replica) standsBehind(p *part) bool {
-	behind := p.complete.Load() && r.Applied(p.id) < p.ahead.Load()
-	return behind && r.Idle(p.id) >= settleEvery && !r.peers.leftBehind()
+func (u *upkeep) standsBehind(p *part) bool {
+	behind := p.complete.Load() && u.parts.Applied(p.id) < p.ahead.Load()
+	return behind && u.parts.Idle(p.id) >= settleEvery && !u.sync.leftBehind()
 }
 
 // membersLoop finishes changes of the members. It looks for the missing shards in partitions where this node got a
 // rank, and appends a CONFIG to the partitions that an interrupted dsvctl has not reached.
-func (r *Replica) membersLoop(ctx context.Context) {
-	late := make([]int, len(r.data)) // for how many rounds each partition has had an older CONFIG than the control topic
+func (u *upkeep) membersLoop(ctx context.Context) {
+	late := make([]int, len(u.parts.data)) // for how many rounds each partition has had an older CONFIG than the control topic
 	for sleep.Tick(ctx, membersEvery) {
-		for _, p := range r.data {
-			err := r.scrubber.scrubNewRank(ctx, p)
-			newest, own := r.ConfigOf(r.control.id), r.ConfigOf(p.id)
+		for _, p := range u.parts.data {
+			err := u.scrubber.scrubNewRank(ctx, p)
+			newest, own := u.parts.ConfigOf(u.parts.control.id), u.parts.ConfigOf(p.id)
 			outdated := p.complete.Load() && own.Epoch > 0 && own.Epoch < newest.Epoch
 			if err == nil && outdated {
 				late[p.id]++
-				if hasTurn(newest.Members, r.env.node, late[p.id]) {
-					err = r.appendNextConfig(p.id, own.Epoch)
+				if hasTurn(newest.Members, u.env.node, late[p.id]) {
+					err = u.appendNextConfig(p.id, own.Epoch)
 				}
 			} else {
 				late[p.id] = 0
 			}
 			if err != nil && ctx.Err() == nil {
-				r.env.logger.Warn("a change of the members is not complete yet; this node tries again",
+				u.env.logger.Warn("a change of the members is not complete yet; this node tries again",
 					"partition", p.id, "err", err)
 			}
 		}
@@ -98,10 +110,10 @@ func hasTurn(members []dsv.NodeID, node dsv.NodeID, round int) bool {
 }
 
 // appendNextConfig copies the CONFIG that follows epoch from the control topic to a partition.
-func (r *Replica) appendNextConfig(p dsv.Partition, epoch uint64) error {
-	all, err := Read(r, control.Configs)
+func (u *upkeep) appendNextConfig(p dsv.Partition, epoch uint64) error {
+	all, err := Read(u.db, control.Configs)
 	if err != nil || int(epoch) >= len(all) {
 		return err
 	}
-	return r.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: all[epoch]}}, nil)
+	return u.appender.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: all[epoch]}}, nil)
 }

@@ -21,19 +21,19 @@ var ErrSettings = errors.New("replica: the settings on disk were damaged")
 // with the digest in its head. Settings that do not match their digest are removed, and read from the control topic
 // again before the node serves.
 func (r *Replica) verify() error {
-	for _, p := range r.data {
-		if err := r.View(func(tx store.Txn) error { return state.VerifyPartition(tx, p.id) }); err != nil {
+	for _, p := range r.Partitions.data {
+		if err := r.Database.View(func(tx store.Txn) error { return state.VerifyPartition(tx, p.id) }); err != nil {
 			return err
 		}
 	}
-	if err := r.View(state.VerifySettings); !errors.Is(err, state.ErrDamaged) {
+	if err := r.Database.View(state.VerifySettings); !errors.Is(err, state.ErrDamaged) {
 		return err
 	}
-	generation, err := Read(r, state.ReadGeneration)
+	generation, err := Read(r.Database, state.ReadGeneration)
 	if err != nil {
 		return err
 	}
-	if err := state.ResetSettings(context.Background(), r.store); err != nil {
+	if err := state.ResetSettings(context.Background(), r.Database.store); err != nil {
 		return err
 	}
 	if generation.Number > 0 {
@@ -48,9 +48,9 @@ func (r *Replica) verifyLoop(ctx context.Context) {
 	var took time.Duration
 	for sleep.For(ctx, max(time.Minute, 100*took)) {
 		began := time.Now()
-		err := r.View(func(tx store.Txn) error { return state.Verify(tx, len(r.data)) })
+		err := r.Database.View(func(tx store.Txn) error { return state.Verify(tx, len(r.Partitions.data)) })
 		if errors.Is(err, state.ErrDamaged) {
-			r.fail(err)
+			r.Lifecycle.fail(err)
 		}
 		took = time.Since(began)
 	}

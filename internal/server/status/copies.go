@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/divergence"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -12,18 +13,18 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// CopyOf returns how a replica relates to its log. It does not block.
-func CopyOf(rep *replica.Replica) divergence.Copy {
+// CopyOf returns how a node's copy relates to its log. It does not block.
+func CopyOf(node dsv.NodeID, log *commitlog.Log, parts *replica.Partitions, monitor *health.Monitor) divergence.Copy {
 	stopped := func(reason state.StopReason) bool {
-		return slices.ContainsFunc(rep.Log().Partitions(), func(p dsv.Partition) bool { return rep.StopOf(p).Reason == reason })
+		return slices.ContainsFunc(log.Partitions(), func(p dsv.Partition) bool { return parts.StopOf(p).Reason == reason })
 	}
-	c := divergence.Copy{Node: rep.Node(), Generation: rep.Log().Generation(), Stance: divergence.Follows}
+	c := divergence.Copy{Node: node, Generation: log.Generation(), Stance: divergence.Follows}
 	switch {
 	case stopped(state.RecordsLost):
 		c.Stance = divergence.Lost
 	case stopped(state.Outvoted):
 		c.Stance = divergence.Refuses
-	case rep.Health().Has(health.LogDamaged, health.LogLost, health.LogClosed):
+	case monitor.Has(health.LogDamaged, health.LogLost, health.LogClosed):
 		c.Stance = divergence.Waits
 	}
 	return c
@@ -31,11 +32,11 @@ func CopyOf(rep *replica.Replica) divergence.Copy {
 
 // addDisagreement raises an alarm if the members disagree about the log.
 func (r *report) addDisagreement() {
-	own := CopyOf(r.Replica)
+	own := CopyOf(r.Member.Node, r.Log, r.Partitions, r.Health)
 	var copies []divergence.Copy
 	for _, m := range r.st.Members[1:] {
 		copies = append(copies, r.copyOf(m))
-		if slices.ContainsFunc(r.told[m.Node].GetPositions(), r.Replica.Sync().Differs) {
+		if slices.ContainsFunc(r.told[m.Node].GetPositions(), r.Sync.Differs) {
 			own.Differing = append(own.Differing, m.Node)
 		}
 	}

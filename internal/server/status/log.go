@@ -15,16 +15,16 @@ import (
 
 // addLog adds the log and its partitions to the status, and to self how far this node has applied them.
 func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats, self *dsv.MemberStatus) {
-	log := r.Replica.Log()
+	log := r.Log
 	ends := r.askEnds(ctx)
-	latest := r.Replica.Tokens().LatestDate()
+	latest := r.Partitions.Tokens().LatestDate()
 	for _, p := range partitions {
 		latest = max(latest, p.Head.T)
 		r.addPartition(p, ends, self)
 	}
-	self.Lag += max(0, ends[commitlog.Control]-1-r.Replica.Applied(commitlog.Control))
+	self.Lag += max(0, ends[commitlog.Control]-1-r.Partitions.Applied(commitlog.Control))
 
-	if lead := r.Replica.ClockAhead(latest); lead > 0 {
+	if lead := r.Clock.ClockAhead(latest); lead > 0 {
 		r.add(health.LogClockAhead.Newf("a broker has dated the log %v ahead of the nodes' clocks. "+
 			"Beyond a minute, nodes refuse what depends on its time, such as expiries and rollbacks", lead.Round(time.Second)))
 	}
@@ -81,7 +81,7 @@ func (r *report) askEnds(ctx context.Context) map[dsv.Partition]int64 {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
 	defer cancel()
-	return r.Replica.Log().Ends(ctx)
+	return r.Log.Ends(ctx)
 }
 
 // hasBacklog reports whether this node needs more than a quarter of a request's time for the records that are in the
@@ -89,16 +89,15 @@ func (r *report) askEnds(ctx context.Context) map[dsv.Partition]int64 {
 func (r *report) hasBacklog(ctx context.Context, ends map[dsv.Partition]int64) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
 	defer cancel()
-	rep := r.Replica
-	for _, p := range rep.Log().Partitions() {
-		if rep.StopOf(p).Stopped() || rep.Ended(p) || rep.Log().Down() {
+	for _, p := range r.Log.Partitions() {
+		if r.Partitions.StopOf(p).Stopped() || r.Partitions.Ended(p) || r.Log.Down() {
 			continue
 		}
 		end, known := ends[p]
 		if !known {
 			return true
 		}
-		err := rep.WaitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1})
+		err := r.Partitions.WaitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1})
 		if errors.Is(err, context.DeadlineExceeded) {
 			return true
 		}
@@ -110,7 +109,7 @@ func (r *report) hasBacklog(ctx context.Context, ends map[dsv.Partition]int64) b
 func (r *report) inspectTopics(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout*3/8) // Inspect asks several questions.
 	defer cancel()
-	log := r.Replica.Log()
+	log := r.Log
 	if r.effort > fromMemory && !log.Down() {
 		_ = log.Inspect(ctx) // Wrong has the result.
 	}

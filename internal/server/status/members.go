@@ -42,7 +42,7 @@ func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 	r.st.Members = append([]dsv.MemberStatus{self}, others...)
 	r.st.Reachable = lists.Count(r.st.Members, r.answers)
 
-	conf := r.Replica.Config()
+	conf := r.Partitions.Config()
 	for i := range r.st.Members {
 		m := &r.st.Members[i]
 		m.Owns, m.Inherits = conf.Work(m.Node)
@@ -77,7 +77,7 @@ func (r *report) margin() int {
 // does not add to it, because it may stall together with any one of those that it pulls from.
 func (r *report) writeMargin() int {
 	spare := r.fewest(r.takesWrites) - r.st.W
-	if !r.logWorks() || r.Replica.Health().Has(health.LogClosed) {
+	if !r.logWorks() || r.Health.Has(health.LogClosed) {
 		return min(spare, -1)
 	}
 	independent := r.fewest(func(m dsv.MemberStatus) bool { return r.takesWrites(m) && !r.pulls(m) })
@@ -125,7 +125,6 @@ func (r *report) infos(ctx context.Context, members []dsv.MemberStatus) ([]*wire
 
 // takeInfo updates a member's entry with its answer.
 func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, position int64) {
-	rep := r.Replica
 	m.Sealed = false
 	m.Shards, m.Holes, m.Staged = info.Shards, info.Holes, info.Staged
 	m.Position = info.Position
@@ -134,11 +133,11 @@ func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, position int64) 
 	m.Level = int(info.Level)
 
 	// With an older CONFIG, the member may not know that it is a holder.
-	hasConfig := info.Epoch == 0 || info.Epoch >= rep.Config().Epoch
-	m.Whole = info.Whole && hasConfig && !slices.ContainsFunc(info.Positions, rep.Sync().Differs)
+	hasConfig := info.Epoch == 0 || info.Epoch >= r.Partitions.Config().Epoch
+	m.Whole = info.Whole && hasConfig && !slices.ContainsFunc(info.Positions, r.Sync.Differs)
 
 	// A member that is stalled behind the tokens of this node would wait for them with each request.
-	if m.Stalled && info.Settings < rep.Tokens().Revision() {
+	if m.Stalled && info.Settings < r.Partitions.Tokens().Revision() {
 		info = proto.CloneOf(info) // It may be from Probe.LastAnswer.
 		info.Refusing = true
 	}
@@ -165,7 +164,7 @@ func (r *report) warningsIn(node dsv.NodeID, info *wire.Info) []*health.Finding 
 
 // fewest counts, for each partition, the holders that serve it and pass a test. It returns the smallest count.
 func (r *report) fewest(passes func(dsv.MemberStatus) bool) int {
-	conf := r.Replica.Config()
+	conf := r.Partitions.Config()
 	least := conf.Q.N
 	for p, holders := range conf.Owners {
 		least = min(least, lists.Count(r.st.Members, func(m dsv.MemberStatus) bool {

@@ -95,7 +95,7 @@ func (r *report) neededForReads(m dsv.MemberStatus) bool {
 
 // startHazards returns what could keep any node that starts now from catching up.
 func (r *report) startHazards() []*health.Finding {
-	h := r.Replica.Health()
+	h := r.Health
 	hazards := []*health.Finding{h.Find(health.LogTruncated)}
 	if f := r.alarm(health.TopicsChanged); f != nil {
 		hazards = append(hazards, f.Kind.Newf("a node that starts now would not follow the log: %w", f.Cause))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/divergence"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/placement"
@@ -17,7 +18,17 @@ import (
 
 // Config configures a Reporter. All fields are required.
 type Config struct {
-	Replica *replica.Replica
+	// These are parts of the node's replica.
+	Member     replica.Member
+	Log        *commitlog.Log
+	Health     *health.Monitor
+	Database   *replica.Database
+	Partitions *replica.Partitions
+	Identity   *replica.StoreIdentity
+	Sync       *replica.SyncMonitor
+	Clock      *replica.LogClock
+	Inspector  *replica.Inspector
+
 	Peers   *peer.Peers
 	Probe   Probe
 	Timeout time.Duration // of one request; the waits of a report together stay below it
@@ -59,7 +70,7 @@ type Reporter struct {
 
 // New returns a Reporter.
 func New(cfg Config) *Reporter {
-	thefts := &theftCounter{rep: cfg.Replica, patience: cfg.Timeout / 8}
+	thefts := &theftCounter{member: cfg.Member, db: cfg.Database, parts: cfg.Partitions, patience: cfg.Timeout / 8}
 	return &Reporter{cfg: cfg, thefts: thefts, started: time.Now()}
 }
 
@@ -72,7 +83,7 @@ func (rp *Reporter) Report(ctx context.Context) (dsv.Status, error) {
 func (rp *Reporter) report(ctx context.Context, e effort) (dsv.Status, error) {
 	began := time.Now()
 	r := rp.survey(ctx, e)
-	brokers := newBrokerMap(r.Replica.Log().Replicas(), &r.st)
+	brokers := newBrokerMap(r.Log.Replicas(), &r.st)
 	r.setMustRun(brokers)
 	r.setDomains(brokers)
 	r.st.Alarms = health.Messages(r.alarms)
@@ -88,25 +99,24 @@ func (rp *Reporter) report(ctx context.Context, e effort) (dsv.Status, error) {
 
 // survey collects the facts and the findings.
 func (rp *Reporter) survey(ctx context.Context, e effort) *report {
-	rep := rp.cfg.Replica
-	stats := rep.Stats()
+	stats := rp.cfg.Inspector.Stats()
 	r := &report{
 		Config:  rp.cfg,
 		effort:  e,
 		started: rp.started,
 		st: dsv.Status{
-			Node:    rep.Node(),
-			Quorum:  rep.Quorum(),
-			Cluster: rep.ClusterID(),
-			Store:   rep.Identity().ID().String(),
+			Node:    rp.cfg.Member.Node,
+			Quorum:  rp.cfg.Member.Quorum,
+			Cluster: rp.cfg.Member.ClusterID,
+			Store:   rp.cfg.Identity.ID().String(),
 			Level:   int(stats.Level),
 			Keepers: []dsv.KeeperStatus{},
 			Log:     dsv.LogStatus{Brokers: []string{}},
 		},
 	}
-	r.st.Protected = rep.Protected()
+	r.st.Protected = rp.cfg.Partitions.Protected()
 	self := rp.cfg.Probe.Self()
-	self.Node = rep.Node()
+	self.Node = rp.cfg.Member.Node
 	self.Level = meta.Level
 	self.Shards, self.Holes, self.Staged = stats.Shards, stats.Missing, stats.Staged
 	if self.State == "" {
@@ -115,10 +125,10 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 
 	r.addLog(ctx, stats.Partitions, &self)
 	r.addReplicaFindings(stats)
-	r.own = rep.Info()
+	r.own = rp.cfg.Inspector.Info()
 	self.Whole = r.own.Whole && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
 	self.Stalled = replica.Stalled(r.own)
-	r.cutAlone = rep.Health().Has(health.LogThroughPeers, health.LogCutOff)
+	r.cutAlone = rp.cfg.Health.Has(health.LogThroughPeers, health.LogCutOff)
 	r.addMembers(ctx, self)
 	r.addDisagreement()
 	r.setState()
@@ -177,7 +187,7 @@ func (r *report) alarm(kind *health.Kind) *health.Finding {
 
 // addReplicaFindings adds what this node's replica finds wrong.
 func (r *report) addReplicaFindings(stats replica.Stats) {
-	h := r.Replica.Health()
+	h := r.Health
 	blocked := h.Find(health.StopsApplying)
 	if blocked == nil { // Otherwise the checkpoint that replaces the first records may be among the unread ones.
 		r.add(h.Find(health.LogTruncated))
@@ -187,7 +197,7 @@ func (r *report) addReplicaFindings(stats replica.Stats) {
 	}
 	r.add(h.All(health.Reported)...)
 	if f := h.Find(health.LogCutOff); f != nil {
-		r.add(withOutage(f, r.Replica.Log().Outage()))
+		r.add(withOutage(f, r.Log.Outage()))
 	}
 	// AllPartitionsStopped would repeat LogDamaged.
 	if f := h.Find(health.PreventsServing); f != nil && f.Kind != health.AllPartitionsStopped {
@@ -203,6 +213,6 @@ func (r *report) addReplicaFindings(stats replica.Stats) {
 func (r *report) addUndecided() {
 	following := r.fewest(func(m dsv.MemberStatus) bool { return r.answers(m) && !r.stalled(m) })
 	if following >= max(r.st.K, r.st.N-r.st.K+1) {
-		r.add(r.Replica.Health().Find(health.WriteUndecided))
+		r.add(r.Health.Find(health.WriteUndecided))
 	}
 }

@@ -25,7 +25,9 @@ const maxExposed = 100
 //
 // In a large store a count takes longer than a request. So one count runs at a time, and goes on without its callers.
 type theftCounter struct {
-	rep      *replica.Replica
+	member   replica.Member
+	db       *replica.Database
+	parts    *replica.Partitions
 	patience time.Duration // how long a caller waits for a new count
 
 	counting singleflight.Group
@@ -45,7 +47,7 @@ type theftCount struct {
 // findings returns the result of a new count. If that takes too long, it returns the one before, and says how old it is.
 func (c *theftCounter) findings() []*health.Finding {
 	asked := time.Now()
-	thefts := len(c.rep.Config().Stolen)
+	thefts := len(c.parts.Config().Stolen)
 	imports := c.exposedImports()
 	if thefts == 0 && imports == 0 {
 		return nil
@@ -77,7 +79,7 @@ func (c *theftCounter) findings() []*health.Finding {
 // lastFindings returns the result of the latest count. It counts only if a theft has happened since.
 func (c *theftCounter) lastFindings() []*health.Finding {
 	latest := c.latest.Load()
-	if latest == nil || latest.config < len(c.rep.Config().Stolen) || latest.imports < c.exposedImports() {
+	if latest == nil || latest.config < len(c.parts.Config().Stolen) || latest.imports < c.exposedImports() {
 		return c.findings()
 	}
 	return latest.findings
@@ -85,8 +87,8 @@ func (c *theftCounter) lastFindings() []*health.Finding {
 
 // exposedImports returns a number that rises with each import of an exposed version, and is 0 before the first.
 func (c *theftCounter) exposedImports() (sum int64) {
-	_ = c.rep.View(func(tx store.Txn) error { // Other findings tell of a store that cannot be read.
-		for p := range dsv.Partition(c.rep.Partitions()) {
+	_ = c.db.View(func(tx store.Txn) error { // Other findings tell of a store that cannot be read.
+		for p := range dsv.Partition(c.parts.Count()) {
 			place, err := meta.LastExposedImport(tx, p)
 			if err != nil {
 				return err
@@ -99,11 +101,11 @@ func (c *theftCounter) exposedImports() (sum int64) {
 }
 
 func (c *theftCounter) count() *theftCount {
-	count := &theftCount{began: time.Now(), thefts: math.MaxInt, config: len(c.rep.Config().Stolen), imports: c.exposedImports()}
+	count := &theftCount{began: time.Now(), thefts: math.MaxInt, config: len(c.parts.Config().Stolen), imports: c.exposedImports()}
 	var all []meta.Exposed
-	for p := range dsv.Partition(c.rep.Partitions()) {
+	for p := range dsv.Partition(c.parts.Count()) {
 		// A partition learns of a theft after the control topic.
-		count.thefts = min(count.thefts, len(c.rep.ConfigOf(p).Stolen))
+		count.thefts = min(count.thefts, len(c.parts.ConfigOf(p).Stolen))
 		exposed, err := c.exposedIn(p)
 		if err != nil {
 			failure := health.TheftsUncounted.Newf("the secrets whose shards were stolen could not be counted: %w", err)
@@ -112,15 +114,15 @@ func (c *theftCounter) count() *theftCount {
 		}
 		all = append(all, exposed...)
 	}
-	count.findings = exposures(all, c.rep.Quorum().K)
+	count.findings = exposures(all, c.member.Quorum.K)
 	return count
 }
 
 func (c *theftCounter) exposedIn(p dsv.Partition) ([]meta.Exposed, error) {
-	return replica.Read(c.rep, func(tx store.Txn) ([]meta.Exposed, error) {
+	return replica.Read(c.db, func(tx store.Txn) ([]meta.Exposed, error) {
 		clean, _ := c.clean.Load(p)
 		cleanUpTo, _ := clean.(int64)
-		exposed, theft, err := meta.ListExposed(meta.InOrder(tx), p, c.rep.Quorum().K, cleanUpTo)
+		exposed, theft, err := meta.ListExposed(meta.InOrder(tx), p, c.member.Quorum.K, cleanUpTo)
 		if err == nil && len(exposed) == 0 {
 			c.clean.Store(p, theft)
 		}

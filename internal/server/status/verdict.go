@@ -249,7 +249,7 @@ func (r *report) quorumFindings() []*health.Finding {
 		found = append(found, r.blameUnjoined(f, r.st.W-writable))
 	}
 	if !r.logWorks() {
-		found = append(found, logDown(r.Replica.Log().Outage()))
+		found = append(found, logDown(r.Log.Outage()))
 	}
 	if r.st.Margin < 0 {
 		f := health.NoReadQuorum.Newf("for some secrets only %d nodes answer with a shard and reads need %d", r.st.Margin+r.st.K, r.st.K)

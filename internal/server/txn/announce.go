@@ -12,14 +12,14 @@ import (
 //
 // If the request needs the log whatever the read finds, the log is probed during the read.
 func (r *Runner) Announce(req *Request) {
-	holders, err := r.rep.Holders(req.NS)
+	holders, err := r.parts.Holders(req.NS)
 	if err != nil { // Run reports it.
 		return
 	}
 	if req.NeedsLog() {
-		r.prober.askEarly(r.rep.PartitionOf(req.NS))
+		r.prober.askEarly(r.parts.PartitionOf(req.NS))
 	}
-	bytes := shard.EncodedSize(shard.PaddedSize(req.Ops[0].Value.Len()), r.rep.Quorum().K)
+	bytes := shard.EncodedSize(shard.PaddedSize(req.Ops[0].Value.Len()), r.member.Quorum.K)
 	if q := r.queues.of(holders, bytes); bytes <= maxLargeBytes && q.announce() {
 		req.withdraw = sync.OnceFunc(q.withdraw)
 	}

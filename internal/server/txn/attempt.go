@@ -78,7 +78,7 @@ const (
 )
 
 func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
-	events, stop := a.r.rep.Follow(a.tx)
+	events, stop := a.r.notifier.Follow(a.tx)
 	defer stop()
 	defer func() {
 		for _, giveUp := range a.giveUps {
@@ -124,7 +124,7 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 			a.onAck(m)
 		case err := <-a.log:
 			a.onProbe(err)
-		case <-a.r.rep.Stopped():
+		case <-a.r.life.Stopped():
 			return a.giveUp(errStopped)
 		case e := <-events:
 			switch {
@@ -137,7 +137,7 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 				a.step = stepRecommit
 			}
 		case <-tick:
-			if !a.handed() && a.r.rep.Log().Silent(a.tx.Partition) {
+			if !a.handed() && a.r.log.Silent(a.tx.Partition) {
 				return a.giveUp(replica.ErrLogSilent)
 			}
 		case <-ctx.Done():
@@ -152,7 +152,7 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 // askLog asks for a TICK if the log may be failing. COMMIT then waits until the log has
 // answered: once it is handed over, nobody can say any more that nothing took effect.
 func (a *attempt) askLog() error {
-	if a.probe != probeNone || a.r.rep.Log().Good() {
+	if a.probe != probeNone || a.r.log.Good() {
 		return nil
 	}
 	a.probe = probeSent
@@ -196,7 +196,7 @@ func (a *attempt) onAck(m ackMsg) {
 		a.stageAtHolder(m.rank)
 		return
 	}
-	if m.err == nil && !a.r.rep.Shards().Acknowledged(m.ack, a.prepare.Digest) {
+	if m.err == nil && !a.r.shards.Acknowledged(m.ack, a.prepare.Digest) {
 		m.err = dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, string(a.holders[m.rank])+" gave an acknowledgement that is not signed by its store")
 	}
 	if m.err != nil {
@@ -219,7 +219,7 @@ func (a *attempt) onAck(m ackMsg) {
 func (a *attempt) countAcks() {
 	a.good = a.good[:0]
 	for rank, ack := range a.acked {
-		if ack != nil && a.r.rep.CurrentStore(a.tx.Partition, a.holders[rank], dsv.StoreID(ack.GetStoreId())) {
+		if ack != nil && a.r.parts.CurrentStore(a.tx.Partition, a.holders[rank], dsv.StoreID(ack.GetStoreId())) {
 			a.good = append(a.good, ack)
 		}
 	}
@@ -250,11 +250,11 @@ func (a *attempt) commitIfReady() error {
 	if len(a.good) < a.need {
 		return nil
 	}
-	if a.probe != probeAnswered && !a.r.rep.Log().Good() {
+	if a.probe != probeAnswered && !a.r.log.Good() {
 		return a.askLog()
 	}
 	a.phases.enter(phaseCommit)
-	err := a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: a.commit()}}, nil)
+	err := a.r.appender.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: a.commit()}}, nil)
 	if err != nil && !a.handed() {
 		return replica.LogError(err)
 	}

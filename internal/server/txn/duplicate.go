@@ -21,8 +21,8 @@ func (r *Runner) Answered(req *request.Write) (first dsv.TxID, ok bool, err erro
 	if req.IdempotencyKey == "" {
 		return first, false, nil
 	}
-	err = r.rep.View(func(tx store.Txn) error {
-		first, ok, err = meta.LookupIdempotencyKey(tx, r.rep.PartitionOf(req.NS), req.NS, req.Caller, req.IdempotencyKey)
+	err = r.db.View(func(tx store.Txn) error {
+		first, ok, err = meta.LookupIdempotencyKey(tx, r.parts.PartitionOf(req.NS), req.NS, req.Caller, req.IdempotencyKey)
 		return err
 	})
 	return first, ok, err
@@ -39,7 +39,7 @@ func (a *attempt) mayBeDuplicate(ctx context.Context) bool {
 func (a *attempt) finishDuplicate(ctx context.Context, events <-chan replica.Event) (Result, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), duplicateTimeout)
 	defer cancel()
-	if _, err := a.r.rep.Barrier(ctx, a.tx.Partition); err != nil {
+	if _, err := a.r.appender.Barrier(ctx, a.tx.Partition); err != nil {
 		return a.deadline(events)
 	}
 	if _, answered, err := a.r.Answered(&a.req.Write); err != nil || !answered {

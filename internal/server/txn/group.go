@@ -52,7 +52,7 @@ func (g *group) await(ctx context.Context, a *attempt) {
 	case <-a.released:
 		return
 	case <-ctx.Done():
-	case <-g.r.rep.Stopped():
+	case <-g.r.life.Stopped():
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -123,7 +123,7 @@ func notify(wake chan<- struct{}) {
 
 // askLog is attempt.askLog with one TICK for each partition.
 func (g *group) askLog() {
-	if !g.r.rep.Log().Good() {
+	if !g.r.log.Good() {
 		g.probe()
 	}
 }
@@ -201,7 +201,7 @@ func (g *group) stage(to dsv.NodeID) {
 		})
 	}
 	send := func() peer.GiveUp { return g.r.peers.StageGroup(g.r.tasks.Ctx, to, requests, proofs, done) }
-	if to != g.r.rep.Node() {
+	if to != g.r.member.Node {
 		giveUp := shareGiveUp(send(), len(g.members))
 		for _, a := range g.members {
 			a.giveUps = append(a.giveUps, giveUp)
@@ -253,7 +253,7 @@ func (g *group) takeAnswers() {
 // cannot become ready by the answers to the group.
 func (g *group) commitReady() {
 	g.release(func(a *attempt) bool { return a.probe == probeFailed || a.holdersInGroup() < a.need })
-	logGood := g.r.rep.Log().Good()
+	logGood := g.r.log.Good()
 	var ready []*attempt
 	for _, a := range g.members {
 		switch {
@@ -285,7 +285,7 @@ func (g *group) commit(attempts []*attempt) {
 	commits := lists.Map(attempts, (*attempt).commit)
 	for len(commits) > 0 {
 		record, n := meta.CommitRecord(commits)
-		if g.r.rep.Append(attempts[0].tx.Partition, record, nil) != nil {
+		if g.r.appender.Append(attempts[0].tx.Partition, record, nil) != nil {
 			return
 		}
 		for _, a := range attempts[:n] {

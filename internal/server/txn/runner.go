@@ -12,17 +12,46 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
+// Config configures a Runner. All fields are required.
+type Config struct {
+	// These are parts of the node's replica.
+	Member     replica.Member
+	Log        *commitlog.Log
+	Health     *health.Monitor
+	Lifecycle  *replica.Lifecycle
+	Database   *replica.Database
+	Partitions *replica.Partitions
+	Appender   *replica.Appender
+	Notifier   *replica.Notifier
+	Shards     *replica.Shards
+	Clock      *replica.LogClock
+
+	Peers *peer.Peers
+}
+
 // Runner runs transactions for one node.
 type Runner struct {
-	rep    *replica.Replica
+	member   replica.Member
+	log      *commitlog.Log
+	health   *health.Monitor
+	life     *replica.Lifecycle
+	db       *replica.Database
+	parts    *replica.Partitions
+	appender *replica.Appender
+	notifier *replica.Notifier
+	shards   *replica.Shards
+	clock    *replica.LogClock
+
 	peers  *peer.Peers
 	tasks  *replica.Tasks
 	prober *prober
@@ -30,8 +59,24 @@ type Runner struct {
 }
 
 // New returns a runner; the caller closes it.
-func New(rep *replica.Replica, peers *peer.Peers) *Runner {
-	return &Runner{rep: rep, peers: peers, tasks: replica.NewTasks(), prober: newProber(rep), queues: queues{byKey: map[queueKey]*queue{}}}
+func New(cfg Config) *Runner {
+	return &Runner{
+		member:   cfg.Member,
+		log:      cfg.Log,
+		health:   cfg.Health,
+		life:     cfg.Lifecycle,
+		db:       cfg.Database,
+		parts:    cfg.Partitions,
+		appender: cfg.Appender,
+		notifier: cfg.Notifier,
+		shards:   cfg.Shards,
+		clock:    cfg.Clock,
+
+		peers:  cfg.Peers,
+		tasks:  replica.NewTasks(),
+		prober: newProber(cfg.Log, cfg.Appender),
+		queues: queues{byKey: map[queueKey]*queue{}},
+	}
 }
 
 // Close returns when all goroutines of the runner have ended.
@@ -59,7 +104,7 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 			return res, err
 		}
 		if try > 0 && errors.Is(err, errLocked) {
-			if err := r.rep.Shards().CheckUnlocked(req.NS); err != nil {
+			if err := r.shards.CheckUnlocked(req.NS); err != nil {
 				return res, err
 			}
 		}
@@ -75,13 +120,13 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 
 // catchUp applies what an attempt that ended with cause has lacked: the log's clock and CONFIG, or limits.
 func (r *Runner) catchUp(ctx context.Context, ns dsv.Namespace, cause error) error {
-	partitions := []dsv.Partition{r.rep.PartitionOf(ns)}
+	partitions := []dsv.Partition{r.parts.PartitionOf(ns)}
 	if errors.Is(cause, errLimits) {
-		partitions = lists.Map(meta.Lineage(ns), r.rep.PartitionOf)
+		partitions = lists.Map(meta.Lineage(ns), r.parts.PartitionOf)
 		slices.Sort(partitions)
 	}
 	for _, p := range slices.Compact(partitions) {
-		if _, err := r.rep.Barrier(ctx, p); err != nil {
+		if _, err := r.appender.Barrier(ctx, p); err != nil {
 			return err
 		}
 	}
@@ -91,12 +136,12 @@ func (r *Runner) catchUp(ctx context.Context, ns dsv.Namespace, cause error) err
 // Admit refuses a transaction that cannot succeed now: the log does not answer, this node does not
 // follow it, or too few holders can be reached. Run makes the same check.
 func (r *Runner) Admit(req *Request) error {
-	p, need := r.rep.PartitionOf(req.NS), r.rep.Quorum().W
-	holders, err := r.rep.Holders(req.NS)
+	p, need := r.parts.PartitionOf(req.NS), r.member.Quorum.W
+	holders, err := r.parts.Holders(req.NS)
 	if err != nil {
 		return err
 	}
-	if err := r.rep.Health().CanWrite(p); err != nil {
+	if err := r.health.CanWrite(p); err != nil {
 		return err
 	}
 	silent := lists.Pick(holders, func(h dsv.NodeID) (string, bool) { return string(h), !r.peers.Reachable(h) })
@@ -123,19 +168,19 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err err
 	if err := r.Admit(req); err != nil {
 		return Result{}, err
 	}
-	p := r.rep.PartitionOf(req.NS)
-	conf := r.rep.ConfigOf(p) // Admit has seen that there is one
-	if err := r.rep.SyncClock(ctx, p); err != nil {
+	p := r.parts.PartitionOf(req.NS)
+	conf := r.parts.ConfigOf(p) // Admit has seen that there is one
+	if err := r.appender.SyncClock(ctx, p); err != nil {
 		return Result{}, err
 	}
 	a := &attempt{
-		r: r, req: req, need: r.rep.Quorum().W, holders: conf.Owners[p], heirs: conf.Heirs(p), preimage: make([]byte, 32),
+		r: r, req: req, need: r.member.Quorum.W, holders: conf.Owners[p], heirs: conf.Heirs(p), preimage: make([]byte, 32),
 		acks:  make(chan ackMsg, conf.Q.N),
 		log:   make(chan error, 1),
 		acked: make([]*metapb.Ack, conf.Q.N),
 	}
 	_, _ = rand.Read(a.preimage)
-	a.tx = dsv.TxIDOf(p, r.rep.EstimateE(p), r.rep.Node(), a.preimage)
+	a.tx = dsv.TxIDOf(p, r.parts.EstimateE(p), r.member.Node, a.preimage)
 	defer func() { crypt.Wipe(slices.Concat(a.shards...)) }()
 	a.phases.request = req.Proof.Span
 	a.phases.enter(phaseSplit)
@@ -143,7 +188,7 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err err
 	if err := a.seal(conf); err != nil {
 		return Result{}, err
 	}
-	if err := r.rep.CheckWriteTime(ctx, a.prepare); err != nil {
+	if err := r.clock.CheckWriteTime(ctx, a.prepare); err != nil {
 		return Result{}, err
 	}
 	return a.run(ctx, conf)
@@ -152,15 +197,15 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err err
 // seal encrypts every value, splits it into shards, and makes PREPARE, which stays the same for all
 // holders and for the log.
 func (a *attempt) seal(conf *meta.Config) error {
-	basis, err := replica.Read(a.r.rep, func(tx store.Txn) (request.Basis, error) { return a.req.ReadBasis(tx, conf) })
+	basis, err := replica.Read(a.r.db, func(tx store.Txn) (request.Basis, error) { return a.req.ReadBasis(tx, conf) })
 	if err != nil {
 		return err
 	}
 	var b []byte
-	if b, a.shards, err = a.req.Seal(conf, a.tx, a.r.rep.Node(), basis); err != nil {
+	if b, a.shards, err = a.req.Seal(conf, a.tx, a.r.member.Node, basis); err != nil {
 		return err
 	}
-	if a.prepare, err = a.r.rep.Shards().ReadPrepare(b); err != nil {
+	if a.prepare, err = a.r.shards.ReadPrepare(b); err != nil {
 		return err
 	}
 	return request.CheckLevel(a.prepare, conf.Level)
@@ -172,7 +217,7 @@ func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) 
 	q := a.stageRequest(to, rank)
 	proof := a.proof()
 	send := func() peer.GiveUp { return r.peers.Stage(r.tasks.Ctx, to, q, proof, done) }
-	if to != r.rep.Node() {
+	if to != r.member.Node {
 		a.giveUps = append(a.giveUps, send())
 	} else if !r.stageHere(send, q) {
 		done(nil, replica.ErrStopped)
@@ -181,7 +226,7 @@ func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) 
 
 // stageRequest returns the part of a rank. This node gets copies of the shards, since its stage can outlast the attempt.
 func (a *attempt) stageRequest(to dsv.NodeID, rank int) replica.StageRequest {
-	q := replica.StageRequest{Prepare: a.prepare, From: a.r.rep.Node(), Shards: make([][]byte, len(a.shards))}
+	q := replica.StageRequest{Prepare: a.prepare, From: a.r.member.Node, Shards: make([][]byte, len(a.shards))}
 	for i, shards := range a.shards {
 		switch {
 		case shards == nil:
