@@ -245,12 +245,12 @@ func TestAnHeirBeginsWithACheckpoint(t *testing.T) {
 		}
 		heir.Start()
 		c.Eventually(time.Minute, func() error {
-			if !heir.Rep.Whole() {
+			if !heir.Rep.Freshness.Whole() {
 				return errors.New("the heir is not whole")
 			}
 			return nil
 		})
-		if n := heir.Rep.Stats().Shards; n != 21 {
+		if n := heir.Rep.Inspector.Stats().Shards; n != 21 {
 			t.Errorf("it is whole with %d shards", n)
 		}
 		c.Enforce(c.Config().Retire(old.ID), commitlog.Control, 0)
@@ -288,11 +288,11 @@ func TestCutLogIsMended(t *testing.T) {
 		write(c, "K", "new", c.Nodes...)
 		c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, c.Tick(0)))
 		c.Must(a.Log.Inspect(ctx))
-		if !a.Rep.Health().Has(health.LogTruncated) {
+		if !a.Rep.Health.Has(health.LogTruncated) {
 			t.Error("it does not know that the log is cut")
 		}
 		c.Eventually(time.Minute, func() error {
-			if a.Rep.Health().Has(health.LogTruncated) {
+			if a.Rep.Health.Has(health.LogTruncated) {
 				return errors.New("the log is still cut")
 			}
 			return nil
@@ -368,7 +368,7 @@ func TestTrimmedLogHasLostNothing(t *testing.T) {
 		var said []*wire.Info
 		for _, n := range behind {
 			c.Eventually(time.Minute, func() error {
-				if !n.Rep.StopOf(0).Stopped() {
+				if !n.Rep.Partitions.StopOf(0).Stopped() {
 					return errors.New(string(n.ID) + " has not noticed")
 				}
 				info, err := a.Peers.Info(ctx, n.ID)
@@ -376,8 +376,8 @@ func TestTrimmedLogHasLostNothing(t *testing.T) {
 				return err
 			})
 		}
-		if a.Tell(said...); a.Rep.StopOf(0).Stopped() {
-			t.Errorf("it has stopped: %s", a.Rep.StopOf(0).Detail)
+		if a.Tell(said...); a.Rep.Partitions.StopOf(0).Stopped() {
+			t.Errorf("it has stopped: %s", a.Rep.Partitions.StopOf(0).Detail)
 		}
 	})
 }

@@ -46,7 +46,7 @@ func lost(c *core.Cluster) {
 	c.T.Helper()
 	c.Eventually(10*time.Second, func() error {
 		for _, n := range c.Nodes {
-			if !n.Rep.Health().Has(health.LogLost) {
+			if !n.Rep.Health.Has(health.LogLost) {
 				return errors.New(string(n.ID) + " reads on")
 			}
 		}
@@ -108,7 +108,7 @@ func TestClosedDamagedLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Partitions: 2})
 		k, other := core.Path("app", "K"), dsv.Partition(1)
-		if c.Nodes[0].Rep.PartitionOf(k.NS) == other {
+		if c.Nodes[0].Rep.Partitions.PartitionOf(k.NS) == other {
 			other = 0
 		}
 		_, err := c.Nodes[0].Put(k, "v")
@@ -116,7 +116,7 @@ func TestClosedDamagedLog(t *testing.T) {
 		c.LoseRecords(other)
 		c.Eventually(10*time.Second, func() error {
 			for _, n := range c.Nodes {
-				if !n.Rep.StopOf(other).Stopped() {
+				if !n.Rep.Partitions.StopOf(other).Stopped() {
 					return errors.New(string(n.ID) + " has not noticed")
 				}
 			}
@@ -141,7 +141,7 @@ func TestClosedDamagedLog(t *testing.T) {
 		}
 		c.Eventually(10*time.Second, func() error {
 			for _, n := range c.Nodes {
-				if !n.Rep.Log().Down() || n.Rep.Health().Has(health.PreventsServing) {
+				if !n.Rep.Log.Down() || n.Rep.Health.Has(health.PreventsServing) {
 					return errors.New(string(n.ID) + " waits for the log")
 				}
 			}

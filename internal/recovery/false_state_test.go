@@ -144,8 +144,8 @@ func storeOfAnother(t *testing.T, late int) {
 		}
 		time.Sleep(time.Second)
 		st := copyOf(c, liar)
-		claim(c, st, 1, 4, c.Nodes[0].Rep.Identity().ID())
-		claim(c, st, 2, 4, c.Nodes[1].Rep.Identity().ID())
+		claim(c, st, 1, 4, c.Nodes[0].Rep.Identity.ID())
+		claim(c, st, 2, 4, c.Nodes[1].Rep.Identity.ID())
 		var proofs sync.Map // by namespace
 		liar.Sees.Set(func(kind byte, request []byte) {
 			if m := new(wire.Fetch); kind == 3 && proto.Unmarshal(request, m) == nil {
@@ -166,7 +166,7 @@ func storeOfAnother(t *testing.T, late int) {
 			v, _, err = meta.Newest(tx, 0, target)
 			return err
 		})
-		own, err := liar.Rep.Shards().Fetch(ctx, replica.FetchRequest{Path: target, Set: v.ShareSet, Version: v.Number, Local: true})
+		own, err := liar.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: target, Set: v.ShareSet, Version: v.Number, Local: true})
 		c.Must(err)
 		shards := map[int][]byte{4: own.Shard}
 		for i, n := range c.Nodes[:2] {
@@ -193,7 +193,7 @@ func storeOfAnother(t *testing.T, late int) {
 func TestMaskOfAnotherInAState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Partitions: 2}) // in the other one n4 keeps its store
-		n1, off, path := c.Nodes[0], c.Nodes[1].Rep.Identity().ID(), secretIn(c, 0)
+		n1, off, path := c.Nodes[0], c.Nodes[1].Rep.Identity.ID(), secretIn(c, 0)
 		_, err := n1.Put(path, "v")
 		c.Must(err)
 		time.Sleep(time.Second)
@@ -207,13 +207,13 @@ func TestMaskOfAnotherInAState(t *testing.T) {
 			v, _, err = meta.Newest(tx, 0, path)
 			return err
 		})
-		has, err := n1.Rep.Shards().Fetch(ctx, replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number})
+		has, err := n1.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number})
 		c.Must(err)
 		third, err := shard.Parse(has.Shard)
 		c.Must(err)
 		known, err := c.Nodes[3].Keys().Mask.ECDH(n1.Keys().Mask.PublicKey())
 		c.Must(err)
-		q := replica.HelpRequest{Rank: 4, Stores: map[int]dsv.StoreID{0: n1.Rep.Identity().ID(), 1: off, 3: off}, Lost: []state.ShardRef{{Path: path, Version: 1}}}
+		q := replica.HelpRequest{Rank: 4, Stores: map[int]dsv.StoreID{0: n1.Rep.Identity.ID(), 1: off, 3: off}, Lost: []state.ShardRef{{Path: path, Version: 1}}}
 		h, err := shard.NewHelpers(c.Config().Q, q.Rank, q.Stores)
 		c.Must(err)
 		open, err := h.Part(third, map[int][]byte{1: known, 3: known})

@@ -52,7 +52,7 @@ func TestBackupForDismissedAdministrator(t *testing.T) {
 	c.Must(backup())
 	c.CutLog(0)
 	c.RevokeToken(admin.ID)
-	newest := n.Rep.Tokens().Revision() + 1
+	newest := n.Rep.Partitions.Tokens().Revision() + 1
 	n.Tell(&wire.Info{Settings: newest}, &wire.Info{Settings: newest})
 	time.Sleep(5 * time.Second)
 	if backup() == nil {
@@ -120,7 +120,7 @@ func TestFalseTokenOfAState(t *testing.T) {
 		a.Ready()
 		s := auth.Revocation(c.Admin.ID)
 		auth.SignAs(auth.Operator, c.Operator, c.Config().ClusterID, s)
-		if _, _, err := a.Rep.PutSetting(ctx, s); err != nil || a.Rep.Tokens().Has(c.Admin.ID) {
+		if _, _, err := a.Rep.Settings.PutSetting(ctx, s); err != nil || a.Rep.Partitions.Tokens().Has(c.Admin.ID) {
 			t.Errorf("he stays: %v", err)
 		}
 		a.Stop()

@@ -31,12 +31,12 @@ func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
 				c.CutLog(0)
 			}
 			last := c.Tick(0)
-			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Current, IsFresh: n.Rep.Fresh}, Host: core.Follows(true),
+			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Freshness.Current, IsFresh: n.Rep.Freshness.Fresh}, Host: core.Follows(true),
 				ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))
 			r, err := recovery.NewReader(&b)
-			if has := n.Rep.Applied(0) >= last; has != slow || err == nil && (r.Gap() == "") != has || err != nil && slow {
+			if has := n.Rep.Partitions.Applied(0) >= last; has != slow || err == nil && (r.Gap() == "") != has || err != nil && slow {
 				t.Errorf("slow %v: %v; the record is there: %v", slow, err, has)
 			}
 		})
@@ -60,13 +60,13 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 		c.Heal(0, 1)
 		c.Heal(0, 2)
 		c.Hear(60)
-		s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Current, IsFresh: n.Rep.Fresh}, Host: core.Follows(true),
+		s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Freshness.Current, IsFresh: n.Rep.Freshness.Fresh}, Host: core.Follows(true),
 			ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 		var b bytes.Buffer
 		c.Must(s.SendBackup(&b))
 		if r, err := recovery.NewReader(&b); err == nil {
 			_, has := c.Newest(0, core.Path("app", "K"))
-			t.Errorf("backup given: lacks %d, has K %v, whole %v, at %d, others at %d", r.Lacks, has, n.Rep.Whole(), n.Rep.Applied(0), c.Nodes[1].Rep.Applied(0))
+			t.Errorf("backup given: lacks %d, has K %v, whole %v, at %d, others at %d", r.Lacks, has, n.Rep.Freshness.Whole(), n.Rep.Partitions.Applied(0), c.Nodes[1].Rep.Partitions.Applied(0))
 		}
 	})
 }

@@ -35,7 +35,7 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		n4.Stop() // a restart
 		h.Stop()  // stands for: he keeps his CONFIRM
-		c.Must(n1.Rep.Append(0, n1.Mark(0, -1), nil))
+		c.Must(n1.Rep.Appender.Append(0, n1.Mark(0, -1), nil))
 		time.Sleep(time.Second)
 		a := checkpointRow(n1).GetWhole()
 		n4.Start()
@@ -59,7 +59,7 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 		h.Start()
 		h.Ready()
 		c.DelayLog(4, 20*time.Millisecond) // so that time passes between the last CONFIRM and his pieces
-		c.Must(h.Rep.Append(0, h.Mark(0, m0), nil))
+		c.Must(h.Rep.Appender.Append(0, h.Mark(0, m0), nil))
 		for end := time.Now().Add(time.Minute); len(checkpointRow(n1).GetWant()) == 0; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatal("the state is not confirmed")

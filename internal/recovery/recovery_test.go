@@ -200,7 +200,7 @@ func TestLogMadeAnewTwice(t *testing.T) {
 		for _, n := range c.Nodes {
 			n.Ready()
 			read(c, n, "new")
-			if n.Rep.Tokens().Has(gone) {
+			if n.Rep.Partitions.Tokens().Has(gone) {
 				t.Errorf("%s knows a token that was revoked", n.ID)
 			}
 		}

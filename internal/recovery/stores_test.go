@@ -58,8 +58,8 @@ func TestNewKeyEndsTheStore(t *testing.T) {
 		next.MemberKeys = append(next.MemberKeys[:4:4], fresh[:])
 		c.Enforce(next, commitlog.Control, 0)
 		time.Sleep(time.Second)
-		if err := c.Nodes[0].Rep.Identity().Admit("n5", binding, stolen.Identity().Hello(binding).Stores); err == nil || stolen.Err() == nil {
-			t.Errorf("the store is let in (%v), or its node goes on (%v)", err, stolen.Err())
+		if err := c.Nodes[0].Rep.Identity.Admit("n5", binding, stolen.Identity.Hello(binding).Stores); err == nil || stolen.Lifecycle.Err() == nil {
+			t.Errorf("the store is let in (%v), or its node goes on (%v)", err, stolen.Lifecycle.Err())
 		}
 		write(c, "K", "v", c.Nodes[:4]...)
 	})
@@ -85,7 +85,7 @@ func TestRebuildWithOneOff(t *testing.T) {
 			n.Start()
 		}
 		c.Eventually(time.Minute, func() error {
-			if err := c.Nodes[0].Rep.Health().Check(health.DelaysStart); err != nil {
+			if err := c.Nodes[0].Rep.Health.Check(health.DelaysStart); err != nil {
 				return err
 			}
 			_, err := c.Nodes[0].Put(core.Path("app", "K"), "new")
@@ -102,12 +102,12 @@ func TestHelpHasALimit(t *testing.T) {
 		time.Sleep(time.Second)
 		q := replica.HelpRequest{Rank: 4, Stores: map[int]dsv.StoreID{}}
 		for i, n := range c.Nodes[:3] {
-			q.Stores[i] = n.Rep.Identity().ID()
+			q.Stores[i] = n.Rep.Identity.ID()
 		}
 		for range peer.MaxLost {
 			q.Lost = append(q.Lost, state.ShardRef{Path: core.Path("app", "K"), Version: 1})
 		}
-		parts, err := c.Nodes[0].Rep.Shards().Help(ctx, "n5", q)
+		parts, err := c.Nodes[0].Rep.Shards.Help(ctx, "n5", q)
 		size := 0
 		for _, p := range parts {
 			size += len(p.GetPart())
@@ -140,8 +140,8 @@ func TestHeirTriesAgain(t *testing.T) {
 		c.Nodes[3].Repair.Start()
 		c.Nodes[4].Repair.Start()
 		time.Sleep(20 * time.Second)
-		if h, _, _ := heir.Rep.Shards().Missing(0, nil, 9); len(h) > 0 {
-			t.Errorf("others whole %v %v; the heir tries in %v", c.Nodes[3].Rep.Whole(), c.Nodes[4].Rep.Whole(), time.Until(h[0].Due))
+		if h, _, _ := heir.Rep.Shards.Missing(0, nil, 9); len(h) > 0 {
+			t.Errorf("others whole %v %v; the heir tries in %v", c.Nodes[3].Rep.Freshness.Whole(), c.Nodes[4].Rep.Freshness.Whole(), time.Until(h[0].Due))
 		}
 	})
 }
@@ -177,7 +177,7 @@ func TestForgedStoreEndsWithTheNewLog(t *testing.T) {
 func TestNoStaleBackup(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		backup := func(n *core.Node) error {
-			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Current}, Host: core.Follows(true),
+			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Freshness.Current}, Host: core.Follows(true),
 				ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))

@@ -62,13 +62,13 @@ func TestLiarsCannotForgePulledRecords(t *testing.T) {
 					c := core.New(t, core.Options{})
 					victim := c.Nodes[4].Rep
 					missTwoWrites(c, 4, forgery, c.Nodes[:liars])
-					before := victim.Applied(0)
+					before := victim.Partitions.Applied(0)
 					c.Hear(3)
 					got := "has a false state"
 					switch {
-					case victim.Applied(0) == before:
+					case victim.Partitions.Applied(0) == before:
 						got = "lags"
-					case victim.Head(0).Digest == c.Nodes[0].Rep.Head(0).Digest:
+					case victim.Partitions.Head(0).Digest == c.Nodes[0].Rep.Partitions.Head(0).Digest:
 						got = "has the true state"
 					}
 					if got != want {
@@ -94,9 +94,9 @@ func TestASpareAddsNoVoteToLiars(t *testing.T) {
 		}
 		victim := c.Nodes[holders[4]].Rep
 		missTwoWrites(c, holders[4], "omit", []*core.Node{spare, c.Nodes[holders[0]], c.Nodes[holders[1]]})
-		before := victim.Applied(0)
+		before := victim.Partitions.Applied(0)
 		c.Hear(5)
-		if victim.Applied(0) != before {
+		if victim.Partitions.Applied(0) != before {
 			t.Error("the node has applied a record with two votes")
 		}
 	})
@@ -115,7 +115,7 @@ func TestANodeThatLiarsStallLeavesTheLoadBalancer(t *testing.T) {
 			c.CutLog(4)
 			c.Tick(0)
 			c.Hear(15)
-			if err := c.Nodes[4].Rep.Health().Check(health.FailsReadiness); !strings.Contains(fmt.Sprint(err), reason) {
+			if err := c.Nodes[4].Rep.Health.Check(health.FailsReadiness); !strings.Contains(fmt.Sprint(err), reason) {
 				t.Errorf("its readiness fails for %v, want %q", err, reason)
 			}
 		})
@@ -137,7 +137,7 @@ func TestForgedGossipOnlyStartsPulls(t *testing.T) {
 				_, err := victim.Put(core.Path("app", "K"), fmt.Sprint(i))
 				c.Must(err)
 				c.Hear(3)
-				c.Must(victim.Rep.Health().Check(health.FailsReadiness, health.StallsWrites, health.LogThroughPeers))
+				c.Must(victim.Rep.Health.Check(health.FailsReadiness, health.StallsWrites, health.LogThroughPeers))
 			}
 		}
 		work()
@@ -145,7 +145,7 @@ func TestForgedGossipOnlyStartsPulls(t *testing.T) {
 			t.Fatal("a healthy cluster pulls")
 		}
 		for _, id := range c.Members() {
-			victim.Rep.HearProgress(id, []*wire.Progress{{Offset: dsv.LogPlaces - 1, ReadsKafka: true}, {Partition: 77}})
+			victim.Rep.Gossip.HearProgress(id, []*wire.Progress{{Offset: dsv.LogPlaces - 1, ReadsKafka: true}, {Partition: 77}})
 		}
 		work()
 		if len(pulls) == 0 {

@@ -161,7 +161,7 @@ func TestTheCoordinatorCannotAbort(t *testing.T) {
 				stage.EndToEnd = true
 				stage.Account = "token:0000000000000000"
 			}
-			_, err := c.Nodes[1].Rep.Shards().Stage(t.Context(), stage)
+			_, err := c.Nodes[1].Rep.Shards.Stage(t.Context(), stage)
 			must(t, err)
 			if err := write.Revoke(1); (dsv.KindOf(err) == dsv.KindDenied) != endToEnd {
 				t.Errorf("an abort in %s gives %v", ns, err)

@@ -223,7 +223,7 @@ func TestGuest(t *testing.T) {
 	key, err := setup.OperatorKey(lay.OperatorKey(1))
 	others.check(err)
 	err = tool.RebuildLog(ctx, key, setup.Rebuilding{Close: true, Newest: true})
-	if !strings.Contains(fmt.Sprint(err), "no ACL allows Write on topic "+prefix+"prod.log.1") || nodes[0].Replica().Health().Has(health.LogClosed) {
+	if !strings.Contains(fmt.Sprint(err), "no ACL allows Write on topic "+prefix+"prod.log.1") || nodes[0].Replica().Health.Has(health.LogClosed) {
 		t.Errorf("log rebuild --close: %v", err)
 	}
 }

@@ -61,7 +61,7 @@ func playWith(t *testing.T, opt core.Options, f func(*testing.T, *world)) {
 
 func named(name string) dsv.PolicyItem { return dsv.PolicyItem{Name: name} }
 
-func (w *world) policy() *auth.Policy { return w.Nodes[0].Rep.Tokens().Policy() }
+func (w *world) policy() *auth.Policy { return w.Nodes[0].Rep.Partitions.Tokens().Policy() }
 
 // set appends a setting, and lets all nodes that follow the log apply it.
 func (w *world) set(s *auth.Setting, err error) {

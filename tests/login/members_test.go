@@ -104,7 +104,7 @@ func TestFewerThanKMembersMakeNoToken(t *testing.T) {
 		pass := *genuine.Pass
 		pass.Key = own.Public()
 		by := func(i int) auth.Endorsement {
-			id := w.Nodes[i].Rep.Identity()
+			id := w.Nodes[i].Rep.Identity
 			return auth.NewEndorsement(id.ID(), id.Endorse(pass.Bytes()))
 		}
 		token := func(endorsements ...auth.Endorsement) dsv.Secret {

@@ -55,7 +55,7 @@ func (w *world) endorsed(chain *auth.Chain, r auth.Renewal) auth.Renewal {
 	request := &wire.Renew{Chain: []byte(chain.Encoded()), Renewal: r.Bytes()}
 	for _, n := range w.Nodes {
 		if answer, err := n.Logins.EndorseRenewal(w.t.Context(), "n1", request); err == nil {
-			r.Endorsements = append(r.Endorsements, auth.NewEndorsement(n.Rep.SettledStores()[n.ID], answer.Signature))
+			r.Endorsements = append(r.Endorsements, auth.NewEndorsement(n.Rep.Partitions.SettledStores()[n.ID], answer.Signature))
 		}
 	}
 	return r

@@ -108,7 +108,7 @@ func TestExpiredLoginsLeaveNothing(t *testing.T) {
 			runtime.GC()
 			runtime.ReadMemStats(&memory)
 			rep := w.Nodes[0].Rep
-			return footprint{int64(w.rows("")), rep.Applied(0) + rep.Applied(1) + rep.Applied(commitlog.Control), int64(memory.HeapAlloc)}
+			return footprint{int64(w.rows("")), rep.Partitions.Applied(0) + rep.Partitions.Applied(1) + rep.Partitions.Applied(commitlog.Control), int64(memory.HeapAlloc)}
 		}
 		logins := long.Choose(100, 100_000)
 		before, now := after(5), after(logins)
@@ -135,8 +135,8 @@ func TestANodeIsNotWholeWithoutTheNotes(t *testing.T) {
 		}
 		w.Cut(4, 1)
 		fresh.Logins.HeardOfNotes(w.Nodes[1].ID, w.Nodes[1].Logins.NewestNote())
-		if !fresh.Rep.Whole() || whole() {
-			t.Errorf("it has all shards: %v; and counts as whole, though it could not fetch notes: %v", fresh.Rep.Whole(), whole())
+		if !fresh.Rep.Freshness.Whole() || whole() {
+			t.Errorf("it has all shards: %v; and counts as whole, though it could not fetch notes: %v", fresh.Rep.Freshness.Whole(), whole())
 		}
 		w.Heal(4, 1)
 		w.Hear(12)

@@ -73,7 +73,7 @@ func TestEndToEndIssuers(t *testing.T) {
 						t.Errorf("%s: the reference says %+v", s.what, verdict)
 					}
 				}
-				if m.Digest() != node.Rep.Head(commitlog.Control).Digest {
+				if m.Digest() != node.Rep.Partitions.Head(commitlog.Control).Digest {
 					t.Fatalf("%s: the node has another digest", s.what)
 				}
 			}

@@ -141,7 +141,7 @@ func TestAPrefixAdminChangesNothingOutside(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 			node.Applied(commitlog.Control, at)
 			synctest.Wait()
-			digests[at] = node.Rep.Head(commitlog.Control).Digest
+			digests[at] = node.Rep.Partitions.Head(commitlog.Control).Digest
 		}
 		appoint, err := auth.Issue(lead, auth.Request{Name: "lead", Prefixes: []string{"shop"}, Verbs: auth.Manage.Names()})
 		c.Must(err)
@@ -150,7 +150,7 @@ func TestAPrefixAdminChangesNothingOutside(t *testing.T) {
 		tokens := map[string]auth.Token{}
 		var sent []*metapb.Record
 		for range max(700, 100**seeds) {
-			before := node.Rep.Tokens()
+			before := node.Rep.Partitions.Tokens()
 			s := a.anySetting(before, tokens)
 			record := c.Signed(s)
 			if a.odds(3) {
@@ -162,7 +162,7 @@ func TestAPrefixAdminChangesNothingOutside(t *testing.T) {
 			sent = append(sent, record)
 			a.sometimes(8, func() { record = pick(a, sent...) })
 			apply(record)
-			if after := node.Rep.Tokens(); after != before {
+			if after := node.Rep.Partitions.Tokens(); after != before {
 				if was, is := outsideOfShop(before, tokens), outsideOfShop(after, tokens); !slices.Equal(was, is) {
 					t.Fatalf("%v has changed\n%q\nto\n%q", record, was, is)
 				}

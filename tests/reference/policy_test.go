@@ -74,7 +74,7 @@ func testRandomPolicy(t *testing.T, level uint32, outcomes int) {
 		var sent []*metapb.Record
 		digests := map[int64][32]byte{}
 		for range max(500, 100**seeds) {
-			s, err := a.policySetting(node.Rep.Tokens().Policy())
+			s, err := a.policySetting(node.Rep.Partitions.Tokens().Policy())
 			c.Must(err)
 			a.sometimes(4, func() { s.Revision++ }, func() { s.Type = auth.RoleType }, func() { s.Id = "0123456789abcdef" })
 			record := c.Signed(s)
@@ -83,7 +83,7 @@ func testRandomPolicy(t *testing.T, level uint32, outcomes int) {
 			at := c.Append(commitlog.Control, record)
 			time.Sleep(10 * time.Millisecond)
 			node.Applied(commitlog.Control, at)
-			digests[at] = node.Rep.Head(commitlog.Control).Digest
+			digests[at] = node.Rep.Partitions.Head(commitlog.Control).Digest
 		}
 		m, seen := New(commitlog.Control, ""), map[string]int{}
 		for _, r := range c.Records(commitlog.Control) {

@@ -38,7 +38,7 @@ func TestRandomSettings(t *testing.T) {
 			at := c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
 			time.Sleep(100 * time.Millisecond)
 			c.Nodes[0].Applied(commitlog.Control, at)
-			digests[at] = c.Nodes[0].Rep.Head(commitlog.Control).Digest
+			digests[at] = c.Nodes[0].Rep.Partitions.Head(commitlog.Control).Digest
 		}
 		m, seen := New(commitlog.Control, ""), map[string]int{}
 		for _, r := range c.Records(commitlog.Control) {

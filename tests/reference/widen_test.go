@@ -65,8 +65,8 @@ func updateBindingAtRandom(t *testing.T, level uint32) {
 		at := c.Append(commitlog.Control, c.Signed(s))
 		node.Applied(commitlog.Control, at)
 		synctest.Wait()
-		digests[at] = node.Rep.Head(commitlog.Control).Digest
-		return node.Rep.Tokens().Policy().BindingNamed("a", "a")
+		digests[at] = node.Rep.Partitions.Head(commitlog.Control).Digest
+		return node.Rep.Partitions.Tokens().Policy().BindingNamed("a", "a")
 	}
 	name := auth.Item{Name: "a"}
 	c.PutRole(name, core.Rules("a=read"))
@@ -77,7 +77,7 @@ func updateBindingAtRandom(t *testing.T, level uint32) {
 	})))
 	widened := 0
 	for range 250 {
-		b := stored.Describe(node.Rep.Tokens().Policy())
+		b := stored.Describe(node.Rep.Partitions.Tokens().Policy())
 		for range 1 + a.IntN(2) {
 			a.changeField(&b)
 		}

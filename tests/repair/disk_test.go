@@ -33,14 +33,14 @@ func TestNewDisk(t *testing.T) {
 		c.Nodes[4].Wipe()
 		c.Nodes[4].Start()
 		c.Nodes[4].Ready()
-		if !c.Nodes[4].Rep.Shards().Filling() {
+		if !c.Nodes[4].Rep.Shards.Filling() {
 			t.Error("a node with an empty disk passes for one that has its shards")
 		}
 		all(t, c, 12)
 		c.Eventually(time.Minute, func() error {
 			for _, n := range c.Nodes {
-				if !n.Rep.Whole() || n.Rep.Shards().Filling() {
-					return fmt.Errorf("%s: whole %v, filling %v", n.ID, n.Rep.Whole(), n.Rep.Shards().Filling())
+				if !n.Rep.Freshness.Whole() || n.Rep.Shards.Filling() {
+					return fmt.Errorf("%s: whole %v, filling %v", n.ID, n.Rep.Freshness.Whole(), n.Rep.Shards.Filling())
 				}
 			}
 			return nil
@@ -72,10 +72,10 @@ func TestNewDiskWithAState(t *testing.T) {
 			return errors.Join(err1, err2)
 		})
 		fresh.Start()
-		for fresh.Rep.Shards().Filling() {
+		for fresh.Rep.Shards.Filling() {
 			time.Sleep(time.Millisecond)
 		}
-		if s := fresh.Rep.Stats(); s.Shards != 20 {
+		if s := fresh.Rep.Inspector.Stats(); s.Shards != 20 {
 			t.Errorf("it passes for filled with %d shards and %d holes", s.Shards, s.Missing)
 		}
 	})
@@ -97,18 +97,18 @@ func TestNewDiskWhileOthersAreAway(t *testing.T) {
 		c.Nodes[2].Stop()
 		fresh.Start()
 		time.Sleep(10 * time.Minute)
-		if !fresh.Rep.Shards().Filling() {
-			t.Errorf("two others answer, and it passes for filled with %+v", fresh.Rep.Stats().Missing)
+		if !fresh.Rep.Shards.Filling() {
+			t.Errorf("two others answer, and it passes for filled with %+v", fresh.Rep.Inspector.Stats().Missing)
 		}
 		c.Nodes[2].Start()
 		c.Eventually(10*time.Minute, func() error {
-			if fresh.Rep.Shards().Filling() {
+			if fresh.Rep.Shards.Filling() {
 				return errors.New("it still waits for n4")
 			}
 			return nil
 		})
-		if holes := fresh.Rep.Stats().Missing; holes != 1 || fresh.Rep.Whole() {
-			t.Errorf("%d holes, whole: %v", holes, fresh.Rep.Whole())
+		if holes := fresh.Rep.Inspector.Stats().Missing; holes != 1 || fresh.Rep.Freshness.Whole() {
+			t.Errorf("%d holes, whole: %v", holes, fresh.Rep.Freshness.Whole())
 		}
 		c.Nodes[3].Start()
 		all(t, c, 2)

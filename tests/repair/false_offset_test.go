@@ -16,14 +16,14 @@ func TestABarrierKnowsItsOwnTick(t *testing.T) {
 		n := c.Nodes[0]
 		put(t, n, "K", "v")
 		settle(c)
-		faults.SwallowProduce(c.Broker, n.Rep.Applied(0)+1)
+		faults.SwallowProduce(c.Broker, n.Rep.Partitions.Applied(0)+1)
 		var other sync.WaitGroup
 		defer other.Wait() // The barrier may fail before that TICK has its answer.
 		other.Go(func() {
 			time.Sleep(100 * time.Millisecond)
 			c.Tick(0)
 		})
-		if at, err := n.Rep.Barrier(ctx, 0); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
+		if at, err := n.Rep.Appender.Barrier(ctx, 0); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 			t.Errorf("it passes at %v: %v", at, err)
 		}
 	})

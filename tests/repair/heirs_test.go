@@ -30,19 +30,19 @@ func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
 		c.Cut(0, 3)
 		c.Cut(0, 4)
 		heir.Start()
-		if time.Sleep(time.Minute); heir.Rep.Stats().Shards != 1 {
+		if time.Sleep(time.Minute); heir.Rep.Inspector.Stats().Shards != 1 {
 			t.Fatal("the heir has no shard")
 		}
 		lose(c, set, 0)
-		c.Must(old.Rep.Shards().NoteMissing(ctx, lost))
-		if time.Sleep(time.Minute); old.Rep.Stats().Missing != 0 || log.given.Load() {
-			t.Errorf("the owner has %d holes; named as lost: %v", old.Rep.Stats().Missing, log.given.Load())
+		c.Must(old.Rep.Shards.NoteMissing(ctx, lost))
+		if time.Sleep(time.Minute); old.Rep.Inspector.Stats().Missing != 0 || log.given.Load() {
+			t.Errorf("the owner has %d holes; named as lost: %v", old.Rep.Inspector.Stats().Missing, log.given.Load())
 		}
 		ranks := []int{old.Rank(lost.Path.NS), other.Rank(lost.Path.NS)}
 		for _, from := range []*core.Node{old, heir} {
 			for i := range 8 {
-				stores := map[int]dsv.StoreID{ranks[i&1]: []*core.Node{from, other}[i>>1&1].Rep.Identity().ID()}
-				parts, _ := from.Rep.Shards().Help(ctx, other.ID, replica.HelpRequest{Rank: ranks[i>>2], Stores: stores, Lost: []state.ShardRef{lost}})
+				stores := map[int]dsv.StoreID{ranks[i&1]: []*core.Node{from, other}[i>>1&1].Rep.Identity.ID()}
+				parts, _ := from.Rep.Shards.Help(ctx, other.ID, replica.HelpRequest{Rank: ranks[i>>2], Stores: stores, Lost: []state.ShardRef{lost}})
 				if slices.ContainsFunc(parts, func(p *replica.Part) bool { return len(p.GetPart()) > 0 }) {
 					t.Errorf("question %d: %s gives its shard to another rank", i, from.ID)
 				}
@@ -87,8 +87,8 @@ func TestAnOwnerAndItsHeirCountOnce(t *testing.T) {
 		c.Enforce(next, commitlog.Control, 0)
 		time.Sleep(20 * time.Second)
 		lose(c, versionSet(c, "K", w.Version), 2)
-		c.Must(c.Nodes[2].Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: w.Version}))
-		if time.Sleep(time.Minute); c.Nodes[2].Rep.Stats().Missing != 1 {
+		c.Must(c.Nodes[2].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: w.Version}))
+		if time.Sleep(time.Minute); c.Nodes[2].Rep.Inspector.Stats().Missing != 1 {
 			t.Error("it has no hole")
 		}
 	})

@@ -80,7 +80,7 @@ func shards(c *core.Cluster, key string, version uint64) (out [][]byte) {
 	for _, h := range c.Config().Holders(path(key).NS) {
 		for _, n := range c.Nodes {
 			if n.ID == h && n.Rep != nil {
-				a, err := n.Rep.Shards().Fetch(ctx, replica.FetchRequest{Path: path(key), Set: v.ShareSet, Local: true})
+				a, err := n.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: path(key), Set: v.ShareSet, Local: true})
 				c.Must(err)
 				out = append(out, a.Shard)
 			}
@@ -107,7 +107,7 @@ func all(t *testing.T, c *core.Cluster, shards int) {
 	c.Eventually(time.Minute, func() error {
 		for _, n := range c.Nodes {
 			for prefix, want := range map[string]int{"rs": shards, "rh": 0, "rx": 0} {
-				err := n.Rep.View(func(tx store.Txn) error {
+				err := n.Rep.Database.View(func(tx store.Txn) error {
 					got, err := tx.Count([]byte(prefix))
 					if err == nil && got != want {
 						err = fmt.Errorf("%s: %d rows %s, want %d", n.ID, got, prefix, want)

@@ -31,7 +31,7 @@ func TestHelperWithoutSecret(t *testing.T) {
 		n := c.Nodes[asked(c, 2)[1]]
 		c.Nodes[0].Applied(0, c.Append(0, &metapb.Record{Body: &metapb.Record_Join{Join: joinWithout(c, n)}}))
 		lose(c, versionSet(c, "K", 1), 0)
-		c.Must(c.Nodes[0].Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+		c.Must(c.Nodes[0].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 		all(t, c, 1)
 	})
 }
@@ -71,10 +71,10 @@ func TestShardsOfAnotherSplit(t *testing.T) {
 		}
 		settle(c)
 		lose(c, versionSet(c, "K", 1), 0)
-		c.Must(c.Nodes[0].Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+		c.Must(c.Nodes[0].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 		if stored > 0 {
 			lose(c, versionSet(c, "A", 1), 0)
-			c.Must(c.Nodes[0].Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("A"), Version: 1}))
+			c.Must(c.Nodes[0].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("A"), Version: 1}))
 		}
 		all(t, c, 1)
 	})
@@ -97,7 +97,7 @@ func TestHolesThatStay(t *testing.T) {
 		}
 		settle(c)
 		time.Sleep(time.Minute)
-		if victim.Rep.Whole() {
+		if victim.Rep.Freshness.Whole() {
 			t.Error("the node has all its shards")
 		}
 		victim.Stop()
@@ -113,7 +113,7 @@ func TestHolesThatStay(t *testing.T) {
 			c.Must(err)
 		}
 		time.Sleep(time.Second)
-		if !victim.Rep.Whole() {
+		if !victim.Rep.Freshness.Whole() {
 			t.Error("it still lacks some")
 		}
 	})
@@ -147,9 +147,9 @@ func TestHelperLiesThenLacks(t *testing.T) {
 		})
 		n := c.Nodes[0]
 		lose(c, versionSet(c, "K", 1), 0)
-		c.Must(n.Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+		c.Must(n.Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 		time.Sleep(time.Minute)
-		if h := n.Rep.Stats().Missing; h > 0 {
+		if h := n.Rep.Inspector.Stats().Missing; h > 0 {
 			t.Errorf("%d holes; the liar was asked %d times", h, calls.Load())
 		}
 	})

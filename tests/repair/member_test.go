@@ -36,7 +36,7 @@ func replaced(t *testing.T, late bool) {
 		if !late {
 			fresh.Start()
 			time.Sleep(time.Second)
-			if err := fresh.Rep.Health().Check(health.DelaysStart); err == nil || !strings.Contains(err.Error(), "dsvctl member") {
+			if err := fresh.Rep.Health.Check(health.DelaysStart); err == nil || !strings.Contains(err.Error(), "dsvctl member") {
 				t.Errorf("a stranger is ready: %v", err)
 			}
 		}
@@ -51,12 +51,12 @@ func replaced(t *testing.T, late bool) {
 			fresh.Start()
 		}
 		c.Eventually(time.Minute, func() error {
-			if !fresh.Rep.Whole() {
-				return fmt.Errorf("n6 lacks %d shards: %v", fresh.Rep.Stats().Missing, fresh.Rep.Health().Check(health.DelaysStart))
+			if !fresh.Rep.Freshness.Whole() {
+				return fmt.Errorf("n6 lacks %d shards: %v", fresh.Rep.Inspector.Stats().Missing, fresh.Rep.Health.Check(health.DelaysStart))
 			}
 			return nil
 		})
-		if n := fresh.Rep.Stats().Shards; n != 100 {
+		if n := fresh.Rep.Inspector.Stats().Shards; n != 100 {
 			t.Errorf("the heir has %d shards", n)
 		}
 		for _, n := range c.Nodes {
@@ -64,22 +64,22 @@ func replaced(t *testing.T, late bool) {
 		}
 		write(10)
 		c.Settled(time.Second) // A write returns before each holder has applied its commit.
-		if n := fresh.Rep.Stats(); n.Shards != 110 || n.Missing > 0 {
+		if n := fresh.Rep.Inspector.Stats(); n.Shards != 110 || n.Missing > 0 {
 			t.Errorf("the heir did not get the newest shards: %+v", n)
 		}
 		c.Enforce(c.Config().Retire(old.ID), commitlog.Control)
 		select {
-		case <-old.Rep.Failed():
+		case <-old.Rep.Lifecycle.Failed():
 		case <-time.After(time.Minute):
 			t.Fatal("who was removed goes on")
 		}
-		if err := old.Rep.Err(); !strings.Contains(err.Error(), "was removed from the cluster") {
+		if err := old.Rep.Lifecycle.Err(); !strings.Contains(err.Error(), "was removed from the cluster") {
 			t.Error(err)
 		}
 		old.Stop()
 		c.Eventually(time.Minute, func() error {
 			for _, n := range c.Nodes {
-				if n.Rep != nil && !n.Rep.Whole() {
+				if n.Rep != nil && !n.Rep.Freshness.Whole() {
 					return errors.New("not all have the CONFIG yet")
 				}
 			}

@@ -33,7 +33,7 @@ func TestReadRepair(t *testing.T) {
 			bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 				put(t, c.Nodes[0], "K", "v")
 				settle(c)
-				before, at := shards(c, "K", 1), c.Nodes[0].Rep.Applied(0)
+				before, at := shards(c, "K", 1), c.Nodes[0].Rep.Partitions.Applied(0)
 				for _, i := range asked(c, 2) {
 					change(c, i, func(tx store.Txn) error { return spoil(tx, versionSet(c, "K", 1).AppendBinary([]byte("rs"))) })
 				}
@@ -47,7 +47,7 @@ func TestReadRepair(t *testing.T) {
 				if n := done(c); n != 2 {
 					t.Errorf("%d shards were made again, not 2", n)
 				}
-				if now := c.Nodes[0].Rep.Applied(0); now != at {
+				if now := c.Nodes[0].Rep.Partitions.Applied(0); now != at {
 					t.Errorf("%d records in the log", now-at)
 				}
 			})
@@ -98,7 +98,7 @@ func TestWrongShardIsRepaired(t *testing.T) {
 		wrong := bytes.Clone(before[n.Rank(path("K").NS)])
 		wrong[len(wrong)-1] ^= 1
 		v, _ := c.Version(0, path("K"), 1)
-		c.Must(n.Rep.Shards().StoreRepaired(ctx, []replica.Repaired{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: wrong}}))
+		c.Must(n.Rep.Shards.StoreRepaired(ctx, []replica.Repaired{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: wrong}}))
 		lose(c, v.ShareSet, asked(c, 2)[1])
 		get(t, c.Nodes[0], "K", "v", 1)
 		again(c, "K", before)
@@ -131,7 +131,7 @@ func TestNoReasonToRepair(t *testing.T) {
 			put(t, c.Nodes[i%5], fmt.Sprint("K", i), "v")
 		}
 		settle(c)
-		late, records := done(c), c.Nodes[0].Rep.Applied(0)
+		late, records := done(c), c.Nodes[0].Rep.Partitions.Applied(0)
 		ask := func(nodes int) {
 			var wg sync.WaitGroup
 			for w := range 8 {
@@ -153,7 +153,7 @@ func TestNoReasonToRepair(t *testing.T) {
 		ask(5)
 		c.Nodes[4].Stop()
 		ask(4)
-		if n := c.Nodes[0].Rep.Applied(0) - records; n != 0 {
+		if n := c.Nodes[0].Rep.Partitions.Applied(0) - records; n != 0 {
 			t.Errorf("%d records for reads of a healthy cluster", n)
 		}
 		for _, n := range c.Nodes[:4] {
@@ -219,7 +219,7 @@ func TestWhatIsLostForGood(t *testing.T) {
 			_, _ = c.Nodes[0].Gateway.Secrets.Get(ctx, c.Nodes[0].Session(), path(key), dsv.ReadOptions{})
 		}
 		time.Sleep(time.Minute)
-		if st := c.Nodes[0].Rep.Stats(); st.Missing != 1 {
+		if st := c.Nodes[0].Rep.Inspector.Stats(); st.Missing != 1 {
 			t.Errorf("%d holes", st.Missing)
 		}
 		if n := c.Nodes[0].Repair.Unreadable(); n != 1 {
@@ -235,15 +235,15 @@ func TestWhatIsLostForGood(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		v, _ := c.Version(0, path("A"), 1) // an old disk is found
-		c.Must(c.Nodes[1].Rep.Shards().StoreRepaired(ctx, []replica.Repaired{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: good[c.Nodes[1].Rank(path("A").NS)]}}))
+		c.Must(c.Nodes[1].Rep.Shards.StoreRepaired(ctx, []replica.Repaired{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: good[c.Nodes[1].Rank(path("A").NS)]}}))
 		for _, n := range c.Nodes[:3] {
-			holes, _, err := n.Rep.Shards().Missing(0, nil, 10)
+			holes, _, err := n.Rep.Shards.Missing(0, nil, 10)
 			c.Must(err)
 			for _, h := range holes {
 				if wait := time.Until(h.Due); wait < 23*time.Hour || wait > 24*time.Hour {
 					t.Errorf("%s asks again in %v", n.ID, wait)
 				}
-				c.Must(n.Rep.Shards().Postpone(ctx, 0, h))
+				c.Must(n.Rep.Shards.Postpone(ctx, 0, h))
 			}
 		}
 		all(t, c, 2)
@@ -276,7 +276,7 @@ func TestLyingHelper(t *testing.T) {
 			})
 			for range 2 {
 				lose(c, versionSet(c, "K", 1), 0)
-				c.Must(c.Nodes[0].Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+				c.Must(c.Nodes[0].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 				time.Sleep(5 * time.Second)
 				all(t, c, 1)
 			}
@@ -295,7 +295,7 @@ func TestManyHolders(t *testing.T) {
 		for i, n := range c.Nodes {
 			if n.Rank(path("K").NS) < 4 {
 				lose(c, versionSet(c, "K", 1), i)
-				c.Must(n.Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+				c.Must(n.Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 			}
 		}
 		all(t, c, 1)
@@ -315,7 +315,7 @@ func TestSilentHelper(t *testing.T) {
 		})
 		for _, limit := range []time.Duration{time.Minute, 2 * time.Second} { // once it is known, it costs no time
 			lose(c, versionSet(c, "K", 1), 0)
-			c.Must(c.Nodes[0].Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+			c.Must(c.Nodes[0].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 			began := time.Now()
 			all(t, c, 1)
 			if d := time.Since(began); d > limit {

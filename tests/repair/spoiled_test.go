@@ -38,8 +38,8 @@ func TestAnHeirCopiesASpoiledShard(t *testing.T) {
 		spoiled(c, old).Stage(0, 1, 2, 3, 4).Commit()
 		appoint(c, old, heir)
 		heir.Start()
-		if time.Sleep(time.Minute); !heir.Rep.Whole() || heir.Rep.Stats().Shards != 1 {
-			t.Errorf("%+v", heir.Rep.Stats())
+		if time.Sleep(time.Minute); !heir.Rep.Freshness.Whole() || heir.Rep.Inspector.Stats().Shards != 1 {
+			t.Errorf("%+v", heir.Rep.Inspector.Stats())
 		}
 	})
 }
@@ -75,7 +75,7 @@ func spoiled(c *core.Cluster, of *core.Node) *core.Hand {
 func putOff(t *testing.T, n *core.Node) time.Duration {
 	t.Helper()
 	time.Sleep(time.Minute)
-	holes, _, err := n.Rep.Shards().Missing(0, nil, 10)
+	holes, _, err := n.Rep.Shards.Missing(0, nil, 10)
 	if err != nil || len(holes) != 1 {
 		t.Fatalf("%d holes, %v", len(holes), err)
 	}

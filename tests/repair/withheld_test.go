@@ -99,8 +99,8 @@ func TestSlowHelpers(t *testing.T) {
 			n.Wipe()
 			n.Start()
 			n.Ready()
-			if time.Sleep(x.within); n.Rep.Stats().Shards != int64(x.secrets) {
-				t.Errorf("%s: %d shards of %d", name, n.Rep.Stats().Shards, x.secrets)
+			if time.Sleep(x.within); n.Rep.Inspector.Stats().Shards != int64(x.secrets) {
+				t.Errorf("%s: %d shards of %d", name, n.Rep.Inspector.Stats().Shards, x.secrets)
 			}
 			time.Sleep(time.Minute)
 		})

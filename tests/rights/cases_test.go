@@ -149,7 +149,7 @@ func TestPatternsNeedTheirLevel(t *testing.T) {
 				t.Errorf("%s: %v", rule, err)
 			}
 			c.gateway.Applied(commitlog.Control, c.Append(commitlog.Control, record))
-			if roles := c.gateway.Rep.Tokens().Policy().Roles(); len(roles) > 0 {
+			if roles := c.gateway.Rep.Partitions.Tokens().Policy().Roles(); len(roles) > 0 {
 				t.Errorf("%s is in force", rule)
 			}
 		}

@@ -110,7 +110,7 @@ func TestNothingStaysInMemory(t *testing.T) {
 		v, _ := c.Newest(0, path)
 		var shares [][]byte
 		for _, holder := range c.Nodes {
-			a, err := holder.Rep.Shards().Fetch(context.Background(), replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number})
+			a, err := holder.Rep.Shards.Fetch(context.Background(), replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number})
 			c.Must(err)
 			const header = 1 + dsv.ShareSetSize + 3 + 4 // the share of the data key follows
 			shares = append(shares, masked(a.Shard[header:header+32]))

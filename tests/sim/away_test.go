@@ -100,7 +100,7 @@ func TestBackupsWithoutKafka(t *testing.T) {
 		for i := 2; i < 5; i++ {
 			w.net.CutBoth(host(i), brokerHost)
 		}
-		_, err := w.nodes[0].replica().Barrier(context.Background(), 0)
+		_, err := w.nodes[0].replica().Appender.Barrier(context.Background(), 0)
 		w.must(err)
 		time.Sleep(100 * time.Millisecond)
 		w.cutLog()

@@ -62,7 +62,7 @@ func TestBehindALoss(t *testing.T) {
 					w.mustRefuse(4, i%4 == 3)
 				}
 				w.eventually(time.Minute, func() error {
-					if why := w.nodes[4].replica().StopOf(0).Detail; why == "" {
+					if why := w.nodes[4].replica().Partitions.StopOf(0).Detail; why == "" {
 						return errors.New("n5 is not told of the loss")
 					}
 					return nil
@@ -200,11 +200,11 @@ func TestAStoppedPartitionSendsNoBarrier(t *testing.T) {
 		w.ready(4)
 		for range 30 {
 			time.Sleep(10 * time.Millisecond)
-			go w.nodes[4].replica().Barrier(context.Background(), 0)
+			go w.nodes[4].replica().Appender.Barrier(context.Background(), 0)
 		}
 		time.Sleep(5 * time.Second)
 		w.healLog()
-		if time.Sleep(30 * time.Second); w.nodes[0].replica().StopOf(0).Reason != state.RecordsLost {
+		if time.Sleep(30 * time.Second); w.nodes[0].replica().Partitions.StopOf(0).Reason != state.RecordsLost {
 			t.Error("n1 goes on with a log that lacks its COMMIT")
 		}
 	})

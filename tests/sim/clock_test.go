@@ -140,7 +140,7 @@ func TestAClockJumpRefusesWhatWouldBeWrong(t *testing.T) {
 		w.checkCommandsWhileAhead(c, key)
 
 		revocation := auth.Revocation(victim.ID)
-		admin.Sign(w.nodes[0].replica().ClusterID(), revocation)
+		admin.Sign(w.nodes[0].replica().Member.ClusterID, revocation)
 		_, err = c.PutSetting(ctx, auth.ToSend(revocation))
 		w.wantClockRefusal("a revocation by an admin token that seems expired", err)
 		w.administer(auth.Revocation(victim.ID))
@@ -179,7 +179,7 @@ func (w *world) endToEndClient(gateway *client.Client) *client.Client {
 	token, setting := w.issue(auth.Request{Name: "direct", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names(), EndToEnd: true})
 	w.must(w.administerAsOperator(gateway, setting))
 	var configs []*metapb.Config
-	w.must(w.nodes[0].replica().View(func(tx store.Txn) (err error) {
+	w.must(w.nodes[0].replica().Database.View(func(tx store.Txn) (err error) {
 		configs, err = control.Configs(tx)
 		return err
 	}))
@@ -196,7 +196,7 @@ func (w *world) endToEndClient(gateway *client.Client) *client.Client {
 func (w *world) administerAsOperator(c *client.Client, s *metapb.Setting) error {
 	key, err := setup.OperatorKey(w.lay.OperatorKey(1))
 	w.must(err)
-	auth.SignAs(auth.Operator, key, auth.Scope(s, w.nodes[0].replica().Config().Scope()), s)
+	auth.SignAs(auth.Operator, key, auth.Scope(s, w.nodes[0].replica().Partitions.Config().Scope()), s)
 	_, err = c.PutSetting(w.t.Context(), auth.ToSend(s))
 	return err
 }

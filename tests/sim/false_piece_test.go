@@ -56,9 +56,9 @@ func unknownField(t *testing.T, dir string) {
 	time.Sleep(30 * time.Second)
 
 	// The liar has n5's rows and n5's folder, nothing else.
-	st, id := badger.OpenMemory(), w.nodes[4].replica().ClusterID()
+	st, id := badger.OpenMemory(), w.nodes[4].replica().Member.ClusterID
 	defer st.Close()
-	w.must(w.nodes[4].replica().View(func(tx store.Txn) error {
+	w.must(w.nodes[4].replica().Database.View(func(tx store.Txn) error {
 		return state.EachBackupChunk(tx, func(p *metapb.State) error { return state.AddBackupChunk(ctx, st, p) })
 	}))
 	w.stopNode(4)

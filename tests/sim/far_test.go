@@ -66,9 +66,9 @@ func TestFarApart(t *testing.T) {
 		works("a new log")
 
 		rep := w.nodes[0].replica()
-		p := rep.PartitionOf(path.NS)
+		p := rep.Partitions.PartitionOf(path.NS)
 		w.eventually(10*time.Minute, func() error {
-			if _, err := rep.Barrier(ctx, p); err != nil || rep.Log().LastBegin(p) == rep.Log().First() {
+			if _, err := rep.Appender.Barrier(ctx, p); err != nil || rep.Log.LastBegin(p) == rep.Log.First() {
 				return fmt.Errorf("the log is not trimmed: %w", err)
 			}
 			return nil

@@ -102,7 +102,7 @@ func (f *forked) play() {
 			f.say(what, " n", i+1)
 			for n := 0; n < 110 && f.nodes[i].replica() != nil; n++ {
 				ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
-				_, _ = f.nodes[i].replica().Barrier(ctx, 0)
+				_, _ = f.nodes[i].replica().Appender.Barrier(ctx, 0)
 				cancel()
 			}
 		}
@@ -147,7 +147,7 @@ func (f *forked) checkSeen() {
 	digests := map[[32]byte]bool{}
 	for _, s := range f.nodes {
 		if rep := s.replica(); rep != nil {
-			digests[rep.Head(0).Digest] = true
+			digests[rep.Partitions.Head(0).Digest] = true
 		}
 	}
 	for i, s := range f.nodes {
@@ -239,7 +239,7 @@ func TestHoldersOnAFalseLogKeepTheirShards(t *testing.T) {
 		end := w.fork([]*slot{w.nodes[1], w.nodes[2], spare}, true)
 		w.put(0, p, "new")
 		for range 50 { // so that the two are never where the others are, and cannot be outvoted
-			_, err := w.nodes[0].replica().Barrier(context.Background(), 0)
+			_, err := w.nodes[0].replica().Appender.Barrier(context.Background(), 0)
 			w.must(err)
 		}
 		w.start(4)

@@ -50,7 +50,7 @@ func TestNobodyWaitsForASettingThatWasGivenUp(t *testing.T) {
 		w.healLog()
 		w.restartFor(2 * time.Minute)
 		for _, n := range w.nodes {
-			if err := n.replica().Health().CanAuthenticate(); err != nil {
+			if err := n.replica().Health.CanAuthenticate(); err != nil {
 				w.t.Errorf("%s: %v", n.id, err)
 			}
 		}

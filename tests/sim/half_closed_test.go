@@ -40,7 +40,7 @@ func (w *world) closeOnly(ps ...dsv.Partition) {
 	ctx := context.Background()
 	key, err := setup.OperatorKey(w.lay.OperatorKey(1))
 	w.must(err)
-	open := w.nodes[0].replica().Config()
+	open := w.nodes[0].replica().Partitions.Config()
 	closed := open
 	closed.Closed = true
 	last, err := closed.Sign(key, open)
@@ -93,7 +93,7 @@ func TestAHalfClosedLog(t *testing.T) {
 func (w *world) block(p dsv.Partition, when func(kmsg.Request) bool) (mend func()) {
 	fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sim.log", Partitions: []int32{int32(p)}, Err: kerr.NotEnoughReplicas, Count: -1, When: when})
 	for _, n := range w.nodes {
-		go n.replica().Barrier(context.Background(), p)
+		go n.replica().Appender.Barrier(context.Background(), p)
 	}
 	return fault.Remove
 }
@@ -103,11 +103,11 @@ func TestALogThatCannotBeClosed(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		w.put(0, simPath("K1"), "v")
-		other := 1 - w.nodes[0].replica().PartitionOf(simPath("K1").NS)
+		other := 1 - w.nodes[0].replica().Partitions.PartitionOf(simPath("K1").NS)
 		defer w.block(other, nil)()
 		time.Sleep(10 * time.Second)
-		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "delete both topics") || w.nodes[0].replica().Health().Has(health.LogClosed) {
-			w.t.Fatalf("some partitions are closed: %v. It says: %v", w.nodes[0].replica().Health().Has(health.LogClosed), err)
+		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "delete both topics") || w.nodes[0].replica().Health.Has(health.LogClosed) {
+			w.t.Fatalf("some partitions are closed: %v. It says: %v", w.nodes[0].replica().Health.Has(health.LogClosed), err)
 		}
 		w.must(w.broker.Fake().DeleteTopic("sim.log"))
 		w.must(w.broker.Fake().DeleteTopic("sim.control"))
@@ -125,7 +125,7 @@ func TestALogThatCannotBeClosed(t *testing.T) {
 func TestARefusedCloseLeavesNothing(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
-		other := 1 - w.nodes[0].replica().PartitionOf(simPath("K1").NS)
+		other := 1 - w.nodes[0].replica().Partitions.PartitionOf(simPath("K1").NS)
 		fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sim.log", Partitions: []int32{int32(other)}, Err: kerr.NotEnoughReplicas, Count: -1})
 		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "has closed nothing") {
 			w.t.Errorf("it says: %v", err)

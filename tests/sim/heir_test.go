@@ -53,7 +53,7 @@ func heirOnAFalseLog(t *testing.T, gone bool) {
 		}
 		time.Sleep(20 * time.Second)
 		err := w.changeMembers(ctx, io.Discard, ch)
-		if removed := w.nodes[3].replica().Config().Removed; len(removed) > 0 {
+		if removed := w.nodes[3].replica().Partitions.Config().Removed; len(removed) > 0 {
 			w.t.Errorf("%v is removed, and two shards of K1 are left: %v", removed, err)
 		}
 	})

@@ -34,7 +34,7 @@ func TestAnInterruptedChangeSaysWhatIsLeftToDo(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		go func() {
-			for ctx.Err() == nil && len(w.nodes[0].replica().Config().Removed) == 0 {
+			for ctx.Err() == nil && len(w.nodes[0].replica().Partitions.Config().Removed) == 0 {
 				time.Sleep(time.Millisecond)
 			}
 			cancel()

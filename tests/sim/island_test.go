@@ -94,7 +94,7 @@ func goneBesideAnIsland(t *testing.T, log string) {
 		}
 		w.put(0, simPath("K1"), "v")
 		if time.Sleep(2 * time.Second); log == "false" {
-			_, err := w.nodes[4].replica().Barrier(context.Background(), 0)
+			_, err := w.nodes[4].replica().Appender.Barrier(context.Background(), 0)
 			w.must(err)
 		}
 		time.Sleep(30 * time.Second)
@@ -102,7 +102,7 @@ func goneBesideAnIsland(t *testing.T, log string) {
 		w.stopNode(1)
 		time.Sleep(10 * time.Second)
 		err := w.changeMembers(context.Background(), io.Discard, setup.MemberChange{Old: "n2", New: w.nodes[7].described(), Gone: true})
-		if removed := w.nodes[0].replica().Config().Removed; len(removed) > 0 {
+		if removed := w.nodes[0].replica().Partitions.Config().Removed; len(removed) > 0 {
 			w.t.Errorf("%v is removed, and two shards of K1 are left: %v", removed, err)
 		}
 	})
@@ -156,8 +156,8 @@ func TestBackupsAtADeposedLeaderWarn(t *testing.T) {
 		p := simPath("K1")
 		w.put(0, p, "old")
 		time.Sleep(20 * time.Second)
-		before := w.nodes[2].replica().Applied(0)
-		if h, err := w.backup(2); err != nil || h.Gap() != "" || w.nodes[2].replica().Applied(0) != before {
+		before := w.nodes[2].replica().Partitions.Applied(0)
+		if h, err := w.backup(2); err != nil || h.Gap() != "" || w.nodes[2].replica().Partitions.Applied(0) != before {
 			w.t.Errorf("the backup of a quiet cluster warns, or writes to the log: %q, %v", h.Gap(), err)
 		}
 		defer w.depose(2)()
@@ -176,7 +176,7 @@ func TestBackupsAtADeposedLeaderWarn(t *testing.T) {
 		}
 		lagging := 0
 		for _, s := range w.nodes[2:] {
-			if s.replica().Lag(0) > 0 {
+			if s.replica().Freshness.Lag(0) > 0 {
 				lagging++
 			}
 		}

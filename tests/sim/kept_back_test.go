@@ -109,7 +109,7 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 				case "expired": // after about 14 s: nodes append their TICKs at random
 					w.eventually(time.Minute, func() error {
 						for _, s := range w.nodes {
-							if tx, ok := s.replica().Shards().Overdue(); ok {
+							if tx, ok := s.replica().Shards.Overdue(); ok {
 								return fmt.Errorf("%s still holds %s", s.id, tx)
 							}
 						}
@@ -264,7 +264,7 @@ func TestStatusDoesNotBlameTheBrokersForNodes(t *testing.T) {
 		}
 		_ = w.write(0, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("refused"))})
 		time.Sleep(90 * time.Second)
-		overdue := w.nodes[0].replica().Health().Has(health.WriteUndecided)
+		overdue := w.nodes[0].replica().Health.Has(health.WriteUndecided)
 		if said := fmt.Sprint(w.status(0).Warnings); !overdue || strings.Contains(said, "keep it back") {
 			w.t.Errorf("overdue: %v; warnings: %s", overdue, said)
 		}

@@ -104,7 +104,7 @@ func (l *life) until(try func() error) {
 	}
 }
 
-func (l *life) config() meta.Config { return l.nodes[l.serving()].replica().Config() }
+func (l *life) config() meta.Config { return l.nodes[l.serving()].replica().Partitions.Config() }
 
 func (l *life) writes() {
 	for range 3 {
@@ -183,7 +183,7 @@ func (l *life) step() {
 	case x <= 6:
 		l.note("trim")
 		for i := range 101 * l.partitions {
-			_, _ = l.nodes[l.serving()].replica().Barrier(context.Background(), dsv.Partition(i%l.partitions))
+			_, _ = l.nodes[l.serving()].replica().Appender.Barrier(context.Background(), dsv.Partition(i%l.partitions))
 		}
 		l.restartFor(25 * time.Second)
 	case x == 7:

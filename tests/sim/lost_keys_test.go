@@ -50,10 +50,10 @@ func TestKafkaLosesNewKeys(t *testing.T) {
 			w.start(i)
 		}
 		time.Sleep(20 * time.Second)
-		if err := w.nodes[1].replica().Err(); err != nil {
+		if err := w.nodes[1].replica().Lifecycle.Err(); err != nil {
 			t.Fatalf("the process of n2 would end: %v", err)
 		}
-		if why := fmt.Sprint(w.nodes[1].replica().Health().Check(health.PreventsServing)); !strings.Contains(why, "keys.member") {
+		if why := fmt.Sprint(w.nodes[1].replica().Health.Check(health.PreventsServing)); !strings.Contains(why, "keys.member") {
 			t.Errorf("n2 would serve if Kafka went away, or gives another reason: %s", why)
 		}
 		var said strings.Builder

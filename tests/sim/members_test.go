@@ -84,8 +84,8 @@ func membersChange(t *testing.T, q dsv.Quorum) {
 		c.Must(err)
 		c.Enforce(next, commitlog.Control)
 		c.Eventually(5*time.Minute, func() error {
-			if !fresh.Rep.Whole() {
-				return fmt.Errorf("%s lacks %d shards: %v", fresh.ID, fresh.Rep.Stats().Missing, fresh.Rep.Health().Check(health.DelaysStart))
+			if !fresh.Rep.Freshness.Whole() {
+				return fmt.Errorf("%s lacks %d shards: %v", fresh.ID, fresh.Rep.Inspector.Stats().Missing, fresh.Rep.Health.Check(health.DelaysStart))
 			}
 			return nil
 		})

@@ -46,7 +46,7 @@ func TestMoveGoesOnWithoutANode(t *testing.T) {
 		r.kill(true, r.nodes[4])
 		time.Sleep(10 * time.Second)
 		r.must(move(r.ctx, r.story))
-		if g := r.nodes[0].replica().Log().Generation(); g == 0 {
+		if g := r.nodes[0].replica().Log.Generation(); g == 0 {
 			t.Error("n1 follows the old log")
 		}
 	})
@@ -210,7 +210,7 @@ func TestANodeThatMissedAMoveRefuses(t *testing.T) {
 					w.t.Fatal("it serves what it had before the move")
 				}
 			}
-			if err := w.nodes[4].replica().Health().CanAuthenticate(); !strings.Contains(fmt.Sprint(err), "log.brokers") {
+			if err := w.nodes[4].replica().Health.CanAuthenticate(); !strings.Contains(fmt.Sprint(err), "log.brokers") {
 				w.t.Errorf("it does not say what to do: %v", err)
 			}
 			w.edit(w.lay.NodeConfig("n5"), from, to)

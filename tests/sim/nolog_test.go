@@ -273,7 +273,7 @@ func TestANodeThatIsCutOffTellsNoNames(t *testing.T) {
 		defer w.depose(4)()
 		time.Sleep(70 * time.Second)
 		c, s, _ := w.session(4)
-		if _, err := c.Watches.Changes(ctx, s, p.NS, "", &dsv.Position{Offset: w.nodes[4].replica().Applied(0)}); err == nil {
+		if _, err := c.Watches.Changes(ctx, s, p.NS, "", &dsv.Position{Offset: w.nodes[4].replica().Partitions.Applied(0)}); err == nil {
 			w.t.Error("with a leader that was deposed, a watch says that nothing has changed")
 		}
 		tells("with a leader that was deposed", false)
@@ -289,17 +289,17 @@ func TestALoneNodeOnAClosedLogTellsNoNames(t *testing.T) {
 		}
 		time.Sleep(70 * time.Second)
 		rep := w.nodes[4].replica()
-		settings := rep.Applied(commitlog.Control)
-		w.must(rep.CheckIsolation())
+		settings := rep.Partitions.Applied(commitlog.Control)
+		w.must(rep.Freshness.CheckIsolation())
 		w.closeOnly(1)
 		time.Sleep(time.Second)
-		if rep.CheckIsolation() == nil || rep.Applied(commitlog.Control) != settings {
-			w.t.Errorf("it says %v, and the control topic has gone from %d to %d", rep.CheckIsolation(), settings, rep.Applied(commitlog.Control))
+		if rep.Freshness.CheckIsolation() == nil || rep.Partitions.Applied(commitlog.Control) != settings {
+			w.t.Errorf("it says %v, and the control topic has gone from %d to %d", rep.Freshness.CheckIsolation(), settings, rep.Partitions.Applied(commitlog.Control))
 		}
 	})
 }
 
 // started returns a condition that holds once a replica has read the log and joined its partitions.
 func started(rep *replica.Replica) func() error {
-	return func() error { return rep.Health().Check(health.DelaysStart) }
+	return func() error { return rep.Health.Check(health.DelaysStart) }
 }

@@ -53,7 +53,7 @@ func TestWhatKOutvotedNodesHaveIsKept(t *testing.T) {
 				for _, p := range []dsv.Partition{0, commitlog.Control} {
 					for range 6 {
 						short, cancel := context.WithTimeout(ctx, 2*time.Second)
-						_, _ = w.nodes[q.N-1].replica().Barrier(short, p) // the first ones may find no connection
+						_, _ = w.nodes[q.N-1].replica().Appender.Barrier(short, p) // the first ones may find no connection
 						cancel()
 					}
 				}

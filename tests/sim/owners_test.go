@@ -79,7 +79,7 @@ func TestASpareThatLagsIsNotWhole(t *testing.T) {
 		for range 60 {
 			time.Sleep(200 * time.Millisecond)
 			if st := w.status(0); st.Margin > 1 || len(st.Members[0].MustRun) == 0 {
-				w.t.Errorf("the margin is %d, and n1 must run because of %q; n6 has %d shards", st.Margin, st.Members[0].MustRun, n6.replica().Stats().Shards)
+				w.t.Errorf("the margin is %d, and n1 must run because of %q; n6 has %d shards", st.Margin, st.Members[0].MustRun, n6.replica().Inspector.Stats().Shards)
 			}
 		}
 		for _, source := range sources {
@@ -101,8 +101,8 @@ func TestNoCheckpointBeforeTheTrim(t *testing.T) {
 			seen := map[int64]bool{}
 			for range 600 {
 				time.Sleep(100 * time.Millisecond)
-				_, _ = rep.Barrier(context.Background(), 0)
-				row, err := replica.Read(rep, func(tx store.Txn) (*metapb.CheckpointRow, error) { return meta.ReadCheckpoint(tx, 0) })
+				_, _ = rep.Appender.Barrier(context.Background(), 0)
+				row, err := replica.Read(rep.Database, func(tx store.Txn) (*metapb.CheckpointRow, error) { return meta.ReadCheckpoint(tx, 0) })
 				if w.must(err); row.GetWhole() > 0 {
 					seen[row.GetWhole()] = true
 				}
@@ -116,7 +116,7 @@ func TestNoCheckpointBeforeTheTrim(t *testing.T) {
 		if n := checkpoints(); n != 1 {
 			w.t.Errorf("%d checkpoints while nobody trims", n)
 		}
-		warns := func(s *slot) bool { return s.replica().Health().Has(health.TrimRefused) }
+		warns := func(s *slot) bool { return s.replica().Health.Has(health.TrimRefused) }
 		if !slices.ContainsFunc(w.nodes, warns) {
 			w.t.Error("no node warns")
 		}

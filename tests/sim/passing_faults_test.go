@@ -116,7 +116,7 @@ func TestHiddenTopicsComeBack(t *testing.T) {
 			w.put(0, simPath("K1"), "old")
 			end := faults.HideTopics(w.broker)
 			time.Sleep(d - time.Second)
-			if w.nodes[0].replica().Log().Gone() == "" {
+			if w.nodes[0].replica().Log.Gone() == "" {
 				w.t.Fatal("the topics do not count as gone: this shows nothing")
 			}
 			end()
@@ -181,7 +181,7 @@ func TestFetchesThatFailForGood(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
 		defer faults.FailFetches(w.broker, faults.FetchErrors[0])()
 		time.Sleep(55 * time.Second)
-		if why := w.nodes[0].replica().StopOf(0).Detail; !strings.Contains(why, faults.FetchErrors[0].Message) {
+		if why := w.nodes[0].replica().Partitions.StopOf(0).Detail; !strings.Contains(why, faults.FetchErrors[0].Message) {
 			w.t.Errorf("it says %q", why)
 		}
 	})

@@ -31,7 +31,7 @@ func (w *world) wantProtected(when string, prefixes ...string) {
 	w.t.Helper()
 	for _, s := range w.nodes {
 		for _, prefix := range prefixes {
-			_, err := s.replica().Shards().Fetch(context.Background(), replica.FetchRequest{Path: core.Path(prefix, "K"), Local: true})
+			_, err := s.replica().Shards.Fetch(context.Background(), replica.FetchRequest{Path: core.Path(prefix, "K"), Local: true})
 			if dsv.CodeOf(err) != dsv.CodeProtected {
 				w.t.Errorf("%s, %s answers about %s: %v", when, s.id, prefix, err)
 			}
@@ -140,8 +140,8 @@ func TestAnOlderStateOpensNoProtectedShard(t *testing.T) {
 		w.start(0)
 		for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 			w.restartEnded()
-			if rep := w.nodes[0].replica(); rep != nil && rep.Config().Epoch == 1 {
-				if !rep.Protected().Covers("pay") {
+			if rep := w.nodes[0].replica(); rep != nil && rep.Partitions.Config().Epoch == 1 {
+				if !rep.Partitions.Protected().Covers("pay") {
 					w.t.Error("the node has forgotten the prefix")
 				}
 				return

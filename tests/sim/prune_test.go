@@ -113,7 +113,7 @@ func TestPruneKeepsEachLogThatANodeFollows(t *testing.T) {
 		}
 		w.mustPrune(setup.Pruning{All: true}, "sim.control.1", "sim.log.1")
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
-		if got := w.nodes[0].replica().Log().Generation(); got != 8 {
+		if got := w.nodes[0].replica().Log.Generation(); got != 8 {
 			t.Errorf("the new log has the number %d, though 7 was in use", got)
 		}
 		w.restartFor(20 * time.Second)

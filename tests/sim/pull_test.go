@@ -48,7 +48,7 @@ func (w *world) withoutPulls(change func()) {
 func (w *world) awaitFinding(i int, kind *health.Kind, limit time.Duration) {
 	w.t.Helper()
 	w.eventually(limit, func() error {
-		if !w.nodes[i].replica().Health().Has(kind) {
+		if !w.nodes[i].replica().Health.Has(kind) {
 			return fmt.Errorf("%s has no finding %s", w.nodes[i].id, kind.ID())
 		}
 		return nil
@@ -60,9 +60,9 @@ func (w *world) awaitSameState(i int, limit time.Duration) {
 	w.t.Helper()
 	first, other := w.nodes[0].replica(), w.nodes[i].replica()
 	w.eventually(limit, func() error {
-		for _, p := range first.Log().Partitions() {
-			if want, got := first.Head(p), other.Head(p); got.Offset != want.Offset || got.Digest != want.Digest {
-				return fmt.Errorf("%s has %+v, want %+v", other.Node(), got, want)
+		for _, p := range first.Log.Partitions() {
+			if want, got := first.Partitions.Head(p), other.Partitions.Head(p); got.Offset != want.Offset || got.Digest != want.Digest {
+				return fmt.Errorf("%s has %+v, want %+v", other.Member.Node, got, want)
 			}
 		}
 		return nil
@@ -75,7 +75,7 @@ func (w *world) awaitKafka(i int) {
 	for _, node := range []int{i, 0} {
 		rep := w.nodes[node].replica()
 		w.eventually(15*time.Second, func() error {
-			return rep.Health().Check(health.LogThroughPeers, health.LogDown, health.LogCutOff, health.LogDamaged, health.DelaysStart)
+			return rep.Health.Check(health.LogThroughPeers, health.LogDown, health.LogCutOff, health.LogDamaged, health.DelaysStart)
 		})
 	}
 	w.put(i, simPath("K9"), "back")
@@ -146,7 +146,7 @@ func keepsUp(w *world) {
 	if _, err := local("K3", 1); dsv.CodeOf(err) != dsv.CodeDestroyed {
 		w.t.Errorf("the destroyed version gives %v", err)
 	}
-	if got, want := w.nodes[cut].replica().Stats().Shards, w.nodes[0].replica().Stats().Shards; got != want {
+	if got, want := w.nodes[cut].replica().Inspector.Stats().Shards, w.nodes[0].replica().Inspector.Stats().Shards; got != want {
 		w.t.Errorf("it has %d shards, want %d", got, want)
 	}
 	if w.nodes[cut].takes(revoked.Text()) {
@@ -172,7 +172,7 @@ func TestAPulledChangeArrivesAtOnce(t *testing.T) {
 			time.Sleep(317 * time.Millisecond)
 			w.put(0, simPath("K1"), fmt.Sprint(i))
 			time.Sleep(50 * time.Millisecond) // A round trip and a half fit in.
-			if got := w.nodes[4].replica().LastVersion(simPath("K1")); got != uint64(i+1) {
+			if got := w.nodes[4].replica().Shards.LastVersion(simPath("K1")); got != uint64(i+1) {
 				w.t.Fatalf("it has version %d, want %d", got, i+1)
 			}
 		}
@@ -191,14 +191,14 @@ func TestStatusOfANodeWithoutKafka(t *testing.T) {
 				}
 			}
 		}
-		w.must(w.nodes[4].replica().Health().Check(health.FailsReadiness))
-		if !w.nodes[4].replica().Info().Stalled {
+		w.must(w.nodes[4].replica().Health.Check(health.FailsReadiness))
+		if !w.nodes[4].replica().Inspector.Info().Stalled {
 			w.t.Error("a node of release 0.4 would take it for healthy")
 		}
 
 		w.withoutPulls(func() { w.put(0, simPath("K1"), "missed") })
 		w.awaitFinding(4, health.LogCutOff, 10*time.Second)
-		if !w.nodes[4].replica().Health().Has(health.FailsReadiness) {
+		if !w.nodes[4].replica().Health.Has(health.FailsReadiness) {
 			w.t.Error("it stays in the load balancer")
 		}
 		w.wantStatus(0, dsv.Degraded, 1, 0, health.MemberStalled)
@@ -207,7 +207,7 @@ func TestStatusOfANodeWithoutKafka(t *testing.T) {
 		w.cutLog() // No node is better off now, so none leaves the load balancer.
 		time.Sleep(10 * time.Second)
 		for _, s := range w.nodes {
-			w.must(s.replica().Health().Check(health.FailsReadiness, health.LogThroughPeers))
+			w.must(s.replica().Health.Check(health.FailsReadiness, health.LogThroughPeers))
 		}
 		w.healLog()
 		w.awaitKafka(4)
@@ -247,7 +247,7 @@ func TestNodesConvergeWhenKafkaDies(t *testing.T) {
 			w.cutLog()
 			time.Sleep(3 * time.Second)
 			for _, s := range w.nodes[ahead:] {
-				if has := s.replica().LastVersion(simPath("K1")) == 1; has != (ahead == 3) {
+				if has := s.replica().Shards.LastVersion(simPath("K1")) == 1; has != (ahead == 3) {
 					w.t.Errorf("%d nodes have the write, and %s has it: %v", ahead, s.id, has)
 				}
 			}
@@ -315,8 +315,8 @@ func TestReturnToKafkaUnderLoadAfterATrim(t *testing.T) {
 		w.trimLog()
 		w.net.DelayBoth(host(4), brokerHost, 50*time.Millisecond)
 		w.healLog()
-		for began := time.Now(); w.nodes[4].replica().Log().Down(); time.Sleep(20 * time.Millisecond) {
-			_, err := w.nodes[0].replica().Barrier(w.t.Context(), 0)
+		for began := time.Now(); w.nodes[4].replica().Log.Down(); time.Sleep(20 * time.Millisecond) {
+			_, err := w.nodes[0].replica().Appender.Barrier(w.t.Context(), 0)
 			w.must(err)
 			if time.Since(began) > 10*time.Second {
 				w.t.Fatal("it does not return while records come")
@@ -363,10 +363,10 @@ func TestKafkaLosesPulledRecords(t *testing.T) {
 		rep := w.nodes[4].replica()
 		time.AfterFunc(20*time.Second, func() { w.net.HealBoth(host(0), brokerHost) })
 		w.eventually(time.Minute, func() error {
-			if rep.Log().Append(0, []byte("x"), nil) == nil {
+			if rep.Log.Append(0, []byte("x"), nil) == nil {
 				w.t.Fatal("it appends in the place of a lost record")
 			}
-			if stop := rep.StopOf(0); stop.Reason != state.RecordsLost {
+			if stop := rep.Partitions.StopOf(0); stop.Reason != state.RecordsLost {
 				return fmt.Errorf("the partition has not stopped for the loss: %+v", stop)
 			}
 			return nil
@@ -457,7 +457,7 @@ func TestPullsOutlastTheTheftOfAVoter(t *testing.T) {
 		time.Sleep(10 * time.Second)
 
 		w.stopNode(2) // The new member has the third vote.
-		_, err := w.nodes[0].replica().Barrier(w.t.Context(), 0)
+		_, err := w.nodes[0].replica().Appender.Barrier(w.t.Context(), 0)
 		w.must(err)
 		w.awaitSameState(4, time.Second)
 		w.mustRead(4, "K1", "old")

@@ -48,19 +48,19 @@ func (r *run) checkRunning() {
 	}
 	for i, s := range all {
 		rep := s.replica()
-		if rep == nil || rep.Err() != nil {
+		if rep == nil || rep.Lifecycle.Err() != nil {
 			continue
 		}
 		for p := range dsv.Partition(r.partitions) {
-			h := rep.Head(p)
-			at, own := dsv.Position{Partition: p, Offset: h.Offset}, storePart{rep.Identity().ID(), p}
+			h := rep.Partitions.Head(p)
+			at, own := dsv.Position{Partition: p, Offset: h.Offset}, storePart{rep.Identity.ID(), p}
 			if d, ok := r.seen.digests[at]; ok && d != h.Digest {
 				r.t.Fatalf("I1: %s has another state at %v than a node had before", s.id, at)
 			}
 			if was, ok := r.seen.places[own]; ok && h.Offset < was {
 				r.t.Fatalf("I11: the store of %s is at %v, and was at %d", s.id, at, was)
 			}
-			if rep.Log().Suspended(p) && h.Offset > r.seen.places[own] {
+			if rep.Log.Suspended(p) && h.Offset > r.seen.places[own] {
 				r.done.add("(node applies pulled records)")
 			}
 			r.seen.digests[at], r.seen.places[own] = h.Digest, h.Offset
@@ -80,14 +80,14 @@ func (r *run) checkRunning() {
 // versions returns those of a partition that are not destroyed. It checks I3, I7 and I10, and that w
 // holders have signed each (I4).
 func (r *run) versions(rep *replica.Replica, p dsv.Partition) (list []meta.Version) {
-	err := rep.View(func(tx store.Txn) (err error) {
+	err := rep.Database.View(func(tx store.Txn) (err error) {
 		if list, _, err = meta.Versions(tx, p, nil, 1_000_000); err != nil {
 			return err
 		}
 		return core.CheckHistories(tx, p)
 	})
 	if err != nil {
-		r.t.Fatalf("%s: %v", rep.Node(), err)
+		r.t.Fatalf("%s: %v", rep.Member.Node, err)
 	}
 	list = slices.DeleteFunc(list, func(v meta.Version) bool { return v.Destroyed })
 	for _, v := range list {
@@ -127,9 +127,9 @@ func (r *run) checkEnd() {
 			if rep == nil {
 				return fmt.Errorf("%s has no open store", s.id)
 			}
-			if st := rep.Stats(); !rep.Whole() || st.Staged != 0 || st.StagedBytes != 0 {
+			if st := rep.Inspector.Stats(); !rep.Freshness.Whole() || st.Staged != 0 || st.StagedBytes != 0 {
 				return fmt.Errorf("%s has %d staged rows (%d bytes) and %d holes; ready: %v, sound: %v, current: %v; the nodes are at%s",
-					s.id, st.Staged, st.StagedBytes, st.Missing, rep.Health().Check(health.DelaysStart), rep.Health().Check(health.LogDamaged), rep.Current(), r.places())
+					s.id, st.Staged, st.StagedBytes, st.Missing, rep.Health.Check(health.DelaysStart), rep.Health.Check(health.LogDamaged), rep.Freshness.Current(), r.places())
 			}
 		}
 		for p := range dsv.Partition(r.partitions) {
@@ -140,7 +140,7 @@ func (r *run) checkEnd() {
 		return nil
 	})
 	for p := range dsv.Partition(r.partitions) {
-		if rep := r.nodes[0].replica(); rep.Log().LastBegin(p) > rep.Log().First() {
+		if rep := r.nodes[0].replica(); rep.Log.LastBegin(p) > rep.Log.First() {
 			r.done.add("(partition is trimmed at the end)")
 		}
 		for i, v := range r.versions(r.nodes[0].replica(), p) {
@@ -167,19 +167,19 @@ func (r *run) checkEnd() {
 // its directory has all that it has acknowledged (I5). The end of a run is too late: they are repaired by then.
 func (r *run) checkHeld(s *slot, rep *replica.Replica, p dsv.Partition) {
 	var list []meta.Version
-	r.must(rep.View(func(tx store.Txn) (err error) {
+	r.must(rep.Database.View(func(tx store.Txn) (err error) {
 		list, _, err = meta.Versions(tx, p, nil, 1_000_000)
 		return err
 	}))
 	for _, v := range list {
 		a, err1 := r.peek(rep, v)
-		rank, err2 := rep.Rank(v.Path.NS)
+		rank, err2 := rep.Partitions.Rank(v.Path.NS)
 		switch sum := shard.Digest(a.Shard); {
 		case err1 != nil || err2 != nil || v.Destroyed:
 		case a.State == state.ShardGood && !bytes.Equal(sum[:], v.Digests[rank]):
 			r.t.Fatalf("I12: the shard that %s has of version %d of %s does not fit its digest", s.id, v.Number, v.Path)
 		case a.State != state.ShardGood && r.intact[s] && !s.leaving && slices.Contains(v.Holders, uint32(rank)):
-			r.must(rep.View(func(tx store.Txn) error {
+			r.must(rep.Database.View(func(tx store.Txn) error {
 				now, ok, err := meta.LookupVersion(tx, p, v.Path, v.Number) // it may have been destroyed meanwhile
 				if err == nil && ok && !now.Destroyed {
 					err = fmt.Errorf("I5: %s has acknowledged its shard of version %d of %s, and that is %v", s.id, v.Number, v.Path, a.State)
@@ -191,10 +191,10 @@ func (r *run) checkHeld(s *slot, rep *replica.Replica, p dsv.Partition) {
 }
 
 func (r *run) checkShards(v meta.Version) {
-	holders, good := r.nodes[0].replica().Config().Holders(v.Path.NS), 0
+	holders, good := r.nodes[0].replica().Partitions.Config().Holders(v.Path.NS), 0
 	for _, s := range r.nodes {
 		if slices.Contains(holders, s.id) {
-			a, err := s.replica().Shards().Fetch(r.ctx, replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Probe: true})
+			a, err := s.replica().Shards.Fetch(r.ctx, replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Probe: true})
 			if good++; err != nil || a.State != state.ShardGood {
 				r.t.Fatalf("I5: %s says that it is whole, and its shard of version %d of %s is %v: %v", s.id, v.Number, v.Path, a.State, err)
 			}
@@ -209,7 +209,7 @@ func (r *run) checkShards(v meta.Version) {
 func (r *run) places() (all string) {
 	for _, s := range r.nodes {
 		if rep := s.replica(); rep != nil {
-			for _, at := range rep.Sync().Positions() {
+			for _, at := range rep.Sync.Positions() {
 				all += fmt.Sprintf(" %d:%.2x", at.Offset, at.HeadDigest)
 			}
 			all += fmt.Sprintf(" (%s)", s.id)
@@ -222,14 +222,14 @@ func (r *run) places() (all string) {
 // the question what it has lost. But a node that may have shards of destroyed versions gives none without the number.
 func (r *run) peek(rep *replica.Replica, v meta.Version) (replica.Answer, error) {
 	q := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Local: true}
-	a, err := rep.Shards().Fetch(r.ctx, q)
+	a, err := rep.Shards.Fetch(r.ctx, q)
 	if err != nil || a.State != state.ShardMissing {
 		return a, err
 	}
-	absent, err := replica.Read(rep, func(tx store.Txn) (bool, error) { return state.Absent(tx, state.ShardKey(v.ShareSet)), nil })
+	absent, err := replica.Read(rep.Database, func(tx store.Txn) (bool, error) { return state.Absent(tx, state.ShardKey(v.ShareSet)), nil })
 	if err != nil || absent {
 		return a, err
 	}
 	q.Version = v.Number
-	return rep.Shards().Fetch(r.ctx, q)
+	return rep.Shards.Fetch(r.ctx, q)
 }

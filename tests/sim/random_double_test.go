@@ -60,8 +60,8 @@ func (r *run) corner(rnd *rand.Rand, readerHolds bool) string {
 	var holders, others []*slot
 	for _, i := range rnd.Perm(len(r.nodes)) {
 		switch s, rep := r.nodes[i], r.nodes[i].replica(); {
-		case rep == nil || rep.Health().Has(health.DelaysStart):
-		case slices.Contains(rep.Config().Holders(ns), s.id):
+		case rep == nil || rep.Health.Has(health.DelaysStart):
+		case slices.Contains(rep.Partitions.Config().Holders(ns), s.id):
 			holders = append(holders, s)
 		default:
 			others = append(others, s)
@@ -74,7 +74,7 @@ func (r *run) corner(rnd *rand.Rand, readerHolds bool) string {
 	if !readerHolds {
 		reader = others[0]
 	}
-	d, p := 10*time.Second+aWhile(rnd)/4, witness.replica().PartitionOf(ns)
+	d, p := 10*time.Second+aWhile(rnd)/4, witness.replica().Partitions.PartitionOf(ns)
 	end := time.Now().Add(d)
 	r.isolate(reader, d, old, witness)
 	s := r.double(rnd, old, d)
@@ -142,6 +142,6 @@ func ownersKnown(s *slot, p dsv.Partition) bool {
 	if rep == nil {
 		return false
 	}
-	o := rep.Info().GetOwners()[p]
+	o := rep.Inspector.Info().GetOwners()[p]
 	return o.Applied > 0 && o.Known >= o.Applied
 }

@@ -65,7 +65,7 @@ func (e *enemy) begin() {
 			if i%25 == 0 {
 				e.readLog(rep)
 			}
-			if p, body := e.record(rnd, rep); body != nil && e.active.Load() && rep.Log().Append(p, body, nil) == nil {
+			if p, body := e.record(rnd, rep); body != nil && e.active.Load() && rep.Log.Append(p, body, nil) == nil {
 				r.done.add("(hostile record)")
 			}
 		}
@@ -80,7 +80,7 @@ func (e *enemy) end() {
 	r.say("%s is honest again", e.id)
 	r.pass(10 * time.Second)
 	for _, s := range r.nodes {
-		if rep := s.replica(); rep != nil && rep.Stats().Missing > 0 {
+		if rep := s.replica(); rep != nil && rep.Inspector.Stats().Missing > 0 {
 			r.must(s.take().Close())
 			r.boot(s, false)
 			r.done.add("(restart for shards that a liar has withheld)")
@@ -100,8 +100,8 @@ func (r *run) replicaOf(id dsv.NodeID) *replica.Replica {
 func (e *enemy) readLog(rep *replica.Replica) {
 	ctx, cancel := context.WithTimeout(e.run.ctx, time.Second)
 	defer cancel()
-	l, err := commitlog.Open(ctx, commitlog.Config{Brokers: e.run.topo.Log.Brokers, Dial: e.run.net.DialFrom("enemy"), Cluster: "sim", ClusterID: rep.ClusterID(),
-		Generation: rep.Log().Generation(), Partitions: rep.Partitions(), Key: e.logKey, Incarnation: dsv.NewIncarnation()})
+	l, err := commitlog.Open(ctx, commitlog.Config{Brokers: e.run.topo.Log.Brokers, Dial: e.run.net.DialFrom("enemy"), Cluster: "sim", ClusterID: rep.Member.ClusterID,
+		Generation: rep.Log.Generation(), Partitions: rep.Partitions.Count(), Key: e.logKey, Incarnation: dsv.NewIncarnation()})
 	if err == nil {
 		all, _ := disk.ReadLog(ctx, l)
 		e.read = append(e.read, all...)
@@ -112,20 +112,20 @@ func (e *enemy) readLog(rep *replica.Replica) {
 // record draws an old record or a new one, and may change a field of it.
 func (e *enemy) record(rnd *rand.Rand, rep *replica.Replica) (p dsv.Partition, body []byte) {
 	ns := pathOf(pick(rnd, namespaces), "A").NS
-	p, rec := rep.PartitionOf(ns), new(metapb.Record)
+	p, rec := rep.Partitions.PartitionOf(ns), new(metapb.Record)
 	if len(e.read) > 0 && rnd.IntN(2) == 0 {
 		old := pick(rnd, e.read[pick(rnd, []int{0, max(0, len(e.read)-30)}):])
 		if p = old.Partition; proto.Unmarshal(old.Body, rec) != nil {
 			return p, nil
 		}
-	} else if rep.View(func(tx store.Txn) error { return e.forge(rnd, rep, tx, ns, rec) }) != nil || rec.Body == nil {
+	} else if rep.Database.View(func(tx store.Txn) error { return e.forge(rnd, rep, tx, ns, rec) }) != nil || rec.Body == nil {
 		return p, nil
 	}
 	if rec.GetSetting() != nil {
 		p = commitlog.Control
 	}
 	if rnd.IntN(10) == 0 {
-		p = pick(rnd, rep.Log().Partitions())
+		p = pick(rnd, rep.Log.Partitions())
 	}
 	if rnd.IntN(3) == 0 {
 		mangle(rnd, rec.ProtoReflect())
@@ -136,7 +136,7 @@ func (e *enemy) record(rnd *rand.Rand, rep *replica.Replica) (p dsv.Partition, b
 
 // forge makes a record that fits the state of a partition, and signs it with the node's keys.
 func (e *enemy) forge(rnd *rand.Rand, rep *replica.Replica, tx store.Txn, ns dsv.Namespace, rec *metapb.Record) error {
-	p, cluster, conf := rep.PartitionOf(ns), rep.ClusterID(), rep.Config()
+	p, cluster, conf := rep.Partitions.PartitionOf(ns), rep.Member.ClusterID, rep.Partitions.Config()
 	row, err := meta.ReadCheckpoint(tx, p)
 	if err != nil || len(conf.Members) == 0 {
 		return err
@@ -184,17 +184,17 @@ func (e *enemy) destroy(rnd *rand.Rand, rep *replica.Replica, tx store.Txn, ns d
 	if err != nil || len(seeds) == 0 {
 		return err
 	}
-	p, c := rep.PartitionOf(ns), &metapb.Commit{Preimage: noise(rnd, 32)}
-	c.Prepare, err = proto.Marshal(&metapb.Prepare{Txid: dsv.TxIDOf(p, rep.EstimateE(p), e.id, c.Preimage).Bytes(), Coordinator: string(e.id), Namespace: ns.String(),
-		Ops: []*metapb.Op{{Key: pick(rnd, keys), Kind: metapb.OpKind_DESTROY, All: true}}, Caller: "token:0123456789abcdef", Epoch: rep.ConfigOf(rep.PartitionOf(ns)).Epoch})
+	p, c := rep.Partitions.PartitionOf(ns), &metapb.Commit{Preimage: noise(rnd, 32)}
+	c.Prepare, err = proto.Marshal(&metapb.Prepare{Txid: dsv.TxIDOf(p, rep.Partitions.EstimateE(p), e.id, c.Preimage).Bytes(), Coordinator: string(e.id), Namespace: ns.String(),
+		Ops: []*metapb.Op{{Key: pick(rnd, keys), Kind: metapb.OpKind_DESTROY, All: true}}, Caller: "token:0123456789abcdef", Epoch: rep.Partitions.ConfigOf(rep.Partitions.PartitionOf(ns)).Epoch})
 	if err != nil {
 		return err
 	}
 	claim := rnd.IntN(2) == 0
-	for rank, holder := range rep.Config().Holders(ns) {
+	for rank, holder := range rep.Partitions.Config().Holders(ns) {
 		s := proof.NewStore(seeds[rnd.IntN(len(seeds)/proof.SeedSize)*proof.SeedSize:][:proof.SeedSize])
-		ack := meta.Acknowledge(rep.ClusterID(), s, meta.ReadPrepare(c.Prepare).Digest)[0]
-		if id := rep.StoreOf(p, holder).ID; claim {
+		ack := meta.Acknowledge(rep.Member.ClusterID, s, meta.ReadPrepare(c.Prepare).Digest)[0]
+		if id := rep.Partitions.StoreOf(p, holder).ID; claim {
 			ack.StoreId = id[:]
 		}
 		ack.Holder, c.Acks = uint32(rank), append(c.Acks, ack)

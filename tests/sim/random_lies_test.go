@@ -143,7 +143,7 @@ func prove(from *slot, f *frame, out *tls.Conn) bool {
 	if err != nil || rep == nil || proto.Unmarshal(f.body[helloHead:], hello) != nil {
 		return false
 	}
-	hello.Stores = rep.Identity().Hello(binding).Stores
+	hello.Stores = rep.Identity.Hello(binding).Stores
 	f.body = append(f.body[:helloHead], wire.Marshal(hello)...)
 	return true
 }

@@ -241,7 +241,7 @@ func (r *run) deleteLog(rnd *rand.Rand) string {
 func (r *run) topics() []string {
 	suffix, g := "", 0
 	for _, s := range r.nodes {
-		g = max(g, s.replica().Log().Generation())
+		g = max(g, s.replica().Log.Generation())
 	}
 	if g > 0 {
 		suffix = fmt.Sprint(".", g)

@@ -61,7 +61,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 				}
 				cl.Close()
 				time.Sleep(time.Minute)
-				if w.nodes[0].replica().Stats().Partitions[0].Begin > 0 {
+				if w.nodes[0].replica().Inspector.Stats().Partitions[0].Begin > 0 {
 					w.t.Error("disks that lack their shards have confirmed a state")
 				}
 				w.deposed.Store(nil)
@@ -180,9 +180,9 @@ func TestASpareMemberGivesNoMajority(t *testing.T) {
 		time.Sleep(20 * time.Millisecond)
 		stop()
 		for range 80 { // only who is ahead can compare
-			_, _ = w.nodes[0].replica().Barrier(ctx, 0)
+			_, _ = w.nodes[0].replica().Appender.Barrier(ctx, 0)
 		}
-		if w.restartFor(15 * time.Second); w.nodes[0].replica().StopOf(0).Reason == state.Outvoted {
+		if w.restartFor(15 * time.Second); w.nodes[0].replica().Partitions.StopOf(0).Reason == state.Outvoted {
 			w.t.Error("n1 is outvoted")
 		}
 		w.must(w.rebuildLog(&hook{on: "new topics have", f: leave}, setup.Rebuilding{Close: true, Newest: true}))

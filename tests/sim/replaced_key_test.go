@@ -156,7 +156,7 @@ func TestAThiefsConfigInOnePartition(t *testing.T) {
 		ctx := context.Background()
 		stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))
 		w.must(err)
-		now := w.nodes[0].replica().Config()
+		now := w.nodes[0].replica().Partitions.Config()
 		next := now
 		next.Salt = make([]byte, 16)
 		pb, err := next.Sign(stolen, now)
@@ -172,7 +172,7 @@ func TestAThiefsConfigInOnePartition(t *testing.T) {
 			w.t.Error(err)
 		}
 		time.Sleep(5 * time.Second)
-		if w.nodes[0].replica().ConfigOf(commitlog.Control).HasOperator(stolen) {
+		if w.nodes[0].replica().Partitions.ConfigOf(commitlog.Control).HasOperator(stolen) {
 			w.t.Error("the stolen key counts")
 		}
 	})

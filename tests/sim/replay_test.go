@@ -21,8 +21,8 @@ func (l *life) replayLog() error {
 	l.must(err)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	log, err := commitlog.Open(ctx, commitlog.Config{Brokers: l.broker.Addrs(), Dial: l.net.DialFrom("reader"), Cluster: "sim", ClusterID: rep.ClusterID(),
-		Generation: rep.Log().Generation(), Partitions: rep.Partitions(), Key: key, Incarnation: dsv.NewIncarnation()})
+	log, err := commitlog.Open(ctx, commitlog.Config{Brokers: l.broker.Addrs(), Dial: l.net.DialFrom("reader"), Cluster: "sim", ClusterID: rep.Member.ClusterID,
+		Generation: rep.Log.Generation(), Partitions: rep.Partitions.Count(), Key: key, Incarnation: dsv.NewIncarnation()})
 	if err != nil {
 		return err
 	}
@@ -32,13 +32,13 @@ func (l *life) replayLog() error {
 		return err
 	}
 	for _, p := range log.Partitions() {
-		head, m := rep.Head(p), reference.New(p, log.Scope)
+		head, m := rep.Partitions.Head(p), reference.New(p, log.Scope)
 		records := lists.Pick(all, func(r commitlog.Record) (commitlog.Record, bool) { return r, r.Partition == p })
 		if len(records) == 0 || records[len(records)-1].Offset != head.Offset {
-			return fmt.Errorf("%s is not at the end of partition %d", rep.Node(), p)
+			return fmt.Errorf("%s is not at the end of partition %d", rep.Member.Node, p)
 		}
 		if l.must(m.Replay(records)); m.Digest() != head.Digest {
-			l.t.Fatalf("the reference has another digest than %s after the records %d to %d of partition %d", rep.Node(), records[0].Offset, head.Offset, p)
+			l.t.Fatalf("the reference has another digest than %s after the records %d to %d of partition %d", rep.Member.Node, records[0].Offset, head.Offset, p)
 		}
 	}
 	return nil

@@ -74,7 +74,7 @@ func TestAPracticeKeepsAwayFromTheLiveCluster(t *testing.T) {
 		s.restartFor(10 * time.Second)
 
 		s.wantValues("K1", "v")
-		if scope, err := s.nodes[0].replica().SettingScope(); err != nil || !scope.Practice || !s.hasFinding(0, "practice") {
+		if scope, err := s.nodes[0].replica().Settings.SettingScope(); err != nil || !scope.Practice || !s.hasFinding(0, "practice") {
 			s.t.Errorf("the cluster is not marked: %+v, %v", scope, err)
 		}
 		const practice = "restored for practice"

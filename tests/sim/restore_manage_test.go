@@ -19,10 +19,10 @@ func TestAPrefixAdminKeepsItsBoundsThroughARestore(t *testing.T) {
 		lead := auth.NewToken()
 		send := func(sign func(scope string, s *auth.Setting), s *auth.Setting) {
 			rep := w.nodes[0].replica()
-			sign(auth.Scope(s, rep.Config().Scope()), s)
+			sign(auth.Scope(s, rep.Partitions.Config().Scope()), s)
 			body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
 			w.must(err)
-			w.must(rep.Log().Append(commitlog.Control, body, nil))
+			w.must(rep.Log.Append(commitlog.Control, body, nil))
 		}
 		role := func(name string) *auth.Setting {
 			s, err := auth.RoleSetting(dsv.Role{PolicyItem: auth.Item{Name: name}, Rules: []dsv.Rule{{Prefix: "shop", Verbs: []string{"read"}}}})
@@ -46,7 +46,7 @@ func TestAPrefixAdminKeepsItsBoundsThroughARestore(t *testing.T) {
 			}
 			time.Sleep(15 * time.Second)
 			for _, s := range w.nodes {
-				set := s.replica().Tokens()
+				set := s.replica().Partitions.Tokens()
 				if all := set.Policy().Roles(); set.Has(outside.ID) || len(all) != roles || all[0].Name != "cluster" {
 					w.t.Errorf("%s, %s: the roles are %v, and the token outside counts: %v", name, s.id, all, set.Has(outside.ID))
 				}

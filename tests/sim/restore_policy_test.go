@@ -45,7 +45,7 @@ func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
 		for _, s := range w.nodes {
 			session, err := s.get().Gateway().Auth.Authenticate(context.Background(), kept.Text())
 			w.must(err)
-			policy := s.replica().Tokens().Policy()
+			policy := s.replica().Partitions.Tokens().Policy()
 			if len(policy.Bindings()) != 0 || len(policy.Issuers()) != 1 || len(session.Caller.Rules()) != 1 {
 				w.t.Errorf("%s has the bindings %v and issuers %v, and the kept token may %v", s.id, policy.Bindings(), policy.Issuers(), session.Caller.Rules())
 			}
@@ -66,7 +66,7 @@ func TestARestoreKeepsTheModeOfAnIssuer(t *testing.T) {
 
 		jwt := dsv.SecretOf([]byte(key.Sign(issuer.Claims{"iss": "a", "aud": "x", "sub": "a"})))
 		for _, s := range w.nodes {
-			if i := s.replica().Tokens().Policy().IssuerNamed("sealed"); i == nil || !i.EndToEnd || i.Issuer != "a" || i.Audience != "x" {
+			if i := s.replica().Partitions.Tokens().Policy().IssuerNamed("sealed"); i == nil || !i.EndToEnd || i.Issuer != "a" || i.Audience != "x" {
 				w.t.Errorf("%s has the issuer as %+v", s.id, i)
 			}
 			_, err := s.get().Gateway().Logins.Login(context.Background(), dsv.LoginRequest{JWT: jwt})
@@ -118,7 +118,7 @@ func TestLogoutsAndSeveralRolesOutlastARestore(t *testing.T) {
 				w.t.Errorf("%s gives the kept token the roles %v", s.id, roles)
 			}
 			for name, since := range map[string]int64{"early": 1, "late": second, "twice": second} {
-				if logout := s.replica().Tokens().Policy().LogoutOf("sso", name); logout == nil || logout.AtMicros < since {
+				if logout := s.replica().Partitions.Tokens().Policy().LogoutOf("sso", name); logout == nil || logout.AtMicros < since {
 					w.t.Errorf("%s has the logout of %s as %+v", s.id, name, logout)
 				}
 			}

@@ -105,7 +105,7 @@ func (w *world) restoreAndLose(lose func()) (dsv.Secret, error) {
 		defer close(done)
 		for held := map[int]bool{}; len(held) < len(w.nodes); time.Sleep(5 * time.Millisecond) {
 			for i, s := range w.nodes {
-				if r := s.replica(); r != nil && r.Log().Generation() > 0 {
+				if r := s.replica(); r != nil && r.Log.Generation() > 0 {
 					held[i] = true
 					w.net.CutBoth(host(i), brokerHost)
 				}

@@ -64,7 +64,7 @@ func TestANodeThatIsCutOffDoesNotCountAsWhole(t *testing.T) {
 		var said strings.Builder
 		err := w.changeMembers(t.Context(), &said, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Gone: true})
 		if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "fewer than the 3 shards") {
-			t.Errorf("removed: %v; %v\n%s", w.nodes[0].replica().Config().Removed, err, &said)
+			t.Errorf("removed: %v; %v\n%s", w.nodes[0].replica().Partitions.Config().Removed, err, &said)
 		}
 	})
 }

@@ -265,7 +265,7 @@ func (w *world) restartWithoutLog(stopped, crashed int) {
 	time.Sleep(3 * time.Second)
 	w.healLog()
 	w.eventually(time.Minute, func() error {
-		return errors.Join(w.nodes[stopped].get().Replica().Health().Check(health.DelaysStart), w.nodes[crashed].get().Replica().Health().Check(health.DelaysStart))
+		return errors.Join(w.nodes[stopped].get().Replica().Health.Check(health.DelaysStart), w.nodes[crashed].get().Replica().Health.Check(health.DelaysStart))
 	})
 }
 
@@ -293,7 +293,7 @@ func (w *world) checkQuiet() {
 	w.t.Helper()
 	w.eventually(5*time.Minute, func() error {
 		for _, s := range w.nodes {
-			if st := s.get().Replica().Stats(); st.Staged != 0 || st.Missing != 0 || st.StagedBytes != 0 {
+			if st := s.get().Replica().Inspector.Stats(); st.Staged != 0 || st.Missing != 0 || st.StagedBytes != 0 {
 				return fmt.Errorf("%s has %d staged rows (%d bytes) and %d holes", s.id, st.Staged, st.StagedBytes, st.Missing)
 			}
 		}
@@ -309,7 +309,7 @@ func (w *world) samePartition(p dsv.Partition) error {
 	for i, s := range w.nodes {
 		r := s.get().Replica()
 		var h meta.Head
-		err := r.View(func(tx store.Txn) (err error) {
+		err := r.Database.View(func(tx store.Txn) (err error) {
 			if h, err = meta.ReadHead(tx, p); err != nil {
 				return err
 			}

@@ -104,7 +104,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 			for _, s := range w.nodes[:count] {
 				if !s.whole() {
 					if r := s.replica(); r != nil {
-						return fmt.Errorf("%s is not whole: %v, %v, holes %d", s.id, r.Health().Check(health.DelaysStart), r.Health().Check(health.LogDamaged), r.Stats().Missing)
+						return fmt.Errorf("%s is not whole: %v, %v, holes %d", s.id, r.Health.Check(health.DelaysStart), r.Health.Check(health.LogDamaged), r.Inspector.Stats().Missing)
 					}
 					return fmt.Errorf("%s has no replica", s.id)
 				}
@@ -140,13 +140,13 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 		switch op {
 		case "trim":
 			rep := w.nodes[0].replica()
-			at := rep.Applied(0)
+			at := rep.Partitions.Applied(0)
 			for range 110 {
-				_, _ = rep.Barrier(ctx, 0)
+				_, _ = rep.Appender.Barrier(ctx, 0)
 			}
 			until("trim", func() error {
-				if b := w.nodes[0].replica().Stats().Partitions[0].Begin; b <= at {
-					_, _ = rep.Barrier(ctx, 0)
+				if b := w.nodes[0].replica().Inspector.Stats().Partitions[0].Begin; b <= at {
+					_, _ = rep.Appender.Barrier(ctx, 0)
 					return fmt.Errorf("begin %d <= %d", b, at)
 				}
 				return nil
@@ -155,7 +155,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 			w.must(w.rebuildLog(out, setup.Rebuilding{Close: true, Newest: true}))
 		case "delete":
 			suffix := ""
-			if g := w.nodes[0].replica().Log().Generation(); g > 0 {
+			if g := w.nodes[0].replica().Log.Generation(); g > 0 {
 				suffix = fmt.Sprint(".", g)
 			}
 			w.must(w.broker.Fake().DeleteTopic("sim.log" + suffix))
@@ -237,7 +237,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 	time.Sleep(5 * time.Second)
 	for i := range 5 {
 		check(i, true)
-		if st := w.nodes[i].replica().Stats(); int(st.Shards) != len(want)-len(gone) {
+		if st := w.nodes[i].replica().Inspector.Stats(); int(st.Shards) != len(want)-len(gone) {
 			t.Errorf("n%d has %d shards, want %d", i+1, st.Shards, len(want)-len(gone))
 		}
 	}

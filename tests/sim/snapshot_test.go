@@ -27,7 +27,7 @@ func rollBack(w *world, catchUp string) {
 	w.put(0, simPath("K2"), "destroyed")
 	time.Sleep(time.Second)
 	s := w.nodes[4]
-	store := s.replica().Identity().ID()
+	store := s.replica().Identity.ID()
 	w.stopNode(4)
 	snapshot := s.data + ".snapshot"
 	w.copyData(s, snapshot)
@@ -56,7 +56,7 @@ func rollBack(w *world, catchUp string) {
 	case <-s.get().Ready():
 	case <-s.get().Failed(): // It starts again to load the checkpoint.
 	}
-	if catchUp == "from Kafka" && s.replica().Identity().ID() != store {
+	if catchUp == "from Kafka" && s.replica().Identity.ID() != store {
 		w.t.Fatal("this shows nothing: the store did not pass for clean")
 	}
 	if s.takes(revoked.Text()) {
@@ -64,7 +64,7 @@ func rollBack(w *world, catchUp string) {
 	}
 	w.healLog()
 	w.restartFor(20 * time.Second)
-	if stats := s.replica().Stats(); !s.whole() || stats.Shards != 2 {
+	if stats := s.replica().Inspector.Stats(); !s.whole() || stats.Shards != 2 {
 		w.t.Errorf("it has %d shards and misses %d, want those of K1", stats.Shards, stats.Missing)
 	}
 	w.stopNode(0)

@@ -81,7 +81,7 @@ func TestNoWriteIsLostBetweenTwoLogs(t *testing.T) {
 				}))
 				defer func() { _ = tool.Close() }()
 				go func() { done <- tool.RebuildLog(context.Background(), key, setup.Rebuilding{Newest: c.newest}) }()
-				for i := 0; w.nodes[0].replica() == nil || w.nodes[0].replica().Log().Generation() == 0; i++ {
+				for i := 0; w.nodes[0].replica() == nil || w.nodes[0].replica().Log.Generation() == 0; i++ {
 					select {
 					case <-filled:
 						filled = nil
@@ -89,7 +89,7 @@ func TestNoWriteIsLostBetweenTwoLogs(t *testing.T) {
 					case <-time.After(300 * time.Millisecond):
 					}
 					value := fmt.Sprint("v", i)
-					if _, _, serves := w.session(0); serves && w.nodes[0].replica().Log().Generation() == 0 && w.write(0, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(value))}) == nil {
+					if _, _, serves := w.session(0); serves && w.nodes[0].replica().Log.Generation() == 0 && w.write(0, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(value))}) == nil {
 						last = value
 					}
 					if w.restartEnded(); i == 1000 {
@@ -166,7 +166,7 @@ func TestALateRequestToLeave(t *testing.T) {
 func TestARequestToLeaveBetweenTwoLogs(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
-		member := w.nodes[0].replica().Config().KeyOf("n1")
+		member := w.nodes[0].replica().Partitions.Config().KeyOf("n1")
 		w.must(w.broker.Fake().DeleteTopic("sim.log"))
 		time.Sleep(10 * time.Second)
 		tool, key := w.openTool(io.Discard)
@@ -174,7 +174,7 @@ func TestARequestToLeaveBetweenTwoLogs(t *testing.T) {
 		w.must(tool.Close())
 		w.net.DelayBoth(host(0), brokerHost, 50*time.Millisecond)
 		go w.restartEnded()
-		for r := w.nodes[0].replica(); r == nil || r.Log().Generation() == 0; r = w.nodes[0].replica() {
+		for r := w.nodes[0].replica(); r == nil || r.Log.Generation() == 0; r = w.nodes[0].replica() {
 			time.Sleep(10 * time.Millisecond)
 		}
 		late := w.askAsAdmin(0)

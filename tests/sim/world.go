@@ -181,14 +181,14 @@ func anybody(identity.ID) error { return nil }
 // trimLog has the nodes delete the first records of every partition.
 func (w *world) trimLog() {
 	rep := w.nodes[0].get().Replica()
-	for p := range dsv.Partition(rep.Partitions()) {
+	for p := range dsv.Partition(rep.Partitions.Count()) {
 		for range 100 { // fewer are worth no checkpoint
-			_, err := rep.Barrier(context.Background(), p)
+			_, err := rep.Appender.Barrier(context.Background(), p)
 			w.must(err)
 		}
 	}
 	w.eventually(2*time.Minute, func() error {
-		for _, p := range rep.Stats().Partitions {
+		for _, p := range rep.Inspector.Stats().Partitions {
 			if p.Begin == 0 {
 				return fmt.Errorf("partition %d has all its records", p.Partition)
 			}
@@ -204,7 +204,7 @@ func (w *world) ready(i int) {
 	case <-n.Failed():
 		w.t.Fatalf("node %d: %v", i, n.Err())
 	case <-time.After(2 * time.Minute):
-		w.t.Fatalf("node %d is not ready after two minutes: %v", i, n.Replica().Health().Check(health.DelaysStart))
+		w.t.Fatalf("node %d is not ready after two minutes: %v", i, n.Replica().Health.Check(health.DelaysStart))
 	}
 }
 

@@ -134,8 +134,8 @@ func TestARestoreCountsNoDamagedShard(t *testing.T) {
 			v[len(v)-1] ^= 1
 			return tx.Put(rows[0].Key, v)
 		})(n.Store)
-		a.Must(n.Rep.Shards().NoteMissing(t.Context(), state.ShardRef{Path: k, Version: 1}))
-		if n.Rep.Stats().Missing != 1 {
+		a.Must(n.Rep.Shards.NoteMissing(t.Context(), state.ShardRef{Path: k, Version: 1}))
+		if n.Rep.Inspector.Stats().Missing != 1 {
 			t.Fatal("no hole")
 		}
 		for i := range 3 {

@@ -26,7 +26,7 @@ import (
 // reportsOf are the answers of all nodes to the tool.
 func reportsOf(c *core.Cluster) (out []*reported) {
 	for _, n := range c.Nodes {
-		s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotWhole: true, Stops: n.Rep.StopOf}, Host: n.AsHost()}
+		s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotWhole: true, Stops: n.Rep.Partitions.StopOf}, Host: n.AsHost()}
 		r, err := s.Report()
 		out = append(out, &reported{Node: recovery.Node{ID: n.ID}, Report: r, err: err, source: &s})
 	}
@@ -110,7 +110,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true})
 		loseASetting(c)
-		if !c.Nodes[0].Rep.Health().Has(health.LogDamaged) {
+		if !c.Nodes[0].Rep.Health.Has(health.LogDamaged) {
 			t.Fatal("the control topic is not damaged")
 		}
 		c.Enforce(c.Config().Add("n6", make([]byte, 32)), commitlog.Control, 0)
@@ -180,12 +180,12 @@ func TestRevocationBesideLoss(t *testing.T) {
 		n.Start()
 		n.Ready()
 		c.Hear(2)
-		_, _, err := n.Rep.PutSetting(t.Context(), c.Signed(auth.Revocation(id)).GetSetting())
+		_, _, err := n.Rep.Settings.PutSetting(t.Context(), c.Signed(auth.Revocation(id)).GetSetting())
 		c.Hear(10)
 		r, out := closeCore(c)
 		_, from, _, err2 := r.chooseSnapshots(t.Context(), reportsOf(c), false)
 		c.Must(err2)
-		if err == nil && c.Nodes[int(from[1][0].ID[1]-'1')].Rep.Tokens().Has(id) {
+		if err == nil && c.Nodes[int(from[1][0].ID[1]-'1')].Rep.Partitions.Tokens().Has(id) {
 			t.Errorf("the settings of %s are taken, with the token; it says: %s", ids(from[1]), out)
 		}
 	})
@@ -213,12 +213,12 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 		tok := auth.NewToken()
 		s, err := auth.Issue(tok, auth.Request{Name: "thief", Prefixes: []string{""}, Verbs: auth.Admin.Names()})
 		c.Must(err)
-		scope, _ := c.Nodes[0].Rep.SettingScope()
+		scope, _ := c.Nodes[0].Rep.Settings.SettingScope()
 		auth.SignAs(auth.Operator, stolen, scope.Config, s)
-		_, _, err = c.Nodes[0].Rep.PutSetting(t.Context(), s)
+		_, _, err = c.Nodes[0].Rep.Settings.PutSetting(t.Context(), s)
 		time.Sleep(time.Second)
 		if err == nil {
-			t.Errorf("the replaced key made an administrator; n3 has it: %v", c.Nodes[2].Rep.Tokens().Has(tok.ID))
+			t.Errorf("the replaced key made an administrator; n3 has it: %v", c.Nodes[2].Rep.Partitions.Tokens().Has(tok.ID))
 		}
 	})
 }

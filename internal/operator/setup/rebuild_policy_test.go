@@ -136,10 +136,10 @@ func TestARebuildKeepsARevocationThatOneNodeHasApplied(t *testing.T) {
 		a.rebuild(nodes)
 		time.Sleep(time.Second)
 		for _, n := range a.Nodes {
-			if !n.Rep.Tokens().Policy().HasLoggedOut(child) {
+			if !n.Rep.Partitions.Tokens().Policy().HasLoggedOut(child) {
 				t.Errorf("%s lacks the logout; it says:\n%s", n.ID, a.said)
 			}
-			if tokens := n.Rep.Tokens(); tokens.Has(revoked) || !tokens.Has(other) {
+			if tokens := n.Rep.Partitions.Tokens(); tokens.Has(revoked) || !tokens.Has(other) {
 				t.Errorf("%s has the tokens %v, and %s was revoked; it says:\n%s", n.ID, inspect.TokenIDs(tokens), revoked, a.said)
 			}
 		}

@@ -117,8 +117,8 @@ func (a *apart) goOn(nodes ...int) {
 	}
 	time.Sleep(time.Minute)
 	for _, i := range nodes {
-		for rep := a.Nodes[i].Rep; rep.Stats().Staged > 0 && !rep.StopOf(0).Stopped(); time.Sleep(time.Second) {
-			same := &wire.Info{Positions: rep.Sync().Positions()}
+		for rep := a.Nodes[i].Rep; rep.Inspector.Stats().Staged > 0 && !rep.Partitions.StopOf(0).Stopped(); time.Sleep(time.Second) {
+			same := &wire.Info{Positions: rep.Sync.Positions()}
 			a.Nodes[i].Tell(same, same)
 		}
 	}

@@ -208,7 +208,7 @@ func TestNodesThatKnowOfTheReplacementFollowTheOperator(t *testing.T) {
 				closeCore(r.Cluster)
 				want := r.fillLog(reportsOf(r.Cluster), 0).cfg.Generation
 				for _, n := range r.Nodes {
-					if g, err := recovery.Newer(r.t.Context(), r.tool(), n.Rep.Config()); g != want || err != nil {
+					if g, err := recovery.Newer(r.t.Context(), r.tool(), n.Rep.Partitions.Config()); g != want || err != nil {
 						r.t.Errorf("%s sees log %d, not %d: %v", n.ID, g, want, err)
 					}
 					if g, err := r.follow(n); g.Number != want || err != nil {

@@ -27,7 +27,7 @@ func afterRestart(a *apart, off int) []*reported {
 	var dam [5]bool
 	for i, n := range a.Nodes {
 		if i != off {
-			dam[i] = n.Rep.StopOf(0).Reason == state.RecordsLost
+			dam[i] = n.Rep.Partitions.StopOf(0).Reason == state.RecordsLost
 			n.Stop()
 		}
 		n.Reopen()

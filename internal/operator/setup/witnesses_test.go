@@ -386,7 +386,7 @@ func TestNewLogLostInOnePartition(t *testing.T) {
 				a.Eventually(time.Minute, func() error { _, err := n.Put(core.Path("app", "NEW"), string(n.ID)); return err })
 				_, err := n.Gateway.Secrets.Get(t.Context(), n.Session(), core.Path("app", "OLD"), dsv.ReadOptions{})
 				a.Must(err)
-				if epoch := n.Rep.Config().Epoch; epoch != 5 {
+				if epoch := n.Rep.Partitions.Config().Epoch; epoch != 5 {
 					t.Errorf("%s: %s has CONFIG %d", topic, n.ID, epoch)
 				}
 			}

@@ -30,14 +30,14 @@ func TestSpoiledRevocation(t *testing.T) {
 		n.Wipe()
 		n.Start()
 		n.Ready()
-		if !n.Rep.Tokens().Has(id) {
+		if !n.Rep.Partitions.Tokens().Has(id) {
 			t.Fatal("the revocation was not spoiled")
 		}
 		c.Hear(3)
-		if _, err := n.Gateway.Auth.Authenticate(ctx, text); dsv.CodeOf(err) != dsv.CodeLogDiverged || n.Rep.Whole() {
+		if _, err := n.Gateway.Auth.Authenticate(ctx, text); dsv.CodeOf(err) != dsv.CodeLogDiverged || n.Rep.Freshness.Whole() {
 			t.Errorf("the revoked token gets %v, or the node counts as whole", err)
 		}
-		c.Must(c.Nodes[1].Rep.Health().Check(health.LogDamaged)) // one node contradicts nobody
+		c.Must(c.Nodes[1].Rep.Health.Check(health.LogDamaged)) // one node contradicts nobody
 	})
 }
 
@@ -96,8 +96,8 @@ func TestSpoiledAndPadded(t *testing.T) {
 			for range pad {
 				c.Tick(0)
 			}
-			if c.Hear(1); n.Rep.Whole() || pad == 1 && n.Rep.StopOf(0).Reason != state.Outvoted || !c.Nodes[1].Rep.Whole() {
-				t.Errorf("%d more records: whole %v, outvoted %v; another node is whole: %v", pad, n.Rep.Whole(), n.Rep.StopOf(0).Reason == state.Outvoted, c.Nodes[1].Rep.Whole())
+			if c.Hear(1); n.Rep.Freshness.Whole() || pad == 1 && n.Rep.Partitions.StopOf(0).Reason != state.Outvoted || !c.Nodes[1].Rep.Freshness.Whole() {
+				t.Errorf("%d more records: whole %v, outvoted %v; another node is whole: %v", pad, n.Rep.Freshness.Whole(), n.Rep.Partitions.StopOf(0).Reason == state.Outvoted, c.Nodes[1].Rep.Freshness.Whole())
 			}
 		})
 	}
@@ -118,13 +118,13 @@ func TestNotCurrentRightAfterHeal(t *testing.T) {
 		_, err = c.Nodes[1].Put(core.Path("app", "K"), "v")
 		c.Must(err)
 		time.Sleep(time.Minute)
-		n.Rep.Sync().Observe(nil)
+		n.Rep.Sync.Observe(nil)
 		for i := 1; i < 5; i++ {
 			c.Heal(0, i)
 		}
 		for s := range 15 {
 			c.Hear(1)
-			if _, has := c.Newest(0, core.Path("app", "K")); !has && n.Rep.Current() && n.Rep.Whole() {
+			if _, has := c.Newest(0, core.Path("app", "K")); !has && n.Rep.Freshness.Current() && n.Rep.Freshness.Whole() {
 				t.Errorf("second %d: current and whole without K", s)
 			}
 		}
@@ -137,7 +137,7 @@ func TestASpoiledLogWithoutTheOldJoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true, Repair: true, Partitions: 2})
 		n, path := c.Nodes[0], core.Path("app", "K")
-		for i := 0; n.Rep.PartitionOf(path.NS) == 0; i++ { // by that one the others let its store in
+		for i := 0; n.Rep.Partitions.PartitionOf(path.NS) == 0; i++ { // by that one the others let its store in
 			path = core.Path(fmt.Sprint("app", i), "K")
 		}
 		w, err := n.Put(path, "v")
@@ -157,7 +157,7 @@ func TestASpoiledLogWithoutTheOldJoins(t *testing.T) {
 		}
 		for range 2 {
 			for range 12 {
-				if c.Hear(1); n.Rep.Whole() {
+				if c.Hear(1); n.Rep.Freshness.Whole() {
 					t.Fatal("it counts as whole, and has no shard")
 				}
 			}
@@ -178,7 +178,7 @@ func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
 			n := c.Nodes[0]
 			w, err := n.Put(core.Path("app", "K"), "v")
 			c.Must(err)
-			if c.Hear(2); !n.Rep.Sync().Confirmed() {
+			if c.Hear(2); !n.Rep.Sync.Confirmed() {
 				t.Error("a healthy node is not confirmed")
 			}
 			c.Spoil("test.log", w.Position.Offset)
@@ -196,8 +196,8 @@ func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
 			for range 300 { // so that the heads never meet
 				c.Tick(0)
 			}
-			if c.Hear(3); !apart && n.Rep.Whole() || n.Rep.Sync().Confirmed() {
-				t.Errorf("apart %v: it has no shard, and is whole %v, confirmed %v", apart, n.Rep.Whole(), n.Rep.Sync().Confirmed())
+			if c.Hear(3); !apart && n.Rep.Freshness.Whole() || n.Rep.Sync.Confirmed() {
+				t.Errorf("apart %v: it has no shard, and is whole %v, confirmed %v", apart, n.Rep.Freshness.Whole(), n.Rep.Sync.Confirmed())
 			}
 		})
 	}
@@ -215,8 +215,8 @@ func TestNodesThatLagLeaveTheOthersWhole(t *testing.T) {
 			c.Tick(0)
 			c.Hear(1)
 		}
-		if !c.Nodes[0].Rep.Whole() || c.Nodes[3].Rep.Whole() {
-			t.Errorf("whole: the first node %v, one that lags %v", c.Nodes[0].Rep.Whole(), c.Nodes[3].Rep.Whole())
+		if !c.Nodes[0].Rep.Freshness.Whole() || c.Nodes[3].Rep.Freshness.Whole() {
+			t.Errorf("whole: the first node %v, one that lags %v", c.Nodes[0].Rep.Freshness.Whole(), c.Nodes[3].Rep.Freshness.Whole())
 		}
 	})
 }

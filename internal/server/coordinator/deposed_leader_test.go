@@ -33,8 +33,8 @@ func TestACommandIsJudgedAfterTheWait(t *testing.T) {
 		hearNobody(n, 300)
 		time.AfterFunc(2300*time.Millisecond, end)
 		for range 30 {
-			if n.Rep.VerifyAdmin(c.Admin.ID, anyKey) == nil {
-				t.Errorf("revoked five minutes ago, passes; in the book: %v", n.Rep.Tokens().Has(c.Admin.ID))
+			if n.Rep.Settings.VerifyAdmin(c.Admin.ID, anyKey) == nil {
+				t.Errorf("revoked five minutes ago, passes; in the book: %v", n.Rep.Partitions.Tokens().Has(c.Admin.ID))
 			}
 		}
 	})
@@ -53,7 +53,7 @@ func TestALiarAndADeposedLeaderLoseNoUpdate(t *testing.T) {
 		for i := range c.Nodes {
 			c.DelayLog(i, 20*time.Millisecond) // else refused fetches spin, and simulated time stands still
 		}
-		end := faults.Depose(c.Broker, "test.log", n.Rep.Applied(0)+1)
+		end := faults.Depose(c.Broker, "test.log", n.Rep.Partitions.Applied(0)+1)
 		c.ResetLog(2)
 		c.HealLog(2)
 		c.Net.Delay(c.Nodes[1].Host, n.Host, func() time.Duration { return 300 * time.Millisecond })
@@ -61,7 +61,7 @@ func TestALiarAndADeposedLeaderLoseNoUpdate(t *testing.T) {
 		for range 15 { // the liar echoes the reader's positions
 			time.Sleep(time.Second)
 			honest, _ := n.Peers.Info(ctx, c.Nodes[1].ID)
-			n.Tell(&wire.Info{SettingsStopped: true}, honest, &wire.Info{Positions: n.Rep.Sync().Positions()})
+			n.Tell(&wire.Info{SettingsStopped: true}, honest, &wire.Info{Positions: n.Rep.Sync.Positions()})
 		}
 		_, err := n.Put(path("K"), "old")
 		end()

@@ -29,7 +29,7 @@ func TestLogGone(t *testing.T) {
 		for _, when := range []string{"running", "restarted"} {
 			for _, n := range c.Nodes {
 				c.Eventually(10*time.Second, func() error {
-					if n.Rep.Log().Gone() != "test.log" {
+					if n.Rep.Log.Gone() != "test.log" {
 						return errors.New("not noticed")
 					}
 					f, err := get(n, dsv.ReadOptions{})
@@ -41,7 +41,7 @@ func TestLogGone(t *testing.T) {
 				if _, err := send(n, dsv.OpPut, n.Session(), write("K", "w")); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 					t.Errorf("%s: a write: %v", when, err)
 				}
-				if err := n.Rep.Health().Check(health.PreventsServing); err != nil {
+				if err := n.Rep.Health.Check(health.PreventsServing); err != nil {
 					t.Errorf("%s: %v", when, err)
 				}
 			}
@@ -88,8 +88,8 @@ func TestDivergedPartition(t *testing.T) {
 	bubble(t, core.Options{Partitions: 2}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put(t, n, "K", "v")
-		p, sound := n.Rep.PartitionOf(path("K").NS), core.Path("a", "K")
-		for i := 0; n.Rep.PartitionOf(sound.NS) == p; i++ {
+		p, sound := n.Rep.Partitions.PartitionOf(path("K").NS), core.Path("a", "K")
+		for i := 0; n.Rep.Partitions.PartitionOf(sound.NS) == p; i++ {
 			sound = core.Path(fmt.Sprint("a", i), "K")
 		}
 		_, err := n.Put(sound, "v")
@@ -107,7 +107,7 @@ func TestDivergedPartition(t *testing.T) {
 		for _, when := range []string{"running", "restarted"} {
 			for _, n := range c.Nodes {
 				c.Eventually(time.Minute, func() error {
-					if !n.Rep.StopOf(p).Stopped() {
+					if !n.Rep.Partitions.StopOf(p).Stopped() {
 						return errors.New("not noticed")
 					}
 					return nil
@@ -159,7 +159,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 		})
 		for _, m := range c.Nodes[:4] {
 			c.Eventually(time.Minute, func() error {
-				if !m.Rep.StopOf(0).Stopped() {
+				if !m.Rep.Partitions.StopOf(0).Stopped() {
 					return errors.New("not noticed")
 				}
 				return nil
@@ -168,7 +168,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 		late.Start()
 		late.Ready()
 		index := func() error { _, err := head(late, dsv.ReadOptions{Consistency: dsv.Index}); return err }
-		said := &wire.Info{Settings: late.Rep.Tokens().Revision(), Positions: []*wire.Position{{Lost: true}}}
+		said := &wire.Info{Settings: late.Rep.Partitions.Tokens().Revision(), Positions: []*wire.Position{{Lost: true}}}
 		other := &wire.Info{Positions: []*wire.Position{{Lost: true, Offset: dsv.LogPlaces}}}
 		if late.Tell(said, said, other); index() != nil {
 			t.Error("two nodes stop the partition, and they could lie")
@@ -186,7 +186,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if late.Tell(said, said, said); dsv.CodeOf(index()) != dsv.CodeLogDiverged || late.Rep.StopOf(0).Reason == state.RecordsLost {
+		if late.Tell(said, said, said); dsv.CodeOf(index()) != dsv.CodeLogDiverged || late.Rep.Partitions.StopOf(0).Reason == state.RecordsLost {
 			t.Error("it goes on, or says of itself what it only heard")
 		}
 	})
@@ -215,7 +215,7 @@ func TestLostRecordsWereReplaced(t *testing.T) {
 		}
 		for _, n := range c.Nodes {
 			c.Eventually(time.Minute, func() error {
-				if !n.Rep.StopOf(0).Stopped() {
+				if !n.Rep.Partitions.StopOf(0).Stopped() {
 					return errors.New("it reads on")
 				}
 				return nil
@@ -234,7 +234,7 @@ func TestDivergedSettings(t *testing.T) {
 		for _, when := range []string{"running", "restarted"} {
 			for _, n := range c.Nodes {
 				c.Eventually(time.Minute, func() error {
-					if !n.Rep.StopOf(commitlog.Control).Stopped() {
+					if !n.Rep.Partitions.StopOf(commitlog.Control).Stopped() {
 						return errors.New("not noticed")
 					}
 					return nil
@@ -294,7 +294,7 @@ func TestRevocationNamesStoppedSettings(t *testing.T) {
 		c.ResetLog(4) // the answer under way is lost
 		c.HealLog(4)
 		c.Eventually(time.Minute, func() error {
-			if !c.Nodes[4].Rep.StopOf(commitlog.Control).Stopped() {
+			if !c.Nodes[4].Rep.Partitions.StopOf(commitlog.Control).Stopped() {
 				return errors.New("n5 reads on")
 			}
 			return nil

@@ -87,7 +87,7 @@ func TestForgedVoid(t *testing.T) {
 				_, err := n.Put(path, "first")
 				c.Must(err)
 				c.Settled(time.Minute)
-				_, err = n.Rep.Barrier(ctx, 0) // now the node knows that its log is good
+				_, err = n.Rep.Appender.Barrier(ctx, 0) // now the node knows that its log is good
 				c.Must(err)
 				c.Net.Delay(n.Host, c.Nodes[3].Host, func() time.Duration { return 100 * time.Millisecond })
 				op, m, times := dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("old"))}, coordinator.Meta{}, 1

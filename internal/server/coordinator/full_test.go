@@ -25,7 +25,7 @@ func TestNodeThatAppliesNothing(t *testing.T) {
 		id, err := dsv.ParseTxID(w.Operation)
 		c.Must(err)
 		c.Eventually(time.Minute, func() error {
-			if !n.Rep.Health().Has(health.StopsApplying) {
+			if !n.Rep.Health.Has(health.StopsApplying) {
 				return errors.New("it applies")
 			}
 			return nil
@@ -67,7 +67,7 @@ func TestNodeThatAppliesNothing(t *testing.T) {
 			t.Error("an old answer does not say that it may be old")
 		}
 		disk.Full.Store(false)
-		c.Eventually(time.Minute, func() error { return n.Rep.Health().Check(health.StopsApplying) })
+		c.Eventually(time.Minute, func() error { return n.Rep.Health.Check(health.StopsApplying) })
 		f, err = get(n, dsv.ReadOptions{})
 		value(t, "with room again", f, err, "w", 2)
 	})

@@ -238,7 +238,7 @@ func TestALoneNodeThatAppliesNothingTellsNoNames(t *testing.T) {
 			hearNobody(n, 70)
 			_, err1 := n.Gateway.Secrets.List(ctx, n.As(token), path("K").NS, dsv.ListOptions{Limit: 9, Consistency: dsv.Local})
 			_, err2 := n.Gateway.Access.ListTokens(ctx, n.As(token), dsv.TokenQuery{})
-			for i, err := range []error{err1, err2, n.Rep.VerifyAdmin(c.Admin.ID, anyKey)} {
+			for i, err := range []error{err1, err2, n.Rep.Settings.VerifyAdmin(c.Admin.ID, anyKey)} {
 				if dsv.CodeOf(err) != dsv.CodeNotReady {
 					t.Errorf("%s, request %d: %v", fault, i, err)
 				}

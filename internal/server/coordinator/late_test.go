@@ -54,10 +54,10 @@ func TestCallerOfANodeThatLags(t *testing.T) {
 		for _, n := range c.Nodes[1:4] {
 			n.Crash()
 			n.Start()
-			c.Eventually(time.Minute, func() error { return n.Rep.Health().Check(health.DelaysStart) })
+			c.Eventually(time.Minute, func() error { return n.Rep.Health.Check(health.DelaysStart) })
 			n.Stop()
 			n.Start()
-			c.Eventually(time.Minute, func() error { return n.Rep.Health().Check(health.DelaysStart) })
+			c.Eventually(time.Minute, func() error { return n.Rep.Health.Check(health.DelaysStart) })
 		}
 		time.Sleep(3 * time.Second)
 		for _, how := range []dsv.ReadOptions{{}, {Consistency: dsv.Local}} {
@@ -154,8 +154,8 @@ func TestRepairAfterAFruitlessScan(t *testing.T) {
 		time.Sleep(75 * time.Second)
 		on.Store(false)
 		c.Nodes[3].Start()
-		began, holes := time.Now(), c.Nodes[4].Rep.Stats().Missing
-		for c.Nodes[4].Rep.Stats().Missing > 0 && time.Since(began) < 20*time.Minute {
+		began, holes := time.Now(), c.Nodes[4].Rep.Inspector.Stats().Missing
+		for c.Nodes[4].Rep.Inspector.Stats().Missing > 0 && time.Since(began) < 20*time.Minute {
 			time.Sleep(time.Second)
 		}
 		if d := time.Since(began); d > time.Minute {
@@ -176,7 +176,7 @@ func TestRevokeAgainWhileTheDiskSyncs(t *testing.T) {
 		c.RevokeToken(id)
 		time.Sleep(100 * time.Millisecond)
 		done, err := n.Gateway.Access.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting()))
-		if err != nil || fmt.Sprint(done.Missing) != "[n5]" || n.Rep.Tokens().Has(id) {
+		if err != nil || fmt.Sprint(done.Missing) != "[n5]" || n.Rep.Partitions.Tokens().Has(id) {
 			t.Errorf("missing %v, %v", done.Missing, err)
 		}
 		on.Store(false)

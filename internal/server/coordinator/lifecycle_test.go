@@ -89,7 +89,7 @@ func TestAWriteObeysTheNewestLimit(t *testing.T) {
 	bubble(t, core.Options{Partitions: 4, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		n, slow, mount := c.Nodes[0], c.Nodes[1], path("K").NS
 		p := path("K")
-		for i := 0; n.Rep.PartitionOf(p.NS) == n.Rep.PartitionOf(mount); i++ {
+		for i := 0; n.Rep.Partitions.PartitionOf(p.NS) == n.Rep.Partitions.PartitionOf(mount); i++ {
 			p = core.Path(fmt.Sprint("app/", i), "K")
 		}
 		limit := func(versions int64) {

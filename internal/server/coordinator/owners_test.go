@@ -81,7 +81,7 @@ func changeIsNamed(t *testing.T, c *core.Cluster, applies bool) {
 	if <-l.done; l.err == nil {
 		t.Errorf("%q with the word of replaced stores", l.found.Value.Reveal())
 	}
-	if got := reader.Rep.Applied(0); (got == at) != applies {
+	if got := reader.Rep.Partitions.Applied(0); (got == at) != applies {
 		t.Errorf("the reader has applied %d, the change is at %d", got, at)
 	}
 }
@@ -119,7 +119,7 @@ func TestNewStoreMustKnowTheNext(t *testing.T) {
 				if !c.Nodes[i].Peers.Reachable(c.Nodes[j].ID) {
 					return errors.New("not connected")
 				}
-				return c.Nodes[i].Rep.Health().Check(health.DelaysStart)
+				return c.Nodes[i].Rep.Health.Check(health.DelaysStart)
 			})
 		}
 		c.CutLog(2)
@@ -281,7 +281,7 @@ func TestAnOwnerLeavesDuringTheQuestion(t *testing.T) {
 		time.Sleep(10 * time.Millisecond) // it asks
 		c.Enforce(c.Config().Retire("n5"), 0)
 		time.Sleep(time.Second)
-		if o := asks.Rep.Info().GetOwners()[0]; o.Applied <= at || o.Known >= at {
+		if o := asks.Rep.Inspector.Info().GetOwners()[0]; o.Applied <= at || o.Known >= at {
 			t.Errorf("three stores do not know of the change at %d, and it counts as known: %v", at, o)
 		}
 	})

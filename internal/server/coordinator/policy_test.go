@@ -53,7 +53,7 @@ func TestPolicyNeedsItsLevel(t *testing.T) {
 			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"backup"}})),
 			auth.Deletion(auth.BindingType, "0123456789abcdef"),
 		} {
-			err := c.Nodes[0].Rep.View(func(tx store.Txn) error { return control.Validate(tx, conf, c.Signed(s).GetSetting(), 1) })
+			err := c.Nodes[0].Rep.Database.View(func(tx store.Txn) error { return control.Validate(tx, conf, c.Signed(s).GetSetting(), 1) })
 			if !strings.Contains(fmt.Sprint(err), "dsvctl log upgrade") {
 				t.Errorf("%v: %v", s, err)
 			}

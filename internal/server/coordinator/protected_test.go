@@ -101,7 +101,7 @@ func TestHoldersGiveNoNodeAProtectedShard(t *testing.T) {
 		next.Protected = dsv.Protected{"app/pay"}
 		c.Enforce(next, 0)
 		time.Sleep(time.Second)
-		if c.Nodes[1].Rep.ControlEpoch() != 1 {
+		if c.Nodes[1].Rep.Partitions.ControlEpoch() != 1 {
 			t.Fatal("the control topic does not lag")
 		}
 		for _, q := range []replica.FetchRequest{
@@ -116,11 +116,11 @@ func TestHoldersGiveNoNodeAProtectedShard(t *testing.T) {
 
 func TestHoldersStageOnlyOnTheCallersSide(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		shards := c.Nodes[1].Rep.Shards()
+		shards := c.Nodes[1].Rep.Shards
 		c.DelayLog(1, 100*time.Millisecond)
 		c.Protect("app/pay")
 		early := c.Begin("app/pay", create("K", "v"))
-		if len(c.Nodes[1].Rep.Protected()) > 0 {
+		if len(c.Nodes[1].Rep.Partitions.Protected()) > 0 {
 			t.Fatal("the holder does not lag")
 		}
 		if err := early.TryStage(1); dsv.CodeOf(err) != dsv.CodeProtected {
@@ -195,7 +195,7 @@ func TestProtectionHasNoEffectBelowItsLevel(t *testing.T) {
 		c.Protect("app")
 		time.Sleep(time.Second)
 		put(t, c.Nodes[0], "K", "v")
-		if c.Nodes[0].Rep.Tokens().Has(id) {
+		if c.Nodes[0].Rep.Partitions.Tokens().Has(id) {
 			t.Error("the token counts")
 		}
 	})

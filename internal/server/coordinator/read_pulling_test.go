@@ -38,7 +38,7 @@ func TestAReadWaitsForPulledRecords(t *testing.T) {
 				put(t, n, "K", "v1")
 				c.CutLog(2)
 				c.Hear(5)
-				if !n.Rep.Pulling(0) {
+				if !n.Rep.Freshness.Pulling(0) {
 					t.Fatal("the node does not pull")
 				}
 				c.Net.Delay(c.Nodes[1].Host, n.Host, func() time.Duration { return 200 * time.Millisecond })

@@ -237,7 +237,7 @@ func TestANewMemberAloneHasSeenAWrite(t *testing.T) {
 		_, err := head(newcomer, dsv.ReadOptions{})
 		kind(t, "a strict read at the new member", err, dsv.KindNotFound)
 		for _, n := range c.Nodes[:5] {
-			if applied := n.Rep.Applied(0); applied != at-1 {
+			if applied := n.Rep.Partitions.Applied(0); applied != at-1 {
 				t.Fatalf("%s has applied %d, and the delete is at %d", n.ID, applied, at)
 			}
 		}

@@ -207,7 +207,7 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 		if err := stage(liar, peer.Proof{Caller: c.Signer(writer), Verbs: auth.AllVerbs}, metapb.OpKind_UPDATE); err != nil {
 			t.Errorf("what it may: %v", err)
 		}
-		if n := c.Nodes[to].Rep.Stats().Staged; n != 1 {
+		if n := c.Nodes[to].Rep.Inspector.Stats().Staged; n != 1 {
 			t.Errorf("%d staged rows", n)
 		}
 		c.Settled(time.Minute)
@@ -276,7 +276,7 @@ func TestAnAdministratorCanBeDismissed(t *testing.T) {
 			n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}))
 			return s.Id
 		}
-		if n.Rep.Tokens().Has(issue(auth.Request{Name: "successor", Verbs: auth.Admin.Names(), Prefixes: []string{""}})) {
+		if n.Rep.Partitions.Tokens().Has(issue(auth.Request{Name: "successor", Verbs: auth.Admin.Names(), Prefixes: []string{""}})) {
 			t.Error("an administrator has made another one")
 		}
 		for range 250 {

@@ -231,7 +231,7 @@ func TestDifferentPartitionsStopped(t *testing.T) {
 			c.ResetLog(i)
 			c.HealLog(i)
 			time.Sleep(20 * time.Second)
-			t.Log(c.Nodes[i].ID, c.Nodes[i].Rep.StopOf(p).Detail)
+			t.Log(c.Nodes[i].ID, c.Nodes[i].Rep.Partitions.StopOf(p).Detail)
 		}
 		n := c.Nodes[0]
 		for i := range 20 {

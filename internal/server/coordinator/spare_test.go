@@ -16,27 +16,27 @@ import (
 func TestASpareMemberConfirmsNobody(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}, Partitions: 1}, func(t *testing.T, c *core.Cluster) {
 		time.Sleep(5 * time.Second)
-		owners := c.Nodes[0].Rep.Config().Owners[0]
+		owners := c.Nodes[0].Rep.Partitions.Config().Owners[0]
 		spare := c.Nodes[slices.IndexFunc(c.Nodes, func(n *core.Node) bool { return !slices.Contains(owners, n.ID) })].ID
 		rep := c.Nodes[slices.Index(c.Members(), owners[0])].Rep
 		for i, other := range []dsv.NodeID{spare, owners[2], spare} {
 			c.Tick(0)
 			for range 25 {
 				time.Sleep(time.Second)
-				same := &wire.Info{Positions: rep.Sync().Positions()}
-				rep.Sync().Observe(map[dsv.NodeID]*wire.Info{owners[1]: same, other: same})
+				same := &wire.Info{Positions: rep.Sync.Positions()}
+				rep.Sync.Observe(map[dsv.NodeID]*wire.Info{owners[1]: same, other: same})
 			}
-			if rep.Whole() == (other == spare) {
-				t.Errorf("step %d: whole %v", i, rep.Whole())
+			if rep.Freshness.Whole() == (other == spare) {
+				t.Errorf("step %d: whole %v", i, rep.Freshness.Whole())
 			}
 		}
 		rep = c.Nodes[slices.Index(c.Members(), spare)].Rep // nor does it count itself
 		said := map[dsv.NodeID]*wire.Info{}
 		for _, m := range owners[:3] {
-			said[m] = &wire.Info{Positions: rep.Sync().Positions()}
-			rep.Sync().Observe(said)
-			if rep.Sync().Observe(said); rep.Whole() != (len(said) == 3) {
-				t.Errorf("the spare member hears %d owners: whole %v", len(said), rep.Whole())
+			said[m] = &wire.Info{Positions: rep.Sync.Positions()}
+			rep.Sync.Observe(said)
+			if rep.Sync.Observe(said); rep.Freshness.Whole() != (len(said) == 3) {
+				t.Errorf("the spare member hears %d owners: whole %v", len(said), rep.Freshness.Whole())
 			}
 		}
 	})
@@ -60,8 +60,8 @@ func TestAMemberWithAnotherStateSavesNothing(t *testing.T) {
 			others = append(others, dsv.MemberStatus{Node: m.ID})
 		}
 		s, err := coordinator.New(n.GatewayConfig(others)).Cluster.Status(ctx, n.Session())
-		if c.Must(err); !odd.Rep.Whole() || s.Margin != 1 || len(s.Members[1].MustRun) == 0 {
-			t.Errorf("it says whole: %v; margin %d; n2 must run: %q", odd.Rep.Whole(), s.Margin, s.Members[1].MustRun)
+		if c.Must(err); !odd.Rep.Freshness.Whole() || s.Margin != 1 || len(s.Members[1].MustRun) == 0 {
+			t.Errorf("it says whole: %v; margin %d; n2 must run: %q", odd.Rep.Freshness.Whole(), s.Margin, s.Members[1].MustRun)
 		}
 	})
 }

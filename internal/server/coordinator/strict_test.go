@@ -120,7 +120,7 @@ func TestAmnesiacIsSilent(t *testing.T) {
 		c.DelayLog(1, 100*time.Millisecond)
 		c.Nodes[1].Start()
 		answered := 0
-		for c.Nodes[1].Rep.Health().Has(health.DelaysStart) {
+		for c.Nodes[1].Rep.Health.Has(health.DelaysStart) {
 			ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 			f, err := c.Nodes[0].Gateway.Secrets.Get(ctx, c.Nodes[0].Session(), path("K"), dsv.ReadOptions{})
 			cancel()
@@ -181,13 +181,13 @@ func TestUndecidedWriteIsPassedByABarrier(t *testing.T) {
 		put(t, c.Nodes[0], "K", "old")
 		h := c.Begin("app", update("K", "new"))
 		h.Stage(0, 1, 2, 3)
-		before := c.Nodes[0].Rep.Applied(0)
+		before := c.Nodes[0].Rep.Partitions.Applied(0)
 		l := reading(c.Nodes[0], dsv.ReadOptions{})
 		l.want(t, "old", 1)
 		if l.took > 50*time.Millisecond {
 			t.Errorf("it took %v", l.took)
 		}
-		if n := c.Nodes[0].Rep.Applied(0) - before; n != 1 {
+		if n := c.Nodes[0].Rep.Partitions.Applied(0) - before; n != 1 {
 			t.Errorf("%d records, want one TICK", n)
 		}
 		// Committed in the log, and neither the reader nor the holders know it yet.
@@ -233,7 +233,7 @@ func TestAnswersAreWhole(t *testing.T) {
 			for range 8 {
 				wg.Go(func() {
 					for range 5 {
-						a, err := n.Rep.Shards().Fetch(context.Background(), replica.FetchRequest{Path: path("K")})
+						a, err := n.Rep.Shards.Fetch(context.Background(), replica.FetchRequest{Path: path("K")})
 						if err != nil {
 							t.Error(err)
 							return

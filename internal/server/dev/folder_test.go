@@ -62,7 +62,7 @@ func TestFolderWithoutStore(t *testing.T) {
 			}})
 		peers := peer.NewPeers("n2")
 		peers.Use(p)
-		peers.Connect(c.Node("n2").Replica()) // it tells how large an answer may be; the pool asks f
+		peers.Connect(&peer.Local{Partitions: c.Node("n2").Replica().Partitions}) // it tells how large an answer may be; the pool asks f
 		p.Start(t.Context())
 		defer p.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -75,7 +75,7 @@ func TestFolderWithoutStore(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
-	if err := ask(thief{c.Node("n2").Replica().Identity().Hello}); err != nil {
+	if err := ask(thief{c.Node("n2").Replica().Identity.Hello}); err != nil {
 		t.Fatalf("with the store: %v: this shows nothing", err)
 	}
 	member, err := identity.ReadKeyFile(lay.MemberKey("n2"))

@@ -31,7 +31,7 @@ func TestDueDatesAreCountedOnce(t *testing.T) {
 		_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), p.NS, op, coordinator.Meta{})
 		c.Must(err)
 	}
-	got, err := replica.Read(n.Rep, func(tx store.Txn) (expiryCounts, error) { return countExpiries(tx, n.Rep.Partitions(), now) })
+	got, err := replica.Read(n.Rep.Database, func(tx store.Txn) (expiryCounts, error) { return countExpiries(tx, n.Rep.Partitions.Count(), now) })
 	if want := (expiryCounts{overdue: 2, expiring: [...]int{2, 4, 4}}); err != nil || got != want {
 		t.Errorf("%+v, %v, want %+v", got, err, want)
 	}

@@ -55,7 +55,7 @@ func TestShardOfAnotherPath(t *testing.T) {
 		}
 		synctest.Wait() // until the holders have looked at what was asked for
 		for _, n := range c.Nodes {
-			if st := n.Rep.Stats(); st.Damaged != 0 || st.Missing != 0 {
+			if st := n.Rep.Inspector.Stats(); st.Damaged != 0 || st.Missing != 0 {
 				t.Errorf("%s: the attack left %d damaged rows and %d holes", n.ID, st.Damaged, st.Missing)
 			}
 		}
@@ -97,7 +97,7 @@ func combine(c *core.Cluster, n *core.Node, h *core.Hand, shards map[int][]byte)
 	path := core.Path(h.NS.String(), "PASSWORD")
 	var v meta.Version
 	n.View(func(tx store.Txn) (err error) {
-		v, _, err = meta.LookupVersion(tx, n.Rep.PartitionOf(path.NS), path, 1)
+		v, _, err = meta.LookupVersion(tx, n.Rep.Partitions.PartitionOf(path.NS), path, 1)
 		return err
 	})
 	b := shard.Binding{ClusterID: c.Config().ClusterID, Path: path, Set: h.Set(0)}

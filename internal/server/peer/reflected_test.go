@@ -12,8 +12,8 @@ func TestAReflectedProofCountsForNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		a, b, binding := c.Nodes[0], c.Nodes[4], make([]byte, 32)
-		c.Must(a.Rep.Identity().Admit(b.ID, binding, b.Rep.Identity().Hello(binding).Stores))
-		if err := a.Rep.Identity().Admit(b.ID, binding, append(b.Rep.Identity().Hello(binding).Stores, a.Rep.Identity().Hello(binding).Stores...)); err == nil {
+		c.Must(a.Rep.Identity.Admit(b.ID, binding, b.Rep.Identity.Hello(binding).Stores))
+		if err := a.Rep.Identity.Admit(b.ID, binding, append(b.Rep.Identity.Hello(binding).Stores, a.Rep.Identity.Hello(binding).Stores...)); err == nil {
 			t.Error("n1 believes that n5 has proved the store of n1")
 		}
 	})

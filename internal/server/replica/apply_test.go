@@ -66,10 +66,10 @@ func TestMoreRecordsThanOneTransaction(t *testing.T) {
 		n.Store = s
 		n.Start()
 		c.Eventually(time.Minute, func() error {
-			if err := n.Rep.Err(); err != nil {
+			if err := n.Rep.Lifecycle.Err(); err != nil {
 				return err
 			}
-			return n.Rep.Health().Check(health.DelaysStart)
+			return n.Rep.Health.Check(health.DelaysStart)
 		})
 		n.Applied(0, off)
 		if s.full.Load() == 0 {
@@ -99,7 +99,7 @@ func TestPauseWhileApplying(t *testing.T) {
 		if time.Since(began) < 45*time.Second {
 			t.Error("it was not stopped: this shows nothing")
 		}
-		if err := errors.Join(n.Rep.Err(), n.Rep.Health().Refusal(health.StopsApplying)); err != nil || h.Status(0).State != meta.TxCommitted {
+		if err := errors.Join(n.Rep.Lifecycle.Err(), n.Rep.Health.Refusal(health.StopsApplying)); err != nil || h.Status(0).State != meta.TxCommitted {
 			t.Errorf("%v, %v", err, h.Status(0).State)
 		}
 		quiet(t, n, 1, 0)
@@ -114,24 +114,24 @@ func TestFullDiskWhileApplying(t *testing.T) {
 		st := hook(n)
 		c.Settled(time.Minute)
 		st.full.Store(true)
-		before := n.Rep.Applied(0)
+		before := n.Rep.Partitions.Applied(0)
 		h := c.Begin("app", create("K", "v"))
 		h.Stage(1, 2, 3, 4)
 		off := h.Commit()
 		c.Nodes[1].Applied(0, off)
 		time.Sleep(5 * time.Minute)
-		if err := n.Rep.Err(); err != nil || n.Rep.Applied(0) != before {
-			t.Fatalf("after five minutes: %v, applied %d", err, n.Rep.Applied(0)-before)
+		if err := n.Rep.Lifecycle.Err(); err != nil || n.Rep.Partitions.Applied(0) != before {
+			t.Fatalf("after five minutes: %v, applied %d", err, n.Rep.Partitions.Applied(0)-before)
 		}
-		if err := n.Rep.Health().Refusal(health.StopsApplying); dsv.CodeOf(err) != dsv.CodeDiskFull {
+		if err := n.Rep.Health.Refusal(health.StopsApplying); dsv.CodeOf(err) != dsv.CodeDiskFull {
 			t.Errorf("the node says %v", err)
 		}
-		if late := c.Nodes[1].Rep.Applied(0) - off; late > 5 {
+		if late := c.Nodes[1].Rep.Partitions.Applied(0) - off; late > 5 {
 			t.Errorf("%d records in five minutes without writes", late)
 		}
 		st.full.Store(false)
 		n.Applied(0, off)
-		if err := n.Rep.Health().Refusal(health.StopsApplying); err != nil || h.Status(0).State != meta.TxCommitted {
+		if err := n.Rep.Health.Refusal(health.StopsApplying); err != nil || h.Status(0).State != meta.TxCommitted {
 			t.Errorf("with room again: %v, %v", err, h.Status(0).State)
 		}
 	})
@@ -144,20 +144,20 @@ func TestWaitersEnd(t *testing.T) {
 		rep := c.Nodes[0].Rep
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		if err := rep.WaitApplied(ctx, dsv.Position{Offset: 1 << 40}); err == nil {
+		if err := rep.Partitions.WaitApplied(ctx, dsv.Position{Offset: 1 << 40}); err == nil {
 			t.Error("a position that is not there was applied")
 		}
 		done := make(chan error, 3)
-		go func() { done <- rep.WaitApplied(context.Background(), dsv.Position{Offset: 1 << 40}) }()
+		go func() { done <- rep.Partitions.WaitApplied(context.Background(), dsv.Position{Offset: 1 << 40}) }()
 		go func() {
-			_, err := rep.Barrier(context.Background(), 0)
+			_, err := rep.Appender.Barrier(context.Background(), 0)
 			for err == nil {
 				time.Sleep(time.Millisecond) // else the bubble's clock stands
-				_, err = rep.Barrier(context.Background(), 0)
+				_, err = rep.Appender.Barrier(context.Background(), 0)
 			}
 			done <- err
 		}()
-		events, stop := rep.Follow(dsv.TxID{})
+		events, stop := rep.Notifier.Follow(dsv.TxID{})
 		defer stop()
 		time.Sleep(time.Second)
 		c.Nodes[0].Stop()
@@ -169,7 +169,7 @@ func TestWaitersEnd(t *testing.T) {
 				t.Errorf("%v is of kind %d: it must be a 503", err, k)
 			}
 		}
-		<-rep.Stopped() // which coordinators wait for beside their events
+		<-rep.Lifecycle.Stopped() // which coordinators wait for beside their events
 		if len(events) > 0 {
 			t.Error("an event of a stopped replica")
 		}

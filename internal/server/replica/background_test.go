@@ -54,7 +54,7 @@ func TestCheckpointsOfManyPartitionsAtOnce(t *testing.T) {
 	slow.Store(true)
 	n := c.Nodes[0]
 	for p := range dsv.Partition(partitions) {
-		c.Must(n.Rep.Append(p, n.Mark(p, -1), nil))
+		c.Must(n.Rep.Appender.Append(p, n.Mark(p, -1), nil))
 	}
 	for p, end := dsv.Partition(0), time.Now().Add(30*time.Second); p < partitions; time.Sleep(10 * time.Millisecond) {
 		n.View(func(tx store.Txn) error {
@@ -90,8 +90,8 @@ func TestAStoppedPartitionDoesNotStopTheAudit(t *testing.T) {
 		time.Sleep(time.Minute)
 		n.Start()
 		time.Sleep(2 * time.Minute)
-		if !n.Rep.StopOf(0).Stopped() || n.Rep.Stats().Shards != 1 {
-			t.Errorf("partition 0 has stopped: %q; %d shards", n.Rep.StopOf(0).Detail, n.Rep.Stats().Shards)
+		if !n.Rep.Partitions.StopOf(0).Stopped() || n.Rep.Inspector.Stats().Shards != 1 {
+			t.Errorf("partition 0 has stopped: %q; %d shards", n.Rep.Partitions.StopOf(0).Detail, n.Rep.Inspector.Stats().Shards)
 		}
 	})
 }

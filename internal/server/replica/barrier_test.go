@@ -21,7 +21,7 @@ import (
 func TestBarrierInAnotherTopic(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		faults.SwallowProduce(c.Broker, 0)
-		if pos, err := c.Nodes[0].Rep.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogSilent) {
+		if pos, err := c.Nodes[0].Rep.Appender.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogSilent) {
 			t.Errorf("%v, %v", pos, err)
 		}
 	})
@@ -33,7 +33,7 @@ func TestBarrierIsNeverTheOneUnderWay(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		c.DelayLog(0, 20*time.Millisecond)
-		before := n.Rep.Applied(0)
+		before := n.Rep.Partitions.Applied(0)
 		type got struct {
 			pos  dsv.Position
 			past int64 // the newest offset that was in the log when it asked
@@ -44,11 +44,11 @@ func TestBarrierIsNeverTheOneUnderWay(t *testing.T) {
 		ask := func() {
 			past := c.Tick(0) // the raw log has no delay
 			wg.Go(func() {
-				pos, err := n.Rep.Barrier(context.Background(), 0)
+				pos, err := n.Rep.Appender.Barrier(context.Background(), 0)
 				if err != nil {
 					t.Error(err)
 				}
-				if at := n.Rep.Applied(0); at < pos.Offset {
+				if at := n.Rep.Partitions.Applied(0); at < pos.Offset {
 					t.Errorf("applied %d behind the barrier %d", at, pos.Offset)
 				}
 				mu.Lock()
@@ -71,8 +71,8 @@ func TestBarrierIsNeverTheOneUnderWay(t *testing.T) {
 		if len(distinct) < 2 || len(distinct) > 20 {
 			t.Errorf("%d barriers for %d callers", len(distinct), len(all))
 		}
-		if n.Rep.Applied(0)-before != int64(60+len(distinct)) {
-			t.Errorf("%d records", n.Rep.Applied(0)-before)
+		if n.Rep.Partitions.Applied(0)-before != int64(60+len(distinct)) {
+			t.Errorf("%d records", n.Rep.Partitions.Applied(0)-before)
 		}
 	})
 }
@@ -86,7 +86,7 @@ func TestBarrierOnASilentLog(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 3 {
 			wg.Go(func() {
-				if _, err := n.Rep.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogSilent) {
+				if _, err := n.Rep.Appender.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogSilent) {
 					t.Errorf("%v, want %v", err, replica.ErrLogSilent)
 				}
 			})
@@ -97,18 +97,18 @@ func TestBarrierOnASilentLog(t *testing.T) {
 			t.Errorf("it took %v", d)
 		}
 		began = time.Now()
-		if _, err := n.Rep.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogSilent) || time.Since(began) > 100*time.Millisecond {
+		if _, err := n.Rep.Appender.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogSilent) || time.Since(began) > 100*time.Millisecond {
 			t.Errorf("on a log known to be silent: %v after %v", err, time.Since(began))
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
 		defer cancel()
-		if _, err := c.Nodes[1].Rep.Barrier(ctx, 0); err != nil {
+		if _, err := c.Nodes[1].Rep.Appender.Barrier(ctx, 0); err != nil {
 			t.Errorf("a node that is not cut: %v", err)
 		}
 		c.HealLog(0)
 		c.Eventually(10*time.Second, func() error {
 			past := c.Tick(0)
-			pos, err := n.Rep.Barrier(context.Background(), 0)
+			pos, err := n.Rep.Appender.Barrier(context.Background(), 0)
 			if err == nil && pos.Offset <= past {
 				t.Fatalf("a barrier at %d when the log ended at %d", pos.Offset, past)
 			}
@@ -124,7 +124,7 @@ func TestSettingsRevision(t *testing.T) {
 		n := c.Nodes[0]
 		token, id := c.Grant("reader", auth.Read, "app")
 		n.Applied(commitlog.Control, 3)
-		rev := n.Rep.Tokens().Revision()
+		rev := n.Rep.Partitions.Tokens().Revision()
 		if rev != 4 {
 			t.Errorf("revision %d after the settings at 1 to 3", rev)
 		}
@@ -139,12 +139,12 @@ func TestSettingsRevision(t *testing.T) {
 		}
 		last := c.Tick(commitlog.Control)
 		n.Applied(commitlog.Control, last)
-		if got := n.Rep.Tokens().Revision(); got != rev {
+		if got := n.Rep.Partitions.Tokens().Revision(); got != rev {
 			t.Errorf("revision %d after records that change nothing", got)
 		}
 		c.RevokeToken(id)
-		c.Must(n.Rep.WaitApplied(context.Background(), dsv.Position{Partition: commitlog.Control, Offset: last + 1}))
-		if got := n.Rep.Tokens().Revision(); got != uint64(last)+2 {
+		c.Must(n.Rep.Partitions.WaitApplied(context.Background(), dsv.Position{Partition: commitlog.Control, Offset: last + 1}))
+		if got := n.Rep.Partitions.Tokens().Revision(); got != uint64(last)+2 {
 			t.Errorf("revision %d, want %d", got, last+2)
 		}
 		if _, err := n.Gateway.Auth.Authenticate(context.Background(), token); dsv.KindOf(err) != dsv.KindUnauthenticated {
@@ -152,7 +152,7 @@ func TestSettingsRevision(t *testing.T) {
 		}
 		n.Stop()
 		n.Start()
-		if got := n.Rep.Tokens().Revision(); got != uint64(last)+2 {
+		if got := n.Rep.Partitions.Tokens().Revision(); got != uint64(last)+2 {
 			t.Errorf("revision %d after a restart, want %d", got, last+2)
 		}
 	})
@@ -165,7 +165,7 @@ func TestPutSettingOutcome(t *testing.T) {
 		put := func(ctx context.Context) error {
 			s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"read"}})
 			c.Must(err)
-			_, _, err = n.Rep.PutSetting(ctx, c.Signed(s).GetSetting())
+			_, _, err = n.Rep.Settings.PutSetting(ctx, c.Signed(s).GetSetting())
 			return err
 		}
 		c.Must(put(context.Background()))
@@ -195,13 +195,13 @@ func TestFirstStageAfterAnAbsence(t *testing.T) {
 		c.DelayLog(4, 10*time.Millisecond)
 		n.Start()
 		h := c.Begin("app", create("K", "v"))
-		if h.Tx.T0 <= n.Rep.EstimateE(0)+10*seconds {
+		if h.Tx.T0 <= n.Rep.Partitions.EstimateE(0)+10*seconds {
 			t.Error("the node has read the log already: this shows nothing")
 		}
 		if err := h.TryStage(4); err != nil {
 			t.Error(err)
 		}
-		far := c.BeginAt("app", c.Nodes[0].Rep.EstimateE(0)+200*seconds, create("K", "v"))
+		far := c.BeginAt("app", c.Nodes[0].Rep.Partitions.EstimateE(0)+200*seconds, create("K", "v"))
 		began := time.Now()
 		if err := far.TryStage(4); !errors.Is(err, replica.ErrTooEarly) || time.Since(began) > time.Second {
 			t.Errorf("%v after %v", err, time.Since(began))

@@ -48,7 +48,7 @@ func TestCacheOfASilentStoreRefusesCallers(t *testing.T) {
 			s.silence.Store(int64(seconds * time.Second))
 			_, err := n.Gateway.Auth.Authenticate(t.Context(), c.Token)
 			refuses := dsv.KindOf(err) == dsv.KindUnavailable
-			if refuses != (seconds == 10) || refuses != n.Rep.Health().Has(health.FailsReadiness) {
+			if refuses != (seconds == 10) || refuses != n.Rep.Health.Has(health.FailsReadiness) {
 				t.Errorf("after %d s: %v", seconds, err)
 			}
 		}
@@ -59,10 +59,10 @@ func TestCacheDriftIsAFinding(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		_, err := n.Gateway.Access.VerifyStore(t.Context(), n.Session(), 0)
-		c.Must(errors.Join(err, n.Rep.Health().Check(health.CacheDrift)))
+		c.Must(errors.Join(err, n.Rep.Health.Check(health.CacheDrift)))
 
 		place := func() meta.Place {
-			at, err := replica.Read(n.Rep, func(tx store.Txn) (meta.Place, error) { return state.Place(tx, commitlog.Control) })
+			at, err := replica.Read(n.Rep.Database, func(tx store.Txn) (meta.Place, error) { return state.Place(tx, commitlog.Control) })
 			c.Must(err)
 			return at
 		}
@@ -76,7 +76,7 @@ func TestCacheDriftIsAFinding(t *testing.T) {
 		}
 
 		report, err := n.Gateway.Access.VerifyStore(t.Context(), n.Session(), 0)
-		if report.Differences != 2 || !n.Rep.Health().Has(health.CacheDrift) {
+		if report.Differences != 2 || !n.Rep.Health.Has(health.CacheDrift) {
 			t.Errorf("%+v, %v", report, err)
 		}
 		page, err := n.Gateway.Access.ListTokens(t.Context(), n.Session(), dsv.TokenQuery{Where: []string{"verb=admin", "prefix=/"}})
@@ -94,9 +94,9 @@ func TestCacheStopsANodeWithDamagedSettings(t *testing.T) {
 		if _, err := n.Gateway.Access.VerifyStore(t.Context(), n.Session(), 0); dsv.KindOf(err) != dsv.KindConflict {
 			t.Fatal(err)
 		}
-		<-n.Rep.Failed()
-		if !errors.Is(n.Rep.Err(), state.ErrDamaged) || !n.Rep.Tokens().Has(c.Admin.ID) {
-			t.Errorf("it stops with %v, and has %v", n.Rep.Err(), inspect.TokenIDs(n.Rep.Tokens()))
+		<-n.Rep.Lifecycle.Failed()
+		if !errors.Is(n.Rep.Lifecycle.Err(), state.ErrDamaged) || !n.Rep.Partitions.Tokens().Has(c.Admin.ID) {
+			t.Errorf("it stops with %v, and has %v", n.Rep.Lifecycle.Err(), inspect.TokenIDs(n.Rep.Partitions.Tokens()))
 		}
 		n.Stop()
 		n.Store = s.Store

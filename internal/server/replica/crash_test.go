@@ -60,8 +60,8 @@ func TestCrashAfterEachCommit(t *testing.T) {
 				c.Begin("app", create(fmt.Sprintf("K%d_%d", commits, i), "v")).Stage(0, 1, 2, 3).Commit()
 				time.Sleep(time.Second) // so that each is applied alone
 			}
-			if !errors.Is(n.Rep.Err(), store.ErrFailed) {
-				t.Fatalf("the node went on after %d commits: %v", commits, n.Rep.Err())
+			if !errors.Is(n.Rep.Lifecycle.Err(), store.ErrFailed) {
+				t.Fatalf("the node went on after %d commits: %v", commits, n.Rep.Lifecycle.Err())
 			}
 			n.Crash()
 			s.left.Store(plenty)
@@ -73,7 +73,7 @@ func TestCrashAfterEachCommit(t *testing.T) {
 		end := c.Tick(0)
 		n.Applied(0, end)
 		c.Nodes[0].Applied(0, end)
-		if own, other := n.Rep.Head(0), c.Nodes[0].Rep.Head(0); own != other {
+		if own, other := n.Rep.Partitions.Head(0), c.Nodes[0].Rep.Partitions.Head(0); own != other {
 			t.Errorf("it has the state %+v, and another node %+v", own, other)
 		}
 	})

@@ -28,7 +28,7 @@ func TestDestroyInSteps(t *testing.T) {
 			batch(core.Op{Kind: metapb.OpKind_PUT, Value: "v"})
 		}
 		n.Applied(0, batch(destroy))
-		if got := n.Rep.Stats().Shards; got != 5*256-1000 {
+		if got := n.Rep.Inspector.Stats().Shards; got != 5*256-1000 {
 			t.Errorf("%d shards are left by the record", got)
 		}
 		n.Applied(0, batch(core.Op{Kind: metapb.OpKind_PUT, Value: "new"}))

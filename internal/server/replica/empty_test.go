@@ -23,7 +23,7 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		n.Applied(0, c.Begin("app", create("K", "v")).All())
-		before := n.Rep.Identity().ID()
+		before := n.Rep.Identity.ID()
 		filled := []dsv.NodeID{"n4", "n5"}
 		config := func() replica.Config {
 			rc := n.Config()
@@ -33,10 +33,10 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 		waits := func(what string) {
 			t.Helper()
 			time.Sleep(time.Minute)
-			if err := n.Rep.Health().Check(health.DelaysStart); !n.Rep.Health().Has(health.EmptyDisk) || err == nil || !strings.Contains(err.Error(), "is it mounted?") || !n.Rep.Health().Has(health.PreventsServing) {
+			if err := n.Rep.Health.Check(health.DelaysStart); !n.Rep.Health.Has(health.EmptyDisk) || err == nil || !strings.Contains(err.Error(), "is it mounted?") || !n.Rep.Health.Has(health.PreventsServing) {
 				t.Errorf("%s: %v", what, err)
 			}
-			if !c.Nodes[1].Rep.CurrentStore(0, n.ID, before) {
+			if !c.Nodes[1].Rep.Partitions.CurrentStore(0, n.ID, before) {
 				t.Errorf("%s: another store is in force", what)
 			}
 		}
@@ -53,7 +53,7 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 		c.Must(n.Open(config()))
 		n.Ready() // this directory was in force
 
-		before = n.Rep.Identity().ID()
+		before = n.Rep.Identity.ID()
 		n.Wipe()
 		c.Must(n.Open(config()))
 		waits("alone")
@@ -64,7 +64,7 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 		next.MemberKeys[0] = public
 		c.Enforce(next, 0, commitlog.Control)
 		c.Eventually(time.Minute, func() error {
-			if n.Rep.Err() == nil {
+			if n.Rep.Lifecycle.Err() == nil {
 				return errors.New("it goes on with its old key")
 			}
 			return nil

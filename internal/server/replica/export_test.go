@@ -12,7 +12,7 @@ import (
 
 // JoinAgain does what the joiner does for a partition where this store is not the current one.
 func (r *Replica) JoinAgain(p dsv.Partition) {
-	r.joiner.join(r.part(p), r.StoreOf(p, r.Node()))
+	r.joiner.join(r.Partitions.part(p), r.Partitions.StoreOf(p, r.Member.Node))
 }
 
 // Scrub runs the scrub that comes once a week.
@@ -20,7 +20,7 @@ func (r *Replica) Scrub(ctx context.Context) bool { return r.scrubber.scrub(ctx,
 
 // AwaitScrub returns when the scrub after an unclean close has ended. It needs simulated time.
 func (r *Replica) AwaitScrub() {
-	for !r.shards.checked.Load() {
+	for !r.Shards.checked.Load() {
 		time.Sleep(time.Millisecond)
 	}
 }

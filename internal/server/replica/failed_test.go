@@ -61,16 +61,16 @@ func TestFailedDiskIsNeverAcknowledged(t *testing.T) {
 		s.broken.Store(true)
 		h := c.Begin("app", create("K", "v"))
 		for range 3 {
-			if _, err := n.Rep.Shards().Stage(t.Context(), h.StageRequest(0)); !errors.Is(err, store.ErrFailed) {
+			if _, err := n.Rep.Shards.Stage(t.Context(), h.StageRequest(0)); !errors.Is(err, store.ErrFailed) {
 				t.Errorf("staged on a disk that failed: %v", err)
 			}
 		}
-		if err := n.Rep.View(func(store.Txn) error { return store.ErrFailed }); dsv.KindOf(err) != dsv.KindUnavailable {
+		if err := n.Rep.Database.View(func(store.Txn) error { return store.ErrFailed }); dsv.KindOf(err) != dsv.KindUnavailable {
 			t.Errorf("a client asks no other node after: %v", err)
 		}
-		<-n.Rep.Failed()
-		if !errors.Is(n.Rep.Err(), syscall.EIO) {
-			t.Errorf("it stopped because of: %v", n.Rep.Err())
+		<-n.Rep.Lifecycle.Failed()
+		if !errors.Is(n.Rep.Lifecycle.Err(), syscall.EIO) {
+			t.Errorf("it stopped because of: %v", n.Rep.Lifecycle.Err())
 		}
 	})
 }
@@ -81,10 +81,10 @@ func TestADiskFailsAfterASetting(t *testing.T) {
 		var before atomic.Uint64
 		n := c.Nodes[0]
 		n.Stop()
-		n.Store = &dying{Store: n.Store, gone: func() bool { return before.Load() > 0 && n.Rep.Tokens().Revision() > before.Load() }}
+		n.Store = &dying{Store: n.Store, gone: func() bool { return before.Load() > 0 && n.Rep.Partitions.Tokens().Revision() > before.Load() }}
 		n.Start()
 		n.Ready()
-		before.Store(n.Rep.Tokens().Revision())
+		before.Store(n.Rep.Partitions.Tokens().Revision())
 		_, err := n.Gateway.Access.PutSetting(t.Context(), auth.ToSend(c.Signed(auth.Revocation(auth.NewToken().ID)).GetSetting()))
 		if dsv.KindOf(err) != dsv.KindUnknownOutcome {
 			t.Error(err)
@@ -103,12 +103,12 @@ func TestADiskThatHangsAlone(t *testing.T) {
 		c.Must(n.Open(rc))
 		n.Ready()
 		hangs.Store(true)
-		if _, err := n.Rep.Shards().Stage(t.Context(), c.Begin("app", create("K", "v")).StageRequest(0)); err == nil || !n.Rep.Health().Has(health.StallsWrites) {
+		if _, err := n.Rep.Shards.Stage(t.Context(), c.Begin("app", create("K", "v")).StageRequest(0)); err == nil || !n.Rep.Health.Has(health.StallsWrites) {
 			t.Errorf("it takes writes: %v", err)
 		}
 		for i, step := range []struct{ stalled, alone bool }{{false, false}, {true, false}, {false, true}} {
 			said := &wire.Info{Stalled: step.stalled}
-			if n.Tell(said, said, said, said); n.Rep.Health().Has(health.DiskHangsAlone) != step.alone {
+			if n.Tell(said, said, said, said); n.Rep.Health.Has(health.DiskHangsAlone) != step.alone {
 				t.Errorf("step %d: it hangs alone: %v", i, !step.alone)
 			}
 		}

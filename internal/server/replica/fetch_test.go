@@ -15,7 +15,7 @@ func TestFetchNamesOnlyWhatTheAskerNeeds(t *testing.T) {
 		last := c.Begin("app", create("OTHER", "v")).All()
 		n.Applied(0, last)
 		for next := range last + 3 {
-			a, err := n.Rep.Shards().Fetch(t.Context(), replica.FetchRequest{Path: core.Path("app", "K"), Next: next})
+			a, err := n.Rep.Shards.Fetch(t.Context(), replica.FetchRequest{Path: core.Path("app", "K"), Next: next})
 			c.Must(err)
 			if a.Decided < changed || a.Decided > max(changed, next-1) {
 				t.Errorf("an asker before %d is told %d; the secret changed at %d", next, a.Decided, changed)

@@ -34,7 +34,7 @@ func TestLateFill(t *testing.T) {
 		bad := h1.StageRequest(4) // the right share set and rank, another content
 		bad.Shards[0] = append([]byte(nil), bad.Shards[0]...)
 		bad.Shards[0][len(bad.Shards[0])-1] ^= 1
-		if _, err := n.Rep.Shards().Stage(context.Background(), bad); err == nil {
+		if _, err := n.Rep.Shards.Stage(context.Background(), bad); err == nil {
 			t.Error("a shard that does not fit its digest was taken")
 		}
 		quiet(t, n, 0, 3)
@@ -63,7 +63,7 @@ func TestLateFillHealsDamage(t *testing.T) {
 		h := c.Begin("app", create("K", "v"))
 		n.Applied(0, h.All())
 		spoil(c, n, h.Set(0))
-		c.Must(n.Rep.Shards().NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "K"), Version: 1}))
+		c.Must(n.Rep.Shards.NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "K"), Version: 1}))
 		quiet(t, n, 1, 1)
 		h.Stage(0)
 		quiet(t, n, 1, 0)

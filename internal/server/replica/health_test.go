@@ -34,29 +34,29 @@ func symptoms(n *core.Node) string {
 		}
 	}
 	r := n.Rep
-	refusal("authenticate", r.Health().CanAuthenticate())
-	refusal("read0", r.Health().CanRead(0))
-	refusal("read1", r.Health().CanRead(1))
-	refusal("write0", r.Health().CanWrite(0))
-	refusal("write1", r.Health().CanWrite(1))
-	refusal("apply", r.Health().Refusal(health.StopsApplying))
-	refusal("room", r.Health().Refusal(health.StopsApplying, health.DiskLow))
-	flag("not-serving", r.Health().Has(health.PreventsServing))
-	flag("not-started", r.Health().Has(health.DelaysStart))
-	flag("stalled", r.Health().Has(health.StallsWrites))
-	flag("log-damaged", r.Health().Has(health.LogDamaged))
-	flag("left-behind", r.Health().Has(health.LeftBehind))
-	flag("hangs-alone", r.Health().Has(health.DiskHangsAlone))
-	flag("empty-disk", r.Health().Has(health.EmptyDisk))
-	flag("tokens-unread", r.Health().Has(health.TokensUnread))
-	flag("log-lost", r.Health().Has(health.LogLost))
-	flag("log-closed", r.Health().Has(health.LogClosed))
-	flag("log-truncated", r.Health().Has(health.LogTruncated))
-	flag("filling", r.Shards().Filling())
-	flag("not-whole", !r.Whole())
-	flag("stopped0", r.StopOf(0).Stopped())
-	flag("records-lost0", r.StopOf(0).Reason == state.RecordsLost)
-	flag("outvoted0", r.StopOf(0).Reason == state.Outvoted)
+	refusal("authenticate", r.Health.CanAuthenticate())
+	refusal("read0", r.Health.CanRead(0))
+	refusal("read1", r.Health.CanRead(1))
+	refusal("write0", r.Health.CanWrite(0))
+	refusal("write1", r.Health.CanWrite(1))
+	refusal("apply", r.Health.Refusal(health.StopsApplying))
+	refusal("room", r.Health.Refusal(health.StopsApplying, health.DiskLow))
+	flag("not-serving", r.Health.Has(health.PreventsServing))
+	flag("not-started", r.Health.Has(health.DelaysStart))
+	flag("stalled", r.Health.Has(health.StallsWrites))
+	flag("log-damaged", r.Health.Has(health.LogDamaged))
+	flag("left-behind", r.Health.Has(health.LeftBehind))
+	flag("hangs-alone", r.Health.Has(health.DiskHangsAlone))
+	flag("empty-disk", r.Health.Has(health.EmptyDisk))
+	flag("tokens-unread", r.Health.Has(health.TokensUnread))
+	flag("log-lost", r.Health.Has(health.LogLost))
+	flag("log-closed", r.Health.Has(health.LogClosed))
+	flag("log-truncated", r.Health.Has(health.LogTruncated))
+	flag("filling", r.Shards.Filling())
+	flag("not-whole", !r.Freshness.Whole())
+	flag("stopped0", r.Partitions.StopOf(0).Stopped())
+	flag("records-lost0", r.Partitions.StopOf(0).Reason == state.RecordsLost)
+	flag("outvoted0", r.Partitions.StopOf(0).Reason == state.Outvoted)
 	return strings.Join(list, " ")
 }
 
@@ -187,7 +187,7 @@ func TestHealthTruthTable(t *testing.T) {
 		{
 			name: "others have another state",
 			enter: func(_ *core.Cluster, n *core.Node) {
-				at := n.Rep.Sync().Positions()
+				at := n.Rep.Sync.Positions()
 				at[0].HeadDigest[0] ^= 1
 				tellAll(n, &wire.Info{Positions: at})
 			},
@@ -196,7 +196,7 @@ func TestHealthTruthTable(t *testing.T) {
 		{
 			name: "others have other settings",
 			enter: func(_ *core.Cluster, n *core.Node) {
-				at := n.Rep.Sync().Positions()
+				at := n.Rep.Sync.Positions()
 				at[len(at)-1].HeadDigest[0] ^= 1
 				tellAll(n, &wire.Info{Positions: at})
 			},
@@ -205,7 +205,7 @@ func TestHealthTruthTable(t *testing.T) {
 		{
 			name: "others have records that the log has lost",
 			enter: func(_ *core.Cluster, n *core.Node) {
-				at := n.Rep.Sync().Positions()
+				at := n.Rep.Sync.Positions()
 				at[0].Lost = true
 				tellAll(n, &wire.Info{Positions: at})
 			},
@@ -221,7 +221,7 @@ func TestHealthTruthTable(t *testing.T) {
 		{
 			name: "others have newer tokens",
 			enter: func(_ *core.Cluster, n *core.Node) {
-				tellAll(n, &wire.Info{Settings: n.Rep.Tokens().Revision() + 1})
+				tellAll(n, &wire.Info{Settings: n.Rep.Partitions.Tokens().Revision() + 1})
 			},
 			want: "authenticate=not_ready stalled not-whole",
 		},
@@ -282,7 +282,7 @@ func TestHealthTruthTable(t *testing.T) {
 func TestOpenGatesAllocateNothing(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		c.Hear(1)
-		gates := c.Nodes[0].Rep.Health()
+		gates := c.Nodes[0].Rep.Health
 		synctest.Wait()
 		allocations := testing.AllocsPerRun(100, func() {
 			err := cmp.Or(gates.CanAuthenticate(), gates.CanRead(0), gates.CanWrite(0), gates.Refusal(health.StopsApplying))

@@ -35,7 +35,7 @@ func TestHelp(t *testing.T) {
 		ask := func(from int, change func(*replica.HelpRequest)) ([]*replica.Part, error) {
 			q := replica.HelpRequest{Stores: map[int]dsv.StoreID{}}
 			for rank := 1; rank <= 3; rank++ {
-				q.Stores[rank] = helper[holders[rank]].Rep.Identity().ID()
+				q.Stores[rank] = helper[holders[rank]].Rep.Identity.ID()
 			}
 			for _, key := range []string{"K", "GONE", "LOST", "NEVER"} {
 				q.Lost = append(q.Lost, state.ShardRef{Path: core.Path("app", key), Version: 1})
@@ -44,7 +44,7 @@ func TestHelp(t *testing.T) {
 			if change != nil {
 				change(&q)
 			}
-			return n.Rep.Shards().Help(context.Background(), holders[from], q)
+			return n.Rep.Shards.Help(context.Background(), holders[from], q)
 		}
 		parts, err := ask(0, nil)
 		if err != nil || len(parts) != 5 {
@@ -64,7 +64,7 @@ func TestHelp(t *testing.T) {
 			"too few helpers":      {0, func(q *replica.HelpRequest) { delete(q.Stores, 3) }},
 			"a store not in force": {0, func(q *replica.HelpRequest) { q.Stores[3] = dsv.StoreID{1} }},
 			"a choice without helper": {0, func(q *replica.HelpRequest) {
-				q.Stores[4] = helper[holders[4]].Rep.Identity().ID()
+				q.Stores[4] = helper[holders[4]].Rep.Identity.ID()
 				delete(q.Stores, 1)
 			}},
 			"no rank": {0, func(q *replica.HelpRequest) { q.Rank = 5 }},
@@ -83,11 +83,11 @@ func TestHelpByShareSet(t *testing.T) {
 		n.Applied(0, h.All())
 		q := replica.HelpRequest{Rank: c.Nodes[4].Rank(h.NS), Stores: map[int]dsv.StoreID{}}
 		for _, m := range c.Nodes[:3] {
-			q.Stores[m.Rank(h.NS)] = m.Rep.Identity().ID()
+			q.Stores[m.Rank(h.NS)] = m.Rep.Identity.ID()
 		}
 		gives := func(key string, set dsv.ShareSet) bool {
 			q.Lost = []state.ShardRef{{Path: core.Path("app", key), Version: 2, Set: set}} // no lookup finds this version
-			parts, err := n.Rep.Shards().Help(t.Context(), c.Nodes[4].ID, q)
+			parts, err := n.Rep.Shards.Help(t.Context(), c.Nodes[4].ID, q)
 			c.Must(err)
 			return len(parts[0].GetPart()) > 0
 		}
@@ -112,15 +112,15 @@ func TestHelpForEachInTurn(t *testing.T) {
 		n.Applied(0, at)
 		holders, own := c.Config().Holders(core.Path("app", "K").NS), n.Rank(core.Path("app", "K").NS)
 		ask := func(rank int) error {
-			q := replica.HelpRequest{Rank: rank, Stores: map[int]dsv.StoreID{own: n.Rep.Identity().ID()}, Lost: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}}}
+			q := replica.HelpRequest{Rank: rank, Stores: map[int]dsv.StoreID{own: n.Rep.Identity.ID()}, Lost: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}}}
 			for _, m := range c.Nodes {
 				if r := m.Rank(core.Path("app", "K").NS); r != rank && len(q.Stores) < 3 {
-					q.Stores[r] = m.Rep.Identity().ID()
+					q.Stores[r] = m.Rep.Identity.ID()
 				}
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
-			_, err := n.Rep.Shards().Help(ctx, holders[rank], q)
+			_, err := n.Rep.Shards.Help(ctx, holders[rank], q)
 			return err
 		}
 		greedy, other := (own+1)%5, (own+2)%5
@@ -152,8 +152,8 @@ func TestHelpWithCopiedMaskKey(t *testing.T) {
 		liar, at := c.Replace(nodes[holders[1]], func(s *proof.Store) { s.Mask = copied })
 		n := nodes[holders[3]]
 		n.Applied(0, at)
-		parts, err := n.Rep.Shards().Help(context.Background(), holders[0], replica.HelpRequest{Lost: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}},
-			Stores: map[int]dsv.StoreID{1: liar.ID, 2: nodes[holders[2]].Rep.Identity().ID(), 3: n.Rep.Identity().ID()}})
+		parts, err := n.Rep.Shards.Help(context.Background(), holders[0], replica.HelpRequest{Lost: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}},
+			Stores: map[int]dsv.StoreID{1: liar.ID, 2: nodes[holders[2]].Rep.Identity.ID(), 3: n.Rep.Identity.ID()}})
 		if err != nil || state.ShardState(parts[0].GetState()) != state.ShardGood {
 			t.Fatalf("%v, %v", parts, err)
 		}

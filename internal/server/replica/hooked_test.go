@@ -122,11 +122,11 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 			return ctx
 		}
 		h := c.Begin("app", create("K", "v"))
-		_, _ = n.Rep.Shards().Stage(leave(), h.StageRequest(0))
-		if s := n.Rep.Stats(); s.Staged != 1 || s.Shards != 1 || s.StagedBytes <= 0 {
+		_, _ = n.Rep.Shards.Stage(leave(), h.StageRequest(0))
+		if s := n.Rep.Inspector.Stats(); s.Staged != 1 || s.Shards != 1 || s.StagedBytes <= 0 {
 			t.Errorf("after a stage: %+v", s)
 		}
-		_ = n.Rep.Shards().Abort(leave(), core.Coordinator, h.Tx)
+		_ = n.Rep.Shards.Abort(leave(), core.Coordinator, h.Tx)
 		c.Settled(time.Minute)
 		quiet(t, n, 0, 0)
 
@@ -134,10 +134,10 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 		h.Stage(1, 2, 3, 4)
 		n.Applied(0, h.Commit())
 		quiet(t, n, 0, 1)
-		_, _ = n.Rep.Shards().Stage(leave(), h.StageRequest(0))
+		_, _ = n.Rep.Shards.Stage(leave(), h.StageRequest(0))
 		quiet(t, n, 1, 0)
 		change(c, n, func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), []byte("x")) })
-		_ = n.Rep.Shards().NoteMissing(leave(), state.ShardRef{Path: core.Path("app", "K"), Version: 1})
+		_ = n.Rep.Shards.NoteMissing(leave(), state.ShardRef{Path: core.Path("app", "K"), Version: 1})
 		quiet(t, n, 1, 1)
 	})
 }
@@ -150,7 +150,7 @@ func TestRevocationIsDurable(t *testing.T) {
 		tokens := func(want int) {
 			t.Helper()
 			c.Eventually(time.Minute, func() error {
-				if n := len(inspect.TokenIDs(c.Nodes[0].Rep.Tokens())); n != want {
+				if n := len(inspect.TokenIDs(c.Nodes[0].Rep.Partitions.Tokens())); n != want {
 					return fmt.Errorf("%d tokens", n)
 				}
 				return nil
@@ -209,10 +209,10 @@ func TestFailedAuditIsMadeAgain(t *testing.T) {
 		n.Start()
 		n.Ready()
 		c.Eventually(time.Minute, func() error {
-			if n.Rep.Whole() {
+			if n.Rep.Freshness.Whole() {
 				t.Fatal("it says that it has all its shards")
 			}
-			if n.Rep.Stats().Missing != 1 {
+			if n.Rep.Inspector.Stats().Missing != 1 {
 				return errors.New("the lost shard is not noticed")
 			}
 			return nil

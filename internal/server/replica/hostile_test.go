@@ -170,7 +170,7 @@ func (r *reader) transaction(kind metapb.OpKind) (p *metapb.Prepare, c *metapb.C
 	if meta.HasShards(kind) {
 		op.Digests, op.PaddedSize = [][]byte{make([]byte, 32), make([]byte, 32), make([]byte, 32)}, 64
 	}
-	p = &metapb.Prepare{Txid: dsv.TxIDOf(0, r.rep.Head(0).E, "n1", preimage).Bytes(), Coordinator: "n1", Namespace: ns.String(), Ops: []*metapb.Op{op},
+	p = &metapb.Prepare{Txid: dsv.TxIDOf(0, r.rep.Partitions.Head(0).E, "n1", preimage).Bytes(), Coordinator: "n1", Namespace: ns.String(), Ops: []*metapb.Op{op},
 		RequestedAtUs: 1, Caller: "c", RequestId: "r", IdempotencyKey: fmt.Sprint("i", r.txs), Epoch: 1}
 	c = &metapb.Commit{Preimage: preimage}
 	var keys []proof.Store // of the holders
@@ -218,8 +218,8 @@ func TestNoTokenSignsItself(t *testing.T) {
 	own := r.founding()
 	founder.Sign(r.conf.ClusterID, own.GetSetting())
 	for i, rec := range []*metapb.Record{r.first, own, r.founding()} {
-		if err := r.record(commitlog.Control, rec); err != nil || r.rep.Tokens().Has(founder.ID) != (i == 2) {
-			t.Errorf("record %d: %v, the token counts: %v", i, err, r.rep.Tokens().Has(founder.ID))
+		if err := r.record(commitlog.Control, rec); err != nil || r.rep.Partitions.Tokens().Has(founder.ID) != (i == 2) {
+			t.Errorf("record %d: %v, the token counts: %v", i, err, r.rep.Partitions.Tokens().Has(founder.ID))
 		}
 	}
 }
@@ -293,7 +293,7 @@ func TestNoRecordStopsTheReplica(t *testing.T) {
 			must(fmt.Sprintf("%T, %s", rec.Body, m.name), r.record(0, rec))
 		}
 	}
-	if st := r.rep.Stats(); int64(st.Partitions[0].Head.Void) == st.Partitions[0].Head.Offset+1 || len(inspect.TokenIDs(r.rep.Tokens())) == 0 {
+	if st := r.rep.Inspector.Stats(); int64(st.Partitions[0].Head.Void) == st.Partitions[0].Head.Offset+1 || len(inspect.TokenIDs(r.rep.Partitions.Tokens())) == 0 {
 		t.Errorf("nothing had an effect: %+v", st)
 	}
 }
@@ -337,8 +337,8 @@ func TestSettingOfAHigherLevel(t *testing.T) {
 		rec := r.founding()
 		rec.Version = version
 		e := entry{Record: commitlog.Record{Partition: commitlog.Control, Offset: 1, AppendTime: 1_700_000_000_000_000}, m: rec}
-		if err := r.rep.applier.applySome(t.Context(), []entry{e}); err != nil || len(inspect.TokenIDs(r.rep.Tokens())) != want {
-			t.Errorf("version %d: %d tokens, %v", version, len(inspect.TokenIDs(r.rep.Tokens())), err)
+		if err := r.rep.applier.applySome(t.Context(), []entry{e}); err != nil || len(inspect.TokenIDs(r.rep.Partitions.Tokens())) != want {
+			t.Errorf("version %d: %d tokens, %v", version, len(inspect.TokenIDs(r.rep.Partitions.Tokens())), err)
 		}
 	}
 }

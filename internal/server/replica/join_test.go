@@ -27,23 +27,23 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 		live.All()
 		h := c.Begin("app", create("K", "v"))
 		h.Stage(0, 1, 2, 3)
-		old := n.Rep.Identity().ID()
+		old := n.Rep.Identity.ID()
 		n.Crash()
 		n.Start()
 		n.Ready()
-		if n.Rep.Identity().ID() == old {
+		if n.Rep.Identity.ID() == old {
 			t.Fatal("an unclean store kept its id")
 		}
 		if a, err := live.Answer(0, 0); err != nil || a.State != state.ShardGood || a.Store == old {
 			t.Errorf("a live shard after it: %+v, %v", a, err)
 		}
 		for _, m := range c.Nodes {
-			m.Applied(0, n.Rep.Applied(0))
-			if m.Rep.CurrentStore(0, n.ID, old) || !m.Rep.CurrentStore(0, n.ID, n.Rep.Identity().ID()) {
+			m.Applied(0, n.Rep.Partitions.Applied(0))
+			if m.Rep.Partitions.CurrentStore(0, n.ID, old) || !m.Rep.Partitions.CurrentStore(0, n.ID, n.Rep.Identity.ID()) {
 				t.Errorf("%s does not know the new store of %s", m.ID, n.ID)
 			}
 		}
-		if at := n.Rep.Head(0).OwnersChangedAt; at != 0 {
+		if at := n.Rep.Partitions.Head(0).OwnersChangedAt; at != 0 {
 			t.Errorf("a crash changed the owners, at %d", at)
 		}
 		off := h.Commit() // 4 acknowledgements, one of them dead
@@ -60,7 +60,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 		n.Stop()
 		n.Start()
 		n.Ready()
-		if id := n.Rep.Identity().ID(); !n.Rep.CurrentStore(0, n.ID, id) {
+		if id := n.Rep.Identity.ID(); !n.Rep.Partitions.CurrentStore(0, n.ID, id) {
 			t.Error("a clean restart took a new id")
 		}
 	})
@@ -76,7 +76,7 @@ func TestCopyOfADirectoryIsANewOwner(t *testing.T) {
 			rc.Home = home
 			c.Must(n.Open(rc))
 			n.Ready()
-			return n.Rep.Head(0).OwnersChangedAt
+			return n.Rep.Partitions.Head(0).OwnersChangedAt
 		}
 		n.Stop()
 		if at := start("a"); at != 0 {
@@ -128,7 +128,7 @@ func TestHelloOfAnEarlierStore(t *testing.T) {
 		n.Wipe()
 		n.Start()
 		time.Sleep(10 * time.Second)
-		if n.Rep.Health().Has(health.DelaysStart) || connected() == nil {
+		if n.Rep.Health.Has(health.DelaysStart) || connected() == nil {
 			t.Error("connected with a store that the other node does not know")
 		}
 		c.HealLog(0)
@@ -189,9 +189,9 @@ func TestEmptyStoreReplays(t *testing.T) {
 		n.Wipe()
 		n.Start()
 		asked := 0
-		for n.Rep.Health().Has(health.DelaysStart) {
+		for n.Rep.Health.Has(health.DelaysStart) {
 			if _, err := d.Answer(0, 0); err == nil {
-				if n.Rep.Health().Has(health.DelaysStart) {
+				if n.Rep.Health.Has(health.DelaysStart) {
 					t.Fatal("it answered before its own JOIN")
 				}
 			} else {
@@ -202,7 +202,7 @@ func TestEmptyStoreReplays(t *testing.T) {
 		if asked == 0 {
 			t.Error("it was never asked in time")
 		}
-		if at := n.Rep.Head(0).OwnersChangedAt; at == 0 {
+		if at := n.Rep.Partitions.Head(0).OwnersChangedAt; at == 0 {
 			t.Error("a lost directory changed no owner")
 		}
 		quiet(t, n, 0, 9)
@@ -214,16 +214,16 @@ func TestEmptyStoreReplays(t *testing.T) {
 func TestReplacedStoreStops(t *testing.T) {
 	bubble(t, core.Options{Partitions: 2}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		id := n.Rep.Identity().ID()
+		id := n.Rep.Identity.ID()
 		h := c.Begin("app", create("K", "v"))
 		n.Applied(h.Tx.Partition, h.All())
 		other, _ := c.Replace(n)
 		select {
-		case <-n.Rep.Failed():
+		case <-n.Rep.Lifecycle.Failed():
 		case <-time.After(10 * time.Second):
 			t.Fatal("it goes on")
 		}
-		if err := n.Rep.Err(); err == nil || !strings.Contains(err.Error(), "replaced") {
+		if err := n.Rep.Lifecycle.Err(); err == nil || !strings.Contains(err.Error(), "replaced") {
 			t.Errorf("%v", err)
 		}
 		if _, err := h.Answer(0, 0); dsv.KindOf(err) != dsv.KindUnavailable {
@@ -232,7 +232,7 @@ func TestReplacedStoreStops(t *testing.T) {
 		if err := c.Begin("app", create("L", "v")).TryStage(0); dsv.KindOf(err) != dsv.KindUnavailable {
 			t.Errorf("stage: %v", err)
 		}
-		if _, err := n.Rep.Barrier(context.Background(), 0); dsv.KindOf(err) != dsv.KindUnavailable {
+		if _, err := n.Rep.Appender.Barrier(context.Background(), 0); dsv.KindOf(err) != dsv.KindUnavailable {
 			t.Errorf("barrier: %v", err)
 		}
 		end := c.Tick(0)
@@ -242,15 +242,15 @@ func TestReplacedStoreStops(t *testing.T) {
 			t.Error("a replaced store joins once more before it stops")
 		}
 		n.Stop()
-		at := c.Nodes[1].Rep.Applied(0)
+		at := c.Nodes[1].Rep.Partitions.Applied(0)
 		n.Start()
 		n.Ready()
-		if now := n.Rep.Identity().ID(); now == id || now == other.ID {
+		if now := n.Rep.Identity.ID(); now == id || now == other.ID {
 			t.Error("it came back under an old id")
 		}
 		n.Rep.AwaitScrub()
 		quiet(t, n, 1, 0)
-		if joins := n.Rep.Applied(0) - at; joins > 2 {
+		if joins := n.Rep.Partitions.Applied(0) - at; joins > 2 {
 			t.Errorf("%d records to come back", joins)
 		}
 	})
@@ -269,14 +269,14 @@ func TestConfigDiffers(t *testing.T) {
 				change(&rc)
 				c.Must(n.Open(rc)) // it learns of it from the log
 				select {
-				case <-n.Rep.Failed():
+				case <-n.Rep.Lifecycle.Failed():
 				case <-time.After(10 * time.Second):
 					t.Fatal("it goes on")
 				}
-				if err := n.Rep.Err(); err == nil || !strings.Contains(err.Error(), "configuration differs from") {
+				if err := n.Rep.Lifecycle.Err(); err == nil || !strings.Contains(err.Error(), "configuration differs from") {
 					t.Errorf("%v", err)
 				}
-				if !n.Rep.Health().Has(health.DelaysStart) {
+				if !n.Rep.Health.Has(health.DelaysStart) {
 					t.Error("it is ready")
 				}
 				n.Stop()
@@ -304,12 +304,12 @@ func TestLagAfterAStart(t *testing.T) {
 		at := c.Tick(0)
 		c.DelayLog(0, 10*time.Millisecond) // else the node may have read the record before Start returns
 		n.Start()
-		if n.Rep.Applied(0) >= at || n.Rep.Lag(0) == 0 {
-			t.Errorf("at the start: %d of %d records, lag %v", n.Rep.Applied(0), at, n.Rep.Lag(0))
+		if n.Rep.Partitions.Applied(0) >= at || n.Rep.Freshness.Lag(0) == 0 {
+			t.Errorf("at the start: %d of %d records, lag %v", n.Rep.Partitions.Applied(0), at, n.Rep.Freshness.Lag(0))
 		}
 		n.Ready()
-		if n.Rep.Applied(0) < at || n.Rep.Lag(0) > 0 {
-			t.Errorf("then: %d of %d records, lag %v", n.Rep.Applied(0), at, n.Rep.Lag(0))
+		if n.Rep.Partitions.Applied(0) < at || n.Rep.Freshness.Lag(0) > 0 {
+			t.Errorf("then: %d of %d records, lag %v", n.Rep.Partitions.Applied(0), at, n.Rep.Freshness.Lag(0))
 		}
 	})
 }
@@ -319,11 +319,11 @@ func TestLagAfterAStart(t *testing.T) {
 func TestOneJoinAtATime(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		r := c.Nodes[0].Rep
-		before := r.Applied(0)
+		before := r.Partitions.Applied(0)
 		r.JoinAgain(0)
 		r.JoinAgain(0)
 		time.Sleep(time.Second)
-		if n := r.Applied(0) - before; n != 1 {
+		if n := r.Partitions.Applied(0) - before; n != 1 {
 			t.Errorf("%d records, not 1", n)
 		}
 	})
@@ -341,8 +341,8 @@ func TestANewKeyThatTheControlTopicLacks(t *testing.T) {
 		rc := n.Config()
 		rc.MemberKey = dsv.SecretOf(key.Seed())
 		c.Must(n.Open(rc))
-		if time.Sleep(10 * time.Second); n.Rep.Err() != nil {
-			t.Error(n.Rep.Err())
+		if time.Sleep(10 * time.Second); n.Rep.Lifecycle.Err() != nil {
+			t.Error(n.Rep.Lifecycle.Err())
 		}
 	})
 }

@@ -64,7 +64,7 @@ func (c *trimming) stored() (n int) {
 // want checks the shards in the store, and those of them that are not merely kept.
 func (c *trimming) want(when string, stored int, counted int64) {
 	c.T.Helper()
-	if got, stats := c.stored(), c.n.Rep.Stats(); got != stored || stats.Shards != counted || stats.Missing != 0 {
+	if got, stats := c.stored(), c.n.Rep.Inspector.Stats(); got != stored || stats.Shards != counted || stats.Missing != 0 {
 		c.T.Errorf("%s: %d shards, %d counted, %d missing; want %d, %d, 0",
 			when, got, stats.Shards, stats.Missing, stored, counted)
 	}
@@ -86,7 +86,7 @@ func (c *trimming) covers(offsets ...int64) (covered []bool) {
 func (c *trimming) served(key string, set dsv.ShareSet) bool {
 	for version := range uint64(8) {
 		q := replica.FetchRequest{Path: core.Path("app", key), Set: set, Version: version}
-		a, err := c.n.Rep.Shards().Fetch(c.T.Context(), q)
+		a, err := c.n.Rep.Shards.Fetch(c.T.Context(), q)
 		c.Must(err)
 		if a.Shard != nil {
 			return true
@@ -113,12 +113,12 @@ func TestTrimmedShardIsKeptOnlyForBackups(t *testing.T) {
 		check("at once")
 
 		stores := map[int]dsv.StoreID{}
-		for _, n := range c.Nodes[:c.n.Rep.Quorum().K] {
-			stores[n.Rank(old.NS)] = n.Rep.Identity().ID()
+		for _, n := range c.Nodes[:c.n.Rep.Member.Quorum.K] {
+			stores[n.Rank(old.NS)] = n.Rep.Identity.ID()
 		}
 		asker, path := c.Nodes[len(c.Nodes)-1], core.Path("app", "K")
 		lost := []state.ShardRef{{Path: path, Version: 1, Set: old.Set(0)}, {Path: path, Version: 2, Set: current.Set(0)}}
-		parts, err := c.n.Rep.Shards().Help(t.Context(), asker.ID,
+		parts, err := c.n.Rep.Shards.Help(t.Context(), asker.ID,
 			replica.HelpRequest{Rank: asker.Rank(old.NS), Stores: stores, Lost: lost})
 		c.Must(err)
 		if len(parts[0].GetPart()) > 0 || len(parts[1].GetPart()) == 0 {
@@ -260,7 +260,7 @@ func TestLoweredLimitIsKeptAndClearedInSteps(t *testing.T) {
 		c.limit = 1
 		batch(put)
 		lastKey := fmt.Sprint("K", keys-1)
-		if c.n.Rep.Stats().Shards == keys || c.served(lastKey, old.Set(keys-1)) {
+		if c.n.Rep.Inspector.Stats().Shards == keys || c.served(lastKey, old.Set(keys-1)) {
 			t.Error("the record has left nothing for later, or a shard is served that waits for its turn")
 		}
 		time.Sleep(2 * time.Second)

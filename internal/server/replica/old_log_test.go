@@ -17,15 +17,15 @@ import (
 func TestANodeOnAnOldLogRefuses(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		rep, later := c.Nodes[0].Rep, &wire.Info{Positions: []*wire.Position{{Offset: dsv.LogPlaces + 7}}}
-		if c.Nodes[0].Tell(later, later); rep.Health().CanAuthenticate() != nil {
-			t.Errorf("on the word of two: %v", rep.Health().CanAuthenticate())
+		if c.Nodes[0].Tell(later, later); rep.Health.CanAuthenticate() != nil {
+			t.Errorf("on the word of two: %v", rep.Health.CanAuthenticate())
 		}
 		c.Nodes[0].Tell(later, later, later)
-		rep.Sync().Observe(nil) // it is cut off again
-		if dsv.CodeOf(rep.Health().CanAuthenticate()) != dsv.CodeLogDiverged {
-			t.Errorf("it goes on: %v", rep.Health().CanAuthenticate())
+		rep.Sync.Observe(nil) // it is cut off again
+		if dsv.CodeOf(rep.Health.CanAuthenticate()) != dsv.CodeLogDiverged {
+			t.Errorf("it goes on: %v", rep.Health.CanAuthenticate())
 		}
-		if _, _, err := rep.PutSetting(t.Context(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeLogDiverged {
+		if _, _, err := rep.Settings.PutSetting(t.Context(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 			t.Errorf("it takes a revocation: %v", err)
 		}
 	})
@@ -41,9 +41,9 @@ func TestANodeOnAClosedLogServesUntilItsTurnHasPassed(t *testing.T) {
 		n.Tell(later, later)
 		time.Sleep(time.Minute)
 		n.Tell(later, later, later)
-		c.Must(n.Rep.Health().CanAuthenticate())
+		c.Must(n.Rep.Health.CanAuthenticate())
 		time.Sleep(10 * time.Second)
-		if err := n.Rep.Health().CanAuthenticate(); dsv.CodeOf(err) != dsv.CodeLogDiverged {
+		if err := n.Rep.Health.CanAuthenticate(); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 			t.Errorf("it goes on: %v", err)
 		}
 	})
@@ -58,10 +58,10 @@ func TestAFullNodeOnAClosedLogBelievesOneOther(t *testing.T) {
 		time.Sleep(time.Second)
 		n.Tell(revoked, revoked)
 		time.Sleep(time.Minute)
-		c.Must(n.Rep.Health().CanAuthenticate())
+		c.Must(n.Rep.Health.CanAuthenticate())
 		disk.Full.Store(true)
 		n.Tell(revoked)
-		if err := n.Rep.Health().CanAuthenticate(); dsv.CodeOf(err) != dsv.CodeDiskFull {
+		if err := n.Rep.Health.CanAuthenticate(); dsv.CodeOf(err) != dsv.CodeDiskFull {
 			t.Errorf("it goes on: %v", err)
 		}
 	})

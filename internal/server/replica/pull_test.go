@@ -35,7 +35,7 @@ func TestABacklogIsPulledAndThenReleased(t *testing.T) {
 		first := c.Tick(0)
 		last := appendJunk(c, 5000, 600)
 		c.Hear(2)
-		if got := cut.Rep.Applied(0); got != last {
+		if got := cut.Rep.Partitions.Applied(0); got != last {
 			t.Fatalf("it has applied %d of %d records", got, last)
 		}
 		c.Hear(1)
@@ -56,10 +56,10 @@ func TestAFloodEvictsOnlyItsOwnPartition(t *testing.T) {
 		quiet, control := c.Tick(1), c.Tick(commitlog.Control)
 		last := appendJunk(c, 33*4, 256<<10)
 		c.Hear(8)
-		if cut.Rep.Applied(1) != quiet || cut.Rep.Applied(commitlog.Control) != control {
+		if cut.Rep.Partitions.Applied(1) != quiet || cut.Rep.Partitions.Applied(commitlog.Control) != control {
 			t.Error("it lacks the records of the other partitions")
 		}
-		if err := cut.Rep.Health().Check(health.LogCutOff); err == nil || !strings.Contains(err.Error(), "no longer have") {
+		if err := cut.Rep.Health.Check(health.LogCutOff); err == nil || !strings.Contains(err.Error(), "no longer have") {
 			t.Errorf("it says: %v", err)
 		}
 		c.HealLog(2)
@@ -98,8 +98,8 @@ func TestAHigherLevelIsPulled(t *testing.T) {
 		appendConfig(c, func(next *meta.Config) { next.Level = meta.Level }, commitlog.Control, 0, 1)
 		last := c.Tick(0)
 		c.Hear(5)
-		if level := cut.Rep.ConfigOf(0).Level; level != meta.Level || cut.Rep.Applied(0) != last {
-			t.Errorf("it has level %d, and %d of %d records", level, cut.Rep.Applied(0), last)
+		if level := cut.Rep.Partitions.ConfigOf(0).Level; level != meta.Level || cut.Rep.Partitions.Applied(0) != last {
+			t.Errorf("it has level %d, and %d of %d records", level, cut.Rep.Partitions.Applied(0), last)
 		}
 	})
 }

@@ -29,7 +29,7 @@ func TestStagedBytesAreBounded(t *testing.T) {
 		if !errors.Is(err, replica.ErrStagedFull) || dsv.KindOf(err) != dsv.KindTooMany || len(hs) < 2 {
 			t.Fatalf("after %d stages: %v, want 429", len(hs), err)
 		}
-		if b := n.Rep.Stats().StagedBytes; b <= 0 || b > 6000 {
+		if b := n.Rep.Inspector.Stats().StagedBytes; b <= 0 || b > 6000 {
 			t.Errorf("%d staged bytes", b)
 		}
 		c.Must(errors.Join(hs[0].Revoke(0), hs[1].Revoke(0)))
@@ -37,7 +37,7 @@ func TestStagedBytesAreBounded(t *testing.T) {
 			t.Errorf("after a revoke: %v", err)
 		}
 		c.Eventually(time.Minute, func() error { // the rest never gets a COMMIT
-			if n.Rep.Stats().Staged != 0 {
+			if n.Rep.Inspector.Stats().Staged != 0 {
 				return errors.New("rows without a COMMIT are still there")
 			}
 			return nil

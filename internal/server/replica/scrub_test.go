@@ -54,7 +54,7 @@ func TestAudit(t *testing.T) {
 		n.Rep.AwaitScrub()
 		reasons := map[string]state.ShardState{}
 		for p := range 3 {
-			holes, _, err := n.Rep.Shards().Missing(dsv.Partition(p), nil, 100)
+			holes, _, err := n.Rep.Shards.Missing(dsv.Partition(p), nil, 100)
 			c.Must(err)
 			for _, h := range holes {
 				reasons[h.Path.NS.String()+h.Path.Key.String()] = h.State
@@ -74,7 +74,7 @@ func TestAudit(t *testing.T) {
 				t.Errorf("a row moved between share sets: %+v, %v", a, err)
 			}
 		}
-		if got := n.Rep.Stats().Missing; got != 16 {
+		if got := n.Rep.Inspector.Stats().Missing; got != 16 {
 			t.Errorf("%d holes counted", got)
 		}
 	})
@@ -162,7 +162,7 @@ func TestAuditBesideUpdates(t *testing.T) {
 			u.Stage(0, 1, 2, 3, 4)
 			go func() {
 				path := core.Path("app", "K"+string(rune('A'+i)))
-				done <- n.Rep.Shards().NoteMissing(context.Background(), state.ShardRef{Path: path, Version: 1})
+				done <- n.Rep.Shards.NoteMissing(context.Background(), state.ShardRef{Path: path, Version: 1})
 			}()
 			n.Applied(0, u.Commit())
 		}
@@ -171,7 +171,7 @@ func TestAuditBesideUpdates(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if got := n.Rep.Stats().Missing; got != keys {
+		if got := n.Rep.Inspector.Stats().Missing; got != keys {
 			t.Errorf("%d holes, want %d", got, keys)
 		}
 	})
@@ -191,8 +191,8 @@ func TestFetchFindsHoles(t *testing.T) {
 			c.Must(err)
 			return tx.Put(shardKey(b.Set(0)), []byte("rubbish"))
 		})
-		c.Must(n.Rep.Shards().NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "GOOD"), Version: 1}))
-		if got := n.Rep.Stats().Missing; got != 0 {
+		c.Must(n.Rep.Shards.NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "GOOD"), Version: 1}))
+		if got := n.Rep.Inspector.Stats().Missing; got != 0 {
 			t.Errorf("%d holes of a good shard", got)
 		}
 		for range 3 {
@@ -203,15 +203,15 @@ func TestFetchFindsHoles(t *testing.T) {
 			}
 		}
 		// What was never this node's is no hole.
-		_, err := n.Rep.Shards().Fetch(context.Background(), replica.FetchRequest{Path: core.Path("app", "A"), Set: c.Begin("app", create("A", "v")).Set(0)})
+		_, err := n.Rep.Shards.Fetch(context.Background(), replica.FetchRequest{Path: core.Path("app", "A"), Set: c.Begin("app", create("A", "v")).Set(0)})
 		c.Must(err)
 		c.Eventually(time.Second, func() error {
-			if st := n.Rep.Stats(); st.Missing != 2 || st.Damaged != 1 {
+			if st := n.Rep.Inspector.Stats(); st.Missing != 2 || st.Damaged != 1 {
 				return errors.New("not two holes, one of them damaged")
 			}
 			return nil
 		})
-		holes, _, _ := n.Rep.Shards().Missing(0, nil, 10)
+		holes, _, _ := n.Rep.Shards.Missing(0, nil, 10)
 		states := map[dsv.ShareSet]state.ShardState{} // holes come in the order of their share sets, which is random here
 		for _, h := range holes {
 			states[h.Set] = h.State
@@ -219,11 +219,11 @@ func TestFetchFindsHoles(t *testing.T) {
 		if len(holes) != 2 || states[a.Set(0)] != state.ShardMissing || states[b.Set(0)] != state.ShardDamaged {
 			t.Errorf("%+v", holes)
 		}
-		page, next, err := n.Rep.Shards().Missing(0, nil, 1)
+		page, next, err := n.Rep.Shards.Missing(0, nil, 1)
 		if err != nil || len(page) != 1 || next == nil {
 			t.Fatalf("a page of one: %v, %v", page, err)
 		}
-		if rest, next, err := n.Rep.Shards().Missing(0, next, 1); err != nil || len(rest) != 1 || next != nil || rest[0].Path == page[0].Path {
+		if rest, next, err := n.Rep.Shards.Missing(0, next, 1); err != nil || len(rest) != 1 || next != nil || rest[0].Path == page[0].Path {
 			t.Errorf("the next page: %v, %v", rest, err)
 		}
 	})
@@ -241,7 +241,7 @@ func TestAskingAgainForAHole(t *testing.T) {
 			_, err2 := tx.Delete(shardKey(other.Set(0)))
 			return errors.Join(err1, err2)
 		})
-		c.Must(n.Rep.Shards().NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "A"), Version: 1}))
+		c.Must(n.Rep.Shards.NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "A"), Version: 1}))
 		busy, err := n.Store.Begin(context.Background(), store.ReadWriteReserve)
 		c.Must(err)
 		for range 300 {
@@ -251,7 +251,7 @@ func TestAskingAgainForAHole(t *testing.T) {
 		_, err = other.Answer(0, 0)
 		c.Must(errors.Join(err, busy.Abort()))
 		time.Sleep(time.Second)
-		if got := n.Rep.Stats().Missing; got != 2 {
+		if got := n.Rep.Inspector.Stats().Missing; got != 2 {
 			t.Errorf("%d holes", got)
 		}
 	})
@@ -273,12 +273,12 @@ func TestDoubtReadsFewRows(t *testing.T) {
 			return err
 		})
 		before := s.scanned.Load()
-		a, err := n.Rep.Shards().Fetch(context.Background(), replica.FetchRequest{Path: core.Path("app", "K"), Set: h.Set(0), Version: 51})
+		a, err := n.Rep.Shards.Fetch(context.Background(), replica.FetchRequest{Path: core.Path("app", "K"), Set: h.Set(0), Version: 51})
 		if err != nil || a.State != state.ShardMissing {
 			t.Fatalf("%+v, %v", a, err)
 		}
 		c.Eventually(time.Second, func() error {
-			if got := n.Rep.Stats().Missing; got != 1 {
+			if got := n.Rep.Inspector.Stats().Missing; got != 1 {
 				return errors.New("no hole")
 			}
 			return nil

@@ -52,10 +52,10 @@ func TestCopiesOfOldTokenRecords(t *testing.T) {
 			step.do()
 			n.Ready()
 			n.Applied(commitlog.Control, last)
-			if _, err := n.Rep.Tokens().Authenticate(caller, time.Now().UnixMicro()); err == nil {
+			if _, err := n.Rep.Partitions.Tokens().Authenticate(caller, time.Now().UnixMicro()); err == nil {
 				t.Errorf("%s: a revoked token counts again", step.name)
 			}
-			if rev := n.Rep.Tokens().Revision(); rev != 5 {
+			if rev := n.Rep.Partitions.Tokens().Revision(); rev != 5 {
 				t.Errorf("%s: revision %d after copies of old records, want 5", step.name, rev)
 			}
 		}
@@ -100,7 +100,7 @@ func TestSettingsNeedAnAdministrator(t *testing.T) {
 			forge(s)
 			at := c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}})
 			n.Applied(commitlog.Control, at)
-			if n.Rep.Tokens().Has(s.Id) {
+			if n.Rep.Partitions.Tokens().Has(s.Id) {
 				t.Errorf("signed by %s: it counts", name)
 			}
 		}
@@ -109,7 +109,7 @@ func TestSettingsNeedAnAdministrator(t *testing.T) {
 		second.Sign(c.Config().ClusterID, s)
 		at := c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}})
 		n.Applied(commitlog.Control, at)
-		if !n.Rep.Tokens().Has(stranger.ID) {
+		if !n.Rep.Partitions.Tokens().Has(stranger.ID) {
 			t.Error("what the second administrator has signed does not count")
 		}
 		n.As(reader) // nothing of this has touched others
@@ -125,7 +125,7 @@ func TestStrangersLearnOfNoToken(t *testing.T) {
 		c.RevokeToken(gone)
 		n, stranger := c.Nodes[0], auth.NewToken()
 		time.Sleep(time.Second)
-		if book := n.Rep.Tokens(); !book.Has(there) || book.Has(gone) {
+		if book := n.Rep.Partitions.Tokens(); !book.Has(there) || book.Has(gone) {
 			t.Fatal("the tokens are not as the log has them")
 		}
 		for _, id := range []string{there, gone, stranger.ID} {
@@ -133,7 +133,7 @@ func TestStrangersLearnOfNoToken(t *testing.T) {
 			c.Must(err)
 			for _, s := range []*metapb.Setting{made, auth.Revocation(id)} {
 				stranger.Sign(c.Config().ClusterID, s)
-				if _, _, err := n.Rep.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
+				if _, _, err := n.Rep.Settings.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
 					t.Errorf("revision %d: %v", s.Revision, err)
 				}
 			}
@@ -148,16 +148,16 @@ func TestOperatorStandsAboveTokens(t *testing.T) {
 		n := c.Nodes[0]
 		c.RevokeToken(c.Admin.ID)
 		n.Applied(commitlog.Control, 3)
-		if _, _, err := n.Rep.PutSetting(context.Background(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeAdministration {
+		if _, _, err := n.Rep.Settings.PutSetting(context.Background(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeAdministration {
 			t.Errorf("signed by who was dismissed: %v", err)
 		}
 		put := func(key ed25519.PrivateKey) bool {
 			tok := auth.NewToken()
 			s, err := auth.Issue(tok, auth.Request{Name: "new", Verbs: auth.Admin.Names(), Prefixes: []string{""}})
 			c.Must(err)
-			auth.SignAs(auth.Operator, key, n.Rep.Config().ID(), s)
+			auth.SignAs(auth.Operator, key, n.Rep.Partitions.Config().ID(), s)
 			n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}))
-			return n.Rep.Tokens().Has(tok.ID)
+			return n.Rep.Partitions.Tokens().Has(tok.ID)
 		}
 		_, stranger, err := ed25519.GenerateKey(nil)
 		c.Must(err)
@@ -203,7 +203,7 @@ func TestSettingsReadFewRows(t *testing.T) {
 		}
 		until := func(known bool) {
 			c.Eventually(time.Minute, func() error {
-				if n.Rep.Tokens().Has(last) != known {
+				if n.Rep.Partitions.Tokens().Has(last) != known {
 					return fmt.Errorf("the last token: known is not %v", known)
 				}
 				return nil
@@ -213,8 +213,8 @@ func TestSettingsReadFewRows(t *testing.T) {
 		before := s.scanned.Load()
 		c.RevokeToken(last)
 		until(false)
-		if rows := s.scanned.Load() - before; rows > 0 || len(inspect.TokenIDs(n.Rep.Tokens())) != 51 {
-			t.Errorf("%d rows scanned; %d tokens are left", rows, len(inspect.TokenIDs(n.Rep.Tokens())))
+		if rows := s.scanned.Load() - before; rows > 0 || len(inspect.TokenIDs(n.Rep.Partitions.Tokens())) != 51 {
+			t.Errorf("%d rows scanned; %d tokens are left", rows, len(inspect.TokenIDs(n.Rep.Partitions.Tokens())))
 		}
 	})
 }
@@ -231,11 +231,11 @@ func TestATokenIsSignedForOneConfig(t *testing.T) {
 		c.Enforce(c.Config(), commitlog.Control, 0)
 		c.Append(commitlog.Control, kept)
 		n.Applied(commitlog.Control, c.Append(commitlog.Control, revocation))
-		if book := n.Rep.Tokens(); book.Has(tok.ID) || book.Has(there) {
+		if book := n.Rep.Partitions.Tokens(); book.Has(tok.ID) || book.Has(there) {
 			t.Errorf("the old token counts: %v; the revoked one: %v", book.Has(tok.ID), book.Has(there))
 		}
 		n.Applied(commitlog.Control, c.Append(commitlog.Control, c.Signed(s)))
-		if !n.Rep.Tokens().Has(tok.ID) {
+		if !n.Rep.Partitions.Tokens().Has(tok.ID) {
 			t.Error("a token that is signed for the CONFIG in force does not count")
 		}
 	})
@@ -249,7 +249,7 @@ func TestUnsignedSettingIsNotRead(t *testing.T) {
 		c.Must(err)
 		s := &metapb.Setting{Type: auth.TokenType, Id: stranger.ID, Revision: 1, Value: value}
 		stranger.Sign(c.Config().ID(), s)
-		if _, _, err := c.Nodes[0].Rep.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
+		if _, _, err := c.Nodes[0].Rep.Settings.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("got %.200v", err)
 		}
 	})
@@ -259,11 +259,11 @@ func TestUnsignedSettingIsNotRead(t *testing.T) {
 func TestANodeOpensWithoutAnyToken(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		for _, id := range append([]string{c.Signer(c.Token).ID}, inspect.TokenIDs(n.Rep.Tokens())...) { // the administrator's own one last
+		for _, id := range append([]string{c.Signer(c.Token).ID}, inspect.TokenIDs(n.Rep.Partitions.Tokens())...) { // the administrator's own one last
 			c.RevokeToken(id)
 		}
 		time.Sleep(time.Second)
-		if left := inspect.TokenIDs(n.Rep.Tokens()); len(left) > 0 {
+		if left := inspect.TokenIDs(n.Rep.Partitions.Tokens()); len(left) > 0 {
 			t.Fatalf("not revoked: %v", left)
 		}
 		for _, stop := range []func(){n.Stop, n.Wipe} {

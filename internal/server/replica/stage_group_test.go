@@ -13,7 +13,7 @@ import (
 // stageGroup reports which of the transactions the first node acknowledges in one group.
 func stageGroup(t *testing.T, c *core.Cluster, hands ...*core.Hand) []bool {
 	requests := lists.Map(hands, func(h *core.Hand) replica.StageRequest { return h.StageRequest(0) })
-	acks, err := c.Nodes[0].Rep.Shards().StageGroup(t.Context(), requests)
+	acks, err := c.Nodes[0].Rep.Shards.StageGroup(t.Context(), requests)
 	c.Must(err)
 	return lists.Map(acks, func(ack *metapb.Ack) bool { return ack != nil })
 }
@@ -43,7 +43,7 @@ func TestGroupDoesNotReplaceAnEarlierStage(t *testing.T) {
 		staged := c.Begin("app", create("A", "v")).Stage(0)
 		staged.Caller = "another"
 		aborted := c.Begin("app", create("B", "v")).Stage(0)
-		c.Must(c.Nodes[0].Rep.Shards().Abort(t.Context(), core.Coordinator, aborted.Tx))
+		c.Must(c.Nodes[0].Rep.Shards.Abort(t.Context(), core.Coordinator, aborted.Tx))
 		got := stageGroup(t, c, staged, aborted, c.Begin("app", create("C", "v")))
 		if want := []bool{false, false, true}; !slices.Equal(got, want) {
 			t.Errorf("acknowledged: %v, want %v", got, want)

@@ -40,7 +40,7 @@ func update(key, value string) core.Op {
 // holes.
 func quiet(t *testing.T, n *core.Node, shards, holes int64) {
 	t.Helper()
-	st := n.Rep.Stats()
+	st := n.Rep.Inspector.Stats()
 	if st.Staged != 0 || st.StagedBytes != 0 || st.Shards != shards || st.Missing != holes {
 		t.Errorf("%s: staged %d (%d bytes), shards %d, holes %d; want none staged, %d shards, %d holes",
 			n.ID, st.Staged, st.StagedBytes, st.Shards, st.Missing, shards, holes)
@@ -51,7 +51,7 @@ func TestStageIsRefused(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6}, func(t *testing.T, c *core.Cluster) {
 		time.Sleep(time.Minute) // so that a T0 can lie long ago
 		c.Nodes[0].Applied(0, c.Tick(0))
-		e := c.Nodes[0].Rep.EstimateE(0)
+		e := c.Nodes[0].Rep.Partitions.EstimateE(0)
 		outsider, holder := -1, -1
 		for i, n := range c.Nodes {
 			if n.Rank(core.Path("app", "K").NS) < 0 {
@@ -75,12 +75,12 @@ func TestStageIsRefused(t *testing.T) {
 
 		h := c.Begin("app", create("K", "v"))
 		h.Tx.Partition = 7
-		_, err := n.Rep.Shards().ReadPrepare(h.Prepare().Bytes)
+		_, err := n.Rep.Shards.ReadPrepare(h.Prepare().Bytes)
 		want("another partition than its namespace's", err, invalid)
 		h = c.Begin("app", create("K", "v"))
 		q := h.StageRequest(holder)
 		q.From = "n2"
-		_, err = n.Rep.Shards().Stage(context.Background(), q)
+		_, err = n.Rep.Shards.Stage(context.Background(), q)
 		want("from another node than its coordinator", err, replica.ErrNotCoordinator)
 		// Who has seen a PREPARE must not take its id for one of his own: the holder would refuse the first.
 		q = h.StageRequest(holder)
@@ -88,7 +88,7 @@ func TestStageIsRefused(t *testing.T) {
 		b, err := proto.Marshal(q.Msg)
 		c.Must(err)
 		q.Prepare = meta.ReadPrepare(b)
-		_, err = n.Rep.Shards().Stage(context.Background(), q)
+		_, err = n.Rep.Shards.Stage(context.Background(), q)
 		want("under the id of another coordinator", err, replica.ErrNotCoordinator)
 		for name, s := range map[string][]byte{
 			"the shard of another rank":      h.Shard(0, (n.Rank(h.NS)+1)%5),
@@ -98,16 +98,16 @@ func TestStageIsRefused(t *testing.T) {
 		} {
 			q = h.StageRequest(holder)
 			q.Shards = [][]byte{s}
-			_, err = n.Rep.Shards().Stage(context.Background(), q)
+			_, err = n.Rep.Shards.Stage(context.Background(), q)
 			want(name, err, invalid)
 		}
 		q.Shards = nil
-		_, err = n.Rep.Shards().Stage(context.Background(), q)
+		_, err = n.Rep.Shards.Stage(context.Background(), q)
 		want("nothing", err, invalid)
 
 		q = c.Begin("app", create("K", "v")).StageRequest(holder)
 		q.Msg.Ops[0].PaddedSize = 1 << 31
-		_, err = n.Rep.Shards().Stage(context.Background(), q)
+		_, err = n.Rep.Shards.Stage(context.Background(), q)
 		want("another size than that of the shard", err, invalid)
 
 		lost := c.Begin("app", update("LOST", "v"))
@@ -137,11 +137,11 @@ func TestStageNeedsJoin(t *testing.T) {
 		// The first node reads CONFIG and never gets its JOIN into the log.
 		n := c.Nodes[0]
 		n.Start()
-		for n.Rep.Applied(0) < 0 {
+		for n.Rep.Partitions.Applied(0) < 0 {
 			time.Sleep(time.Millisecond)
 		}
 		c.DelayLog(0, 400*time.Millisecond)
-		tx := c.BeginAt("app", h.Rep.EstimateE(0), create("K", "v"))
+		tx := c.BeginAt("app", h.Rep.Partitions.EstimateE(0), create("K", "v"))
 		if err := tx.TryStage(0); !errors.Is(err, replica.ErrNotJoined) {
 			t.Errorf("stage: %v, want %v", err, replica.ErrNotJoined)
 		}
@@ -159,14 +159,14 @@ func TestStageTwice(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("A", "v"), create("B", "w"), core.Op{Kind: metapb.OpKind_PUT, Key: "C", Value: "x"})
 		h.Stage(0, 0, 0)
-		st := c.Nodes[0].Rep.Stats()
+		st := c.Nodes[0].Rep.Inspector.Stats()
 		if st.Staged != 1 || st.Shards != 3 {
 			t.Fatalf("staged %d, shards %d after three stages of one transaction", st.Staged, st.Shards)
 		}
 		// Another coordinator who saw the id cannot get an acknowledgement for what it did not store.
 		q := h.StageRequest(0)
 		q.From = "n5"
-		if _, err := c.Nodes[0].Rep.Shards().Stage(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
+		if _, err := c.Nodes[0].Rep.Shards.Stage(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("a stage of another coordinator under the same id: %v, want denied", err)
 		}
 		h.Caller = "other"
@@ -191,10 +191,10 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v")).Stage(0)
 		rep := c.Nodes[0].Rep
-		if err := rep.Shards().Abort(context.Background(), "n2", h.Tx); dsv.KindOf(err) != dsv.KindDenied {
+		if err := rep.Shards.Abort(context.Background(), "n2", h.Tx); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("another node: %v, want denied", err)
 		}
-		if st := rep.Stats(); st.Staged != 1 || st.Shards != 1 {
+		if st := rep.Inspector.Stats(); st.Staged != 1 || st.Shards != 1 {
 			t.Fatalf("staged %d, shards %d after refused revokes", st.Staged, st.Shards)
 		}
 		if err := h.Revoke(0); err != nil {
@@ -218,7 +218,7 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 			t.Errorf("committed: %v", err)
 		}
 		quiet(t, c.Nodes[0], 1, 0)
-		if err := rep.Shards().Abort(context.Background(), core.Coordinator, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
+		if err := rep.Shards.Abort(context.Background(), core.Coordinator, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
 			t.Errorf("a partition that does not exist: %v", err)
 		}
 	})
@@ -244,7 +244,7 @@ func TestDecisionMovesRows(t *testing.T) {
 		}
 		quiet(t, n, 1, 0)
 		quiet(t, other, 0, 1)
-		holes, _, err := other.Rep.Shards().Missing(0, nil, 10)
+		holes, _, err := other.Rep.Shards.Missing(0, nil, 10)
 		if err != nil || len(holes) != 1 || holes[0].Set != h1.Set(0) || holes[0].Version != 1 || holes[0].State != state.ShardMissing {
 			t.Fatalf("holes %+v, %v", holes, err)
 		}
@@ -283,7 +283,7 @@ func TestStageRacesDecision(t *testing.T) {
 			var wg sync.WaitGroup
 			var err error
 			q := h.StageRequest(4)
-			wg.Go(func() { _, err = n.Rep.Shards().Stage(context.Background(), q) })
+			wg.Go(func() { _, err = n.Rep.Shards.Stage(context.Background(), q) })
 			n.Applied(0, h.Commit())
 			wg.Wait()
 			a, ferr := h.Answer(4, 0)
@@ -313,14 +313,14 @@ func TestStageWhoseCallerLeaves(t *testing.T) {
 			h := c.Begin("app", create("K", "v"))
 			ctx, cancel := context.WithCancel(context.Background())
 			var wg sync.WaitGroup
-			wg.Go(func() { _, _ = n.Rep.Shards().Stage(ctx, h.StageRequest(0)) })
+			wg.Go(func() { _, _ = n.Rep.Shards.Stage(ctx, h.StageRequest(0)) })
 			if i%2 == 0 {
 				wg.Go(cancel)
 			}
 			wg.Wait()
 			cancel()
 			ctx, cancel = context.WithCancel(context.Background())
-			wg.Go(func() { _ = n.Rep.Shards().Abort(ctx, core.Coordinator, h.Tx) })
+			wg.Go(func() { _ = n.Rep.Shards.Abort(ctx, core.Coordinator, h.Tx) })
 			if i%3 == 0 {
 				wg.Go(cancel)
 			}
@@ -328,7 +328,7 @@ func TestStageWhoseCallerLeaves(t *testing.T) {
 			cancel()
 		}
 		c.Eventually(time.Minute, func() error {
-			if n.Rep.Stats().Staged != 0 {
+			if n.Rep.Inspector.Stats().Staged != 0 {
 				return errors.New("staged")
 			}
 			return nil
@@ -343,14 +343,14 @@ func TestStageWhoseCallerLeaves(t *testing.T) {
 // A row that never gets a COMMIT goes by itself, in an idle partition too.
 func TestSweep(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		before := c.Nodes[0].Rep.Applied(0)
+		before := c.Nodes[0].Rep.Partitions.Applied(0)
 		for range 200 {
 			c.Begin("app", create("K", "v")).Stage(0, 1)
 		}
 		began := time.Now()
 		c.Eventually(time.Minute, func() error {
 			for _, i := range []int{0, 1} {
-				if n := c.Nodes[i].Rep.Stats().Staged; n != 0 {
+				if n := c.Nodes[i].Rep.Inspector.Stats().Staged; n != 0 {
 					return errors.New("staged")
 				}
 			}
@@ -360,7 +360,7 @@ func TestSweep(t *testing.T) {
 			t.Errorf("it took %v", d)
 		}
 		quiet(t, c.Nodes[0], 0, 0)
-		if ticks := c.Nodes[0].Rep.Applied(0) - before; ticks > 16 {
+		if ticks := c.Nodes[0].Rep.Partitions.Applied(0) - before; ticks > 16 {
 			t.Errorf("%d records for it: a TICK per ttl and node is enough", ticks)
 		}
 	})

@@ -25,20 +25,20 @@ func TestTooOld(t *testing.T) {
 		next.Level, next.Software = meta.Level+1, "dsv v9"
 		config, err := next.Sign(c.Operator, c.Config())
 		c.Must(err)
-		for _, p := range n.Rep.Log().Partitions() {
+		for _, p := range n.Rep.Log.Partitions() {
 			c.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: config}})
 		}
 		for range 2 {
 			c.Eventually(time.Minute, func() error {
-				if err := n.Rep.Health().Refusal(health.StopsApplying); !errors.Is(err, meta.ErrTooOld) {
+				if err := n.Rep.Health.Refusal(health.StopsApplying); !errors.Is(err, meta.ErrTooOld) {
 					return errors.New("it goes on")
 				}
 				return nil
 			})
-			if err := n.Rep.Err(); err != nil || n.Rep.Applied(0) != last || h.Status(0).State != meta.TxCommitted {
-				t.Errorf("%v; it has applied %d, want %d", err, n.Rep.Applied(0), last)
+			if err := n.Rep.Lifecycle.Err(); err != nil || n.Rep.Partitions.Applied(0) != last || h.Status(0).State != meta.TxCommitted {
+				t.Errorf("%v; it has applied %d, want %d", err, n.Rep.Partitions.Applied(0), last)
 			}
-			if _, err := n.Rep.Barrier(t.Context(), 0); dsv.KindOf(err) != dsv.KindUnavailable || !errors.Is(err, meta.ErrTooOld) {
+			if _, err := n.Rep.Appender.Barrier(t.Context(), 0); dsv.KindOf(err) != dsv.KindUnavailable || !errors.Is(err, meta.ErrTooOld) {
 				t.Errorf("a strict question is answered: %v", err)
 			}
 			n.Stop()

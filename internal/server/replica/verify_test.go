@@ -61,7 +61,7 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"))
 		n.Applied(0, h.All())
-		old := n.Rep.Identity().ID()
+		old := n.Rep.Identity.ID()
 		n.Crash()
 		change(c, n, func(tx store.Txn) error {
 			_, err := tx.Delete(shardKey(h.Set(0)))
@@ -76,8 +76,8 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 		n.Start()
 		n.Ready()
 		n.Rep.AwaitScrub()
-		if n.Rep.Stats().Missing != 1 || n.Rep.Identity().ID() == old {
-			t.Errorf("%d holes, want 1; store %s was %s", n.Rep.Stats().Missing, n.Rep.Identity().ID(), old)
+		if n.Rep.Inspector.Stats().Missing != 1 || n.Rep.Identity.ID() == old {
+			t.Errorf("%d holes, want 1; store %s was %s", n.Rep.Inspector.Stats().Missing, n.Rep.Identity.ID(), old)
 		}
 		n.Crash()
 		change(c, n, func(tx store.Txn) error {
@@ -123,8 +123,8 @@ func TestRowsAreCheckedWhileTheNodeRuns(t *testing.T) {
 		bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 			n := c.Nodes[0]
 			n.Applied(0, c.Begin("app", create("K", "v")).All())
-			if time.Sleep(3 * time.Minute); n.Rep.Err() != nil {
-				t.Fatalf("with sound rows: %v", n.Rep.Err())
+			if time.Sleep(3 * time.Minute); n.Rep.Lifecycle.Err() != nil {
+				t.Fatalf("with sound rows: %v", n.Rep.Lifecycle.Err())
 			}
 			change(c, n, func(tx store.Txn) error {
 				items, _, err := tx.Scan([]byte(prefix), store.Page{Limit: 1})
@@ -132,15 +132,15 @@ func TestRowsAreCheckedWhileTheNodeRuns(t *testing.T) {
 				_, err = tx.Delete(items[0].Key)
 				return err
 			})
-			if time.Sleep(time.Minute + time.Second); !errors.Is(n.Rep.Err(), state.ErrDamaged) {
-				t.Fatalf("without a row of %q it goes on, or says %v", prefix, n.Rep.Err())
+			if time.Sleep(time.Minute + time.Second); !errors.Is(n.Rep.Lifecycle.Err(), state.ErrDamaged) {
+				t.Fatalf("without a row of %q it goes on, or says %v", prefix, n.Rep.Lifecycle.Err())
 			}
 			n.Stop()
 			if err := n.Open(n.Config()); !errors.Is(err, next) {
 				t.Fatalf("without a row of %q the next start says %v", prefix, err)
 			} else if err == nil {
 				n.Ready()
-				if got := inspect.TokenIDs(n.Rep.Tokens()); len(got) != 2 {
+				if got := inspect.TokenIDs(n.Rep.Partitions.Tokens()); len(got) != 2 {
 					t.Errorf("the tokens are %v", got)
 				}
 			}
@@ -159,7 +159,7 @@ func TestRevokedTokenStaysRevoked(t *testing.T) {
 		settings := func(want ...string) {
 			t.Helper()
 			c.Eventually(time.Minute, func() error {
-				return n.Rep.View(func(tx store.Txn) error {
+				return n.Rep.Database.View(func(tx store.Txn) error {
 					list, err := replica.Tokens(tx)
 					if err != nil || len(list) != len(want)+2 { // and the first two
 						return errors.Join(err, errors.New("not the tokens"))
@@ -196,9 +196,9 @@ func TestRevokedTokenStaysRevoked(t *testing.T) {
 		if x, y := state(n), state(c.Nodes[1]); x != y {
 			t.Errorf("the settings are %v, and those of another node %v", x, y)
 		}
-		if tok, err := auth.ParseToken(text.Reveal()); err != nil || len(inspect.TokenIDs(n.Rep.Tokens())) != 3 {
-			t.Errorf("%d tokens in the book, %v", len(inspect.TokenIDs(n.Rep.Tokens())), err)
-		} else if _, err := n.Rep.Tokens().Authenticate(auth.NewSigner(c.Config().ClusterID, tok), time.Now().UnixMicro()); err == nil {
+		if tok, err := auth.ParseToken(text.Reveal()); err != nil || len(inspect.TokenIDs(n.Rep.Partitions.Tokens())) != 3 {
+			t.Errorf("%d tokens in the book, %v", len(inspect.TokenIDs(n.Rep.Partitions.Tokens())), err)
+		} else if _, err := n.Rep.Partitions.Tokens().Authenticate(auth.NewSigner(c.Config().ClusterID, tok), time.Now().UnixMicro()); err == nil {
 			t.Error("a revoked token is taken")
 		}
 	})

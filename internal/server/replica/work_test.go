@@ -59,13 +59,13 @@ func TestWorkDoesNotGrow(t *testing.T) {
 	apply(r.founding())
 	set := func(s *metapb.Setting) string {
 		apply(&metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
-		if r.rep.Tokens().Has(s.GetId()) != (s.GetValue() != nil) {
+		if r.rep.Partitions.Tokens().Has(s.GetId()) != (s.GetValue() != nil) {
 			t.Fatal("a setting has had no effect")
 		}
 		return s.GetId()
 	}
 	last := new(work)
-	r.rep.store = weighedStore{r.rep.store, last}
+	r.rep.Database.store = weighedStore{r.rep.Database.store, last}
 	after := func(n int) work {
 		for range n + 1 {
 			*last = work{}

@@ -47,7 +47,7 @@ func TestOnlyADuplicateOutlastsItsCaller(t *testing.T) {
 		})
 		time.Sleep(100 * time.Millisecond)
 		for i, n := range c.Nodes {
-			answer, err := n.Rep.Shards().Fetch(t.Context(), replica.FetchRequest{Path: core.Path("app", "HEDGED")})
+			answer, err := n.Rep.Shards.Fetch(t.Context(), replica.FetchRequest{Path: core.Path("app", "HEDGED")})
 			c.Must(err)
 			if code := c.StatusOf(i, loser).Code; code != meta.CodeDuplicate || len(answer.Staged) > 0 {
 				t.Errorf("%s has the verdict %q and reports %d staged writes", n.ID, code, len(answer.Staged))

@@ -24,7 +24,7 @@ func TestFullDiskOfTheCoordinator(t *testing.T) {
 			t.Fatalf("through another node: %v", err)
 		}
 		c.Eventually(time.Minute, func() error {
-			if !n.Rep.Health().Has(health.StopsApplying) {
+			if !n.Rep.Health.Has(health.StopsApplying) {
 				return errors.New("it applies")
 			}
 			return nil
@@ -36,7 +36,7 @@ func TestFullDiskOfTheCoordinator(t *testing.T) {
 			t.Errorf("%d records of a refused write", got-end-1)
 		}
 		disk.Full.Store(false)
-		c.Eventually(time.Minute, func() error { return n.Rep.Health().Check(health.StopsApplying) })
+		c.Eventually(time.Minute, func() error { return n.Rep.Health.Check(health.StopsApplying) })
 		if _, err := run(n, 4*time.Second, request(c, "K", "w")); err != nil {
 			t.Errorf("with room again: %v", err)
 		}

@@ -216,7 +216,7 @@ func TestGroupActsOnTheAnswerToAResentStage(t *testing.T) {
 		time.Sleep(20 * time.Millisecond)
 		writes := puts(c, 3)
 		for _, w := range writes {
-			w.Proof.Revision = c.Nodes[0].Rep.Tokens().Revision()
+			w.Proof.Revision = c.Nodes[0].Rep.Partitions.Tokens().Revision()
 		}
 		together(c, writes)
 		for _, w := range writes {

@@ -61,7 +61,7 @@ func want(t *testing.T, err error, kind dsv.Kind, code dsv.Code, phase string) {
 func goodBy(t *testing.T, c *core.Cluster, good bool) {
 	t.Helper()
 	if good {
-		if _, err := c.Nodes[0].Rep.Barrier(context.Background(), 0); err != nil {
+		if _, err := c.Nodes[0].Rep.Appender.Barrier(context.Background(), 0); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -93,7 +93,7 @@ func seeTx(c *core.Cluster, at int, key string, but ...dsv.TxID) (t dsv.TxID) {
 		seen[b] = true
 	}
 	for range 5000 {
-		a, err := c.Nodes[at].Rep.Shards().Fetch(context.Background(), replica.FetchRequest{Path: core.Path("app", key)})
+		a, err := c.Nodes[at].Rep.Shards.Fetch(context.Background(), replica.FetchRequest{Path: core.Path("app", key)})
 		c.Must(err)
 		for _, x := range a.Staged {
 			if !seen[x] {

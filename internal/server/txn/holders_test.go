@@ -107,7 +107,7 @@ func TestAckBeforeItsJoinIsRead(t *testing.T) {
 		warm(t, c, 0)
 		c.Nodes[3].Stop()
 		c.DelayLog(0, 450*time.Millisecond)
-		read := func() bool { return c.Nodes[0].Rep.CurrentStore(0, "n5", c.Nodes[4].Rep.Identity().ID()) }
+		read := func() bool { return c.Nodes[0].Rep.Partitions.CurrentStore(0, "n5", c.Nodes[4].Rep.Identity.ID()) }
 		for try := 0; try == 0 || read(); try++ { // it may take longer to connect again than to read the JOIN
 			if try == 10 {
 				t.Fatal("it has always read the JOIN already: this shows nothing")
@@ -118,7 +118,7 @@ func TestAckBeforeItsJoinIsRead(t *testing.T) {
 				if !c.Nodes[0].Peers.Reachable("n5") {
 					return errors.New("not connected")
 				}
-				return c.Nodes[4].Rep.Health().Check(health.DelaysStart)
+				return c.Nodes[4].Rep.Health.Check(health.DelaysStart)
 			})
 		}
 		if _, err := run(c.Nodes[0], 4*time.Second, request(c, "K", "v")); err != nil {
@@ -162,7 +162,7 @@ func TestLateFill(t *testing.T) {
 					t.Fatal(err)
 				}
 				n.Applied(0, res.Position.Offset)
-				if st := n.Rep.Stats(); st.Missing != 1 || st.Shards != 1 {
+				if st := n.Rep.Inspector.Stats(); st.Missing != 1 || st.Shards != 1 {
 					t.Errorf("%d shards, %d holes before", st.Shards, st.Missing)
 				}
 				if d == 0 {
@@ -170,7 +170,7 @@ func TestLateFill(t *testing.T) {
 					c.Heal(0, 4)
 				}
 				c.Eventually(10*time.Second, func() error {
-					if st := n.Rep.Stats(); st.Missing != 0 || st.Shards != 2 {
+					if st := n.Rep.Inspector.Stats(); st.Missing != 0 || st.Shards != 2 {
 						return errors.New("the hole is there")
 					}
 					return nil

@@ -32,7 +32,7 @@ func TestSilentLog(t *testing.T) {
 			t.Errorf("%d records were handed over", after-before)
 		}
 		for _, m := range c.Nodes {
-			if st := m.Rep.Stats(); st.Staged != 0 {
+			if st := m.Rep.Inspector.Stats(); st.Staged != 0 {
 				t.Errorf("%s: %d staged rows", m.ID, st.Staged)
 			}
 		}
@@ -59,7 +59,7 @@ func TestLogFallsSilent(t *testing.T) {
 				}
 				time.Sleep(100 * time.Millisecond)
 				for _, m := range c.Nodes {
-					if st := m.Rep.Stats(); st.StagedBytes > 300 { // that there was a transaction is remembered
+					if st := m.Rep.Inspector.Stats(); st.StagedBytes > 300 { // that there was a transaction is remembered
 						t.Errorf("%s: %d staged bytes after the answer", m.ID, st.StagedBytes)
 					}
 				}
@@ -157,7 +157,7 @@ func TestLateCommit(t *testing.T) {
 					}
 				}
 				for _, n := range c.Nodes {
-					if st := n.Rep.Stats(); st.Shards != int64(3-times) || st.Missing != 0 {
+					if st := n.Rep.Inspector.Stats(); st.Shards != int64(3-times) || st.Missing != 0 {
 						t.Errorf("%s: %d shards, %d holes", n.ID, st.Shards, st.Missing)
 					}
 				}

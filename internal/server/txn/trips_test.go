@@ -25,7 +25,7 @@ func spread(t *testing.T, c *core.Cluster, trip time.Duration) {
 		c.Net.DelayBoth(c.Nodes[0].Host, other.Host, trip/2)
 	}
 	c.DelayLog(0, trip)
-	_, err := c.Nodes[0].Rep.Barrier(t.Context(), 0) // The node's fetches start anew from this record.
+	_, err := c.Nodes[0].Rep.Appender.Barrier(t.Context(), 0) // The node's fetches start anew from this record.
 	c.Must(err)
 }
 

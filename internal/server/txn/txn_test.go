@@ -98,7 +98,7 @@ func TestCrashBeforeCommit(t *testing.T) {
 		if got := len(c.Commits(0)); got != 1 {
 			t.Fatalf("%d COMMITs: this shows nothing", got)
 		}
-		if n := c.Nodes[1].Rep.Stats().Staged; n != 1 {
+		if n := c.Nodes[1].Rep.Inspector.Stats().Staged; n != 1 {
 			t.Fatalf("%d staged", n)
 		}
 		c.SettledBut(time.Minute, 0)
@@ -109,7 +109,7 @@ func TestCrashBeforeCommit(t *testing.T) {
 			if _, ok := c.Newest(i+1, core.Path("app", "K")); ok {
 				t.Errorf("%s: it is there", n.ID)
 			}
-			if got := n.Rep.Stats().Shards; got != 1 {
+			if got := n.Rep.Inspector.Stats().Shards; got != 1 {
 				t.Errorf("%s: %d shards, want that of the first write", n.ID, got)
 			}
 		}
@@ -125,8 +125,8 @@ func TestRequestThatIsAlwaysVoid(t *testing.T) {
 		end := c.Tick(0)
 		_, err := run(c.Nodes[0], 4*time.Second, req)
 		want(t, err, dsv.KindInvalid, dsv.CodeInvalid, "")
-		if got := c.Tick(0); got != end+1 || c.Nodes[1].Rep.Stats().Staged != 0 {
-			t.Errorf("%d records, %d staged", got-end-1, c.Nodes[1].Rep.Stats().Staged)
+		if got := c.Tick(0); got != end+1 || c.Nodes[1].Rep.Inspector.Stats().Staged != 0 {
+			t.Errorf("%d records, %d staged", got-end-1, c.Nodes[1].Rep.Inspector.Stats().Staged)
 		}
 	})
 }
@@ -196,7 +196,7 @@ func TestStopUnderWrites(t *testing.T) {
 	long.Only(t)
 	for name, stop := range map[string]func(*core.Cluster){
 		"close":    func(c *core.Cluster) { c.Nodes[0].Stop() },
-		"sealed":   func(c *core.Cluster) { c.Nodes[0].Peers.Open(nil) },
+		"sealed":   func(c *core.Cluster) { c.Nodes[0].Peers.Seal() },
 		"replaced": func(c *core.Cluster) { c.Replace(c.Nodes[0]) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -59,7 +59,7 @@ func (c *Cluster) Begin(ns string, ops ...Op) *Hand {
 	n, err := dsv.ParseNamespace(ns)
 	c.Must(err)
 	p := meta.PartitionOf(n, c.opt.Partitions)
-	return c.BeginAt(ns, c.running().Rep.EstimateE(p), ops...)
+	return c.BeginAt(ns, c.running().Rep.Partitions.EstimateE(p), ops...)
 }
 
 func (c *Cluster) running() *Node {
@@ -95,7 +95,7 @@ func (c *Cluster) begin(from dsv.NodeID, ns string, t0 int64, ops ...Op) *Hand {
 	for i, o := range ops {
 		if meta.Destroys(o.Kind) && !o.Unbounded {
 			synctest.Wait() // until the writes before it are applied
-			h.ops[i].known = new(c.running().Rep.LastVersion(Path(ns, o.Key)))
+			h.ops[i].known = new(c.running().Rep.Shards.LastVersion(Path(ns, o.Key)))
 		}
 		if !meta.HasShards(o.Kind) {
 			continue
@@ -157,7 +157,7 @@ func (h *Hand) StageRequest(i int) replica.StageRequest {
 
 // TryStage stores the part of node i there and notes its acknowledgement.
 func (h *Hand) TryStage(i int) error {
-	ack, err := h.c.Nodes[i].Rep.Shards().Stage(context.Background(), h.StageRequest(i))
+	ack, err := h.c.Nodes[i].Rep.Shards.Stage(context.Background(), h.StageRequest(i))
 	if err == nil {
 		h.acks[h.c.Nodes[i].Rank(h.NS)] = ack
 	}
@@ -200,7 +200,7 @@ func (h *Hand) Commit() int64 {
 
 // Revoke revokes at node i.
 func (h *Hand) Revoke(i int) error {
-	return h.c.Nodes[i].Rep.Shards().Abort(context.Background(), h.from, h.Tx)
+	return h.c.Nodes[i].Rep.Shards.Abort(context.Background(), h.from, h.Tx)
 }
 
 // All runs the whole transaction at all holders that run and returns the
@@ -237,5 +237,5 @@ func (h *Hand) Answer(i, op int) (replica.Answer, error) {
 		}
 		return err
 	})
-	return h.c.Nodes[i].Rep.Shards().Fetch(context.Background(), q)
+	return h.c.Nodes[i].Rep.Shards.Fetch(context.Background(), q)
 }

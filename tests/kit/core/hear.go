@@ -32,7 +32,7 @@ func (c *Cluster) Hear(seconds int) {
 					}
 				}
 			}
-			n.Rep.Sync().Observe(said)
+			n.Rep.Sync.Observe(said)
 		}
 	}
 }
@@ -45,7 +45,7 @@ func (n *Node) Tell(said ...*wire.Info) {
 			from[o.ID] = said[len(from)]
 		}
 	}
-	n.Rep.Sync().Observe(from)
+	n.Rep.Sync.Observe(from)
 }
 
 // keepHearing is Hear for one process, until it ends. It begins once a transaction stays staged, which expires only on the
@@ -54,7 +54,7 @@ func (n *Node) keepHearing() (end func()) {
 	rep, peers, stop := n.Rep, n.Peers, make(chan struct{})
 	n.running.Store(rep)
 	stops := func(at *wire.Position) bool {
-		return at.GetLost() || rep.Sync().Differs(at) || at.GetOffset() > rep.Applied(dsv.Partition(at.GetPartition()))
+		return at.GetLost() || rep.Sync.Differs(at) || at.GetOffset() > rep.Partitions.Applied(dsv.Partition(at.GetPartition()))
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -64,19 +64,19 @@ func (n *Node) keepHearing() (end func()) {
 				return
 			case <-time.After(time.Second):
 			}
-			if staged++; staged <= 5 && rep.Stats().Staged == 0 {
+			if staged++; staged <= 5 && rep.Inspector.Stats().Staged == 0 {
 				staged = 0
 			}
 			said := map[dsv.NodeID]*wire.Info{}
 			for _, o := range n.c.Nodes {
 				if other := o.running.Load(); staged >= 5 && o != n && other != nil && peers.Reachable(o.ID) {
-					if at := other.Sync().Positions(); !slices.ContainsFunc(at, stops) {
+					if at := other.Sync.Positions(); !slices.ContainsFunc(at, stops) {
 						said[o.ID] = &wire.Info{Positions: at}
 					}
 				}
 			}
 			if staged >= 5 {
-				rep.Sync().Observe(said)
+				rep.Sync.Observe(said)
 			}
 		}
 	})

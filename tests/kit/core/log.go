@@ -83,7 +83,7 @@ func (c *Cluster) SettledBut(limit time.Duration, but ...int) {
 			if n.Rep == nil || slices.Contains(but, i) {
 				continue
 			}
-			if st := n.Rep.Stats(); st.Staged != 0 || st.StagedBytes != 0 {
+			if st := n.Rep.Inspector.Stats(); st.Staged != 0 || st.StagedBytes != 0 {
 				return fmt.Errorf("%s: %d staged rows, %d bytes", n.ID, st.Staged, st.StagedBytes)
 			}
 		}
@@ -102,7 +102,7 @@ func (c *Cluster) AllHold(ns dsv.Namespace, shards int64) {
 			if n.Rank(ns) < 0 {
 				want = 0
 			}
-			if st := n.Rep.Stats(); st.Shards != want || st.Missing != 0 {
+			if st := n.Rep.Inspector.Stats(); st.Shards != want || st.Missing != 0 {
 				return fmt.Errorf("%s: %d shards, want %d, and %d holes", n.ID, st.Shards, want, st.Missing)
 			}
 		}
@@ -136,7 +136,7 @@ func (c *Cluster) Final(i int, t dsv.TxID) (s meta.TxStatus) {
 func (c *Cluster) Newest(i int, path dsv.Path) (v meta.Version, ok bool) {
 	c.T.Helper()
 	c.Nodes[i].View(func(tx store.Txn) (err error) {
-		v, ok, err = meta.Newest(tx, c.Nodes[i].Rep.PartitionOf(path.NS), path)
+		v, ok, err = meta.Newest(tx, c.Nodes[i].Rep.Partitions.PartitionOf(path.NS), path)
 		return err
 	})
 	return v, ok
@@ -146,7 +146,7 @@ func (c *Cluster) Newest(i int, path dsv.Path) (v meta.Version, ok bool) {
 func (c *Cluster) Version(i int, path dsv.Path, n uint64) (v meta.Version, ok bool) {
 	c.T.Helper()
 	c.Nodes[i].View(func(tx store.Txn) (err error) {
-		v, ok, err = meta.LookupVersion(tx, c.Nodes[i].Rep.PartitionOf(path.NS), path, n)
+		v, ok, err = meta.LookupVersion(tx, c.Nodes[i].Rep.Partitions.PartitionOf(path.NS), path, n)
 		return err
 	})
 	return v, ok

@@ -138,15 +138,55 @@ func (n *Node) Open(rc replica.Config) error {
 	n.Pool = peer.NewPool(peer.PoolConfig{Self: n.ID, Members: members, Listener: l, Handler: n.serve, Stores: n.Peers.Stores, Logger: c.log,
 		Dial: c.Net.DialFrom(n.Host)})
 	n.Peers.Use(n.Pool)
-	n.Peers.Connect(n.Rep)
-	n.Logins, err = login.New(login.Config{Replica: n.Rep, Peers: n.Peers, Dial: c.Net.DialFrom(n.Host), Logger: c.log})
+	n.Peers.Connect(&peer.Local{
+		Member:     n.Rep.Member,
+		Database:   n.Rep.Database,
+		Partitions: n.Rep.Partitions,
+		Shards:     n.Rep.Shards,
+		Identity:   n.Rep.Identity,
+		Inspector:  n.Rep.Inspector,
+		Recent:     n.Rep.Recent,
+	})
+	n.Logins, err = login.New(login.Config{
+		Member:     n.Rep.Member,
+		Health:     n.Rep.Health,
+		Database:   n.Rep.Database,
+		Partitions: n.Rep.Partitions,
+		Identity:   n.Rep.Identity,
+		Sync:       n.Rep.Sync,
+		Peers:      n.Peers,
+		Dial:       c.Net.DialFrom(n.Host),
+		Logger:     c.log,
+	})
 	c.Must(err)
-	n.Runner = txn.New(n.Rep, n.Peers)
+	n.Runner = txn.New(txn.Config{
+		Member:     n.Rep.Member,
+		Log:        n.Rep.Log,
+		Health:     n.Rep.Health,
+		Lifecycle:  n.Rep.Lifecycle,
+		Database:   n.Rep.Database,
+		Partitions: n.Rep.Partitions,
+		Appender:   n.Rep.Appender,
+		Notifier:   n.Rep.Notifier,
+		Shards:     n.Rep.Shards,
+		Clock:      n.Rep.Clock,
+		Peers:      n.Peers,
+	})
 	buffer := c.opt.TriggerBuffer
 	if buffer == 0 {
 		buffer = 1
 	}
-	n.Repair = repair.New(repair.Config{Replica: n.Rep, Peers: n.Peers, TriggerBuffer: buffer, Logger: c.log})
+	n.Repair = repair.New(repair.Config{
+		Member:        n.Rep.Member,
+		Health:        n.Rep.Health,
+		Database:      n.Rep.Database,
+		Partitions:    n.Rep.Partitions,
+		Shards:        n.Rep.Shards,
+		Inspector:     n.Rep.Inspector,
+		Peers:         n.Peers,
+		TriggerBuffer: buffer,
+		Logger:        c.log,
+	})
 	n.Gateway = coordinator.New(n.GatewayConfig(noProbe{}))
 	n.Pool.Start(context.Background())
 	n.endHearing = n.keepHearing()
@@ -158,7 +198,7 @@ func (n *Node) Open(rc replica.Config) error {
 	if err := n.Rep.ReadLog(from); err != nil {
 		return err
 	}
-	n.Peers.Open(n.Rep)
+	n.Peers.Open()
 	if c.opt.Repair {
 		n.Repair.Start()
 	}
@@ -169,16 +209,36 @@ func (n *Node) Open(rc replica.Config) error {
 func (n *Node) GatewayConfig(probe status.Probe) coordinator.Config {
 	timeout := cmp.Or(n.c.opt.Timeout, coordinator.DefaultTimeout)
 	return coordinator.Config{
-		Replica: n.Rep,
-		Peers:   n.Peers,
-		Runner:  n.Runner,
-		Repair:  n.Repair,
-		Logins:  n.Logins,
+		Member:     n.Rep.Member,
+		Log:        n.Rep.Log,
+		Health:     n.Rep.Health,
+		Database:   n.Rep.Database,
+		Partitions: n.Rep.Partitions,
+		Appender:   n.Rep.Appender,
+		Notifier:   n.Rep.Notifier,
+		Shards:     n.Rep.Shards,
+		Identity:   n.Rep.Identity,
+		Sync:       n.Rep.Sync,
+		Freshness:  n.Rep.Freshness,
+		Clock:      n.Rep.Clock,
+		Settings:   n.Rep.Settings,
+		Peers:      n.Peers,
+		Runner:     n.Runner,
+		Repair:     n.Repair,
+		Logins:     n.Logins,
 		Status: status.New(status.Config{
-			Replica: n.Rep,
-			Peers:   n.Peers,
-			Probe:   probe,
-			Timeout: timeout,
+			Member:     n.Rep.Member,
+			Log:        n.Rep.Log,
+			Health:     n.Rep.Health,
+			Database:   n.Rep.Database,
+			Partitions: n.Rep.Partitions,
+			Identity:   n.Rep.Identity,
+			Sync:       n.Rep.Sync,
+			Clock:      n.Rep.Clock,
+			Inspector:  n.Rep.Inspector,
+			Peers:      n.Peers,
+			Probe:      probe,
+			Timeout:    timeout,
 		}),
 		Timeout: timeout,
 		Logger:  n.c.log,
@@ -235,7 +295,7 @@ func (n *Node) wasChecked() {
 func (n *Node) Ready() {
 	n.c.T.Helper()
 	n.c.Eventually(time.Minute, func() error {
-		if err := n.Rep.Health().Check(health.DelaysStart); err != nil {
+		if err := n.Rep.Health.Check(health.DelaysStart); err != nil {
 			return fmt.Errorf("%s: %w", n.ID, err)
 		}
 		for _, m := range n.c.Nodes {
@@ -252,7 +312,7 @@ func (n *Node) Stop() {
 	if n.Rep == nil {
 		return
 	}
-	n.Peers.Open(nil)
+	n.Peers.Seal()
 	n.Pool.Close()
 	n.closeAbove()
 	if n.c.opt.Disk {
@@ -338,7 +398,7 @@ func (n *Node) Rank(ns dsv.Namespace) int {
 func (n *Node) Applied(p dsv.Partition, offset int64) {
 	n.c.T.Helper()
 	n.c.Eventually(time.Minute, func() error {
-		if at := n.Rep.Applied(p); at < offset {
+		if at := n.Rep.Partitions.Applied(p); at < offset {
 			return fmt.Errorf("%s has applied %d of partition %d, not %d", n.ID, at, p, offset)
 		}
 		return nil
@@ -348,7 +408,7 @@ func (n *Node) Applied(p dsv.Partition, offset int64) {
 // View runs f on a snapshot of the node's store.
 func (n *Node) View(f func(store.Txn) error) {
 	n.c.T.Helper()
-	n.c.Must(n.Rep.View(f))
+	n.c.Must(n.Rep.Database.View(f))
 }
 
 // noProbe is a coordinator.Probe that knows nothing: these nodes have neither gossip nor keepers.

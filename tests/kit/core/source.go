@@ -28,15 +28,15 @@ func (n *Node) AsHost() recovery.Host { return replicaHost{rep: n.Rep} }
 
 type replicaHost struct{ rep *replica.Replica }
 
-func (h replicaHost) Follows() bool                      { return !h.rep.Health().Has(health.LogLost) }
+func (h replicaHost) Follows() bool                      { return !h.rep.Health.Has(health.LogLost) }
 func (replicaHost) NextLog(int) (recovery.Report, error) { return recovery.Report{}, nil }
 
 // FakeReplica is a recovery.Replica with which a test chooses what is asked of a true replica. Where a function is
 // nil, it answers as a healthy replica would.
 type FakeReplica struct {
 	// Replica answers Config, Append, Leave and VerifyBackup. Without it, Config is read from Store.
-	*replica.Replica
-	Store store.Store
+	Replica *replica.Replica
+	Store   store.Store
 
 	NotWhole  bool
 	IsCurrent func() bool
@@ -47,7 +47,7 @@ type FakeReplica struct {
 // Config implements recovery.Replica.
 func (f FakeReplica) Config() (conf meta.Config) {
 	if f.Replica != nil {
-		return f.Replica.Config()
+		return f.Replica.Partitions.Config()
 	}
 	err := store.View(context.Background(), f.Store, func(tx store.Txn) (err error) {
 		conf, _, err = meta.ReadConfig(tx, commitlog.Control)
@@ -64,7 +64,12 @@ func (f FakeReplica) Append(p dsv.Partition, rec *metapb.Record, done func(int64
 	if f.Replica == nil {
 		return recovery.ErrNotOpen
 	}
-	return f.Replica.Append(p, rec, done)
+	return f.Replica.Appender.Append(p, rec, done)
+}
+
+// VerifyBackup implements recovery.Replica.
+func (f FakeReplica) VerifyBackup(id string, signed func(key []byte) bool) error {
+	return f.Replica.Settings.VerifyBackup(id, signed)
 }
 
 // Leave implements recovery.Replica.
