@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
@@ -82,9 +83,10 @@ func (l *Log) Append(p dsv.Partition, body []byte, done func(offset int64, err e
 		return ErrClosed
 	case l.consumer.stopped(p):
 		return ErrDiverged
-	case l.Silent(p):
+	case l.Silent(p), hook.FailPoint(hook.LogAppend):
 		return ErrSilent
 	}
+	hook.RecordAppended(p, body)
 	return l.producer.add(p, &kgo.Record{Topic: topic, Partition: part, Value: l.seal.seal(topic, part, body)}, done)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
@@ -130,6 +131,9 @@ func create(ctx context.Context, adm *kadm.Client, cfg Config, topic string, rep
 	if replicated {
 		reps = replicas
 	}
+	if hook.FailPoint(hook.TopicChange) {
+		return hook.ErrDropped
+	}
 	resp, err := adm.CreateTopic(ctx, parts, reps, valuesOf(ws), topic)
 	switch {
 	case err == nil, errors.Is(err, kerr.TopicAlreadyExists):
@@ -162,6 +166,9 @@ func correct(ctx context.Context, adm *kadm.Client, cfg Config, topic string, al
 	for _, u := range all {
 		if cfg.isManaged(u.wanted) {
 			continue
+		}
+		if hook.FailPoint(hook.TopicChange) {
+			return false, hook.ErrDropped
 		}
 		alter := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: u.name, Value: &u.value}}
 		resps, err := adm.AlterTopicConfigs(ctx, alter, topic)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
@@ -230,6 +231,9 @@ func (l *Log) LastBegin(p dsv.Partition) int64 {
 //
 // Errors: ErrRefused if this process lacks the right, or those of the brokers.
 func (l *Log) Trim(ctx context.Context, p dsv.Partition, before int64) error {
+	if hook.FailPoint(hook.LogTrim) {
+		return hook.ErrDropped
+	}
 	topic, part, _ := l.cfg.topic(p)
 	var at kadm.Offsets
 	at.AddOffset(topic, part, before-l.First(), -1)

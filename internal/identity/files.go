@@ -19,6 +19,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
@@ -150,7 +151,11 @@ func WriteNew(path string, data []byte, mode fs.FileMode) error {
 	if err != nil {
 		return cannotWrite(path, err)
 	}
-	_, err = f.Write(data)
+	if hook.FailPoint(hook.FileWrite) {
+		err = hook.ErrDropped
+	} else {
+		_, err = f.Write(data)
+	}
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = disk.SyncDir(filepath.Dir(path))
 	}

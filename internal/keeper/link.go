@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 )
 
 // attemptTimeout bounds one request to a keeper, except for a new directory:
@@ -86,6 +87,9 @@ func (l *link) do(ctx context.Context, method string, generation uint64, claim s
 	if time.Since(l.fresh) >= freshEvery {
 		l.fresh = time.Now()
 		l.http.CloseIdleConnections()
+	}
+	if hook.FailPoint(hook.KeeperRequest, method, l.Keeper, len(share)) {
+		return answer{}, hook.ErrDropped
 	}
 	req, err := http.NewRequestWithContext(ctx, method, l.url, bytes.NewReader(share))
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/server/health"
@@ -227,11 +228,17 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	if len(remade) == 0 {
 		return left
 	}
+	if hook.FailPoint(hook.BeforeRepair) {
+		return left
+	}
 	if err := r.rep.Shards().StoreRepaired(ctx, remade); err != nil {
 		r.cfg.Logger.Warn("shards that were made again could not be stored", "err", err)
 		for _, j := range jobs {
 			j.later, j.lacks = true, append(j.lacks, choice...)
 		}
+		return jobs
+	}
+	if hook.FailPoint(hook.AfterRepair) {
 		return jobs
 	}
 	return left

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 )
 
 // Helpers are k holders that together rebuild the shards of another holder. Each gives a part: its own
@@ -69,6 +70,7 @@ func (h *Helpers) Part(own Shard, secrets map[int][]byte) ([]byte, error) {
 	}
 	part := make([]byte, keySize, keySize+len(own.Fragment))
 	addTimes(part, own.KeyShare, h.factors[at])
+	unmasked := hook.Clone(part)
 	for _, rank := range h.ranks {
 		if rank == own.Rank {
 			continue
@@ -79,6 +81,7 @@ func (h *Helpers) Part(own Shard, secrets map[int][]byte) ([]byte, error) {
 		}
 		addTimes(part, h.mask(secrets[rank], own.Set, own.Rank, rank), 1)
 	}
+	hook.ShareMasked(own.Set, len(h.ranks), unmasked, part, secrets)
 	return append(part, own.Fragment...), nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/hook"
 )
 
 // Binding is what a value is bound to: the cluster, the secret and the share
@@ -93,6 +94,7 @@ func (s sealer) seal(hash Hash, q dsv.Quorum, b Binding, value dsv.Secret) (Seal
 		return Sealed{}, err
 	}
 	defer crypt.Wipe(keyShares)
+	hook.ValueSealed(value.Reveal(), key[:], keyShares)
 
 	padded := PaddedSize(value.Len())
 	all := make([]byte, q.N*EncodedSize(padded, q.K))

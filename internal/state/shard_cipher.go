@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/hook"
 )
 
 // ShardKeyLabel derives the key of a ShardCipher from a node's root key.
@@ -47,6 +48,7 @@ var zeroNonce [12]byte
 
 // Seal returns the row of a shard.
 func (s *ShardCipher) Seal(path dsv.Path, set dsv.ShareSet, rank int, shard []byte) []byte {
+	hook.ShardEncrypted(shard)
 	row := make([]byte, 1+saltSize, 1+saltSize+len(shard)+16)
 	row[0] = 1
 	_, _ = rand.Read(row[1:])

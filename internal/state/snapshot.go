@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
@@ -103,6 +104,7 @@ func AddChunk(ctx context.Context, st store.Store, p dsv.Partition, chunk *metap
 // ranges, the notes of kept shards, the tail and the leader epoch. OwnersConfirmedKey stays, or every store that was
 // ever replaced would count as one that may still run.
 func DropSnapshot(ctx context.Context, st store.Store, p dsv.Partition) error {
+	hook.SnapshotDropped()
 	own := [][]byte{
 		MissingPrefix(p), partitionKey(destroyedRows, p), partitionKey(keptRows, p), partitionKey(tailRows, p), EpochKey(p),
 	}

@@ -8,6 +8,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/dsvault/dsv/internal/base/hook"
 )
 
 // ErrMalformed is the cause of every error of Unmarshal.
@@ -31,6 +33,7 @@ const once = 64
 // b: a secret is in both. Fields that it does not know are dropped, so that nobody
 // keeps them.
 func Unmarshal(b []byte, m proto.Message, repeated int) error {
+	hook.MessageReceived(b, m)
 	if repeated > 0 && !Few(b, m, repeated) || (proto.UnmarshalOptions{Merge: true, DiscardUnknown: true}).Unmarshal(b, m) != nil {
 		return ErrMalformed
 	}

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+
+	"github.com/dsvault/dsv/internal/base/hook"
 )
 
 const errLocked = syscall.EWOULDBLOCK
@@ -30,7 +32,7 @@ func Free(dir string) (int64, error) {
 	if err := syscall.Statfs(dir, &st); err != nil {
 		return 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
-	if LacksInodes(dir) {
+	if LacksInodes(dir) || hook.DiskFull() {
 		return 0, nil
 	}
 	return int64(st.Bavail) * int64(st.Bsize), nil

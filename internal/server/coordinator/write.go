@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -121,6 +122,9 @@ func (c *Coordinator) transact(
 	}
 	defer func() { release() }() // A decided write must not wait for its last holder, which may be down.
 	res, err := c.cfg.Runner.Run(ctx, todo)
+	if err == nil && hook.FailPoint(hook.AfterDecision) {
+		err = hook.ErrDropped
+	}
 	if err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting) {
 		release = afterSending(todo.Sent, release)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
@@ -201,6 +202,9 @@ func (a *applier) applyLatched(ctx context.Context, records []entry) error {
 	if err != nil {
 		return err
 	}
+	if len(out.events) > 0 && hook.FailPoint(hook.AfterApply) {
+		return hook.ErrDropped
+	}
 	a.publish(out)
 	return out.fatal
 }
@@ -211,6 +215,7 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	if err != nil {
 		return nil, err
 	}
+	tx = hook.WrapApplyTxn(tx)
 	defer func() { _ = tx.Abort() }()
 	out := &applied{confs: map[dsv.Partition]meta.Config{}}
 	run := meta.NewRun(tx)
@@ -221,6 +226,7 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, erro
 		}
 		newest[rec.Partition] = rec
 		out.records = append(out.records, rec.Record)
+		hook.BeforeRecord(tx, a.log.Scope, rec.Record)
 		if rec.Partition == commitlog.Control {
 			err = a.applySetting(tx, rec, out)
 		} else {
@@ -242,6 +248,9 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, erro
 		if err := a.putEpoch(tx, rec); err != nil {
 			return nil, err
 		}
+	}
+	if len(out.events) > 0 && hook.FailPoint(hook.BeforeApply) {
+		return nil, store.ErrExpired
 	}
 	if err := commit(); err != nil {
 		return nil, err
@@ -315,6 +324,7 @@ func (a *applier) applySetting(tx store.Txn, rec entry, out *applied) error {
 	}
 	out.heads = append(out.heads, setting.Head)
 	out.settings = out.settings || setting.Changed
+	hook.AfterRecord(tx, rec.Record, meta.Effects{Head: setting.Head})
 	return nil
 }
 
@@ -347,14 +357,19 @@ func (a *applier) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 		}
 	}
 	out.heads = append(out.heads, eff.Head)
-	return state.KeepInTail(tx, rec.Record, eff.Void != "")
+	err = state.KeepInTail(tx, rec.Record, eff.Void != "")
+	hook.AfterRecord(tx, rec.Record, eff)
+	return err
 }
 
 // followCommits acts on the verdict of each COMMIT in a record.
 func (a *applier) followCommits(tx store.Txn, rec entry, eff *meta.Effects, out *applied) error {
 	pos := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
-	budget := clearAtOnce
+	budget := hook.Override(hook.ClearBatch, clearAtOnce)
 	for i, c := range rec.commits {
+		if i == 1 && hook.FailPoint(hook.GroupAmidApply) {
+			return store.ErrExpired
+		}
 		verdict := eff.VerdictOf(i)
 		if verdict.Decided != nil {
 			if err := a.shards.decide(tx, verdict.Decided, &budget, &out.shards); err != nil {

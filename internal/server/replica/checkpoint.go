@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
@@ -194,7 +195,7 @@ func (c *checkpointer) markDue(p *part, row *metapb.CheckpointRow, expired bool)
 		return false
 	}
 	first := c.log.First()
-	advancing := progress.moved > 0 && time.Since(progress.movedAt) < markAgain
+	advancing := progress.moved > 0 && time.Since(progress.movedAt) < hook.Override(hook.CheckpointStall, markAgain)
 	if row.GetMark() > max(row.GetWhole(), first) && advancing {
 		return false
 	}
@@ -313,7 +314,7 @@ func pacer(ctx context.Context) (rest func() error) {
 
 // awaitConfirmed waits until enough members have confirmed the same snapshot.
 func (c *checkpointer) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int64, sum []byte) error {
-	deadline := time.Now().Add(markAgain)
+	deadline := time.Now().Add(hook.Override(hook.CheckpointStall, markAgain))
 	for time.Now().Before(deadline) {
 		row, err := c.readRow(p)
 		switch {
@@ -336,7 +337,7 @@ func (c *checkpointer) awaitConfirmed(ctx context.Context, p dsv.Partition, mark
 // appendWithRetry returns once a record is in the log. It tries again while the log does not answer, so the record
 // may be there twice.
 func (c *checkpointer) appendWithRetry(ctx context.Context, p dsv.Partition, rec *metapb.Record) error {
-	deadline := time.Now().Add(markAgain)
+	deadline := time.Now().Add(hook.Override(hook.CheckpointStall, markAgain))
 	for {
 		_, _, err := c.appender.send(ctx, p, rec)
 		done := err == nil || c.parts.part(p).stopped() || time.Now().After(deadline)

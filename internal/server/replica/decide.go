@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/state"
@@ -129,10 +130,16 @@ func (s *Shards) sweep(ctx context.Context, p *part) error {
 		if err != nil {
 			return err
 		}
+		if hook.FailPoint(hook.AfterExpire) {
+			return hook.ErrDropped
+		}
 	}
 }
 
 func sweepSome(tx store.Txn, late []dsv.TxID, out *shardChanges) error {
+	if hook.FailPoint(hook.BeforeExpire) {
+		return hook.ErrDropped
+	}
 	out.unstaged = late // This includes those of which a failed write has left no row.
 	for _, t := range late {
 		st, err := dropStagedRow(tx, t, out)
@@ -317,13 +324,19 @@ func (s *Shards) clearDestroyed(ctx context.Context) error {
 			if err != nil || versions == nil {
 				return err
 			}
-			budget := clearAtOnce
+			if hook.FailPoint(hook.BeforeClear) {
+				return hook.ErrDropped
+			}
+			budget := hook.Override(hook.ClearBatch, clearAtOnce)
 			out.clearing = more
 			return s.clearSome(tx, *versions, &budget, out)
 		})
 		if err != nil {
 			s.clearing.Store(true)
 			return err
+		}
+		if hook.Enabled && s.clearing.Load() && hook.FailPoint(hook.AmidClear) {
+			return hook.ErrDropped
 		}
 	}
 	s.clearingNow.Store(false)

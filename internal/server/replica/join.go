@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/meta"
@@ -128,9 +129,15 @@ func (j *joiner) join(p *part, before meta.Store) {
 			meta.GoOn(j.clusterID, p.id, join, s)
 		}
 	}
+	if hook.FailPoint(hook.BeforeJoin) {
+		return
+	}
 	joinAt.Store(math.MaxInt64) // until the log has answered
 	err := j.appender.Append(p.id, &metapb.Record{Body: &metapb.Record_Join{Join: join}}, func(at int64, err error) {
 		if err != nil { // The JOIN may be in the log all the same. Then it or the next one is void.
+			at = 0
+		}
+		if at > 0 && hook.FailPoint(hook.AfterJoin) {
 			at = 0
 		}
 		joinAt.Store(at)

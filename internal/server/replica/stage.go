@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/server/health"
@@ -98,11 +99,18 @@ func (s *Shards) Stage(ctx context.Context, q StageRequest) (*metapb.Ack, error)
 		// The wait comes after the write: reads must see the stage before this store applies another change.
 		err = s.owners.await(ctx, q.Tx.Partition)
 	}
+	if durable && hook.FailPoint(hook.BeforeSignature) {
+		err = hook.ErrDropped
+	}
 	if err != nil || !durable {
 		s.signer.giveUp()
 		return nil, err
 	}
-	return s.signer.acknowledge(q.Digest), nil
+	ack := s.signer.acknowledge(q.Digest)
+	if hook.FailPoint(hook.AfterSignature) {
+		return nil, hook.ErrDropped
+	}
+	return ack, nil
 }
 
 // Acknowledged reports whether an acknowledgement of the PREPARE with this digest is validly signed.
@@ -276,6 +284,9 @@ func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 	}
 	if !t.Of(from) {
 		return ErrNotCoordinator
+	}
+	if hook.FailPoint(hook.BeforeUnstage) {
+		return nil
 	}
 	defer s.latch.lock(t)()
 	return s.change(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -27,12 +28,18 @@ func (s *Shards) StageGroup(ctx context.Context, requests []StageRequest) ([]*me
 			checked = append(checked, st)
 		}
 	}
+	if len(checked) > 1 && hook.FailPoint(hook.GroupBeforeStore) {
+		return nil, hook.ErrDropped
+	}
 	if err := s.store(ctx, checked...); err != nil {
 		return nil, err
 	}
 	durable := slices.DeleteFunc(checked, func(st *stage) bool {
 		return st.skipped != nil || s.owners.await(sleep.Never, st.Tx.Partition) != nil // As in Stage, after the write.
 	})
+	if len(durable) > 1 && hook.FailPoint(hook.GroupBeforeSignature) {
+		return nil, hook.ErrDropped
+	}
 	acks := make([]*metapb.Ack, len(requests))
 	if len(durable) == 0 {
 		return acks, nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
@@ -110,6 +111,9 @@ func (s *Shards) reserve(st *stage) error {
 // write durably stores the rows of all stages, or of none.
 func (s *Shards) write(ctx context.Context, stages ...*stage) error {
 	err := s.db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
+		if hook.FailPoint(hook.BeforeStore) {
+			return hook.ErrDropped
+		}
 		for _, st := range stages {
 			for _, row := range st.rows {
 				if err := tx.Put(row.Key, row.Value); err != nil {

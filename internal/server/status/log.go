@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/server/health"
@@ -64,6 +65,9 @@ func (r *report) addPartition(p replica.PartitionStats, ends map[dsv.Partition]i
 	}
 	if p.DigestAt > 0 {
 		ps.Digest = fmt.Sprintf("%d:%x", p.DigestAt, p.Digest[:8])
+	}
+	if hook.ShowNewestDigest() {
+		ps.Digest = fmt.Sprintf("%d:%x", p.Head.Offset, p.Head.Digest[:8])
 	}
 	if p.Stop.Stopped() {
 		self.Stopped = append(self.Stopped, p.Partition)

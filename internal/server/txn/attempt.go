@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/server/peer"
@@ -110,6 +111,9 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 
 // await takes an attempt whose holders were asked to its end.
 func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Result, error) {
+	if hook.FailPoint(hook.AfterPrepare) {
+		return a.giveUp(a.noQuorum(true))
+	}
 	watch := time.Tick(silenceCheck)
 	for {
 		if err := a.commitIfReady(); err != nil {
@@ -121,6 +125,9 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 		}
 		select {
 		case m := <-acks:
+			if hook.FailPoint(hook.BeforeAcks) {
+				continue
+			}
 			a.onAck(m)
 		case err := <-a.log:
 			a.onProbe(err)
@@ -129,6 +136,9 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 		case e := <-events:
 			switch {
 			case e.Decided != nil:
+				if hook.FailPoint(hook.BeforeDecision) {
+					continue
+				}
 				return a.settle(e)
 			case e.Digest != a.prepare.Digest: // somebody uses the txid with another PREPARE; ours can still commit
 			case e.Void == meta.VoidLate, e.Void == meta.VoidEpoch:
@@ -173,7 +183,13 @@ func (a *attempt) onProbe(err error) {
 
 // stageAll sends every holder its part. An heir gets the same as the holder.
 func (a *attempt) stageAll() {
+	if hook.FailPoint(hook.BeforePrepare) {
+		return
+	}
 	for rank := range a.holders {
+		if rank == a.need-1 && hook.FailPoint(hook.AmidPrepare) {
+			break
+		}
 		a.stageAtHolder(rank)
 	}
 	for rank, h := range a.heirs {
@@ -250,8 +266,15 @@ func (a *attempt) commitIfReady() error {
 	if len(a.good) < a.need {
 		return nil
 	}
+	if hook.FailPoint(hook.AfterAcks) {
+		return a.noQuorum(true)
+	}
 	if a.probe != probeAnswered && !a.r.rep.Log().Good() {
 		return a.askLog()
+	}
+	if hook.FailPoint(hook.BeforeCommit) {
+		a.step = stepCommitting // The COMMIT is lost on its way.
+		return nil
 	}
 	a.phases.enter(phaseCommit)
 	err := a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: a.commit()}}, nil)
@@ -260,6 +283,9 @@ func (a *attempt) commitIfReady() error {
 	}
 	if err == nil {
 		a.step = stepCommitting
+		if hook.FailPoint(hook.AfterCommit) {
+			return replica.ErrLogSilent
+		}
 	}
 	return nil
 }

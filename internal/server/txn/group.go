@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -167,11 +168,18 @@ func (g *group) stageAll() {
 	if len(g.members) == 0 {
 		return
 	}
+	if len(g.members) > 1 && hook.FailPoint(hook.GroupBeforePrepare) {
+		return
+	}
 	for _, a := range g.members {
 		a.step = stepStaging
 		a.phases.enter(phaseStage)
 	}
-	for _, holder := range g.members[0].holders {
+	first := g.members[0]
+	for rank, holder := range first.holders {
+		if len(g.members) > 1 && rank == first.need-1 && hook.FailPoint(hook.GroupAmidPrepare) {
+			break
+		}
 		g.stage(holder)
 	}
 }
@@ -285,6 +293,9 @@ func (g *group) commit(attempts []*attempt) {
 	commits := lists.Map(attempts, (*attempt).commit)
 	for len(commits) > 0 {
 		record, n := meta.CommitRecord(commits)
+		if n > 1 && hook.FailPoint(hook.GroupBeforeCommit) {
+			return
+		}
 		if g.r.rep.Append(attempts[0].tx.Partition, record, nil) != nil {
 			return
 		}
@@ -292,6 +303,9 @@ func (g *group) commit(attempts []*attempt) {
 			a.step = stepCommitting
 			a.phases.enter(phaseCommit)
 			a.phases.current.SetGroupSize(n)
+		}
+		if n > 1 && hook.FailPoint(hook.GroupAfterCommit) {
+			return
 		}
 		commits = commits[n:]
 		attempts = attempts[n:]

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/peer"
@@ -49,6 +50,9 @@ func (a *attempt) giveUp(cause error) (Result, error) {
 		return Result{Tx: a.tx}, request.UnknownOutcome(a.tx)
 	}
 	a.revoke()
+	if hook.FailPoint(hook.AfterAbort) {
+		cause = hook.ErrDropped
+	}
 	return Result{Tx: a.tx}, cause
 }
 
@@ -71,6 +75,9 @@ var errStopped = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, P
 
 // revoke asks every holder to remove what it staged. It does not wait for them.
 func (a *attempt) revoke() {
+	if hook.FailPoint(hook.BeforeAbort) {
+		return
+	}
 	for _, h := range slices.Concat(a.holders, a.heirs) {
 		if h != "" {
 			a.r.tasks.Go(func() { a.r.peers.Abort(a.r.tasks.Ctx, h, a.tx) })

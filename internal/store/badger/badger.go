@@ -16,6 +16,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/rowcache"
 )
@@ -115,7 +116,7 @@ func openLocked(opt Options) (s *Store, err error) {
 	}()
 
 	// The logs must be durable before Badger turns them into tables.
-	w := &wal{dir: opt.Dir, fsync: opt.fsync, full: opt.memTable - 32<<10}
+	w := &wal{dir: opt.Dir, fsync: opt.fsync, full: hook.Override(hook.WALFull, opt.memTable-32<<10)}
 	if err := errors.Join(w.dropEmpty(), w.syncAll()); err != nil {
 		return nil, err
 	}
@@ -159,7 +160,7 @@ func openLocked(opt Options) (s *Store, err error) {
 
 // OpenMemory returns an empty store whose rows last only as long as the process.
 func OpenMemory() *Store {
-	opt := Options{memTable: memTableSize, Logger: slog.New(slog.DiscardHandler)}
+	opt := Options{memTable: hook.Override[int64](hook.MemTableSize, memTableSize), Logger: slog.New(slog.DiscardHandler)}
 	db := crypt.Must(openEngine(badgerOptions(opt, nil).WithInMemory(true)))
 	s := newStore(db, opt)
 	s.wal = &wal{}
@@ -255,7 +256,7 @@ func (s *Store) Close() error {
 	}
 
 	errFull := s.floor.check(2*s.opt.memTable, min(s.opt.FreeFloor, 1))
-	if errFull != nil {
+	if errFull != nil && !hook.CloseOnFullDisk() {
 		// Closing Badger writes a table, which could kill the process on a full disk. So Badger is left running.
 		// It keeps its key, or it would encrypt its next data key with zeros. It keeps the pinned path too,
 		// or that path could lead it into another directory.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/hook"
 )
 
 // Options are the options of Open.
@@ -41,10 +42,11 @@ func (o Options) complete() (Options, error) {
 	if o.EncryptionKey.Len() != 32 {
 		return o, fmt.Errorf("the encryption key has %d bytes, not 32", o.EncryptionKey.Len())
 	}
-	o.memTable = cmp.Or(o.memTable, memTableSize)
+	o.Ballast = hook.Override(hook.Ballast, o.Ballast)
+	o.memTable = hook.Override(hook.MemTableSize, cmp.Or(o.memTable, memTableSize))
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.fsync == nil {
-		o.fsync = fdatasync
+		o.fsync = hook.WrapFsync(fdatasync)
 	}
 	if o.free == nil {
 		o.free = disk.Free

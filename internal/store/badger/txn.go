@@ -9,6 +9,7 @@ import (
 
 	badgerdb "github.com/dgraph-io/badger/v4"
 
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -142,6 +143,7 @@ func (t *txn) load(key []byte) (value []byte, err error) {
 }
 
 func (t *txn) Put(key, value []byte) error {
+	hook.RowPut(key, value)
 	if err := store.CheckRow(key, value, store.MaxKey); err != nil {
 		return err
 	}
@@ -242,6 +244,9 @@ func (t *txn) Commit() error {
 	if err != nil {
 		return err
 	}
+	if hook.FailPoint(hook.BeforeSync, t.wrote) {
+		return t.s.fail(hook.ErrDropped)
+	}
 	return t.s.sync(at)
 }
 
@@ -272,6 +277,9 @@ func (t *txn) commit() (uint64, error) {
 	if err := t.s.floor.check(t.size, low); err != nil {
 		return 0, err
 	}
+	if hook.FailPoint(hook.StoreCommit, t.wrote) {
+		return 0, t.s.fail(hook.ErrDropped)
+	}
 	at := t.at + 1
 	err := t.s.wal.beforeCommit(int64(len(t.wrote)), t.size)
 	if err == nil {
@@ -288,6 +296,7 @@ func (t *txn) commit() (uint64, error) {
 	}
 	t.s.cache.Commit(t.wrote, at)
 	t.s.snapshots.show(at, t.s.db)
+	hook.StoreCommitted()
 	t.s.feed.Publish(at, t.wrote)
 	return at, nil
 }

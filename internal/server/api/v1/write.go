@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/api"
 )
@@ -78,7 +79,12 @@ func (c call) write(kind dsv.OpKind, success int) error {
 	if err != nil {
 		return err
 	}
-	return c.written(success, w)
+	if hook.FailPoint(hook.BeforeResponse, c.W) {
+		return nil
+	}
+	err = c.written(success, w)
+	hook.FailPoint(hook.AfterResponse, c.W)
+	return err
 }
 
 // opBody reads the body of a write: JSON, or the value itself. A delete or undelete needs none.

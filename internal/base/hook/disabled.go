@@ -1,0 +1,6 @@
+//go:build !hooks
+
+package hook
+
+// Enabled reports whether this build has the tag "hooks".
+const Enabled = false

@@ -1,0 +1,48 @@
+package hook
+
+import "os"
+
+// Limit names a size or a duration that a test lowers, to save room or to reach a rare case sooner.
+type Limit int
+
+// These are the limits that Override knows.
+const (
+	Ballast         Limit = iota // bytes of disk space that a store reserves
+	MemTableSize                 // bytes of Badger's memtable
+	WALFull                      // bytes from which Badger may begin its next write-ahead log
+	ClearBatch                   // destroyed versions whose shards one store transaction removes
+	CheckpointStall              // how long a checkpoint may make no progress
+)
+
+// Override returns value, or what a test has in its place.
+func Override[T ~int | ~int64](l Limit, value T) T {
+	if Enabled && handlers.Override != nil {
+		return T(handlers.Override(l, int64(value)))
+	}
+	return value
+}
+
+// WrapApplyTxn returns tx, the store.Txn in which log records are applied, or a test's wrapper around it.
+func WrapApplyTxn[T any](tx T) T {
+	if Enabled && handlers.WrapApplyTxn != nil {
+		return handlers.WrapApplyTxn(tx).(T)
+	}
+	return tx
+}
+
+// WrapFsync returns fsync, which syncs a write-ahead log, or what a test has in its place.
+func WrapFsync(fsync func(*os.File) error) func(*os.File) error {
+	if Enabled && handlers.WrapFsync != nil {
+		return handlers.WrapFsync(fsync)
+	}
+	return fsync
+}
+
+// DiskFull reports whether a test pretends that the disk has no room.
+func DiskFull() bool { return Enabled && handlers.DiskFull != nil && handlers.DiskFull() }
+
+// CloseOnFullDisk reports whether a test wants Badger closed even on a full disk, because no process ends to stop it.
+func CloseOnFullDisk() bool { return Enabled && handlers.CloseOnFullDisk }
+
+// ShowNewestDigest reports whether a test wants the status to have the digest after the newest log record.
+func ShowNewestDigest() bool { return Enabled && handlers.ShowNewestDigest }
