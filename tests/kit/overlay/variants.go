@@ -23,7 +23,7 @@ var Variants = []Variant{
 		{"internal/server/replica/stage_store.go", "s.db.update(ctx, store.ReadWrite,", "s.db.transact(ctx, store.ReadWrite, noSync,"}}},
 	// Coordinator and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{
-		{"internal/server/txn/runner.go", "need: r.rep.Quorum().W,", "need: r.rep.Quorum().W - 1,"},
+		{"internal/server/txn/runner.go", "need: r.member.Quorum.W,", "need: r.member.Quorum.W - 1,"},
 		{"internal/meta/commit.go", "< conf.Q.W {", "< conf.Q.W-1 {"}}},
 	// The caller is told "nothing took effect" after COMMIT was handed to the log.
 	{Name: "no-effect-after-commit", Seed: 1, Edits: []Edit{
@@ -88,7 +88,10 @@ var Variants = []Variant{
 		{"internal/server/replica/stage.go", "if durable {", "if false {"}}},
 	// A reader needs one answer less for each member that gossip takes for dead.
 	{Name: "gossip-decides", Seed: 7, Edits: []Edit{
-		{"internal/server/coordinator/read.go", "r.enough(began):", `(r.enough(began) || r.replies >= r.k-lists.Count(r.c.cfg.Probe.Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }) && r.replies < r.k):`}}},
+		{"internal/server/coordinator/read.go", "r.enough(began):", `(r.enough(began) || r.replies >= r.k-lists.Count(r.secrets.cfg.Status.Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }) && r.replies < r.k):`},
+		{"internal/server/coordinator/secrets.go", "type Secrets struct {", "type Secrets struct { cfg Config;"},
+		{"internal/server/coordinator/secrets.go", "return &Secrets{", "return &Secrets{ cfg: cfg,"},
+		{"internal/server/status/status.go", "// New returns a Reporter.", "func (rp *Reporter) Members() []dsv.MemberStatus { return rp.cfg.Probe.Members() }"}}},
 
 	// Shards.
 
