@@ -29,11 +29,11 @@ const (
 
 // Errors of Stage, Fetch, Help and Abort.
 var (
-	ErrNotHolder      = dsv.E(dsv.KindInvalid, "not_holder", "this node does not hold shards of the namespace")
-	ErrNotCoordinator = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another gateway")
-	ErrEpoch          = dsv.E(dsv.KindUnavailable, "epoch", "the cluster's configuration has changed; try again")
-	ErrTooLate        = dsv.E(dsv.KindConflict, "settled", "the transaction is decided or expired")
-	ErrOtherBytes     = dsv.E(dsv.KindConflict, "staged", "another transaction is stored under this id")
+	ErrNotHolder  = dsv.E(dsv.KindInvalid, "not_holder", "this node does not hold shards of the namespace")
+	ErrNotGateway = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another gateway")
+	ErrEpoch      = dsv.E(dsv.KindUnavailable, "epoch", "the cluster's configuration has changed; try again")
+	ErrTooLate    = dsv.E(dsv.KindConflict, "settled", "the transaction is decided or expired")
+	ErrOtherBytes = dsv.E(dsv.KindConflict, "staged", "another transaction is stored under this id")
 
 	ErrNotJoined = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 		"a node is still starting, or has no store: try again, or ask dsvctl status")
@@ -152,7 +152,7 @@ func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err e
 // no record. passed are the earlier requests of the same message.
 func (s *Shards) check(ctx context.Context, q StageRequest, passed []*stage) (*stage, error) {
 	if string(q.From) != q.Msg.GetCoordinator() || !q.Tx.Of(q.From) {
-		return nil, ErrNotCoordinator
+		return nil, ErrNotGateway
 	}
 	p := q.Tx.Partition
 	// A holder need not apply the log to store a shard, so the write gate would refuse too much.
@@ -283,7 +283,7 @@ func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 		return dsv.Invalid("txid", "names a partition that does not exist")
 	}
 	if !t.Of(from) {
-		return ErrNotCoordinator
+		return ErrNotGateway
 	}
 	if hook.FailPoint(hook.BeforeUnstage) {
 		return nil
@@ -298,7 +298,7 @@ func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 			return nil // It is left to expire.
 		}
 		if st.Coordinator != string(from) {
-			return ErrNotCoordinator
+			return ErrNotGateway
 		}
 		if err := dropStagedShards(tx, t, st, out); err != nil {
 			return err
