@@ -126,7 +126,7 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 		if s := n.Rep.Inspector.Stats(); s.Staged != 1 || s.Shards != 1 || s.StagedBytes <= 0 {
 			t.Errorf("after a stage: %+v", s)
 		}
-		_ = n.Rep.Shards.Abort(leave(), core.Coordinator, h.Tx)
+		_ = n.Rep.Shards.Abort(leave(), core.Gateway, h.Tx)
 		c.Settled(time.Minute)
 		quiet(t, n, 0, 0)
 

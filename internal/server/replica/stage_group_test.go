@@ -43,7 +43,7 @@ func TestGroupDoesNotReplaceAnEarlierStage(t *testing.T) {
 		staged := c.Begin("app", create("A", "v")).Stage(0)
 		staged.Caller = "another"
 		aborted := c.Begin("app", create("B", "v")).Stage(0)
-		c.Must(c.Nodes[0].Rep.Shards.Abort(t.Context(), core.Coordinator, aborted.Tx))
+		c.Must(c.Nodes[0].Rep.Shards.Abort(t.Context(), core.Gateway, aborted.Tx))
 		got := stageGroup(t, c, staged, aborted, c.Begin("app", create("C", "v")))
 		if want := []bool{false, false, true}; !slices.Equal(got, want) {
 			t.Errorf("acknowledged: %v, want %v", got, want)

@@ -81,7 +81,7 @@ func TestStageIsRefused(t *testing.T) {
 		q := h.StageRequest(holder)
 		q.From = "n2"
 		_, err = n.Rep.Shards.Stage(context.Background(), q)
-		want("from another node than its coordinator", err, replica.ErrNotCoordinator)
+		want("from another node than its coordinator", err, replica.ErrNotGateway)
 		// Who has seen a PREPARE must not take its id for one of his own: the holder would refuse the first.
 		q = h.StageRequest(holder)
 		q.From, q.Msg.Coordinator = "n2", "n2"
@@ -89,7 +89,7 @@ func TestStageIsRefused(t *testing.T) {
 		c.Must(err)
 		q.Prepare = meta.ReadPrepare(b)
 		_, err = n.Rep.Shards.Stage(context.Background(), q)
-		want("under the id of another coordinator", err, replica.ErrNotCoordinator)
+		want("under the id of another coordinator", err, replica.ErrNotGateway)
 		for name, s := range map[string][]byte{
 			"the shard of another rank":      h.Shard(0, (n.Rank(h.NS)+1)%5),
 			"the shard of another share set": c.Begin("app", create("K", "v")).Shard(0, n.Rank(h.NS)),
@@ -218,7 +218,7 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 			t.Errorf("committed: %v", err)
 		}
 		quiet(t, c.Nodes[0], 1, 0)
-		if err := rep.Shards.Abort(context.Background(), core.Coordinator, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
+		if err := rep.Shards.Abort(context.Background(), core.Gateway, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
 			t.Errorf("a partition that does not exist: %v", err)
 		}
 	})
@@ -320,7 +320,7 @@ func TestStageWhoseCallerLeaves(t *testing.T) {
 			wg.Wait()
 			cancel()
 			ctx, cancel = context.WithCancel(context.Background())
-			wg.Go(func() { _ = n.Rep.Shards.Abort(ctx, core.Coordinator, h.Tx) })
+			wg.Go(func() { _ = n.Rep.Shards.Abort(ctx, core.Gateway, h.Tx) })
 			if i%3 == 0 {
 				wg.Go(cancel)
 			}

@@ -49,8 +49,8 @@ type Hand struct {
 	acks     map[int]*metapb.Ack // by rank
 }
 
-// Coordinator is who a hand's transactions say they are of, but those of BeginAs.
-const Coordinator = dsv.NodeID("n1")
+// Gateway is who a hand's transactions say they are of, but those of BeginAs.
+const Gateway = dsv.NodeID("n1")
 
 // Begin draws a transaction at the log clock of the first node that runs and
 // splits its values.
@@ -75,7 +75,7 @@ func (c *Cluster) running() *Node {
 // BeginAt is Begin with a T0 of one's own.
 func (c *Cluster) BeginAt(ns string, t0 int64, ops ...Op) *Hand {
 	c.T.Helper()
-	return c.begin(Coordinator, ns, t0, ops...)
+	return c.begin(Gateway, ns, t0, ops...)
 }
 
 // BeginAs is Begin of another coordinator.
