@@ -88,7 +88,7 @@ var Variants = []Variant{
 		{"internal/server/replica/stage.go", "if durable {", "if false {"}}},
 	// A reader needs one answer less for each member that gossip takes for dead.
 	{Name: "gossip-decides", Seed: 7, Edits: []Edit{
-		{"internal/server/coordinator/read.go", "r.enough(began):", `(r.enough(began) || r.replies >= r.k-lists.Count(r.secrets.cfg.Status.Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }) && r.replies < r.k):`},
+		{"internal/server/coordinator/read.go", "r.enough(began):", `(r.enough(began) || r.replies >= r.k-lists.Count(any(r.secrets.cfg.Status).(interface{ Members() []dsv.MemberStatus }).Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }) && r.replies < r.k):`},
 		{"internal/server/coordinator/secrets.go", "type Secrets struct {", "type Secrets struct { cfg Config;"},
 		{"internal/server/coordinator/secrets.go", "return &Secrets{", "return &Secrets{ cfg: cfg,"},
 		{"internal/server/status/status.go", "// New returns a Reporter.", "func (rp *Reporter) Members() []dsv.MemberStatus { return rp.cfg.Probe.Members() }"}}},

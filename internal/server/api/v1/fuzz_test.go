@@ -71,7 +71,7 @@ func FuzzRequest(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	gw := apitest.Parts(impatient{c, token, *session})
+	var gw *api.Gateway
 	s := api.New(api.Config{State: func() (*api.Gateway, string) { return gw, "" }, Log: slog.New(slog.DiscardHandler),
 		Protocols: []api.Protocol{v1.Protocol{}},
 		Checks:    func(string) []api.Check { return nil },
@@ -79,7 +79,7 @@ func FuzzRequest(f *testing.F) {
 		MaxValue:  1000, MaxInFlight: 10, RequestTimeout: time.Second})
 	s.Drain() // so a stream of events ends
 	f.Fuzz(func(t *testing.T, line, headers, body string) {
-		c = apitest.New()
+		gw = apitest.Parts(impatient{apitest.New(), token, *session})
 		send := func(line, headers, body string) *httptest.ResponseRecorder {
 			text := fmt.Sprintf("%s HTTP/1.1\r\nHost: dsv\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n%s\r\n\r\n%s", line, token.Reveal(), len(body), headers, body)
 			r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(text)))
