@@ -129,9 +129,9 @@ test-long: ## the long forms, and all checks that CI leaves out (root on Debian)
 
 .PHONY: sim
 sim: ## random faults and a hostile node on simulated time; SEEDS=20 runs that many, SEED=7 replays that one
-	@set -e; [ ! -w /dev/shm ] || export TMPDIR=$${TMPDIR:-/dev/shm}; \
+	@set -e; TMPDIR=$$(tests/kit/tmpdir.sh); export TMPDIR; \
 	dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; runtime=$$(go run ./tests/kit/overlay/runtime "$$dir"); \
-	go test "$$runtime" -tags exact -vet=off -count=1 -timeout 0 -v -run 'TestExact|TestClocksOfMachines' ./tests/sim \
+	go test "$$runtime" -tags hooks -vet=off -count=1 -timeout 0 -v -run 'TestExact|TestClocksOfMachines' ./tests/sim \
 		-seed $(or $(SEED),1) -seeds $(or $(SEEDS),$(if $(SEED),1,20)) -length 90s $(SIMFLAGS)
 
 .PHONY: drill

@@ -10,7 +10,8 @@ time=${FUZZTIME:-10000x}
 bin=$(mktemp -d)
 trap 'rm -rf "$bin"' EXIT
 faster=$(go run ./tests/kit/overlay/fuzzer "$(go env GOROOT)/src" "$bin")
-[ ! -w /dev/shm ] || export TMPDIR=${TMPDIR:-/dev/shm} # some targets write each input to a file
+TMPDIR=$(tests/kit/tmpdir.sh) # some targets write each input to a file
+export TMPDIR
 grep -r --exclude-dir='.?*' --exclude-dir=dist --include='*_test.go' -o '^func Fuzz[A-Za-z0-9_]*' . | sort | while IFS=': ' read -r file _ name; do
 	[[ $name =~ ${FUZZ:-.} ]] || continue
 	dir=$(dirname "$file")

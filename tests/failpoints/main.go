@@ -1,5 +1,5 @@
 // Command failpoints hits each step between two durable actions with exit, panic, sleep and drop, on real
-// processes. The compiler gets the points by -overlay. Run it in the root of the module.
+// processes. The points are those of package hook. Run it in the root of the module.
 package main
 
 import (
@@ -32,7 +32,7 @@ var (
 )
 
 // few are the cases of -short.
-const few = `after-commit/.*/(panic|drop)|before-decision/.*/exit|before-answer/.*/drop|(before-sync|before-apply|amid-clear|before-refill|after-join)/holder/exit|after-apply/gateway/panic|group-amid-apply/holder/exit|init/operator/exit|rebuild/holder/drop`
+const few = `after-commit/.*/(panic|drop)|before-decision/.*/exit|before-response/.*/drop|(before-sync|before-apply|amid-clear|before-repair|after-join)/holder/exit|after-apply/gateway/panic|group-amid-apply/holder/exit|init/operator/exit|rebuild/holder/drop`
 
 // trial is one case: a point of one node, and what happens there.
 type trial struct {
@@ -41,14 +41,14 @@ type trial struct {
 	ends         bool // the node's process
 }
 
-func (t trial) String() string { return t.name + "/" + t.role + "/" + t.action }
+func (t trial) String() string { return string(t.name) + "/" + t.role + "/" + t.action }
 
 // trials returns the cases that match, those that sleep first.
 func trials(match *regexp.Regexp) (list []trial) {
 	for _, action := range []string{"sleep", "exit", "panic", "drop"} {
-		for i, p := range slices.Concat(coordinator, others) {
+		for i, p := range slices.Concat(inRequest, others) {
 			for _, role := range p.roles {
-				ends := action == "exit" || action == "panic" && i >= len(coordinator) || action == "drop" && stops[p.name]
+				ends := action == "exit" || action == "panic" && i >= len(inRequest) || action == "drop" && stops[p.name]
 				if t := (trial{p, role, action, ends}); match.MatchString(t.String()) {
 					list = append(list, t)
 				}
@@ -170,7 +170,7 @@ func build(ctx context.Context, bin string) error {
 	if err != nil {
 		return err
 	}
-	return programs.Build(ctx, bin, changed, "-ldflags=-s")
+	return programs.Build(ctx, bin, changed, "-tags=grpcnotrace,hooks", "-ldflags=-s") // The first tag is that of tools/goflags.sh.
 }
 
 // work plays cases on one cluster until none is left or one fails.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/tests/failpoints/fail"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/ledger"
@@ -99,10 +100,10 @@ func (s *stage) play(ctx context.Context, t trial) (err error) {
 func within(ctx context.Context, f func() error) error { return cluster.Within(ctx, *patience, f) }
 
 // arm arms a point of one node.
-func (s *stage) arm(t trial, node int, point, action string) error {
+func (s *stage) arm(t trial, node int, point hook.Point, action string) error {
 	name := t.String()
 	if point != t.name {
-		name = t.String() + " needs " + point + "/" + action
+		name = t.String() + " needs " + string(point) + "/" + action
 	}
 	s.armed = append(s.armed, s.said(node, "hit", name))
 	file := fail.File(s.Layout().NodeConfig(s.NodeID(node)), point)
@@ -130,16 +131,16 @@ func (s *stage) tell(ctx context.Context, t trial, victim int) (err error) {
 		s.writeInGroups(ctx)
 		return nil
 	case refused:
-		err = errors.Join(s.arm(t, 2, "before-store", "drop"), s.arm(t, 3, "before-store", "drop"))
+		err = errors.Join(s.arm(t, 2, hook.BeforeStore, "drop"), s.arm(t, 3, hook.BeforeStore, "drop"))
 	case orphaned:
-		err = s.arm(t, 0, "before-commit", "drop")
+		err = s.arm(t, 0, hook.BeforeCommit, "drop")
 	case missed:
-		err = s.arm(t, victim, "before-store", "drop")
+		err = s.arm(t, victim, hook.BeforeStore, "drop")
 	}
 	// A holder whose shard comes after COMMIT stages nothing. Then it takes another write.
 	for try := 0; err == nil && try < 10; try++ {
 		if s.write(ctx, 0) != nil && t.story == missed { // it may have left no hole
-			err = s.arm(t, victim, "before-store", "drop")
+			err = s.arm(t, victim, hook.BeforeStore, "drop")
 		} else if cluster.Within(ctx, 2*time.Second, s.armed[len(s.armed)-1]) == nil {
 			break
 		}

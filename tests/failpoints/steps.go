@@ -12,26 +12,9 @@ import (
 	"github.com/dsvault/dsv/tests/kit/overlay"
 )
 
-// The points of points.go follow a write. All other work gets a point before each durable action, which
-// no list has to name: see fail.Step.
-
-// durable are the actions that are no plain call of package os.
-var durable = []overlay.Edit{
-	{File: "internal/store/badger/txn.go", Old: "\tat := t.at + 1\n", New: "\tat := t.at + 1; if fail.Commit(t.wrote) { return 0, t.s.fail(fail.Err) }\n"},
-	{File: "internal/commitlog/append.go", Old: "case l.Silent(p):", New: `case l.Silent(p), fail.Step("append"):`},
-	{File: "internal/store/badger/badger.go", Old: "fsync: opt.fsync,", New: `fsync: func(f *os.File) error { return fail.Do("fdatasync", func() error { return opt.fsync(f) }) },`},
-	stepBefore("commitlog/init.go", "resp, err := adm.CreateTopic(", "topic"),
-	stepBefore("commitlog/init.go", "resps, err := adm.AlterTopicConfigs(", "topic", "false"),
-	stepBefore("commitlog/verify.go", "answers, err := l.adm.DeleteRecords(", "trim"),
-	{File: "internal/keeper/link.go", Old: "req, err := http.", New: `if method != "GET" && method != "HEAD" && fail.Step(fmt.Sprint("keeper ", l.Keeper, " gets ", len(share), " bytes")) { return answer{}, fail.Err }; req, err := http.`},
-	{File: "internal/identity/files.go", Old: "\t_, err = f.Write(data)\n", New: "\terr = fail.Do(\"write\", func() error { _, err := f.Write(data); return err })\n"},
-}
-
-// stepBefore puts a point before an anchor. results are what its function returns before the error.
-func stepBefore(file, anchor, what string, results ...string) overlay.Edit {
-	failure := strings.Join(append(results, "fail.Err"), ", ")
-	return overlay.Edit{File: "internal/" + file, Old: anchor, New: `if fail.Step("` + what + `") { return ` + failure + ` }; ` + anchor}
-}
+// The points of points.go follow a write. All other work gets a step before each durable action: see fail.Step.
+// Package hook names those in the store, the log and the keepers. The calls that change a file are too many to name,
+// and new ones must not be missed, so this file wraps them all, wherever they are.
 
 var (
 	osCall   = regexp.MustCompile(`\bos\.((?:Rename|Remove|RemoveAll|Mkdir|MkdirAll)\()`)
@@ -40,9 +23,10 @@ var (
 	clause   = regexp.MustCompile(`(?m)^package \w+$`)
 )
 
-// product returns the edits that put all points into the product, after some others. All lines keep their numbers.
+// product returns the edits that wrap these calls, after some other edits. All lines keep their numbers.
+// The wrappers import package fail, which then attaches itself to package hook.
 func product(root string, first []overlay.Edit) (list []overlay.Edit, _ error) {
-	changed, err := overlay.Apply(root, append(append(edits(), durable...), first...))
+	changed, err := overlay.Apply(root, first)
 	sources, err1 := goFiles(filepath.Join(root, "internal"))
 	mains, err2 := goFiles(filepath.Join(root, "cmd"))
 	if err := errors.Join(err, err1, err2); err != nil {

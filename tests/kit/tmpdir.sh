@@ -1,5 +1,6 @@
 #!/bin/sh
-# Prints the TMPDIR of `make test`. That is a folder in memory if possible, where a sync costs nothing.
+# Prints the TMPDIR of `make test`, `make test-suites` and `make sim`. That is a folder in memory if possible, where a
+# sync costs nothing. The go command runs programs from there, so a /dev/shm that is noexec will not do.
 # The long forms stay on the disk, and a TMPDIR of the caller is kept.
 set -eu
 

@@ -38,5 +38,5 @@ func (l *lab) flags(ctx context.Context, dir string, t trial, v *overlay.Variant
 	cmd := command(ctx, l.root, "go", append([]string{"run", "./tests/kit/overlay/runtime", dir}, strings.Fields(v.Name)...)...)
 	cmd.Stderr = os.Stderr
 	changed, err := cmd.Output()
-	return []string{"-tags=exact", strings.TrimSpace(string(changed))}, err
+	return []string{"-tags=hooks", strings.TrimSpace(string(changed))}, err
 }

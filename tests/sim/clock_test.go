@@ -322,7 +322,7 @@ func TestARebuildSetsTheTimeBack(t *testing.T) {
 func (w *world) interruptRebuild(at string) {
 	ctx, stop := context.WithCancel(w.t.Context())
 	defer stop()
-	tool, key := w.openTool(&hook{on: at, f: stop})
+	tool, key := w.openTool(&trigger{on: at, f: stop})
 	defer tool.Close()
 	if err := tool.RebuildLog(ctx, key, setup.Rebuilding{Close: true}); err == nil || ctx.Err() == nil {
 		w.t.Fatalf("the rebuild was not interrupted: %v", err)

@@ -1,5 +1,3 @@
-//go:build exact
-
 package sim
 
 import (
@@ -14,12 +12,14 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dsvault/dsv/tests/kit/overlay/exact"
 )
 
 // before is called by package os ahead of each call that changes a file or needs a descriptor.
 // It returns the error that the call shall have.
 func before(call string, flagOrFD int, paths ...string) error {
-	m, _ := (*here()).(*machine)
+	m, _ := (*exact.Here()).(*machine)
 	if m == nil || m.off {
 		return nil
 	}
@@ -31,8 +31,8 @@ func before(call string, flagOrFD int, paths ...string) error {
 	if call == "sync" {
 		m.takeTime()
 	}
-	*here() = nil // the calls below are not the machine's
-	defer func() { *here() = m }()
+	*exact.Here() = nil // the calls below are not the machine's
+	defer func() { *exact.Here() = m }()
 	old, err := os.Stat(path)
 	makes := err != nil && (call == "mkdir" || call == "open" && flagOrFD&os.O_CREATE != 0)
 	switch {
@@ -78,7 +78,7 @@ func resolve(fd int, paths []string) string {
 
 // committed is called after each commit of a store.
 func committed() {
-	if m, _ := (*here()).(*machine); m != nil && !m.off && m.atCommit && m.freezeIn > 0 {
+	if m, _ := (*exact.Here()).(*machine); m != nil && !m.off && m.atCommit && m.freezeIn > 0 {
 		m.mayFreeze(true)
 	}
 }

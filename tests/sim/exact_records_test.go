@@ -1,5 +1,3 @@
-//go:build exact
-
 package sim
 
 import (
@@ -8,10 +6,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/inspect"
@@ -40,9 +38,12 @@ const compareEvery = 32
 // watchRecords must come before the first node starts. The function that it returns compares the last states, and looks for orphans.
 func (r *run) watchRecords() (end func()) {
 	w := &records{r, map[dsv.Position]*followed{}, map[dsv.Position][32]byte{}, map[dsv.TxID]int64{}, map[dsv.NodeID]bool{}}
-	state.OnDropSnapshot = func() { w.skipped[thisNode()] = true }
-	replica.OnTxn = func(tx store.Txn) store.Txn { return &counted{Txn: tx} }
-	replica.BeforeRecord, replica.AfterRecord = w.before, w.after
+	hook.Attach(func(h *hook.Handlers) {
+		h.SnapshotDropped = func() { w.skipped[thisNode()] = true }
+		h.WrapApplyTxn = func(tx any) any { return &counted{Txn: tx.(store.Txn)} }
+		h.BeforeRecord = func(tx any, logScope string, rec any) { w.before(tx.(*counted), logScope, rec.(commitlog.Record)) }
+		h.AfterRecord = func(tx, rec, effects any) { w.after(tx.(*counted), rec.(commitlog.Record), effects.(meta.Effects)) }
+	})
 	return func() {
 		for _, l := range w.logs {
 			w.compare(l)
@@ -81,7 +82,7 @@ func logOf(rec commitlog.Record) dsv.Position {
 }
 
 // before starts a reference machine for a log that nobody has read yet, with the state that this node has for it.
-func (w *records) before(tx store.Txn, logScope string, rec commitlog.Record) {
+func (w *records) before(tx *counted, logScope string, rec commitlog.Record) {
 	if w.logs[logOf(rec)] == nil {
 		var rows []*metapb.Row
 		if store.Scan(tx, nil, func(r store.Row) error {
@@ -100,12 +101,12 @@ func (w *records) before(tx store.Txn, logScope string, rec commitlog.Record) {
 			w.logs[logOf(rec)] = l
 		}
 	}
-	tx.(*counted).rows = 0
+	tx.rows = 0
 }
 
-func (w *records) after(tx store.Txn, rec commitlog.Record, got meta.Effects) {
+func (w *records) after(tx *counted, rec commitlog.Record, got meta.Effects) {
 	at := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
-	if rows, most := tx.(*counted).rows, mostRows(got)+indexRows(rec); rows > most {
+	if rows, most := tx.rows, mostRows(got)+indexRows(rec); rows > most {
 		w.broken("I15: %s touches %d rows for the record at %v, and may touch %d", thisNode(), rows, at, most)
 	}
 	if want, seen := w.digests[at]; seen {

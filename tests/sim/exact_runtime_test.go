@@ -1,5 +1,3 @@
-//go:build exact
-
 package sim
 
 import (
@@ -11,15 +9,39 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dsvault/dsv/internal/base/disk"
-	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/base/hook"
+	"github.com/dsvault/dsv/tests/kit/overlay/exact"
 )
 
+// init gives each node the disk of its machine, if this is the build of make sim.
 func init() {
-	exact, here = true, runtime.Here
-	disk.Sync, os.Before, flushAt = syncFile, before, &disk.FlushAt
-	store.OnCommit, watchRecords, watchSecrecy = committed, (*run).watchRecords, (*run).watchSecrecy
-	disk.Full = func() bool { m, ok := (*here()).(*machine); return ok && m.full }
+	if !exact.Enabled {
+		return
+	}
+	*exact.BeforeFileCall = before
+	hook.Attach(func(h *hook.Handlers) {
+		h.WrapFsync = func(func(*os.File) error) func(*os.File) error { return syncFile }
+		h.StoreCommitted = committed
+		h.DiskFull = diskFull
+		h.CloseOnFullDisk = true
+		h.Override = smallTables
+	})
+}
+
+func diskFull() bool {
+	m, ok := (*exact.Here()).(*machine)
+	return ok && m.full
+}
+
+// smallTables shrinks the memtable, which takes long to allocate, and keeps the store's estimate below exact.FlushAt.
+func smallTables(l hook.Limit, value int64) int64 {
+	switch l {
+	case hook.MemTableSize:
+		return 2 << 20
+	case hook.WALFull:
+		return min(value, *exact.FlushAt*3/4)
+	}
+	return value
 }
 
 // broken fails the run from any goroutine. Only the first cause is told.
@@ -46,7 +68,7 @@ func syncFile(f *os.File) error {
 	path := opened[f.Fd()].path
 	m, name := mounted[filepath.Dir(filepath.Dir(path))], filepath.Base(f.Name())
 	end := written(f, m.synced[name])
-	if *here() == m {
+	if *exact.Here() == m {
 		m.takeTime()
 	}
 	if m.fails {
@@ -61,6 +83,9 @@ func syncFile(f *os.File) error {
 
 // A step of one machine's wall clock is seen by its goroutines and timers, by nobody else, and by no duration.
 func TestClocksOfMachines(t *testing.T) {
+	if !exact.Enabled {
+		t.Skip("make sim runs this")
+	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	synctest.Test(t, func(t *testing.T) {
 		m, from, seen := &machine{}, time.Now(), make(chan time.Time)

@@ -1,5 +1,3 @@
-//go:build exact
-
 package sim
 
 import (
@@ -12,22 +10,18 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"strconv"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/shard"
-	"github.com/dsvault/dsv/internal/state"
-	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/kit/inspect"
+	"github.com/dsvault/dsv/tests/kit/overlay/exact"
 )
 
 // secrecy knows each value, data key and key share from the moment that it is made, and the clients' token. It searches for them
@@ -62,26 +56,16 @@ func (r *run) watchSecrecy() (end func()) {
 	for _, b := range [][]byte{r.token.Reveal(), token.Secret.Reveal(), token.Key().Seed()} {
 		s.hide(secret{what: "the token", bytes: b})
 	}
-	shard.OnSeal, shard.OnPart = s.seal, s.help
 	r.logged = func(v slog.Value) { s.public("a line of a log", []byte(v.String())) }
 	r.net.Tap = func(b []byte) { s.public("the network", b) }
-	store.OnPut = func(key, value []byte) { s.public("the key of a row", key); s.public("a row", value) }
-	commitlog.OnAppend = func(p dsv.Partition, body []byte) {
-		s.public("a record", body)
-		if thisNode() == outsider {
-			return
-		}
-		for _, c := range inspect.Commits(meta.Decode(body)) {
-			s.commits(c)
-			r.enemy.overhear(p, &metapb.Record{Body: &metapb.Record_Commit{Commit: c}})
-		}
-	}
-	state.OnShard = func(b []byte) { s.gets(thisNode(), b) }
-	wire.OnMessage = func(b []byte, m proto.Message) {
-		if _, reads := m.(*wire.Answer); !reads || slices.ContainsFunc(s.secrets.find(b), func(f *secret) bool { return f.value == 0 }) {
-			s.gets(thisNode(), b)
-		}
-	}
+	hook.Attach(func(h *hook.Handlers) {
+		h.ValueSealed = s.seal
+		h.ShareMasked = s.help
+		h.RowPut = s.rowPut
+		h.RecordAppended = s.recordAppended
+		h.ShardEncrypted = func(b []byte) { s.gets(thisNode(), b) }
+		h.MessageReceived = s.messageReceived
+	})
 	if r.enemy != nil { // no client asks it
 		r.enemy.hears = func(b []byte) { s.gets(r.enemy.id, b) }
 	}
@@ -92,6 +76,28 @@ func (r *run) watchSecrecy() (end func()) {
 	}
 }
 
+func (s *secrecy) rowPut(key, value []byte) {
+	s.public("the key of a row", key)
+	s.public("a row", value)
+}
+
+func (s *secrecy) recordAppended(p dsv.Partition, body []byte) {
+	s.public("a record", body)
+	if thisNode() == outsider {
+		return
+	}
+	for _, c := range inspect.Commits(meta.Decode(body)) {
+		s.commits(c)
+		s.enemy.overhear(p, &metapb.Record{Body: &metapb.Record_Commit{Commit: c}})
+	}
+}
+
+func (s *secrecy) messageReceived(b []byte, m any) {
+	if _, reads := m.(*wire.Answer); !reads || slices.ContainsFunc(s.secrets.find(b), func(f *secret) bool { return f.value == 0 }) {
+		s.gets(thisNode(), b)
+	}
+}
+
 // overhear gives the enemy a PREPARE and its acknowledgements, as a holder and his friends might have them. He tries
 // to commit it before its coordinator does, without the random bytes of its id.
 func (e *enemy) overhear(p dsv.Partition, rec *metapb.Record) {
@@ -99,8 +105,8 @@ func (e *enemy) overhear(p dsv.Partition, rec *metapb.Record) {
 		return
 	}
 	if rep := e.run.replicaOf(e.id); rep != nil {
-		defer func(m runtime.Machine) { *here() = m }(*here())
-		*here() = nil
+		defer func(m exact.Machine) { *exact.Here() = m }(*exact.Here())
+		*exact.Here() = nil
 		rec.GetCommit().Preimage = make([]byte, 32)
 		if body, _ := meta.Encode(rec); rep.Log().Append(p, body, nil) == nil {
 			e.run.done.add("(hostile COMMIT of another's write)")
@@ -113,7 +119,7 @@ const outsider = "somebody who is no node"
 
 // thisNode is the one that this goroutine belongs to.
 func thisNode() dsv.NodeID {
-	if m, ok := (*here()).(*machine); ok {
+	if m, ok := (*exact.Here()).(*machine); ok {
 		return m.nodeID
 	}
 	return outsider
@@ -146,13 +152,16 @@ func (s *secrecy) commits(c *metapb.Commit) {
 }
 
 // help sees what a holder gives for a lost shard. Its weight is public, so the mask alone hides its share.
-func (s *secrecy) help(own shard.Shard, weighted, masked []byte, shared map[int][]byte) {
+func (s *secrecy) help(set dsv.ShareSet, helpers int, weighted, masked []byte, shared map[int][]byte) {
+	if helpers < 2 { // A lone helper shares no mask with anybody.
+		return
+	}
 	var mask [32]byte
 	subtle.XORBytes(mask[:], weighted, masked)
-	if other, used := s.masks[mask]; used && other != own.Set || mask == [32]byte{} {
+	if other, used := s.masks[mask]; used && other != set || mask == [32]byte{} {
 		s.broken("I14: %s helps with a lost shard, and has no new mask for its share", thisNode())
 	}
-	s.masks[mask] = own.Set
+	s.masks[mask] = set
 	for _, b := range shared {
 		if bytes.Contains(b, make([]byte, 8)) {
 			s.broken("I14: %s makes a mask of zeros", thisNode())

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/dsvault/dsv/tests/kit/overlay/exact"
 )
 
 var (
@@ -28,7 +30,7 @@ func TestExact(t *testing.T) {
 		fmt.Printf("%s%s\n", resultMark, b)
 		return
 	}
-	if !exact {
+	if !exact.Enabled {
 		t.Skip("make sim runs this")
 	}
 	all := newTotals()

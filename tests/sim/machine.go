@@ -8,12 +8,10 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/kit/overlay/exact"
 )
 
-// exact is true if this program is built with the edits of tests/kit/overlay/runtime, as in make sim.
-var exact bool
-
-// machine is the wall clock and the disk of a node. They have an effect only if exact is true.
+// machine is the wall clock and the disk of a node. They have an effect only if exact.Enabled is true.
 type machine struct {
 	nodeID dsv.NodeID
 	skew   time.Duration // by so much its clock is ahead
@@ -32,22 +30,19 @@ type machine struct {
 // Skew is for the runtime.
 func (m *machine) Skew() int64 { return int64(m.skew) }
 
-// here returns the place where this goroutine has its machine. Go's own runtime has no such place.
-var here = func() *interface{ Skew() int64 } { return new(interface{ Skew() int64 }) }
-
 // enter puts this goroutine on the machine until it calls leave, and those that it starts meanwhile for good.
 func (m *machine) enter() (leave func()) {
-	old := *here()
-	*here() = m
-	return func() { *here() = old }
+	old := *exact.Here()
+	*exact.Here() = m
+	return func() { *exact.Here() = old }
 }
 
-// mounted has the machines by the names of their data directories, if exact is true.
+// mounted has the machines by the names of their data directories, if exact.Enabled is true.
 var mounted = map[string]*machine{}
 
 // powerOn prepares the machine for a new process.
 func (m *machine) powerOn(id dsv.NodeID, data string) {
-	if exact {
+	if exact.Enabled {
 		m.nodeID = id
 		m.off, m.synced, m.refused, mounted[data] = false, map[string]int64{}, 0, m
 		if m.dir != data {

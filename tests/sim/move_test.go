@@ -40,7 +40,7 @@ func TestMoveGoesOnWithoutANode(t *testing.T) {
 		}
 		ctx, stop := context.WithCancel(r.ctx)
 		defer stop()
-		if move(ctx, &hook{on: "has closed the log", f: stop}) == nil {
+		if move(ctx, &trigger{on: "has closed the log", f: stop}) == nil {
 			t.Fatal("the move was not interrupted")
 		}
 		r.kill(true, r.nodes[4])
@@ -112,7 +112,7 @@ func TestMoveGoesOnWhileANodeLags(t *testing.T) {
 		defer w.anotherBroker().Close()
 		ctx, stop := context.WithCancel(context.Background())
 		defer stop()
-		if err := w.moveTo(ctx, &hook{on: "has closed the log", f: stop}, setup.Rebuilding{}); ctx.Err() == nil || err == nil {
+		if err := w.moveTo(ctx, &trigger{on: "has closed the log", f: stop}, setup.Rebuilding{}); ctx.Err() == nil || err == nil {
 			w.t.Fatalf("the move was not interrupted: %v", err)
 		}
 		time.Sleep(10 * time.Second)

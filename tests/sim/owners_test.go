@@ -43,7 +43,7 @@ func TestOldDisksDoNotStopANewLog(t *testing.T) {
 		w.must(w.broker.Fake().DeleteTopic("sim.control"))
 		w.healLog()
 		time.Sleep(20 * time.Second)
-		stop := &hook{on: "the new topics have all of it", f: func() {
+		stop := &trigger{on: "the new topics have all of it", f: func() {
 			w.stopNode(0)
 			for i := 1; i < 5; i++ {
 				w.net.DelayBoth(host(i), brokerHost, 100*time.Millisecond)
@@ -70,7 +70,7 @@ func TestASpareThatLagsIsNotWhole(t *testing.T) {
 		w.crash(1, true)
 		time.Sleep(20 * time.Second)
 		sources := []string{brokerHost, host(2), host(3)} // The other two holders are too few for a pull.
-		done, cut := make(chan error, 1), &hook{on: "margin now", f: func() {
+		done, cut := make(chan error, 1), &trigger{on: "margin now", f: func() {
 			for _, source := range sources {
 				w.net.CutBoth(host(5), source)
 			}

@@ -62,7 +62,7 @@ func TestARivalOfTheFirstConfigSpoilsOnlyOneRebuild(t *testing.T) {
 					top, err := setup.LoadTopology(w.lay.Topology())
 					w.must(err)
 					cfg := w.logConfig("thief", 1)
-					said := &hook{on: "has closed the log", f: func() {
+					said := &trigger{on: "has closed the log", f: func() {
 						l, err := commitlog.Open(ctx, cfg)
 						w.must(err)
 						defer l.Close()

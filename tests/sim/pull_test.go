@@ -451,7 +451,7 @@ func TestPullsOutlastTheTheftOfAVoter(t *testing.T) {
 		w.net.CutBoth(host(1), brokerHost)
 		w.net.CutBoth(host(1), "operator")
 		fresh := w.newSlot(5)
-		boot := &hook{on: "waiting: n6", f: func() { w.boot(fresh, false) }}
+		boot := &trigger{on: "waiting: n6", f: func() { w.boot(fresh, false) }}
 		w.must(w.changeMembers(w.t.Context(), boot, setup.MemberChange{Old: "n2", New: fresh.described(), Stolen: true}))
 		w.nodes = append(w.nodes, fresh)
 		time.Sleep(10 * time.Second)

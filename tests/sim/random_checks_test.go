@@ -19,11 +19,6 @@ import (
 
 // The numbers in this file are those of docs/design/invariants.md.
 
-// These checks need the build of make sim. Each returns its last step.
-var watchRecords, watchSecrecy = watchNothing, watchNothing
-
-func watchNothing(*run) (end func()) { return func() {} }
-
 // seen is what the nodes have shown so far.
 type seen struct {
 	digests map[dsv.Position][32]byte

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/overlay/exact"
 )
 
 // fault is one thing that can go wrong. do returns what it did, or "" if this is not the time for it.
@@ -69,7 +70,7 @@ func schedule(rnd *rand.Rand, length time.Duration, kinds []fault) (steps []step
 // randomFaults plays the schedule of the seed.
 func (r *run) randomFaults() {
 	leaders := r.random(2)
-	if exact && *focus == "" && r.random(4).IntN(3) > 0 {
+	if exact.Enabled && *focus == "" && r.random(4).IntN(3) > 0 {
 		r.planMoreFaults()
 	}
 	if rnd := r.random(6); *focus == "" && rnd.IntN(3) == 0 {
@@ -90,7 +91,7 @@ func (r *run) kindsOfFaults() []fault {
 		return allFaults
 	}
 	known := allFaults
-	if exact {
+	if exact.Enabled {
 		known = slices.Concat(allFaults, moreFaults)
 	}
 	var names []string

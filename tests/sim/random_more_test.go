@@ -27,9 +27,6 @@ var moreFaults = []fault{
 	{"topics hidden", 2, (*run).hideTopicsAWhile},
 }
 
-// flushAt is the size in bytes at which Badger writes its table in memory to disk. It has an effect only if exact is true.
-var flushAt = new(int64)
-
 // usualSync is how long a sync takes at most, in a run with moreFaults.
 const usualSync = 5 * time.Millisecond
 

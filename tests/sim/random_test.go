@@ -26,6 +26,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/history"
 	"github.com/dsvault/dsv/tests/kit/long"
+	"github.com/dsvault/dsv/tests/kit/overlay/exact"
 )
 
 var (
@@ -171,12 +172,16 @@ func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
 		o.between = r.enemy.between
 	}
 	if *flips == 0 {
-		*flushAt = pick(r.random(5), []int64{8 << 10, 32 << 10, 1 << 40})
+		*exact.FlushAt = pick(r.random(5), []int64{8 << 10, 32 << 10, 1 << 40})
 	}
 	r.world = &world{options: o}
-	records := watchRecords(r)
+	if exact.Enabled {
+		r.lastChecks = append(r.lastChecks, r.watchRecords())
+	}
 	r.build(t, dir, r.story)
-	r.lastChecks = []func(){records, watchSecrecy(r)}
+	if exact.Enabled {
+		r.lastChecks = append(r.lastChecks, r.watchSecrecy())
+	}
 	r.publish()
 	return r
 }

@@ -139,7 +139,7 @@ func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 					w.restartFor(time.Minute)
 					how = setup.Rebuilding{Trust: []string{"n1", "n2", "n3", "n4"}, Newest: true}
 				}
-				said := &hook{on: "new topics have", f: leave}
+				said := &trigger{on: "new topics have", f: leave}
 				err := w.rebuildLog(said, how)
 				if c.spares > 0 && strings.Contains(fmt.Sprint(err), "--newest") {
 					err = w.rebuildLog(said, setup.Rebuilding{Newest: true})
@@ -185,7 +185,7 @@ func TestASpareMemberGivesNoMajority(t *testing.T) {
 		if w.restartFor(15 * time.Second); w.nodes[0].replica().StopOf(0).Reason == state.Outvoted {
 			w.t.Error("n1 is outvoted")
 		}
-		w.must(w.rebuildLog(&hook{on: "new topics have", f: leave}, setup.Rebuilding{Close: true, Newest: true}))
+		w.must(w.rebuildLog(&trigger{on: "new topics have", f: leave}, setup.Rebuilding{Close: true, Newest: true}))
 		w.restartFor(30 * time.Second)
 		c, s, _ = w.session(0)
 		if got, err := c.Get(ctx, s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "precious" {

@@ -22,14 +22,14 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-type hook struct {
+type trigger struct {
 	strings.Builder
 	mu sync.Mutex
 	on string
 	f  func()
 }
 
-func (h *hook) Write(b []byte) (int, error) {
+func (h *trigger) Write(b []byte) (int, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if f := h.f; f != nil && strings.Contains(string(b), h.on) {
@@ -79,7 +79,7 @@ func TestAReplacedKeyBlocksNoLaterRebuild(t *testing.T) {
 			withTLS(t, func(w *world) {
 				w.put(0, core.Path("app", "K"), "v")
 				thief := replacedThief(w)
-				said := &hook{on: "has closed the log", f: func() { thief(1, false, level) }}
+				said := &trigger{on: "has closed the log", f: func() { thief(1, false, level) }}
 				w.t.Log("first run:", w.rebuildLog(said, setup.Rebuilding{Close: true}))
 				// The thief does nothing more. docs/design/threats-keys.md: run it again with --close.
 				var err error
@@ -106,7 +106,7 @@ func TestARebuildAfterASplicedHistory(t *testing.T) {
 		replacedThief(w)
 		cfg := w.logConfig("thief", 1)
 		done := make(chan struct{})
-		said := &hook{on: "has closed the log", f: func() {
+		said := &trigger{on: "has closed the log", f: func() {
 			l, err := commitlog.Open(ctx, cfg)
 			w.must(err)
 			go func() {

@@ -98,7 +98,7 @@ func TestTheRebuildOfARestoreCanBreakOff(t *testing.T) {
 
 			ctx, interrupt := context.WithCancel(s.t.Context())
 			defer interrupt()
-			tool, key := s.openTool(&hook{on: at, f: interrupt})
+			tool, key := s.openTool(&trigger{on: at, f: interrupt})
 			if err := tool.RebuildLog(ctx, key, how); err == nil {
 				s.t.Fatalf("the rebuild has not broken off at %q", at)
 			}

@@ -25,6 +25,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/node"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/tests/kit/memnet"
+	"github.com/dsvault/dsv/tests/kit/overlay/exact"
 )
 
 // slot is the place of one node: the process in it changes.
@@ -94,7 +95,7 @@ func (w *world) tryBoot(s *slot, newLog bool) error {
 		cfg.API.Listen, cfg.Peer.Listen, cfg.Gossip.Listen = host+":8400", host+":8401", host+":8402"
 		cfg.Limits.FreeFloorBytes, cfg.Limits.BallastBytes, cfg.Node.DataDir = 0, 0, data
 		cfg.Audit.ReserveBytes = 0
-		if exact {
+		if exact.Enabled {
 			cfg.Limits.FreeFloorBytes = 16 << 20
 		}
 		return cfg, err

@@ -121,7 +121,7 @@ func TestARebuildNoticesThatTheNodesHaveGoneOn(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		show := w.hideTopics()
-		err := w.rebuildLog(&hook{on: "n5  has its state ready", f: func() {
+		err := w.rebuildLog(&trigger{on: "n5  has its state ready", f: func() {
 			show()
 			time.Sleep(10 * time.Second)
 			w.put(0, simPath("K1"), "new")
@@ -198,7 +198,7 @@ func TestASlowNodeLeavesTheLog(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		var dials atomic.Int32 // to n5, once it has told its state
 		dials.Store(-1000)
-		tool, key := w.openTool(&hook{on: "n5  has its state", f: func() { dials.Store(0) }})
+		tool, key := w.openTool(&trigger{on: "n5  has its state", f: func() { dials.Store(0) }})
 		defer func() { _ = tool.Close() }()
 		dial, done := tool.Dial, make(chan error, 1)
 		tool.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {

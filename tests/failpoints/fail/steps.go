@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"os"
 	"path"
 	"path/filepath"
@@ -12,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/dsvault/dsv/internal/base/hook"
 )
 
 // Env names the folder that arms the steps of one cluster. It has a link for each process that is armed: "dsvctl",
@@ -62,18 +65,41 @@ func callers() (list string) {
 	pcs := make([]uintptr, 64)
 	for frames, more := runtime.CallersFrames(pcs[:runtime.Callers(3, pcs)]), true; more; {
 		var f runtime.Frame
-		if f, more = frames.Next(); strings.Contains(f.Function, "/dsv/internal/") || strings.HasPrefix(f.Function, "main.") {
+		f, more = frames.Next()
+		ofProduct := strings.Contains(f.Function, "/dsv/internal/") || strings.HasPrefix(f.Function, "main.")
+		if ofProduct && !strings.Contains(f.Function, "/base/hook.") {
 			list += fmt.Sprintf(" %s/%s:%d", path.Base(path.Dir(f.File)), path.Base(f.File), f.Line)
 		}
 	}
 	return list
 }
 
-// Commit is Step for a transaction of the store. Each kind of row is a step.
-func Commit(rows map[string][]byte) bool {
-	var kinds []string
+// Steps has the fail points that are steps of procedures. Each function names what its step writes, if anything.
+var Steps = map[hook.Point]func(details []any) []string{
+	hook.StoreCommit:   rowKinds,
+	hook.KeeperRequest: keeperWrite,
+	hook.LogAppend:     always("append"),
+	hook.LogTrim:       always("trim"),
+	hook.TopicChange:   always("topic"),
+	hook.FileWrite:     always("write"),
+}
+
+func always(what string) func([]any) []string {
+	return func([]any) []string { return []string{what} }
+}
+
+func keeperWrite(details []any) []string {
+	method, keeper, size := details[0], details[1], details[2]
+	if method == http.MethodGet || method == http.MethodHead {
+		return nil
+	}
+	return []string{fmt.Sprint("keeper ", keeper, " gets ", size, " bytes")}
+}
+
+// rowKinds makes each kind of row in a transaction of the store a step.
+func rowKinds(details []any) (kinds []string) {
 	seen := map[string]bool{}
-	for key := range rows {
+	for key := range details[0].(map[string][]byte) {
 		kind := key[:min(2, len(key))]
 		if key[0] == 'm' && len(key) > 3 { // the partition comes before the kind
 			kind = "m" + key[3:4]
@@ -82,7 +108,13 @@ func Commit(rows map[string][]byte) bool {
 			seen[kind], kinds = true, append(kinds, fmt.Sprintf("rows %q", kind))
 		}
 	}
-	return Step(kinds...)
+	return kinds
+}
+
+func wrapFsync(fsync func(*os.File) error) func(*os.File) error {
+	return func(f *os.File) error {
+		return Do("fdatasync", func() error { return fsync(f) })
+	}
 }
 
 // Do is a step that changes a file. If it is dropped, it fails as on a bad disk.

@@ -12,6 +12,7 @@ import (
 )
 
 // Edit replaces a text that stands exactly once in a file. The file is named from the root of the module.
+// If Old is empty, the edit adds a file.
 type Edit struct{ File, Old, New string }
 
 // Apply returns the changed files by their paths. It writes nothing.
@@ -19,7 +20,7 @@ func Apply(root string, edits []Edit) (map[string]string, error) {
 	files := map[string]string{}
 	for _, e := range edits {
 		path := filepath.Join(root, e.File)
-		if _, ok := files[path]; !ok {
+		if _, ok := files[path]; !ok && e.Old != "" {
 			b, err := os.ReadFile(path)
 			if err != nil {
 				return nil, err

@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/overlay"
 )
 
-var edits = []overlay.Edit{
-	// After each input the fuzzer walks all counters twice, byte by byte. Nearly all of them are zero.
+// After each input the fuzzer walks all counters twice, byte by byte. Nearly all of them are zero.
+var skipZeros = []overlay.Edit{
 	{File: "internal/fuzz/coverage.go", Old: "// ResetCoverage sets all", New: `func nonzero(all []byte) func(func(int, byte) bool) {
 		return func(yield func(int, byte) bool) {
 			for i := 0; i < len(all); {
@@ -37,8 +37,10 @@ var edits = []overlay.Edit{
 	// ResetCoverage sets all`},
 	{File: "internal/fuzz/coverage.go", Old: "for i, b := range cov {", New: "clear(coverageSnapshot)\nfor i, b := range nonzero(cov) {"},
 	{File: "internal/fuzz/coverage.go", Old: "n := 0\n\tfor i := range snapshot {", New: "n := 0\nfor i := range nonzero(snapshot) {"},
+}
 
-	// Each input runs on a new goroutine, whose stack would have to grow.
+// Each input runs on a new goroutine, whose stack would have to grow.
+var largeStacks = []overlay.Edit{
 	{File: "runtime/stack.go", Old: "var startingStackSize uint32 = fixedStack", New: "var startingStackSize uint32 = 64 << 10"},
 	{File: "runtime/stack.go", Old: "if debug.adaptivestackstart == 0 {", New: "if true {"},
 }
@@ -47,7 +49,14 @@ func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("name Go's directory src, and one for the changed files")
 	}
-	flag, err := overlay.Write(os.Args[1], os.Args[2], append(edits, overlay.KeepAnswers...))
+	edits, err := overlay.WithSpeedups(os.Args[1], nil, os.Stderr,
+		overlay.Speedup{Name: "coverage counters", Edits: skipZeros},
+		overlay.Speedup{Name: "large stacks", Edits: largeStacks},
+		overlay.Speedup{Name: "Ed25519", Edits: overlay.KeepAnswers})
+	if err != nil {
+		log.Fatal(err)
+	}
+	flag, err := overlay.Write(os.Args[1], os.Args[2], edits)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -54,19 +54,40 @@ func ask(call, number, name, paths, results string) string {
 	return fmt.Sprintf("if e := Before(%[1]q, %s, %s); e != nil { return %s &PathError{Op: %[1]q, Path: %[5]s, Err: e} }\n", call, number, paths, results, name)
 }
 
-// disks are edits of the product. They let the simulation take part in each sync of a store, say that a disk is full,
-// and have Badger write tables, and so merge them, after a few rows.
-var disks = []overlay.Edit{
-	before("internal/base/disk/disk.go", "func Lock(", "var Sync, Full, FlushAt = func(*os.File) error { return nil }, func() bool { return false }, int64(1 << 40)\n\n"),
-	edit("internal/base/disk/disk_unix.go", "\tif LacksInodes(dir) {\n", "if LacksInodes(dir) || Full() {\n"),
-	// On a full disk Close leaves Badger running, and so does a start that fails. Here no process ends to stop it.
-	edit("internal/store/badger/badger.go", "if errFull != nil {", "if false {"),
+// badgerEdits change the patched Badger, whose version is pinned.
+var badgerEdits = []overlay.Edit{
+	// A start that fails leaves Badger running, and here no process ends to stop it.
 	after(".build/badger/db.go", "func (db *DB) cleanup() {\n", "defer db.allocPool.Release()\nif c := db.closers.cacheHealth; c != nil { c.Signal() }\n"),
 	edit(".build/badger/db.go", "if err != nil {\n\t\t\topt.Errorf(\"Received err", "if manifestFile != nil {\nopt.Errorf(\"Received err"),
-	after(".build/badger/util.go", "\tfileInfos, err := os.ReadDir(dir)\n", "for ; err != nil; fileInfos, err = os.ReadDir(dir) { time.Sleep(time.Second) }\n"), // it would end the process
-	edit("internal/store/badger/options.go", "o.fsync = fdatasync", "o.fsync = disk.Sync"),
 
-	edit("internal/store/badger/badger.go", "full: opt.memTable - 32<<10}", "full: min(opt.memTable-32<<10, disk.FlushAt*3/4)}\nbadgerdb.FlushAt = disk.FlushAt"),
+	// A listing that fails would end the process.
+	after(".build/badger/util.go", "\tfileInfos, err := os.ReadDir(dir)\n", "for ; err != nil; fileInfos, err = os.ReadDir(dir) { time.Sleep(time.Second) }\n"),
+
+	// Badger can be made to write tables, and so to merge them, after a few rows.
 	before(".build/badger/memtable.go", "func (mt *memTable) isFull() bool {\n", "var FlushAt = int64(1 << 40)\n\n"),
 	edit(".build/badger/memtable.go", "mt.sl.MemSize() >= mt.opt.MemTableSize", "mt.sl.MemSize() >= min(mt.opt.MemTableSize, FlushAt)"),
+
+	// It takes long to clear megabytes at each start of a node and for each table, and a run writes far less.
+	after(".build/badger/skl/arena.go", "\t\"sync/atomic\"\n", "\"syscall\"\n"),
+	edit(".build/badger/skl/arena.go", "out := &Arena{buf: make([]byte, n)}", `buf, err := syscall.Mmap(-1, 0, int(n), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_NORESERVE)
+	y.Check(err)
+	out := &Arena{buf: buf}`),
 }
+
+// connectExact adds the file that connects package exact to what the edits above declare.
+var connectExact = edit("tests/kit/overlay/exact/connect.go", "", `package exact
+
+import (
+	"os"
+	"runtime"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+func init() {
+	Enabled = true
+	Here = runtime.Here
+	BeforeFileCall = &os.Before
+	FlushAt = &badger.FlushAt
+}
+`)

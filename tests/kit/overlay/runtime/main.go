@@ -78,20 +78,6 @@ func simNext() {
 
 `
 
-// hasher is added to package maps of the runtime, and stands in for each use of a map's hash function.
-const hasher = `
-func simHash(typ *abi.MapType, m *Map, key unsafe.Pointer, seed uintptr) uintptr {
-	if typ.Key.Kind() != abi.Pointer || typ.Key.Elem().Kind() == abi.Uint8 { // x/sys keeps its many memory maps so, and never walks them
-		return typ.Hasher(key, seed)
-	}
-	if m.used > maxTableCapacity/2 { // a table with one hash cannot be split
-		fatal("this runtime has no room for so many pointers as keys of one map")
-	}
-	return 0
-}
-
-`
-
 func edit(file, old, new string) overlay.Edit    { return overlay.Edit{File: file, Old: old, New: new} }
 func after(file, old, more string) overlay.Edit  { return edit(file, old, old+more) }
 func before(file, old, more string) overlay.Edit { return edit(file, old, more+old) }
@@ -170,25 +156,34 @@ func write(args []string) (flag string, err error) {
 	if err != nil {
 		return "", err
 	}
-	root, err := exec.Command("go", "env", "GOROOT").Output()
+	all, err := libraryEdits()
 	if err != nil {
 		return "", err
-	}
-	src, all := filepath.Join(strings.TrimSpace(string(root)), "src"), slices.Concat(edits, machines, files, overlay.KeepAnswers, speed)
-	for _, name := range []string{"map.go", "table.go", "runtime.go", "runtime_fast64.go"} {
-		file := "internal/runtime/maps/" + name
-		text, err := os.ReadFile(filepath.Join(src, file))
-		if err != nil {
-			return "", err
-		}
-		all = append(all, edit(file, string(text), strings.ReplaceAll(string(text), "typ.Hasher(", "simHash(typ, m, ")))
-	}
-	all = append(all, before("internal/runtime/maps/runtime.go", "// Functions below pushed from runtime.", hasher))
-	for i := range all {
-		all[i].File = filepath.Join(src, all[i].File)
 	}
 	for _, v := range wrong {
 		all = append(all, v.Edits...)
 	}
-	return overlay.Write("", args[0], slices.Concat(all, disks, hooks, lessWork))
+	all = append(all, badgerEdits...)
+	return overlay.Write("", args[0], append(all, connectExact))
+}
+
+// libraryEdits returns the edits of the library of the go command in use, with absolute paths.
+func libraryEdits() ([]overlay.Edit, error) {
+	root, err := exec.Command("go", "env", "GOROOT").Output()
+	if err != nil {
+		return nil, err
+	}
+	src := filepath.Join(strings.TrimSpace(string(root)), "src")
+	hashes, err := hashEdits(src)
+	if err != nil {
+		return nil, err
+	}
+	all, err := overlay.WithSpeedups(src, slices.Concat(edits, machines, files, hashes), os.Stderr, speedups...)
+	if err != nil {
+		return nil, fmt.Errorf("%s/%w", src, err)
+	}
+	for i := range all {
+		all[i].File = filepath.Join(src, all[i].File)
+	}
+	return all, nil
 }

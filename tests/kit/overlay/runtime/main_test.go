@@ -6,12 +6,17 @@ import (
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/kit/overlay"
 	"github.com/dsvault/dsv/tests/kit/patched"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
-// Who changes a line that the simulation hooks into learns it here, without a run of `make sim`.
-func TestEveryHookApplies(t *testing.T) {
+// A release of Go or Badger that moves the text of a needed edit fails here, without a run of `make sim`.
+func TestEveryEditApplies(t *testing.T) {
 	patched.Require(t, badger.Patched())
-	t.Chdir("../../../..")
+	root, err := programs.Root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(root)
 	if _, err := write([]string{t.TempDir()}); err != nil {
 		t.Fatal(err)
 	}
