@@ -6,19 +6,19 @@ BROKERS ?= 1
 TESTFLAGS ?= -timeout 30m
 # `make test` has the product's packages, the main job on real processes, and the suites that alone test a package.
 # The packages that take longest come first, so that none of them runs alone at the end.
-QUICK := ./cmd/dsvctl ./tests/integration ./tests ./internal/store/badger ./internal/operator/setup ./internal/commitlog \
-	./internal/server/... ./tests/direct ./tests/repair ./tests/stores ./tests/telemetry ./tests/vault \
+QUICK := ./cmd/dsvctl ./tests/integration ./tests/repo ./internal/store/badger ./internal/operator/setup ./internal/commitlog \
+	./internal/server/... ./tests/client/e2e ./internal/repair ./internal/store/drivers ./tests/integration/telemetry ./internal/server/api/vault \
 	./client/... ./cmd/... ./internal/... ./deploy/... .
 # `make test-suites` has all other packages.
-SUITES = ./tests/sim ./tests/secrecy $(filter-out $(shell go list -find $(QUICK)),$(shell go list -find ./...))
+SUITES = ./tests/sim ./tests/security/secrecy $(filter-out $(shell go list -find $(QUICK)),$(shell go list -find ./...))
 # More than two packages share each core, since many tests wait. `make lint` runs go vet, so go test need not.
 GOTEST := go test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN) + 2)))
 FUZZTIME ?= 10000x
 SERVERS ?= postgres mysql mariadb redis valkey
 
 # What runs again on a real Kafka: all that speaks to the log.
-KAFKASUITE ?= ./internal/commitlog/... ./internal/operator/setup/... ./tests/bench/barelog ./tests/kafka ./tests/integration
-KAFKACTL := go run ./tests/kafka/kafkactl
+KAFKASUITE ?= ./internal/commitlog/... ./internal/operator/setup/... ./tests/bench/barelog ./tests/interop/kafka ./tests/integration
+KAFKACTL := go run ./tests/kit/kafka/kafkactl
 # go vet's and staticcheck's own module, so that linters stay out of go.mod.
 # They cannot work with -modfile in GOFLAGS. The overlay gives them the same packages, so nothing is compiled again.
 TOOL := GOFLAGS="$$(third_party/badger.sh overlay)" go tool -modfile=tools/go.mod
@@ -94,11 +94,11 @@ demo: ## the main job: nine processes, secrets in and out, nodes killed and heal
 
 .PHONY: test-compat
 test-compat: ## programs and data of earlier releases still work (needs the git history)
-	DSV_TEST_COMPAT=1 $(GOTEST) -count=1 $(TESTFLAGS) ./tests/compat ./tests/upgrade
+	DSV_TEST_COMPAT=1 $(GOTEST) -count=1 $(TESTFLAGS) ./tests/compat ./tests/compat/upgrade
 
 .PHONY: test-survival
 test-survival: ## every kind of state outlasts every event, on real processes (needs the git history); LONG=1 for the long form
-	$(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) -run TestEveryStateSurvivesEveryEvent ./tests/survival
+	$(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) -run TestEveryStateSurvivesEveryEvent ./tests/compat/survival
 
 # The race detector itself crashes when two threads run the timers of one synctest bubble (golang/go#78156), so the
 # tests get one thread. It still finds races, because it checks the order of accesses and not their overlap.
@@ -111,7 +111,7 @@ race: ## `make test` and `make test-suites` under the race detector (gcc); PKG=.
 
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME each (10000x executions); FUZZ=Token runs those whose names match
-	FUZZ='$(FUZZ)' FUZZTIME=$(FUZZTIME) tests/fuzz.sh
+	FUZZ='$(FUZZ)' FUZZTIME=$(FUZZTIME) tests/faults/fuzz/run.sh
 
 .PHONY: growth
 growth: ## what one more record costs after 100,000 of each kind
@@ -136,40 +136,40 @@ sim: ## random faults and a hostile node on simulated time; SEEDS=20 runs that m
 
 .PHONY: drill
 drill: ## an operator's bad days, mended by the book; DRILL=power plays one
-	$(if $(filter stores databases,$(or $(DRILL),stores)),tests/stores/install.sh)
-	go run ./tests/drill $(DRILLFLAGS) $(DRILL)
+	$(if $(filter stores databases,$(or $(DRILL),stores)),tests/kit/servers/install.sh)
+	go run ./tests/faults/drill $(DRILLFLAGS) $(DRILL)
 
 .PHONY: attacks
 attacks: ## the cluster is attacked, once for each row of docs/design/attacks.md
-	go run ./tests/attacks
+	go run ./tests/security/attacks
 
 .PHONY: attacks-long
 attacks-long: ## the attacks that `make test-suites` skips: all floods, and a liar during log rebuild
-	DSV_TEST_LONG=1 go test -count=1 -v -run 'Floods|OneLiar' ./tests/attacks
+	DSV_TEST_LONG=1 go test -count=1 -v -run 'Floods|OneLiar' ./tests/security/attacks
 
 .PHONY: failpoints
 failpoints: ## real nodes exit, panic, sleep or drop at each step between two durable actions; FAILFLAGS=-short
-	go run ./tests/failpoints $(FAILFLAGS)
+	go run ./tests/faults/failpoints $(FAILFLAGS)
 
 .PHONY: mutants
 mutants: ## variants of the code that are known to be wrong: the tests must catch each; MUTANTS='a b' runs some
-	go run ./tests/mutants $(MUTANTS)
+	go run ./tests/faults/mutants $(MUTANTS)
 
 .PHONY: chaos
 chaos: ## real processes are broken at random under load (root, JDK 17, Maven); RUNS=3, SEED=7, KAFKA=3, or 0 for the embedded broker
-	go run ./tests/chaos -runs $(or $(RUNS),1) -seed $(or $(SEED),0) -kafka $(or $(KAFKA),1) -disks $(CHAOSFLAGS)
+	go run ./tests/faults/chaos -runs $(or $(RUNS),1) -seed $(or $(SEED),0) -kafka $(or $(KAFKA),1) -disks $(CHAOSFLAGS)
 
 .PHONY: damage
 damage: ## files of nodes are damaged under load until FLIPS=20 bits are flipped
-	go run ./tests/chaos -flips $(or $(FLIPS),20) -seed $(or $(SEED),0) -kafka $(or $(KAFKA),0) $(CHAOSFLAGS)
+	go run ./tests/faults/chaos -flips $(or $(FLIPS),20) -seed $(or $(SEED),0) -kafka $(or $(KAFKA),0) $(CHAOSFLAGS)
 
 .PHONY: repro
 repro: ## the faults of the newest failed run of these two, again; RUN=folder takes another
-	go run ./tests/chaos -runs $(or $(RUNS),1) -repro $(or $(RUN),$(lastword $(sort $(wildcard .chaos/*))),$(error no run has failed)) $(CHAOSFLAGS)
+	go run ./tests/faults/chaos -runs $(or $(RUNS),1) -repro $(or $(RUN),$(lastword $(sort $(wildcard .chaos/*))),$(error no run has failed)) $(CHAOSFLAGS)
 
 .PHONY: model
 model: ## every order of steps of a write and a read, with SPIN (root on Debian installs it); MODEL=small
-	tests/model/run.sh $(MODEL)
+	tests/faults/model/run.sh $(MODEL)
 
 ##@ With other software
 
@@ -183,26 +183,26 @@ test-kafka: ## the integration suite on a real Apache Kafka (JDK 17, Maven); BRO
 
 .PHONY: test-managed-kafka
 test-managed-kafka: ## init and log move on an Apache Kafka that fixes settings, compresses and wants OAuth (JDK 17, Maven)
-	go test -vet=off -count=1 -run TestManaged ./tests/kafka -managed
+	go test -vet=off -count=1 -run TestManaged ./tests/interop/kafka -managed
 
 .PHONY: test-stores
 test-stores: ## every store.driver on real servers, also killed, cut off and full (root on Debian installs them); LONG=1 for the long form
-	tests/stores/install.sh
-	DSV_TEST_STORES=1 $(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) -parallel 10 ./tests/stores
+	tests/kit/servers/install.sh
+	DSV_TEST_STORES=1 $(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) -parallel 10 ./internal/store/drivers
 	$(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 -run Conformance ./internal/store/badger
 
 .PHONY: test-rotation
 test-rotation: ## passwords rotate on real servers while workers fail (root on Debian, micromamba); SERVERS=postgres runs one, LONG=1 also old releases
-	tests/stores/install.sh $(SERVERS)
-	DSV_TEST_ROTATION='$(SERVERS)' $(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) ./tests/rotation
+	tests/kit/servers/install.sh $(SERVERS)
+	DSV_TEST_ROTATION='$(SERVERS)' $(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) ./tests/interop/rotation
 
 .PHONY: test-s3
 test-s3: ## backups on a real S3 service; builds versitygw, unless VERSITYGW names it
-	tests/s3.sh
+	tests/interop/s3/run.sh
 
 .PHONY: test-clients
 test-clients: ## real clients of Vault and generated clients against five nodes, and a comparison with OpenBao (pip, npm, micromamba, JDK 17, Maven); LONG=1 for the long form
-	$(if $(LONG),DSV_TEST_LONG=1) tests/clients/run.sh
+	$(if $(LONG),DSV_TEST_LONG=1) tests/interop/clients/run.sh
 
 .PHONY: test-import
 test-import: ## dsvctl secret import and role import from a real OpenBao (pip); LONG=1 tries more random policies
@@ -220,11 +220,11 @@ test-readers: ## rendered .env files and templates with the programs they are fo
 
 .PHONY: test-ui
 test-ui: ## the console in Chromium, on five real nodes (Node.js 20; root on Debian installs Chromium); LONG=1 lists 10,000 secrets
-	$(if $(LONG),DSV_TEST_LONG=1) tests/ui/run.sh
+	$(if $(LONG),DSV_TEST_LONG=1) tests/interop/ui/run.sh
 
 .PHONY: test-windows
 test-windows: ## dsvctl.exe and the Go client under Wine (root on Debian installs it)
-	tests/windows/run.sh
+	tests/interop/windows/run.sh
 
 .PHONY: kafka-up
 kafka-up: ## start Apache Kafka here; BROKERS=1 or 3
@@ -246,11 +246,11 @@ image: ## the container image, as dsv:local and under the number of the release 
 
 .PHONY: test-install
 test-install: ## go install, the archives and the Debian package, also over that of the release before (root on Debian, the git history)
-	go test -vet=off -count=1 -timeout 30m -v ./tests/install -install
+	go test -vet=off -count=1 -timeout 30m -v ./tests/deploy/install -install
 
 .PHONY: test-compose
 test-compose: build ## docker-compose.yml, and its machine after a power cut (root on Debian; installs Docker)
-	tests/compose/run.sh
+	tests/deploy/compose/run.sh
 
 .PHONY: test-deploy
 test-deploy: ## alerts and dashboard with a real Prometheus, the chart and the systemd units (root on Debian installs the tools)
@@ -258,32 +258,32 @@ test-deploy: ## alerts and dashboard with a real Prometheus, the chart and the s
 
 .PHONY: test-balancers
 test-balancers: ## the files for HAProxy and nginx before real nodes (root on Debian fetches both); LONG=1 adds restarts and freezes under load
-	$(if $(LONG),DSV_TEST_LONG=1) tests/balancer/run.sh -v
+	$(if $(LONG),DSV_TEST_LONG=1) tests/interop/balancer/run.sh -v
 
 .PHONY: test-mysql8
 test-mysql8: ## the store on MySQL 8 with its own certificate (root, micromamba)
-	tests/stores/install.sh mysql8
-	DSV_TEST_MYSQL8=1 $(GOTEST) -count=1 $(TESTFLAGS) -run MySQL8 ./tests/stores
+	tests/kit/servers/install.sh mysql8
+	DSV_TEST_MYSQL8=1 $(GOTEST) -count=1 $(TESTFLAGS) -run MySQL8 ./internal/store/drivers
 
 .PHONY: test-keycloak
 test-keycloak: ## single sign-on with a real Keycloak, for dsvctl and the console (JDK 17, Maven, Node.js 20, Chromium)
-	tests/keycloak/run.sh
+	tests/interop/keycloak/run.sh
 
 .PHONY: test-systemd
 test-systemd: build ## the package's units and timers under a real systemd, in a container (root on Debian)
-	tests/systemd/run.sh
+	tests/deploy/systemd/run.sh
 
 .PHONY: test-brokers
 test-brokers: build ## five containers get both packages, and their brokers are upgraded and replaced under load (root on Debian, Maven)
-	tests/systemd/brokers.sh
+	tests/deploy/systemd/brokers.sh
 
 .PHONY: test-worst-days
 test-worst-days: build ## the default installation lives through power cuts, lost disks, a lost log and a restore, by the manual (root on Debian, Maven)
-	tests/systemd/worst_days.sh $(DAYS)
+	tests/deploy/systemd/worst_days.sh $(DAYS)
 
 .PHONY: test-kubernetes
 test-kubernetes: build ## the Kubernetes pages of docs/ on a real Kubernetes of one machine (root on Debian, micromamba)
-	tests/kubernetes/run.sh
+	tests/deploy/kubernetes/run.sh
 
 ##@ Benchmarks
 
@@ -305,17 +305,17 @@ bench-start: ## the start of dsvctl run with a context and a fallback, in turn w
 
 .PHONY: bench-audit
 bench-audit: ## reads in turn with the revision before the audit log, and queries of 10,000,000 records
-	tests/audit/bench.sh
+	internal/audit/bench.sh
 
 .PHONY: bench-end-to-end
 bench-end-to-end: ## reads, writes and dsvctl run, in turn with the ordinary mode
-	go test -vet=off -run '^$$' -bench . -benchtime 9x ./tests/endtoend
+	go test -vet=off -run '^$$' -bench . -benchtime 9x ./tests/security/endtoend
 
 .PHONY: bench-rotation
 bench-rotation: ## a pass of dsvctl rotate over 1,000 random values, of which none is due
-	go test -vet=off -run '^$$' -bench . -benchtime 10x ./tests/rotation
+	go test -vet=off -run '^$$' -bench . -benchtime 10x ./tests/interop/rotation
 
 .PHONY: bench-datastore
 bench-datastore: ## up to a million identities, on every backend and in memory: docs/design/datastore-performance.md
-	tests/stores/install.sh
+	tests/kit/servers/install.sh
 	DSV_TEST_STORES=1 go test ./tests/bench/scale -timeout 0 -bench '$(or $(BENCH),.)' $(TESTFLAGS)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds dsvctl and the Go client for Windows, and lints the packages that have files for it.
-# Their tests are left out, since they need Unix; tests/windows runs the programs under Wine instead.
+# Their tests are left out, since they need Unix; tests/interop/windows runs the programs under Wine instead.
 set -eu
 cd "$(dirname "$0")/.."
 GOFLAGS=$(tools/goflags.sh overlay)

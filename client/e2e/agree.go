@@ -66,7 +66,7 @@ func (s *session) agree(ctx context.Context, q question) (a agreement, err error
 	return a, ofRequest(err, q.id)
 }
 
-// poll is the state of a question between its rounds. tests/model/e2e_read.pml is its model.
+// poll is the state of a question between its rounds. tests/faults/model/e2e_read.pml is its model.
 type poll struct {
 	s *session
 	question

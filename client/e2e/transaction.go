@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 )
 
-// transaction is one write of the caller, through all its attempts. tests/model/e2e_write.pml is its model.
+// transaction is one write of the caller, through all its attempts. tests/faults/model/e2e_write.pml is its model.
 type transaction struct {
 	request.Write
 	s       *session

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/tests/kit/cluster"
-	"github.com/dsvault/dsv/tests/stores/servers"
+	"github.com/dsvault/dsv/tests/kit/servers"
 )
 
 // The measurements of compareStores.

@@ -20,7 +20,7 @@ import (
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
-	"github.com/dsvault/dsv/tests/stores/servers"
+	"github.com/dsvault/dsv/tests/kit/servers"
 )
 
 // custodians are enough of the default key custodians to unseal a node.

@@ -1,5 +1,5 @@
 // Package compat guards two promises against every release in release.Supported: programs keep working, and data
-// keeps opening. `make test-compat` runs it, together with tests/upgrade, where old and new nodes serve side by side.
+// keeps opening. `make test-compat` runs it, together with tests/compat/upgrade, where old and new nodes serve side by side.
 //
 //	goapi_test.go     the exported Go API of dsv, client and the packages below it
 //	gomoves_test.go   the members of Go types that have moved, and left an alias

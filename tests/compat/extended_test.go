@@ -135,7 +135,7 @@ func (written sample) read(t *testing.T, s site, tokenFile string) error {
 
 // watchLogins has the old nodes give out tokens for a JWT and to a parent token, and revoke one of each. The check
 // is that these tokens stay as they are, and that the same steps still work. A JWT's token ends when most nodes are
-// killed, so only tests/upgrade can show that it lasts.
+// killed, so only tests/compat/upgrade can show that it lasts.
 func (old *oldCluster) watchLogins(t *testing.T) check {
 	t.Helper()
 	s, written := old.site, old.samples[0]

@@ -107,7 +107,7 @@ func TestUnitsAreHardened(t *testing.T) {
 	}
 }
 
-// tests/kubernetes runs the chart. This checks the forms that it does not play, and what the chart refuses.
+// tests/deploy/kubernetes runs the chart. This checks the forms that it does not play, and what the chart refuses.
 func TestChart(t *testing.T) {
 	needTools(t)
 	dir := t.TempDir()

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/inspect"
-	"github.com/dsvault/dsv/tests/reference"
+	"github.com/dsvault/dsv/tests/sim/reference"
 )
 
 // records sees each record that any node applies. The first node must decide as the reference machine does, and

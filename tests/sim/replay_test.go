@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/tests/kit/disk"
-	"github.com/dsvault/dsv/tests/reference"
+	"github.com/dsvault/dsv/tests/sim/reference"
 )
 
 // replayLog gives the topics, as Kafka has them now, to the reference machine. It must reach the digests of a node.

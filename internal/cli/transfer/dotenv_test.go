@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/secretfile"
 )
 
-// dotenvCase is a case of testdata/dotenv.json, which tests/ui/parsers.mjs runs against the console's parser.
+// dotenvCase is a case of testdata/dotenv.json, which tests/interop/ui/parsers.mjs runs against the console's parser.
 // A case with both values and a refused line is one that only dsvctl takes. "hush" stands for a secret.
 type dotenvCase struct {
 	File        string

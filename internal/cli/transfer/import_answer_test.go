@@ -77,7 +77,7 @@ func TestAzuresExpiryBecomesADueDate(t *testing.T) {
 	}
 }
 
-// tests/ui/parsers.mjs runs the same cases against the console.
+// tests/interop/ui/parsers.mjs runs the same cases against the console.
 func TestAReferenceIntoAnotherVaultIsNamed(t *testing.T) {
 	text, err := os.ReadFile("testdata/pointers.json")
 	if err != nil {

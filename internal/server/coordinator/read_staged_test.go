@@ -221,7 +221,7 @@ func TestOneHolderCannotChooseTheBlockingKey(t *testing.T) {
 }
 
 // All members that the reader knows have applied the same records, and yet a client has seen the delete.
-// This is NewMember of tests/model/unseen.pml.
+// This is NewMember of tests/faults/model/unseen.pml.
 func TestANewMemberAloneHasSeenAWrite(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Strangers: 1}, func(t *testing.T, c *core.Cluster) {
 		threeVersions(t, c)

@@ -1,5 +1,5 @@
-// Package storetest has the conformance suite that every implementation of store.Store passes. Package tests/stores
-// runs it on real database servers, and adds what only those can suffer.
+// Package storetest has the conformance suite that every implementation of store.Store passes. The tests of
+// package drivers run it on real database servers, and add what only those can suffer.
 package storetest
 
 import (

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dsvault/dsv/tests/kafka"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/kafka"
 	"github.com/dsvault/dsv/tests/kit/netns"
 )
 

@@ -10,7 +10,7 @@ import (
 	_ "modernc.org/sqlite"
 
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/tests/stores/servers"
+	"github.com/dsvault/dsv/tests/kit/servers"
 )
 
 // These benchmarks compare the layouts of docs/decisions/0033-items-and-index-rows.md.

@@ -22,7 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/cache"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
-	"github.com/dsvault/dsv/tests/stores/servers"
+	"github.com/dsvault/dsv/tests/kit/servers"
 )
 
 var (

@@ -30,7 +30,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/server/dev"
-	"github.com/dsvault/dsv/tests/kafka"
+	"github.com/dsvault/dsv/tests/kit/kafka"
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
 

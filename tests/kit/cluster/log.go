@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/server/dev"
-	"github.com/dsvault/dsv/tests/kafka"
+	"github.com/dsvault/dsv/tests/kit/kafka"
 )
 
 // StopLog kills every broker; StartLog brings them back.

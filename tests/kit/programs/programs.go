@@ -59,6 +59,16 @@ var Root = sync.OnceValues(func() (string, error) {
 	return filepath.Dir(strings.TrimSpace(string(out))), nil
 })
 
+// InRoot returns the absolute path of a file of the working tree, such as "docs/README.md", so that a test need not know
+// where its own package lies. It panics if the go command does not work.
+func InRoot(elem ...string) string {
+	root, err := Root()
+	if err != nil {
+		panic(err)
+	}
+	return filepath.Join(root, filepath.Join(elem...))
+}
+
 // Build compiles the programs into a folder of the caller's, with further flags for go build.
 func Build(ctx context.Context, dir string, flags ...string) error {
 	root, err := Root()

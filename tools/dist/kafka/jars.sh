@@ -13,7 +13,7 @@ if ! command -v mvn >/dev/null; then
 	echo "The package dsv-kafka needs Maven, which fetches the jars. Install it, or build without KAFKA=1." >&2
 	exit 1
 fi
-mvn -q -B -f ../../../tests/kafka/pom.xml dependency:copy-dependencies "-DoutputDirectory=$out"
+mvn -q -B -f ../../../tests/kit/kafka/pom.xml dependency:copy-dependencies "-DoutputDirectory=$out"
 if ! (cd "$out" && sha256sum -- *) | diff SHA256SUMS - >&2; then
 	echo "The jars differ from tools/dist/kafka/SHA256SUMS, and must not be released." >&2
 	exit 1

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The digests are those of openssl passwd -5. tests/rotation logs in to a real MySQL with a salt of 20 bytes.
+// The digests are those of openssl passwd -5. tests/interop/rotation logs in to a real MySQL with a salt of 20 bytes.
 func TestSHA256Crypt(t *testing.T) {
 	for _, c := range [][3]string{
 		{"Hello world!", "saltstring", "5B8vYYiY.CVt1RlTTf8KbXBH3hsxY/GNooZaBBGWEc5"},

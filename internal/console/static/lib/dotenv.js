@@ -1,5 +1,5 @@
 // Reads plain .env files. It refuses values on which common parsers disagree, and no message quotes a value.
-// It follows dsvctl secret import, and is stricter in a few cases. tests/ui/parsers.mjs runs the cases of both.
+// It follows dsvctl secret import, and is stricter in a few cases. tests/interop/ui/parsers.mjs runs the cases of both.
 
 const MAX_LENGTH = 1 << 20;
 const BLANK = /[ \t]*(?:#[^\n]*)?\n/y;

@@ -19,7 +19,7 @@
 //
 // # Compatibility
 //
-// Clients match status codes and texts of errors, so those are Vault's. tests/clients compares the answers with
-// a real OpenBao's, and docs/reference/vault-differences.md lists the differences. tests/vault checks what is
+// Clients match status codes and texts of errors, so those are Vault's. tests/interop/clients compares the answers with
+// a real OpenBao's, and docs/reference/vault-differences.md lists the differences. This package's tests check what is
 // DSV's own.
 package vault

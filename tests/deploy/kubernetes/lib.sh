@@ -1,0 +1,77 @@
+# What run.sh needs besides its story. $work is its folder, and $repo the repository.
+
+# inside runs a command on the machine of Kubernetes.
+inside() { nsenter --net="/proc/$machine/ns/net" --mount="/proc/$machine/ns/mnt" --pid="/proc/$machine/ns/pid_for_children" --wd="$work" "$@"; }
+kubectl() { inside kubectl "$@"; }
+helm() { inside helm "$@"; }
+dsvctl() { inside "$repo/bin/dsvctl" "$@"; }
+
+power_on() {
+	unshare --mount --net --pid --fork --kill-child --mount-proc "$repo/tests/deploy/kubernetes/machine.sh" "$work" >>"$work/machine.log" 2>&1 &
+	machine=$!
+	within 120 rm "$work/started"
+	within 120 kubectl wait --for=condition=Ready node/machine
+}
+
+power_off() {
+	pkill -KILL -P "$machine" || true
+	wait "$machine" || true
+	find /sys/fs/cgroup -depth -type d -path '*/k8s.io*' -delete || true
+} 2>/dev/null
+
+# image NAME ENTRYPOINT FOLDER makes an image of a folder, in the form of `docker save`.
+image() {
+	local dir=$work/image-$1
+	mkdir "$dir" && tar -C "$3" -cf "$dir/layer.tar" .
+	printf '{"architecture": "%s", "os": "linux", "config": {"Entrypoint": %s, "Env": ["PATH=/usr/local/bin"], "User": "1000:1000"}, "rootfs": {"type": "layers", "diff_ids": ["sha256:%s"]}}' \
+		"$(go env GOARCH)" "$2" "$(sha256sum <"$dir/layer.tar" | cut -d' ' -f1)" >"$dir/config.json"
+	printf '[{"Config": "config.json", "RepoTags": ["example.com/%s:1"], "Layers": ["layer.tar"]}]' "$1" >"$dir/manifest.json"
+	tar -C "$dir" -cf "$work/$1.image" manifest.json config.json layer.tar
+}
+
+# images makes that of DSV by the last lines of the Dockerfile, one with a shell, which also holds each pod open,
+# and that of an application.
+images() {
+	install -D -t "$work/out/usr/local/bin" "$repo/bin/dsvnode" "$repo/bin/dsvctl"
+	sed ':a; /\\$/ { N; s/\\\n//; ta }' "$repo/Dockerfile" | sed -n "s#/out#$work/out#g; s/^RUN install/install/p" | sh -e
+	# No public server can be reached from here. So an authority of this test joins those that the Dockerfile has installed.
+	grep -q "BEGIN CERTIFICATE" "$work/out/etc/ssl/certs/ca-certificates.crt"
+	authority public
+	cat public-ca.crt >>"$work/out/etc/ssl/certs/ca-certificates.crt"
+	image dsv '["dsvnode"]' "$work/out"
+	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download busybox-static && dpkg -x busybox-static*.deb deb)
+	for program in sh sleep tar; do install -D "$(find "$work/deb" -type f -path '*bin/busybox')" "$work/busybox/usr/local/bin/$program"; done
+	image busybox '["sleep", "86400"]' "$work/busybox"
+	cp -r "$work/busybox" "$work/shop"
+	install "$repo/bin/dsvctl" "$work/shop/usr/local/bin"
+	printf '#!/usr/local/bin/sh\necho "the server has $GREETING"\nexec sleep 86400\n' | install -D /dev/stdin "$work/shop/app/server"
+	image shop '["/app/server"]' "$work/shop"
+}
+
+# volumes gives the machine some empty disks.
+volumes() {
+	for i in "$@"; do
+		mkdir "$work/volume$i"
+		kubectl create -f - <<-EOF
+			---
+			{apiVersion: v1, kind: PersistentVolume, metadata: {name: volume$i}, spec: {capacity: {storage: 20Gi}, accessModes: [ReadWriteOnce], local: {path: $work/volume$i},
+			 nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: Exists}]}]}}}}
+		EOF
+	done
+}
+
+# broker starts DSV's own broker in the place of Kafka.
+broker() {
+	kubectl create namespace kafka
+	kubectl -n kafka create secret generic kafka --from-file=prod/broker
+	mkdir -m 777 "$work/kafka"
+	within 60 kubectl -n kafka get serviceaccount default
+	kubectl -n kafka create -f - <<-EOF
+		---
+		{apiVersion: v1, kind: Pod, metadata: {name: kafka, labels: {app: kafka}}, spec: {securityContext: {runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}, automountServiceAccountToken: false,
+		 volumes: [{name: folder, secret: {secretName: kafka, defaultMode: 288}}, {name: data, hostPath: {path: $work/kafka}}],
+		 containers: [{name: it, image: "example.com/dsv:1", args: [broker, --listen, ":9094", --advertise, "kafka.kafka.svc:9094", --data-dir, /var/lib/dsv/log],
+		  volumeMounts: [{name: folder, mountPath: /etc/dsv}, {name: data, mountPath: /var/lib/dsv}]}]}}
+	EOF
+	kubectl -n kafka expose pod kafka --port 9094
+}

@@ -1,0 +1,136 @@
+#!/usr/bin/env bash
+# Usage: worst_days.sh [DAY...]
+#
+# The default installation of site.sh lives through its worst days, under load and with the commands of the manual.
+# The days are functions of this file, and worst_days_steps.sh has what the operator does on them.
+#
+# Each machine writes to an ext4 of its own on a loop device, which a power cut shuts down. So it loses what it has
+# not synced. Three more machines, site1 to site3, keep the backups.
+set -Eeuo pipefail
+cd "$(dirname "$0")/../../.."
+script=tests/deploy/systemd/worst_days.sh
+. tests/deploy/systemd/site.sh
+days=${*:-power_cuts node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost}
+sites=(site1 site2 site3)
+
+new_disk() {
+	rm -f "$work/$1.img"
+	truncate -s 16G "$work/$1.img"
+	mkfs.ext4 -q "$work/$1.img"
+	mount_disk "$1"
+}
+
+mount_disk() {
+	mkdir -p "$work/$1.disk"
+	mount -o loop "$work/$1.img" "$work/$1.disk"
+}
+
+# cut_power NAME... stops the machines at one moment, and leaves their disks unmounted.
+cut_power() {
+	local name inits=()
+	for name; do inits+=("$(init_pid "$name")"); done
+	kill -KILL "${inits[@]}"
+	for name; do xfs_io -x -c shutdown "$work/$name.disk"; done
+	for name; do
+		power_off "$name"
+		umount "$work/$name" "$work/$name.disk"
+	done
+}
+
+restore_power() {
+	local name
+	for name; do
+		mount_disk "$name"
+		mount_root "$name"
+		boot "$name"
+	done
+}
+
+# power_cut OFF [BEHIND] leaves the machine OFF without power until the others serve. The broker of BEHIND dies first.
+power_cut() {
+	local others=()
+	for name in "${machines[@]}"; do
+		[ "$name" = "$1" ] || others+=("$name")
+	done
+	[ -z "${2-}" ] || play leave_behind "$2"
+	cut_power "${machines[@]}"
+	restore_power "${others[@]}"
+	play recover_without "$@"
+	restore_power "$1"
+	play welcome_back
+}
+
+# A broker that is behind makes sure that Kafka waits for the missing one. Otherwise that depends on chance.
+power_cuts() {
+	power_cut vault3 vault1
+	power_cut vault2
+	power_cut vault1 vault3
+}
+
+node_disk() { play replace_node_disk; }
+broker_disk() { play replace_broker_disk; }
+kafka_changed() { play repair_kafka; }
+log_lost() { play rebuild_log; }
+clock_jump() { play correct_clock_jump; }
+
+# The machines with all brokers and k nodes go back to snapshots. The newer disk of one is found again.
+snapshots() {
+	local name reverted=(vault1 vault2 vault3)
+	for name in "${reverted[@]}"; do fsfreeze --freeze "$work/$name.disk"; done
+	for name in "${reverted[@]}"; do cp --sparse=always "$work/$name.img" "$work/$name.snapshot"; done
+	for name in "${reverted[@]}"; do fsfreeze --unfreeze "$work/$name.disk"; done
+	play write_and_revoke
+	cut_power "${reverted[@]}"
+	mount_disk vault3
+	cp -a "$work/vault3.disk/upper/var/lib/dsv" "$work/newer"
+	umount "$work/vault3.disk"
+	for name in "${reverted[@]}"; do mv "$work/$name.snapshot" "$work/$name.img"; done
+	restore_power "${reverted[@]}"
+	cp -a "$work/newer" "$work/vault3/var/lib/dsv.newer"
+	play keep_newest_records
+	play check_loads
+	play start_load
+}
+
+# The loads so far end before the last backups, so the restore must bring back all of them. Another writes until the
+# disaster. The power fails once more while the restore waits for the custodians.
+everything_lost() {
+	play stop_load
+	play check_loads
+	play start_load
+	play back_up
+	cut_power "${machines[@]}"
+	play abandon_load
+	for name in "${machines[@]}"; do
+		new_disk "$name"
+		umount "$work/$name.disk"
+	done
+	restore_power "${machines[@]}"
+	play begin_restore
+	cut_power "${machines[@]}"
+	restore_power "${machines[@]}"
+	play end_restore
+	play check_loads
+	play start_load
+	power_cut vault2 vault1
+}
+
+make_system
+make_switch
+make_workstation tests/deploy/systemd/worst_days_steps.sh
+for name in "${machines[@]}"; do
+	new_disk "$name"
+	add_machine "$name" "${name#vault}"
+done
+for name in "${sites[@]}"; do add_machine "$name" "1${name#site}"; done
+for name in workstation "${machines[@]}" "${sites[@]}"; do boot "$name"; done
+
+play install_cluster
+play start_load
+play schedule_backups
+for day in $days; do
+	"$day"
+done
+play stop_load
+play check_loads
+echo "== all held"

@@ -1,0 +1,21 @@
+#!/usr/bin/env bash
+# Runs the fuzz targets of the module whose names match FUZZ, for FUZZTIME each, one after the other. Give a count: before
+# Go 1.27, a run that ends by time can fail with "context deadline exceeded" (go.dev/issue/75804).
+#
+# "go test -fuzz" counts the branches of all libraries, and reads all counters after each input. Here only those of
+# this module are counted. That is several times faster, but gives no guidance inside a library.
+set -euo pipefail
+cd "$(dirname "$0")/../../.."
+time=${FUZZTIME:-10000x}
+bin=$(mktemp -d)
+trap 'rm -rf "$bin"' EXIT
+faster=$(go run ./tests/kit/overlay/fuzzer "$(go env GOROOT)/src" "$bin")
+[ ! -w /dev/shm ] || export TMPDIR=${TMPDIR:-/dev/shm} # some targets write each input to a file
+grep -r --exclude-dir='.?*' --exclude-dir=dist --include='*_test.go' -o '^func Fuzz[A-Za-z0-9_]*' . | sort | while IFS=': ' read -r file _ name; do
+	[[ $name =~ ${FUZZ:-.} ]] || continue
+	dir=$(dirname "$file")
+	echo "== $dir $name"
+	go test "$faster" -vet=off -c -o "$bin/test" -gcflags="$(go list -m)/...=-d=libfuzzer" "$dir"
+	(cd "$dir" && GOGC=800 "$bin/test" -test.run '^$' -test.fuzz "^$name\$" -test.fuzztime "$time" -test.fuzzminimizetime 1x \
+		-test.fuzzcachedir "$(go env GOCACHE)/fuzz/$(go list .)" </dev/null)
+done

@@ -1,0 +1,23 @@
+#!/bin/sh
+# Runs the tests of this folder. Arguments go to go test.
+# As root on Debian, it unpacks a missing HAProxy or nginx into .build/balancers. Installing them would start servers.
+set -eu
+cd "$(dirname "$0")/../../.."
+tools=$PWD/.build/balancers
+export PATH="$PATH:/usr/sbin:$tools/usr/sbin"
+
+if ! command -v haproxy >/dev/null || ! command -v nginx >/dev/null; then
+	rm -rf "$tools" "$tools.new"
+	mkdir -p "$tools.new/partial"
+	apt-get update -qq
+	apt-get install -qq -y --download-only --no-install-recommends \
+		-o APT::Sandbox::User=root -o Dir::Cache::archives="$tools.new" haproxy nginx
+	for file in "$tools.new"/*.deb; do
+		dpkg -x "$file" "$tools.new"
+	done
+	mv "$tools.new" "$tools"
+fi
+for libraries in "$tools"/lib/*-linux-* "$tools"/usr/lib/*-linux-*; do
+	export LD_LIBRARY_PATH="${LD_LIBRARY_PATH:+$LD_LIBRARY_PATH:}$libraries"
+done
+DSV_TEST_BALANCERS=1 exec go test -count=1 -timeout 30m ./tests/interop/balancer "$@"

@@ -1,0 +1,121 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import "./harness.mjs"; // No test may begin before its hooks are set.
+
+// Node.js takes a .js file outside a package for CommonJS, so each module is loaded as data.
+function load(name) {
+  const source = readFileSync(new URL(`../../../internal/console/static/lib/${name}.js`, import.meta.url));
+  return import(`data:text/javascript;base64,${source.toString("base64")}`);
+}
+
+// dotenv_test.go, beside these cases, runs them against dsvctl and explains their fields.
+const DOTENV_CASES = new URL("../../../internal/cli/transfer/testdata/dotenv.json", import.meta.url);
+
+test(".env files are read as dsvctl reads them, or refused", async () => {
+  const { parseDotenv } = await load("dotenv");
+  const cases = JSON.parse(readFileSync(DOTENV_CASES, "utf8"));
+  assert.ok(cases.length > 0);
+  for (const { file, values, refusedLine } of cases) {
+    if (refusedLine) assert.throws(() => parseDotenv(file), new RegExp(`^Error: Line ${refusedLine} (?!.*hush)`), file);
+    else assert.deepEqual(Object.fromEntries(parseDotenv(file)), values, file);
+  }
+});
+
+test("what another tool has encrypted is refused, as a value and as a file", async () => {
+  const { parseDotenv } = await load("dotenv");
+  const cases = JSON.parse(readFileSync(new URL("ciphertext.json", DOTENV_CASES), "utf8"));
+  assert.ok(cases.length > 0);
+  for (const { tool, name, text } of cases) {
+    assert.throws(() => parseDotenv(`A=1\n${name ?? "B"}='${text}'`), /Line 2 is encrypted/, tool);
+    if (!name) assert.throws(() => parseDotenv(text), /Line 1 is encrypted/, tool);
+  }
+});
+
+test("a reference into another vault is named", async () => {
+  const { pointerWarning } = await load("pointers");
+  const { pointers, values } = JSON.parse(readFileSync(new URL("pointers.json", DOTENV_CASES), "utf8"));
+  assert.ok(pointers.length > 0);
+  for (const value of pointers) assert.match(pointerWarning(new Map([["PW", value]])), /^PW is only a ref/, value);
+  for (const value of values) assert.equal(pointerWarning(new Map([["PW", value]])), "", value);
+});
+
+const PARSE_CASES = JSON.parse(
+  readFileSync(new URL("../../../internal/base/parse/testdata/cases.json", import.meta.url), "utf8"),
+);
+
+test("times and durations are read as dsvctl reads them", async (t) => {
+  const { parseTime } = await load("time");
+  const { dateTime } = await load("text");
+  const { TZ } = process.env;
+  t.after(() => (TZ ? (process.env.TZ = TZ) : delete process.env.TZ));
+  process.env.TZ = PARSE_CASES.zone;
+  const now = new Date(PARSE_CASES.now);
+  for (const { text, want, error, future } of PARSE_CASES.times) {
+    const read = () => parseTime(text, future ? "future" : "past", now).getTime();
+    if (error) assert.throws(read, new RegExp(error), text);
+    else assert.equal(read(), Date.parse(want), text);
+    if (want) assert.equal(parseTime(dateTime(want), "past").getTime(), Math.floor(Date.parse(want) / 1000) * 1000);
+  }
+  // The console takes a duration as a distance from now, which has no sign of its own, and whose months differ.
+  for (const { text, seconds, error } of PARSE_CASES.durations.filter((c) => !/^(0|[+-].*|6mo|P1M)$/.test(c.text))) {
+    const read = () => parseTime(`in ${text}`, "past", now) - now;
+    if (error) assert.throws(read, /must/, text);
+    else assert.equal(read(), Math.floor(1000 * seconds), text);
+  }
+});
+
+test("selectors find what they find in dsvctl", async () => {
+  const { selects } = await load("selector");
+  for (const { text, finds = [] } of PARSE_CASES.selectors) {
+    const found = Object.keys(PARSE_CASES.labels).filter((name) => selects(text, PARSE_CASES.labels[name]));
+    assert.deepEqual(found, finds, text);
+  }
+});
+
+test("fields keep their order, their numbers and their nesting", async () => {
+  const { joinFields, splitFields } = await load("fields");
+  for (const json of ["{}", '{"b":1e400,"1":{"a":[1, {"x":"},"}]},"__proto__":"\\":\\\\","n":null}'])
+    assert.equal(joinFields(splitFields(json)), json);
+  for (const other of ["[]", "{", "text"]) assert.equal(splitFields(other), null);
+  assert.throws(() => joinFields([{ name: "a", text: '1,"b":2', raw: true }]), /must be JSON/);
+});
+
+test("a name that is shown can be typed again", async () => {
+  const { showName, spellKey } = await load("text");
+  for (const key of ["a-b_c.d", "%2Eenv", "%20a%20b%20", "%2541", "%FF", "%E2%80%AE", "%F0%9F%94%91", "%27%28"])
+    assert.equal(spellKey(showName(key)), key);
+});
+
+test("rules cover what they cover on the nodes", async () => {
+  const { covers } = await load("rules");
+  for (const [rule, covered, others] of [
+    ["", "a a/b:K", ""],
+    ["shop", "shop shop/a:K", "shops"],
+    ["shop:db-*", "shop shop:db-1", "shop:db shop/a shop/a:db-1"],
+    ["shop/*/dev", "shop/a/dev shop/a/dev/b:K", "shop shop/dev:K"],
+    ["/ except a/b except a:K except c:*", "a a:L c/d", "a/b a/b/c:K a:K c"],
+    ["a except a/{b}", "", "a a:K"],
+  ]) {
+    for (const name of covered.match(/\S+/g) ?? []) assert.ok(covers(rule, ...name.split(":")), `${rule} ${name}`);
+    for (const name of others.match(/\S+/g) ?? []) assert.ok(!covers(rule, ...name.split(":")), `${rule} ${name}`);
+  }
+});
+
+test("random values have their length and alphabet, and favor no character", async () => {
+  const { generate } = await load("random");
+  assert.match(generate("Digits", 6), /^\d{6}$/);
+  assert.equal(Buffer.from(generate("Base64", 32), "base64").length, 32);
+  for (let i = 0; i < 50; i++) assert.match(generate("With symbols", 4), /^(?=.*\d)(?=.*[a-z])(?=.*[A-Z]).*[-._~]/);
+  for (const length of [3, 4097, 8.5, NaN]) assert.throws(() => generate("Hex", length), /from 4 to 4096/);
+  const sample = Array.from({ length: 50 }, () => generate("Letters and digits", 4096)).join("");
+  assert.equal(new Set(sample).size, 62);
+  // Bytes modulo 62 would give these a share of 0.156. The tolerance is 13 standard deviations.
+  assert.ok(Math.abs(sample.match(/[A-H]/g).length / sample.length - 8 / 62) < 0.01);
+});
+
+test("a merge keeps each side's added, changed and removed fields", async () => {
+  const { mergeFields } = await load("fields");
+  const merged = mergeFields('{"a":1,"b":1,"c":1,"d":1}', '{"a":"1","c":1,"d":1,"e":1}', '{"a":3,"b":1,"c":2,"f":1.0}');
+  assert.equal(merged, '{"a":"1","c":2,"f":1.0,"e":1}');
+});

@@ -1,0 +1,290 @@
+package repo
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A rule keeps some packages away from others. Its paths are relative to the module, and "." is the root package.
+// A path stands for a package with all packages below it, "x$" for x alone, and "*x" for each path that ends in x.
+type rule struct {
+	why    string
+	from   []string // The rule is for these packages,
+	except []string // but not for these.
+	only   []string // If it is set, they may import nothing else of DSV.
+	never  []string // They must not import these.
+	// transitive makes the rule hold through any number of packages in between.
+	transitive bool
+}
+
+// The product has three wings. Every other package under internal/ is the shared core.
+var (
+	serverWing   = []string{"internal/server", "internal/repair"}
+	cliWing      = []string{"internal/cli"}
+	operatorWing = []string{"internal/operator"}
+	wings        = slices.Concat(serverWing, cliWing, operatorWing)
+)
+
+// testCode is what may import anything: the suites, and helpers such as package storetest.
+var testCode = []string{"tests", "*test"}
+
+// rules are the layers of decision 1. They apply to the imports of the product, and not to those of its tests.
+var rules = []rule{
+	{
+		why:  "the root package has the types that all others share",
+		from: []string{"."}, only: []string{"."},
+	},
+	{
+		why:  "base has helpers that any package may use",
+		from: []string{"internal/base"}, only: []string{".", "internal/base"},
+	},
+	{
+		why:  "a program that imports the client links little else",
+		from: []string{"client"}, except: []string{"client/e2e"},
+		only: []string{".", "client$", "internal/base", "internal/carried"},
+	},
+	{
+		why:  "the end-to-end client links the protocol, and no other part of a node",
+		from: []string{"client/e2e"},
+		only: []string{
+			".", "client$", "internal/base", "internal/auth", "internal/direct", "internal/envfile", "internal/jwt",
+			"internal/meta", "internal/request", "internal/shard",
+		},
+	},
+	{
+		why:  "the shared core knows no wing",
+		from: []string{"internal"}, except: wings, never: slices.Concat(wings, []string{"client"}),
+	},
+	{
+		why:   "dsvctl links no node",
+		from:  slices.Concat([]string{"cmd/dsvctl"}, cliWing, operatorWing),
+		never: slices.Concat(serverWing, []string{"internal/store/drivers"}), transitive: true,
+	},
+	{
+		why:   "a node links no command of a user, nothing that acts as root, and nothing that reads backups",
+		from:  slices.Concat([]string{"cmd/dsvnode"}, serverWing),
+		never: slices.Concat(cliWing, []string{"internal/operator/machine", "internal/operator/backup"}), transitive: true,
+	},
+	{
+		why:  "only the cluster of dsvnode dev sets itself up",
+		from: serverWing, except: []string{"internal/server/dev"}, never: slices.Concat(operatorWing, []string{"client"}),
+	},
+	{
+		why:  "a handler that could reach a shard or a key would be a way around the check of access",
+		from: []string{"internal/server/api"},
+		never: []string{
+			"internal/commitlog", "internal/keeper", "internal/meta", "internal/shard", "internal/store",
+			"internal/server/gossip", "internal/server/peer", "internal/server/replica", "internal/server/txn",
+		},
+	},
+	{
+		why:  "only the package that assembles a node handles its root key, its gossip and the kind of its store",
+		from: serverWing, except: []string{"internal/server/node"},
+		never: []string{"internal/keeper", "internal/server/gossip", "internal/store/badger", "internal/store/sealed"},
+	},
+	{
+		why:  "repair sees no request and no policy, and writes no log record",
+		from: []string{"internal/repair"}, never: []string{"internal/auth", "internal/request", "internal/server/txn"},
+	},
+	{
+		why:   "access decisions, keepers and the audit log work without the store and the log",
+		from:  []string{"internal/auth", "internal/jwt", "internal/keeper", "internal/audit"},
+		never: []string{"internal/store", "internal/commitlog"},
+	},
+	{
+		why:  "the state machines are deterministic; their own lint_test.go checks which names they use",
+		from: []string{"internal/meta", "internal/control"},
+		only: []string{
+			".", "internal/base", "internal/attachment", "internal/auth", "internal/commitlog", "internal/control",
+			"internal/meta", "internal/proof", "internal/store$",
+		},
+	},
+	{
+		why:  "the product imports no test code",
+		from: []string{".", "client", "cmd", "deploy", "internal"}, never: testCode,
+	},
+}
+
+// owners names the only packages that may import a heavy or sensitive library, also in their tests.
+// The longest path that matches an import decides.
+var owners = map[string][]string{
+	"filippo.io/bigmod":                            {"internal/jwt"},
+	"filippo.io/nistec":                            {"internal/jwt"},
+	"github.com/dgraph-io/badger":                  {"internal/store/badger"},
+	"github.com/go-chi/chi":                        {"internal/server/api"},
+	"github.com/go-sql-driver/mysql":               {"internal/store/mysql", "internal/cli/rotate/mysql"},
+	"github.com/gomodule/redigo":                   {"internal/cli/rotate/redis"},
+	"github.com/google/renameio":                   {"internal/base/disk"},
+	"github.com/hashicorp/hcl":                     {"internal/cli/vaultpolicy"},
+	"github.com/hashicorp/memberlist":              {"internal/server/gossip"},
+	"github.com/hashicorp/vault":                   nil, // Except for shamir, this module is under the BUSL.
+	"github.com/hashicorp/vault/shamir":            {"internal/shard"},
+	"github.com/jackc/pgx":                         {"internal/store/postgres"},
+	"github.com/jackc/pgx/v5/pgconn":               {"internal/store/postgres", "internal/cli/rotate/postgres"},
+	"github.com/klauspost/reedsolomon":             {"internal/shard"},
+	"github.com/minio/minio-go":                    {"internal/operator/backup"},
+	"github.com/minio/minio-go/v7/pkg/credentials": {"internal/operator/backup", "internal/base/awscreds"},
+	"github.com/twmb/franz-go":                     {"internal/commitlog"},
+	"go.etcd.io/etcd":                              {"internal/store/etcd"},
+	"go.opentelemetry.io/otel/exporters":           {"internal/server/tracing/otlp"},
+	"go.opentelemetry.io/otel/sdk":                 {"internal/server/tracing/otlp"},
+	"modernc.org/sqlite":                           {"internal/store/sqlite"},
+}
+
+func TestLayers(t *testing.T) {
+	g := readGraph(t)
+	for _, r := range rules {
+		for _, violation := range r.violations(g) {
+			t.Error(violation)
+		}
+	}
+	for _, violation := range ownerViolations(g) {
+		t.Error(violation)
+	}
+}
+
+// A rule with the former path of a package would forbid nothing.
+func TestLayersNameExistingPackages(t *testing.T) {
+	packages := readGraph(t).packages()
+	var named []string
+	for _, r := range rules {
+		named = slices.Concat(named, r.from, r.except, r.only, r.never)
+	}
+	for _, owner := range owners {
+		named = append(named, owner...)
+	}
+	for _, pattern := range named {
+		if !slices.ContainsFunc(packages, func(pkg string) bool { return matches(pkg, pattern) }) {
+			t.Errorf("there is no package %s", pattern)
+		}
+	}
+}
+
+// Each chain of imports breaks one rule, and each rule is broken by a chain.
+func TestLayersCanFail(t *testing.T) {
+	broken := map[string]bool{}
+	for _, chain := range [][]string{
+		{".", "internal/base/lists"},
+		{"internal/base/new", "internal/shard"},
+		{"client", "internal/meta"},
+		{"client/spiffe", "client/e2e"},
+		{"client/e2e", "internal/commitlog"},
+		{"internal/new", "internal/server/replica"},
+		{"cmd/dsvctl/internal/new", "deploy/new", "internal/server/replica"},
+		{"internal/operator/new", "internal/repair"},
+		{"cmd/dsvnode", "internal/operator/setup", "internal/cli/output"},
+		{"internal/server/new", "internal/operator/setup"},
+		{"internal/server/api/v1", "internal/meta/metapb"},
+		{"internal/server/peer", "internal/keeper"},
+		{"internal/repair", "internal/auth"},
+		{"internal/auth", "internal/store"},
+		{"internal/meta", "internal/store/badger"},
+		{"internal/server/node", "tests/kit/cluster"},
+		{"internal/store/sealed", "internal/store/storetest"},
+	} {
+		inCode, inTests := graph{}, graph{}
+		for i, pkg := range chain[1:] {
+			inCode[chain[i]] = imports{code: []string{path.Join(module, pkg)}}
+			inTests[chain[i]] = imports{tests: []string{path.Join(module, pkg)}}
+		}
+		var reasons []string
+		for _, r := range rules {
+			if len(r.violations(inCode)) > 0 {
+				reasons = append(reasons, r.why)
+				broken[r.why] = true
+			}
+			if got := r.violations(inTests); len(got) > 0 {
+				t.Errorf("the import of a test counts: %q", got)
+			}
+		}
+		if len(reasons) != 1 {
+			t.Errorf("%q breaks the rules %q, want one", chain, reasons)
+		}
+	}
+	for _, r := range rules {
+		if !broken[r.why] {
+			t.Errorf("no chain breaks the rule that %s", r.why)
+		}
+	}
+}
+
+func TestOwnersCanFail(t *testing.T) {
+	for _, c := range []struct {
+		pkg, library string
+		want         int
+	}{
+		{"internal/shard", "github.com/hashicorp/vault/shamir", 0},
+		{"internal/keeper", "github.com/hashicorp/vault/shamir", 1},
+		{"internal/shard", "github.com/hashicorp/vault/helper", 1},
+		{"internal/server/api/v1", "github.com/go-chi/chi/v5", 1},
+		{"internal/cli/rotate/postgres", "github.com/jackc/pgx/v5/pgconn", 0},
+		{"internal/cli/rotate/postgres", "github.com/jackc/pgx/v5", 1},
+		{"tests/demo", "github.com/twmb/franz-go/pkg/kgo", 0},
+	} {
+		for _, imported := range []imports{{code: []string{c.library}}, {tests: []string{c.library}}} {
+			if got := ownerViolations(graph{c.pkg: imported}); len(got) != c.want {
+				t.Errorf("%s with %+v: %q, want %d violations", c.pkg, imported, got, c.want)
+			}
+		}
+	}
+}
+
+// violations describes, for each package that breaks the rule, the shortest chain of imports that does.
+func (r rule) violations(g graph) []string {
+	var found []string
+	for _, pkg := range g.packages() {
+		if !matches(pkg, r.from...) || matches(pkg, r.except...) || matches(pkg, testCode...) {
+			continue
+		}
+		chain := g.shortestChain(pkg, r.forbids)
+		if len(chain) == 2 || len(chain) > 2 && r.transitive {
+			found = append(found, fmt.Sprintf("%s, but %s", strings.Join(chain, " imports "), r.why))
+		}
+	}
+	return found
+}
+
+func (r rule) forbids(pkg string) bool {
+	return matches(pkg, r.never...) || r.only != nil && !matches(pkg, r.only...)
+}
+
+// ownerViolations describes each import of a library by a package of the product that does not own it.
+func ownerViolations(g graph) []string {
+	var found []string
+	for _, pkg := range g.packages() {
+		if matches(pkg, testCode...) {
+			continue
+		}
+		for _, imported := range slices.Concat(g[pkg].code, g[pkg].tests) {
+			library := ownedLibrary(imported)
+			if library != "" && !slices.Contains(owners[library], pkg) {
+				found = append(found, fmt.Sprintf("%s imports %s, which only %q may", pkg, imported, owners[library]))
+			}
+		}
+	}
+	return found
+}
+
+// ownedLibrary returns the longest key of owners that matches an import, or "".
+func ownedLibrary(imported string) string {
+	longest := ""
+	for library := range owners {
+		if matches(imported, library) && len(library) > len(longest) {
+			longest = library
+		}
+	}
+	return longest
+}
+
+// matches reports whether one of the paths of a rule stands for a package.
+func matches(pkg string, patterns ...string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		if suffix, ok := strings.CutPrefix(pattern, "*"); ok {
+			return strings.HasSuffix(pkg, suffix)
+		}
+		return pattern == pkg || pattern == pkg+"$" || strings.HasPrefix(pkg, pattern+"/")
+	})
+}
