@@ -1,6 +1,9 @@
 package dsv
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // Policy says who may log in, and with which rights.
 type Policy struct {
@@ -103,4 +106,145 @@ type Identity struct {
 
 	EndToEnd  bool      `json:"end_to_end,omitempty"`
 	Protected Protected `json:"protected,omitempty"` // all such prefixes of the cluster
+}
+
+// The kinds of [Rights].
+const (
+	RightsOfToken   = "token"
+	RightsOfLogin   = "login"
+	RightsOfBinding = "binding"
+	RightsOfRole    = "role"
+)
+
+// Rights says what one token, login, binding or role may do with one secret, and why.
+type Rights struct {
+	Kind    string              `json:"kind"`
+	ID      string              `json:"id"`
+	Name    string              `json:"name"`             // ISSUER/NAME for a binding
+	Verbs   []string            `json:"verbs"`            // those of all rules with the effect RuleAllows
+	Rules   []RuleEffect        `json:"rules"`            // those that bear on the secret, and a few others
+	Omitted int                 `json:"omitted"`          // how many more rules there are
+	Claims  map[string][]string `json:"claims,omitempty"` // that a binding demands of a JWT
+	Notes   []string            `json:"notes,omitempty"`  // what else counts, for people
+	Expires Time                `json:"expires"`
+}
+
+// The effects that a rule can have on a secret.
+const (
+	RuleAllows    = "allows"
+	RuleExcepts   = "excepts"   // An exception has the secret.
+	RuleUnfilled  = "unfilled"  // Nothing fills one of its variables, so it allows nothing.
+	RuleElsewhere = "elsewhere" // It is about other secrets.
+)
+
+// RuleEffect says what one rule does for one secret.
+type RuleEffect struct {
+	Rule
+	Role   string `json:"role,omitempty"` // "" for a token's own prefixes
+	Number int    `json:"number"`         // of the rule in its role, from 1
+	Effect string `json:"effect"`
+	Detail string `json:"detail,omitempty"` // for people: the exception, or the claims on which the effect depends
+}
+
+// Subject names whose [Rights] are asked for. At most one field is set, and none stands for the caller.
+type Subject struct {
+	Token   string // an id
+	Binding string // ISSUER/NAME
+	Role    string
+}
+
+// MaxJWT is the length of the longest JWT that can log in, in bytes.
+const MaxJWT = 16 << 10
+
+// LoginRequest asks for a short-lived token in exchange for a JWT.
+type LoginRequest struct {
+	Issuer  string // the issuer's name in the cluster; "" selects it by the JWT
+	Binding string // the binding's name; "" selects all bindings that admit the JWT
+	JWT     Secret
+}
+
+// Login describes a token, and has the token itself where a login has just made it.
+type Login struct {
+	Token    Secret `json:"-"`
+	Accessor string `json:"accessor"` // identifies this one token, and is no secret
+	Caller   string `json:"caller"`   // as history has it; the same for all logins of one name through one binding
+	Name     string `json:"name"`
+	Role     string `json:"role,omitempty"` // the role, if Roles has only one
+	Issuer   string `json:"issuer,omitempty"`
+	Binding  string `json:"binding,omitempty"` // the first of Bindings
+	Expires  Time   `json:"expires"`
+	// Roles has the names of all roles, whose rights add up.
+	Roles []string `json:"roles,omitempty"`
+	// Bindings has the names of all bindings that have admitted the login. The first gives the Caller.
+	Bindings []string `json:"bindings,omitempty"`
+	// IssuerKind is the Kind of the issuer, after a login with a JWT.
+	IssuerKind string `json:"issuer_kind,omitempty"`
+	// TTL is the seconds that are left by the node's clock. It is 0 only for a token that never expires.
+	TTL int64 `json:"ttl_seconds"`
+	// Metadata has service_account_name, service_account_namespace and service_account_uid after a pod's login.
+	Metadata map[string]string `json:"metadata,omitempty"`
+}
+
+// CodeLoginRefused is the code of a login that was refused, with KindDenied. The error's Faults have the reasons.
+const CodeLoginRefused Code = "login_refused"
+
+// The reasons for which a login is refused, as the Code of a Fault. The Fault's Name is the claim, if there is one.
+const (
+	ReasonMalformed      Code = "jwt_malformed"
+	ReasonAlgorithm      Code = "unsupported_algorithm"
+	ReasonUnknownIssuer  Code = "unknown_issuer"
+	ReasonUnknownBinding Code = "unknown_binding"
+	ReasonAmbiguous      Code = "ambiguous_binding" // the bindings that admit the JWT cannot add up: name one
+	ReasonIssuer         Code = "wrong_issuer"
+	ReasonKey            Code = "unknown_key"
+	ReasonSignature      Code = "wrong_signature"
+	ReasonExpired        Code = "jwt_expired"
+	ReasonNotYetValid    Code = "jwt_not_yet_valid"
+	ReasonTooOld         Code = "jwt_too_old"
+	ReasonAudience       Code = "wrong_audience"
+	ReasonClaimMissing   Code = "claim_missing"
+	ReasonClaim          Code = "claim_mismatch"
+	ReasonLoggedOut      Code = "logged_out"        // an administrator has logged the caller out since the JWT was issued
+	ReasonCredentials    Code = "wrong_credentials" // of AppRole
+)
+
+// LoginRefused returns the error of a login that is refused for one or more reasons.
+func LoginRefused(first Fault, more ...Fault) *Error {
+	return &Error{Kind: KindDenied, Code: CodeLoginRefused, Detail: first.Detail, Faults: append([]Fault{first}, more...)}
+}
+
+// ChildRequest asks for a child of the caller's token.
+type ChildRequest struct {
+	// Life is how long the child lasts: an hour if it is 0, and never longer than 24 hours or its parent.
+	Life time.Duration
+	// Roles are those of the parent's roles that the child keeps. Without any, it keeps all.
+	Roles []string
+	// Verbs are the only verbs that the child's rules allow. Without any, they allow the same as the parent's.
+	Verbs []string
+}
+
+// TokenRef names a token by exactly one of its fields. Whoever has the text may act for the token. An accessor serves
+// only the token itself and its parent.
+type TokenRef struct {
+	Token    Secret
+	Accessor string
+}
+
+// TokenQuery selects one page of tokens, in the order of their ids.
+type TokenQuery struct {
+	// Where has conditions that must all hold, such as "name^=ci-", "verb has all read,list" or "expires<now+7d".
+	Where []string
+	After string // The Next of the previous page.
+	Limit int    // The most tokens on the page. 0 means MaxTokenPage.
+	Count bool   // TokenPage.Total is wanted.
+}
+
+// MaxTokenPage is the most tokens on one page.
+const MaxTokenPage = 200
+
+// TokenPage is the answer to a TokenQuery.
+type TokenPage struct {
+	Tokens []Token `json:"tokens"`
+	Next   string  `json:"next"`            // It is empty on the last page.
+	Total  *int    `json:"total,omitempty"` // How many tokens match on all pages, if that was asked.
 }

@@ -4,7 +4,14 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 )
 
 // OpKind is the verb of an operation.
@@ -209,4 +216,256 @@ type KeeperAddress struct {
 	Keeper NodeID `json:"keeper" yaml:"id"`
 	// host:port of the keeper.
 	Addr string `json:"addr" yaml:"address"`
+}
+
+// Limits of the labels of one secret. Sizes are bytes.
+const (
+	MaxLabels     = 64
+	MaxLabelName  = 128
+	MaxLabelValue = 512
+)
+
+// MaxLabeledOps is how many operations of one batch may set labels.
+const MaxLabeledOps = 8
+
+// Labels is an immutable, well-formed set of names with values, which == compares. The zero value is empty.
+// Labels are not secret: every node has them whole.
+//
+// No label of a secret has an empty value. In a MetadataChange, an empty value removes the label.
+// In ListOptions, it matches any value.
+type Labels struct {
+	s string // each name and each value, ended by a zero byte, in the order of the names
+}
+
+// LabelsOf returns the labels in m, or a KindInvalid error that names the field "labels".
+func LabelsOf(m map[string]string) (Labels, error) {
+	if len(m) > MaxLabels {
+		return Labels{}, Invalid("labels", fmt.Sprintf("are more than %d", MaxLabels))
+	}
+	var b strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		value := m[name]
+		switch {
+		case name == "" || len(name) > MaxLabelName:
+			return Labels{}, Invalid("labels", fmt.Sprintf("have a name that is not 1 to %d bytes long", MaxLabelName))
+		case len(value) > MaxLabelValue:
+			return Labels{}, Invalid("labels", fmt.Sprintf("have a value of more than %d bytes, under %q", MaxLabelValue, name))
+		case !plainText(name) || !plainText(value):
+			return Labels{}, Invalid("labels", fmt.Sprintf("have a control character or invalid UTF-8, under %q", name))
+		}
+		b.WriteString(name + "\x00" + value + "\x00")
+	}
+	return Labels{b.String()}, nil
+}
+
+// plainText does not ask whether characters are printable: that changes with Unicode, and all nodes must agree.
+func plainText(s string) bool {
+	return utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
+}
+
+// All yields the labels in the order of their names.
+func (l Labels) All() iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		for rest := l.s; rest != ""; {
+			var name, value string
+			name, rest, _ = strings.Cut(rest, "\x00")
+			value, rest, _ = strings.Cut(rest, "\x00")
+			if !yield(name, value) {
+				return
+			}
+		}
+	}
+}
+
+// Map returns the labels in a new map, which is never nil.
+func (l Labels) Map() map[string]string { return maps.Collect(l.All()) }
+
+// Get returns the value of a label, or "" if there is none of that name.
+func (l Labels) Get(name string) string {
+	for n, value := range l.All() {
+		if n == name {
+			return value
+		}
+	}
+	return ""
+}
+
+// Match reports whether l has every label of selector. An empty value there matches any.
+func (l Labels) Match(selector Labels) bool {
+	for name, want := range selector.All() {
+		have := l.Get(name)
+		if have == "" || want != "" && have != want {
+			return false
+		}
+	}
+	return true
+}
+
+// Equal is ==, for libraries that compare structs field by field.
+func (l Labels) Equal(other Labels) bool { return l == other }
+
+// IsZero reports whether there are no labels.
+func (l Labels) IsZero() bool { return l.s == "" }
+
+// String is "name=value,name=value", for people.
+func (l Labels) String() string {
+	var pairs []string
+	for name, value := range l.All() {
+		pairs = append(pairs, name+"="+value)
+	}
+	return strings.Join(pairs, ",")
+}
+
+// MarshalJSON writes an object of strings.
+func (l Labels) MarshalJSON() ([]byte, error) { return json.Marshal(l.Map()) }
+
+// UnmarshalJSON reads an object of strings. A null counts as an empty value.
+func (l *Labels) UnmarshalJSON(b []byte) (err error) {
+	var m map[string]string
+	if json.Unmarshal(b, &m) != nil {
+		return Invalid("labels", "must be an object of strings")
+	}
+	*l, err = LabelsOf(m)
+	return err
+}
+
+// RenewedByLabel names the program that gives a secret its new values. The metrics count the due date of a secret with
+// this label only once it has passed, since nobody has to act before.
+const RenewedByLabel = "renewed-by"
+
+// MaxTTLSeconds is the longest time to live of a version: 100 years.
+const MaxTTLSeconds = 100 * 365 * 24 * 3600
+
+// Limits govern the writes to a secret, or to all secrets in and below a namespace. The zero value limits nothing.
+// Where several apply, the greatest MaxVersions and the shortest TTLSeconds count, and any CASRequired or NoDestroy.
+type Limits struct {
+	MaxVersions int64 `json:"max_versions"` // a write destroys all but the newest so many versions; 0 = not set
+	TTLSeconds  int64 `json:"ttl_seconds"`  // a new version expires after this time at the latest; 0 = not set
+	CASRequired bool  `json:"cas_required"` // an update or put must have IfVersion or IfLastVersion
+
+	// NoDestroy locks a namespace: destroys and purges are refused, and MaxVersions trims nothing. A secret only inherits it.
+	NoDestroy bool `json:"no_destroy,omitempty"`
+}
+
+// Metadata describes a secret as a whole. A secret can have metadata before it has a version.
+type Metadata struct {
+	Namespace     string `json:"namespace"`
+	Key           string `json:"key"`
+	Labels        Labels `json:"labels"`
+	Limits        Limits `json:"limits"`              // its own
+	Effective     Limits `json:"effective"`           // together with those of its namespaces
+	Revision      uint64 `json:"revision"`            // how often labels, limits or the due date were set
+	LastVersion   uint64 `json:"last_version"`        // live or not; 0 = there is none
+	OldestVersion uint64 `json:"oldest_version"`      // the first that MaxVersions has left; 0 before it has taken any
+	Importing     bool   `json:"importing,omitempty"` // an import has begun, and its last version is not in
+	Created       Time   `json:"created"`
+	Updated       Time   `json:"updated"`             // when it was last written, deleted, undeleted, labeled or limited
+	Due           Time   `json:"due,omitzero"`        // of its last version, unless it is deleted
+	SyncMark      string `json:"sync_mark,omitempty"` // as in Op
+
+	Position Position `json:"-"`
+	Level    uint32   `json:"-"` // of the records that are in force for it; 0 if the node is too old to tell
+}
+
+// NamespaceLimits are the limits of a namespace.
+type NamespaceLimits struct {
+	Namespace string `json:"namespace"`
+	Limits    Limits `json:"limits"`    // its own
+	Effective Limits `json:"effective"` // together with those of the namespaces above it
+
+	LockedBy string `json:"locked_by,omitempty"` // the highest namespace whose NoDestroy is in effect
+	SyncMark string `json:"sync_mark,omitempty"` // as in LimitsChange
+
+	Position Position `json:"-"`
+}
+
+// LimitsChange sets the fields of Limits that are not nil. To change MaxVersions or NoDestroy, a caller needs the verb destroy.
+type LimitsChange struct {
+	MaxVersions *int64 `json:"max_versions,omitempty"`
+	TTLSeconds  *int64 `json:"ttl_seconds,omitempty"`
+	CASRequired *bool  `json:"cas_required,omitempty"`
+	NoDestroy   *bool  `json:"no_destroy,omitempty"` // only of a namespace; it needs records of level 7
+
+	// SyncMark is for the limits of a namespace what Op.SyncMark is for a secret. It needs records of level 7.
+	SyncMark string `json:"sync_mark,omitempty"`
+}
+
+// MetadataChange changes the labels, limits and due date of a secret.
+type MetadataChange struct {
+	LimitsChange
+	Labels        Labels  `json:"labels,omitzero"`          // are set; one with an empty value is removed
+	ReplaceLabels bool    `json:"replace_labels,omitempty"` // all other labels are removed
+	IfRevision    *uint64 `json:"if_revision,omitempty"`    // Metadata.Revision must be this
+	IfExists      bool    `json:"if_exists,omitempty"`      // the secret must have a version or metadata already
+
+	// Due replaces the due date of the last version, and the zero Time removes it. The secret must not be deleted.
+	// A write of a value has Op.Due instead.
+	Due *Time `json:"due,omitempty"`
+}
+
+// Limits of an import.
+const (
+	MaxImportedAuthor    = 128  // bytes of an author
+	MaxImportedIntervals = 1000 // intervals and skipped versions of one request, in all
+	MaxSyncMark          = 64   // bytes of Op.SyncMark
+	MaxSyncOps           = 64   // operations of a batch in which one has a SyncMark
+)
+
+// ImportedVersion is a version that was written elsewhere. Versions are imported in order, from 1 on.
+// A time that is out of order or lies ahead is moved to the nearest one that is not.
+type ImportedVersion struct {
+	Version uint64 `json:"version"`
+	// Intervals has at least one. Only the last interval of the Last version may be open: the secret is live then.
+	Intervals   []Interval `json:"intervals"`
+	Author      string     `json:"author,omitempty"`
+	RequestedAt Time       `json:"requested_at,omitzero"` // zero = the start of its first interval
+	DeletedAt   Time       `json:"deleted_at,omitzero"`   // as in Version
+	DeletedBy   string     `json:"deleted_by,omitempty"`
+	Destroyed   bool       `json:"destroyed,omitempty"` // it comes without a value
+	DestroyedAt Time       `json:"destroyed_at,omitzero"`
+	DestroyedBy string     `json:"destroyed_by,omitempty"`
+	Skipped     uint64     `json:"skipped,omitempty"` // so many versions just before it are unknown, and come as destroyed
+	Last        bool       `json:"last,omitempty"`    // it ends the import
+
+	// Amend changes a version that is in already, and needs Last and Op.SyncMark. Intervals begins with the newest one
+	// that it has. Only those, DeletedAt, DeletedBy, Exposure, Op.Expires and Op.Due are taken over.
+	Amend bool `json:"amend,omitempty"`
+
+	Exposure Exposure `json:"exposure,omitempty"` // as in Version; it needs records of level 7
+}
+
+// MaxMountDescription is the longest description of a mount, in bytes.
+const MaxMountDescription = 1024
+
+// Mount tells Vault's clients that a namespace is a KV engine. It has no storage of its own, and grants nothing.
+type Mount struct {
+	Path                string `json:"path"`    // a namespace
+	Version             int64  `json:"version"` // of the KV engine: 1 or 2
+	Description         string `json:"description"`
+	DefaultLeaseSeconds int64  `json:"default_lease_seconds"` // after which clients of version 1 read again; 0 = 32 days
+	MaxLeaseSeconds     int64  `json:"max_lease_seconds"`     // bounds the default; 0 = not set
+
+	// Adopted says that the secrets do not belong to the mount, so disabling it never destroys them.
+	Adopted bool `json:"adopted"`
+	// Disabled says that the mount has ended. Clients are still told its path, or they would write into its parent.
+	Disabled bool `json:"disabled,omitempty"`
+	// ImplicitVersion says that the mount has version 1 because a client of Vault named none. It then shows no options.
+	ImplicitVersion bool `json:"implicit_version,omitempty"`
+
+	Warnings []string `json:"warnings,omitempty"` // only in the answer that creates it
+}
+
+// MountChange sets the fields of a Mount that it has.
+type MountChange struct {
+	Version             int64   `json:"version,omitempty"` // can only rise; 0 = as it is, or 2 for a new mount
+	Description         *string `json:"description,omitempty"`
+	DefaultLeaseSeconds *int64  `json:"default_lease_seconds,omitempty"`
+	MaxLeaseSeconds     *int64  `json:"max_lease_seconds,omitempty"`
+	Adopt               bool    `json:"adopt,omitempty"` // marks it as adopted; version 1 over existing secrets needs that
+	ImplicitVersion     bool    `json:"implicit_version,omitempty"`
+}
+
+// Mounts lists recorded mounts, by path.
+type Mounts struct {
+	Mounts []Mount `json:"mounts"`
 }

@@ -187,3 +187,68 @@ type HolderShard struct {
 	Rank  int    `json:"rank"`
 	State string `json:"state"` // good missing damaged silent not-asked
 }
+
+// Kinds of failure domains.
+const (
+	DomainZone     = "zone"     // The configuration names it.
+	DomainDatabase = "database" // It is a server with the stores of several nodes.
+)
+
+// What the loss of a failure domain can cost.
+const (
+	CostWrites     = "writes"      // Some secrets cannot be written while the domain is away.
+	CostReads      = "reads"       // Some secrets cannot be read while it is away.
+	CostUnsealing  = "unsealing"   // A node that restarts meanwhile needs the key custodians.
+	CostRecentData = "recent-data" // Acknowledged writes that have not reached all holders can be lost with its disks.
+	CostData       = "data"        // Secrets of any age can be lost with its disks.
+)
+
+// What a failure domain can expose to whoever controls it.
+const (
+	ExposesSecrets  = "secrets"   // It holds k shards of some secrets.
+	ExposesRootKeys = "root-keys" // It has enough keepers to unseal a node.
+)
+
+// Domain is a failure domain: nodes and keepers that may fail together. Its costs leave out Kafka's brokers.
+type Domain struct {
+	Kind    string   `json:"kind"` // DomainZone or DomainDatabase
+	Name    string   `json:"name"`
+	Nodes   []NodeID `json:"nodes,omitempty"`
+	Keepers []NodeID `json:"keepers,omitempty"`
+	Shards  int      `json:"shards"`  // the most that it holds of one version
+	Costs   []string `json:"costs"`   // CostWrites, …; empty if the cluster can do without the domain
+	Exposes []string `json:"exposes"` // ExposesSecrets, ExposesRootKeys
+}
+
+// StoreReport is the outcome of a reload, in which a node compares the settings in its memory, and their indexes, with
+// those in its store. The node has mended all differences.
+type StoreReport struct {
+	Node   NodeID `json:"node"`
+	Reload uint64 `json:"reload"` // The number of the reload since the node's start.
+	Done   bool   `json:"done"`   // While it is false, the fields below are not set.
+
+	Settings    int     `json:"settings"` // How many were read.
+	Revision    uint64  `json:"revision"` // The revision of those settings.
+	Differences int     `json:"differences"`
+	Drift       []Drift `json:"drift,omitempty"` // The first 1,000 differences.
+	Took        Millis  `json:"took_ms"`
+	Next        Time    `json:"next,omitzero"` // When the node reloads again by itself.
+}
+
+// Drift is one setting in which a node's memory or index differed from its store.
+type Drift struct {
+	Kind DriftKind `json:"kind"`
+	Type string    `json:"type"` // The type of the setting, such as "token".
+	ID   string    `json:"id"`
+}
+
+// DriftKind says how a setting differed.
+type DriftKind string
+
+// The kinds of drift.
+const (
+	DriftMissing DriftKind = "missing" // Only the store had the setting.
+	DriftExtra   DriftKind = "extra"   // Only the memory had it.
+	DriftChanged DriftKind = "changed" // Both had it, with different contents.
+	DriftIndex   DriftKind = "index"   // Its index rows were wrong.
+)
