@@ -1,15 +1,14 @@
-# `make` alone lists the targets. Most need Go and git only. bench and kafka-up need a JDK 17
-# and Maven, and image needs Docker; the others say what else they need.
+# `make` alone lists the everyday targets, and `make help-all` all. Most need Go and git only.
+# bench and kafka-up need a JDK 17 and Maven, and image needs Docker; the others say what else they need.
 
 BROKERS ?= 1
 # Only a test that hangs meets this limit, on a machine of any size.
 TESTFLAGS ?= -timeout 30m
-# `make test` has the product's packages, the main job on real processes, and the suites that alone test a package.
+# `make test` has the product's packages, the checks of the repository, and the main job on real processes.
 # The packages that take longest come first, so that none of them runs alone at the end.
-QUICK := ./cmd/dsvctl ./tests/integration ./tests/repo ./internal/store/badger ./internal/operator/setup ./internal/commitlog \
-	./internal/server/... ./tests/client/e2e ./internal/repair ./internal/store/drivers ./tests/integration/telemetry ./internal/server/api/vault \
-	./client/... ./cmd/... ./internal/... ./deploy/... .
-# `make test-suites` has all other packages.
+QUICK := ./cmd/dsvctl ./tests/integration ./internal/operator/... ./internal/server/... ./internal/commitlog ./tests/repo \
+	./internal/store/badger ./client/... ./cmd/... ./internal/... ./deploy/... .
+# `make test-suites` has all other packages, and the tests that call long.Slow.
 SUITES = ./tests/sim ./tests/security/secrecy $(filter-out $(shell go list -find $(QUICK)),$(shell go list -find ./...))
 # More than two packages share each core, since many tests wait. `make lint` runs go vet, so go test need not.
 GOTEST := go test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN) + 2)))
@@ -30,7 +29,7 @@ export CGO_ENABLED ?= 0
 # Every target builds with the flags of tools/goflags.sh and the patched Badger, and so does each go command that a test
 # starts. A go command in another module needs $(PLAIN) before it.
 # With DSV_TEST_PATCHED, a test that needs the patch fails where it would skip.
-ifneq ($(filter-out help image,$(MAKECMDGOALS)),)
+ifneq ($(filter-out help help-all image,$(MAKECMDGOALS)),)
 BUILDFLAGS := $(shell GOFLAGS='$(subst ','\'',$(value GOFLAGS))' tools/goflags.sh)
 ifeq ($(BUILDFLAGS),)
 $(error third_party/badger.sh could not patch Badger)
@@ -46,8 +45,15 @@ PLAIN := GOFLAGS="$$(third_party/badger.sh plain)"
 
 ##@ Every day
 
+EVERYDAY := build test test-suites lint generate demo test-compat race fuzz sim dist bench
+
 .PHONY: help
-help: ## this list
+help: ## the everyday targets
+	@awk -F ':.*## ' 'NF > 1 && index(" $(EVERYDAY) ", " " $$1 " ") { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@printf '\n`make help-all` also lists the others: faults, other software, deployments and benchmarks.\n'
+
+.PHONY: help-all
+help-all: ## this list
 	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
 		/^[a-z][a-z0-9-]*:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
@@ -59,12 +65,14 @@ build: ## dsvnode and dsvctl into bin/, static
 test test-suites: export GOGC ?= $(if $(DSV_TEST_LONG),,300)
 
 .PHONY: test
-test: ## the tests of every package, and the main job on real processes; PKG=./internal/meta runs one package
-	@tests/kit/gotest.sh '$(or $(PKG),$(QUICK))' $(TESTFLAGS)
+test: ## the quick tests of every package, and the main job on real processes; PKG=./internal/meta runs all of one package
+	@tests/kit/gotest.sh '$(or $(PKG),$(QUICK))' $(if $(PKG),,-short) $(TESTFLAGS)
 
 .PHONY: test-suites
-test-suites: ## the other suites that need nothing but Go: simulation, secrecy, logins, audit and more
-	@tests/kit/gotest.sh '$(SUITES)' $(TESTFLAGS)
+test-suites: ## the slow tests, and the other suites that need nothing but Go: simulation, secrecy and more
+	@slow=$$(tests/kit/long/slow.sh pattern) || exit; failed=0; \
+	tests/kit/gotest.sh '$(SUITES)' $(TESTFLAGS) || failed=1; \
+	DSV_TEST_SLOW=$$slow tests/kit/gotest.sh "$$(tests/kit/long/slow.sh packages)" -run "$$slow" $(TESTFLAGS) && exit $$failed
 
 .PHONY: lint
 lint: ## gofmt, go vet, staticcheck

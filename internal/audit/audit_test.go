@@ -20,6 +20,7 @@ import (
 
 // The parts share one cluster, and those that damage it come last.
 func TestAuditLog(t *testing.T) {
+	long.Slow(t)
 	w := start(t, cluster.Options{})
 	t.Run("questions", w.questions)
 	t.Run("rights", w.rights)

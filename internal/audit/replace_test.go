@@ -20,6 +20,7 @@ import (
 
 // The short form replaces every disk and one member, and the long form every member too.
 func TestHistoryOutlastsReplacements(t *testing.T) {
+	long.Slow(t)
 	w := start(t, cluster.Options{})
 	w.store(t, "app", 1)
 	leaked := w.issue(t, "leaked", "app", "read")

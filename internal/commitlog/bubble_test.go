@@ -25,6 +25,7 @@ const brokers = "127.0.0.1"
 // connections, leader moves and stops of the brokers: every record that was
 // acknowledged is read by all, at its offset, and all read the same.
 func TestSimulated(t *testing.T) {
+	long.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		minutes := long.Choose(6, 60)
 		begin := time.Now()

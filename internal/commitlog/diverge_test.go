@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -38,6 +39,7 @@ func (n *node) stands(w *world, p, other dsv.Partition) {
 
 // A place that is not in the log any more stops its partition.
 func TestDivergedAtStart(t *testing.T) {
+	long.Slow(t)
 	w := newWorld(t)
 	a := w.start()
 	for k := range 5 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A proxy accepts and closes connections while the broker behind it is away. That is no damage of
@@ -20,6 +21,7 @@ func TestNewLeaderHangsUp(t *testing.T) { newLeaderFails(t, io.EOF) } // as the 
 
 // Nor is a certificate of that broker that has ended.
 func TestNewLeaderHasABadCertificate(t *testing.T) {
+	long.Slow(t)
 	newLeaderFails(t, &tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}})
 }
 

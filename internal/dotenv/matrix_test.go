@@ -14,6 +14,7 @@ import (
 
 	"github.com/joho/godotenv"
 
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/need"
 )
 
@@ -37,6 +38,7 @@ func nasty() []string {
 // TestRealReaders gives what is rendered to the programs it is for: not one value may
 // arrive as another. `make test-readers` brings the packages that a machine lacks.
 func TestRealReaders(t *testing.T) {
+	long.Slow(t)
 	readers := os.Getenv("DSV_READERS") // with node_modules
 	shapes := contexts[:1]
 	if readers != "" {

@@ -7,12 +7,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // Any file made of such lines, any values: whatever smart and sh write is read
 // by a shell or by smart as it was meant; see compare in readers_test.go for
 // the real readers.
 func TestAnyFileComesBack(t *testing.T) {
+	long.Slow(t)
 	value := rapid.StringOfN(rapid.SampledFrom([]rune("ab1 \t'\"\\$`{}()#=&;~!\n\r@:/é")), 0, 12, -1)
 	quoted := rapid.Custom(func(t *rapid.T) string {
 		v := value.Draw(t, "value")
@@ -44,6 +46,7 @@ func TestAnyFileComesBack(t *testing.T) {
 }
 
 func TestAnyValueIsWrittenOrRefused(t *testing.T) {
+	long.Slow(t)
 	value := rapid.StringOfN(rapid.SampledFrom([]rune("ab1 \t'\"\\$`{}()#=&;~!\n\r@:/é")), 0, 12, -1)
 	shape := rapid.SampledFrom([]string{
 		"A=secret(S)", "A=\"secret(S)\" # c\n", "A='secret(S)'", "A=x-secret(S)-secret(S)", "A=\"x\\\\secret(S)\"", "A=\"${B} secret(S)\"", "A=\\secret(S)", "export A=b secret(S)\r\n",

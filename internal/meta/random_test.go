@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 var seeds = flag.Uint64("seeds", 40, "random logs to run through machine and twin")
@@ -23,6 +24,7 @@ var seeds = flag.Uint64("seeds", 40, "random logs to run through machine and twi
 // rows however the records are split over transactions (I1). A log that fails is
 // cut down first.
 func TestMachineAgainstItsTwin(t *testing.T) {
+	long.Slow(t)
 	reached := map[string]int{}
 	for seed := range *seeds {
 		log := generate(seed)

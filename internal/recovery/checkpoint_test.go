@@ -50,6 +50,7 @@ func begins(c *core.Cluster, l *commitlog.Log, after int64) (at int64) {
 // The log is trimmed while a node is off. That one, and one with an empty disk, begin with the state in
 // the log, and have all secrets and tokens. Each version has all its shards then.
 func TestTrimmedLog(t *testing.T) {
+	long.Slow(t)
 	trimming(t, func(c *core.Cluster) {
 		a, b, wiped, away := c.Nodes[0], c.Nodes[1], c.Nodes[2], c.Nodes[3]
 		write(c, "K", "old", a, b, wiped, away)

@@ -11,10 +11,12 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A new node takes the place of another one, while secrets are written. Then it counts like any other.
 func TestANodeIsReplaced(t *testing.T) {
+	long.Slow(t)
 	t.Run("it waits for its place", func(t *testing.T) { replaced(t, false) })
 	t.Run("it reads all of the log at once", func(t *testing.T) { replaced(t, true) })
 }

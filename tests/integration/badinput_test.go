@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // bad is one request that must be refused, with what it must be told.
@@ -180,6 +181,7 @@ func badForState() []bad {
 // TestBadInputSameEverywhere: every node refuses the same request with the same
 // status, code, field and index, and nothing is changed by any.
 func TestBadInputSameEverywhere(t *testing.T) {
+	long.Slow(t)
 	w := shared(t).patient(t)
 	w.badState(t)
 	before := w.badSnapshot(t)

@@ -33,6 +33,7 @@ func (w *world) expectInForce(t *testing.T, code int, line string) {
 
 // A command that takes a right away succeeds with one node down. It does not while k nodes have not read its change.
 func TestAChangeThatIsNotInForceIsNoSuccess(t *testing.T) {
+	long.Slow(t)
 	w := ownWorld(t, "in-force", 5)
 	lay := w.Layout()
 	signed := " --dir " + lay.Dir + " --with " + lay.OperatorKey(1)

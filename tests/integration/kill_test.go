@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/tests/kit/ledger"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // TestKillAnyTwoNodesDuringWrites: kill -9 of two of five nodes while 16
@@ -14,6 +15,7 @@ import (
 // value on any node, and never may a write that got 503 be there. A 504 is
 // settled by its operation's id.
 func TestKillAnyTwoNodesDuringWrites(t *testing.T) {
+	long.Slow(t)
 	pairs := [][2]int{{0, 1}, {2, 4}, {3, 1}, {4, 0}, {1, 2}, {0, 3}, {2, 3}, {1, 4}, {3, 4}, {0, 2}}
 	for _, pair := range pairs[:min(*pairsFlag, len(pairs))] {
 		t.Run(fmt.Sprintf("n%d and n%d", pair[0]+1, pair[1]+1), func(t *testing.T) { testKillTwo(t, pair) })

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/ledger"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // expectKnownAnswer fails the test if err is one that no request may get.
@@ -133,6 +134,7 @@ func (n firstVersionOnly) Get(ctx context.Context, p dsv.Path, _ *dsv.ReadOption
 
 // TestLedgerCatchesFaults brings about each fault on real nodes, behind the ledger's back.
 func TestLedgerCatchesFaults(t *testing.T) {
+	long.Slow(t)
 	w := shared(t).patient(t)
 	ctx := t.Context()
 	cl := w.at[0]

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/kit/history"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // TestLinearizable: 32 clients ask all nodes at random for everything on 50
@@ -17,6 +18,7 @@ import (
 // all of them are right. A lost or doubled write, a version told twice, a read
 // of an older value than somebody already saw: each makes the check fail.
 func TestLinearizable(t *testing.T) {
+	long.Slow(t)
 	w := shared(t)
 	paths := make([]dsv.Path, 50)
 	for i := range paths {

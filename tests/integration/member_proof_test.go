@@ -20,11 +20,13 @@ import (
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A node whose member key was replaced still has its address and its certificate. Commands that find that address by
 // themselves send no token there, and still reach the other members.
 func TestNoTokenGoesToAFormerMember(t *testing.T) {
+	long.Slow(t)
 	w := ownWorld(t, "former", 5)
 	lay := w.Layout()
 	ctl := func(line string) (string, int) {

@@ -18,6 +18,7 @@ const cutNode = 4
 
 // On Apache Kafka, the long form has three brokers, and their leaders move while the node is cut off.
 func TestANodeLosesKafkaAndReturns(t *testing.T) {
+	long.Slow(t)
 	brokers := onKafka() * long.Choose(1, 3)
 	w := ownWorld(t, "cut", 5, func(o *cluster.Options) {
 		o.Kafka = brokers

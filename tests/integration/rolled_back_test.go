@@ -14,11 +14,13 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/divergence"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // Three nodes and the log go back to snapshots, while n4 and n5 know better. The status of either side says that first,
 // and the runbook's cure keeps the newest value and a revocation, given one of the three newer disks.
 func TestStatusAfterMostMachinesWentBack(t *testing.T) {
+	long.Slow(t)
 	w := ownWorld(t, "rolled-back", 5, func(o *cluster.Options) { o.Kafka = 0 })
 	lay := w.Layout()
 	must := func(err error) {

@@ -11,10 +11,12 @@ import (
 
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A node that loses its disk before it has made a new root key takes the old one back from its keepers.
 func TestARotationSucceedsOnlyWithANewKey(t *testing.T) {
+	long.Slow(t)
 	w := ownWorld(t, "root-key", 5, func(o *cluster.Options) { o.Drain = 30 * time.Second })
 	n1, disk := w.Node(0), w.DataDir(0)
 	key := func() [32]byte {

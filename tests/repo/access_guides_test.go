@@ -23,6 +23,7 @@ func quietly(commands string) string {
 // TestAccessGuides types the pages on access into one cluster, in the order of the manual.
 // Nobody logs in, so no node asks an issuer for its keys.
 func TestAccessGuides(t *testing.T) {
+	long.Slow(t)
 	exports := startDevCluster(t)
 	for _, c := range []struct {
 		page, setUp string
@@ -46,6 +47,7 @@ func TestAccessGuides(t *testing.T) {
 
 // TestEndToEndPages types the guide to end-to-end mode, and in the long form runs the program of its reference page.
 func TestEndToEndPages(t *testing.T) {
+	long.Slow(t)
 	exports := startDevCluster(t, "--protect", "pay")
 	exports += "\n" + regexp.MustCompile(`export DSV_FINGERPRINT=.*`).FindString(exports)
 	fromOperator := quietly(exports + `

@@ -10,7 +10,7 @@ import (
 )
 
 // notChecks are the make targets that neither script has to run, besides the benchmarks.
-var notChecks = []string{"help", "build", "generate", "dist", "image", "kafka-up", "kafka-down", "repro", "test-long"}
+var notChecks = []string{"help", "help-all", "build", "generate", "dist", "image", "kafka-up", "kafka-down", "repro", "test-long"}
 
 // ciSteps returns what both scripts list: a line for each step, with its name and its command.
 func ciSteps(t *testing.T) string {

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/need"
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
@@ -174,6 +175,7 @@ func TestReadme(t *testing.T) {
 // TestGuide types the guides to everyday tasks. They share one cluster, as they do for a reader.
 // Only a guide that asks for the exports gets them.
 func TestGuide(t *testing.T) {
+	long.Slow(t)
 	const guide = "docs/guide/"
 	exports := startDevCluster(t)
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func brief(events []dsv.AuditEvent) string {
@@ -157,6 +158,7 @@ func TestFiltersAndScopes(t *testing.T) {
 }
 
 func TestAFloodPushesNothingOut(t *testing.T) {
+	long.Slow(t)
 	bubble(t, func(n *node) { n.cfg.MaxBytes = 4 << 20 }, func(t *testing.T, c *cluster) {
 		c.fetch(readOf("victim", "v", "K"))
 		const flood = 40_000 // Their records would fill the ring.

@@ -11,10 +11,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A company's own authority has long keys and long names.
 func TestFourLargeCertificatesFitAHandshake(t *testing.T) {
+	long.Slow(t)
 	key, err := rsa.GenerateKey(rand.Reader, 4096)
 	if err != nil {
 		t.Fatal(err)

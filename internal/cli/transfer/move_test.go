@@ -49,6 +49,7 @@ func clientFromEnv(t testing.TB) *client.Client {
 }
 
 func TestMovesAndRemovals(t *testing.T) {
+	long.Slow(t)
 	startCluster(t)
 	// The tests act before a request is sent. With a second node, that request could be the hedge of one under way.
 	first, _, _ := strings.Cut(os.Getenv("DSV_ADDR"), ",")

@@ -50,6 +50,7 @@ func bothModes(t testing.TB, o dev.Options) map[string]*client.Client {
 }
 
 func TestRollbacks(t *testing.T) {
+	long.Slow(t)
 	clients := bothModes(t, dev.Options{Memory: true})
 	run := func(mode, name string, test func(environment)) {
 		t.Run(mode+"/"+name, func(t *testing.T) { test(environment{t, clients[mode], namespaceOf(mode + "/" + name)}) })

@@ -22,6 +22,7 @@ import (
 type syncs struct{ moves }
 
 func TestSyncs(t *testing.T) {
+	long.Slow(t)
 	c := startCluster(t)
 	for name, test := range map[string]func(syncs){
 		"each change":      syncs.eachChange,

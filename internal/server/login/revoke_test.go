@@ -81,6 +81,7 @@ func TestARevocationThatReachesTooFewSaysSo(t *testing.T) {
 
 // Each login has a name of its own and is used at once. Every hundredth is revoked.
 func TestExpiredLoginsLeaveNothing(t *testing.T) {
+	long.Slow(t)
 	play(t, func(t *testing.T, w *world) {
 		w.issuer.SetKeys(issuer.NewKey("ES256"))
 		type footprint struct{ rows, records, heap int64 }

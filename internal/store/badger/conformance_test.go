@@ -9,6 +9,7 @@ import (
 )
 
 func TestConformance(t *testing.T) {
+	long.Slow(t)
 	inMemory := func(*testing.T) (store.Store, func() store.Store) { return OpenMemory(), nil }
 	t.Run("memory", storetest.Backend{New: inMemory, InProcess: true, MaxKey: store.MaxKey, Steps: long.Choose(500, 3000)}.Run)
 	t.Run("badger", storetest.Backend{New: onDisk, InProcess: true, MaxKey: store.MaxKey, Steps: long.Choose(300, 2000)}.Run)

@@ -23,6 +23,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/disk"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/patched"
 )
 
@@ -84,6 +85,7 @@ func mergeUnder(t *testing.T, fault func(dir string) (end func())) {
 }
 
 func TestAMergeCannotMakeItsTable(t *testing.T) {
+	long.Slow(t)
 	patched.Require(t, Patched())
 	for what, to := range map[int]uint64{syscall.RLIMIT_NOFILE: 3, syscall.RLIMIT_FSIZE: 100 << 10} {
 		mergeUnder(t, func(string) func() { return limit(t, what, to) })
@@ -222,6 +224,7 @@ func TestADamagedIndexIsNotReadAgain(t *testing.T) {
 
 // While one merge waits for the disk, another takes the other tables of level 0. It must keep the mark of a deleted row.
 func TestAMergeWithinLevel0RevivesNoRow(t *testing.T) {
+	long.Slow(t)
 	patched.Require(t, Patched())
 	sound, small := syncManifest, Options{memTable: 1 << 20}
 	defer func() { syncManifest = sound }()

@@ -26,6 +26,7 @@ const (
 
 // TestOnACluster checks what is DSV's own. tests/interop/clients compares the rest with OpenBao.
 func TestOnACluster(t *testing.T) {
+	long.Slow(t)
 	u := startCluster(t)
 	for name, test := range map[string]func(*testing.T, user){
 		"one secret, two APIs": testTwoAPIs,

@@ -1,4 +1,5 @@
-package repo
+// Package compose checks docker-compose.yml and the Dockerfile without Docker. run.sh starts them.
+package compose
 
 import (
 	"encoding/xml"
@@ -15,6 +16,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // composed is docker-compose.yml as compose reads it, and the directory that
@@ -27,7 +29,7 @@ type composed struct {
 
 func readCompose(t *testing.T) composed {
 	t.Helper()
-	opts, err := cli.NewProjectOptions([]string{"docker-compose.yml"}, cli.WithoutEnvironmentResolution)
+	opts, err := cli.NewProjectOptions([]string{programs.InRoot("docker-compose.yml")}, cli.WithoutEnvironmentResolution)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -171,11 +173,11 @@ func (c composed) testDoors(t *testing.T) {
 
 // testDockerfile: its first stage, in which no test here can build.
 func testDockerfile(t *testing.T) {
-	text, err := os.ReadFile("Dockerfile")
+	text, err := os.ReadFile(programs.InRoot("Dockerfile"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	mod, err := os.ReadFile("go.mod")
+	mod, err := os.ReadFile(programs.InRoot("go.mod"))
 	if err != nil {
 		t.Fatal(err)
 	}
