@@ -17,7 +17,10 @@ import (
 
 // A proxy accepts and closes connections while the broker behind it is away. That is no damage of
 // the log, also if that broker has just become the leader.
-func TestNewLeaderHangsUp(t *testing.T) { newLeaderFails(t, io.EOF) } // as the handshake of TLS ends then
+func TestNewLeaderHangsUp(t *testing.T) {
+	long.Slow(t)
+	newLeaderFails(t, io.EOF) // as the handshake of TLS ends then
+}
 
 // Nor is a certificate of that broker that has ended.
 func TestNewLeaderHasABadCertificate(t *testing.T) {

@@ -1,11 +1,11 @@
 package repo
 
 import (
-	"path/filepath"
 	"regexp"
 	"testing"
 
 	"github.com/dsvault/dsv/tests/kit/long"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // leakedKey sets up what the guide to leaks describes: a job has logged a key that two environments share.
@@ -57,7 +57,7 @@ func TestEndToEndPages(t *testing.T) {
 	if !long.Enabled() {
 		return
 	}
-	root, err := filepath.Abs(".")
+	root, err := programs.Root()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,12 +1,13 @@
 package repo
 
 import (
-	"os"
 	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // notChecks are the make targets that neither script has to run, besides the benchmarks.
@@ -18,22 +19,13 @@ func ciSteps(t *testing.T) string {
 	var all []byte
 	for _, script := range []string{".ci/run", ".ci/long"} {
 		readText(t, script) // The cache of go test notices only the files that the test itself reads.
-		out, err := exec.Command(script, "--list").CombinedOutput()
+		out, err := exec.Command(programs.InRoot(script), "--list").CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s --list: %v\n%s", script, err, out)
 		}
 		all = append(all, out...)
 	}
 	return string(all)
-}
-
-func readText(t *testing.T, file string) string {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
 }
 
 // namesIn returns the first group of each match of a pattern in a file. One of them must be known.
@@ -75,19 +67,19 @@ func TestEveryCheckIsInAScript(t *testing.T) {
 }
 
 func TestAnUnknownStepRunsNothing(t *testing.T) {
-	out, err := exec.Command(".ci/run", "no-such-step").CombinedOutput()
+	out, err := exec.Command(programs.InRoot(".ci/run"), "no-such-step").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "there is no step no-such-step") || strings.Contains(string(out), "==") {
 		t.Errorf("error %v, and output:\n%s", err, out)
 	}
 }
 
 func TestABackgroundStepFailsTheRun(t *testing.T) {
-	const script = `source .ci/steps.sh
+	const script = `source "$(dirname "$0")/steps.sh"
 		scratch=$1
 		background_step early "echo its output; exit 3"
 		step late true
 		run_steps early late`
-	out, err := exec.Command("bash", "-c", script, ".ci/run", t.TempDir()).CombinedOutput()
+	out, err := exec.Command("bash", "-c", script, programs.InRoot(".ci/run"), t.TempDir()).CombinedOutput()
 	want := regexp.MustCompile(`(?s)== late took .*\nits output\n.*== failed: early\n$`)
 	if err == nil || !want.Match(out) {
 		t.Errorf("error %v, and output:\n%s", err, out)

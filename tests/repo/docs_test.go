@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // repositoryFiles returns the text of each file of this module whose path satisfies wanted.
@@ -19,23 +21,20 @@ import (
 func repositoryFiles(t *testing.T, wanted func(file string) bool) map[string]string {
 	t.Helper()
 	files := map[string]string{}
-	err := filepath.WalkDir(".", func(p string, d fs.DirEntry, err error) error {
+	err := fs.WalkDir(os.DirFS(programs.InRoot()), ".", func(file string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		file := filepath.ToSlash(p)
 		if d.IsDir() {
 			if isForeign(file) {
 				return filepath.SkipDir
 			}
 			return nil
 		}
-		if !wanted(file) {
-			return nil
+		if wanted(file) {
+			files[file] = readText(t, file)
 		}
-		text, err := os.ReadFile(p)
-		files[file] = string(text)
-		return err
+		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +50,7 @@ func isForeign(dir string) bool {
 	}
 	name := path.Base(dir)
 	hidden := strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_")
-	_, err := os.Stat(path.Join(dir, "go.mod"))
+	_, err := os.Stat(programs.InRoot(dir, "go.mod"))
 	return hidden || name == "testdata" || err == nil || dir == "dist" || dir == "bin"
 }
 
@@ -96,14 +95,11 @@ func TestDocumentedVariables(t *testing.T) {
 // TestDocumentedTargetsAndLinks checks that each `make X` is a target, and that each relative link
 // leads to a file, and to a heading of that file if the link has an anchor.
 func TestDocumentedTargetsAndLinks(t *testing.T) {
-	mk, err := os.ReadFile("Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
+	mk := readText(t, "Makefile")
 	docs := documents(t)
 	for file, text := range docs {
 		for _, m := range makeTarget.FindAllStringSubmatch(text, -1) {
-			if !strings.Contains(string(mk), "\n"+m[1]+":") {
+			if !strings.Contains(mk, "\n"+m[1]+":") {
 				t.Errorf("%s: the Makefile has no target %s", file, m[1])
 			}
 		}
@@ -131,7 +127,7 @@ var (
 // checkTarget returns an error unless the repository has the file, and the file has the anchor.
 // An empty anchor asks for the file alone.
 func checkTarget(docs map[string]string, file, anchor string) error {
-	if _, err := os.Stat(file); err != nil {
+	if _, err := os.Stat(programs.InRoot(file)); err != nil {
 		return fmt.Errorf("there is no file %s", file)
 	}
 	if anchor != "" && !slices.Contains(anchors(docs[file]), anchor) {
@@ -216,7 +212,7 @@ func TestCodeMap(t *testing.T) {
 		if !path.IsAbs(file) && file != "internal/" {
 			file = "internal/" + file
 		}
-		if _, err := os.Stat(strings.TrimPrefix(file, "/")); err != nil {
+		if _, err := os.Stat(programs.InRoot(file)); err != nil {
 			t.Errorf("the code map names %s: %v", m[1], err)
 		}
 	}
@@ -241,7 +237,7 @@ func TestDocumentedTests(t *testing.T) {
 		for _, m := range regexp.MustCompile("`go test -run '?([^` ']+)'? ([.]/[^`]+)`").FindAllStringSubmatch(text, -1) {
 			var source strings.Builder
 			for _, pkg := range strings.Fields(m[2]) {
-				files, err := filepath.Glob(filepath.Join(pkg, "*_test.go"))
+				files, err := filepath.Glob(programs.InRoot(pkg, "*_test.go"))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -277,8 +273,8 @@ func TestDocumentedSteps(t *testing.T) {
 		t.Errorf("only %d functions found", len(named))
 	}
 	for _, m := range named {
-		files, _ := filepath.Glob("internal/" + m[1] + "/*.go")
-		ofServer, _ := filepath.Glob("internal/server/" + m[1] + "/*.go")
+		files, _ := filepath.Glob(programs.InRoot("internal", m[1], "*.go"))
+		ofServer, _ := filepath.Glob(programs.InRoot("internal/server", m[1], "*.go"))
 		files = append(files, ofServer...)
 		is := regexp.MustCompile(`\nfunc (\(\w+ \*?\w+\) )?` + m[2] + `\(`)
 		if !slices.ContainsFunc(files, func(f string) bool { b, _ := os.ReadFile(f); return is.Match(b) }) {

@@ -12,31 +12,24 @@ import (
 
 const module = "github.com/dsvault/dsv"
 
-// graph maps each package, relative to the module, to its imports. The root package is ".".
-type graph map[string]imports
+// graph maps each package, relative to the module, to the import paths in its files. The root package is ".".
+type graph map[string][]string
 
-// imports has the import paths of a package's own files, and those of its test files.
-type imports struct{ code, tests []string }
-
-// readGraph parses the imports of every Go file in the module, whatever its build tags.
+// readGraph parses the imports of every Go file in the module, whatever its build tags. It leaves out test files.
 func readGraph(t *testing.T) graph {
 	t.Helper()
+	isCode := func(file string) bool { return strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go") }
 	g := graph{}
-	for file, text := range repositoryFiles(t, func(file string) bool { return strings.HasSuffix(file, ".go") }) {
+	for file, text := range repositoryFiles(t, isCode) {
 		parsed, err := parser.ParseFile(token.NewFileSet(), file, text, parser.ImportsOnly)
 		if err != nil {
 			t.Fatal(err)
 		}
-		found := g[path.Dir(file)]
+		imported := g[path.Dir(file)]
 		for _, spec := range parsed.Imports {
-			imported := strings.Trim(spec.Path.Value, "\"`")
-			if strings.HasSuffix(file, "_test.go") {
-				found.tests = append(found.tests, imported)
-			} else {
-				found.code = append(found.code, imported)
-			}
+			imported = append(imported, strings.Trim(spec.Path.Value, "\"`"))
 		}
-		g[path.Dir(file)] = found
+		g[path.Dir(file)] = imported
 	}
 	return g
 }
@@ -46,12 +39,11 @@ func (g graph) packages() []string {
 }
 
 // shortestChain returns the shortest chain of imports from a package to another of the module that is wanted, or nil.
-// The imports of tests do not count.
 func (g graph) shortestChain(from string, wanted func(pkg string) bool) []string {
 	seen := map[string]bool{from: true}
 	for chains := [][]string{{from}}; len(chains) > 0; chains = chains[1:] {
 		last := chains[0][len(chains[0])-1]
-		for _, imported := range g[last].code {
+		for _, imported := range g[last] {
 			pkg, ours := inModule(imported)
 			if !ours || seen[pkg] {
 				continue

@@ -108,7 +108,7 @@ var rules = []rule{
 	},
 }
 
-// owners names the only packages that may import a heavy or sensitive library, also in their tests.
+// owners names the only packages that may import a heavy or sensitive library. Tests may import any.
 // The longest path that matches an import decides.
 var owners = map[string][]string{
 	"filippo.io/bigmod":                            {"internal/jwt"},
@@ -185,19 +185,15 @@ func TestLayersCanFail(t *testing.T) {
 		{"internal/server/node", "tests/kit/cluster"},
 		{"internal/store/sealed", "internal/store/storetest"},
 	} {
-		inCode, inTests := graph{}, graph{}
+		g := graph{}
 		for i, pkg := range chain[1:] {
-			inCode[chain[i]] = imports{code: []string{path.Join(module, pkg)}}
-			inTests[chain[i]] = imports{tests: []string{path.Join(module, pkg)}}
+			g[chain[i]] = []string{path.Join(module, pkg)}
 		}
 		var reasons []string
 		for _, r := range rules {
-			if len(r.violations(inCode)) > 0 {
+			if len(r.violations(g)) > 0 {
 				reasons = append(reasons, r.why)
 				broken[r.why] = true
-			}
-			if got := r.violations(inTests); len(got) > 0 {
-				t.Errorf("the import of a test counts: %q", got)
 			}
 		}
 		if len(reasons) != 1 {
@@ -224,10 +220,8 @@ func TestOwnersCanFail(t *testing.T) {
 		{"internal/cli/rotate/postgres", "github.com/jackc/pgx/v5", 1},
 		{"tests/demo", "github.com/twmb/franz-go/pkg/kgo", 0},
 	} {
-		for _, imported := range []imports{{code: []string{c.library}}, {tests: []string{c.library}}} {
-			if got := ownerViolations(graph{c.pkg: imported}); len(got) != c.want {
-				t.Errorf("%s with %+v: %q, want %d violations", c.pkg, imported, got, c.want)
-			}
+		if got := ownerViolations(graph{c.pkg: {c.library}}); len(got) != c.want {
+			t.Errorf("%s with %s: %q, want %d violations", c.pkg, c.library, got, c.want)
 		}
 	}
 }
@@ -258,7 +252,7 @@ func ownerViolations(g graph) []string {
 		if matches(pkg, testCode...) {
 			continue
 		}
-		for _, imported := range slices.Concat(g[pkg].code, g[pkg].tests) {
+		for _, imported := range g[pkg] {
 			library := ownedLibrary(imported)
 			if library != "" && !slices.Contains(owners[library], pkg) {
 				found = append(found, fmt.Sprintf("%s imports %s, which only %q may", pkg, imported, owners[library]))

@@ -63,7 +63,7 @@ var exampleBlock = regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```")
 func pageText(t *testing.T, page string) string {
 	t.Helper()
 	file, section, hasSection := strings.Cut(page, "#")
-	text, err := os.ReadFile(file)
+	text, err := os.ReadFile(programs.InRoot(file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +198,7 @@ func TestGuide(t *testing.T) {
 	})
 	t.Run("http", func(t *testing.T) { typeHTTPGuide(t, exports) })
 	t.Run("go-client", func(t *testing.T) {
-		root, err := filepath.Abs(".")
+		root, err := programs.Root()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,7 @@ import (
 // TestReleasedLinksStillWork checks each page and heading that a release prints. Those programs and alerts stay in use
 // after the manual has changed, so a page that moves must leave one behind that points to its new place.
 func TestReleasedLinksStillWork(t *testing.T) {
-	list, err := os.ReadFile("tests/repo/testdata/released_links.txt")
+	list, err := os.ReadFile("testdata/released_links.txt")
 	if err != nil {
 		t.Fatal(err)
 	}

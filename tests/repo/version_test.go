@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/base/version"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // TestReleaseNumbersAgree holds each place that names this release to version.Release.
@@ -36,7 +37,7 @@ func TestReleaseNumbersAgree(t *testing.T) {
 		places = append(places, place{"SECURITY.md", `^\| (\S+) \| yes`, series})
 	}
 	for _, c := range places {
-		text, err := os.ReadFile(c.file)
+		text, err := os.ReadFile(programs.InRoot(c.file))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -49,7 +50,7 @@ func TestReleaseNumbersAgree(t *testing.T) {
 		}
 		expect(program+" version", said, `^dsv\w* ([^+\s]+)`, version.Release)
 	}
-	said, err := exec.CommandContext(t.Context(), "tools/dist/version.sh").CombinedOutput()
+	said, err := exec.CommandContext(t.Context(), programs.InRoot("tools/dist/version.sh")).CombinedOutput()
 	if err != nil || strings.TrimSpace(string(said)) != version.Release {
 		t.Errorf("packages are named %q (%v), want %s", said, err, version.Release)
 	}

@@ -117,7 +117,7 @@ func (c composed) testKafka(t *testing.T) {
 // testedKafka is the release that tests/kit/kafka/pom.xml names.
 func testedKafka(t *testing.T) string {
 	t.Helper()
-	b, err := os.ReadFile("kafka/pom.xml")
+	b, err := os.ReadFile(programs.InRoot("tests/kit/kafka/pom.xml"))
 	if err != nil {
 		t.Fatal(err)
 	}

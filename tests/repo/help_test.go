@@ -10,12 +10,14 @@ import (
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
-// TestMain runs the tests in the root of the repository, so that they name files as the docs do.
-func TestMain(m *testing.M) {
-	if err := os.Chdir(programs.InRoot()); err != nil {
-		panic(err)
+// readText returns the text of a file, whose path is relative to the root of the repository.
+func readText(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(programs.InRoot(file))
+	if err != nil {
+		t.Fatal(err)
 	}
-	m.Run()
+	return string(text)
 }
 
 // command runs one of our commands to its end and returns all it said.
