@@ -12,14 +12,19 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A proxy accepts and closes connections while the broker behind it is away. That is no damage of
 // the log, also if that broker has just become the leader.
-func TestNewLeaderHangsUp(t *testing.T) { newLeaderFails(t, io.EOF) } // as the handshake of TLS ends then
+func TestNewLeaderHangsUp(t *testing.T) {
+	long.Slow(t)
+	newLeaderFails(t, io.EOF) // as the handshake of TLS ends then
+}
 
 // Nor is a certificate of that broker that has ended.
 func TestNewLeaderHasABadCertificate(t *testing.T) {
+	long.Slow(t)
 	newLeaderFails(t, &tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}})
 }
 

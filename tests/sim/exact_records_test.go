@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/inspect"
-	"github.com/dsvault/dsv/tests/reference"
+	"github.com/dsvault/dsv/tests/sim/reference"
 )
 
 // records sees each record that any node applies. The first node must decide as the reference machine does, and
@@ -50,7 +50,7 @@ func (r *run) watchRecords() (end func()) {
 		}
 		for _, s := range r.nodes {
 			for p := range dsv.Partition(r.partitions) {
-				r.must(s.replica().View(func(tx store.Txn) error { return w.noOrphans(tx, s.id, p) }))
+				r.must(s.replica().Database.View(func(tx store.Txn) error { return w.noOrphans(tx, s.id, p) }))
 			}
 		}
 	}

@@ -108,7 +108,7 @@ func (e *enemy) overhear(p dsv.Partition, rec *metapb.Record) {
 		defer func(m exact.Machine) { *exact.Here() = m }(*exact.Here())
 		*exact.Here() = nil
 		rec.GetCommit().Preimage = make([]byte, 32)
-		if body, _ := meta.Encode(rec); rep.Log().Append(p, body, nil) == nil {
+		if body, _ := meta.Encode(rec); rep.Log.Append(p, body, nil) == nil {
 			e.run.done.add("(hostile COMMIT of another's write)")
 		}
 	}
