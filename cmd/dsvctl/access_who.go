@@ -36,7 +36,7 @@ reaches only a part of them.
 
 The secrets need not exist. It needs a token with the observe right.`,
 		Example:           "  dsvctl access who shop/prod:DB_PASSWORD --verb read\n  dsvctl access who shop/prod:",
-		ValidArgsFunction: a.completeKeys,
+		ValidArgsFunction: completeKeys(a),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		wanted, err := secretVerbs(verbNames)
 		if err != nil {

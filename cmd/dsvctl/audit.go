@@ -121,7 +121,7 @@ The token needs the audit right.
 		Example: `  dsvctl audit list team-a/app:DB_PASSWORD
   dsvctl audit list --outcome denied --since 24h
   dsvctl audit list -n team-a --caller ci -o json`,
-		ValidArgsFunction: a.completeKeys,
+		ValidArgsFunction: completeKeys(a),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		f, err := a.auditFilter(flags, cmp.Or(list...))
 		if err != nil {

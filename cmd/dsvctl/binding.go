@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/dsvault/dsv"
@@ -12,6 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
+
+func bindingCommand(a *app) *cobra.Command { return bindingNoun.command(a) }
 
 var bindingNoun = policyNoun{
 	name: auth.BindingType, one: "a binding", arg: "ISSUER/NAME",

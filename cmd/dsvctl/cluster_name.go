@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"github.com/dsvault/dsv/internal/contexts"
 	"strings"
 )
 
@@ -15,7 +16,7 @@ func (a *app) clusterName() string {
 }
 
 // shortAddrs names the first address, and counts the others.
-func shortAddrs(all addrs) string {
+func shortAddrs(all contexts.Addrs) string {
 	if len(all) < 2 {
 		return strings.Join(all, "")
 	}

@@ -63,7 +63,7 @@ func scriptCluster(t *testing.T, protected ...string) (*dev.Cluster, testscript.
 // It accepts a partial answer, as audit queries give one when a node is slow.
 func printsJSON(ts *testscript.TestScript, _ bool, args []string) {
 	err := ts.Exec(args[0], append(args[1:], "-o", "json")...)
-	if exit, ok := err.(interface{ ExitCode() int }); !ok || exit.ExitCode() != exitDegraded {
+	if exitErr, ok := err.(interface{ ExitCode() int }); !ok || exitErr.ExitCode() != exitDegraded {
 		ts.Check(err)
 	}
 	if !json.Valid([]byte(ts.ReadFile("stdout"))) {

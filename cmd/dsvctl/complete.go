@@ -33,7 +33,7 @@ func addCompletions(a *app, cmd *cobra.Command) {
 		case "caller":
 			complete = completeNames(a, tokenNames)
 		case "prefix":
-			complete = a.completeNamespaces
+			complete = completeNamespaces(a)
 		default:
 			return
 		}
@@ -114,26 +114,32 @@ func (a *app) complete(cmd *cobra.Command, ask func(context.Context, *client.Cli
 	return nil, cobra.ShellCompDirectiveNoFileComp
 }
 
-func (a *app) completeNamespaces(cmd *cobra.Command, _ []string, start string) ([]string, cobra.ShellCompDirective) {
-	return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
-		all, _ := migrate.Namespaces(ctx, c, dsv.ListOptions{Prefix: start[:max(strings.LastIndexByte(start, '/'), 0)], Consistency: dsv.Local})
-		return slices.DeleteFunc(all, func(ns string) bool { return !strings.HasPrefix(ns, start) })
-	})
+// completeNamespaces completes a namespace.
+func completeNamespaces(a *app) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, _ []string, start string) ([]string, cobra.ShellCompDirective) {
+		return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
+			parent := start[:max(strings.LastIndexByte(start, '/'), 0)]
+			all, _ := migrate.Namespaces(ctx, c, dsv.ListOptions{Prefix: parent, Consistency: dsv.Local})
+			return slices.DeleteFunc(all, func(ns string) bool { return !strings.HasPrefix(ns, start) })
+		})
+	}
 }
 
 // completeKeys completes [NS:]KEY.
-func (a *app) completeKeys(cmd *cobra.Command, list []string, start string) ([]string, cobra.ShellCompDirective) {
-	if len(list) > 0 && cmd.Name() != "copy" && cmd.Name() != "move" {
-		return nil, cobra.ShellCompDirectiveDefault
+func completeKeys(a *app) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, list []string, start string) ([]string, cobra.ShellCompDirective) {
+		if len(list) > 0 && cmd.Name() != "copy" && cmd.Name() != "move" {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
+		if strings.Contains(start, "/") && !strings.Contains(start, ":") {
+			spaces, how := completeNamespaces(a)(cmd, list, start)
+			return spaces, how | cobra.ShellCompDirectiveNoSpace
+		}
+		return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
+			colon := strings.IndexByte(start, ':') + 1
+			o := dsv.ListOptions{Prefix: start[colon:], Deleted: cmd.Name() == "undelete", Consistency: dsv.Local}
+			names, _ := a.names(ctx, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), bareNamespace(a.set.Namespace)), false, o)
+			return lists.Map(names, func(n dsv.Name) string { return start[:colon] + n.Key })
+		})
 	}
-	if strings.Contains(start, "/") && !strings.Contains(start, ":") {
-		spaces, how := a.completeNamespaces(cmd, list, start)
-		return spaces, how | cobra.ShellCompDirectiveNoSpace
-	}
-	return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
-		colon := strings.IndexByte(start, ':') + 1
-		o := dsv.ListOptions{Prefix: start[colon:], Deleted: cmd.Name() == "undelete", Consistency: dsv.Local}
-		names, _ := a.names(ctx, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), bareNamespace(a.set.Namespace)), false, o)
-		return lists.Map(names, func(n dsv.Name) string { return start[:colon] + n.Key })
-	})
 }

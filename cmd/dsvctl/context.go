@@ -76,8 +76,14 @@ second, ordinary one from --gateway-token-file.`,
 	return cmd
 }
 
+// modeFlags are the flags of context add that set up end-to-end mode.
+type modeFlags struct {
+	fingerprint      string
+	gatewayTokenFile string
+}
+
 // contextOfFlags returns c with the settings that the flags give.
-func (a *app) contextOfFlags(c contexts.Context, mode endToEndOptions) (contexts.Context, error) {
+func (a *app) contextOfFlags(c contexts.Context, mode modeFlags) (contexts.Context, error) {
 	if len(a.flags.Addr) > 0 {
 		if c.TokenFile != "" && a.flags.TokenFile == "" && !c.Addr.Covers(a.flags.Addr) {
 			return c, usage("the context's token would go to a new address: if that is meant, give --token-file " + c.TokenFile + " too")
@@ -131,7 +137,7 @@ func (a *app) contextOfFlags(c contexts.Context, mode endToEndOptions) (contexts
 func contextUse(a *app) *cobra.Command {
 	var none bool
 	cmd := &cobra.Command{
-		Use: "use NAME", Short: "Make a context the current one", Args: args(0, 1), ValidArgsFunction: a.completeContexts,
+		Use: "use NAME", Short: "Make a context the current one", Args: args(0, 1), ValidArgsFunction: completeContexts(a),
 		Example: "  dsvctl context use prod",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if none == (len(list) > 0) {
@@ -152,7 +158,7 @@ func contextUse(a *app) *cobra.Command {
 
 func contextDelete(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME", Short: "Forget a context", Args: args(1, 1), ValidArgsFunction: a.completeContexts,
+		Use: "delete NAME", Short: "Forget a context", Args: args(1, 1), ValidArgsFunction: completeContexts(a),
 		Long:    "Forget a context. Its files stay, and so does a saved login: dsvctl logout ends that.",
 		Example: "  dsvctl context delete staging",
 		RunE: func(cmd *cobra.Command, list []string) error {
@@ -220,7 +226,10 @@ func (a *app) overrulerOf(current string) string {
 	return a.set.project.Path
 }
 
-func (a *app) completeContexts(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-	s, _ := contexts.For(a.getenv).Load() // A faulty file offers no names.
-	return s.Names(), cobra.ShellCompDirectiveNoFileComp
+// completeContexts completes the name of a context.
+func completeContexts(a *app) cobra.CompletionFunc {
+	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+		s, _ := contexts.For(a.getenv).Load() // A faulty file offers no names.
+		return s.Names(), cobra.ShellCompDirectiveNoFileComp
+	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/oidc"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/cli/savedlogin"
 	"github.com/dsvault/dsv/internal/contexts"
 )
 
@@ -25,7 +24,7 @@ type contextExporter struct {
 func contextExport(a *app) *cobra.Command {
 	x := &contextExporter{app: a}
 	cmd := &cobra.Command{
-		Use: "export [NAME]", Short: "Print a file with which a colleague can add a context", Args: args(0, 1), ValidArgsFunction: a.completeContexts,
+		Use: "export [NAME]", Short: "Print a file with which a colleague can add a context", Args: args(0, 1), ValidArgsFunction: completeContexts(a),
 		Long: `Print the addresses, the CA and the fingerprint of a context, and the provider of
 your last login there. The result has no credential, path or command. A colleague
 reads it with dsvctl context add FILE. Without NAME, take the context in use.`,
@@ -88,9 +87,7 @@ func (x *contextExporter) choose(list []string) (err error) {
 // login returns the provider that dsvctl login would ask, or nil. The binding stays out, since it picks one person's roles.
 func (x *contextExporter) login() (*contexts.Login, error) {
 	x.set.fingerprint = x.set.context.Fingerprint // The context may be another than the one in use.
-	l := loginRun{app: x.app, way: savedlogin.Entry{Provider: x.provider}, device: true}
-	l.chooseWay()
-	p := l.way.Provider
+	p := chooseProvider(x.app, x.provider)
 	switch {
 	case p.URL == "" && (x.provider.ClientID != "" || x.provider.CAFile != ""):
 		return nil, usage("--client-id and --provider-ca need --provider")

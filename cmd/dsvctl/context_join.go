@@ -20,7 +20,7 @@ import (
 // contextAdder is one run of dsvctl context add. This file has its form that reads the result of dsvctl context export.
 type contextAdder struct {
 	*app
-	mode     endToEndOptions
+	mode     modeFlags
 	update   bool
 	question question
 }
@@ -114,7 +114,7 @@ func (d *contextAdder) checkSeparate(s *contexts.Set, e contexts.Export) error {
 			"Choose another name with dsvctl context add NAME FILE, or first run dsvctl context delete "+e.Name)
 	}
 	saved, loggedIn := savedlogin.For(e.Addr, d.getenv, func(string, ...any) {}).InMode(e.Fingerprint).Load()
-	if loggedIn && !addrs(saved.Addr).Covers(e.Addr) {
+	if loggedIn && !contexts.Addrs(saved.Addr).Covers(e.Addr) {
 		logout := "dsvctl logout --addr " + saved.Addr[0]
 		if e.Fingerprint != "" {
 			logout = "dsvctl logout in your end-to-end context of " + saved.Addr[0]

@@ -65,7 +65,7 @@ type copyOptions struct {
 func secretCopy(a *app) *cobra.Command {
 	var o copyOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "copy FROM TO", Short: "Copy a secret, or all of a namespace", Args: args(2, 2), ValidArgsFunction: a.completeKeys,
+		Use: "copy FROM TO", Short: "Copy a secret, or all of a namespace", Args: args(2, 2), ValidArgsFunction: completeKeys(a),
 		Long: `Copy the current value of a secret ([NS:]KEY), or of every secret of a namespace
 (NS: with the colon). The history is not copied: dsvctl secret move takes it
 along. An interrupted run can be repeated.

@@ -19,6 +19,10 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
+func envCommand(a *app) *cobra.Command {
+	return group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a))
+}
+
 // envOptions are the flags of the commands that read a .env file. Each command adds those that it takes.
 type envOptions struct {
 	inputOptions

@@ -77,10 +77,10 @@ func (o *fallbackFlags) open(a *app, read *readOptions, subject fallback.Subject
 
 // probe asks each node once, without credentials.
 func (a *app) probe(ctx context.Context) error {
-	stranger := *a
-	stranger.set.dropCredentials()
-	stranger.set.once = true
-	c, err := stranger.client()
+	unauthenticated := *a
+	unauthenticated.set.dropCredentials()
+	unauthenticated.set.once = true
+	c, err := unauthenticated.client()
 	if err != nil {
 		return err
 	}

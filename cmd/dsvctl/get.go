@@ -27,7 +27,7 @@ func secretGet(a *app) *cobra.Command {
 	var o getOptions
 	cmd := a.remote(&cobra.Command{
 		Use: "get [NS:]KEY", Short: "Print the value of a secret", Args: args(1, 1),
-		ValidArgsFunction: a.completeKeys,
+		ValidArgsFunction: completeKeys(a),
 		Long: `Print the value of a secret, byte for byte. On a terminal a line end is added
 where the value has none. With -o json or yaml the value is base64, beside its
 version and times.

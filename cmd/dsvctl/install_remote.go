@@ -89,6 +89,12 @@ func (in *remoteInstall) delivery(r *setup.Runner, start bool) delivery {
 	return d
 }
 
+// newRollout returns the steps of dsvctl install --dir without further flags, for a restore to build on.
+func newRollout(a *app, ssh machine.SSH, r *setup.Runner) (*rollout.Rollout, error) {
+	in := remoteInstall{app: a, ssh: ssh}
+	return in.rollout(r)
+}
+
 func (in *remoteInstall) rollout(r *setup.Runner) (*rollout.Rollout, error) {
 	kafka := r.OwnKafka(in.app.steps())
 	stage, err := kafka.Stage()

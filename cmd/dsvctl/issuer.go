@@ -3,12 +3,15 @@ package main
 import (
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
+
+func issuerCommand(a *app) *cobra.Command { return issuerNoun.command(a) }
 
 var issuerNoun = policyNoun{
 	name: auth.IssuerType, one: "an issuer", arg: "NAME",

@@ -27,7 +27,7 @@ func nsCommand(a *app) *cobra.Command {
 	var o dsv.ListOptions
 	var read readOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "list [NS]", Short: "List the namespaces that have secrets: all, or NS and those below it", Args: args(0, 1), ValidArgsFunction: a.completeNamespaces,
+		Use: "list [NS]", Short: "List the namespaces that have secrets: all, or NS and those below it", Args: args(0, 1), ValidArgsFunction: completeNamespaces(a),
 		Example: "  dsvctl ns list\n  dsvctl ns list team-a:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		o.Prefix, o.Consistency = strings.Trim(bareNamespace(cmp.Or(append(list, a.flags.Namespace)...)), "/"), read.how
@@ -128,7 +128,7 @@ func secretList(a *app) *cobra.Command {
 	var flags listOptions
 	cmd := a.remote(&cobra.Command{
 		Use: "list [NS:] [TEXT]", Short: "List or search the names in a namespace", Args: args(0, 2),
-		ValidArgsFunction: a.completeKeys,
+		ValidArgsFunction: completeKeys(a),
 		Long: `List the keys in a namespace. With TEXT, list only keys that contain it,
 ignoring case; * matches any text. With --recursive and -n / or no namespace,
 search all namespaces that the token may list.

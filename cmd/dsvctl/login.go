@@ -202,6 +202,13 @@ func (l *loginRun) chooseWay() {
 	}
 }
 
+// chooseProvider returns the provider at which a person's dsvctl login would log in. given is what the flags name.
+func chooseProvider(a *app, given oidc.Config) oidc.Config {
+	l := loginRun{app: a, way: savedlogin.Entry{Provider: given}, device: true}
+	l.chooseWay()
+	return l.way.Provider
+}
+
 // jwt gets the JWT in the chosen way.
 func (l *loginRun) jwt(ctx context.Context) (dsv.Secret, error) {
 	if l.way.Provider.URL != "" {

@@ -141,7 +141,7 @@ func nsLimits(a *app) *cobra.Command {
 		Use: "limits NS", Short: "Show or set the limits of all secrets in and below a namespace", Args: args(1, 1),
 		Long:              "Show the limits of a namespace, or set those that are given.\n\n" + limitsHelp + "\n\n" + lockHelp,
 		Example:           "  dsvctl ns limits team-a --max-versions 10\n  dsvctl ns limits team-a/prod --no-destroy",
-		ValidArgsFunction: a.completeNamespaces,
+		ValidArgsFunction: completeNamespaces(a),
 	}
 	given := limitFlags(cmd)
 	var q question

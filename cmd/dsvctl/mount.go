@@ -28,7 +28,7 @@ func mountCommand(a *app) *cobra.Command {
 // onMount makes a command whose one argument is the path of a mount.
 func (a *app) onMount(cmd *cobra.Command, run func(context.Context, *client.Client, dsv.Namespace) error) *cobra.Command {
 	cmd.Args = args(1, 1)
-	cmd.ValidArgsFunction = a.completeNamespaces
+	cmd.ValidArgsFunction = completeNamespaces(a)
 	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		path, err := dsv.ParseNamespace(strings.Trim(bareNamespace(list[0]), "/"))
 		if err != nil {
@@ -62,7 +62,11 @@ secrets is "adopted", which means that deleting it does not destroy them.
 		if err != nil {
 			return err
 		}
-		return a.printMount(c.CreateMount(ctx, path, settings))
+		mount, err := c.CreateMount(ctx, path, settings)
+		if err != nil {
+			return err
+		}
+		return a.printMount(mount)
 	})
 }
 
@@ -81,7 +85,11 @@ func mountUpdate(a *app) *cobra.Command {
 		if change == (dsv.MountChange{}) {
 			return usage("give a setting to change")
 		}
-		return a.printMount(c.UpdateMount(ctx, path, change))
+		mount, err := c.UpdateMount(ctx, path, change)
+		if err != nil {
+			return err
+		}
+		return a.printMount(mount)
 	})
 }
 
@@ -122,7 +130,11 @@ func mountShow(a *app) *cobra.Command {
 		Example: "  dsvctl mount show kv/prod",
 	}
 	return a.onMount(cmd, func(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
-		return a.printMount(c.Mount(ctx, ns))
+		mount, err := c.Mount(ctx, ns)
+		if err != nil {
+			return err
+		}
+		return a.printMount(mount)
 	})
 }
 
@@ -130,7 +142,7 @@ func mountList(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list [NS]", Short: "List the recorded mounts in which the token has a right", Args: args(0, 1),
 		Example:           "  dsvctl mount list",
-		ValidArgsFunction: a.completeNamespaces,
+		ValidArgsFunction: completeNamespaces(a),
 	}
 	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		mounts, err := c.Mounts(cmd.Context(), strings.Trim(bareNamespace(cmp.Or(list...)), "/"))
@@ -203,10 +215,7 @@ func confirmMountPurge(ctx context.Context, a *app, c *client.Client, path dsv.N
 	return err
 }
 
-func (a *app) printMount(mount dsv.Mount, err error) error {
-	if err != nil {
-		return err
-	}
+func (a *app) printMount(mount dsv.Mount) error {
 	for _, warning := range mount.Warnings {
 		a.note("WARNING: %s", warning)
 	}

@@ -25,7 +25,7 @@ type moveOptions struct {
 func secretMove(a *app) *cobra.Command {
 	var o moveOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "move FROM TO", Short: "Rename a secret or a namespace, with history and labels", Args: args(2, 2), ValidArgsFunction: a.completeKeys,
+		Use: "move FROM TO", Short: "Rename a secret or a namespace, with history and labels", Args: args(2, 2), ValidArgsFunction: completeKeys(a),
 		Long: `Move a secret ([NS:]KEY), or every secret of a namespace (NS: with the colon),
 with all versions, dates, labels and its own limits. If TO names no namespace,
 the secret stays in the same one. The old name is purged once both sides are

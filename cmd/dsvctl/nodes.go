@@ -16,9 +16,14 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/contexts"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/placement"
 )
+
+func nodesCommand(a *app) *cobra.Command {
+	return group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a))
+}
 
 func nodesMayStop(a *app) *cobra.Command {
 	var wait time.Duration
@@ -69,7 +74,7 @@ func memberStatus(ctx context.Context, c *client.Client, node string) (dsv.Membe
 // clientOf returns a client of one member alone, and the status that this member gives. If the user has not named its
 // address, the member must first prove its key in the CONFIG that the nodes of given have.
 func (a *app) clientOf(ctx context.Context, given *client.Client, m dsv.MemberStatus) (*client.Client, dsv.Status, error) {
-	if !a.set.Addr.Covers(addrs{m.Addr}) {
+	if !a.set.Addr.Covers(contexts.Addrs{m.Addr}) {
 		scope, err := given.SettingScope(ctx)
 		if err == nil {
 			err = setup.ProveMember(ctx, scope, m.Node, m.Addr)
@@ -96,9 +101,9 @@ func (a *app) tell(m dsv.MemberStatus, err error) error {
 		return err
 	}
 	why := m.MustRun
-	answer, exit := "yes", error(nil)
+	answer, exitErr := "yes", error(nil)
 	if len(why) > 0 {
-		answer, exit = "no: "+strings.Join(why, "; "), exitError(exitDegraded)
+		answer, exitErr = "no: "+strings.Join(why, "; "), exitError(exitDegraded)
 	}
 	fields := map[string]any{"node": m.Node, "may_stop": len(why) == 0, "must_run": why}
 	if len(m.DomainsIfStopped) > 0 {
@@ -110,7 +115,7 @@ func (a *app) tell(m dsv.MemberStatus, err error) error {
 			a.note("while %s is stopped, %s", m.Node, placement.Describe(d))
 		}
 	}
-	return cmp.Or(err, exit)
+	return cmp.Or(err, exitErr)
 }
 
 func nodesNewKey(a *app) *cobra.Command {

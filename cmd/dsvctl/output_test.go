@@ -21,6 +21,11 @@ func TestNodesDoNotCommandTheTerminal(t *testing.T) {
 	if want := "n1\tgone [2K  n2 good \ndsvctl:  ]0;title x\ny\n"; out.String() != want {
 		t.Errorf("%q, want %q", out.String(), want)
 	}
+}
+
+// What a hostile node puts into its status neither commands the terminal nor adds a line.
+func TestAStatusDoesNotCommandTheTerminal(t *testing.T) {
+	var out bytes.Buffer
 	const evil = "x\x1b[2K\nn2"
 	lines := func(text string) int {
 		out.Reset()

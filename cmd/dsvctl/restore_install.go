@@ -28,7 +28,7 @@ func (o *restoreOptions) runInstall(ctx context.Context) error {
 	defer dir.Close()
 
 	machines := restoreMachines{app: o.app, ssh: o.ssh(), dir: dir.Runner}
-	steps, err := (&remoteInstall{app: o.app, ssh: machines.ssh}).rollout(dir.Runner)
+	steps, err := newRollout(o.app, machines.ssh, dir.Runner)
 	if err != nil {
 		return err
 	}

@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
+
+func roleCommand(a *app) *cobra.Command { return roleNoun.command(a) }
 
 var roleNoun = policyNoun{
 	name: auth.RoleType, one: "a role", arg: "NAME",

@@ -39,39 +39,28 @@ func newRoot(a *app) *cobra.Command {
 		Example: "  dsvctl secret put team-a/app:DB_PASSWORD\n  dsvctl run -n team-a/app -- npm start",
 		Args:    onlyVerbs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		SilenceUsage: true, SilenceErrors: true,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			if err := a.load(cmd); err != nil {
-				return err
-			}
-			a.set.Namespace = bareNamespace(a.set.Namespace) // It may come from a variable or a file.
-			a.meter = new(output.Meter)
-			for _, note := range flags.Notes(cmd) {
-				a.note("note: %s", note)
-			}
-			cmd.SetContext(a.startWaitNotice(cmd.Context()))
-			return nil
-		},
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return a.prepare(cmd) },
 	}
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
 	a.flags.register(root.PersistentFlags())
 	completes(root, "output", "table", "json", "yaml")
-	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists
-	_ = root.RegisterFlagCompletionFunc("context", a.completeContexts)
+	_ = root.RegisterFlagCompletionFunc("namespace", completeNamespaces(a)) // the flag exists
+	_ = root.RegisterFlagCompletionFunc("context", completeContexts(a))
 	addSection(root, sectionSecrets,
 		secretCommand(a), runCommand(a), renderCommand(a), watchCommand(a), rotateCommand(a), scanCommand(a), nsCommand(a),
-		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)))
+		envCommand(a))
 	addSection(root, sectionLogin,
 		contextCommand(a), setupCommand(a), loginCommand(a), logoutCommand(a), whoamiCommand(a), uiCommand(a), statusCommand(a))
 	addSection(root, sectionAccess,
-		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenChild(a), tokenList(a), tokenShow(a), tokenRevoke(a)),
-		roleNoun.command(a), issuerNoun.command(a), bindingNoun.command(a), accessCommand(a), protectCommand(a), auditCommand(a))
+		tokenCommand(a),
+		roleCommand(a), issuerCommand(a), bindingCommand(a), accessCommand(a), protectCommand(a), auditCommand(a))
 	addSection(root, sectionCluster,
 		initCommand(a), installCommand(a), doctorCommand(a), memberCommand(a), storeCommand(a), shardsCommand(a),
-		group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a)))
+		nodesCommand(a))
 	addSection(root, sectionKeys,
 		certsCommand(a), keysCommand(a), keepersCommand(a), operatorCommand(a),
-		group("people", "Manage the key custodians, who unseal the nodes after a total outage", peopleSet(a), peopleKey(a)))
+		peopleCommand(a))
 	addSection(root, sectionRecovery, backupCommand(a), restoreCommand(a), unsealCommand(a), logCommand(a),
 		restoreInspectCommand(a), restoreReceiveCommand(a))
 	addSection(root, sectionOther, mountCommand(a), operationCommand(a), versionCommand(a), cleanupCommand(a))
@@ -82,6 +71,20 @@ func newRoot(a *app) *cobra.Command {
 	})
 	flags.Adopt(root)
 	return root
+}
+
+// prepare loads the settings and starts the progress display. It runs before every command.
+func (a *app) prepare(cmd *cobra.Command) error {
+	if err := a.load(cmd); err != nil {
+		return err
+	}
+	a.set.Namespace = bareNamespace(a.set.Namespace) // It may come from a variable or a file.
+	a.meter = new(output.Meter)
+	for _, note := range flags.Notes(cmd) {
+		a.note("note: %s", note)
+	}
+	cmd.SetContext(a.startWaitNotice(cmd.Context()))
+	return nil
 }
 
 // usage is a fault of the command line.

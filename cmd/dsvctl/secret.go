@@ -33,7 +33,7 @@ func secretCommand(a *app) *cobra.Command {
 
 // onSecret makes run the body of cmd, whose first argument is [NS:]KEY.
 func (a *app) onSecret(cmd *cobra.Command, run func(*cobra.Command, *client.Client, dsv.Path) error) *cobra.Command {
-	cmd.ValidArgsFunction = a.completeKeys
+	cmd.ValidArgsFunction = completeKeys(a)
 	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		p, err := a.path(list[0])
 		if err != nil {

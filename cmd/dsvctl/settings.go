@@ -24,13 +24,13 @@ import (
 
 // options can be given as global flags, or in the configuration file, $XDG_CONFIG_HOME/dsv/config.yaml.
 type options struct {
-	Addr      addrs         `yaml:"addr"`
-	TokenFile string        `yaml:"token_file"`
-	CA        string        `yaml:"ca"`
-	Namespace string        `yaml:"namespace"`
-	Output    string        `yaml:"output"`
-	Timeout   time.Duration `yaml:"timeout"`
-	Login     loginOptions  `yaml:"login"`
+	Addr      contexts.Addrs `yaml:"addr"`
+	TokenFile string         `yaml:"token_file"`
+	CA        string         `yaml:"ca"`
+	Namespace string         `yaml:"namespace"`
+	Output    string         `yaml:"output"`
+	Timeout   time.Duration  `yaml:"timeout"`
+	Login     loginOptions   `yaml:"login"`
 
 	context string // only a flag
 }
@@ -45,8 +45,8 @@ func (f *options) register(fs *pflag.FlagSet) {
 	fs.DurationVar(&f.Timeout, "timeout", 0, "time for one call in all, retries included (default 15s)")
 }
 
-// addrs is one address or a list of them.
-type addrs = contexts.Addrs
+// contextFlag returns the value of --context. The field is private, so that it is no key of the configuration file.
+func (f *options) contextFlag() string { return f.context }
 
 // settings is what counts: flags, then the environment, the project file, and the context or else the file.
 type settings struct {

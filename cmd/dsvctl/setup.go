@@ -59,7 +59,7 @@ func (s *setupRun) run(ctx context.Context) error {
 		return err
 	}
 	nearest := cmp.Or(project.Above(dir)...)
-	hasSettings := cmp.Or(s.flags.context, s.flags.Namespace, s.envFile) != ""
+	hasSettings := cmp.Or(s.flags.contextFlag(), s.flags.Namespace, s.envFile) != ""
 	trust := project.TrustOf(s.getenv)
 	var f project.File
 	switch {
@@ -98,7 +98,7 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 	if err != nil {
 		return f, err
 	}
-	f.Context = cmp.Or(s.flags.context, f.Context)
+	f.Context = cmp.Or(s.flags.contextFlag(), f.Context)
 	if s.flags.Namespace != "" {
 		f.Namespaces = s.set.namespaces()
 	}
@@ -116,7 +116,7 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 	if other := trust.OtherOwner(dir, template); other != "" {
 		return f, usage(f.EnvFile + " belongs to the project " + other + ", so it cannot be the template of " + f.Path)
 	}
-	if s.flags.context != "" {
+	if s.flags.contextFlag() != "" {
 		if _, err := contexts.For(s.getenv).Choose(contexts.Request{Flag: f.Context}); err != nil {
 			return f, err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/contexts"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -91,9 +92,9 @@ func (a *app) askMembers(ctx context.Context, c *client.Client) (statusRound, er
 
 // namedAddresses returns the addresses that the user has named, without those of members.
 func (a *app) namedAddresses(members []dsv.MemberStatus) []memberAnswer {
-	known := addrs(lists.Map(members, func(m dsv.MemberStatus) string { return m.Addr }))
+	known := contexts.Addrs(lists.Map(members, func(m dsv.MemberStatus) string { return m.Addr }))
 	return lists.Pick(a.set.Addr, func(addr string) (memberAnswer, bool) {
-		return memberAnswer{addr: addr}, !known.Covers(addrs{addr})
+		return memberAnswer{addr: addr}, !known.Covers(contexts.Addrs{addr})
 	})
 }
 
@@ -110,7 +111,7 @@ func (a *app) prover(ctx context.Context, c *client.Client, shown dsv.Status) fu
 		return c.SettingScope(ctx)
 	})
 	return func(m memberAnswer) error {
-		if a.set.Addr.Covers(addrs{m.addr}) {
+		if a.set.Addr.Covers(contexts.Addrs{m.addr}) {
 			return nil
 		}
 		scope, err := scope()

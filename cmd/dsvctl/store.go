@@ -49,7 +49,7 @@ type verification struct {
 
 func (a *app) verifyStores(ctx context.Context, given *client.Client, members ...dsv.MemberStatus) error {
 	var all []verification
-	var exit error
+	var exitErr error
 	for _, m := range members {
 		var v verification
 		c, _, err := a.clientOf(ctx, given, m)
@@ -64,12 +64,12 @@ func (a *app) verifyStores(ctx context.Context, given *client.Client, members ..
 			v.Error = err.Error()
 		}
 		if err != nil || v.Differences > 0 {
-			exit = exitError(exitDegraded)
+			exitErr = exitError(exitDegraded)
 		}
 		all = append(all, v)
 	}
 	printErr := a.print(map[string]any{"nodes": all}, func(w io.Writer) { verificationTable(w, all) })
-	return cmp.Or(printErr, exit)
+	return cmp.Or(printErr, exitErr)
 }
 
 func verificationTable(w io.Writer, all []verification) {

@@ -22,6 +22,10 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
+func tokenCommand(a *app) *cobra.Command {
+	return group("token", "Create, list and revoke tokens", tokenCreate(a), tokenChild(a), tokenList(a), tokenShow(a), tokenRevoke(a))
+}
+
 func tokenCreate(a *app) *cobra.Command {
 	var r auth.Request
 	var out string

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/contexts"
 )
 
 // tokenID returns the id of the token that an id or a unique name stands for. Of several nodes two must agree, since
@@ -31,7 +32,7 @@ func (a *app) tokenID(ctx context.Context, name string) (string, error) {
 	var failed error
 	seen := map[string]bool{}
 	for _, node := range nodes {
-		observer.set.Addr = addrs{node}
+		observer.set.Addr = contexts.Addrs{node}
 		var ids []string
 		c, err := observer.client()
 		if err == nil {

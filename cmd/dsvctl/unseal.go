@@ -129,6 +129,10 @@ func shareState(l people.Look) string {
 	return fmt.Sprintf("good, %d of %d open it", l.Need, l.Of)
 }
 
+func peopleCommand(a *app) *cobra.Command {
+	return group("people", "Manage the key custodians, who unseal the nodes after a total outage", peopleSet(a), peopleKey(a))
+}
+
 func peopleSet(a *app) *cobra.Command {
 	cmd := a.local(&cobra.Command{
 		Use: "set --dir DIR N/NAME,…", Short: "Change the key custodians", Args: args(1, 1),

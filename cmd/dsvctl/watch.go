@@ -22,7 +22,7 @@ type watchOptions struct {
 func watchCommand(a *app) *cobra.Command {
 	var o watchOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "watch [NS]", Short: "Print each change of a secret, or run a command for it", Args: args(0, 1), ValidArgsFunction: a.completeNamespaces,
+		Use: "watch [NS]", Short: "Print each change of a secret, or run a command for it", Args: args(0, 1), ValidArgsFunction: completeNamespaces(a),
 		Long: `Print a line for each secret that changes from now on, or with -o json an object
 on each line. No value is read: the watch right is enough. With --recursive, /
 stands for all namespaces. After an outage, it continues where it stopped.
