@@ -18,7 +18,7 @@ func accessCommand(a *app) *cobra.Command {
 	var dryRun bool
 	var q question
 	var prefix string
-	apply := a.signed(&cobra.Command{
+	apply := Signed(a, &cobra.Command{
 		Use: "apply FILE", Short: "Make roles, issuers and bindings match a file", Args: args(1, 1),
 		Long: `Make roles, issuers and bindings match a file.
 
@@ -45,25 +45,25 @@ shop:NAME. The cluster's file leaves those alone, unless it has one of them.
 It needs a token with the observe right and, without --dry-run, an admin token.`,
 		Example: "  dsvctl access apply access.yaml --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		return a.applyFile(cmd, c, list[0], prefix, dryRun, q)
+		return applyFile(a, cmd, c, list[0], prefix, dryRun, q)
 	})
 	apply.Flags().StringVar(&prefix, "prefix", "", "only the roles and bindings that are named PREFIX:NAME")
 	apply.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference, and change nothing")
-	q.register(a, apply)
+	q.Register(a, apply)
 	return group("access", "Ask who may use a secret, keep access in a file, and end logins",
 		accessWho(a), accessExplain(a), apply, accessExport(a), accessLogout(a))
 }
 
 // applyChanges signs and sends changes until one fails, and prints those that were made.
-func (a *app) applyChanges(ctx context.Context, c *client.Client, changes ...policyfile.Change) error {
-	return a.withSigner(func(sign signer) error { return a.applySigned(ctx, c, sign, changes) })
+func applyChanges(ctx context.Context, a *app, c *client.Client, changes ...policyfile.Change) error {
+	return WithSigner(a, func(sign signer) error { return applySigned(ctx, a, c, sign, changes) })
 }
 
-func (a *app) applySigned(ctx context.Context, c *client.Client, sign signer, changes []policyfile.Change) (err error) {
+func applySigned(ctx context.Context, a *app, c *client.Client, sign signer, changes []policyfile.Change) (err error) {
 	done := 0
-	count := output.NoteFunc(a.note).Counter("applied", len(changes))
+	count := output.NoteFunc(a.Note).Counter("applied", len(changes))
 	for _, change := range changes {
-		if err = a.applyChange(ctx, c, change, sign); err != nil {
+		if err = applyChange(ctx, a, c, change, sign); err != nil {
 			break
 		}
 		done++
@@ -73,18 +73,18 @@ func (a *app) applySigned(ctx context.Context, c *client.Client, sign signer, ch
 		return err
 	}
 	if err != nil {
-		a.note("%d of %d changes were made: run this again for the rest", done, len(changes))
+		a.Note("%d of %d changes were made: run this again for the rest", done, len(changes))
 	}
 	warnOfOrdinaryBindings(ctx, a, changes[:done])
-	printErr := a.printChanges(changes[:done], false)
+	printErr := printChanges(a, changes[:done], false)
 	return cmp.Or(err, printErr)
 }
 
-func (a *app) applyChange(ctx context.Context, c *client.Client, change policyfile.Change, sign signer) (err error) {
+func applyChange(ctx context.Context, a *app, c *client.Client, change policyfile.Change, sign signer) (err error) {
 	if change.Action == policyfile.Create {
-		err = a.administer(ctx, c, change.Setting, sign)
+		err = Administer(ctx, a, c, change.Setting, sign)
 	} else { // It may take rights away, so one node must not be able to drop it.
-		err = a.administerConfirmed(ctx, change.Setting, sign)
+		err = AdministerConfirmed(ctx, a, change.Setting, sign)
 	}
 	if e, ok := errors.AsType[*dsv.Error](err); ok {
 		e.Op = change.Action + " " + change.Ref.String()
@@ -93,14 +93,14 @@ func (a *app) applyChange(ctx context.Context, c *client.Client, change policyfi
 	return err
 }
 
-func (a *app) printChanges(changes []policyfile.Change, dryRun bool) error {
+func printChanges(a *app, changes []policyfile.Change, dryRun bool) error {
 	for _, change := range changes {
 		if change.Admits != "" {
-			a.note("note: the %v admits %s", change.Ref, change.Admits)
+			a.Note("note: the %v admits %s", change.Ref, change.Admits)
 		}
 	}
 	v := map[string]any{"changes": append([]policyfile.Change{}, changes...), "dry_run": dryRun}
-	return a.print(v, func(w io.Writer) {
+	return a.Print(v, func(w io.Writer) {
 		if len(changes) == 0 {
 			output.Row(w, "no changes")
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // applyFile is dsvctl access apply.
-func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag string, dryRun bool, q question) error {
+func applyFile(a *app, cmd *cobra.Command, c *client.Client, name, prefixFlag string, dryRun bool, q question) error {
 	ctx := cmd.Context()
 	prefix, err := auth.ParsePrefix(prefixFlag)
 	if err != nil || prefix == auth.Everything && cmd.Flags().Changed("prefix") {
@@ -25,7 +25,7 @@ func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag s
 	if err != nil {
 		return err
 	}
-	observer, err := a.observer().client()
+	observer, err := Observer(a).Client()
 	if err != nil {
 		return err
 	}
@@ -33,25 +33,25 @@ func (a *app) applyFile(cmd *cobra.Command, c *client.Client, name, prefixFlag s
 	if err != nil {
 		return err
 	}
-	a.warnOfChange(file.Spares(current), file.Items...)
+	warnOfChange(a, file.Spares(current), file.Items...)
 	changes, err := policyfile.Plan(file, current)
 	if err != nil {
 		return err
 	}
 	if others := file.LeavesAlone(current); len(others) > 0 {
-		a.note("left alone: the roles and bindings of %.500s. Their own files change them, with --prefix", strings.Join(others, ", "))
+		a.Note("left alone: the roles and bindings of %.500s. Their own files change them, with --prefix", strings.Join(others, ", "))
 	}
 	if err := confirmDeletions(ctx, q, observer, current, changes...); err != nil {
 		return err
 	}
 	if dryRun || len(changes) == 0 {
-		return a.printChanges(changes, dryRun)
+		return printChanges(a, changes, dryRun)
 	}
-	return a.withSigner(func(sign signer) error {
+	return WithSigner(a, func(sign signer) error {
 		if err := checkSigner(ctx, observer, changes, sign); err != nil {
 			return err
 		}
-		return a.applySigned(ctx, c, sign, changes)
+		return applySigned(ctx, a, c, sign, changes)
 	})
 }
 

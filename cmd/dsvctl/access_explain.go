@@ -18,7 +18,7 @@ import (
 func accessExplain(a *app) *cobra.Command {
 	var who dsv.Subject
 	var verbNames []string
-	cmd := a.onSecret(&cobra.Command{
+	cmd := OnSecret(a, &cobra.Command{
 		Use: "explain [NS:]KEY", Short: "Say why a caller may or may not use a secret", Args: args(1, 1),
 		Long: `Say what a caller may do with a secret, and how each rule affects that. The
 secret need not exist. Any token can ask about itself. To ask about another
@@ -45,7 +45,7 @@ With --verb, the exit code is 4 unless the caller has all of those rights.`,
 			return err
 		}
 		lacking := slices.DeleteFunc(wanted.Names(), func(verb string) bool { return slices.Contains(rights.Verbs, verb) })
-		err = a.print(rights, func(w io.Writer) { explanation(w, p, rights, lacking) })
+		err = a.Print(rights, func(w io.Writer) { explanation(w, p, rights, lacking) })
 		if err == nil && len(lacking) > 0 {
 			return exitError(exitDenied)
 		}

@@ -11,7 +11,7 @@ import (
 
 func accessExport(a *app) *cobra.Command {
 	var prefixFlag string
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "export", Short: "Print roles, issuers and bindings as a file for access apply", Args: args(0, 0),
 		Long: `Print the roles, issuers and bindings in YAML, as access apply reads them. The
 file has no tokens and nothing secret. It comes from a single node, so review it
@@ -31,14 +31,14 @@ before you apply it. It needs a token with the observe right.`,
 			return err
 		}
 		for _, what := range leftOut {
-			a.note("left out: %s", what)
+			a.Note("left out: %s", what)
 		}
-		if a.flags.Output == "json" {
+		if a.Flags.Output == "json" {
 			if text, err = output.JSONOfYAML(text); err != nil {
 				return err
 			}
 		}
-		return a.data(text)
+		return a.Write(text)
 	})
 	cmd.Flags().StringVar(&prefixFlag, "prefix", "", "only the roles and bindings that are named PREFIX:NAME")
 	return cmd

@@ -16,7 +16,7 @@ import (
 
 func accessLogout(a *app) *cobra.Command {
 	var target auth.LogoutTarget
-	cmd := a.signed(&cobra.Command{
+	cmd := Signed(a, &cobra.Command{
 		Use: "logout {--issuer ISSUER --name NAME | --accessor ACCESSOR}", Short: "End the logins of one caller, or one token",
 		Long: `End all logins of one caller, with their child tokens. Or end a single login or
 child token by its accessor, the public id that whoami shows. Other callers stay
@@ -53,8 +53,8 @@ If --addr names several nodes, two must confirm it, as for token revoke.`,
 		if err != nil {
 			return err
 		}
-		err = a.withSigner(func(sign signer) error {
-			if err := a.putLogout(cmd.Context(), s, sign); err != nil || target.Accessor != "" {
+		err = WithSigner(a, func(sign signer) error {
+			if err := putLogout(cmd.Context(), a, s, sign); err != nil || target.Accessor != "" {
 				return err
 			}
 			return logOutAtTwins(cmd.Context(), a, target, sign)
@@ -63,13 +63,13 @@ If --addr names several nodes, two must confirm it, as for token revoke.`,
 			return err
 		}
 		if target.Accessor == "" {
-			a.checkLoginName(cmd.Context(), target.Name)
-			a.note("a new JWT from the issuer logs in again: to stop that, remove the caller there")
+			checkLoginName(cmd.Context(), a, target.Name)
+			a.Note("a new JWT from the issuer logs in again: to stop that, remove the caller there")
 		} else if !checked {
-			a.note("warning: this accessor has no check digits, like those from before level 7 and of end-to-end tokens. " +
+			a.Note("warning: this accessor has no check digits, like those from before level 7 and of end-to-end tokens. " +
 				"Compare it again: a mistyped one ends nothing")
 		}
-		return a.print(map[string]any{"logged_out": target}, func(w io.Writer) { output.Row(w, "logged out "+target.String()) })
+		return a.Print(map[string]any{"logged_out": target}, func(w io.Writer) { output.Row(w, "logged out "+target.String()) })
 	})
 	f := cmd.Flags()
 	f.StringVar(&target.Issuer, "issuer", "", "name of the issuer through which the caller logs in")
@@ -83,55 +83,55 @@ If --addr names several nodes, two must confirm it, as for token revoke.`,
 // logOutAtTwins repeats the logout of a name at the same provider's issuers of the other mode.
 func logOutAtTwins(ctx context.Context, a *app, done auth.LogoutTarget, sign signer) error {
 	var items []policyfile.Item
-	err := a.keepOrdinaryToken()
+	err := KeepOrdinaryToken(a)
 	if err == nil {
-		items, err = a.policyItems(ctx)
+		items, err = PolicyItems(ctx, a)
 	}
 	if err != nil {
-		a.note("the issuers could not be listed: if this provider has an ordinary and an end-to-end one, repeat this for the other")
+		a.Note("the issuers could not be listed: if this provider has an ordinary and an end-to-end one, repeat this for the other")
 		return nil
 	}
 	issuers := policyfile.IssuersIn(items)
 	for _, other := range issuers.PossibleTwins(done.Issuer) {
-		a.note("warning: logins through %s go on, since its keys are set differently. If it is the same provider, repeat this with --issuer %[1]s", other)
+		a.Note("warning: logins through %s go on, since its keys are set differently. If it is the same provider, repeat this with --issuer %[1]s", other)
 	}
 	for _, twin := range issuers.Twins(done.Issuer) {
 		target := auth.LogoutTarget{Issuer: twin, Name: done.Name}
 		s, err := auth.LogoutSetting(target, 0)
 		if err == nil {
-			err = a.putLogout(ctx, s, sign)
+			err = putLogout(ctx, a, s, sign)
 		}
 		if err != nil {
-			a.note("logged out %v, but not yet %v: run this again", done, target)
+			a.Note("logged out %v, but not yet %v: run this again", done, target)
 			return err
 		}
-		a.note("also logged out %v", target)
+		a.Note("also logged out %v", target)
 	}
 	return nil
 }
 
 // putLogout sends a first logout, and sends it again with the right revision if the cluster has earlier ones.
-func (a *app) putLogout(ctx context.Context, s *auth.Setting, sign signer) error {
-	err := a.administerConfirmed(ctx, s, sign)
+func putLogout(ctx context.Context, a *app, s *auth.Setting, sign signer) error {
+	err := AdministerConfirmed(ctx, a, s, sign)
 	if e := dsv.AsError(err); e != nil && e.Code == dsv.CodeVersionMismatch && e.Need > 0 {
 		s.Revision = uint64(e.Need)
-		return a.administerConfirmed(ctx, s, sign)
+		return AdministerConfirmed(ctx, a, s, sign)
 	}
 	return err
 }
 
 // checkLoginName warns of a name that may be mistyped. Logins are not stored, so only the audit log knows their names.
-func (a *app) checkLoginName(ctx context.Context, name string) {
+func checkLoginName(ctx context.Context, a *app, name string) {
 	var page dsv.AuditEvents
-	c, err := a.observer().client()
+	c, err := Observer(a).Client()
 	if err == nil {
 		filter := dsv.AuditFilter{Caller: name, Operation: dsv.AuditLogin, Since: time.Now().Add(-auth.MaxTTL)}
 		page, err = c.AuditEvents(ctx, filter, "", 1)
 	}
 	switch {
 	case err != nil:
-		a.note("the name was not checked, since the audit log could not be read: it must be exactly as whoami shows it")
+		a.Note("the name was not checked, since the audit log could not be read: it must be exactly as whoami shows it")
 	case len(page.Events) == 0:
-		a.note("warning: the audit log shows no login of that name in the last 24 hours: it must be exactly as whoami shows it")
+		a.Note("warning: the audit log shows no login of that name in the last 24 hours: it must be exactly as whoami shows it")
 	}
 }

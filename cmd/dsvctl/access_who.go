@@ -24,7 +24,7 @@ const onSecrets = auth.AllVerbs &^ auth.Observe
 
 func accessWho(a *app) *cobra.Command {
 	var verbNames []string
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "who ([NS:]KEY | NS:)", Short: "List who can read or change a secret or a namespace", Args: args(0, 1),
 		Long: `List the tokens and bindings that have a right to a secret, and the rules that
 give it. A token's row also covers its child tokens, and a binding's row covers
@@ -42,7 +42,7 @@ The secrets need not exist. It needs a token with the observe right.`,
 		if err != nil {
 			return err
 		}
-		all, answer, err := whoReaches(cmd.Context(), a, c, append(list, a.flags.Namespace+":")[0])
+		all, answer, err := whoReaches(cmd.Context(), a, c, append(list, a.Flags.Namespace+":")[0])
 		if err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ The secrets need not exist. It needs a token with the observe right.`,
 		}
 		slices.SortStableFunc(all, func(x, y dsv.Rights) int { return cmp.Or(cmp.Compare(x.Kind, y.Kind), cmp.Compare(x.Name, y.Name)) })
 		answer["rights"] = all
-		return a.print(answer, func(w io.Writer) {
+		return a.Print(answer, func(w io.Writer) {
 			output.Row(w, "WHO", "RIGHTS", "BY RULE", "NOTE")
 			for _, r := range all {
 				for _, e := range r.Rules {
@@ -75,7 +75,7 @@ func whoReaches(ctx context.Context, a *app, c *client.Client, name string) ([]d
 		all, err := whoReachesTree(ctx, c, ns)
 		return all, map[string]any{"namespace": ns}, err
 	}
-	p, err := a.path(name)
+	p, err := a.Path(name)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -61,7 +61,7 @@ func auditOutcomes() []string {
 
 // auditFilter returns the filter for the flags, and for a secret if one is named. Only -n narrows it to a namespace:
 // a default namespace must not hide a part of the answer unnoticed.
-func (a *app) auditFilter(flags auditFlags, secret string) (dsv.AuditFilter, error) {
+func auditFilter(a *app, flags auditFlags, secret string) (dsv.AuditFilter, error) {
 	caller, err := auditCaller(flags.caller)
 	if err != nil {
 		return dsv.AuditFilter{}, err
@@ -70,7 +70,7 @@ func (a *app) auditFilter(flags auditFlags, secret string) (dsv.AuditFilter, err
 		return dsv.AuditFilter{}, dsv.Invalid("outcome", "must be one of "+strings.Join(known, ", "))
 	}
 	f := dsv.AuditFilter{
-		Namespace: strings.Trim(a.flags.Namespace, "/"),
+		Namespace: strings.Trim(a.Flags.Namespace, "/"),
 		Caller:    caller,
 		Operation: dsv.AuditOp(flags.operation),
 		Outcome:   flags.outcome,
@@ -80,7 +80,7 @@ func (a *app) auditFilter(flags auditFlags, secret string) (dsv.AuditFilter, err
 	if ns := bareNamespace(secret); ns != secret {
 		f.Namespace = strings.Trim(ns, "/")
 	} else if secret != "" {
-		p, err := a.path(secret)
+		p, err := a.Path(secret)
 		if err != nil {
 			return f, err
 		}
@@ -111,7 +111,7 @@ func auditList(a *app) *cobra.Command {
 	var flags auditFlags
 	var after string
 	var limit int
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "list [[NS:]KEY | NS:]", Short: "List events, the newest first", Args: args(0, 1),
 		Long: `List the events of one secret, of the namespace -n and those below it, or all
 that the token may see. Repetitions within a minute are one event with a count.
@@ -123,7 +123,7 @@ The token needs the audit right.
   dsvctl audit list -n team-a --caller ci -o json`,
 		ValidArgsFunction: completeKeys(a),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		f, err := a.auditFilter(flags, cmp.Or(list...))
+		f, err := auditFilter(a, flags, cmp.Or(list...))
 		if err != nil {
 			return err
 		}
@@ -144,13 +144,13 @@ The token needs the audit right.
 				all.AuditCoverage = joinCoverage(all.AuditCoverage, page.AuditCoverage)
 			}
 		}
-		err = a.print(all, func(w io.Writer) { eventTable(w, all.Events) })
+		err = a.Print(all, func(w io.Writer) { eventTable(w, all.Events) })
 		if len(all.Events) == 0 {
-			a.note("no event matches")
+			a.Note("no event matches")
 		}
-		incomplete := a.tellCoverage(all.AuditCoverage, f.Since)
+		incomplete := tellCoverage(a, all.AuditCoverage, f.Since)
 		if all.Next != "" {
-			a.note("for older events, raise --limit or add --after %s", all.Next)
+			a.Note("for older events, raise --limit or add --after %s", all.Next)
 		}
 		return cmp.Or(err, incomplete)
 	})

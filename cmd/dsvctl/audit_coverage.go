@@ -61,40 +61,40 @@ func union[T comparable](a, b []T) []T {
 }
 
 // tellCoverage says what an answer about the time from since on lacks. If that is anything, it returns the exit code.
-func (a *app) tellCoverage(c dsv.AuditCoverage, since time.Time) error {
+func tellCoverage(a *app, c dsv.AuditCoverage, since time.Time) error {
 	if isComplete(c) {
 		if c.CompleteSince.After(since) {
-			a.note("complete since %s", output.When(c.CompleteSince))
+			a.Note("complete since %s", output.When(c.CompleteSince))
 		}
 		return nil
 	}
 	if len(c.Silent) > 0 {
-		a.note("WARNING: no answer from %s", nodesText(c.Silent))
+		a.Note("WARNING: no answer from %s", nodesText(c.Silent))
 	}
 	if len(c.Damaged) > 0 {
-		a.note("WARNING: some records of %s cannot be read: run dsvctl audit verify", nodesText(c.Damaged))
+		a.Note("WARNING: some records of %s cannot be read: run dsvctl audit verify", nodesText(c.Damaged))
 	}
-	a.tellGaps(c.Gaps)
+	tellGaps(a, c.Gaps)
 	switch {
 	case readsAreComplete(c):
-		a.note("every read of a value still shows; other events may be missing")
+		a.Note("every read of a value still shows; other events may be missing")
 	case c.ReadsCompleteSince.IsZero():
-		a.note("WARNING: the records of too many nodes are missing, so reads may be missing too")
+		a.Note("WARNING: the records of too many nodes are missing, so reads may be missing too")
 	default:
-		a.note("WARNING: reads are known only since %s: look for earlier ones in your export", output.When(c.ReadsCompleteSince))
+		a.Note("WARNING: reads are known only since %s: look for earlier ones in your export", output.When(c.ReadsCompleteSince))
 	}
 	if !c.CompleteSince.IsZero() {
-		a.note("nothing is missing with --since %s", c.CompleteSince.Add(time.Second).UTC().Format(time.RFC3339))
+		a.Note("nothing is missing with --since %s", c.CompleteSince.Add(time.Second).UTC().Format(time.RFC3339))
 	}
 	return exitError(exitDegraded)
 }
 
 // tellGaps puts the expired records of all nodes into one line.
-func (a *app) tellGaps(gaps []dsv.AuditGap) {
+func tellGaps(a *app, gaps []dsv.AuditGap) {
 	expired := lists.Pick(gaps, func(g dsv.AuditGap) (time.Time, bool) { return g.Until.Time, g.Kind == dsv.AuditExpired })
 	if len(expired) > 0 {
 		until := dsv.Time{Time: slices.MaxFunc(expired, time.Time.Compare)}
-		a.note("WARNING: records before %s have expired (audit.keep)", output.When(until))
+		a.Note("WARNING: records before %s have expired (audit.keep)", output.When(until))
 	}
 	causes := map[string]string{
 		dsv.AuditEnded:   "a disk was lost or set back, or the cluster was restored",
@@ -106,9 +106,9 @@ func (a *app) tellGaps(gaps []dsv.AuditGap) {
 	}
 	for _, g := range gaps {
 		if g.Kind == dsv.AuditMoved {
-			a.note("WARNING: records are missing%s: a secret was moved from a name that this token may not audit", periodText(g))
+			a.Note("WARNING: records are missing%s: a secret was moved from a name that this token may not audit", periodText(g))
 		} else if g.Kind != dsv.AuditExpired {
-			a.note("WARNING: records of %s are missing%s: %s", g.Node, periodText(g), cmp.Or(causes[g.Kind], g.Kind))
+			a.Note("WARNING: records of %s are missing%s: %s", g.Node, periodText(g), cmp.Or(causes[g.Kind], g.Kind))
 		}
 	}
 }

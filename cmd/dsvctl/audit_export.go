@@ -20,7 +20,7 @@ func auditExport(a *app) *cobra.Command {
 	var flags auditFlags
 	var follow bool
 	var cfg auditexport.Config
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "export", Short: "Write the records of all nodes as JSON lines or OCSF", Args: args(0, 0),
 		Long: `Write one line for each record of each node. A read is recorded by the node that
 took the request, and by each node that supplied a shard.
@@ -37,7 +37,7 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 		if cfg.File == "-" {
 			cfg.File = ""
 		}
-		f, err := a.auditFilter(flags, "")
+		f, err := auditFilter(a, flags, "")
 		switch {
 		case err != nil:
 			return err
@@ -48,7 +48,7 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 		case !f.Until.IsZero() && (follow || cfg.CursorFile != ""):
 			return usage("--until would skip later records for good, so it does not go with --follow or --cursor")
 		}
-		cfg.Stream = a.stdout
+		cfg.Stream = a.Stdout
 		sink, err := auditexport.Open(cfg)
 		if err != nil {
 			return err
@@ -92,10 +92,10 @@ func (e *exporter) catchUp(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		e.app.waiting.End()
+		e.app.Waiting.End()
 		for _, gap := range page.Gaps {
 			e.lost = true
-			e.app.note("WARNING: the export may lack records of %s. %s", gap.Node, problemText(gap))
+			e.app.Note("WARNING: the export may lack records of %s. %s", gap.Node, problemText(gap))
 		}
 		if len(page.Silent) > 0 {
 			e.setTrouble("no answer from " + nodesText(page.Silent))
@@ -130,9 +130,9 @@ func (e *exporter) setTrouble(trouble string) {
 	switch {
 	case trouble == e.trouble:
 	case trouble == "":
-		e.app.note("all nodes answer again")
+		e.app.Note("all nodes answer again")
 	default:
-		e.app.note("WARNING: %s; those records are not exported yet", trouble)
+		e.app.Note("WARNING: %s; those records are not exported yet", trouble)
 	}
 	e.trouble = trouble
 }

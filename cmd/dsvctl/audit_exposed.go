@@ -25,7 +25,7 @@ type exposedOptions struct {
 
 func auditExposed(a *app) *cobra.Command {
 	var o exposedOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "exposed CALLER", Short: "Show what a token or login has read, and what needs a new value", Args: args(1, 1),
 		Long: `Show each version that a token or login has read, and whether it is still
 current. CALLER is an id or a name. To look for a leaked value, use dsvctl scan.
@@ -40,7 +40,7 @@ values and all current ones, which needs the list, read and history rights.
 		if err := o.check(); err != nil {
 			return err
 		}
-		f, err := a.auditFilter(o.auditFlags, "")
+		f, err := auditFilter(a, o.auditFlags, "")
 		if err != nil {
 			return err
 		}
@@ -48,19 +48,19 @@ values and all current ones, which needs the list, read and history rights.
 		if err != nil {
 			return err
 		}
-		me, err := a.warnOfPart(cmd.Context(), c, f)
+		me, err := warnOfPart(cmd.Context(), a, c, f)
 		if err != nil {
 			return err
 		}
 		if len(found.Reads) == 0 && readsAreComplete(found.AuditCoverage) {
-			a.note("no read by this caller is recorded. If you expected some, look for its name in dsvctl audit list. For a leaked value, use dsvctl scan")
+			a.Note("no read by this caller is recorded. If you expected some, look for its name in dsvctl audit list. For a leaked value, use dsvctl scan")
 		}
 		if o.compare {
 			err = o.printRemaining(cmd.Context(), a, found, comparisonGaps(cmd.Context(), c, me, f, found))
 		} else {
 			err = o.printReads(a, found)
 		}
-		incomplete := a.tellCoverage(found.AuditCoverage, f.Since)
+		incomplete := tellCoverage(a, found.AuditCoverage, f.Since)
 		return cmp.Or(err, incomplete)
 	})
 	o.registerTimes(cmd)
@@ -86,15 +86,15 @@ func (o exposedOptions) printReads(a *app, found dsv.AuditReads) error {
 	if o.current {
 		found.Reads = slices.DeleteFunc(found.Reads, func(r dsv.AuditUse) bool { return !mayBeCurrent(r) })
 	}
-	err := a.print(found, func(w io.Writer) { exposedTable(w, found.Reads) })
+	err := a.Print(found, func(w io.Writer) { exposedTable(w, found.Reads) })
 	if current > 0 {
-		a.note("if this caller has leaked and still has access, end that before you replace the values")
+		a.Note("if this caller has leaked and still has access, end that before you replace the values")
 	}
 	if past > 0 {
-		a.note("past or destroyed versions were read too (%d), and their values may still be live", past)
+		a.Note("past or destroyed versions were read too (%d), and their values may still be live", past)
 	}
 	if current+past > 0 {
-		a.note("a newer version or another secret can have the same value: add --compare to find those")
+		a.Note("a newer version or another secret can have the same value: add --compare to find those")
 	}
 	return err
 }
@@ -143,7 +143,7 @@ func isKnownCaller(ctx context.Context, c *client.Client, f dsv.AuditFilter) boo
 }
 
 func (o exposedOptions) printRemaining(ctx context.Context, a *app, found dsv.AuditReads, gaps []leaks.Unread) error {
-	c, err := a.withOwnToken().client() // In end-to-end mode, no value may pass a gateway.
+	c, err := a.WithOwnToken().Client() // In end-to-end mode, no value may pass a gateway.
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (o exposedOptions) printRemaining(ctx context.Context, a *app, found dsv.Au
 		Unread    []leaks.Unread    `json:"unread"`
 		dsv.AuditCoverage
 	}{remaining, reader.Unread, found.AuditCoverage}
-	err = a.print(answer, func(w io.Writer) {
+	err = a.Print(answer, func(w io.Writer) {
 		output.Row(w, "SECRET", "VERSION", "LIVE", "HAS THE VALUE OF")
 		for _, r := range remaining {
 			live := "after an undelete"
@@ -167,9 +167,9 @@ func (o exposedOptions) printRemaining(ctx context.Context, a *app, found dsv.Au
 			output.Row(w, r.Name(), versionText(r.Version), live, r.Exposed.NameWithVersion())
 		}
 	})
-	incomplete := tellUnread(a.note, reader.Unread)
+	incomplete := tellUnread(a.Note, reader.Unread)
 	if len(found.Reads) > 0 {
-		a.note("an exposed value works until you also end it in the system that accepts it")
+		a.Note("an exposed value works until you also end it in the system that accepts it")
 	}
 	return cmp.Or(err, incomplete)
 }

@@ -18,12 +18,12 @@ import (
 
 func auditReaders(a *app) *cobra.Command {
 	var flags auditFlags
-	cmd := a.onSecret(&cobra.Command{
+	cmd := OnSecret(a, &cobra.Command{
 		Use: "readers [NS:]KEY", Short: "Show who has read a secret, and when last", Args: args(1, 1),
 		Long:    "Show each caller who has read a version of a secret, also under its earlier\nnames.\n\n" + auditExitCodes,
 		Example: "  dsvctl audit readers team-a/app:DB_PASSWORD --since 30d",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		f, err := a.auditFilter(flags, p.String())
+		f, err := auditFilter(a, flags, p.String())
 		if err != nil {
 			return err
 		}
@@ -31,11 +31,11 @@ func auditReaders(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		err = a.print(found, func(w io.Writer) { readersTable(w, found.Reads) })
+		err = a.Print(found, func(w io.Writer) { readersTable(w, found.Reads) })
 		if len(found.Reads) == 0 && readsAreComplete(found.AuditCoverage) {
-			a.note("no read of %s is recorded: check the name, since a secret that does not exist has none either", p)
+			a.Note("no read of %s is recorded: check the name, since a secret that does not exist has none either", p)
 		}
-		incomplete := a.tellCoverage(found.AuditCoverage, f.Since)
+		incomplete := tellCoverage(a, found.AuditCoverage, f.Since)
 		return cmp.Or(err, incomplete)
 	})
 	flags.registerTimes(cmd)
@@ -74,14 +74,14 @@ func useNote(r dsv.AuditUse) string {
 // historyPatience is how long a history waits for its readers. It is enough if a member hangs.
 const historyPatience = 6 * time.Second
 
-// readersFor returns the reads that the history of a secret shows. Without the verb audit it does not ask, since the
+// ReadersFor returns the reads that the history of a secret shows. Without the verb audit it does not ask, since the
 // refusal would be an event itself.
-func (a *app) readersFor(ctx context.Context, c *client.Client, p dsv.Path) []dsv.AuditUse {
+func ReadersFor(ctx context.Context, a *app, c *client.Client, p dsv.Path) []dsv.AuditUse {
 	ctx, cancel := context.WithTimeout(ctx, historyPatience)
 	defer cancel()
-	c, err := a.auditClient(c)
+	c, err := a.AuditClient(c)
 	if err != nil {
-		a.note("readers are missing: %v", err)
+		a.Note("readers are missing: %v", err)
 	}
 	if c == nil {
 		return nil
@@ -91,19 +91,19 @@ func (a *app) readersFor(ctx context.Context, c *client.Client, p dsv.Path) []ds
 	}
 	found, err := c.AuditReads(ctx, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String()}, dsv.AuditByCaller)
 	if err != nil || !readsAreComplete(found.AuditCoverage) {
-		a.note("readers may be missing: dsvctl audit readers %s says why", p)
+		a.Note("readers may be missing: dsvctl audit readers %s says why", p)
 	}
 	return slices.DeleteFunc(found.Reads, onlyFetched)
 }
 
-// noteReaders puts the readers below a table, but on standard error: scripts read the last line of a history.
-func (a *app) noteReaders(reads []dsv.AuditUse) {
-	if len(reads) == 0 || a.set.Output != "table" {
+// NoteReaders puts the readers below a table, but on standard error: scripts read the last line of a history.
+func NoteReaders(a *app, reads []dsv.AuditUse) {
+	if len(reads) == 0 || a.Settings.Output != "table" {
 		return
 	}
 	beside := *a
-	beside.stdout = a.stderr
-	_ = beside.print(nil, func(w io.Writer) {
+	beside.Stdout = a.Stderr
+	_ = beside.Print(nil, func(w io.Writer) {
 		output.Row(w)
 		readersTable(w, reads)
 	})
@@ -116,10 +116,10 @@ func rightsOf(ctx context.Context, c *client.Client) (*auth.Caller, error) {
 }
 
 // warnOfPart is rightsOf for a question whose answer misleads if it covers only a part of a namespace.
-func (a *app) warnOfPart(ctx context.Context, c *client.Client, f dsv.AuditFilter) (*auth.Caller, error) {
+func warnOfPart(ctx context.Context, a *app, c *client.Client, f dsv.AuditFilter) (*auth.Caller, error) {
 	me, err := rightsOf(ctx, c)
 	if err == nil && auditsPart(me, f) {
-		a.note("WARNING: this token may audit only a part of %s, and the rest is left out", cmp.Or(f.Namespace, "/"))
+		a.Note("WARNING: this token may audit only a part of %s, and the rest is left out", cmp.Or(f.Namespace, "/"))
 	}
 	return me, err
 }
@@ -141,7 +141,7 @@ type unusedSecret struct {
 
 func auditUnused(a *app) *cobra.Command {
 	var span time.Duration
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "unused", Short: "List the secrets that nobody has read for 90 days", Args: args(0, 0),
 		Long: `List the existing secrets that nobody has read in any version, in the namespace
 -n and below it, or everywhere. The token needs the audit and list rights.
@@ -156,7 +156,7 @@ start, and a new secret is listed until its first read.
 			return usage("--for must be a positive time, like 90d")
 		}
 		since := time.Now().Add(-span)
-		unused, coverage, err := a.findUnused(cmd.Context(), c, since)
+		unused, coverage, err := findUnused(cmd.Context(), a, c, since)
 		if err != nil {
 			return err
 		}
@@ -164,21 +164,21 @@ start, and a new secret is listed until its first read.
 			Secrets []unusedSecret `json:"secrets"`
 			dsv.AuditCoverage
 		}{unused, coverage}
-		err = a.print(answer, func(w io.Writer) {
+		err = a.Print(answer, func(w io.Writer) {
 			output.Row(w, "SECRET", "VERSION", "LAST READ")
 			for _, s := range unused {
 				output.Row(w, s.Namespace+":"+s.Key, versionText(s.Version), output.When(s.LastRead))
 			}
 		})
 		if len(unused) > 0 {
-			a.note("before you delete one: it may be new or just imported, or a program may have read it once and still run")
+			a.Note("before you delete one: it may be new or just imported, or a program may have read it once and still run")
 		}
 		if !isComplete(coverage) {
-			incomplete := a.tellCoverage(coverage, since)
+			incomplete := tellCoverage(a, coverage, since)
 			return cmp.Or(err, incomplete)
 		}
 		if coverage.ReadsCompleteSince.After(since) {
-			a.note("the records begin at %s", output.When(coverage.ReadsCompleteSince))
+			a.Note("the records begin at %s", output.When(coverage.ReadsCompleteSince))
 		}
 		return err
 	})
@@ -187,10 +187,10 @@ start, and a new secret is listed until its first read.
 }
 
 // findUnused refuses to answer if reads may be missing, since its answer leads to deletions.
-func (a *app) findUnused(
-	ctx context.Context, c *client.Client, since time.Time,
+func findUnused(
+	ctx context.Context, a *app, c *client.Client, since time.Time,
 ) (_ []unusedSecret, none dsv.AuditCoverage, _ error) {
-	f, err := a.auditFilter(auditFlags{}, "")
+	f, err := auditFilter(a, auditFlags{}, "")
 	if err != nil {
 		return nil, none, err
 	}
@@ -204,26 +204,26 @@ func (a *app) findUnused(
 			"without all records of "+missing+", nobody can tell what is unused: see dsvctl audit verify")
 	}
 	found.AuditCoverage = coverageSince(found.AuditCoverage, since)
-	me, err := a.warnOfPart(ctx, c, f)
+	me, err := warnOfPart(ctx, a, c, f)
 	if err != nil {
 		return nil, none, err
 	}
-	if a.set.direct != nil { // Only the end-to-end token lists protected secrets.
-		if c, err = a.withOwnToken().client(); err != nil {
+	if a.Settings.Direct != nil { // Only the end-to-end token lists protected secrets.
+		if c, err = a.WithOwnToken().Client(); err != nil {
 			return nil, none, err
 		}
 	}
-	names, err := a.names(ctx, c, f.Namespace, true, dsv.ListOptions{})
+	names, err := Names(ctx, a, c, f.Namespace, true, dsv.ListOptions{})
 	names = slices.DeleteFunc(names, func(n dsv.Name) bool {
 		path, _ := dsv.ParsePath(n.Namespace, n.Key)
 		return !me.VerbsOn(path).Has(auth.Audit)
 	})
 	if err == nil && len(names) == 0 {
-		a.note("no live secret was found in %s", cmp.Or(f.Namespace, "/"))
+		a.Note("no live secret was found in %s", cmp.Or(f.Namespace, "/"))
 	}
 	for _, r := range found.Reads {
 		if r.Summed && !r.Last.Before(since) {
-			a.note("WARNING: a caller was over its budget, so all of %s counts as read", secretText(r.Namespace, "", true))
+			a.Note("WARNING: a caller was over its budget, so all of %s counts as read", secretText(r.Namespace, "", true))
 		}
 	}
 	return unreadSince(since, names, found.Reads), found.AuditCoverage, err

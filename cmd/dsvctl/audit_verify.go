@@ -15,7 +15,7 @@ import (
 
 func auditVerify(a *app) *cobra.Command {
 	var since bound
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "verify", Short: "Check that no node's records were changed or dropped", Args: args(0, 0),
 		Example: "  dsvctl audit verify",
 		Long: `Have each node read all its records and copies, and compare their hash chains
@@ -35,10 +35,10 @@ checked. The token needs the audit right for all namespaces.`,
 			})
 			problems += len(chain.Problems)
 		}
-		if err := a.print(result, func(w io.Writer) { chainTable(w, result.Chains) }); err != nil || problems == 0 {
+		if err := a.Print(result, func(w io.Writer) { chainTable(w, result.Chains) }); err != nil || problems == 0 {
 			return err
 		}
-		a.note("%s: see docs/runbooks/audit-chain-broken.md", output.Some(problems, "problem"))
+		a.Note("%s: see docs/runbooks/audit-chain-broken.md", output.Some(problems, "problem"))
 		return exitError(exitDegraded)
 	})
 	cmd.Flags().Var(&since, "since", "ignore problems of older records, such as those of a disk that was lost")

@@ -15,7 +15,7 @@ import (
 func backupCommand(a *app) *cobra.Command {
 	var cluster, sum, fingerprint string
 	var warned error
-	o := backup.Options{Note: a.note, Warn: func(format string, v ...any) { a.note(format, v...); warned = exitError(exitDegraded) }}
+	o := backup.Options{Note: a.Note, Warn: func(format string, v ...any) { a.Note(format, v...); warned = exitError(exitDegraded) }}
 	c := &cobra.Command{
 		Use: "backup NODE --out (DIR | s3://BUCKET/PREFIX)", Short: "Back up one node to a directory or to S3", Args: args(1, 1),
 		Long: `Copy a node's store into a new file, encrypted under the node's root key. The
@@ -42,21 +42,21 @@ Exit code 6: the file is written, but may be incomplete.`,
 			if err != nil {
 				return usage(err.Error())
 			}
-			if err := a.chooseBackupToken(); err != nil {
+			if err := chooseBackupToken(a); err != nil {
 				return err
 			}
-			return a.asAdmin(func(admin auth.Token) error {
+			return AsAdmin(a, func(admin auth.Token) error {
 				key := admin.Key()
 				defer clear(key)
 				path, err := backup.Make(cmd.Context(), info, dsv.NodeID(list[0]), admin.ID, key, o)
 				if err == nil {
-					err = a.printOr(map[string]any{"file": path, "node": list[0], "complete": warned == nil}, path+"\n")
+					err = a.PrintOr(map[string]any{"file": path, "node": list[0], "complete": warned == nil}, path+"\n")
 				}
 				return cmp.Or(err, warned)
 			})
 		},
 	}
-	a.adminFlag(c)
+	AdminFlag(a, c)
 	c.Flags().StringVar(&o.Out, "out", "", "directory for the backup, or s3://BUCKET/PREFIX")
 	c.Flags().BoolVar(&o.Together, "together", false, "allow backups of k or more nodes in one directory or bucket")
 	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only the changes since the newest full backup there, which must be kept; make a full one if that is over a week old")
@@ -70,7 +70,7 @@ Exit code 6: the file is written, but may be incomplete.`,
 			if err := backup.Get(cmd.Context(), list[0], sum, o.Out); err != nil {
 				return err
 			}
-			return a.printOr(map[string]string{"file": list[0], "dir": o.Out}, "")
+			return a.PrintOr(map[string]string{"file": list[0], "dir": o.Out}, "")
 		},
 	}
 	get.Flags().StringVar(&o.Out, "out", "", "data directory of the node")
@@ -94,7 +94,7 @@ Exit code 6: the file is written, but may be incomplete.`,
 			plain := fmt.Sprintf("%s has no damage: node %s of cluster %s, as of %s, when it %s\n%s\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), cmp.Or(b.Gap(), "had all its shards"), text)
 			complete := owned > 0 && b.Gap() == ""
 			result := map[string]any{"file": b.File, "node": b.Node, "cluster": info.Name, "time": b.Time, "sha256": b.SHA256, "complete": complete}
-			if err := a.printOr(result, plain); err != nil {
+			if err := a.PrintOr(result, plain); err != nil {
 				return err
 			}
 			if !complete {
@@ -112,16 +112,16 @@ Exit code 6: the file is written, but may be incomplete.`,
 
 // chooseBackupToken lets the ordinary token sign, if no administrator's token is given. If both are, the administrator's
 // signs, as it did before there were tokens for backups.
-func (a *app) chooseBackupToken() error {
-	hasAdmin := a.adminPath() != "" || a.getenv("DSV_ADMIN_TOKEN") != ""
+func chooseBackupToken(a *app) error {
+	hasAdmin := AdminPath(a) != "" || a.Getenv("DSV_ADMIN_TOKEN") != ""
 	switch {
-	case hasAdmin && a.flags.TokenFile != "":
-		a.note("note: --token-file is not used, because an admin token is given too, by a flag or a variable")
+	case hasAdmin && a.Flags.TokenFile != "":
+		a.Note("note: --token-file is not used, because an admin token is given too, by a flag or a variable")
 	case hasAdmin:
-	case a.set.TokenFile != "":
-		a.adminFile = a.set.TokenFile
-	case a.set.token.Len() > 0:
-		a.adoptedAdmin = a.set.token
+	case a.Settings.TokenFile != "":
+		a.AdminFile = a.Settings.TokenFile
+	case a.Settings.Token.Len() > 0:
+		a.AdoptedAdmin = a.Settings.Token
 	default:
 		return usage("this needs a token with the backup right: give --token-file, or set DSV_TOKEN_FILE")
 	}

@@ -22,7 +22,7 @@ import (
 
 // extractOptions are the flags of backup extract.
 type extractOptions struct {
-	*app
+	app         *app
 	keyFiles    []string
 	keyCommands []string
 	cluster     string
@@ -83,7 +83,7 @@ func (o *extractOptions) run(cmd *cobra.Command, list []string) error {
 	}
 	var out *outfile.Direct
 	if !o.check {
-		out, err = outfile.OpenDirect(ctx, o.out, o.stdout)
+		out, err = outfile.OpenDirect(ctx, o.out, o.app.Stdout)
 		if err != nil {
 			return err
 		}
@@ -98,7 +98,7 @@ func (o *extractOptions) run(cmd *cobra.Command, list []string) error {
 	if err != nil {
 		return err
 	}
-	o.waiting.End() // The progress takes its place.
+	o.app.Waiting.End() // The progress takes its place.
 	if o.check {
 		return o.runCheck(ctx, set, sel)
 	}
@@ -134,7 +134,7 @@ func (o *extractOptions) checkFlags(sel extract.Selection, hasVersion bool) erro
 		return usage("--version is for one secret: name it as NS:KEY")
 	case o.recursive && !sel.Recursive:
 		return usage("--recursive is for a namespace: name it as NS: with the colon")
-	case !o.check && o.flags.Output == "json":
+	case !o.check && o.app.Flags.Output == "json":
 		return usage("JSON cannot hold every value: leave out -o, or give -o yaml")
 	case o.cluster == "" && o.fingerprint == "":
 		return usage("--cluster or --fingerprint is missing: without it, nobody can tell your backups from forged ones")
@@ -146,7 +146,7 @@ func (o *extractOptions) checkFlags(sel extract.Selection, hasVersion bool) erro
 
 // backupSet reads the fingerprint and the keys. The set has the keys that were read, also after an error.
 func (o *extractOptions) backupSet(ctx context.Context, backups []string) (extract.Set, error) {
-	set := extract.Set{Backups: backups, Fingerprint: o.fingerprint, Warn: o.note, Progress: o.showProgress()}
+	set := extract.Set{Backups: backups, Fingerprint: o.fingerprint, Warn: o.app.Note, Progress: o.showProgress()}
 	if o.cluster != "" {
 		info, err := people.ReadCluster(o.cluster)
 		if err != nil {
@@ -155,14 +155,14 @@ func (o *extractOptions) backupSet(ctx context.Context, backups []string) (extra
 		set.Fingerprint = cmp.Or(o.fingerprint, info.Fingerprint, info.ID)
 	}
 	if err := extract.Harden(); err != nil {
-		o.note("warning: %v", err)
+		o.app.Note("warning: %v", err)
 	}
 	var sources []unseal.KeySource
 	for _, file := range o.keyFiles {
-		sources = append(sources, unseal.KeySource{File: file, Stderr: o.stderr})
+		sources = append(sources, unseal.KeySource{File: file, Stderr: o.app.Stderr})
 	}
 	for _, command := range o.keyCommands {
-		sources = append(sources, unseal.KeySource{Command: command, Stdin: o.stdin, Stderr: o.stderr})
+		sources = append(sources, unseal.KeySource{Command: command, Stdin: o.app.Stdin, Stderr: o.app.Stderr})
 	}
 	for _, from := range sources {
 		if from.File == "" && from.Command == "" {
@@ -184,7 +184,7 @@ func (o *extractOptions) showProgress() func(extract.Progress) {
 	var last extract.Progress
 	return func(p extract.Progress) {
 		if p.Versions != last.Versions {
-			count = output.NoteFunc(o.note).Counter("rebuilt", p.Versions)
+			count = output.NoteFunc(o.app.Note).Counter("rebuilt", p.Versions)
 			last.Rebuilt = 0
 		}
 		switch {
@@ -192,7 +192,7 @@ func (o *extractOptions) showProgress() func(extract.Progress) {
 			count(p.Rebuilt - last.Rebuilt)
 			told = time.Now()
 		case time.Since(told) >= 2*time.Second:
-			o.note("read %d MB", p.Bytes/1e6)
+			o.app.Note("read %d MB", p.Bytes/1e6)
 			told = time.Now()
 		}
 		last = p
@@ -204,7 +204,7 @@ func (o *extractOptions) runCheck(ctx context.Context, set extract.Set, sel extr
 	if err != nil {
 		return err
 	}
-	if err := o.print(r, func(w io.Writer) { writeCheck(w, r) }); err != nil {
+	if err := o.app.Print(r, func(w io.Writer) { writeCheck(w, r) }); err != nil {
 		return err
 	}
 	return checkOutcome(r)
@@ -242,7 +242,7 @@ func findingLine(f extract.Finding) string {
 func (o *extractOptions) writeValues(ctx context.Context, set extract.Set, sel extract.Selection, out *outfile.Direct) error {
 	secrets, r, err := o.rebuild(ctx, set, sel)
 	for _, f := range r.Findings {
-		o.note("%s", findingLine(f))
+		o.app.Note("%s", findingLine(f))
 	}
 	if err != nil {
 		return err
@@ -250,12 +250,12 @@ func (o *extractOptions) writeValues(ctx context.Context, set extract.Set, sel e
 	for _, s := range secrets {
 		defer s.Value.Wipe()
 		if !s.Expires.IsZero() && s.Expires.Before(time.Now()) {
-			o.note("warning: version %d of %s has expired at %s", s.Version, s.Path, output.When(s.Expires))
+			o.app.Note("warning: version %d of %s has expired at %s", s.Version, s.Path, output.When(s.Expires))
 		}
 	}
 
 	text := secrets[0].Value
-	if sel.Key.IsZero() || o.flags.Output == "yaml" {
+	if sel.Key.IsZero() || o.app.Flags.Output == "yaml" {
 		text = extract.YAML(sel.Namespace, secrets)
 		defer text.Wipe()
 	}
@@ -266,10 +266,10 @@ func (o *extractOptions) writeValues(ctx context.Context, set extract.Set, sel e
 	if !sel.Key.IsZero() {
 		what = fmt.Sprintf("version %d of %s", secrets[0].Version, sel)
 	}
-	o.note("wrote %s, as of %s", what, output.When(r.AsOf))
+	o.app.Note("wrote %s, as of %s", what, output.When(r.AsOf))
 	// A version that is asked for by its number does not claim to be the newest.
 	if r.Has(extract.Lost, extract.Changed) || r.Has(extract.Behind) && o.version == 0 {
-		o.note("WARNING: this may be incomplete or outdated: see the lines above")
+		o.app.Note("WARNING: this may be incomplete or outdated: see the lines above")
 		return exitError(exitDegraded)
 	}
 	return nil

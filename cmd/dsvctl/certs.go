@@ -18,7 +18,7 @@ func lifeFlag(fs *pflag.FlagSet, to *time.Duration) {
 // certsCommand works on the directory that init made, not on a running cluster.
 func certsCommand(a *app) *cobra.Command {
 	local := func(use, short, long string, run func(*setup.Runner) error) *cobra.Command {
-		return a.local(&cobra.Command{Use: use, Short: short, Long: long, Args: args(0, 0)},
+		return Local(a, &cobra.Command{Use: use, Short: short, Long: long, Args: args(0, 0)},
 			func(r *setup.Runner, _ []string) error { return run(r) })
 	}
 	certs := local("certs", "Show when certificates expire; renew them or change their CA",
@@ -27,7 +27,7 @@ func certsCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.print(list, func(w io.Writer) {
+			return a.Print(list, func(w io.Writer) {
 				output.Row(w, "CERTIFICATE", "STATE", "ENDS", "FILE")
 				for _, c := range list {
 					output.Row(w, c.Who, c.State, output.When(c.Ends), c.Path)
@@ -39,19 +39,19 @@ func certsCommand(a *app) *cobra.Command {
 		if err := r.AddAuthority(); err != nil {
 			return err
 		}
-		a.note("Carry ca.crt to every machine (dsvctl certs push) and client, and people/cluster.yaml to the key custodians. 20 seconds later run dsvctl certs renew.")
+		a.Note("Carry ca.crt to every machine (dsvctl certs push) and client, and people/cluster.yaml to the key custodians. 20 seconds later run dsvctl certs renew.")
 		return nil
 	})
 	add.Example = "  dsvctl certs authority add --dir prod"
 	var q question
 	remove := local("remove", "Remove the older CA, once no certificate needs it", "", func(r *setup.Runner) error {
-		if err := q.ask(r.Dir, "removing the older CA from %s cannot be undone", r.Dir); err != nil {
+		if err := q.Ask(r.Dir, "removing the older CA from %s cannot be undone", r.Dir); err != nil {
 			return err
 		}
 		return r.DropAuthority()
 	})
 	remove.Example = "  dsvctl certs authority remove --dir prod"
-	q.register(a, remove)
+	q.Register(a, remove)
 	certs.AddCommand(reportsSteps(a, certsRenew(a)), reportsSteps(a, certsPush(a)),
 		group("authority", "Change the certificate authority (CA)", reportsSteps(a, add), reportsSteps(a, remove)))
 	return certs

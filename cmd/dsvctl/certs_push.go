@@ -23,16 +23,16 @@ does. Running processes load the new files without a restart.`,
 	var life time.Duration
 	lifeFlag(c.Flags(), &life)
 	push := c.Flags().Bool("push", false, "send the certificates to the machines through SSH")
-	ssh := a.sshFlag(c)
-	return a.local(c, func(r *setup.Runner, _ []string) error {
+	ssh := SshFlag(a, c)
+	return Local(a, c, func(r *setup.Runner, _ []string) error {
 		if err := r.Renew(life); err != nil {
 			return err
 		}
 		if !*push {
-			a.note("To send them to the machines: dsvctl certs push --dir %s", setup.ShellWord(r.Dir))
+			a.Note("To send them to the machines: dsvctl certs push --dir %s", setup.ShellWord(r.Dir))
 			return nil
 		}
-		return a.pushCertificates(c.Context(), r, nil, ssh())
+		return pushCertificates(c.Context(), a, r, nil, ssh())
 	})
 }
 
@@ -48,22 +48,22 @@ restarts. It also works after the old certificates have expired.
 Exit codes: 0 every running node and keeper shows its new certificate; 6 some
 machines have failed; 7 all have.`,
 	}
-	ssh := a.sshFlag(c)
-	return a.local(c, func(r *setup.Runner, hosts []string) error {
-		return a.pushCertificates(c.Context(), r, hosts, ssh())
+	ssh := SshFlag(a, c)
+	return Local(a, c, func(r *setup.Runner, hosts []string) error {
+		return pushCertificates(c.Context(), a, r, hosts, ssh())
 	})
 }
 
-func (a *app) pushCertificates(ctx context.Context, r *setup.Runner, hosts []string, ssh machine.SSH) error {
-	machines, err := a.chooseMachines(r, hosts)
+func pushCertificates(ctx context.Context, a *app, r *setup.Runner, hosts []string, ssh machine.SSH) error {
+	machines, err := ChooseMachines(a, r, hosts)
 	if err != nil {
 		return err
 	}
-	d := delivery{ssh: ssh, archive: r.Renewal, retry: "dsvctl certs push --dir " + setup.ShellWord(r.Dir)}
-	err = a.deliver(ctx, d, machines)
+	d := delivery{SSH: ssh, Archive: r.Renewal, Retry: "dsvctl certs push --dir " + setup.ShellWord(r.Dir)}
+	err = Deliver(ctx, a, d, machines)
 	for _, m := range r.Machines() {
 		if len(hosts) == 0 && !m.RunsDSV() && r.TheftMark(m) == "" {
-			a.note("%s runs only a broker, and was left out. Give it the folder broker, or run: %s %s", m.Host, d.retry, setup.ShellWord(m.Host))
+			a.Note("%s runs only a broker, and was left out. Give it the folder broker, or run: %s %s", m.Host, d.Retry, setup.ShellWord(m.Host))
 		}
 	}
 	return err

@@ -2,17 +2,18 @@ package main
 
 import (
 	"fmt"
-	"github.com/dsvault/dsv/internal/contexts"
 	"strings"
+
+	"github.com/dsvault/dsv/internal/contexts"
 )
 
-// clusterName names the cluster that the command speaks to, for a person who is about to confirm something.
-// It fits into a sentence, as in "Delete 3 secrets of " + a.clusterName() + "?".
-func (a *app) clusterName() string {
-	if name := a.set.context.Name; name != "" {
-		return "the cluster " + name + " (" + shortAddrs(a.set.Addr) + ")"
+// ClusterName names the cluster that the command speaks to, for a person who is about to confirm something.
+// It fits into a sentence, as in "Delete 3 secrets of " + a.ClusterName() + "?".
+func (a *app) ClusterName() string {
+	if name := a.Settings.Context.Name; name != "" {
+		return "the cluster " + name + " (" + shortAddrs(a.Settings.Addr) + ")"
 	}
-	return "the cluster at " + shortAddrs(a.set.Addr)
+	return "the cluster at " + shortAddrs(a.Settings.Addr)
 }
 
 // shortAddrs names the first address, and counts the others.

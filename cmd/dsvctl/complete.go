@@ -46,7 +46,7 @@ func addCompletions(a *app, cmd *cobra.Command) {
 
 func completeNames(a *app, names nameSource) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, start string) ([]string, cobra.ShellCompDirective) {
-		return a.complete(cmd, func(ctx context.Context, c *client.Client) []string { return offered(names(ctx, c), start) })
+		return complete(a, cmd, func(ctx context.Context, c *client.Client) []string { return offered(names(ctx, c), start) })
 	}
 }
 
@@ -101,13 +101,13 @@ func tokenNames(ctx context.Context, c *client.Client) []string {
 }
 
 // complete asks the cluster for words to complete, within a second and silently.
-func (a *app) complete(cmd *cobra.Command, ask func(context.Context, *client.Client) []string) ([]string, cobra.ShellCompDirective) {
+func complete(a *app, cmd *cobra.Command, ask func(context.Context, *client.Client) []string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 	defer cancel()
-	a.stderr = io.Discard
-	if a.load(cmd) == nil {
-		a.set.pinnedBy = "" // Nobody would see the note about a new fingerprint.
-		if c, err := a.client(); err == nil {
+	a.Stderr = io.Discard
+	if a.Load(cmd) == nil {
+		a.Settings.PinnedBy = "" // Nobody would see the note about a new fingerprint.
+		if c, err := a.Client(); err == nil {
 			return ask(ctx, c), cobra.ShellCompDirectiveNoFileComp
 		}
 	}
@@ -117,7 +117,7 @@ func (a *app) complete(cmd *cobra.Command, ask func(context.Context, *client.Cli
 // completeNamespaces completes a namespace.
 func completeNamespaces(a *app) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, start string) ([]string, cobra.ShellCompDirective) {
-		return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
+		return complete(a, cmd, func(ctx context.Context, c *client.Client) []string {
 			parent := start[:max(strings.LastIndexByte(start, '/'), 0)]
 			all, _ := migrate.Namespaces(ctx, c, dsv.ListOptions{Prefix: parent, Consistency: dsv.Local})
 			return slices.DeleteFunc(all, func(ns string) bool { return !strings.HasPrefix(ns, start) })
@@ -135,10 +135,10 @@ func completeKeys(a *app) cobra.CompletionFunc {
 			spaces, how := completeNamespaces(a)(cmd, list, start)
 			return spaces, how | cobra.ShellCompDirectiveNoSpace
 		}
-		return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
+		return complete(a, cmd, func(ctx context.Context, c *client.Client) []string {
 			colon := strings.IndexByte(start, ':') + 1
 			o := dsv.ListOptions{Prefix: start[colon:], Deleted: cmd.Name() == "undelete", Consistency: dsv.Local}
-			names, _ := a.names(ctx, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), bareNamespace(a.set.Namespace)), false, o)
+			names, _ := Names(ctx, a, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), bareNamespace(a.Settings.Namespace)), false, o)
 			return lists.Map(names, func(n dsv.Name) string { return start[:colon] + n.Key })
 		})
 	}

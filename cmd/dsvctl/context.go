@@ -55,24 +55,24 @@ second, ordinary one from --gateway-token-file.`,
 			if err := contexts.CheckName(name); err != nil {
 				return err
 			}
-			return a.changeContexts(cmd, func(s *contexts.Set) error {
+			return changeContexts(a, cmd, func(s *contexts.Set) error {
 				old, exists := s.Contexts[name]
 				if exists && !d.update {
 					return dsv.E(dsv.KindConflict, dsv.CodeExists, "the context "+name+" exists already: to change it, give --update")
 				}
-				c, err := a.contextOfFlags(old, d.mode)
+				c, err := contextOfFlags(a, old, d.mode)
 				if err == nil {
-					contexts.For(a.getenv).Put(s, name, c)
+					contexts.For(a.Getenv).Put(s, name, c)
 				}
 				return err
 			})
 		},
 	}
-	d.question.register(a, cmd)
+	d.question.Register(a, cmd)
 	cmd.Flags().BoolVar(&d.update, "update", false, "change the given settings of a context that exists")
 	cmd.Flags().StringVar(&d.mode.fingerprint, "fingerprint", "", "the cluster's fingerprint, which turns end-to-end mode on (DSV_FINGERPRINT)")
 	cmd.Flags().StringVar(&d.mode.gatewayTokenFile, "gateway-token-file", "", "in end-to-end mode, file with a second, ordinary token (DSV_GATEWAY_TOKEN_FILE)")
-	a.adminFlag(cmd)
+	AdminFlag(a, cmd)
 	return cmd
 }
 
@@ -83,24 +83,24 @@ type modeFlags struct {
 }
 
 // contextOfFlags returns c with the settings that the flags give.
-func (a *app) contextOfFlags(c contexts.Context, mode modeFlags) (contexts.Context, error) {
-	if len(a.flags.Addr) > 0 {
-		if c.TokenFile != "" && a.flags.TokenFile == "" && !c.Addr.Covers(a.flags.Addr) {
+func contextOfFlags(a *app, c contexts.Context, mode modeFlags) (contexts.Context, error) {
+	if len(a.Flags.Addr) > 0 {
+		if c.TokenFile != "" && a.Flags.TokenFile == "" && !c.Addr.Covers(a.Flags.Addr) {
 			return c, usage("the context's token would go to a new address: if that is meant, give --token-file " + c.TokenFile + " too")
 		}
-		if c.GatewayTokenFile != "" && mode.gatewayTokenFile == "" && !c.Addr.Covers(a.flags.Addr) {
+		if c.GatewayTokenFile != "" && mode.gatewayTokenFile == "" && !c.Addr.Covers(a.Flags.Addr) {
 			return c, usage("the context's second token would go to a new address: if that is meant, give --gateway-token-file " + c.GatewayTokenFile + " too")
 		}
-		c.Addr = a.flags.Addr
+		c.Addr = a.Flags.Addr
 		c.DevDir = ""
 	}
 	if len(c.Addr) == 0 {
 		return c, usage("--addr is missing: name the nodes, like https://n1:8400,https://n2:8400")
 	}
-	c.CA = cmp.Or(a.flags.CA, c.CA)
-	c.TokenFile = cmp.Or(a.flags.TokenFile, c.TokenFile)
-	c.AdminTokenFile = cmp.Or(a.adminFile, c.AdminTokenFile)
-	c.Namespace = cmp.Or(a.flags.Namespace, c.Namespace)
+	c.CA = cmp.Or(a.Flags.CA, c.CA)
+	c.TokenFile = cmp.Or(a.Flags.TokenFile, c.TokenFile)
+	c.AdminTokenFile = cmp.Or(a.AdminFile, c.AdminTokenFile)
+	c.Namespace = cmp.Or(a.Flags.Namespace, c.Namespace)
 	c.Fingerprint = cmp.Or(mode.fingerprint, c.Fingerprint)
 	c.GatewayTokenFile = cmp.Or(mode.gatewayTokenFile, c.GatewayTokenFile)
 	if c.GatewayTokenFile != "" && c.Fingerprint == "" {
@@ -143,7 +143,7 @@ func contextUse(a *app) *cobra.Command {
 			if none == (len(list) > 0) {
 				return usage("give either the name of a context or --none")
 			}
-			return a.changeContexts(cmd, func(s *contexts.Set) (err error) {
+			return changeContexts(a, cmd, func(s *contexts.Set) (err error) {
 				s.Use(cmp.Or(list...))
 				if !none {
 					_, err = s.Get(s.Current)
@@ -162,7 +162,7 @@ func contextDelete(a *app) *cobra.Command {
 		Long:    "Forget a context. Its files stay, and so does a saved login: dsvctl logout ends that.",
 		Example: "  dsvctl context delete staging",
 		RunE: func(cmd *cobra.Command, list []string) error {
-			return a.changeContexts(cmd, func(s *contexts.Set) error {
+			return changeContexts(a, cmd, func(s *contexts.Set) error {
 				if _, found := s.Contexts[list[0]]; !found {
 					return usage("there is no context " + list[0] + ": see dsvctl context list")
 				}
@@ -180,27 +180,27 @@ func contextList(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the contexts", Args: args(0, 0),
 		Example: "  dsvctl context list",
-		RunE:    func(*cobra.Command, []string) error { return a.printContexts() },
+		RunE:    func(*cobra.Command, []string) error { return printContexts(a) },
 	}
 }
 
 // changeContexts changes the file of contexts, and prints the result.
-func (a *app) changeContexts(cmd *cobra.Command, change func(*contexts.Set) error) error {
-	if err := contexts.For(a.getenv).Update(cmd.Context(), change); err != nil {
+func changeContexts(a *app, cmd *cobra.Command, change func(*contexts.Set) error) error {
+	if err := contexts.For(a.Getenv).Update(cmd.Context(), change); err != nil {
 		return err
 	}
-	return a.printContexts()
+	return printContexts(a)
 }
 
-func (a *app) printContexts() error {
-	s, err := contexts.For(a.getenv).Load()
+func printContexts(a *app) error {
+	s, err := contexts.For(a.Getenv).Load()
 	if err != nil {
 		return err
 	}
-	if source := a.overrulerOf(s.Current); source != "" && s.Current != "" {
-		a.note("note: here, %s overrides the current context", source)
+	if source := overrulerOf(a, s.Current); source != "" && s.Current != "" {
+		a.Note("note: here, %s overrides the current context", source)
 	}
-	return a.print(s, func(w io.Writer) {
+	return a.Print(s, func(w io.Writer) {
 		output.Row(w, "NAME", "CURRENT", "NAMESPACE", "ADDRESS")
 		for _, name := range s.Names() {
 			c := s.Contexts[name]
@@ -214,22 +214,22 @@ func (a *app) printContexts() error {
 }
 
 // overrulerOf names what keeps commands in this shell and directory from using the current context, or returns "".
-func (a *app) overrulerOf(current string) string {
+func overrulerOf(a *app, current string) string {
 	switch {
-	case a.getenv("DSV_ADDR") != "":
+	case a.Getenv("DSV_ADDR") != "":
 		return "DSV_ADDR"
-	case cmp.Or(a.getenv("DSV_CONTEXT"), a.set.project.Context, current) == current:
+	case cmp.Or(a.Getenv("DSV_CONTEXT"), a.Settings.Project.Context, current) == current:
 		return ""
-	case a.getenv("DSV_CONTEXT") != "":
+	case a.Getenv("DSV_CONTEXT") != "":
 		return "DSV_CONTEXT"
 	}
-	return a.set.project.Path
+	return a.Settings.Project.Path
 }
 
 // completeContexts completes the name of a context.
 func completeContexts(a *app) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		s, _ := contexts.For(a.getenv).Load() // A faulty file offers no names.
+		s, _ := contexts.For(a.Getenv).Load() // A faulty file offers no names.
 		return s.Names(), cobra.ShellCompDirectiveNoFileComp
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // contextExporter is one run of dsvctl context export.
 type contextExporter struct {
-	*app
+	app      *app
 	provider oidc.Config // of the flags
 }
 
@@ -42,7 +42,7 @@ func (x *contextExporter) run(list []string) error {
 	if err := x.choose(list); err != nil {
 		return err
 	}
-	c := x.set.context
+	c := x.app.Settings.Context
 	ca, err := contexts.ReadCertificates(c.CA)
 	if err != nil {
 		return err
@@ -54,31 +54,31 @@ func (x *contextExporter) run(list []string) error {
 	if err := e.Check(); err != nil {
 		return err
 	}
-	x.note("%s", describeExport(e))
-	if x.set.Output == "json" {
-		return x.print(e, nil)
+	x.app.Note("%s", describeExport(e))
+	if x.app.Settings.Output == "json" {
+		return x.app.Print(e, nil)
 	}
 	text, err := e.Text()
 	if err != nil {
 		return err
 	}
-	return x.data(text)
+	return x.app.Write(text)
 }
 
 // choose makes the context of the argument the one in use.
 func (x *contextExporter) choose(list []string) (err error) {
 	switch {
-	case len(x.flags.Addr) > 0 || x.flags.CA != "":
+	case len(x.app.Flags.Addr) > 0 || x.app.Flags.CA != "":
 		return usage("an export has the saved settings of a context: save --addr and --ca with dsvctl context add first")
 	case len(list) == 0:
-		err = x.set.announce()
+		err = x.app.Settings.Announce()
 	default:
 		if err := contexts.CheckName(list[0]); err != nil {
 			return err
 		}
-		x.set.context, err = contexts.For(x.getenv).Choose(contexts.Request{Flag: list[0]})
+		x.app.Settings.Context, err = contexts.For(x.app.Getenv).Choose(contexts.Request{Flag: list[0]})
 	}
-	if err == nil && x.set.context.Name == "" {
+	if err == nil && x.app.Settings.Context.Name == "" {
 		return usage("no context is in use: name one of dsvctl context list, or save the cluster with dsvctl context add")
 	}
 	return err
@@ -86,7 +86,7 @@ func (x *contextExporter) choose(list []string) (err error) {
 
 // login returns the provider that dsvctl login would ask, or nil. The binding stays out, since it picks one person's roles.
 func (x *contextExporter) login() (*contexts.Login, error) {
-	x.set.fingerprint = x.set.context.Fingerprint // The context may be another than the one in use.
+	x.app.Settings.Fingerprint = x.app.Settings.Context.Fingerprint // The context may be another than the one in use.
 	p := chooseProvider(x.app, x.provider)
 	switch {
 	case p.URL == "" && (x.provider.ClientID != "" || x.provider.CAFile != ""):
@@ -94,10 +94,10 @@ func (x *contextExporter) login() (*contexts.Login, error) {
 	case p.URL == "":
 		return nil, nil
 	case p.ClientSecret != "":
-		x.note("note: the client secret is left out. Colleagues need url and client_secret under login.provider of their config.yaml")
+		x.app.Note("note: the client secret is left out. Colleagues need url and client_secret under login.provider of their config.yaml")
 	}
 	ca, err := contexts.ReadCertificates(p.CAFile)
-	return &contexts.Login{Provider: p.URL, ClientID: cmp.Or(p.ClientID, x.set.defaultClientID()), Scopes: p.Scopes, CA: ca}, err
+	return &contexts.Login{Provider: p.URL, ClientID: cmp.Or(p.ClientID, x.app.Settings.DefaultClientID()), Scopes: p.Scopes, CA: ca}, err
 }
 
 // describeExport returns all that a context of this file trusts. Sender and receiver see the same text, and can compare it.

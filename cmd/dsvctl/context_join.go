@@ -19,7 +19,7 @@ import (
 
 // contextAdder is one run of dsvctl context add. This file has its form that reads the result of dsvctl context export.
 type contextAdder struct {
-	*app
+	app      *app
 	mode     modeFlags
 	update   bool
 	question question
@@ -30,8 +30,8 @@ func (d *contextAdder) namesFile(list []string) bool {
 	if len(list) == 2 {
 		return true
 	}
-	known, _ := contexts.For(d.getenv).Load() // Both forms report a faulty file.
-	if _, exists := known.Contexts[list[0]]; exists || len(d.flags.Addr) > 0 {
+	known, _ := contexts.For(d.app.Getenv).Load() // Both forms report a faulty file.
+	if _, exists := known.Contexts[list[0]]; exists || len(d.app.Flags.Addr) > 0 {
 		return false
 	}
 	if info, err := os.Stat(list[0]); err == nil {
@@ -46,11 +46,11 @@ func (d *contextAdder) join(ctx context.Context, list []string) error {
 	if err != nil {
 		return err
 	}
-	c, err := d.contextOfFlags(contexts.Context{Addr: e.Addr, Fingerprint: e.Fingerprint}, d.mode)
+	c, err := contextOfFlags(d.app, contexts.Context{Addr: e.Addr, Fingerprint: e.Fingerprint}, d.mode)
 	if err != nil {
 		return err
 	}
-	file := contexts.For(d.getenv)
+	file := contexts.For(d.app.Getenv)
 	before, err := file.Load()
 	if err != nil {
 		return err
@@ -81,20 +81,20 @@ func (d *contextAdder) join(ctx context.Context, list []string) error {
 	}
 	switch {
 	case e.Login != nil:
-		d.note("To log in, run: dsvctl login --context %s%s", e.Name, d.rememberProvider(ctx, &before, e, provider))
+		d.app.Note("To log in, run: dsvctl login --context %s%s", e.Name, d.rememberProvider(ctx, &before, e, provider))
 	case c.TokenFile == "":
-		d.note("Once you have a token, run: dsvctl context add %s --update --token-file FILE", e.Name)
+		d.app.Note("Once you have a token, run: dsvctl context add %s --update --token-file FILE", e.Name)
 	}
-	return d.printContexts()
+	return printContexts(d.app)
 }
 
 func (d *contextAdder) readExport(ctx context.Context, list []string) (e contexts.Export, _ error) {
-	if d.update || len(d.flags.Addr) > 0 || d.flags.CA != "" || d.mode.fingerprint != "" {
+	if d.update || len(d.app.Flags.Addr) > 0 || d.app.Flags.CA != "" || d.mode.fingerprint != "" {
 		return e, usage("a file is never merged with other settings of a cluster: leave out --update, --addr, --ca and --fingerprint")
 	}
 	name := list[len(list)-1]
-	in := inputOptions{allowEmpty: true} // What it lacks is the better error.
-	text, err := in.input(ctx, d.app, name, "a file of dsvctl context export", contexts.MaxExport)
+	in := inputOptions{AllowEmpty: true} // What it lacks is the better error.
+	text, err := in.Input(ctx, d.app, name, "a file of dsvctl context export", contexts.MaxExport)
 	if err != nil {
 		return e, err
 	}
@@ -113,7 +113,7 @@ func (d *contextAdder) checkSeparate(s *contexts.Set, e contexts.Export) error {
 		return dsv.E(dsv.KindConflict, dsv.CodeExists, "the context "+e.Name+" exists already, and a file never changes one. "+
 			"Choose another name with dsvctl context add NAME FILE, or first run dsvctl context delete "+e.Name)
 	}
-	saved, loggedIn := savedlogin.For(e.Addr, d.getenv, func(string, ...any) {}).InMode(e.Fingerprint).Load()
+	saved, loggedIn := savedlogin.For(e.Addr, d.app.Getenv, func(string, ...any) {}).InMode(e.Fingerprint).Load()
 	if loggedIn && !contexts.Addrs(saved.Addr).Covers(e.Addr) {
 		logout := "dsvctl logout --addr " + saved.Addr[0]
 		if e.Fingerprint != "" {
@@ -125,12 +125,12 @@ func (d *contextAdder) checkSeparate(s *contexts.Set, e contexts.Export) error {
 }
 
 func (d *contextAdder) confirmTrust(ctx context.Context, e contexts.Export) error {
-	d.waiting.End()
-	d.note("%s", describeExport(e))
-	if !d.question.isDue() {
+	d.app.Waiting.End()
+	d.app.Note("%s", describeExport(e))
+	if !d.question.IsDue() {
 		return nil
 	}
-	return d.accept(ctx, "This cluster will get your login or token, and the secrets that you store.")
+	return Accept(ctx, d.app, "This cluster will get your login or token, and the secrets that you store.")
 }
 
 // rememberProvider saves the provider for dsvctl login. Logins belong to addresses, so it saves none for a cluster that
@@ -138,8 +138,8 @@ func (d *contextAdder) confirmTrust(ctx context.Context, e contexts.Export) erro
 func (d *contextAdder) rememberProvider(ctx context.Context, before *contexts.Set, e contexts.Export, p oidc.Config) string {
 	addr := e.Addr
 	sharesAddress := func(name string) bool { return before.Contexts[name].Addr.Overlaps(addr) }
-	isKnown := d.set.Addr.Overlaps(addr) || slices.ContainsFunc(before.Names(), sharesAddress)
-	if !isKnown && savedlogin.For(addr, d.getenv, d.note).InMode(e.Fingerprint).SetFirstProvider(ctx, p) {
+	isKnown := d.app.Settings.Addr.Overlaps(addr) || slices.ContainsFunc(before.Names(), sharesAddress)
+	if !isKnown && savedlogin.For(addr, d.app.Getenv, d.app.Note).InMode(e.Fingerprint).SetFirstProvider(ctx, p) {
 		return ""
 	}
 	flags := " --provider " + setup.ShellWord(p.URL) + " --client-id " + setup.ShellWord(p.ClientID)

@@ -32,7 +32,7 @@ func (o *storeOptions) register(cmd *cobra.Command) {
 func (o *storeOptions) storeAll(
 	ctx context.Context, a *app, c *client.Client, from, ns string, all transfer.Secrets, attrs map[string]transfer.Attributes,
 ) error {
-	target := transfer.Target{Client: c, Namespace: ns, Update: o.update, Note: a.note}
+	target := transfer.Target{Client: c, Namespace: ns, Update: o.update, Note: a.Note}
 	return o.storeAsking(ctx, a, target, from, all, attrs, nil)
 }
 
@@ -45,7 +45,7 @@ func (o *storeOptions) carryOut(ctx context.Context, a *app, c *client.Client, p
 		tellOverrides(ctx, a, c, plan.Rows...)
 	}
 	rows := slices.Concat(plan.Rows, kept)
-	return a.print(map[string]any{"secrets": rows}, func(w io.Writer) {
+	return a.Print(map[string]any{"secrets": rows}, func(w io.Writer) {
 		if !o.dry { // The notes have told the result.
 			return
 		}
@@ -64,7 +64,7 @@ type copyOptions struct {
 
 func secretCopy(a *app) *cobra.Command {
 	var o copyOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "copy FROM TO", Short: "Copy a secret, or all of a namespace", Args: args(2, 2), ValidArgsFunction: completeKeys(a),
 		Long: `Copy the current value of a secret ([NS:]KEY), or of every secret of a namespace
 (NS: with the colon). The history is not copied: dsvctl secret move takes it
@@ -92,14 +92,14 @@ values, and asks first when you copy a whole namespace at a terminal.`,
 		case whole:
 			return o.copyNamespace(cmd.Context(), a, c, from, to)
 		}
-		source, err := a.path(from)
+		source, err := a.Path(from)
 		if err = cmp.Or(err, refuseFlags(cmd, "is for a whole namespace, which ends with a colon", "only", "except")); err != nil {
 			return err
 		}
 		if sameKeys {
 			to += ":" + source.Key.String()
 		}
-		target, err := a.path(to)
+		target, err := a.Path(to)
 		if err != nil {
 			return err
 		}
@@ -107,19 +107,19 @@ values, and asks first when you copy a whole namespace at a terminal.`,
 	})
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
 	cmd.Flags().BoolVar(&o.missing, "missing", false, "only keys that the target lacks; those that were deleted there stay deleted")
-	o.question.register(a, cmd)
+	o.question.Register(a, cmd)
 	selectionFlags(cmd, &o.chosen)
-	o.atFlag(cmd, "the values of that time")
+	o.AtFlag(cmd, "the values of that time")
 	o.storeOptions.register(cmd)
 	return cmd
 }
 
 func (o *copyOptions) copySecret(ctx context.Context, a *app, c *client.Client, from, to dsv.Path) error {
-	found, err := o.get(ctx, a, c, from, 0)
+	found, err := o.Get(ctx, a, c, from, 0)
 	if err != nil {
 		return err
 	}
-	target := transfer.Target{Client: c, Namespace: to.NS.String(), CopiedFrom: from.NS.String(), Update: o.update, Note: a.note}
+	target := transfer.Target{Client: c, Namespace: to.NS.String(), CopiedFrom: from.NS.String(), Update: o.update, Note: a.Note}
 	key := to.Key.String()
 	_, kept, err := o.leaveExisting(ctx, target, []string{key})
 	if err != nil {
@@ -127,7 +127,7 @@ func (o *copyOptions) copySecret(ctx context.Context, a *app, c *client.Client, 
 	}
 	all := transfer.Secrets{}
 	if len(kept) == 0 {
-		a.note("copying %s to %s", from, to)
+		a.Note("copying %s to %s", from, to)
 		all[key] = found.Value
 	}
 	plan, err := target.Check(ctx, from.String(), all, map[string]transfer.Attributes{key: transfer.AttributesOf(found)})
@@ -138,21 +138,21 @@ func (o *copyOptions) copySecret(ctx context.Context, a *app, c *client.Client, 
 }
 
 func (o *copyOptions) copyNamespace(ctx context.Context, a *app, c *client.Client, from, to string) error {
-	names, err := o.selectNames(ctx, a, c, from, o.below, o.chosen)
+	names, err := o.SelectNames(ctx, a, c, from, o.below, o.chosen)
 	if err != nil {
 		return err
 	}
-	target := transfer.Target{Client: c, Namespace: to, CopiedFrom: from, Update: o.update, Selects: true, Note: a.note}
+	target := transfer.Target{Client: c, Namespace: to, CopiedFrom: from, Update: o.update, Selects: true, Note: a.Note}
 	names, kept, err := o.leaveExisting(ctx, target, names)
 	if err != nil {
 		return err
 	}
-	all, attrs, err := o.readNames(ctx, a, c, from, names)
+	all, attrs, err := o.ReadNames(ctx, a, c, from, names)
 	if err != nil {
 		return err
 	}
 	if len(all)+len(kept) == 0 {
-		return o.nothingIn(from)
+		return o.NothingIn(from)
 	}
 	return o.storeAsking(ctx, a, target, from, all, attrs, kept)
 }
@@ -167,11 +167,11 @@ func (o *storeOptions) storeAsking(
 		return err
 	}
 	replaced := replacedBy(plan)
-	if len(replaced) == 0 || !o.question.isDue() {
+	if len(replaced) == 0 || !o.question.IsDue() {
 		return o.carryOut(ctx, a, target.Client, plan, kept)
 	}
-	a.note("%s", strings.Join(replaced, "\n"))
-	if err := o.question.ask(to, "this replaces %s in %s", output.Some(len(replaced), "value"), a.clusterName()); err != nil {
+	a.Note("%s", strings.Join(replaced, "\n"))
+	if err := o.question.Ask(to, "this replaces %s in %s", output.Some(len(replaced), "value"), a.ClusterName()); err != nil {
 		return err
 	}
 	target.Note = func(string, ...any) {} // The first check has given the warnings.

@@ -33,7 +33,7 @@ Exit codes: 0 no check has failed, though some may warn; 6 one has failed.`,
 	file := c.Flags().String("config", "", "dsv.yaml of a node that systemd does not run, as in a pod")
 	root := c.Flags().String("root", "/", "check what dsvctl install --root has put below this directory")
 	verbose := c.Flags().BoolP("verbose", "v", false, "also show the checks that pass")
-	ssh := a.sshFlag(c)
+	ssh := SshFlag(a, c)
 	c.MarkFlagsMutuallyExclusive("dir", "config", "root")
 	c.RunE = func(cmd *cobra.Command, hosts []string) error {
 		ctx := cmd.Context()
@@ -41,13 +41,13 @@ Exit codes: 0 no check has failed, though some may warn; 6 one has failed.`,
 		var err error
 		switch {
 		case *dir != "":
-			reports, err = a.examineCluster(ctx, *dir, hosts, ssh())
+			reports, err = examineCluster(ctx, a, *dir, hosts, ssh())
 		case len(hosts) > 0 || cmd.Flags().Changed("ssh"):
 			err = usage("--dir is missing: other machines are checked from the directory of the cluster")
 		case *file != "":
 			reports = []doctor.Report{doctor.Node(ctx, *file, os.LookupEnv)}
 		default:
-			reports, err = a.examineMachine(ctx, *root)
+			reports, err = examineMachine(ctx, a, *root)
 		}
 		if err != nil {
 			return err
@@ -55,17 +55,17 @@ Exit codes: 0 no check has failed, though some may warn; 6 one has failed.`,
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		return a.printReports(reports, *verbose)
+		return printReports(a, reports, *verbose)
 	}
 	return c
 }
 
-func (a *app) examineCluster(ctx context.Context, dir string, hosts []string, ssh machine.SSH) ([]doctor.Report, error) {
+func examineCluster(ctx context.Context, a *app, dir string, hosts []string, ssh machine.SSH) ([]doctor.Report, error) {
 	r, err := setup.View(dir)
 	if err != nil {
 		return nil, err
 	}
-	machines, err := a.chooseMachines(r, hosts)
+	machines, err := ChooseMachines(a, r, hosts)
 	if err != nil {
 		return nil, err
 	}
@@ -75,8 +75,8 @@ func (a *app) examineCluster(ctx context.Context, dir string, hosts []string, ss
 	return reports, nil
 }
 
-func (a *app) examineMachine(ctx context.Context, root string) ([]doctor.Report, error) {
-	m, err := a.thisMachine(root)
+func examineMachine(ctx context.Context, a *app, root string) ([]doctor.Report, error) {
+	m, err := ThisMachine(a, root)
 	if err != nil {
 		return nil, err
 	}
@@ -108,10 +108,10 @@ func diagnoses(reports []doctor.Report, state doctor.State) []diagnosis {
 	return all
 }
 
-func (a *app) printReports(reports []doctor.Report, verbose bool) error {
+func printReports(a *app, reports []doctor.Report, verbose bool) error {
 	failures := diagnoses(reports, doctor.Failed)
 	warnings := diagnoses(reports, doctor.Warning)
-	err := a.print(reports, func(w io.Writer) {
+	err := a.Print(reports, func(w io.Writer) {
 		for _, d := range slices.Concat(failures, warnings) {
 			output.Row(w, fmt.Sprintf("%s %s: %s", strings.ToUpper(string(d.State)), d.Check, d.Detail))
 			if len(reports) > 1 {

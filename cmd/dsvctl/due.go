@@ -58,7 +58,7 @@ func (d *dueDate) write(
 	if lifetime.RefusesDue(err) && !d.given {
 		o.Due = time.Time{}
 		if w, err = write(c, ctx, p, value, &o); err == nil {
-			a.note(lifetime.NoDueDates)
+			a.Note(lifetime.NoDueDates)
 		}
 	}
 	if err != nil {
@@ -71,7 +71,7 @@ func (d *dueDate) write(
 	if d.given {
 		told.Replaced.Due = dsv.Time{}
 	}
-	lifetime.TellDropped(a.note, p.String(), told)
+	lifetime.TellDropped(a.Note, p.String(), told)
 	return w, nil
 }
 
@@ -93,7 +93,7 @@ func setDue(ctx context.Context, c *client.Client, p dsv.Path, due dsv.Time, rea
 
 func secretDue(a *app) *cobra.Command {
 	var ifVersion func() *uint64
-	cmd := a.onSecret(&cobra.Command{
+	cmd := OnSecret(a, &cobra.Command{
 		Use: "due [NS:]KEY WHEN|none|certificate", Short: "Set or remove the date by which a secret needs a new value", Args: args(2, 2),
 		Long: `Set the due date of a secret's value, as a date or a time from now. none removes
 it. certificate reads the value, and uses the earliest expiry of the
@@ -127,7 +127,7 @@ alert remind you of it.`,
 		if err != nil {
 			return err
 		}
-		return a.print(w, func(out io.Writer) {
+		return a.Print(w, func(out io.Writer) {
 			if w.Due.IsZero() {
 				output.Row(out, p.String()+" has no due date")
 			} else {

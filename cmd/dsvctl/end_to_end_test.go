@@ -133,7 +133,7 @@ func createScriptTokens(env *testscript.Env) error {
 }
 
 func TestCommandsOfEachModeExist(t *testing.T) {
-	root := newRoot(&app{stdout: io.Discard, stderr: io.Discard})
+	root := newRoot(&app{Stdout: io.Discard, Stderr: io.Discard})
 	for _, name := range gatewayCommands {
 		if cmd, _, err := root.Find(strings.Fields(name)); err != nil || cmd.CommandPath() != "dsvctl "+name {
 			t.Errorf("there is no dsvctl %s: %v", name, err)

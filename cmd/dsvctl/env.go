@@ -40,41 +40,41 @@ the last namespace that has it.`
 
 const storingLayersHelp = layersHelp + " Writes always go to the last namespace."
 
-// lookupFor is lookup for the template in a file, which gets no namespace from another project than its own.
-func (o *readOptions) lookupFor(a *app, template string) resolve.Options {
+// LookupFor is lookup for the template in a file, which gets no namespace from another project than its own.
+func (o *readOptions) LookupFor(a *app, template string) resolve.Options {
 	options := o.lookup(a)
 	options.Namespace = func() (dsv.Namespace, error) {
-		if err := a.set.checkTemplate(template); err != nil {
+		if err := a.Settings.CheckTemplate(template); err != nil {
 			return dsv.Namespace{}, err
 		}
-		return a.namespace()
+		return a.Namespace()
 	}
 	return options
 }
 
-// readEnv reads FILE or - and refuses it with all its faults.
-func (o *envOptions) readEnv(ctx context.Context, a *app, name string) (*resolve.File, error) {
-	text, err := o.inputText(ctx, a, name, "a .env file", resolve.MaxFile)
+// ReadEnv reads FILE or - and refuses it with all its faults.
+func (o *envOptions) ReadEnv(ctx context.Context, a *app, name string) (*resolve.File, error) {
+	text, err := o.InputText(ctx, a, name, "a .env file", resolve.MaxFile)
 	if err != nil {
 		return nil, err
 	}
-	return waiting.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.lookupFor(a, name)) })
+	return waiting.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.LookupFor(a, name)) })
 }
 
-// readEnvToStore is readEnv for a command that stores the file's plain values.
-func (o *envOptions) readEnvToStore(ctx context.Context, a *app, name string) (*resolve.File, error) {
-	text, err := o.inputText(ctx, a, name, "a .env file", resolve.MaxFile)
+// ReadEnvToStore is ReadEnv for a command that stores the file's plain values.
+func (o *envOptions) ReadEnvToStore(ctx context.Context, a *app, name string) (*resolve.File, error) {
+	text, err := o.InputText(ctx, a, name, "a .env file", resolve.MaxFile)
 	if err != nil {
 		return nil, err
 	}
 	return waiting.Await(ctx, func() (*resolve.File, error) {
-		if err := o.guard(a).CheckFile(output.InputName(name), text.Reveal()); err != nil {
+		if err := o.Guard(a).CheckFile(output.InputName(name), text.Reveal()); err != nil {
 			return nil, err
 		}
 		if _, faults := dotenv.Parse(text.Reveal()); len(faults) > 0 {
 			return nil, secretfile.ExplainUnreadable(output.InputName(name), text.Reveal(), dotenv.Refusal(name, faults))
 		}
-		return resolve.Parse(name, text.Reveal(), o.lookupFor(a, name))
+		return resolve.Parse(name, text.Reveal(), o.LookupFor(a, name))
 	})
 }
 
@@ -90,11 +90,11 @@ type storing struct {
 }
 
 func (s *storing) register(a *app, cmd *cobra.Command) {
-	s.allowEmptyFlag(cmd)
-	s.allowEncryptedFlag(cmd)
-	s.exactFlag(cmd)
+	s.AllowEmptyFlag(cmd)
+	s.AllowEncryptedFlag(cmd)
+	s.ExactFlag(cmd)
 	updateFlag(cmd, &s.update)
-	s.question.register(a, cmd)
+	s.question.Register(a, cmd)
 	cmd.Flags().StringArrayVar(&s.values, "value", nil, "plaintext of enc(NAME): NAME=@FILE, or NAME=- for standard input; repeat for more")
 	cmd.Flags().BoolVar(&s.literal, "literal", false, "store ambiguous values as they are written, without expanding $VARIABLES or cutting at #, and name each")
 	cmd.Flags().BoolVar(&s.fromEnv, "values-from-env", false, "take missing values of enc() from the environment")
@@ -108,16 +108,16 @@ func (s *storing) register(a *app, cmd *cobra.Command) {
 func (s *storing) planner(a *app) *envplan.Planner {
 	missing := func(ctx context.Context, key string) (dsv.Secret, bool, error) {
 		switch {
-		case s.fromEnv && a.getenv(key) != "":
-			return dsv.SecretOf([]byte(a.getenv(key))), true, nil
-		case terminal.Is(a.stdin):
-			value, err := s.prompt(ctx, a, key, "--value "+key+"=@FILE")
+		case s.fromEnv && a.Getenv(key) != "":
+			return dsv.SecretOf([]byte(a.Getenv(key))), true, nil
+		case terminal.Is(a.Stdin):
+			value, err := s.Prompt(ctx, a, key, "--value "+key+"=@FILE")
 			return value, true, err
 		}
 		return dsv.Secret{}, false, nil
 	}
 	return &envplan.Planner{
-		Literal: s.literal, AllowEmpty: s.allowEmpty, Guard: s.guard(a), Note: a.note, Deliberate: s.deliberate, Missing: missing,
+		Literal: s.literal, AllowEmpty: s.AllowEmpty, Guard: s.Guard(a), Note: a.Note, Deliberate: s.deliberate, Missing: missing,
 	}
 }
 
@@ -131,38 +131,38 @@ func (s *storing) approve(ctx context.Context, a *app, c *client.Client, e *reso
 	if len(plan.Stores) == 0 {
 		return nil
 	}
-	if err := a.set.checkTemplate(s.template.Out); err != nil {
+	if err := a.Settings.CheckTemplate(s.template.Out); err != nil {
 		return err
 	}
-	if !s.update || !s.question.isDue() {
+	if !s.update || !s.question.IsDue() {
 		return nil
 	}
 	replaced, err := e.Preview(ctx, c, plan)
 	if err != nil || len(replaced) < 2 {
 		return err
 	}
-	a.waiting.End()
-	return s.question.ask(e.NS.String(), "this replaces %d values in %s of %s: %s", len(replaced), e.NS, a.clusterName(), strings.Join(replaced, ", "))
+	a.Waiting.End()
+	return s.question.Ask(e.NS.String(), "this replaces %d values in %s of %s: %s", len(replaced), e.NS, a.ClusterName(), strings.Join(replaced, ", "))
 }
 
 // printWrites prints the result for -o json and yaml. Otherwise the notes have told it.
 func (s *storing) printWrites(a *app, writes []resolve.Write) error {
-	if a.set.Output == "table" {
+	if a.Settings.Output == "table" {
 		return nil
 	}
-	return a.print(map[string]any{"secrets": append([]resolve.Write{}, writes...)}, nil)
+	return a.Print(map[string]any{"secrets": append([]resolve.Write{}, writes...)}, nil)
 }
 
 // commitTemplate writes the template of what was stored. Where that fails it goes to standard
 // output: it must not be lost.
-func (a *app) commitTemplate(file *outfile.File, template []byte) error {
+func commitTemplate(a *app, file *outfile.File, template []byte) error {
 	changed, err := file.CommitUnlessChanged(template)
 	if changed {
 		err = usage(file.Name() + " was changed meanwhile: put the new text into it by hand")
 	}
 	if err != nil {
-		a.note("the secrets are stored, but %s could not be written: its new text is on standard output", file.Name())
-		_ = a.data(template)
+		a.Note("the secrets are stored, but %s could not be written: its new text is on standard output", file.Name())
+		_ = a.Write(template)
 	}
 	return err
 }
@@ -178,7 +178,7 @@ func (s *storing) read(ctx context.Context, a *app) (map[string]dsv.Secret, erro
 		if _, twice := out[name]; twice {
 			return nil, usage("value of " + name + " is given twice")
 		}
-		value, err := s.value(ctx, a, source, name)
+		value, err := s.Value(ctx, a, source, name)
 		if err != nil {
 			return nil, err
 		}

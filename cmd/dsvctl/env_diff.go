@@ -25,7 +25,7 @@ type diffOptions struct {
 
 func envDiff(a *app) *cobra.Command {
 	var o diffOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "diff [[OLD] FILE|NS:]", Short: "Name the variables that differ; no value is shown", Args: args(0, 2),
 		Long: `List the variables that FILE adds, changes or lacks, compared with OLD. Each
 secret() is resolved first. Without OLD, FILE is compared with the secrets of
@@ -38,7 +38,7 @@ Exit codes: 0 no difference; 5 some difference.`,
 		Example: "  dsvctl env diff team-a/staging: team-a/prod:\n  dsvctl env diff -n team-a/app .env.dsv .env\n  dsvctl env diff -n team-a/app .env.dsv --at yesterday",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		if len(list) == 0 {
-			name, err := a.set.templateOf(list)
+			name, err := a.Settings.TemplateOf(list)
 			if err != nil {
 				return err
 			}
@@ -49,7 +49,7 @@ Exit codes: 0 no difference; 5 some difference.`,
 			return err
 		}
 		changes := envplan.Changes(was, now)
-		err = a.print(map[string]any{"changes": changes}, func(w io.Writer) {
+		err = a.Print(map[string]any{"changes": changes}, func(w io.Writer) {
 			for _, name := range slices.Sorted(maps.Keys(changes)) {
 				output.Row(w, changes[name], name)
 			}
@@ -60,8 +60,8 @@ Exit codes: 0 no difference; 5 some difference.`,
 		return err
 	})
 	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also compare the namespaces below an NS:")
-	o.atFlag(cmd, "read OLD as it was at this time")
-	o.takesLayers(a, cmd)
+	o.AtFlag(cmd, "read OLD as it was at this time")
+	o.TakesLayers(a, cmd)
 	return cmd
 }
 
@@ -81,7 +81,7 @@ func (o *diffOptions) side(ctx context.Context, a *app, arg string) (diffSide, e
 	if _, err := os.Stat(arg); arg != "-" && errors.Is(err, fs.ErrNotExist) {
 		return diffSide{}, usage(arg + ": no such file. For a namespace, write " + arg + ": with the colon")
 	}
-	file, err := o.readEnv(ctx, a, arg)
+	file, err := o.ReadEnv(ctx, a, arg)
 	return diffSide{file: file}, err
 }
 
@@ -89,17 +89,17 @@ func (o *diffOptions) side(ctx context.Context, a *app, arg string) (diffSide, e
 func (o *diffOptions) sides(ctx context.Context, a *app, c *client.Client, list []string) (was, now map[string]dsv.Secret, err error) {
 	next, err := o.side(ctx, a, list[len(list)-1])
 	old := next
-	earlier := !o.at.IsZero()
+	earlier := !o.At.IsZero()
 	switch {
 	case err != nil:
 	case len(list) == 2:
 		old, err = o.side(ctx, a, list[0])
 	case !earlier && next.file == nil:
-		old.ns = a.set.Namespace
-		old.fallbacks = o.fallbacks
+		old.ns = a.Settings.Namespace
+		old.fallbacks = o.Fallbacks
 	case !earlier:
-		if err = a.set.checkTemplate(next.file.Name); err == nil {
-			old.file, err = o.namespaceFile(ctx, a, c, nil)
+		if err = a.Settings.CheckTemplate(next.file.Name); err == nil {
+			old.file, err = o.NamespaceFile(ctx, a, c, nil)
 		}
 	case next.file == nil:
 	case len(next.file.Parsed.References()) == 0:
@@ -111,7 +111,7 @@ func (o *diffOptions) sides(ctx context.Context, a *app, c *client.Client, list 
 		return nil, nil, err
 	}
 	old.below, next.below = o.below, o.below
-	was, missed, err := old.values(ctx, a, c, o.at, func(dsv.Fault) bool { return earlier })
+	was, missed, err := old.values(ctx, a, c, o.At, func(dsv.Fault) bool { return earlier })
 	if err != nil {
 		return nil, nil, err
 	}
@@ -126,10 +126,10 @@ func (side diffSide) values(
 	ctx context.Context, a *app, c *client.Client, at instant, mayMiss func(dsv.Fault) bool,
 ) (map[string]dsv.Secret, []dsv.Fault, error) {
 	if side.file == nil {
-		read := readOptions{at: at, fallbacks: side.fallbacks}
-		all, _, err := read.readAll(ctx, a, c, side.ns, side.below)
+		read := readOptions{At: at, Fallbacks: side.fallbacks}
+		all, _, err := read.ReadAll(ctx, a, c, side.ns, side.below)
 		return all, nil, err
 	}
 	side.file.At = at.Time
-	return envplan.Values(ctx, c, a.note, side.file, mayMiss)
+	return envplan.Values(ctx, c, a.Note, side.file, mayMiss)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/cli/terminal"
@@ -26,7 +27,7 @@ type editOptions struct {
 
 func envEdit(a *app) *cobra.Command {
 	var o editOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "edit [FILE|NS:]", Short: "Change the secrets of a template, or of the namespace, in $EDITOR", Args: args(0, 1),
 		Long: `Open a template in $VISUAL or $EDITOR, with each NAME=secret(NAME) showing its
 value. Without FILE, open all secrets of the namespace, or those of NS.
@@ -49,9 +50,9 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.` + storingL
 		if err != nil {
 			return err
 		}
-		a.waiting.End()
+		a.Waiting.End()
 		run.SurviveSignals() // the folder must go
-		dir, err := run.PrivateDir(a.getenv, o.tempDir, "dsv-")
+		dir, err := run.PrivateDir(a.Getenv, o.tempDir, "dsv-")
 		if err != nil {
 			return err
 		}
@@ -61,45 +62,45 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.` + storingL
 			return err
 		}
 		for {
-			err := run.Editor(a.getenv, path, a.streams())
+			err := run.Editor(a.Getenv, path, a.Streams())
 			text, unread := textfile.Read(path)
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // an earlier Ctrl-C was meant for the editor
 			defer stop()
 			switch err = cmp.Or(err, unread); {
 			case err != nil:
-				return exitError(a.report(ctx, usage("the editor has failed ("+err.Error()+"); nothing was stored")))
+				return exitError(a.Report(ctx, usage("the editor has failed ("+err.Error()+"); nothing was stored")))
 			case bytes.Equal(text, textfile.Decode(ed.Text)) || len(bytes.TrimSpace(text)) == 0:
-				a.note("nothing was changed. An editor with a window must wait: set EDITOR='code --wait'")
+				a.Note("nothing was changed. An editor with a window must wait: set EDITOR='code --wait'")
 				return o.printWrites(a, nil)
 			}
-			code := a.report(ctx, ed.Save(ctx, text, a.commitTemplate))
+			code := a.Report(ctx, ed.Save(ctx, text, func(file *outfile.File, template []byte) error { return commitTemplate(a, file, template) }))
 			if code == exitOK {
 				return o.printWrites(a, ed.Written)
 			}
-			if !terminal.Is(a.stdin) || ctx.Err() != nil {
+			if !terminal.Is(a.Stdin) || ctx.Err() != nil {
 				return exitError(code)
 			}
-			if answer, err := a.line(ctx, "Edit again? If not, the changes that are not stored are gone. [Y/n] "); err != nil || answer != "" && answer[0]|' ' != 'y' {
+			if answer, err := Line(ctx, a, "Edit again? If not, the changes that are not stored are gone. [Y/n] "); err != nil || answer != "" && answer[0]|' ' != 'y' {
 				return exitError(code)
 			}
 		}
 	})
 	cmd.Flags().StringVar(&o.tempDir, "temp-dir", "", "folder for the values, which should be in memory (default $XDG_RUNTIME_DIR or /dev/shm)")
 	cmd.Flags().BoolVar(&o.literal, "literal", false, "store ambiguous values as they are written; single quotes do that too")
-	o.takesLayers(a, cmd)
+	o.TakesLayers(a, cmd)
 	return cmd
 }
 
 // open returns the file that an argument stands for. Any line that is added to it becomes a secret.
 func (o *editOptions) open(ctx context.Context, a *app, c *client.Client, arg string) (*resolve.File, error) {
 	if ns, ok := namespaceForFile(arg); ok {
-		a.set.Namespace = ns
-		o.fallbacks = nil
+		a.Settings.Namespace = ns
+		o.Fallbacks = nil
 		arg = ""
 	}
-	e, err := o.runFile(ctx, a, c, arg, nil)
+	e, err := o.RunFile(ctx, a, c, arg, nil)
 	if err == nil && len(e.Parsed.References()) == 0 { // Nobody should type values in vain.
-		err = cmp.Or(a.set.checkTemplate(arg), a.set.checkNamespace(a.set.Namespace))
+		err = cmp.Or(a.Settings.CheckTemplate(arg), a.Settings.CheckNamespace(a.Settings.Namespace))
 	}
 	return e, err
 }

@@ -27,7 +27,7 @@ type encryptOptions struct {
 
 func envEncrypt(a *app) *cobra.Command {
 	var o encryptOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "encrypt [FILE|-]", Short: "Store the secrets of a .env file, and leave their names in it", Args: args(0, 1),
 		Long: `Store the value of every enc(NAME) as a secret, all or none, and turn the file
 into a template: enc(NAME) becomes secret(NAME). With --all or --only, plain
@@ -48,7 +48,7 @@ A warning lists the comments and values that stay readable. Check that none of
 them is secret. To store only a part of a value, write enc(NAME) in its place.` + projectHelp + storingLayersHelp,
 		Example: "  dsvctl env encrypt -n team-a/app .env.dsv --all --in-place",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		name, err := a.set.templateOf(list)
+		name, err := a.Settings.TemplateOf(list)
 		if err != nil {
 			return err
 		}
@@ -56,13 +56,13 @@ them is secret. To store only a part of a value, write enc(NAME) in its place.` 
 		if err != nil {
 			return err
 		}
-		if e.Stores() && !o.template.KeepsTemplate() && e.Name != "-" && terminal.Is(a.stdout) { // a user who only wants a preview would store the values and leave them in the file
+		if e.Stores() && !o.template.KeepsTemplate() && e.Name != "-" && terminal.Is(a.Stdout) { // a user who only wants a preview would store the values and leave them in the file
 			return usage("nothing is stored yet: give --in-place to put the template in the place of " + e.Name + ", or --template-out FILE")
 		}
 		return o.encrypt(cmd, a, c, e, values)
 	})
 	o.register(a, cmd)
-	o.takesLayers(a, cmd)
+	o.TakesLayers(a, cmd)
 	cmd.Flags().BoolVar(&o.chosen.All, "all", false, "store all plain values")
 	cmd.Flags().StringSliceVar(&o.chosen.Names, "only", nil, "store the plain values of these names; a pattern like 'DB_*' stands for all that match")
 	cmd.Flags().StringSliceVar(&o.chosen.Except, "except", nil, "with --all or --only: the values of these names or patterns are not secret, and stay readable")
@@ -85,7 +85,7 @@ func (o *encryptOptions) marked(ctx context.Context, a *app, name string) (*reso
 	if err != nil {
 		return nil, nil, err
 	}
-	e, err := o.readEnvToStore(ctx, a, name)
+	e, err := o.ReadEnvToStore(ctx, a, name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -112,11 +112,11 @@ func (o *encryptOptions) encrypt(cmd *cobra.Command, a *app, c *client.Client, e
 	switch {
 	case len(plan.Stores) > 0:
 	case len(e.Parsed.References()) == 0 && cmd.Flags().Changed("all"):
-		a.note("nothing is stored: %s has no value to store", e.Name)
+		a.Note("nothing is stored: %s has no value to store", e.Name)
 	case cmd.Flags().Changed("all") || cmd.Flags().Changed("only"):
-		a.note("nothing is left to store: what was asked for is secret() already")
+		a.Note("nothing is left to store: what was asked for is secret() already")
 	default:
-		a.note("nothing is stored: %s has no enc(), and plain values are stored only with --all or --only", e.Name)
+		a.Note("nothing is stored: %s has no enc(), and plain values are stored only with --all or --only", e.Name)
 	}
 	if faults := envplan.Unfit(e, plan.Template, cmd.Flags().Changed("all")); len(faults) > 0 {
 		return dotenv.Refusal(e.Name, faults)
@@ -129,7 +129,7 @@ func (o *encryptOptions) encrypt(cmd *cobra.Command, a *app, c *client.Client, e
 		return err
 	}
 	defer file.Drop()
-	writes, err := e.Store(cmd.Context(), c, a.note, plan)
+	writes, err := e.Store(cmd.Context(), c, a.Note, plan)
 	if err != nil {
 		return err
 	}
@@ -137,15 +137,15 @@ func (o *encryptOptions) encrypt(cmd *cobra.Command, a *app, c *client.Client, e
 	if file != nil {
 		name = file.Name()
 	}
-	envplan.TellRest(a.note, name, plan.Template, plan.Stores)
+	envplan.TellRest(a.Note, name, plan.Template, plan.Stores)
 	if e.Name != "-" && !outfile.Same(name, e.Name) && !bytes.Equal(plan.Template, e.Was) {
-		a.note("%s was not changed, and the values in it can still be read: --in-place changes it", e.Name)
+		a.Note("%s was not changed, and the values in it can still be read: --in-place changes it", e.Name)
 	}
 	if file == nil {
-		return a.data(plan.Template)
+		return a.Write(plan.Template)
 	}
 	isStream := file.Stream() != nil // It may be standard output.
-	if err := a.commitTemplate(file, plan.Template); err != nil || isStream {
+	if err := commitTemplate(a, file, plan.Template); err != nil || isStream {
 		return err
 	}
 	return o.printWrites(a, writes)

@@ -20,13 +20,13 @@ func namespaceForFile(arg string) (ns string, ok bool) {
 	return ns, ok && err != nil
 }
 
-// runFile reads the .env file, or makes one that names all secrets of the
+// RunFile reads the .env file, or makes one that names all secrets of the
 // namespace, and keeps the names of only, if there are any.
-func (o *envOptions) runFile(ctx context.Context, a *app, c *client.Client, name string, only []string) (*resolve.File, error) {
+func (o *envOptions) RunFile(ctx context.Context, a *app, c *client.Client, name string, only []string) (*resolve.File, error) {
 	if name == "" {
-		return o.namespaceFile(ctx, a, c, only)
+		return o.NamespaceFile(ctx, a, c, only)
 	}
-	e, err := o.readEnv(ctx, a, name)
+	e, err := o.ReadEnv(ctx, a, name)
 	if err == nil && len(only) > 0 {
 		err = e.Keep(only)
 	}
@@ -36,14 +36,14 @@ func (o *envOptions) runFile(ctx context.Context, a *app, c *client.Client, name
 	return e, e.CheckStored()
 }
 
-// namespaceFile is a .env file with a secret() for each of names; none is all.
-func (o *envOptions) namespaceFile(ctx context.Context, a *app, c *client.Client, only []string) (*resolve.File, error) {
-	return o.namespaceFileAfter(ctx, a, c, only, nil)
+// NamespaceFile is a .env file with a secret() for each of names; none is all.
+func (o *envOptions) NamespaceFile(ctx context.Context, a *app, c *client.Client, only []string) (*resolve.File, error) {
+	return o.NamespaceFileAfter(ctx, a, c, only, nil)
 }
 
-// namespaceFileAfter is namespaceFile for a program that runs with the values of an earlier such file. Those of its
+// NamespaceFileAfter is NamespaceFile for a program that runs with the values of an earlier such file. Those of its
 // secrets that have expired stay in the file, whose read then fails, so that the program is not restarted without them.
-func (o *envOptions) namespaceFileAfter(
+func (o *envOptions) NamespaceFileAfter(
 	ctx context.Context, a *app, c *client.Client, only []string, before *resolve.File,
 ) (*resolve.File, error) {
 	inUse := map[string]bool{}
@@ -52,13 +52,13 @@ func (o *envOptions) namespaceFileAfter(
 			inUse[r.Key.String()] = true
 		}
 	}
-	ns, err := a.namespace()
+	ns, err := a.Namespace()
 	if err != nil {
 		return nil, err
 	}
 	names := only
 	if len(names) == 0 {
-		if names, err = o.variableNames(ctx, a, c, append(slices.Clip(o.fallbacks), ns), inUse); err != nil {
+		if names, err = o.variableNames(ctx, a, c, append(slices.Clip(o.Fallbacks), ns), inUse); err != nil {
 			return nil, err
 		}
 	}
@@ -94,9 +94,9 @@ func (o *envOptions) variableNames(
 ) ([]string, error) {
 	var names []string
 	for _, ns := range spaces {
-		all, err := a.names(ctx, c, ns.String(), false, dsv.ListOptions{Deleted: true, Consistency: o.how})
+		all, err := Names(ctx, a, c, ns.String(), false, dsv.ListOptions{Deleted: true, Consistency: o.Consistency})
 		if dsv.CodeOf(err) == dsv.CodeDenied {
-			a.note("a whole namespace needs the list right; with --only or --env-file, read is enough")
+			a.Note("a whole namespace needs the list right; with --only or --env-file, read is enough")
 		}
 		if err != nil {
 			return nil, err
@@ -104,13 +104,13 @@ func (o *envOptions) variableNames(
 		for i, n := range all {
 			all[i].Deleted = n.Deleted && (n.Expires.IsZero() || !inUse[n.Key])
 		}
-		all = a.onlyLive(all)
+		all = OnlyLive(a, all)
 		if len(all) == 0 && len(spaces) > 1 {
-			a.note("WARNING: there is no secret in %s: check the namespace", ns)
+			a.Note("WARNING: there is no secret in %s: check the namespace", ns)
 		}
 		for _, n := range all {
 			if strings.Contains(n.Key, "%") {
-				a.note("left out: %s", noVariable(n.Key))
+				a.Note("left out: %s", noVariable(n.Key))
 				continue
 			}
 			names = append(names, n.Key)

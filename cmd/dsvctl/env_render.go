@@ -33,7 +33,7 @@ type envRenderOptions struct {
 
 func envRender(a *app) *cobra.Command {
 	var o envRenderOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "render [FILE|-]", Short: "Fill the values of secret()s into a .env file", Args: args(0, 1),
 		Long: `Replace each secret() of a .env file by its value, and write the result to
 standard output or to --out FILE. Nothing is written if the file has an error,
@@ -67,19 +67,19 @@ output is parsed again by the program's rules and compared. For PowerShell and
 GitHub, those rules come from their documentation only.`,
 		Example: "  dsvctl env render -n team-a/app .env.dsv --out .env",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		name, err := a.set.templateOf(list)
+		name, err := a.Settings.TemplateOf(list)
 		if err != nil {
 			return err
 		}
 		return o.run(cmd, a, c, name)
 	})
 	o.register(a, cmd)
-	cmd.Flags().StringVar(&o.out.name, "out", "", "write to this file and not to standard output")
-	cmd.Flags().StringVar(&o.out.mode, "mode", "", "permissions of the --out file, like 640 (0600 for a new one)")
-	o.consistencyFlag(cmd)
-	o.takesLayers(a, cmd)
-	o.offline.register(a, cmd)
-	o.atFlag(cmd, "fill in the values of that time")
+	cmd.Flags().StringVar(&o.out.Name, "out", "", "write to this file and not to standard output")
+	cmd.Flags().StringVar(&o.out.Mode, "mode", "", "permissions of the --out file, like 640 (0600 for a new one)")
+	o.ConsistencyFlag(cmd)
+	o.TakesLayers(a, cmd)
+	o.offline.Register(a, cmd)
+	o.AtFlag(cmd, "fill in the values of that time")
 	cmd.Flags().StringVar(&o.dialect, "format", "smart", strings.Join(dotenv.Dialects(), ", "))
 	completes(cmd, "format", dotenv.Dialects()...)
 	return cmd
@@ -90,24 +90,24 @@ func (o *envRenderOptions) run(cmd *cobra.Command, a *app, c *client.Client, nam
 	if err != nil {
 		return dsv.Invalid("--format", dsv.AsError(err).Detail)
 	}
-	if a.flags.Output != "" {
+	if a.Flags.Output != "" {
 		return usage("-o has no meaning here: --format json writes JSON, --out FILE writes a file")
 	}
-	if err := o.out.check(name, o.template.Out); err != nil {
+	if err := o.out.Check(name, o.template.Out); err != nil {
 		return err
 	}
 	var e *resolve.File
 	values, err := o.read(cmd.Context(), a)
 	if err == nil {
-		e, err = o.readEnv(cmd.Context(), a, name)
+		e, err = o.ReadEnv(cmd.Context(), a, name)
 	}
 	if err != nil && isOtherText(name) {
-		a.note("note: env render reads .env files only. dsvctl render fills secret() into any other text")
+		a.Note("note: env render reads .env files only. dsvctl render fills secret() into any other text")
 	}
 	if err != nil {
 		return err
 	}
-	if err := e.CheckStored(); err != nil && o.offline.path != "" { // Nothing can be stored during an outage.
+	if err := e.CheckStored(); err != nil && o.offline.Path != "" { // Nothing can be stored during an outage.
 		return err
 	}
 	if e.Stores() && !o.template.KeepsTemplate() {
@@ -120,14 +120,14 @@ func (o *envRenderOptions) run(cmd *cobra.Command, a *app, c *client.Client, nam
 // fetch has e.Lookup find all values, and stores none.
 func (o *envRenderOptions) fetch(ctx context.Context, a *app, c *client.Client, e *resolve.File, plan dotenv.Plan) error {
 	if e.Stores() {
-		_, err := e.Resolve(ctx, c, a.note, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: true})
+		_, err := e.Resolve(ctx, c, a.Note, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: true})
 		return err
 	}
-	file, err := o.offline.open(a, &o.readOptions, fallback.Subject{Template: e.Was}, e.Name, o.out.name, o.template.Out)
+	file, err := o.offline.Open(a, &o.readOptions, fallback.Subject{Template: e.Was}, e.Name, o.out.Name, o.template.Out)
 	if err != nil {
 		return err
 	}
-	ask := func(ctx context.Context) (resolve.Answer, error) { return e.Ask(ctx, c, a.note, e.Parsed.References()) }
+	ask := func(ctx context.Context) (resolve.Answer, error) { return e.Ask(ctx, c, a.Note, e.Parsed.References()) }
 	return file.Read(ctx, ask, e.Restore)
 }
 
@@ -152,7 +152,7 @@ func (o *envRenderOptions) render(cmd *cobra.Command, a *app, c *client.Client, 
 		return dotenv.Refusal(e.Name, faults)
 	}
 	defer clear(rendered)
-	if err := o.template.LosesNothing(o.out.name, rendered, plan.Template); err != nil {
+	if err := o.template.LosesNothing(o.out.Name, rendered, plan.Template); err != nil {
 		return err
 	}
 	if err := o.approve(cmd.Context(), a, c, e, plan); err != nil {
@@ -163,71 +163,71 @@ func (o *envRenderOptions) render(cmd *cobra.Command, a *app, c *client.Client, 
 		return err
 	}
 	defer template.Drop()
-	file, err := o.out.prepare(cmd.Context(), len(rendered))
+	file, err := o.out.Prepare(cmd.Context(), len(rendered))
 	if err != nil {
 		return err
 	}
 	defer file.Drop()
 	if e.Stores() { // only now that all else is known to work
-		if _, err := e.Store(cmd.Context(), c, a.note, plan); err != nil {
+		if _, err := e.Store(cmd.Context(), c, a.Note, plan); err != nil {
 			return err
 		}
 	}
 	if template != nil {
-		envplan.TellRest(a.note, template.Name(), plan.Template, plan.Stores)
-		if err := a.commitTemplate(template, plan.Template); err != nil {
+		envplan.TellRest(a.Note, template.Name(), plan.Template, plan.Stores)
+		if err := commitTemplate(a, template, plan.Template); err != nil {
 			return err
 		}
 	}
 	tellRendered(a, e, rendered, to)
-	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.getenv("GITHUB_ACTIONS") == "true" {
-		a.mask(e)
+	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.Getenv("GITHUB_ACTIONS") == "true" {
+		mask(a, e)
 	}
-	a.warnOfOutput(file)
+	WarnOfOutput(a, file)
 	if file != nil {
 		return file.Commit(rendered)
 	}
-	return a.data(rendered)
+	return a.Write(rendered)
 }
 
 // tellRendered names the lines of a rendered file that may not do what was meant.
 func tellRendered(a *app, e *resolve.File, rendered []byte, to dotenv.Dialect) {
 	full := e.Parsed.WithVariables(e.Lookup, func(name string) (string, bool) {
-		if a.getenv(name) != "" && !bytes.Contains(rendered, []byte("${"+name)) && !bytes.Contains(rendered, []byte("$"+name)) {
-			a.note("WARNING: %s is set in the environment, which render does not read: its default was written. Set it in a line of %s, or use dsvctl run", name, e.Name)
+		if a.Getenv(name) != "" && !bytes.Contains(rendered, []byte("${"+name)) && !bytes.Contains(rendered, []byte("$"+name)) {
+			a.Note("WARNING: %s is set in the environment, which render does not read: its default was written. Set it in a line of %s, or use dsvctl run", name, e.Name)
 		}
-		if a.getenv(name) == "" && bytes.Contains(rendered, []byte("${"+name+"}")) {
-			a.note("note: no line sets %s, so the program has to find it in its environment", name)
+		if a.Getenv(name) == "" && bytes.Contains(rendered, []byte("${"+name+"}")) {
+			a.Note("note: no line sets %s, so the program has to find it in its environment", name)
 		}
 		return "", false
 	})
 	if to == (dotenv.Dialect{}) {
-		a.tellUnlike(rendered)
+		TellUnlike(a, rendered)
 	} else {
-		a.tellLines("note", full.TwoWays(to))
+		a.NoteLines("note", full.TwoWays(to))
 	}
-	a.tellLines("WARNING", append(full.Glued(), e.Parsed.TooEarly()...))
+	a.NoteLines("WARNING", append(full.Glued(), e.Parsed.TooEarly()...))
 }
 
-// warnOfOutput warns if a shell has sent secrets to a file that others can read. file is nil for standard output.
-func (a *app) warnOfOutput(file *outfile.File) {
-	f, open := a.stdout.(*os.File)
+// WarnOfOutput warns if a shell has sent secrets to a file that others can read. file is nil for standard output.
+func WarnOfOutput(a *app, file *outfile.File) {
+	f, open := a.Stdout.(*os.File)
 	if file != nil {
 		f, open = file.Stream(), file.Stream() != nil
 	}
-	if open && a.getenv("GITHUB_ACTIONS") != "true" {
+	if open && a.Getenv("GITHUB_ACTIONS") != "true" {
 		if outfile.OthersCanRead(f) {
-			a.note("WARNING: the values go to a file that others can read: --out FILE, or the FILE of export, makes one for you alone")
+			a.Note("WARNING: the values go to a file that others can read: --out FILE, or the FILE of export, makes one for you alone")
 		}
 	}
 }
 
-// tellUnlike names the lines that not every program reads alike.
-func (a *app) tellUnlike(rendered []byte) {
+// TellUnlike names the lines that not every program reads alike.
+func TellUnlike(a *app, rendered []byte) {
 	tell := func(who string, lines []dsv.Fault) {
 		list := lists.Map(lines, func(u dsv.Fault) string { return u.Name + " (" + u.Detail + ")" })
 		if len(list) > 0 {
-			a.note("note: %s read these lines in another way: %s. --format writes for one program", who, strings.Join(list, ", "))
+			a.Note("note: %s read these lines in another way: %s. --format writes for one program", who, strings.Join(list, ", "))
 		}
 	}
 	tell("some programs", dotenv.Unlike(rendered))
@@ -236,7 +236,7 @@ func (a *app) tellUnlike(rendered []byte) {
 
 // mask tells the runner of GitHub Actions to hide the values in its log, which else shows
 // the environment of every later step. It reads commands from standard error too.
-func (a *app) mask(e *resolve.File) {
+func mask(a *app, e *resolve.File) {
 	var values []dsv.Secret
 	for _, v := range e.Known() {
 		values = append(values, v)
@@ -246,7 +246,7 @@ func (a *app) mask(e *resolve.File) {
 			values = append(values, v)
 		}
 	}
-	maskInGitHub(a.stderr, values)
+	maskInGitHub(a.Stderr, values)
 }
 
 func maskInGitHub(runner io.Writer, values []dsv.Secret) {
@@ -261,40 +261,40 @@ func maskInGitHub(runner io.Writer, values []dsv.Secret) {
 }
 
 // outFlags say where rendered values go.
-type outFlags struct{ name, mode string }
+type outFlags struct{ Name, Mode string }
 
-// check refuses to write the values over the template they come from, which has
+// Check refuses to write the values over the template they come from, which has
 // either of these names.
-func (o *outFlags) check(from, template string) error {
+func (o *outFlags) Check(from, template string) error {
 	if from == "-" {
 		from = "/dev/stdin"
 	}
 	switch {
-	case o.name == "" && o.mode != "":
+	case o.Name == "" && o.Mode != "":
 		return usage("--mode applies to a file: give --out too")
-	case o.name == "" && outfile.Same("/dev/stdout", from):
+	case o.Name == "" && outfile.Same("/dev/stdout", from):
 		return usage("standard output is the template " + from + ", which would get the values: write to another file")
-	case o.name != "" && (outfile.Same(o.name, from) || template != "" && outfile.Same(o.name, template)):
-		return usage(o.name + " is the template: its values would take its place. Give another name to --out")
+	case o.Name != "" && (outfile.Same(o.Name, from) || template != "" && outfile.Same(o.Name, template)):
+		return usage(o.Name + " is the template: its values would take its place. Give another name to --out")
 	}
-	if f := resolve.Peek(o.name); f != nil && len(f.References()) > 0 {
-		return usage(o.name + " has secret() or enc(), so it looks like a template, and values would take its place. Give another name to --out, or delete that file")
+	if f := resolve.Peek(o.Name); f != nil && len(f.References()) > 0 {
+		return usage(o.Name + " has secret() or enc(), so it looks like a template, and values would take its place. Give another name to --out, or delete that file")
 	}
 	return nil
 }
 
-func (o *outFlags) prepare(ctx context.Context, size int) (*outfile.File, error) {
-	if o.name == "" {
+func (o *outFlags) Prepare(ctx context.Context, size int) (*outfile.File, error) {
+	if o.Name == "" {
 		return nil, nil
 	}
-	mode, err := strconv.ParseUint(cmp.Or(o.mode, "0"), 8, 9)
-	if err != nil || o.mode != "" && mode&0o600 != 0o600 {
+	mode, err := strconv.ParseUint(cmp.Or(o.Mode, "0"), 8, 9)
+	if err != nil || o.Mode != "" && mode&0o600 != 0o600 {
 		return nil, usage("--mode must be like 600 or 640, and let the owner read and write")
 	}
-	if o.mode == "" {
-		if err := outfile.Private(o.name, ", or give --mode. The values that it has now are replaced"); err != nil {
+	if o.Mode == "" {
+		if err := outfile.Private(o.Name, ", or give --mode. The values that it has now are replaced"); err != nil {
 			return nil, err
 		}
 	}
-	return outfile.Prepare(ctx, o.name, size, fs.FileMode(mode))
+	return outfile.Prepare(ctx, o.Name, size, fs.FileMode(mode))
 }

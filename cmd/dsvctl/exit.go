@@ -45,9 +45,9 @@ var exitOfKind = map[dsv.Kind]int{
 	dsv.KindUnavailable: exitUnavailable,
 }
 
-// report prints err on standard error and returns its exit code. After Ctrl-C it prints the error only
+// Report prints err on standard error and returns its exit code. After Ctrl-C it prints the error only
 // if a write may have taken effect.
-func (a *app) report(ctx context.Context, err error) int {
+func (a *app) Report(ctx context.Context, err error) int {
 	a.meter.Clear()
 	if err == nil {
 		return exitOK
@@ -59,7 +59,7 @@ func (a *app) report(ctx context.Context, err error) int {
 		return exitInterrupted
 	}
 	if failed, ok := errors.AsType[*run.StartError](err); ok {
-		a.note("dsvctl: %v", failed)
+		a.Note("dsvctl: %v", failed)
 		if failed.Missing {
 			return exitNoSuchThing
 		}
@@ -78,8 +78,8 @@ func (a *app) report(ctx context.Context, err error) int {
 	case e.Code == client.CodeUnreachable:
 		code = exitServer
 	}
-	if cmp.Or(a.set.Output, a.flags.Output) == "json" {
-		a.reportJSON(e, code)
+	if cmp.Or(a.Settings.Output, a.Flags.Output) == "json" {
+		reportJSON(a, e, code)
 		return code
 	}
 	if e.Code == dsv.CodeLoginRefused { // The error has the first reason, and --explain shows them all.
@@ -87,36 +87,36 @@ func (a *app) report(ctx context.Context, err error) int {
 	}
 	for _, f := range e.Faults {
 		if f.Line > 0 {
-			fmt.Fprintf(a.stderr, "line %d: ", f.Line)
+			fmt.Fprintf(a.Stderr, "line %d: ", f.Line)
 		}
-		a.note("%s", strings.TrimSpace(f.Name+" "+f.Detail))
+		a.Note("%s", strings.TrimSpace(f.Name+" "+f.Detail))
 	}
-	a.note("dsvctl: %v", e)
-	if h := a.set.hintOfLayers(e); h != "" {
-		a.note("%s", h)
+	a.Note("dsvctl: %v", e)
+	if h := a.Settings.hintOfLayers(e); h != "" {
+		a.Note("%s", h)
 	}
 	if h := cmp.Or(hintOfMode(a, e), hint(e)); h != "" {
-		a.note("%s", h)
+		a.Note("%s", h)
 	}
 	return code
 }
 
-// show is report for an error that does not end the command.
-func (a *app) show(ctx context.Context, err error) { a.report(ctx, err) }
+// ShowError is report for an error that does not end the command.
+func (a *app) ShowError(ctx context.Context, err error) { a.Report(ctx, err) }
 
 // hintOfMode returns the hint for an error whose usual one would mislead under a protected prefix, or "".
 func hintOfMode(a *app, e *dsv.Error) string {
 	switch {
 	case errors.Is(e, protection.ErrNotSent):
 		return "dsvctl context list shows the end-to-end contexts. If another cluster has this address now, delete " +
-			contexts.For(a.getenv).LearnedPath()
-	case e.Code != dsv.CodeUnauthenticated || !a.set.hasToken():
+			contexts.For(a.Getenv).LearnedPath()
+	case e.Code != dsv.CodeUnauthenticated || !a.Settings.HasToken():
 		return ""
-	case a.set.fingerprint != "" && a.set.hasShortLivedToken():
+	case a.Settings.Fingerprint != "" && a.Settings.hasShortLivedToken():
 		return "this token is that of a login, or a child: get a new one, or leave it out and run dsvctl login"
-	case a.set.fingerprint != "":
+	case a.Settings.Fingerprint != "":
 		return "an administrator makes a new one with dsvctl token create --end-to-end: name it with --token-file or DSV_TOKEN_FILE"
-	case a.set.direct != nil:
+	case a.Settings.Direct != nil:
 		return "this command uses the second token: name a valid one with DSV_GATEWAY_TOKEN_FILE, or dsvctl context add NAME --update --gateway-token-file"
 	}
 	return ""
@@ -200,7 +200,7 @@ func hintOfMissing(e *dsv.Error) string {
 	return next + "\nif the secret was deleted: dsvctl secret undelete " + e.Path
 }
 
-func (a *app) reportJSON(e *dsv.Error, code int) {
+func reportJSON(a *app, e *dsv.Error, code int) {
 	out := struct {
 		Error     string      `json:"error"`
 		Code      dsv.Code    `json:"code"`
@@ -220,5 +220,5 @@ func (a *app) reportJSON(e *dsv.Error, code int) {
 		out.RequestID = at.RequestID
 	}
 	b, _ := json.Marshal(out) // strings and numbers only
-	a.note("%s", b)
+	a.Note("%s", b)
 }

@@ -28,7 +28,7 @@ type exportOptions struct {
 
 func secretExport(a *app) *cobra.Command {
 	var o exportOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "export FILE.env|FILE.json|FILE.yaml|FOLDER/|-", Short: "Write the values of a namespace in plaintext to a new file or folder", Args: args(1, 1),
 		Long: `Write the values of a namespace in a form that dsvctl secret import reads: a
 JSON or YAML object, or a folder with a file for each secret. In an object, a
@@ -45,7 +45,7 @@ An export is not a backup: it has no history and is not encrypted.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		to := list[0]
 		isFolder := strings.HasSuffix(filepath.ToSlash(to), "/")
-		format := cmp.Or(o.format, exportFormatOf(to, a.set.Output))
+		format := cmp.Or(o.format, exportFormatOf(to, a.Settings.Output))
 		asYAML := format == "yaml"
 		if _, err := os.Lstat(filepath.Clean(to)); to != "-" && (err == nil || format == "" && !isFolder) {
 			return usage("name a file or folder that is not there yet, and ends with .env, .json, .yaml or /")
@@ -61,19 +61,19 @@ An export is not a backup: it has no history and is not encrypted.`,
 		case !isFolder && !asYAML && format != "json":
 			return o.exportVariables(cmd.Context(), a, c, to, format)
 		}
-		all, attrs, err := o.readChosen(cmd.Context(), a, c, a.set.Namespace, o.below, o.chosen)
+		all, attrs, err := o.ReadChosen(cmd.Context(), a, c, a.Settings.Namespace, o.below, o.chosen)
 		if err != nil {
 			return err
 		}
 		if dated := all.Dated(attrs); dated > 0 && !o.withMetadata {
-			a.note("note: the expiry or due date of %s is left out; --with-metadata keeps it in a YAML file", output.Some(dated, "secret"))
+			a.Note("note: the expiry or due date of %s is left out; --with-metadata keeps it in a YAML file", output.Some(dated, "secret"))
 		}
 		if objects := all.Objects(attrs); objects > 0 && !o.withMetadata {
-			a.note("note: after an import, Vault's clients would not see the fields of %s; --with-metadata keeps them in a YAML file",
+			a.Note("note: after an import, Vault's clients would not see the fields of %s; --with-metadata keeps them in a YAML file",
 				output.Some(objects, "secret"))
 		}
 		if isFolder {
-			if err := all.WriteFolder(filepath.Clean(to), a.note); err != nil {
+			if err := all.WriteFolder(filepath.Clean(to), a.Note); err != nil {
 				return err
 			}
 			return printExported(a, to, len(all))
@@ -91,9 +91,9 @@ An export is not a backup: it has no history and is not encrypted.`,
 	cmd.Flags().StringVar(&o.format, "format", "", "env, or a format such as docker, sh or json (default: by the file's name)")
 	completes(cmd, "format", append(dotenv.Dialects(), "env")...)
 	selectionFlags(cmd, &o.chosen)
-	o.atFlag(cmd, "the values of that time")
-	o.consistencyFlag(cmd)
-	o.takesLayers(a, cmd)
+	o.AtFlag(cmd, "the values of that time")
+	o.ConsistencyFlag(cmd)
+	o.TakesLayers(a, cmd)
 	return cmd
 }
 
@@ -121,7 +121,7 @@ func (o *exportOptions) exportVariables(ctx context.Context, a *app, c *client.C
 	if o.below {
 		return usage("variables have no namespaces: leave out --recursive, or join namespaces with -n A,B")
 	}
-	all, _, err := o.readChosen(ctx, a, c, a.set.Namespace, false, o.chosen)
+	all, _, err := o.ReadChosen(ctx, a, c, a.Settings.Namespace, false, o.chosen)
 	if err != nil {
 		return err
 	}
@@ -131,10 +131,10 @@ func (o *exportOptions) exportVariables(ctx context.Context, a *app, c *client.C
 	}
 	defer clear(text)
 	if format == "smart" {
-		a.tellUnlike(text)
+		TellUnlike(a, text)
 	}
-	if format == "github" && a.getenv("GITHUB_ACTIONS") == "true" {
-		maskInGitHub(a.stderr, slices.Collect(maps.Values(all)))
+	if format == "github" && a.Getenv("GITHUB_ACTIONS") == "true" {
+		maskInGitHub(a.Stderr, slices.Collect(maps.Values(all)))
 	}
 	return writeExport(ctx, a, to, text, len(all))
 }
@@ -144,8 +144,8 @@ func writeExport(ctx context.Context, a *app, to string, text []byte, secrets in
 	if err != nil {
 		return err
 	}
-	a.warnOfOutput(file)
-	a.note("exporting %s", output.Some(secrets, "secret"))
+	WarnOfOutput(a, file)
+	a.Note("exporting %s", output.Some(secrets, "secret"))
 	if err := file.Commit(text); err != nil || to == "-" {
 		return err
 	}
@@ -153,5 +153,5 @@ func writeExport(ctx context.Context, a *app, to string, text []byte, secrets in
 }
 
 func printExported(a *app, file string, secrets int) error {
-	return a.printOr(map[string]any{"file": file, "exported": secrets}, "")
+	return a.PrintOr(map[string]any{"file": file, "exported": secrets}, "")
 }

@@ -25,7 +25,7 @@ type getOptions struct {
 
 func secretGet(a *app) *cobra.Command {
 	var o getOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "get [NS:]KEY", Short: "Print the value of a secret", Args: args(1, 1),
 		ValidArgsFunction: completeKeys(a),
 		Long: `Print the value of a secret, byte for byte. On a terminal a line end is added
@@ -46,19 +46,19 @@ replaced, such as a mount or one with hard links, is rewritten in place.`,
 		if err != nil {
 			return err
 		}
-		p, err := a.path(name)
+		p, err := a.Path(name)
 		if err != nil {
 			return err
 		}
 		switch {
 		case cmd.Flags().Changed("version") && o.version == 0:
 			return usage("version must be a whole number from 1")
-		case o.out.name == "" && o.out.mode != "":
+		case o.out.Name == "" && o.out.Mode != "":
 			return usage("--mode applies to a file: give --out too")
-		case o.out.name != "" && a.flags.Output != "":
+		case o.out.Name != "" && a.Flags.Output != "":
 			return usage("--out writes the value alone: leave out -o")
 		}
-		found, err := o.get(cmd.Context(), a, c, p, o.version)
+		found, err := o.Get(cmd.Context(), a, c, p, o.version)
 		if err != nil {
 			return err
 		}
@@ -69,19 +69,19 @@ replaced, such as a mount or one with hard links, is rewritten in place.`,
 			}
 			defer found.Value.Wipe()
 		}
-		if o.out.name == "" {
-			return a.printFound(found)
+		if o.out.Name == "" {
+			return printFound(a, found)
 		}
-		o.out.mode = cmp.Or(o.out.mode, "600")
-		return a.writeOut(cmd.Context(), &o.out, found.Value.Reveal())
+		o.out.Mode = cmp.Or(o.out.Mode, "600")
+		return WriteOut(cmd.Context(), a, &o.out, found.Value.Reveal())
 	})
 	cmd.Flags().Uint64Var(&o.version, "version", 0, "this version instead of the latest")
 	cmd.Flags().StringVar(&o.field, "field", "", "only this field of a value that is a JSON object")
-	cmd.Flags().StringVar(&o.out.name, "out", "", "write the value to this file and not to standard output")
-	cmd.Flags().StringVar(&o.out.mode, "mode", "", "permissions of the --out file, like 640 (default 600)")
-	o.atFlag(cmd, "the version of that time")
+	cmd.Flags().StringVar(&o.out.Name, "out", "", "write the value to this file and not to standard output")
+	cmd.Flags().StringVar(&o.out.Mode, "mode", "", "permissions of the --out file, like 640 (default 600)")
+	o.AtFlag(cmd, "the version of that time")
 	cmd.MarkFlagsMutuallyExclusive("version", "at")
-	o.consistencyFlag(cmd)
+	o.ConsistencyFlag(cmd)
 	return cmd
 }
 
@@ -105,18 +105,18 @@ func (o *getOptions) cutVersion(cmd *cobra.Command, arg string) (name string, er
 	return parts[0] + ":" + parts[1], nil
 }
 
-func (a *app) printFound(found dsv.Found) error {
+func printFound(a *app, found dsv.Found) error {
 	value := found.Value.Reveal()
-	a.warnOfOutput(nil)
-	if a.set.Output != "table" {
-		return a.print(struct {
+	WarnOfOutput(a, nil)
+	if a.Settings.Output != "table" {
+		return a.Print(struct {
 			dsv.Found
 			Value []byte `json:"value"`
 		}{found, value}, nil)
 	}
-	err := a.data(value)
-	if err == nil && terminal.Is(a.stdout) && !bytes.HasSuffix(value, []byte("\n")) {
-		return a.data([]byte("\n"))
+	err := a.Write(value)
+	if err == nil && terminal.Is(a.Stdout) && !bytes.HasSuffix(value, []byte("\n")) {
+		return a.Write([]byte("\n"))
 	}
 	return err
 }
@@ -140,15 +140,15 @@ func fieldOf(p dsv.Path, value dsv.Secret, name string) (dsv.Secret, error) {
 	return field, nil
 }
 
-// writeOut writes secret text to the file of --out, or else to standard output.
-func (a *app) writeOut(ctx context.Context, out *outFlags, text []byte) error {
-	file, err := out.prepare(ctx, len(text))
+// WriteOut writes secret text to the file of --out, or else to standard output.
+func WriteOut(ctx context.Context, a *app, out *outFlags, text []byte) error {
+	file, err := out.Prepare(ctx, len(text))
 	if err != nil {
 		return err
 	}
-	a.warnOfOutput(file)
+	WarnOfOutput(a, file)
 	if file == nil {
-		return a.data(text)
+		return a.Write(text)
 	}
 	return file.Commit(text)
 }

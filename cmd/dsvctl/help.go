@@ -72,7 +72,7 @@ func setHelp(a *app, root *cobra.Command) {
 
 // printHelp wraps the lines of a help. Examples stay as they are, so that they can be pasted.
 func printHelp(a *app, cmd *cobra.Command, help string) {
-	width := cmp.Or(a.width(), helpWidth)
+	width := cmp.Or(a.Width(), helpWidth)
 	for line := range strings.Lines(help) {
 		line = strings.TrimSuffix(line, "\n")
 		if !strings.Contains(cmd.Example, line) {

@@ -29,7 +29,7 @@ func orNamespace(a *app, cmd *cobra.Command, secretFlags, namespaceFlags []strin
 		if err = cmp.Or(err, refuseFlags(cmd, "is for one secret, and "+list[0]+" is a namespace", secretFlags...)); err != nil {
 			return err
 		}
-		c, err := a.client()
+		c, err := a.Client()
 		if err != nil {
 			return err
 		}
@@ -67,15 +67,15 @@ func (o *historyOptions) ofNamespace(a *app, cmd *cobra.Command, c *client.Clien
 		return err
 	}
 	if me.AllowNamespace(auth.List|auth.History, ns) != nil {
-		a.note("WARNING: this token may see the history of only a part of %s, and the rest is left out", ns)
+		a.Note("WARNING: this token may see the history of only a part of %s, and the rest is left out", ns)
 	}
 	if len(h.Entries) == 0 {
-		a.note("no change was found in %s; each namespace below it has its own history", ns)
+		a.Note("no change was found in %s; each namespace below it has its own history", ns)
 	}
 	if !h.Next.IsZero() {
-		defer a.note("older changes are not shown. Give --before %s for more, or --limit 0 for all", h.Next)
+		defer a.Note("older changes are not shown. Give --before %s for more, or --limit 0 for all", h.Next)
 	}
-	return a.print(h, func(w io.Writer) {
+	return a.Print(h, func(w io.Writer) {
 		output.Row(w, "WHEN", "BY", "CHANGE", "UNDO WITH --at")
 		for _, e := range h.Entries {
 			output.Row(w, output.When(e.From), cmp.Or(e.AuthorName, e.Author, "-"), summaryOf(e.Changes), e.Before.String())
@@ -98,7 +98,7 @@ func (o *historyOptions) readEntries(cmd *cobra.Command, c *client.Client, ns ds
 		limit = dsv.DefaultHistory
 	}
 	for {
-		q := dsv.HistoryOptions{Before: all.Next.Time, Since: o.since.Time, Limit: dsv.MaxList, Consistency: o.how}
+		q := dsv.HistoryOptions{Before: all.Next.Time, Since: o.since.Time, Limit: dsv.MaxList, Consistency: o.Consistency}
 		if limit > 0 {
 			q.Limit = int(min(limit-uint(len(all.Entries)), dsv.MaxList))
 		}

@@ -35,13 +35,13 @@ func (p *historyPage) cut(a *app, cmd *cobra.Command, versions []dsv.Version) ([
 		versions = slices.DeleteFunc(versions, func(v dsv.Version) bool { return v.Version >= before })
 	}
 	limit := p.limit
-	if !cmd.Flags().Changed("limit") && terminal.Is(a.stdout) && a.set.Output == "table" {
+	if !cmd.Flags().Changed("limit") && terminal.Is(a.Stdout) && a.Settings.Output == "table" {
 		limit = screenOfVersions
 	}
 	if limit == 0 || uint(len(versions)) <= limit {
 		return versions, nil
 	}
 	older := len(versions) - int(limit)
-	a.note("not shown: %s. Give --before %d for more, or --limit 0 for all", output.Some(older, "older version"), versions[older].Version)
+	a.Note("not shown: %s. Give --before %d for more, or --limit 0 for all", output.Some(older, "older version"), versions[older].Version)
 	return versions[older:], nil
 }

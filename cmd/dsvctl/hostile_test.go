@@ -24,7 +24,7 @@ import (
 func TestExportStaysInItsFolder(t *testing.T) {
 	getenv := nodeThatSays(t, `{"names":[{"key":"x/../../victim"}],"value":"eA=="}`)
 	dir, said := t.TempDir(), new(strings.Builder)
-	root := newRoot(&app{stdout: said, stderr: said, getenv: getenv})
+	root := newRoot(&app{Stdout: said, Stderr: said, Getenv: getenv})
 	root.SetArgs([]string{"secret", "export", "-n", "a", filepath.Join(dir, "out") + "/"})
 	err := root.ExecuteContext(t.Context())
 	if left, _ := os.ReadDir(dir); err == nil || !strings.Contains(err.Error(), "no secret can have") || len(left) > 0 {
@@ -38,7 +38,7 @@ func TestANodeChoosesNoWordsForTheShell(t *testing.T) {
 		getenv := nodeThatSays(t, `{"namespaces":["`+name+`"],"names":[{"key":"`+name[2:]+`"}]}`)
 		for _, line := range []string{"__complete secret list -n a", "__complete token create --prefix a", "__complete secret get a/", "__complete secret get a:", "ns list", "secret list -r -n a"} {
 			said := new(strings.Builder)
-			root := newRoot(&app{stdout: said, stderr: io.Discard, getenv: getenv})
+			root := newRoot(&app{Stdout: said, Stderr: io.Discard, Getenv: getenv})
 			root.SetOut(said)
 			root.SetErr(io.Discard)
 			root.SetArgs(strings.Fields(line))
@@ -61,7 +61,7 @@ func TestEditRefusesAnAnswerForAnotherFile(t *testing.T) {
 		return cmp.Or(map[string]string{"EDITOR": "sed -i 1aB=new"}[name], node(name))
 	}
 	said := new(strings.Builder)
-	root := newRoot(&app{stdout: said, stderr: said, getenv: getenv})
+	root := newRoot(&app{Stdout: said, Stderr: said, Getenv: getenv})
 	root.SetArgs([]string{"env", "edit", "-n", "a", file})
 	if err := root.ExecuteContext(t.Context()); err == nil || !strings.Contains(said.String(), "another file") {
 		t.Errorf("%v: %s", err, said)

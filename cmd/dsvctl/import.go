@@ -34,7 +34,7 @@ type importOptions struct {
 
 func secretImport(a *app) *cobra.Command {
 	var o importOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "import FILE|FOLDER|vault:MOUNT[/PATH]|dsv:CONTEXT[/NS]|-", Args: args(1, 1),
 		Short: "Store the secrets of a file, a folder, Vault or another DSV",
 		Long: `Store the secrets of a source in the namespace and below it. If one secret
@@ -107,22 +107,22 @@ tool are refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 	cmd.Flags().BoolVar(&o.literal, "literal", false, "store ambiguous values of a .env, INI or CSV file as they are written, and name each")
 	cmd.Flags().StringVar(&o.format, "format", "", "format of the file: "+strings.Join(transfer.Formats, ", ")+" (default: by its content)")
 	completes(cmd, "format", transfer.Formats...)
-	o.allowEmptyFlag(cmd)
-	o.allowEncryptedFlag(cmd)
+	o.AllowEmptyFlag(cmd)
+	o.AllowEncryptedFlag(cmd)
 	cmd.Flags().BoolVar(&o.history, "history", false, "import all versions with their numbers, times, deletions and authors")
 	cmd.Flags().BoolVar(&o.mounts, "mounts", false, "record the KV mounts of the source, so that Vault's clients find their entries")
 	cmd.Flags().StringVar(&o.sourceToken, "source-token-file", "", "token for the source cluster (default: its context's, or operator.token in its directory)")
 	for _, other := range []string{"update", "format", "literal"} {
 		cmd.MarkFlagsMutuallyExclusive("history", other)
 	}
-	return o.question.register(a, cmd)
+	return o.question.Register(a, cmd)
 }
 
 // importOne imports one source into a namespace.
 func (o *importOptions) importOne(ctx context.Context, a *app, c *client.Client, from, ns string) error {
 	in := &transfer.Importer{
-		Namespace: ns, Except: o.except, Format: o.format, Literal: o.literal, AllowEmpty: o.allowEmpty,
-		Guard: o.guard(a), Note: a.note,
+		Namespace: ns, Except: o.except, Format: o.format, Literal: o.literal, AllowEmpty: o.AllowEmpty,
+		Guard: o.Guard(a), Note: a.Note,
 	}
 	if !o.mounts {
 		defer in.WarnOfMount(ctx, c) // It comes last, where it is seen.
@@ -144,14 +144,14 @@ func (o *importOptions) namespace(a *app, from string) (_ string, err error) {
 	case legacy && !o.history: // As a folder it would give keys and stores.
 		return "", usage(from + " is a directory of release 0.1: give --history to import its secrets")
 	case legacy: // DSV_NAMESPACE must not move a whole cluster below one namespace.
-		a.set.Namespace = cmp.Or(a.flags.Namespace, "/")
+		a.Settings.Namespace = cmp.Or(a.Flags.Namespace, "/")
 	case o.sourceToken != "":
 		return "", usage("--source-token-file is for the directory of a cluster of release 0.1, or for dsv:CONTEXT")
 	}
-	if a.set.Namespace != "/" {
-		_, err = a.namespace()
+	if a.Settings.Namespace != "/" {
+		_, err = a.Namespace()
 	}
-	return strings.Trim(a.set.Namespace, "/"), err
+	return strings.Trim(a.Settings.Namespace, "/"), err
 }
 
 // read collects the secrets of a folder, of Vault or of a file.
@@ -167,7 +167,7 @@ func (o *importOptions) read(ctx context.Context, a *app, in *transfer.Importer,
 	case isFolder:
 		return waiting.Run(ctx, func() error { return in.ReadFolder(from) })
 	}
-	source, err := a.vaultClient()
+	source, err := VaultClient(a)
 	if err != nil {
 		return err
 	}
@@ -178,8 +178,8 @@ func (o *importOptions) readFile(ctx context.Context, a *app, in *transfer.Impor
 	if o.format != "" && !slices.Contains(transfer.Formats, o.format) {
 		return usage("--format must be one of " + strings.Join(transfer.Formats, ", "))
 	}
-	o.screen = func(r io.Reader) io.Reader { return secretfile.Screen(r, name, secretfile.Format(o.format)) }
-	text, err := o.inputText(ctx, a, name, "a file of names and values", secretfile.MaxSize)
+	o.Screen = func(r io.Reader) io.Reader { return secretfile.Screen(r, name, secretfile.Format(o.format)) }
+	text, err := o.InputText(ctx, a, name, "a file of names and values", secretfile.MaxSize)
 	if err != nil {
 		return err
 	}
@@ -189,8 +189,8 @@ func (o *importOptions) readFile(ctx context.Context, a *app, in *transfer.Impor
 	})
 }
 
-func (a *app) vaultClient() (*vault.Client, error) {
-	return vault.FromEnv(vault.Config{Getenv: a.getenv, OwnAddrs: a.set.Addr, OwnCA: a.set.CA, Patience: a.set.Timeout, Note: a.note})
+func VaultClient(a *app) (*vault.Client, error) {
+	return vault.FromEnv(vault.Config{Getenv: a.Getenv, OwnAddrs: a.Settings.Addr, OwnCA: a.Settings.CA, Patience: a.Settings.Timeout, Note: a.Note})
 }
 
 // store stores what was read. A cluster below level 4 refuses the mark of a JSON object, and gets the values without it.
@@ -209,6 +209,6 @@ func (o *importOptions) store(ctx context.Context, a *app, c *client.Client, in 
 			return err
 		}
 	}
-	a.note("note: %v\nTrying without the mark of a JSON object, which only Vault's clients need. To add it later, import again with --update", err)
+	a.Note("note: %v\nTrying without the mark of a JSON object, which only Vault's clients need. To add it later, import again with --update", err)
 	return o.storeAll(ctx, a, c, from, in.Namespace, all, nil)
 }

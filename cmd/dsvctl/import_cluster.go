@@ -40,7 +40,7 @@ func (o *importOptions) importCluster(ctx context.Context, a *app, c *client.Cli
 	case !o.history:
 		return usage("secrets come from another cluster with all their versions: give --history")
 	}
-	source, err := a.contextClient(name, o.sourceToken)
+	source, err := a.ContextClient(name, o.sourceToken)
 	if err != nil {
 		return err
 	}
@@ -49,25 +49,25 @@ func (o *importOptions) importCluster(ctx context.Context, a *app, c *client.Cli
 		Source:      source,
 		Target:      c,
 		From:        tree,
-		To:          strings.Trim(cmp.Or(a.flags.Namespace, tree), "/"), // A default must not move a cluster below one namespace.
+		To:          strings.Trim(cmp.Or(a.Flags.Namespace, tree), "/"), // A default must not move a cluster below one namespace.
 		Except:      o.except,
 		Revive:      o.sync.revive,
 		DropDeleted: o.sync.dropDeleted,
 		Prune:       o.sync.prune,
 		Verify:      o.sync.verify,
 		DryRun:      o.dry,
-		Note:        a.note,
+		Note:        a.Note,
 	}
 	if err := confirmPruning(ctx, o.question, s, name); err != nil {
 		return err
 	}
 	err = s.Run(ctx)
-	printsChanges := o.dry || a.flags.asksForData()
+	printsChanges := o.dry || a.Flags.AsksForData()
 	if !printsChanges || err != nil && len(s.Changes) == 0 {
 		return err
 	}
 	plan := map[string]any{"secrets": append([]transfer.SyncChange{}, s.Changes...)}
-	printErr := a.print(plan, func(w io.Writer) {
+	printErr := a.Print(plan, func(w io.Writer) {
 		for _, change := range s.Changes {
 			output.Row(w, change.State, change.Secret, output.Some(change.Versions, "new version"), output.Some(change.Destroyed, "destroyed version"))
 		}
@@ -77,14 +77,14 @@ func (o *importOptions) importCluster(ctx context.Context, a *app, c *client.Cli
 
 // confirmPruning makes a dry run, and asks if the real one would destroy something. source is the name to type.
 func confirmPruning(ctx context.Context, q question, trial transfer.Sync, source string) error {
-	if !trial.Prune || !q.isDue() {
+	if !trial.Prune || !q.IsDue() {
 		return nil
 	}
 	trial.DryRun = true
 	trial.Verify = false
 	trial.Note = func(format string, list ...any) {
 		if _, isProgress := output.ProgressOf(list); isProgress { // The real run gives the other notes.
-			q.app.note(format, list...)
+			q.App.Note(format, list...)
 		}
 	}
 	// Faults of single secrets do not keep the others from coming, and the real run reports them.
@@ -95,14 +95,14 @@ func confirmPruning(ctx context.Context, q question, trial transfer.Sync, source
 	if len(hit) == 0 {
 		return nil
 	}
-	q.app.note("--prune destroys versions of:\n  %s", strings.Join(hit, "\n  "))
-	return q.ask(source, "pruning %s in %s cannot be undone", output.Some(len(hit), "secret"), q.app.clusterName())
+	q.App.Note("--prune destroys versions of:\n  %s", strings.Join(hit, "\n  "))
+	return q.Ask(source, "pruning %s in %s cannot be undone", output.Some(len(hit), "secret"), q.App.ClusterName())
 }
 
-// contextClient returns a client of a second cluster. The credentials in flags and variables are the first one's, so it
+// ContextClient returns a client of a second cluster. The credentials in flags and variables are the first one's, so it
 // gets only tokenFile, that of its context, or its saved login.
-func (a *app) contextClient(name, tokenFile string) (*client.Client, error) {
-	all, err := contexts.For(a.getenv).Load()
+func (a *app) ContextClient(name, tokenFile string) (*client.Client, error) {
+	all, err := contexts.For(a.Getenv).Load()
 	if err != nil {
 		return nil, err
 	}
@@ -111,16 +111,16 @@ func (a *app) contextClient(name, tokenFile string) (*client.Client, error) {
 		return nil, err
 	}
 	other := *a
-	other.set = settings{options: options{Addr: named.Addr, CA: named.CA, TokenFile: cmp.Or(tokenFile, named.TokenFile), Timeout: a.set.Timeout}}
-	other.set.fingerprint = named.Fingerprint
-	other.set.pinnedBy = name
-	if !other.set.hasToken() {
-		saved := other.savedLogins()
+	other.Settings = settings{options: options{Addr: named.Addr, CA: named.CA, TokenFile: cmp.Or(tokenFile, named.TokenFile), Timeout: a.Settings.Timeout}}
+	other.Settings.Fingerprint = named.Fingerprint
+	other.Settings.PinnedBy = name
+	if !other.Settings.HasToken() {
+		saved := other.SavedLogins()
 		login, found := saved.Load()
 		if !found {
 			return nil, usage("the context " + name + " has no token: give --source-token-file, or run dsvctl login --context " + name)
 		}
-		other.set.autoLogin = saved.AutoLogin(login)
+		other.Settings.AutoLogin = saved.AutoLogin(login)
 	}
-	return other.client()
+	return other.Client()
 }

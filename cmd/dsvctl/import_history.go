@@ -18,14 +18,14 @@ func (o *importOptions) importHistory(ctx context.Context, a *app, c *client.Cli
 	var source migrate.Source
 	switch path, isVault := strings.CutPrefix(from, "vault:"); {
 	case migrate.IsLegacy(from):
-		old, err := migrate.OpenLegacy(from, o.sourceToken, a.set.Timeout)
+		old, err := migrate.OpenLegacy(from, o.sourceToken, a.Settings.Timeout)
 		if err != nil {
 			return err
 		}
 		defer old.Close()
 		source = old
 	case isVault:
-		other, err := a.vaultClient()
+		other, err := VaultClient(a)
 		if err != nil {
 			return err
 		}
@@ -39,27 +39,27 @@ func (o *importOptions) importHistory(ctx context.Context, a *app, c *client.Cli
 	switch {
 	case err != nil:
 	case o.dry:
-		err = a.printHistoryPlan(h)
+		err = printHistoryPlan(a, h)
 	default:
 		err = h.Copy(ctx)
-		if err == nil && a.flags.asksForData() {
-			err = a.printHistoryPlan(h)
+		if err == nil && a.Flags.AsksForData() {
+			err = printHistoryPlan(a, h)
 		}
 	}
 	if dsv.CodeOf(err) == dsv.CodeDenied {
-		a.note("--history needs the import, history and read rights, and destroy for an entry with max_versions")
+		a.Note("--history needs the import, history and read rights, and destroy for an entry with max_versions")
 	}
 	return err
 }
 
-func (a *app) printHistoryPlan(h *transfer.HistoryImport) error {
+func printHistoryPlan(a *app, h *transfer.HistoryImport) error {
 	type planned struct {
 		Secret   string        `json:"secret"`
 		State    migrate.State `json:"state"`
 		Versions int           `json:"versions"`
 	}
 	plan := lists.Map(h.Secrets, func(s *migrate.Secret) planned { return planned{s.Path.String(), s.State, len(s.History.Versions)} })
-	return a.print(map[string]any{"secrets": plan}, func(w io.Writer) {
+	return a.Print(map[string]any{"secrets": plan}, func(w io.Writer) {
 		for _, p := range plan {
 			output.Row(w, string(p.State), p.Secret, output.Some(p.Versions, "version"))
 		}

@@ -14,7 +14,7 @@ func (o *importOptions) importMounts(ctx context.Context, a *app, c *client.Clie
 	if !isVault {
 		return usage("--mounts is for a source vault:MOUNT")
 	}
-	source, err := a.vaultClient()
+	source, err := VaultClient(a)
 	if err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (o *importOptions) importMounts(ctx context.Context, a *app, c *client.Clie
 				return err
 			}
 		}
-		if err := mount.Record(ctx, c, o.dry, a.note); err != nil {
+		if err := mount.Record(ctx, c, o.dry, a.Note); err != nil {
 			return err
 		}
 	}

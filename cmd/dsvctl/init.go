@@ -16,15 +16,15 @@ import (
 // initFlags are what `dsvctl init` is told.
 type initFlags struct {
 	setup.Options
-	file, nodes, keepers, quorum, fingerprint string
+	file, nodes, keepers, quorum, Fingerprint string
 	zones                                     []string
 	plaintext, dryRun                         bool
 }
 
 func initCommand(a *app) *cobra.Command {
 	f := initFlags{Options: setup.Options{Bundles: true}}
-	run := func(ctx context.Context) error { return setup.Run(ctx, f.Options, a.steps()) }
-	c := f.command(a, run, &cobra.Command{
+	run := func(ctx context.Context) error { return setup.Run(ctx, f.Options, a.Steps()) }
+	c := f.Command(a, run, &cobra.Command{
 		Use:   "init --dir DIR (--file TOPOLOGY.yaml | --cluster NAME --nodes … --keepers … --brokers …)",
 		Short: "Create a cluster: certificates, keys, configuration, topics and first tokens",
 		Long: `Create all files of a new cluster in one directory, and write its first records
@@ -48,18 +48,18 @@ For the topology file, see docs/reference/topology.md.`,
 	return c
 }
 
-// command has c make a cluster by calling run. Its arguments are the backups to make it from.
-func (f *initFlags) command(a *app, run func(context.Context) error, c *cobra.Command) *cobra.Command {
+// Command has c make a cluster by calling run. Its arguments are the backups to make it from.
+func (f *initFlags) Command(a *app, run func(context.Context) error, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, backups []string) error {
 		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "zone", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
 		if err == nil && f.dryRun {
-			return faultsOnce(setup.Preview(f.Topology, a.steps()))
+			return faultsOnce(setup.Preview(f.Topology, a.Steps()))
 		}
 		f.Restore = make([]setup.Backup, len(backups))
 		for i := 0; i < len(backups) && err == nil; i++ {
-			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i], f.fingerprint)
+			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i], f.Fingerprint)
 		}
-		if f.Timeout = a.set.Timeout; err == nil {
+		if f.Timeout = a.Settings.Timeout; err == nil {
 			err = run(cmd.Context())
 		}
 		return faultsOnce(err)
@@ -89,7 +89,7 @@ func (f *initFlags) topology(restoring, byFlags bool) (err error) {
 		return usage("--dry-run needs a topology: give --file, or --nodes and the other flags")
 	case f.Dir == "" && !f.dryRun:
 		return usage("--dir is missing: it names the directory of the cluster")
-	case restoring && f.fingerprint == "":
+	case restoring && f.Fingerprint == "":
 		return usage("--fingerprint is missing, so forged backups could pass for yours. dsvctl restore --help says where to find it")
 	case f.file != "" && byFlags:
 		return usage("--file stands for the flags that describe the cluster: give one or the other")

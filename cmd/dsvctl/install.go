@@ -46,7 +46,7 @@ machines have failed; 7 all have, or the brokers are not ready.`,
 	c.Flags().StringSliceVar(&o.Replace, "replace", nil, "installed files to replace, keeping the others: names like dsv.yaml, or certificates, all or none")
 	c.Flags().BoolVar(&o.formatBroker, "format-broker", false, "format the empty disk of each HOST's broker, if Kafka can lose no record by that")
 	c.Flags().BoolVar(&o.restartBrokers, "restart-brokers", false, "install the brokers' machines, and restart each broker in turn while all are in sync")
-	ssh := a.sshFlag(c)
+	ssh := SshFlag(a, c)
 	c.RunE = func(cmd *cobra.Command, list []string) error {
 		for _, name := range o.Replace {
 			if !bundle.ValidName(name) || bundle.IsCertificate(name) {
@@ -66,19 +66,19 @@ machines have failed; 7 all have, or the brokers are not ready.`,
 		case len(list) != 1 || cmd.Flags().Changed("ssh"):
 			return usage("name one bundle for this machine, or give --dir to reach the machines through SSH")
 		}
-		return a.installHere(cmd.Context(), list[0], *root, o.Options)
+		return installHere(cmd.Context(), a, list[0], *root, o.Options)
 	}
 	return reportsSteps(a, c)
 }
 
-func (a *app) installHere(ctx context.Context, file, root string, o machine.Options) error {
-	a.waiting.End()
-	b, err := waiting.Await(ctx, func() (*bundle.Bundle, error) { return a.readBundle(file) })
+func installHere(ctx context.Context, a *app, file, root string, o machine.Options) error {
+	a.Waiting.End()
+	b, err := waiting.Await(ctx, func() (*bundle.Bundle, error) { return ReadBundle(a, file) })
 	if err != nil {
 		return err
 	}
 	defer b.Wipe()
-	m, err := a.thisMachine(root)
+	m, err := ThisMachine(a, root)
 	if err != nil {
 		return err
 	}
@@ -87,13 +87,13 @@ func (a *app) installHere(ctx context.Context, file, root string, o machine.Opti
 	case errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0:
 		return usage(fmt.Sprintf("%v: run this as root", err))
 	case err == nil && file != "-":
-		a.note("%s has private keys: leave no copy of it on this machine. dsvctl doctor checks the machine.", file)
+		a.Note("%s has private keys: leave no copy of it on this machine. dsvctl doctor checks the machine.", file)
 	}
 	return faultsOnce(err)
 }
 
-func (a *app) readBundle(file string) (*bundle.Bundle, error) {
-	from := a.stdin
+func ReadBundle(a *app, file string) (*bundle.Bundle, error) {
+	from := a.Stdin
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {

@@ -42,7 +42,7 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	if err != nil {
 		return err
 	}
-	machines, err := in.app.chooseMachines(r, named)
+	machines, err := ChooseMachines(in.app, r, named)
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	if err != nil {
 		return err
 	}
-	in.app.waiting.End()
+	in.app.Waiting.End()
 	hosts := hostsOf(machines)
 	switch {
 	case (in.formatBroker || in.restartBrokers) && len(steps.Brokers) == 0:
@@ -68,9 +68,9 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	}
 	d := in.delivery(r, !in.NoStart)
 	if !steps.Unasked { // A retry that names hosts would not set up the brokers.
-		d.retry = "dsvctl install --dir " + setup.ShellWord(in.dir)
+		d.Retry = "dsvctl install --dir " + setup.ShellWord(in.dir)
 	}
-	err = in.app.deliver(ctx, d, machines)
+	err = Deliver(ctx, in.app, d, machines)
 	if len(named) > 0 || in.NoStart || ctx.Err() != nil {
 		return err
 	}
@@ -79,12 +79,12 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 }
 
 func (in *remoteInstall) delivery(r *setup.Runner, start bool) delivery {
-	d := delivery{ssh: in.ssh, archive: r.Bundle}
+	d := delivery{SSH: in.ssh, Archive: r.Bundle}
 	if !start {
-		d.flags = append(d.flags, "--no-start")
+		d.Flags = append(d.Flags, "--no-start")
 	}
 	if len(in.Replace) > 0 {
-		d.flags = append(d.flags, "--replace", strings.Join(in.Replace, ","))
+		d.Flags = append(d.Flags, "--replace", strings.Join(in.Replace, ","))
 	}
 	return d
 }
@@ -96,12 +96,12 @@ func newRollout(a *app, ssh machine.SSH, r *setup.Runner) (*rollout.Rollout, err
 }
 
 func (in *remoteInstall) rollout(r *setup.Runner) (*rollout.Rollout, error) {
-	kafka := r.OwnKafka(in.app.steps())
+	kafka := r.OwnKafka(in.app.Steps())
 	stage, err := kafka.Stage()
 	if err != nil {
 		return nil, err
 	}
-	say := func(format string, list ...any) { fmt.Fprintf(in.app.steps(), format+"\n", list...) }
+	say := func(format string, list ...any) { fmt.Fprintf(in.app.Steps(), format+"\n", list...) }
 	return &rollout.Rollout{
 		Brokers: lists.Pick(r.Machines(), func(m setup.Machine) (rollout.Broker, bool) {
 			return rollout.Broker{ID: m.BrokerID(), Host: m.Host, Stolen: r.TheftMark(m) != ""}, m.BrokerID() != 0
@@ -113,11 +113,11 @@ func (in *remoteInstall) rollout(r *setup.Runner) (*rollout.Rollout, error) {
 			d := in.delivery(r, start)
 			// Until the log exists, the machines would advise the very steps that follow.
 			now, _ := kafka.Stage()
-			d.quiet = !start || now == setup.NoLog
-			return in.app.deliver(ctx, d, machinesAt(r, hosts))
+			d.Quiet = !start || now == setup.NoLog
+			return Deliver(ctx, in.app, d, machinesAt(r, hosts))
 		},
 		AwaitHealthy: func(ctx context.Context) error { return rollout.AwaitHealthy(ctx, r, say) },
-		Timeout:      cmp.Or(in.app.flags.Timeout, rollout.DefaultTimeout),
+		Timeout:      cmp.Or(in.app.Flags.Timeout, rollout.DefaultTimeout),
 		Say:          say,
 	}, nil
 }

@@ -21,7 +21,7 @@ does not name gets the first only after it has proved its member key.`
 func keepersCommand(a *app) *cobra.Command {
 	var list string
 	var k dsv.KeeperSet
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "reshare --threshold T --keepers LIST", Short: "Move the shares of every node's root key to other keepers", Args: args(0, 0),
 		Long: `Split the root key of every node again, for the keepers of LIST. Any T of them
 can unseal a node. The nodes switch one at a time: each gives every new keeper
@@ -44,9 +44,9 @@ status on another node lists only the new ones.
 		if err != nil {
 			return err
 		}
-		return a.asAdmin(func(admin auth.Token) error { return a.reshareAll(cmd, c, s, k, admin) })
+		return AsAdmin(a, func(admin auth.Token) error { return reshareAll(a, cmd, c, s, k, admin) })
 	})
-	a.adminFlag(cmd)
+	AdminFlag(a, cmd)
 	cmd.Flags().StringVar(&list, "keepers", "", "all keepers from now on: ID=HOST or ID=HOST:PORT, separated by commas")
 	cmd.Flags().IntVar(&k.Threshold, "threshold", 0, "keepers that are needed to unseal a node: at least 2 and more than half")
 	_ = cmd.MarkFlagRequired("keepers")
@@ -56,11 +56,11 @@ status on another node lists only the new ones.
 
 // reshareAll changes the keepers of one member after the other, and goes on after one that
 // fails.
-func (a *app) reshareAll(cmd *cobra.Command, given *client.Client, s dsv.Status, k dsv.KeeperSet, admin auth.Token) error {
+func reshareAll(a *app, cmd *cobra.Command, given *client.Client, s dsv.Status, k dsv.KeeperSet, admin auth.Token) error {
 	var done, left []dsv.NodeID
 	var first error
 	for _, m := range s.Members {
-		c, _, err := a.clientOf(cmd.Context(), given, m)
+		c, _, err := ClientOf(cmd.Context(), a, given, m)
 		if err == nil {
 			err = c.ReshareKeepers(cmd.Context(), k, admin.SignCommand)
 		}
@@ -76,9 +76,9 @@ func (a *app) reshareAll(cmd *cobra.Command, given *client.Client, s dsv.Status,
 		}
 		left = append(left, m.Node)
 		first = cmp.Or(first, err)
-		a.note("%s may still have its old keepers: %v", m.Node, err)
+		a.Note("%s may still have its old keepers: %v", m.Node, err)
 	}
-	err := a.print(map[string]any{"changed": done, "unchanged": left}, func(w io.Writer) {
+	err := a.Print(map[string]any{"changed": done, "unchanged": left}, func(w io.Writer) {
 		for _, id := range done {
 			output.Row(w, string(id), fmt.Sprintf("%d keepers hold its root key; any %d open it", len(k.Keepers), k.Threshold))
 		}
@@ -87,13 +87,13 @@ func (a *app) reshareAll(cmd *cobra.Command, given *client.Client, s dsv.Status,
 	case err != nil:
 		return err
 	case first != nil:
-		a.note("Stop no keeper yet: fix that and run the command again. If you give up a new keeper, restart it to erase its shares.")
+		a.Note("Stop no keeper yet: fix that and run the command again. If you give up a new keeper, restart it to erase its shares.")
 		return first
 	}
 	if k.Threshold == len(k.Keepers) {
-		a.note("warning: no keeper is spare now, so dsvctl status says KEY-AT-RISK, and no node may stop, until you add one")
+		a.Note("warning: no keeper is spare now, so dsvctl status says KEY-AT-RISK, and no node may stop, until you add one")
 	}
-	a.note("Now set keepers in the configuration file of each node to the same, and in cluster.yaml. " +
+	a.Note("Now set keepers in the configuration file of each node to the same, and in cluster.yaml. " +
 		"Before you stop an old keeper, see docs/operate/keepers.md.")
 	return nil
 }

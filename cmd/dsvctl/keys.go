@@ -17,7 +17,7 @@ import (
 )
 
 func keysCommand(a *app) *cobra.Command {
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "rotate NODE", Short: "Give a node a new root key", Args: args(1, 1),
 		Long: `Restart a node with a new root key and an empty store. The node repairs its
 shards from the other nodes, and then deletes the old store. The command waits
@@ -34,24 +34,24 @@ its disk has room for both stores.
 		if err != nil {
 			return err
 		}
-		c, before, err := a.clientOf(cmd.Context(), c, m)
+		c, before, err := ClientOf(cmd.Context(), a, c, m)
 		if err != nil {
 			return err
 		}
-		return a.rotate(cmd.Context(), c, before)
+		return rotateRootKey(cmd.Context(), a, c, before)
 	})
-	a.adminFlag(cmd)
+	AdminFlag(a, cmd)
 	return group("keys", "Change the root keys of nodes", cmd)
 }
 
-// rotate gives the one node of c a new root key, and waits until its new store is whole.
-func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) error {
+// rotateRootKey gives the one node of c a new root key, and waits until its new store is whole.
+func rotateRootKey(ctx context.Context, a *app, c *client.Client, before dsv.Status) error {
 	node := string(before.Node)
-	err := a.asAdmin(func(admin auth.Token) error { return c.RotateRootKey(ctx, admin.SignCommand) })
+	err := AsAdmin(a, func(admin auth.Token) error { return c.RotateRootKey(ctx, admin.SignCommand) })
 	if err != nil {
 		return err
 	}
-	lacking := output.NoteFunc(a.note).Countdown("repaired")
+	lacking := output.NoteFunc(a.Note).Countdown("repaired")
 	for said, began := "", time.Now(); ; {
 		now := node + " starts again"
 		switch s, err := c.Status(ctx); {
@@ -64,13 +64,13 @@ func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) e
 				"its old store again. Rotate it again when status says HEALTHY: see docs/runbooks/key-rotation-failed.md")
 		case s.Members[0].Whole:
 			if before.Members[0].RootKey == "" {
-				a.note("warning: a node of release 0.4 does not prove that its key is new. If custodians have unsealed %s meanwhile, rotate it again", node)
+				a.Note("warning: a node of release 0.4 does not prove that its key is new. If custodians have unsealed %s meanwhile, rotate it again", node)
 			}
-			a.note("Make a new backup of %s, and delete the earlier ones: the old key opens them.", node)
-			return a.print(map[string]any{"node": node, "shards": s.Members[0].Shards}, func(w io.Writer) {
+			a.Note("Make a new backup of %s, and delete the earlier ones: the old key opens them.", node)
+			return a.Print(map[string]any{"node": node, "shards": s.Members[0].Shards}, func(w io.Writer) {
 				output.Row(w, fmt.Sprintf("%s has a new root key, and all its %d shards", node, s.Members[0].Shards))
 			})
-		case a.drawsBars():
+		case a.DrawsBars():
 			now = node + " repairs its shards (dsvctl status says more)"
 			lacking(int(s.Members[0].Holes))
 		default:
@@ -78,7 +78,7 @@ func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) e
 		}
 		if now != said {
 			said = now
-			a.note("waiting: %s", now)
+			a.Note("waiting: %s", now)
 		}
 		if !sleep.For(ctx, time.Second) {
 			return ctx.Err()

@@ -11,9 +11,9 @@ import (
 	"github.com/dsvault/dsv/internal/cli/resolve"
 )
 
-// layersBelow returns the namespaces that ns overrides in the project. There are none under -n or DSV_NAMESPACE.
-func (p *projectSettings) layersBelow(ns string) []dsv.Namespace {
-	below := p.layers[:max(slices.Index(p.layers, ns), 0)]
+// LayersBelow returns the namespaces that ns overrides in the project. There are none under -n or DSV_NAMESPACE.
+func (p *projectSettings) LayersBelow(ns string) []dsv.Namespace {
+	below := p.Layers[:max(slices.Index(p.Layers, ns), 0)]
 	return lists.Pick(below, func(name string) (dsv.Namespace, bool) {
 		layer, err := dsv.ParseNamespace(name)
 		return layer, err == nil
@@ -22,18 +22,18 @@ func (p *projectSettings) layersBelow(ns string) []dsv.Namespace {
 
 // tellOverrides names those of the stored secrets that hide a value of a lower layer of the project.
 func tellOverrides(ctx context.Context, a *app, c *client.Client, stored ...dsv.Reference) {
-	for _, layer := range a.set.layers {
-		scope := resolve.Scope{Options: resolve.Options{Fallbacks: a.set.layersBelow(layer)}}
+	for _, layer := range a.Settings.Layers {
+		scope := resolve.Scope{Options: resolve.Options{Fallbacks: a.Settings.LayersBelow(layer)}}
 		var keys []dsv.Key
 		for _, r := range stored {
-			p, err := a.path(r.Reference)
+			p, err := a.Path(r.Reference)
 			if err == nil && p.NS.String() == layer && r.State != dsv.RefSame {
 				scope.NS = p.NS
 				keys = append(keys, p.Key)
 			}
 		}
 		for part := range slices.Chunk(keys, dsv.MaxBatchOps) {
-			scope.TellOverrides(ctx, c, a.note, part)
+			scope.TellOverrides(ctx, c, a.Note, part)
 		}
 	}
 }
@@ -41,7 +41,7 @@ func tellOverrides(ctx context.Context, a *app, c *client.Client, stored ...dsv.
 // hintOfLayers says where else the project may have a secret that is not found, or returns "".
 func (p *projectSettings) hintOfLayers(e *dsv.Error) string {
 	ns, key, isSecret := strings.Cut(e.Path, ":")
-	below := p.layersBelow(ns)
+	below := p.LayersBelow(ns)
 	if !isSecret || e.Code != dsv.CodeNotFound || len(below) == 0 {
 		return ""
 	}

@@ -26,52 +26,52 @@ import (
 func nsCommand(a *app) *cobra.Command {
 	var o dsv.ListOptions
 	var read readOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "list [NS]", Short: "List the namespaces that have secrets: all, or NS and those below it", Args: args(0, 1), ValidArgsFunction: completeNamespaces(a),
 		Example: "  dsvctl ns list\n  dsvctl ns list team-a:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		o.Prefix, o.Consistency = strings.Trim(bareNamespace(cmp.Or(append(list, a.flags.Namespace)...)), "/"), read.how
+		o.Prefix, o.Consistency = strings.Trim(bareNamespace(cmp.Or(append(list, a.Flags.Namespace)...)), "/"), read.Consistency
 		all, err := migrate.Namespaces(cmd.Context(), c, o)
 		if err != nil {
 			return err
 		}
-		if err := a.warnOfProtected(cmd.Context(), c, o.Prefix); err != nil {
+		if err := warnOfProtected(cmd.Context(), a, c, o.Prefix); err != nil {
 			return err
 		}
 		if len(all) == 0 {
-			a.note("no namespace is found: one exists as soon as it has a secret")
+			a.Note("no namespace is found: one exists as soon as it has a secret")
 		}
-		return a.print(dsv.Namespaces{Namespaces: all}, func(w io.Writer) {
+		return a.Print(dsv.Namespaces{Namespaces: all}, func(w io.Writer) {
 			for _, ns := range all {
 				output.Row(w, ns)
 			}
 		})
 	})
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also those that have only deleted secrets")
-	read.consistencyFlag(cmd)
+	read.ConsistencyFlag(cmd)
 	return group("ns", "Find namespaces, and set their limits", cmd, nsLimits(a))
 }
 
-// names lists the secrets of a namespace and, with below, of those below it. Then "" and "/" stand for all.
-func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool, o dsv.ListOptions) ([]dsv.Name, error) {
-	if err := a.set.checkNamespace(ns); err != nil {
+// Names lists the secrets of a namespace and, with below, of those below it. Then "" and "/" stand for all.
+func Names(ctx context.Context, a *app, c *client.Client, ns string, below bool, o dsv.ListOptions) ([]dsv.Name, error) {
+	if err := a.Settings.CheckNamespace(ns); err != nil {
 		return nil, err
 	}
 	if below {
 		ns = strings.Trim(ns, "/")
 	} else if ns == "" {
-		_, err := a.namespace() // It says what to do.
+		_, err := a.Namespace() // It says what to do.
 		return nil, err
 	}
 	listed, err := migrate.Cluster{Client: c, Namespace: ns, Below: below}.List(ctx, o)
 	if err == nil && below {
-		err = a.warnOfUnlisted(ctx, c, ns, below)
+		err = WarnOfUnlisted(ctx, a, c, ns, below)
 	}
 	return lists.Map(listed, func(l migrate.Listed) dsv.Name { return l.Name }), err
 }
 
-// warnOfUnlisted warns if the token's rules may hide secrets of a namespace or, with below, of those below it.
-func (a *app) warnOfUnlisted(ctx context.Context, c *client.Client, ns string, below bool) error {
+// WarnOfUnlisted warns if the token's rules may hide secrets of a namespace or, with below, of those below it.
+func WarnOfUnlisted(ctx context.Context, a *app, c *client.Client, ns string, below bool) error {
 	id, err := c.WhoAmI(ctx)
 	if dsv.KindOf(err) == dsv.KindNotFound { // The node is too old to tell.
 		return nil
@@ -84,32 +84,32 @@ func (a *app) warnOfUnlisted(ctx context.Context, c *client.Client, ns string, b
 	denied := me.AllowNamespace(auth.List, tree.Namespace())
 	if below {
 		denied = me.AllowTree(auth.List, tree)
-		a.tellHidden(protection.Of(c, id), tree.String())
+		TellHidden(a, protection.Of(c, id), tree.String())
 	}
 	if denied != nil {
-		a.note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
+		a.Note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
 	}
 	return nil
 }
 
 // warnOfProtected warns if a list of a tree leaves out protected prefixes.
-func (a *app) warnOfProtected(ctx context.Context, c *client.Client, tree string) error {
+func warnOfProtected(ctx context.Context, a *app, c *client.Client, tree string) error {
 	view, err := protection.Ask(ctx, c)
-	a.tellHidden(view, tree)
+	TellHidden(a, view, tree)
 	return err
 }
 
-func (a *app) tellHidden(view protection.View, tree string) {
+func TellHidden(a *app, view protection.View, tree string) {
 	if hidden := view.Hidden(tree); len(hidden) > 0 {
-		a.note("WARNING: the protected secrets of %v are left out: only an end-to-end context reaches them", hidden)
+		a.Note("WARNING: the protected secrets of %v are left out: only an end-to-end context reaches them", hidden)
 	}
 }
 
-// onlyLive drops the secrets that are not live. It names the expired ones, because nobody has removed them.
-func (a *app) onlyLive(names []dsv.Name) []dsv.Name {
+// OnlyLive drops the secrets that are not live. It names the expired ones, because nobody has removed them.
+func OnlyLive(a *app, names []dsv.Name) []dsv.Name {
 	return slices.DeleteFunc(names, func(n dsv.Name) bool {
 		if n.Deleted && !n.Expires.IsZero() {
-			a.note("WARNING: %s:%s is left out: it has expired at %s", n.Namespace, n.Key, output.When(n.Expires))
+			a.Note("WARNING: %s:%s is left out: it has expired at %s", n.Namespace, n.Key, output.When(n.Expires))
 		}
 		return n.Deleted
 	})
@@ -126,7 +126,7 @@ type listOptions struct {
 func secretList(a *app) *cobra.Command {
 	var o dsv.ListOptions
 	var flags listOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "list [NS:] [TEXT]", Short: "List or search the names in a namespace", Args: args(0, 2),
 		ValidArgsFunction: completeKeys(a),
 		Long: `List the keys in a namespace. With TEXT, list only keys that contain it,
@@ -148,7 +148,7 @@ secret that they cannot clear, and the exit code is 6 then.
 		if err != nil {
 			return err
 		}
-		a.set.Namespace = cmp.Or(ns, a.set.Namespace)
+		a.Settings.Namespace = cmp.Or(ns, a.Settings.Namespace)
 		plain, selectors, err := parse.ParseSelectors(flags.labels)
 		if err != nil {
 			return dsv.Invalid("--label", err.Error())
@@ -156,10 +156,10 @@ secret that they cannot clear, and the exit code is 6 then.
 		if o.Labels, err = dsv.LabelsOf(plain); err != nil {
 			return err
 		}
-		o.Consistency = flags.how
+		o.Consistency = flags.Consistency
 		o.ExpiresBy = flags.expiring.time()
 		o.Deleted = o.Deleted || flags.stolen
-		names, err := a.names(cmd.Context(), c, a.set.Namespace, flags.below, o)
+		names, err := Names(cmd.Context(), a, c, a.Settings.Namespace, flags.below, o)
 		if err != nil {
 			return err
 		}
@@ -173,16 +173,16 @@ secret that they cannot clear, and the exit code is 6 then.
 		}
 		filtered := len(flags.labels) > 0 || !o.ExpiresBy.IsZero() || !flags.writtenBefore.IsZero()
 		if len(names) == 0 && filtered && err == nil {
-			a.note("no secret matches")
+			a.Note("no secret matches")
 			if doubt := cmp.Or(lists.Map(selectors, parse.Selector.Doubt)...); doubt != nil {
-				a.note("note: --label was taken for the text of one label. Otherwise it %v", doubt)
+				a.Note("note: --label was taken for the text of one label. Otherwise it %v", doubt)
 			}
 		} else if len(names) == 0 && text != "" && !flags.asksForExposed() {
-			a.note("no key has %q in it%s", text, widerSearch(flags.below, o.Deleted))
+			a.Note("no key has %q in it%s", text, widerSearch(flags.below, o.Deleted))
 		} else if len(names) == 0 && !flags.asksForExposed() {
-			a.tellEmpty(cmd.Context(), c, flags.below)
+			tellEmpty(cmd.Context(), a, c, flags.below)
 		}
-		printErr := a.print(dsv.Names{Namespace: a.set.Namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
+		printErr := a.Print(dsv.Names{Namespace: a.Settings.Namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
 			nameRows(w, names, flags.below, flags.showLabels)
 		})
 		return cmp.Or(printErr, err)
@@ -195,7 +195,7 @@ secret that they cannot clear, and the exit code is 6 then.
 	cmd.Flags().Var(&flags.expiring, "expiring", "only secrets that expire or are due by then, including those already past: "+expiryForms)
 	cmd.Flags().BoolVar(&flags.stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held enough shards to read them, or just one too few")
 	cmd.Flags().Var(&flags.writtenBefore, "written-before", "only secrets that have had no new value in this cluster since then: "+instants)
-	flags.consistencyFlag(cmd)
+	flags.ConsistencyFlag(cmd)
 	return cmd
 }
 
@@ -270,15 +270,15 @@ func stateOfName(n dsv.Name) string {
 }
 
 // tellEmpty says that nothing is found in the namespace, and whether something lies below it.
-func (a *app) tellEmpty(ctx context.Context, c *client.Client, looked bool) {
-	ns := cmp.Or(a.set.Namespace, "/")
+func tellEmpty(ctx context.Context, a *app, c *client.Client, looked bool) {
+	ns := cmp.Or(a.Settings.Namespace, "/")
 	switch next, err := firstBelow(ctx, c, ns, looked); {
 	case err != nil:
-		a.note("nothing is found in %s; --recursive also looks below it", ns)
+		a.Note("nothing is found in %s; --recursive also looks below it", ns)
 	case next != "":
-		a.note("nothing is found in %s itself, but there are secrets below it, as in %s: give --recursive", ns, next)
+		a.Note("nothing is found in %s itself, but there are secrets below it, as in %s: give --recursive", ns, next)
 	default:
-		a.note("nothing is found in %s or below it: check how it is written. dsvctl ns list --deleted shows the namespaces, also those with only deleted secrets", ns)
+		a.Note("nothing is found in %s or below it: check how it is written. dsvctl ns list --deleted shows the namespaces, also those with only deleted secrets", ns)
 	}
 }
 
@@ -291,9 +291,9 @@ func firstBelow(ctx context.Context, c *client.Client, ns string, recursive bool
 	return cmp.Or(more.Namespaces...), err
 }
 
-// noteLeftOut says if a command that is not recursive leaves out namespaces below ns.
-func (a *app) noteLeftOut(ctx context.Context, c *client.Client, ns string, recursive bool) {
+// NoteLeftOut says if a command that is not recursive leaves out namespaces below ns.
+func NoteLeftOut(ctx context.Context, a *app, c *client.Client, ns string, recursive bool) {
 	if next, _ := firstBelow(ctx, c, ns, recursive); next != "" {
-		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, next)
+		a.Note("note: the namespaces below %s, like %s, are left out without --recursive", ns, next)
 	}
 }

@@ -20,7 +20,7 @@ func (o *listOptions) onlyExposed(ctx context.Context, a *app, c *client.Client,
 		return names, nil
 	}
 	pathOf := func(n dsv.Name) dsv.Path {
-		path, _ := dsv.ParsePath(cmp.Or(n.Namespace, a.set.Namespace), n.Key) // The list has checked its names.
+		path, _ := dsv.ParsePath(cmp.Or(n.Namespace, a.Settings.Namespace), n.Key) // The list has checked its names.
 		return path
 	}
 	reader := leaks.Reader{Client: c}
@@ -45,17 +45,17 @@ func (o *listOptions) onlyExposed(ctx context.Context, a *app, c *client.Client,
 		}
 	}
 
-	a.note("note: this compares only with the versions that the searched secrets still have, so it misses a value from elsewhere, or from before a purge")
-	incomplete := tellUnread(a.note, reader.Unread)
+	a.Note("note: this compares only with the versions that the searched secrets still have, so it misses a value from elsewhere, or from before a purge")
+	incomplete := tellUnread(a.Note, reader.Unread)
 	if reader.NoHistory {
-		a.note("WARNING: this token lacks the history right on some secrets, so the list may miss their exposed values")
+		a.Note("WARNING: this token lacks the history right on some secrets, so the list may miss their exposed values")
 		// A job that watches for thefts may have only the list right, and must not fail while there is no sign of one.
 		if len(names) > 0 || !o.writtenBefore.IsZero() {
 			incomplete = exitError(exitDegraded)
 		}
 	}
 	for _, doubt := range doubts {
-		a.note("WARNING: could not clear %s: %s", doubt.Name, doubt.Reason)
+		a.Note("WARNING: could not clear %s: %s", doubt.Name, doubt.Reason)
 		incomplete = exitError(exitDegraded)
 	}
 	return names, incomplete

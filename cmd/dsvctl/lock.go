@@ -20,7 +20,7 @@ func confirmTrimming(q question, change dsv.LimitsChange, name, hit string) erro
 		return nil
 	}
 	kept := output.Some(int(*change.MaxVersions), "version")
-	return q.ask(name, "in %s, later writes may keep only %s of %s, and destroy the older ones", q.app.clusterName(), kept, hit)
+	return q.Ask(name, "in %s, later writes may keep only %s of %s, and destroy the older ones", q.App.ClusterName(), kept, hit)
 }
 
 // tellOfTrimming says what a new limit on versions lets every writer do.

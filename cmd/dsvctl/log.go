@@ -12,7 +12,7 @@ import (
 func logCommand(a *app) *cobra.Command {
 	how, brokers := setup.Rebuilding{}, []string{}
 	var rebuilding, upgrading, moving question
-	c := a.asOperator(&cobra.Command{
+	c := AsOperator(a, &cobra.Command{
 		Use:   "rebuild --dir DIR --with FILE",
 		Short: "Rebuild the log from the nodes' state, after its topics were lost",
 		Long: `After the Kafka topics were deleted, emptied or truncated, create new topics and
@@ -29,7 +29,7 @@ docs/runbooks/log-lost.md.`,
 		if how.Lists() {
 			return r.RebuildLog(ctx, key, how)
 		}
-		if err := rebuilding.ask(r.Dir, "replacing the log of the cluster of %s cannot be undone", r.Dir); err != nil {
+		if err := rebuilding.Ask(r.Dir, "replacing the log of the cluster of %s cannot be undone", r.Dir); err != nil {
 			return err
 		}
 		return r.RebuildLog(ctx, key, how)
@@ -39,7 +39,7 @@ docs/runbooks/log-lost.md.`,
 	c.Flags().BoolVar(&how.Close, "close", false, "close the current log and continue with a new one; writes wait for some seconds")
 	c.Flags().StringSliceVar(&how.Keep, "keep-token", nil, "after dsvctl restore: ids of the old tokens that stay valid, or none, or list to see them; all others are revoked permanently")
 	var kafkaToo bool
-	upgrade := a.asOperator(&cobra.Command{
+	upgrade := AsOperator(a, &cobra.Command{
 		Use:   "upgrade --dir DIR --with FILE",
 		Short: "Enable the record formats of this version, after a rolling upgrade",
 		Long: `During a rolling upgrade, the new version writes only records that the old one
@@ -54,16 +54,16 @@ then cannot go back to an older package dsv-kafka either.`,
 		Example: "  dsvctl log upgrade --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
-		if err := upgrading.ask(r.Dir, "after this, the cluster of %s cannot go back to an older release", r.Dir); err != nil {
+		if err := upgrading.Ask(r.Dir, "after this, the cluster of %s cannot go back to an older release", r.Dir); err != nil {
 			return err
 		}
 		if err := r.UpgradeLog(ctx, key); err != nil || !kafkaToo {
 			return err
 		}
-		return r.OwnKafka(a.steps()).Upgrade(ctx)
+		return r.OwnKafka(a.Steps()).Upgrade(ctx)
 	})
 	upgrade.Flags().BoolVar(&kafkaToo, "kafka", false, "also raise the metadata.version of brokers that DSV has installed")
-	move := a.asOperator(&cobra.Command{
+	move := AsOperator(a, &cobra.Command{
 		Use:   "move --brokers LIST --dir DIR --with FILE",
 		Short: "Move the log to another Kafka while the cluster runs",
 		Long: `Close the log with a final record, so that nothing is lost, and continue with a
@@ -77,7 +77,7 @@ could not check.`,
 		Example: "  dsvctl log move --brokers new1:9094,new2:9094,new3:9094 \\\n      --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
-		if err := moving.ask(r.Dir, "this closes the present log of the cluster of %s for good", r.Dir); err != nil {
+		if err := moving.Ask(r.Dir, "this closes the present log of the cluster of %s for good", r.Dir); err != nil {
 			return err
 		}
 		return r.MoveLog(ctx, key, brokers, how)
@@ -87,5 +87,5 @@ could not check.`,
 	move.Flags().AddFlag(c.Flags().Lookup("trust"))
 	_ = move.MarkFlagRequired("brokers")
 	return group("log", "Repair, move or upgrade the log in Kafka",
-		rebuilding.register(a, c), logElectCommand(a), logPruneCommand(a), moving.register(a, move), upgrading.register(a, upgrade))
+		rebuilding.Register(a, c), logElectCommand(a), logPruneCommand(a), moving.Register(a, move), upgrading.Register(a, upgrade))
 }

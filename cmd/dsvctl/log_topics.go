@@ -29,9 +29,9 @@ brokers run.`,
 		Args:    args(0, 0),
 	}
 	newest := c.Flags().Bool("newest", false, "if nothing proves which broker is right, take the one that has followed the later leader")
-	a.local(c, func(r *setup.Runner, _ []string) error {
-		a.waiting.End()
-		ctx, cancel := context.WithTimeout(c.Context(), cmp.Or(a.flags.Timeout, setup.ElectionTimeout))
+	Local(a, c, func(r *setup.Runner, _ []string) error {
+		a.Waiting.End()
+		ctx, cancel := context.WithTimeout(c.Context(), cmp.Or(a.Flags.Timeout, setup.ElectionTimeout))
 		defer cancel()
 		return r.ElectLeaders(ctx, *newest)
 	})
@@ -41,7 +41,7 @@ brokers run.`,
 func logPruneCommand(a *app) *cobra.Command {
 	var how setup.Pruning
 	var deleting question
-	c := a.asOperator(&cobra.Command{
+	c := AsOperator(a, &cobra.Command{
 		Use:   "prune --dir DIR --with FILE",
 		Short: "Delete the topics of logs that no node follows any more",
 		Long: `A rebuild leaves the old log in Kafka, and an interrupted one leaves unused
@@ -54,11 +54,11 @@ the records that no node has read yet, and writes stop until you rebuild it.`,
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
 		how.Confirm = func(topics []string) error {
-			return deleting.ask(r.Dir, "this deletes the topics %s of the cluster of %s for good", strings.Join(topics, ", "), r.Dir)
+			return deleting.Ask(r.Dir, "this deletes the topics %s of the cluster of %s for good", strings.Join(topics, ", "), r.Dir)
 		}
 		return r.PruneLog(ctx, key, how)
 	})
 	c.Flags().BoolVar(&how.Newest, "newest", false, "continue although some nodes do not answer; they must then follow the newest log")
 	c.Flags().BoolVar(&how.All, "all", false, "also delete the log that the nodes follow, before dsvctl log rebuild")
-	return deleting.register(a, c)
+	return deleting.Register(a, c)
 }

@@ -21,7 +21,7 @@ import (
 
 // loginRun is one run of dsvctl login.
 type loginRun struct {
-	*app
+	app        *app
 	way        savedlogin.Entry // from the flags, and completed by chooseWay
 	device     bool
 	port       uint16
@@ -88,10 +88,10 @@ and a pod's token is /var/run/secrets/dsv-e2e/token.`,
 }
 
 func (l *loginRun) run(ctx context.Context) error {
-	overruled := l.set.hasToken() || l.namesJWT()
-	l.set.dropCredentials()
-	l.set.logsIn = true
-	c, err := l.client()
+	overruled := l.app.Settings.HasToken() || l.app.NamesJWT()
+	l.app.Settings.DropCredentials()
+	l.app.Settings.LogsIn = true
+	c, err := l.app.Client()
 	if err != nil {
 		return err
 	}
@@ -104,30 +104,30 @@ func (l *loginRun) run(ctx context.Context) error {
 	login, err := c.Login(ctx, (&client.AutoLogin{Binding: l.way.Binding}).Request(jwt))
 	switch {
 	case l.explain:
-		return l.explainLogin(jwt, login, err)
+		return explainLogin(l.app, jwt, login, err)
 	case err != nil:
 		return err
 	case l.printToken:
-		return l.data(append(login.Token.Reveal(), '\n'))
+		return l.app.Write(append(login.Token.Reveal(), '\n'))
 	}
 
 	// A job's login is not saved: the next job on the same machine would find it.
 	if l.way.JWTFile != "" || l.way.Provider.URL != "" {
-		l.way.Only = l.set.context.Addr
-		replaced, err := l.savedLogins().Save(ctx, l.way, login)
+		l.way.Only = l.app.Settings.Context.Addr
+		replaced, err := l.app.SavedLogins().Save(ctx, l.way, login)
 		if err != nil {
 			return err
 		}
 		l.revokeReplaced(ctx, replaced)
 		if l.offlineUnasked {
-			l.note("note: this login has the scope offline_access, so it can outlast your session at the provider. End it with dsvctl logout")
+			l.app.Note("note: this login has the scope offline_access, so it can outlast your session at the provider. End it with dsvctl logout")
 		}
 		if overruled {
-			l.note("note: other commands will use the token or JWT that is set, and not this login: " +
+			l.app.Note("note: other commands will use the token or JWT that is set, and not this login: " +
 				"unset DSV_TOKEN, DSV_TOKEN_FILE, DSV_JWT, DSV_JWT_FILE and token_file, and use a context without a token file")
 		}
 	}
-	return l.print(login, func(w io.Writer) { output.Row(w, "logged in "+describeLogin(login)) })
+	return l.app.Print(login, func(w io.Writer) { output.Row(w, "logged in "+describeLogin(login)) })
 }
 
 // revokeReplaced ends the login that a new one has replaced. A failure is only a warning, since the new login works.
@@ -136,20 +136,20 @@ func (l *loginRun) revokeReplaced(ctx context.Context, old savedlogin.Entry) {
 	defer cancel()
 	if old.Token != "" && old.Login.Expires.After(time.Now()) {
 		own := *l.app
-		own.set.token = dsv.SecretOf([]byte(old.Token))
-		if old.Only != nil && !old.Only.Covers(own.set.Addr) {
-			own.set.Addr = old.Only
+		own.Settings.Token = dsv.SecretOf([]byte(old.Token))
+		if old.Only != nil && !old.Only.Covers(own.Settings.Addr) {
+			own.Settings.Addr = old.Only
 		}
-		c, err := own.client()
+		c, err := own.Client()
 		if err == nil {
 			err = c.RevokeSelf(ctx)
 		}
 		if err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated {
-			l.note("WARNING: the earlier login is not revoked, so a copy of its token works until %s: %v", output.When(old.Login.Expires), err)
+			l.app.Note("WARNING: the earlier login is not revoked, so a copy of its token works until %s: %v", output.When(old.Login.Expires), err)
 		}
 	}
-	if err := l.savedLogins().RevokeRefreshToken(ctx, old); err != nil {
-		l.note("WARNING: of the earlier login, %v", err)
+	if err := l.app.SavedLogins().RevokeRefreshToken(ctx, old); err != nil {
+		l.app.Note("WARNING: of the earlier login, %v", err)
 	}
 }
 
@@ -166,29 +166,29 @@ func describeLogin(l dsv.Login) string {
 // comes from a node, which could send people to a false one, or have them fetch an ID token for another application.
 func (l *loginRun) chooseWay() {
 	way := &l.way
-	way.Binding = cmp.Or(way.Binding, l.set.Login.Binding)
+	way.Binding = cmp.Or(way.Binding, l.app.Settings.Login.Binding)
 	forPerson := way.Provider.URL != "" || l.device
-	if way.JWTFile != "" || l.namesJWT() && !forPerson {
+	if way.JWTFile != "" || l.app.NamesJWT() && !forPerson {
 		return
 	}
-	last, _ := l.savedLogins().Load()
+	last, _ := l.app.SavedLogins().Load()
 	p := &way.Provider
-	if l.set.context.Name == "" { // The provider of config.yaml may be that of another cluster.
-		p.URL = cmp.Or(p.URL, l.set.Login.Provider.URL)
+	if l.app.Settings.Context.Name == "" { // The provider of config.yaml may be that of another cluster.
+		p.URL = cmp.Or(p.URL, l.app.Settings.Login.Provider.URL)
 	}
 	p.URL = cmp.Or(p.URL, last.Provider.URL)
-	if l.set.fingerprint != "" && p.URL != "" { // The client ID of config.yaml is that of the ordinary mode.
+	if l.app.Settings.Fingerprint != "" && p.URL != "" { // The client ID of config.yaml is that of the ordinary mode.
 		if p.URL == last.Provider.URL {
 			p.ClientID = cmp.Or(p.ClientID, last.Provider.ClientID)
 		}
-		p.ClientID = cmp.Or(p.ClientID, l.set.defaultClientID())
+		p.ClientID = cmp.Or(p.ClientID, l.app.Settings.DefaultClientID())
 	}
-	for _, known := range []oidc.Config{l.set.Login.Provider, last.Provider} {
+	for _, known := range []oidc.Config{l.app.Settings.Login.Provider, last.Provider} {
 		if known.URL != p.URL {
 			continue
 		}
 		p.ClientID = cmp.Or(p.ClientID, known.ClientID)
-		if l.set.fingerprint == "" || known.ClientID == p.ClientID {
+		if l.app.Settings.Fingerprint == "" || known.ClientID == p.ClientID {
 			p.ClientSecret = cmp.Or(p.ClientSecret, known.ClientSecret)
 		}
 		p.CAFile = cmp.Or(p.CAFile, known.CAFile)
@@ -214,7 +214,7 @@ func (l *loginRun) jwt(ctx context.Context) (dsv.Secret, error) {
 	if l.way.Provider.URL != "" {
 		return client.JWTSource(l.askProvider).Fetch(ctx)
 	}
-	source := l.workloadJWT()
+	source := l.app.WorkloadJWT()
 	if l.way.JWTFile != "" {
 		source = client.JWTFile(l.way.JWTFile)
 	}
@@ -222,38 +222,38 @@ func (l *loginRun) jwt(ctx context.Context) (dsv.Secret, error) {
 		return dsv.Secret{}, usage("there is nothing to log in with: give --provider or --jwt-file. " +
 			"For jobs and pods, see dsvctl login --help")
 	}
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(l.set.Timeout, client.DefaultTimeout))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(l.app.Settings.Timeout, client.DefaultTimeout))
 	defer cancel()
 	return source.Fetch(ctx)
 }
 
 // askProvider takes the person through the browser flow or the device flow.
 func (l *loginRun) askProvider(ctx context.Context) (dsv.Secret, error) {
-	l.way.Provider.ClientID = cmp.Or(l.way.Provider.ClientID, l.set.defaultClientID())
+	l.way.Provider.ClientID = cmp.Or(l.way.Provider.ClientID, l.app.Settings.DefaultClientID())
 	provider, err := oidc.Discover(ctx, l.way.Provider)
 	if err != nil {
 		return dsv.Secret{}, err
 	}
 	if !l.explain && !l.printToken {
-		l.savedLogins().EndRenewal(ctx, l.way.Provider.URL)
+		l.app.SavedLogins().EndRenewal(ctx, l.way.Provider.URL)
 	}
-	l.waiting.End() // From here on, the command waits for the person.
+	l.app.Waiting.End() // From here on, the command waits for the person.
 	var tokens oidc.Tokens
 	if l.device {
 		tokens, err = provider.Device(ctx, func(url, code string) {
-			l.note("On any device, open\n  %s\nand enter the code %s", url, code)
+			l.app.Note("On any device, open\n  %s\nand enter the code %s", url, code)
 		})
 	} else {
-		tokens, err = provider.Browser(ctx, l.port, l.openBrowser)
+		tokens, err = provider.Browser(ctx, l.port, func(url string) { openBrowser(l.app, url) })
 	}
 	l.way.RefreshToken = tokens.Refresh
 	l.offlineUnasked = tokens.Refresh != "" && l.way.Provider.Scopes == nil && provider.OfflineAccess()
 	return dsv.SecretOf([]byte(tokens.ID)), err
 }
 
-func (a *app) openBrowser(url string) {
-	a.note("Log in at\n  %s\nIf this machine has no browser, use dsvctl login --device", url)
-	run.Browser(a.getenv, url)
+func openBrowser(a *app, url string) {
+	a.Note("Log in at\n  %s\nIf this machine has no browser, use dsvctl login --device", url)
+	run.Browser(a.Getenv, url)
 }
 
 func logoutCommand(a *app) *cobra.Command {
@@ -262,37 +262,37 @@ func logoutCommand(a *app) *cobra.Command {
 		Example: "  dsvctl logout",
 		Long: `Forget the saved login, and revoke its token and the provider's refresh token.
 An administrator ends the logins of somebody else with dsvctl access logout.`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.logout(cmd.Context()) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return logout(cmd.Context(), a) },
 	}
 }
 
-func (a *app) logout(ctx context.Context) error {
-	last, found := a.savedLogins().Load()
-	a.set.dropCredentials()
-	a.set.logsIn = true
-	a.set.token = dsv.SecretOf([]byte(last.Token))
-	c, err := a.client()
+func logout(ctx context.Context, a *app) error {
+	last, found := a.SavedLogins().Load()
+	a.Settings.DropCredentials()
+	a.Settings.LogsIn = true
+	a.Settings.Token = dsv.SecretOf([]byte(last.Token))
+	c, err := a.Client()
 	if err != nil {
 		return err
 	}
 	if !found {
-		a.note("no login is saved for %s", strings.Join(a.set.Addr, ","))
-		return a.printOr(map[string]string{"logged_out": ""}, "")
+		a.Note("no login is saved for %s", strings.Join(a.Settings.Addr, ","))
+		return a.PrintOr(map[string]string{"logged_out": ""}, "")
 	}
-	forgotten, err := a.savedLogins().Forget(ctx)
+	forgotten, err := a.SavedLogins().Forget(ctx)
 	if err != nil {
 		return err
 	}
-	atProvider := a.savedLogins().RevokeRefreshToken(ctx, forgotten)
+	atProvider := a.SavedLogins().RevokeRefreshToken(ctx, forgotten)
 	if err := c.RevokeSelf(ctx); err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated {
-		a.note("the login is forgotten here, but a copy of its token would work until %s", output.When(last.Login.Expires))
+		a.Note("the login is forgotten here, but a copy of its token would work until %s", output.When(last.Login.Expires))
 		if atProvider != nil {
-			a.note("%v", atProvider)
+			a.Note("%v", atProvider)
 		}
 		return err
 	}
 	if atProvider != nil {
 		return atProvider
 	}
-	return a.print(map[string]string{"logged_out": last.Login.Name}, func(w io.Writer) { output.Row(w, "logged out "+last.Login.Name) })
+	return a.Print(map[string]string{"logged_out": last.Login.Name}, func(w io.Writer) { output.Row(w, "logged out "+last.Login.Name) })
 }

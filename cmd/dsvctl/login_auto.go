@@ -22,43 +22,43 @@ type loginOptions struct {
 
 // loadLogin works out how a command without a token logs in: with a JWT that a variable names, as dsvctl login has
 // saved it, or with the JWT of the job, pod or SPIFFE workload that it runs in.
-func (a *app) loadLogin(file loginOptions) {
-	s := &a.set
-	s.fingerprint = cmp.Or(a.getenv("DSV_FINGERPRINT"), s.context.Fingerprint)
-	if s.fingerprint != "" { // The binding and the audience of config.yaml are those of the ordinary mode.
+func loadLogin(a *app, file loginOptions) {
+	s := &a.Settings
+	s.Fingerprint = cmp.Or(a.Getenv("DSV_FINGERPRINT"), s.Context.Fingerprint)
+	if s.Fingerprint != "" { // The binding and the audience of config.yaml are those of the ordinary mode.
 		file = loginOptions{Audience: dsv.EndToEndAudience, Provider: file.Provider}
 	}
 	s.Login = loginOptions{
-		Binding:  cmp.Or(a.getenv("DSV_BINDING"), file.Binding),
-		Audience: cmp.Or(a.getenv("DSV_AUDIENCE"), file.Audience),
+		Binding:  cmp.Or(a.Getenv("DSV_BINDING"), file.Binding),
+		Audience: cmp.Or(a.Getenv("DSV_AUDIENCE"), file.Audience),
 		Provider: file.Provider,
 	}
-	if s.hasToken() {
+	if s.HasToken() {
 		return
 	}
-	if saved := a.savedLogins(); !a.namesJWT() {
+	if saved := a.SavedLogins(); !a.NamesJWT() {
 		if login, found := saved.Load(); found {
-			s.autoLogin = saved.AutoLogin(login.Through(a.getenv("DSV_BINDING")))
+			s.AutoLogin = saved.AutoLogin(login.Through(a.Getenv("DSV_BINDING")))
 			return
 		}
 	}
-	if jwt := a.workloadJWT(); jwt != nil {
-		s.autoLogin = &client.AutoLogin{JWT: jwt, Binding: s.Login.Binding}
+	if jwt := a.WorkloadJWT(); jwt != nil {
+		s.AutoLogin = &client.AutoLogin{JWT: jwt, Binding: s.Login.Binding}
 	}
 }
 
-func (a *app) savedLogins() savedlogin.File {
-	if a.set.context.Name != "" { // Its login also counts if --addr picks one of its nodes.
-		return savedlogin.For(a.set.context.Addr, a.getenv, a.note).InMode(a.set.fingerprint)
+func (a *app) SavedLogins() savedlogin.File {
+	if a.Settings.Context.Name != "" { // Its login also counts if --addr picks one of its nodes.
+		return savedlogin.For(a.Settings.Context.Addr, a.Getenv, a.Note).InMode(a.Settings.Fingerprint)
 	}
-	return savedlogin.For(a.set.Addr, a.getenv, a.note).InMode(a.set.fingerprint)
+	return savedlogin.For(a.Settings.Addr, a.Getenv, a.Note).InMode(a.Settings.Fingerprint)
 }
 
-func (s *settings) hasToken() bool { return s.token.Len() > 0 || s.TokenFile != "" }
+func (s *settings) HasToken() bool { return s.Token.Len() > 0 || s.TokenFile != "" }
 
 // hasShortLivedToken reports whether the token that is set is that of a login, or a child.
 func (s *settings) hasShortLivedToken() bool {
-	token := s.token
+	token := s.Token
 	if info, err := os.Stat(s.TokenFile); err == nil && info.Mode().IsRegular() { // A pipe cannot be read again.
 		text, _ := textfile.ReadBytes(s.TokenFile, textfile.MaxSize)
 		defer clear(text)
@@ -68,25 +68,25 @@ func (s *settings) hasShortLivedToken() bool {
 	return err == nil && signer.Chain != nil
 }
 
-// defaultClientID returns the ID that the mode's application has at a provider, unless another is named.
-func (s *settings) defaultClientID() string {
-	if s.fingerprint != "" {
+// DefaultClientID returns the ID that the mode's application has at a provider, unless another is named.
+func (s *settings) DefaultClientID() string {
+	if s.Fingerprint != "" {
 		return dsv.EndToEndAudience
 	}
 	return client.DefaultAudience
 }
 
-func (a *app) namesJWT() bool { return a.getenv("DSV_JWT") != "" || a.getenv("DSV_JWT_FILE") != "" }
+func (a *app) NamesJWT() bool { return a.Getenv("DSV_JWT") != "" || a.Getenv("DSV_JWT_FILE") != "" }
 
-// workloadJWT returns the source of JWTs that the environment offers, or nil.
-func (a *app) workloadJWT() client.JWTSource {
+// WorkloadJWT returns the source of JWTs that the environment offers, or nil.
+func (a *app) WorkloadJWT() client.JWTSource {
 	find := client.JWTFromEnv
-	if a.set.fingerprint != "" {
+	if a.Settings.Fingerprint != "" {
 		find = client.EndToEndJWTFromEnv
 	}
-	source := find(a.getenv, a.set.Login.Audience)
-	if agent := a.getenv("SPIFFE_ENDPOINT_SOCKET"); source == nil && agent != "" {
-		return spiffe.JWT(agent, a.set.Login.Audience)
+	source := find(a.Getenv, a.Settings.Login.Audience)
+	if agent := a.Getenv("SPIFFE_ENDPOINT_SOCKET"); source == nil && agent != "" {
+		return spiffe.JWT(agent, a.Settings.Login.Audience)
 	}
 	return source
 }

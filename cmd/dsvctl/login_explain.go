@@ -16,7 +16,7 @@ import (
 
 // explainLogin prints what a JWT says, and what the cluster has answered to it. It never prints the signature, so the
 // output may stand in the log of a job.
-func (a *app) explainLogin(jwt dsv.Secret, login dsv.Login, answer error) error {
+func explainLogin(a *app, jwt dsv.Secret, login dsv.Login, answer error) error {
 	if answer != nil && dsv.CodeOf(answer) != dsv.CodeLoginRefused {
 		return answer
 	}
@@ -32,7 +32,7 @@ func (a *app) explainLogin(jwt dsv.Secret, login dsv.Login, answer error) error 
 	} else {
 		v.Refused = dsv.AsError(answer).Faults
 	}
-	err := a.print(v, func(w io.Writer) {
+	err := a.Print(v, func(w io.Writer) {
 		v.Header.write(w, "header")
 		v.Claims.write(w, "claims")
 		if answer == nil {
@@ -45,7 +45,7 @@ func (a *app) explainLogin(jwt dsv.Secret, login dsv.Login, answer error) error 
 	if err != nil || answer == nil {
 		return err
 	}
-	a.note("what the cluster expects: dsvctl issuer list, dsvctl binding list")
+	a.Note("what the cluster expects: dsvctl issuer list, dsvctl binding list")
 	return exitError(exitDenied)
 }
 

@@ -16,23 +16,23 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// sshFlag adds --ssh to c. The function that it returns tells the command to use.
-func (a *app) sshFlag(c *cobra.Command) func() machine.SSH {
+// SshFlag adds --ssh to c. The function that it returns tells the command to use.
+func SshFlag(a *app, c *cobra.Command) func() machine.SSH {
 	given := c.Flags().String("ssh", "", "command that logs in to a machine, like 'ssh -l admin' (DSV_SSH)")
 	return func() machine.SSH {
-		return cmp.Or(machine.SSH(*given), machine.SSH(a.getenv("DSV_SSH")), machine.DefaultSSH)
+		return cmp.Or(machine.SSH(*given), machine.SSH(a.Getenv("DSV_SSH")), machine.DefaultSSH)
 	}
 }
 
-// thisMachine returns the machine below root, which reports its steps on standard output.
-func (a *app) thisMachine(root string) (*machine.Machine, error) {
+// ThisMachine returns the machine below root, which reports its steps on standard output.
+func ThisMachine(a *app, root string) (*machine.Machine, error) {
 	return machine.At(root, func(format string, list ...any) {
-		fmt.Fprintln(a.steps(), output.Shown(fmt.Sprintf(format, list...)))
+		fmt.Fprintln(a.Steps(), output.Shown(fmt.Sprintf(format, list...)))
 	})
 }
 
-// chooseMachines returns the named machines, or else all that run a node or a keeper. It never returns a stolen one.
-func (a *app) chooseMachines(r *setup.Runner, hosts []string) ([]setup.Machine, error) {
+// ChooseMachines returns the named machines, or else all that run a node or a keeper. It never returns a stolen one.
+func ChooseMachines(a *app, r *setup.Runner, hosts []string) ([]setup.Machine, error) {
 	all := r.Machines()
 	hosts = lists.Map(hosts, strings.ToLower)
 	for _, host := range hosts {
@@ -52,7 +52,7 @@ func (a *app) chooseMachines(r *setup.Runner, hosts []string) ([]setup.Machine, 
 		case named:
 			return nil, usage(fmt.Sprintf("nothing was done: "+stolen, m.Host, mark))
 		default:
-			a.note(stolen, m.Host, mark)
+			a.Note(stolen, m.Host, mark)
 		}
 	}
 	return chosen, nil
@@ -64,32 +64,32 @@ func hostsOf(machines []setup.Machine) []string {
 
 // delivery sends archives to machines, and has dsvctl install them there.
 type delivery struct {
-	ssh     machine.SSH
-	archive func(setup.Machine) ([]byte, error)
-	flags   []string // of `dsvctl install`
-	retry   string   // the command that repeats the delivery, without hosts; empty for one step of a longer command
-	quiet   bool     // hides what the machines print, but not their errors
+	SSH     machine.SSH
+	Archive func(setup.Machine) ([]byte, error)
+	Flags   []string // of `dsvctl install`
+	Retry   string   // the command that repeats the delivery, without hosts; empty for one step of a longer command
+	Quiet   bool     // hides what the machines print, but not their errors
 }
 
 // advice says how to go on after some hosts have failed.
 func (d delivery) advice(failed []string) string {
-	if d.retry == "" {
+	if d.Retry == "" {
 		return "run this again"
 	}
 	slices.Sort(failed)
-	retry := append([]string{d.retry}, d.flags...)
-	if d.ssh != machine.DefaultSSH {
-		retry = append(retry, "--ssh", setup.ShellWord(string(d.ssh)))
+	retry := append([]string{d.Retry}, d.Flags...)
+	if d.SSH != machine.DefaultSSH {
+		retry = append(retry, "--ssh", setup.ShellWord(string(d.SSH)))
 	}
 	return "run: " + strings.Join(append(retry, failed...), " ")
 }
 
-// deliver serves all machines at once, and goes on if some fail. It sends nothing unless each has an archive.
-func (a *app) deliver(ctx context.Context, d delivery, machines []setup.Machine) error {
-	a.waiting.End()
+// Deliver serves all machines at once, and goes on if some fail. It sends nothing unless each has an archive.
+func Deliver(ctx context.Context, a *app, d delivery, machines []setup.Machine) error {
+	a.Waiting.End()
 	var archives [][]byte
 	for _, m := range machines {
-		archive, err := d.archive(m)
+		archive, err := d.Archive(m)
 		if err != nil {
 			return usage(fmt.Sprintf("nothing was sent, because %s can have no bundle: %v", m.Host, err))
 		}
@@ -100,17 +100,17 @@ func (a *app) deliver(ctx context.Context, d delivery, machines []setup.Machine)
 	var mu sync.Mutex
 	var failed []string
 	lists.AtOnce(machines, func(i int, m setup.Machine) {
-		out, err := d.ssh.Dsvctl(ctx, m.Host, archives[i], slices.Concat([]string{"install", "-"}, d.flags)...)
+		out, err := d.SSH.Dsvctl(ctx, m.Host, archives[i], slices.Concat([]string{"install", "-"}, d.Flags)...)
 		mu.Lock()
 		defer mu.Unlock()
-		if d.quiet {
+		if d.Quiet {
 			out = nil
 		}
 		for line := range strings.Lines(string(out)) {
-			fmt.Fprintf(a.steps(), "%s: %s\n", m.Host, output.Shown(strings.TrimSpace(line)))
+			fmt.Fprintf(a.Steps(), "%s: %s\n", m.Host, output.Shown(strings.TrimSpace(line)))
 		}
 		if err != nil {
-			a.note("%s: FAILED: %v", m.Host, err)
+			a.Note("%s: FAILED: %v", m.Host, err)
 			failed = append(failed, setup.ShellWord(m.Host))
 		}
 	})
@@ -118,7 +118,7 @@ func (a *app) deliver(ctx context.Context, d delivery, machines []setup.Machine)
 		return ctx.Err()
 	}
 
-	a.note("%d of %s failed. Mend that, and %s", len(failed), output.Some(len(machines), "machine"), d.advice(failed))
+	a.Note("%d of %s failed. Mend that, and %s", len(failed), output.Some(len(machines), "machine"), d.advice(failed))
 	if len(failed) == len(machines) {
 		return exitError(exitUnavailable)
 	}

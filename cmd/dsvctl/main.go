@@ -45,11 +45,11 @@ func execute() int {
 		}
 	}
 	context.AfterFunc(ctx, textfile.Interrupt)
-	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv}
+	a := &app{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv}
 	root := newRoot(a)
 	acceptVersionFlag(a, root, os.Args[1:])
 	adaptToSystem(a, root)
-	return a.report(ctx, root.ExecuteContext(ctx))
+	return a.Report(ctx, root.ExecuteContext(ctx))
 }
 
 func versionCommand(a *app) *cobra.Command {
@@ -65,5 +65,5 @@ func printVersion(a *app) error {
 		Version string `json:"version"`
 		Go      string `json:"go"`
 	}{version.Build(), runtime.Version()}
-	return a.print(v, func(w io.Writer) { output.Row(w, "dsvctl "+v.Version+" "+v.Go) })
+	return a.Print(v, func(w io.Writer) { output.Row(w, "dsvctl "+v.Version+" "+v.Go) })
 }

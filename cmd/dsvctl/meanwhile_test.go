@@ -16,10 +16,10 @@ import (
 // command runs dsvctl in this process, and returns all that it has printed, and its exit code.
 func command(t *testing.T, getenv func(string) string, line string) (string, int) {
 	said := new(strings.Builder)
-	a := &app{stdout: said, stderr: said, getenv: getenv}
+	a := &app{Stdout: said, Stderr: said, Getenv: getenv}
 	root := newRoot(a)
 	root.SetArgs(strings.Fields(line))
-	code := a.report(t.Context(), root.ExecuteContext(t.Context()))
+	code := a.Report(t.Context(), root.ExecuteContext(t.Context()))
 	return said.String(), code
 }
 

@@ -53,7 +53,7 @@ add one first, or use dsvctl member replace.`,
 func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
 	var ch setup.MemberChange
 	var q question
-	a.asOperator(c, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
+	AsOperator(a, c, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
 		if leaves {
 			ch.Old, list = dsv.NodeID(list[0]), list[1:]
 		}
@@ -65,24 +65,24 @@ func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
 			ch.New = nodes[0]
 		}
 		if leaves {
-			if err := q.ask(string(ch.Old), "%s will leave the cluster of %s for good", ch.Old, r.Dir); err != nil {
+			if err := q.Ask(string(ch.Old), "%s will leave the cluster of %s for good", ch.Old, r.Dir); err != nil {
 				return err
 			}
 		}
-		if a.drawsBars() && terminal.Is(a.steps()) { // A script gets the counts among the steps.
-			ch.Progress = output.NoteFunc(a.note).Countdown("handed over")
+		if a.DrawsBars() && terminal.Is(a.Steps()) { // A script gets the counts among the steps.
+			ch.Progress = output.NoteFunc(a.Note).Countdown("handed over")
 		}
 		if err := r.ChangeMembers(ctx, key, ch); err != nil || !leaves || ch.Dry {
 			return err
 		}
-		return a.awaitInForce(ctx, r, key, "")
+		return AwaitInForce(ctx, a, r, key, "")
 	})
 	c.Flags().BoolVar(&ch.Dry, "dry-run", false, "only show what would move, and how many nodes may fail meanwhile")
 	if comes {
 		c.Flags().StringVar(&ch.Zone, "zone", "", "zone of NEW, if the cluster names zones")
 	}
 	if leaves {
-		q.register(a, c)
+		q.Register(a, c)
 		c.Flags().BoolVar(&ch.Gone, "gone", false, "OLD is off and never comes back: do not wait for its shards")
 		c.Flags().BoolVar(&ch.Stolen, "stolen", false, "OLD is compromised: as --gone, and dsvctl status then reports the secrets at risk")
 	}
@@ -90,7 +90,7 @@ func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
 }
 
 func memberList(a *app) *cobra.Command {
-	return a.remote(&cobra.Command{
+	return a.Remote(&cobra.Command{
 		Use: "list", Short: "List the nodes and their shards", Args: args(0, 0),
 		Example: "  dsvctl member list",
 		Long: `List the nodes with their addresses, partitions and shards. MISSING counts the
@@ -100,7 +100,7 @@ shards that a node is missing.`,
 		if err != nil {
 			return err
 		}
-		return a.print(s.Members, func(w io.Writer) {
+		return a.Print(s.Members, func(w io.Writer) {
 			output.Row(w, "NODE", "STATE", "PARTITIONS", "TAKES OVER", "SHARDS", "MISSING", "ADDR")
 			for _, m := range s.Members {
 				output.Row(w, string(m.Node), m.State, fmt.Sprint(m.Owns), fmt.Sprint(m.Inherits), output.Count(m.Shards), output.Count(m.Holes), m.Addr)

@@ -18,18 +18,18 @@ import (
 
 func secretMetadata(a *app) *cobra.Command {
 	var o readOptions
-	cmd := a.onSecret(&cobra.Command{
+	cmd := OnSecret(a, &cobra.Command{
 		Use: "metadata [NS:]KEY", Short: "Show the labels, limits and due date of a secret", Args: args(1, 1),
 		Example: "  dsvctl secret metadata team-a/app:DB_PASSWORD",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		m, err := c.Metadata(cmd.Context(), p, &dsv.ReadOptions{Consistency: o.how})
+		m, err := c.Metadata(cmd.Context(), p, &dsv.ReadOptions{Consistency: o.Consistency})
 		if err != nil {
 			return err
 		}
 		if m.Importing {
-			a.note("the import of this secret is not complete: run it again")
+			a.Note("the import of this secret is not complete: run it again")
 		}
-		return a.print(m, func(w io.Writer) {
+		return a.Print(m, func(w io.Writer) {
 			output.Row(w, "last version", strconv.FormatUint(m.LastVersion, 10))
 			output.Row(w, "created", output.When(m.Created))
 			output.Row(w, "updated", output.When(m.Updated))
@@ -43,13 +43,13 @@ func secretMetadata(a *app) *cobra.Command {
 			limitRows(w, m.Limits, m.Effective)
 		})
 	})
-	o.consistencyFlag(cmd)
+	o.ConsistencyFlag(cmd)
 	return cmd
 }
 
 func secretLabel(a *app) *cobra.Command {
 	change := dsv.MetadataChange{IfExists: true}
-	cmd := a.onSecret(&cobra.Command{
+	cmd := OnSecret(a, &cobra.Command{
 		Use: "label [NS:]KEY NAME=VALUE… NAME-…", Short: "Set or remove labels of a secret", Args: args(1, 1+dsv.MaxLabels),
 		Long: `Set labels with NAME=VALUE, and remove them with NAME-. This creates no version.
 Labels are not secret: whoever may list, read or write the secret sees them.`,
@@ -59,7 +59,7 @@ Labels are not secret: whoever may list, read or write the secret sees them.`,
 		if len(words) == 0 && !change.ReplaceLabels {
 			return usage("give NAME=VALUE or NAME-; dsvctl secret metadata shows the labels")
 		}
-		change.Labels, err = parseLabels(a.stderr, words)
+		change.Labels, err = parseLabels(a.Stderr, words)
 		if err != nil {
 			return err
 		}
@@ -67,7 +67,7 @@ Labels are not secret: whoever may list, read or write the secret sees them.`,
 		if err != nil {
 			return err
 		}
-		return a.print(w, func(out io.Writer) { output.Row(out, p.String()+" "+cmp.Or(w.Labels.String(), "has no labels")) })
+		return a.Print(w, func(out io.Writer) { output.Row(out, p.String()+" "+cmp.Or(w.Labels.String(), "has no labels")) })
 	})
 	cmd.Flags().BoolVar(&change.ReplaceLabels, "replace", false, "remove all other labels")
 	return cmd
@@ -108,8 +108,8 @@ func secretLimits(a *app) *cobra.Command {
 	}
 	given := limitFlags(cmd)
 	var q question
-	q.register(a, cmd)
-	return a.onSecret(cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+	q.Register(a, cmd)
+	return OnSecret(a, cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		change, err := given()
 		if err != nil {
 			return err
@@ -125,14 +125,14 @@ func secretLimits(a *app) *cobra.Command {
 		}
 		m, err := c.Metadata(cmd.Context(), p, nil)
 		if err != nil && changes { // The token may lack the verb history.
-			a.note("the limits of %s are set", p)
-			return a.printOr(map[string]any{"namespace": p.NS, "key": p.Key}, "")
+			a.Note("the limits of %s are set", p)
+			return a.PrintOr(map[string]any{"namespace": p.NS, "key": p.Key}, "")
 		}
 		if err != nil {
 			return err
 		}
-		tellOfTrimming(a.note, change, m.Effective)
-		return a.print(m, func(w io.Writer) { limitRows(w, m.Limits, m.Effective) })
+		tellOfTrimming(a.Note, change, m.Effective)
+		return a.Print(m, func(w io.Writer) { limitRows(w, m.Limits, m.Effective) })
 	})
 }
 
@@ -145,9 +145,9 @@ func nsLimits(a *app) *cobra.Command {
 	}
 	given := limitFlags(cmd)
 	var q question
-	q.register(a, cmd)
+	q.Register(a, cmd)
 	noDestroy := cmd.Flags().Bool("no-destroy", false, "lock it against destroys, purges and trimming; --no-destroy=false lifts the lock")
-	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+	return a.Remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		ns, err := dsv.ParseNamespace(strings.Trim(bareNamespace(list[0]), "/"))
 		if err != nil {
 			return err
@@ -171,13 +171,13 @@ func nsLimits(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		tellOfTrimming(a.note, change, l.Effective)
+		tellOfTrimming(a.Note, change, l.Effective)
 		if *noDestroy {
-			tellOfLocking(cmd.Context(), a.note, c, ns)
+			tellOfLocking(cmd.Context(), a.Note, c, ns)
 		} else if change.NoDestroy != nil {
-			tellOfLifting(cmd.Context(), a.note, c, ns, l.LockedBy)
+			tellOfLifting(cmd.Context(), a.Note, c, ns, l.LockedBy)
 		}
-		return a.print(l, func(w io.Writer) { limitRows(w, l.Limits, l.Effective) })
+		return a.Print(l, func(w io.Writer) { limitRows(w, l.Limits, l.Effective) })
 	})
 }
 

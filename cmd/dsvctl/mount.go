@@ -26,10 +26,10 @@ func mountCommand(a *app) *cobra.Command {
 }
 
 // onMount makes a command whose one argument is the path of a mount.
-func (a *app) onMount(cmd *cobra.Command, run func(context.Context, *client.Client, dsv.Namespace) error) *cobra.Command {
+func onMount(a *app, cmd *cobra.Command, run func(context.Context, *client.Client, dsv.Namespace) error) *cobra.Command {
 	cmd.Args = args(1, 1)
 	cmd.ValidArgsFunction = completeNamespaces(a)
-	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+	return a.Remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		path, err := dsv.ParseNamespace(strings.Trim(bareNamespace(list[0]), "/"))
 		if err != nil {
 			return err
@@ -57,7 +57,7 @@ secrets is "adopted", which means that deleting it does not destroy them.
 		Example: "  dsvctl mount create kv/prod\n  dsvctl mount create legacy --kv-version 1 --adopt",
 	}
 	given := mountFlags(cmd)
-	return a.onMount(cmd, func(ctx context.Context, c *client.Client, path dsv.Namespace) error {
+	return onMount(a, cmd, func(ctx context.Context, c *client.Client, path dsv.Namespace) error {
 		settings, err := given()
 		if err != nil {
 			return err
@@ -66,7 +66,7 @@ secrets is "adopted", which means that deleting it does not destroy them.
 		if err != nil {
 			return err
 		}
-		return a.printMount(mount)
+		return printMount(a, mount)
 	})
 }
 
@@ -77,7 +77,7 @@ func mountUpdate(a *app) *cobra.Command {
 		Example: "  dsvctl mount update legacy --kv-version 2",
 	}
 	given := mountFlags(cmd)
-	return a.onMount(cmd, func(ctx context.Context, c *client.Client, path dsv.Namespace) error {
+	return onMount(a, cmd, func(ctx context.Context, c *client.Client, path dsv.Namespace) error {
 		change, err := given()
 		if err != nil {
 			return err
@@ -89,7 +89,7 @@ func mountUpdate(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.printMount(mount)
+		return printMount(a, mount)
 	})
 }
 
@@ -129,12 +129,12 @@ func mountShow(a *app) *cobra.Command {
 		Use: "show NS", Short: "Show the mount that contains a namespace",
 		Example: "  dsvctl mount show kv/prod",
 	}
-	return a.onMount(cmd, func(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
+	return onMount(a, cmd, func(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
 		mount, err := c.Mount(ctx, ns)
 		if err != nil {
 			return err
 		}
-		return a.printMount(mount)
+		return printMount(a, mount)
 	})
 }
 
@@ -144,12 +144,12 @@ func mountList(a *app) *cobra.Command {
 		Example:           "  dsvctl mount list",
 		ValidArgsFunction: completeNamespaces(a),
 	}
-	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+	return a.Remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		mounts, err := c.Mounts(cmd.Context(), strings.Trim(bareNamespace(cmp.Or(list...)), "/"))
 		if err != nil {
 			return err
 		}
-		return a.print(dsv.Mounts{Mounts: mounts}, func(w io.Writer) { mountRows(w, mounts...) })
+		return a.Print(dsv.Mounts{Mounts: mounts}, func(w io.Writer) { mountRows(w, mounts...) })
 	})
 }
 
@@ -166,7 +166,7 @@ its secrets is locked, nothing is purged.
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
 	cmd.Flags().BoolVar(&keep, "keep-secrets", false, "only disable the mount, and leave its secrets as they are")
-	return a.onMount(cmd, func(ctx context.Context, c *client.Client, path dsv.Namespace) error {
+	return onMount(a, cmd, func(ctx context.Context, c *client.Client, path dsv.Namespace) error {
 		mount, err := c.Mount(ctx, path)
 		if err != nil {
 			return err
@@ -175,7 +175,7 @@ its secrets is locked, nothing is purged.
 			return usage(path.String() + " is no mount: it lies in the mount " + mount.Path)
 		}
 		if keep || mount.Adopted {
-			err = a.confirmLoss(ctx, "purging the secrets of a mount", path, yes || keep)
+			err = ConfirmLoss(ctx, a, "purging the secrets of a mount", path, yes || keep)
 		} else {
 			err = confirmMountPurge(ctx, a, c, path, yes)
 		}
@@ -190,22 +190,22 @@ its secrets is locked, nothing is purged.
 			return err
 		}
 		mount.Disabled = true
-		return a.print(mount, func(w io.Writer) { output.Row(w, "the mount "+mount.Path+" is disabled") })
+		return a.Print(mount, func(w io.Writer) { output.Row(w, "the mount "+mount.Path+" is disabled") })
 	})
 }
 
 // confirmMountPurge says how many secrets a mount has, and asks. It fails if they have changed during the question.
 func confirmMountPurge(ctx context.Context, a *app, c *client.Client, path dsv.Namespace, yes bool) error {
 	list := func() ([]dsv.Name, error) {
-		names, err := a.names(ctx, c, path.String(), true, dsv.ListOptions{Deleted: true, SyncMarks: true})
+		names, err := Names(ctx, a, c, path.String(), true, dsv.ListOptions{Deleted: true, SyncMarks: true})
 		return slices.DeleteFunc(names, func(n dsv.Name) bool { return n.Purged }), err
 	}
 	shown, err := list()
 	if err != nil {
 		return err
 	}
-	a.note("this purges %s in and below %s, whichever API wrote them; --keep-secrets purges none", output.Some(len(shown), "secret"), path)
-	if err := a.confirmLoss(ctx, "purging the secrets of a mount", path, yes); err != nil || yes {
+	a.Note("this purges %s in and below %s, whichever API wrote them; --keep-secrets purges none", output.Some(len(shown), "secret"), path)
+	if err := ConfirmLoss(ctx, a, "purging the secrets of a mount", path, yes); err != nil || yes {
 		return err
 	}
 	now, err := list()
@@ -215,11 +215,11 @@ func confirmMountPurge(ctx context.Context, a *app, c *client.Client, path dsv.N
 	return err
 }
 
-func (a *app) printMount(mount dsv.Mount) error {
+func printMount(a *app, mount dsv.Mount) error {
 	for _, warning := range mount.Warnings {
-		a.note("WARNING: %s", warning)
+		a.Note("WARNING: %s", warning)
 	}
-	return a.print(mount, func(w io.Writer) { mountRows(w, mount) })
+	return a.Print(mount, func(w io.Writer) { mountRows(w, mount) })
 }
 
 func mountRows(w io.Writer, mounts ...dsv.Mount) {

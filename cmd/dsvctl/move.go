@@ -24,7 +24,7 @@ type moveOptions struct {
 
 func secretMove(a *app) *cobra.Command {
 	var o moveOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "move FROM TO", Short: "Rename a secret or a namespace, with history and labels", Args: args(2, 2), ValidArgsFunction: completeKeys(a),
 		Long: `Move a secret ([NS:]KEY), or every secret of a namespace (NS: with the colon),
 with all versions, dates, labels and its own limits. If TO names no namespace,
@@ -43,14 +43,14 @@ import on the new one, and list for a namespace. Without observe it cannot tell
 who gains access, so it asks at a terminal.`,
 		Example: "  dsvctl secret move team-a/app:DB_PASS DB_PASSWORD\n  dsvctl secret move --recursive team-a: billing:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
-		m := &transfer.Move{Client: c, Below: o.below, DropDeleted: o.dropDeleted, Note: a.note}
+		m := &transfer.Move{Client: c, Below: o.below, DropDeleted: o.dropDeleted, Note: a.Note}
 		if m.From, m.To, err = o.names(a, list[0], list[1]); err != nil {
 			return err
 		}
 		if m.Rights, err = rightsOf(cmd.Context(), c); err != nil {
 			return err
 		}
-		if m.Observer, err = a.auditClient(c); err != nil {
+		if m.Observer, err = a.AuditClient(c); err != nil {
 			return err
 		}
 		return o.move(cmd.Context(), a, m)
@@ -70,7 +70,7 @@ func (o *moveOptions) names(a *app, fromText, toText string) (from, to dsv.Path,
 	case whole:
 		from.NS, err = dsv.ParseNamespace(fromNS)
 	default:
-		from, err = a.path(fromText)
+		from, err = a.Path(fromText)
 	}
 	to = from
 	switch {
@@ -78,7 +78,7 @@ func (o *moveOptions) names(a *app, fromText, toText string) (from, to dsv.Path,
 	case sameKeys:
 		to.NS, err = dsv.ParseNamespace(toNS)
 	case strings.ContainsAny(toText, ":/"):
-		to, err = a.path(toText)
+		to, err = a.Path(toText)
 	default:
 		to.Key, err = dsv.ParseKey(toText)
 	}
@@ -90,36 +90,36 @@ func (o *moveOptions) move(ctx context.Context, a *app, m *transfer.Move) error 
 	source := m.From.String()
 	if whole {
 		source = m.From.NS.String()
-		a.noteLeftOut(ctx, m.Client, source, o.below)
+		NoteLeftOut(ctx, a, m.Client, source, o.below)
 	}
 	if err := m.Plan(ctx); err != nil {
 		return err
 	}
-	if err := a.printMove(m); err != nil || len(m.Secrets) == 0 {
+	if err := printMove(a, m); err != nil || len(m.Secrets) == 0 {
 		return err
 	}
 	for _, warning := range m.Warnings {
-		a.note("WARNING: %s", warning)
+		a.Note("WARNING: %s", warning)
 	}
 	count := output.Some(len(m.Secrets), "secret")
 	if o.dry {
-		a.note("would move %s", count)
+		a.Note("would move %s", count)
 		return nil
 	}
 	// Unknown readers stop only a typed command: a script whose token lacks the verb observe must keep working.
-	if whole || len(m.Warnings) > 0 || m.ReadersUnknown && terminal.Interactive(a.stdin, a.stdout) {
-		if err := a.confirmName(ctx, fmt.Sprintf("this moves %s in %s", count, a.clusterName()), source, o.yes); err != nil {
+	if whole || len(m.Warnings) > 0 || m.ReadersUnknown && terminal.Interactive(a.Stdin, a.Stdout) {
+		if err := ConfirmName(ctx, a, fmt.Sprintf("this moves %s in %s", count, a.ClusterName()), source, o.yes); err != nil {
 			return err
 		}
 	}
 	if err := m.Run(ctx); err != nil {
 		return err
 	}
-	a.note("moved %s", count)
+	a.Note("moved %s", count)
 	return nil
 }
 
-func (a *app) printMove(m *transfer.Move) error {
+func printMove(a *app, m *transfer.Move) error {
 	type planned struct {
 		From     string `json:"from"`
 		To       string `json:"to"`
@@ -128,7 +128,7 @@ func (a *app) printMove(m *transfer.Move) error {
 	plan := lists.Map(m.Secrets, func(s *transfer.Moved) planned {
 		return planned{s.From.String(), s.Path.String(), len(s.History.Versions)}
 	})
-	return a.print(map[string]any{"secrets": append([]planned{}, plan...), "warnings": append([]string{}, m.Warnings...)}, func(w io.Writer) {
+	return a.Print(map[string]any{"secrets": append([]planned{}, plan...), "warnings": append([]string{}, m.Warnings...)}, func(w io.Writer) {
 		output.Row(w, "FROM", "TO", "VERSIONS")
 		for _, p := range plan {
 			output.Row(w, p.From, p.To, strconv.Itoa(p.Versions))

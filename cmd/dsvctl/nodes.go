@@ -27,7 +27,7 @@ func nodesCommand(a *app) *cobra.Command {
 
 func nodesMayStop(a *app) *cobra.Command {
 	var wait time.Duration
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "may-stop ID", Short: "Tell whether a node can be stopped or replaced now", Args: args(1, 1),
 		Long: `Tell whether a node can be stopped, or its machine or disk replaced. Yes means
 that every secret can be read and written without it: enough other nodes answer
@@ -47,7 +47,7 @@ Exit codes: 0 yes; 6 no, and the output says why.`,
 				m, err = memberStatus(cmd.Context(), c, list[0])
 			}
 			if again := len(m.MustRun) > 0 || dsv.KindOf(err) == dsv.KindUnavailable; !again || time.Now().After(end) {
-				return a.tell(m, err)
+				return tell(a, m, err)
 			}
 			if !sleep.For(cmd.Context(), time.Second) {
 				return cmd.Context().Err()
@@ -71,10 +71,10 @@ func memberStatus(ctx context.Context, c *client.Client, node string) (dsv.Membe
 	return s.Members[i], nil
 }
 
-// clientOf returns a client of one member alone, and the status that this member gives. If the user has not named its
+// ClientOf returns a client of one member alone, and the status that this member gives. If the user has not named its
 // address, the member must first prove its key in the CONFIG that the nodes of given have.
-func (a *app) clientOf(ctx context.Context, given *client.Client, m dsv.MemberStatus) (*client.Client, dsv.Status, error) {
-	if !a.set.Addr.Covers(contexts.Addrs{m.Addr}) {
+func ClientOf(ctx context.Context, a *app, given *client.Client, m dsv.MemberStatus) (*client.Client, dsv.Status, error) {
+	if !a.Settings.Addr.Covers(contexts.Addrs{m.Addr}) {
 		scope, err := given.SettingScope(ctx)
 		if err == nil {
 			err = setup.ProveMember(ctx, scope, m.Node, m.Addr)
@@ -84,8 +84,8 @@ func (a *app) clientOf(ctx context.Context, given *client.Client, m dsv.MemberSt
 		}
 	}
 	alone := *a
-	alone.set.Addr, alone.set.node = []string{m.Addr}, m.Node
-	c, err := alone.client()
+	alone.Settings.Addr, alone.Settings.Node = []string{m.Addr}, m.Node
+	c, err := alone.Client()
 	if err != nil {
 		return nil, dsv.Status{}, err
 	}
@@ -96,7 +96,7 @@ func (a *app) clientOf(ctx context.Context, given *client.Client, m dsv.MemberSt
 	return c, s, err
 }
 
-func (a *app) tell(m dsv.MemberStatus, err error) error {
+func tell(a *app, m dsv.MemberStatus, err error) error {
 	if err != nil {
 		return err
 	}
@@ -109,10 +109,10 @@ func (a *app) tell(m dsv.MemberStatus, err error) error {
 	if len(m.DomainsIfStopped) > 0 {
 		fields["domains_if_stopped"] = m.DomainsIfStopped
 	}
-	err = a.print(fields, func(w io.Writer) { output.Row(w, answer) })
-	if len(why) == 0 && a.printsTables() {
+	err = a.Print(fields, func(w io.Writer) { output.Row(w, answer) })
+	if len(why) == 0 && a.PrintsTables() {
 		for _, d := range m.DomainsIfStopped {
-			a.note("while %s is stopped, %s", m.Node, placement.Describe(d))
+			a.Note("while %s is stopped, %s", m.Node, placement.Describe(d))
 		}
 	}
 	return cmp.Or(err, exitErr)
@@ -120,7 +120,7 @@ func (a *app) tell(m dsv.MemberStatus, err error) error {
 
 func nodesNewKey(a *app) *cobra.Command {
 	var q question
-	cmd := a.asOperator(&cobra.Command{
+	cmd := AsOperator(a, &cobra.Command{
 		Use:   "new-key ID --dir DIR --with FILE",
 		Short: "Replace the member key of a compromised node",
 		Long: `Create a new member key for a node, and sign it with the operator key that
@@ -132,14 +132,14 @@ node stops until you copy the new key to it, so do this for one node at a time.`
 		if list[0] == "" { // that would replace a key of the operator
 			return dsv.Invalid("ID", "is empty")
 		}
-		if err := q.ask(list[0], "the cluster of %s will refuse the present key and store of %s for good", r.Dir, list[0]); err != nil {
+		if err := q.Ask(list[0], "the cluster of %s will refuse the present key and store of %s for good", r.Dir, list[0]); err != nil {
 			return err
 		}
 		node := dsv.NodeID(list[0])
 		if err := r.ReplaceKey(ctx, key, node); err != nil {
 			return err
 		}
-		return a.awaitInForce(ctx, r, key, node)
+		return AwaitInForce(ctx, a, r, key, node)
 	})
-	return q.register(a, cmd)
+	return q.Register(a, cmd)
 }

@@ -15,7 +15,7 @@ import (
 // operatorCommand is about the two keys that sign which keys count in the cluster.
 func operatorCommand(a *app) *cobra.Command {
 	var q question
-	c := a.asOperator(&cobra.Command{
+	c := AsOperator(a, &cobra.Command{
 		Use:   "replace --dir DIR --with FILE",
 		Short: "Replace a lost or stolen operator key, using the other one",
 		Long: `dsvctl init creates two operator keys, operator-1.key and operator-2.key. Name
@@ -27,25 +27,25 @@ dsvctl token list and revoke the tokens that you do not know.`,
 		Example: "  dsvctl operator replace --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
-		if err := q.ask(r.Dir, "the cluster of %s will refuse the operator key that --with does not name, for good", r.Dir); err != nil {
+		if err := q.Ask(r.Dir, "the cluster of %s will refuse the operator key that --with does not name, for good", r.Dir); err != nil {
 			return err
 		}
 		if err := r.ReplaceKey(ctx, key, ""); err != nil {
 			return err
 		}
-		return a.awaitInForce(ctx, r, key, "")
+		return AwaitInForce(ctx, a, r, key, "")
 	})
-	return group("operator", "Replace an operator key", q.register(a, c))
+	return group("operator", "Replace an operator key", q.Register(a, c))
 }
 
-// local makes run the body of a command that works in the directory of the cluster.
-func (a *app) local(c *cobra.Command, run func(r *setup.Runner, list []string) error) *cobra.Command {
+// Local makes run the body of a command that works in the directory of the cluster.
+func Local(a *app, c *cobra.Command, run func(r *setup.Runner, list []string) error) *cobra.Command {
 	dir := c.Flags().String("dir", "", "cluster directory, made by dsvctl init")
 	c.RunE = func(_ *cobra.Command, list []string) error {
 		if *dir == "" {
 			return usage("--dir is missing: it names the directory that dsvctl init made")
 		}
-		r, err := setup.Open(*dir, a.steps())
+		r, err := setup.Open(*dir, a.Steps())
 		if err != nil {
 			return err
 		}
@@ -57,10 +57,10 @@ func (a *app) local(c *cobra.Command, run func(r *setup.Runner, list []string) e
 	return c
 }
 
-// asOperator is local for a command that a key of the operator signs.
-func (a *app) asOperator(c *cobra.Command, run func(context.Context, *setup.Runner, ed25519.PrivateKey, []string) error) *cobra.Command {
+// AsOperator is local for a command that a key of the operator signs.
+func AsOperator(a *app, c *cobra.Command, run func(context.Context, *setup.Runner, ed25519.PrivateKey, []string) error) *cobra.Command {
 	with := c.Flags().String("with", "", "file with the operator key that signs the change")
-	a.local(c, func(r *setup.Runner, list []string) error {
+	Local(a, c, func(r *setup.Runner, list []string) error {
 		key, err := operatorKey(*with)
 		if err != nil {
 			return err
@@ -71,13 +71,13 @@ func (a *app) asOperator(c *cobra.Command, run func(context.Context, *setup.Runn
 	return reportsSteps(a, c)
 }
 
-// awaitInForce ends a command whose change takes a right away. The exit code is 6 while nodes may still grant it.
-func (a *app) awaitInForce(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, lockedOut dsv.NodeID) error {
+// AwaitInForce ends a command whose change takes a right away. The exit code is 6 while nodes may still grant it.
+func AwaitInForce(ctx context.Context, a *app, r *setup.Runner, key ed25519.PrivateKey, lockedOut dsv.NodeID) error {
 	err := r.AwaitInForce(ctx, key, lockedOut)
 	if !errors.Is(err, setup.ErrNotInForce) {
 		return err
 	}
-	a.note("WARNING: %v.\nEach node applies it when it catches up, so you need not repeat the command: see docs/runbooks/node-lagging.md", err)
+	a.Note("WARNING: %v.\nEach node applies it when it catches up, so you need not repeat the command: see docs/runbooks/node-lagging.md", err)
 	return exitError(exitDegraded)
 }
 

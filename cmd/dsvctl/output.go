@@ -8,72 +8,72 @@ import (
 	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
-// data writes to standard output and reports what it cannot write.
-func (a *app) data(b []byte) error {
-	a.waiting.End()
+// Write writes to standard output and reports what it cannot write.
+func (a *app) Write(b []byte) error {
+	a.Waiting.End()
 	a.meter.Clear()
-	if _, err := a.stdout.Write(b); err != nil {
+	if _, err := a.Stdout.Write(b); err != nil {
 		return usage("standard output: " + err.Error())
 	}
 	return nil
 }
 
-// note says something on standard error, or shows there how far some work is.
-func (a *app) note(format string, list ...any) {
+// Note says something on standard error, or shows there how far some work is.
+func (a *app) Note(format string, list ...any) {
 	switch p, isProgress := output.ProgressOf(list); {
 	case !isProgress:
-		a.meter.Aside(func() { output.Note(a.stderr, format, list...) })
-	case a.drawsBars():
-		a.waiting.End()
-		a.meter.Bar(a.stderr, p)
+		a.meter.Aside(func() { output.Note(a.Stderr, format, list...) })
+	case a.DrawsBars():
+		a.Waiting.End()
+		a.meter.Bar(a.Stderr, p)
 	default:
-		a.meter.Line(a.stderr, p)
+		a.meter.Line(a.Stderr, p)
 	}
 }
 
-func (a *app) drawsBars() bool { return terminal.Is(a.stderr) && a.getenv("TERM") != "dumb" }
+func (a *app) DrawsBars() bool { return terminal.Is(a.Stderr) && a.Getenv("TERM") != "dumb" }
 
-// asksForData reports whether the output is to be JSON or YAML.
-func (f *options) asksForData() bool { return f.Output == "json" || f.Output == "yaml" }
+// AsksForData reports whether the output is to be JSON or YAML.
+func (f *options) AsksForData() bool { return f.Output == "json" || f.Output == "yaml" }
 
-// printOr is print for a result that scripts read as plain text. Only the flag -o changes that, and no default of the
+// PrintOr is print for a result that scripts read as plain text. Only the flag -o changes that, and no default of the
 // configuration file.
-func (a *app) printOr(v any, plain string) error {
-	if a.flags.asksForData() {
-		return a.print(v, nil)
+func (a *app) PrintOr(v any, plain string) error {
+	if a.Flags.AsksForData() {
+		return a.Print(v, nil)
 	}
 	if plain == "" {
 		return nil
 	}
-	return a.data([]byte(plain))
+	return a.Write([]byte(plain))
 }
 
-// print shows v as JSON or YAML, or what table writes.
-func (a *app) print(v any, table func(w io.Writer)) (err error) {
+// Print shows v as JSON or YAML, or what table writes.
+func (a *app) Print(v any, table func(w io.Writer)) (err error) {
 	var text []byte
-	switch a.set.Output {
+	switch a.Settings.Output {
 	case "json":
 		text, err = output.JSON(v)
 	case "yaml":
 		text, err = output.YAML(v)
 	default:
-		text = output.Table(a.width(), table)
+		text = output.Table(a.Width(), table)
 	}
 	if err != nil {
 		return err
 	}
-	return a.data(text)
+	return a.Write(text)
 }
 
-// width returns the columns that a table may take, or 0 for any number.
-func (a *app) width() int { return terminal.Width(a.stdout, a.getenv) }
+// Width returns the columns that a table may take, or 0 for any number.
+func (a *app) Width() int { return terminal.Width(a.Stdout, a.Getenv) }
 
-// tellLines names lines of a file that do not stop the command, and may not do what was meant.
-func (a *app) tellLines(level string, lines []dsv.Fault) { output.NoteFunc(a.note).Lines(level, lines) }
+// NoteLines names lines of a file that do not stop the command, and may not do what was meant.
+func (a *app) NoteLines(level string, lines []dsv.Fault) { output.NoteFunc(a.Note).Lines(level, lines) }
 
-// withStderr returns a copy of the app whose notes go to w.
-func (a *app) withStderr(w io.Writer) *app {
+// WithStderr returns a copy of the app whose notes go to w.
+func (a *app) WithStderr(w io.Writer) *app {
 	other := *a
-	other.stderr = w
+	other.Stderr = w
 	return &other
 }

@@ -15,9 +15,9 @@ import (
 // node.
 func TestNodesDoNotCommandTheTerminal(t *testing.T) {
 	var out bytes.Buffer
-	a := &app{stderr: &out}
+	a := &app{Stderr: &out}
 	output.Row(&out, "n1", "gone\x1b[2K\r\nn2\tgood\u202e")
-	a.note("%s", "dsvctl: \x1b]0;title\x07x\ny")
+	a.Note("%s", "dsvctl: \x1b]0;title\x07x\ny")
 	if want := "n1\tgone [2K  n2 good \ndsvctl:  ]0;title x\ny\n"; out.String() != want {
 		t.Errorf("%q, want %q", out.String(), want)
 	}
@@ -41,11 +41,11 @@ func TestAStatusDoesNotCommandTheTerminal(t *testing.T) {
 func TestJSONHasNoControlCharacters(t *testing.T) {
 	for _, form := range []string{"json", "yaml"} {
 		var out strings.Builder
-		a := &app{stdout: &out}
-		a.set.Output = form
+		a := &app{Stdout: &out}
+		a.Settings.Output = form
 		const text = "a\u009b2J\x7f\u0085é"
 		var back string
-		if err := a.print(text, nil); err != nil || output.Shown(out.String()) != out.String() {
+		if err := a.Print(text, nil); err != nil || output.Shown(out.String()) != out.String() {
 			t.Errorf("%s: %q, %v", form, &out, err)
 		} else if err := yaml.Unmarshal([]byte(out.String()), &back); back != text {
 			t.Errorf("%s is read back as %q, %v", form, back, err)

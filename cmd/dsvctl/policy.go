@@ -59,7 +59,7 @@ func (n policyNoun) command(a *app) *cobra.Command {
 func (n policyNoun) put(a *app, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = args(1, 1)
 	spec := n.flags(cmd.Flags())
-	return a.signed(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+	return Signed(a, cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		if url := cmd.Flag("url"); url != nil && url.Changed && url.Value.String() == "" {
 			return usage("--url is empty: give the claim iss of the issuer's JWTs") // The default may be a public issuer.
 		}
@@ -75,31 +75,31 @@ func (n policyNoun) put(a *app, cmd *cobra.Command) *cobra.Command {
 			}
 		}
 		if n.name == auth.BindingType && others == nil {
-			others, _ = a.policyItems(cmd.Context()) // To create a binding takes no token that may list its roles.
+			others, _ = PolicyItems(cmd.Context(), a) // To create a binding takes no token that may list its roles.
 		}
 		item = policyfile.IssuersIn(others).Complete(item)
 		change, err := policyfile.Put(item, last)
 		if err != nil {
 			return err
 		}
-		a.warnOfChange(others, item)
-		return a.applyChanges(cmd.Context(), c, change)
+		warnOfChange(a, others, item)
+		return applyChanges(cmd.Context(), a, c, change)
 	})
 }
 
 func (n policyNoun) delete(a *app) *cobra.Command {
 	var q question
-	cmd := a.signed(&cobra.Command{
+	cmd := Signed(a, &cobra.Command{
 		Use: "delete " + n.arg, Short: "Delete " + n.one, Long: "Delete " + n.one + ".\n" + n.onDelete, Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		if err := a.keepOrdinaryToken(); err != nil {
+		if err := KeepOrdinaryToken(a); err != nil {
 			return err
 		}
 		item, all, err := n.find(cmd.Context(), a, list[0])
 		if err != nil {
 			return err
 		}
-		observer, err := a.observer().client()
+		observer, err := Observer(a).Client()
 		if err != nil {
 			return err
 		}
@@ -107,26 +107,26 @@ func (n policyNoun) delete(a *app) *cobra.Command {
 		if err := confirmDeletions(cmd.Context(), q, observer, all, change); err != nil {
 			return err
 		}
-		if err := a.applyChanges(cmd.Context(), c, change); err != nil {
+		if err := applyChanges(cmd.Context(), a, c, change); err != nil {
 			return err
 		}
 		for _, other := range all {
 			switch {
 			case !slices.Contains(other.Needs, item.Ref):
 			case other.Outlasts(item.Ref):
-				a.note("the %v goes on with its other roles", other.Ref)
+				a.Note("the %v goes on with its other roles", other.Ref)
 			default:
-				a.note("the %v admits nobody now: update or delete it", other.Ref)
+				a.Note("the %v admits nobody now: update or delete it", other.Ref)
 			}
 		}
 		return nil
 	})
-	return q.register(a, cmd)
+	return q.Register(a, cmd)
 }
 
 func (n policyNoun) list(a *app) *cobra.Command {
 	run := func(cmd *cobra.Command, _ []string) error {
-		items, err := a.policyItems(cmd.Context())
+		items, err := PolicyItems(cmd.Context(), a)
 		if err != nil {
 			return err
 		}
@@ -134,10 +134,10 @@ func (n policyNoun) list(a *app) *cobra.Command {
 		items = slices.DeleteFunc(items, func(i policyfile.Item) bool { return i.Type != n.name })
 		values := []any{}
 		for _, item := range items {
-			a.warnOfItem(item, roles)
+			warnOfItem(a, item, roles)
 			values = append(values, item.Value)
 		}
-		return a.print(map[string]any{n.name + "s": values}, func(w io.Writer) {
+		return a.Print(map[string]any{n.name + "s": values}, func(w io.Writer) {
 			output.Row(w, append([]string{"NAME"}, lists.Map(n.columns, strings.ToUpper)...)...)
 			for _, item := range items {
 				output.Row(w, n.cells(item)...)
@@ -153,8 +153,8 @@ func (n policyNoun) show(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		a.warnOfItem(item, all)
-		return a.print(item.Value, func(w io.Writer) {
+		warnOfItem(a, item, all)
+		return a.Print(item.Value, func(w io.Writer) {
 			output.Row(w, "name", item.Path)
 			for _, f := range item.Fields {
 				output.Row(w, f.Name, f.Value)
@@ -168,33 +168,33 @@ func (n policyNoun) show(a *app) *cobra.Command {
 }
 
 // warnOfChange is warnOfItem for the wanted items, and for the cluster's other bindings whose roles they change.
-func (a *app) warnOfChange(current []policyfile.Item, wanted ...policyfile.Item) {
+func warnOfChange(a *app, current []policyfile.Item, wanted ...policyfile.Item) {
 	after := policyfile.With(current, wanted)
 	for _, item := range wanted {
-		a.warnOfItem(item, after)
+		warnOfItem(a, item, after)
 	}
 	for _, warning := range policyfile.SideEffects(current, wanted) {
-		a.note("warning: %s", warning)
+		a.Note("warning: %s", warning)
 	}
 }
 
 // warnOfItem says what may not work as an item looks. others has its roles, as far as they are known.
-func (a *app) warnOfItem(item policyfile.Item, others []policyfile.Item) {
+func warnOfItem(a *app, item policyfile.Item, others []policyfile.Item) {
 	if item.Orphan {
-		a.note("warning: the %v admits nobody, because its role or its issuer was deleted: update or delete it", item.Ref)
+		a.Note("warning: the %v admits nobody, because its role or its issuer was deleted: update or delete it", item.Ref)
 		return
 	}
 	for _, role := range item.DeletedRoles {
-		a.note("warning: the %v has lost its role %s, which was deleted: update it", item.Ref, role)
+		a.Note("warning: the %v has lost its role %s, which was deleted: update it", item.Ref, role)
 	}
 	for _, warning := range slices.Concat(item.Warnings, policyfile.RuleWarnings(item, others)) {
-		a.note("warning: %v: %s", item.Ref, warning)
+		a.Note("warning: %v: %s", item.Ref, warning)
 	}
 }
 
 // find returns the item with a path, and all items of the cluster.
 func (n policyNoun) find(ctx context.Context, a *app, path string) (item policyfile.Item, all []policyfile.Item, err error) {
-	if all, err = a.policyItems(ctx); err != nil {
+	if all, err = PolicyItems(ctx, a); err != nil {
 		return item, nil, err
 	}
 	ref := policyfile.Ref{Type: n.name, Path: path}
@@ -205,9 +205,9 @@ func (n policyNoun) find(ctx context.Context, a *app, path string) (item policyf
 	return all[i], all, nil
 }
 
-// policyItems lists the cluster's roles, issuers and bindings.
-func (a *app) policyItems(ctx context.Context) ([]policyfile.Item, error) {
-	c, err := a.observer().client()
+// PolicyItems lists the cluster's roles, issuers and bindings.
+func PolicyItems(ctx context.Context, a *app) ([]policyfile.Item, error) {
+	c, err := Observer(a).Client()
 	if err != nil {
 		return nil, err
 	}

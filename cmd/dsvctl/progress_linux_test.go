@@ -15,13 +15,13 @@ import (
 // storeSlowly counts four pieces of work of a duration each, with a warning after the second.
 func storeSlowly(t *testing.T, stderr io.Writer, each time.Duration) {
 	synctest.Test(t, func(*testing.T) {
-		a := &app{stderr: stderr, meter: new(output.Meter), getenv: func(string) string { return "" }}
-		count := output.NoteFunc(a.note).Counter("stored", 400)
+		a := &app{Stderr: stderr, meter: new(output.Meter), Getenv: func(string) string { return "" }}
+		count := output.NoteFunc(a.Note).Counter("stored", 400)
 		for i := range 4 {
 			time.Sleep(each)
 			count(100)
 			if i == 1 {
-				a.note("warning")
+				a.Note("warning")
 			}
 		}
 	})
@@ -39,8 +39,8 @@ func TestProgressIsABarAtATerminal(t *testing.T) {
 func TestProgressOfPolledWorkFollowsAGrowingTotal(t *testing.T) {
 	control, tty := pty.Open(t)
 	synctest.Test(t, func(*testing.T) {
-		a := &app{stderr: tty, meter: new(output.Meter), getenv: func(string) string { return "" }}
-		lacking := output.NoteFunc(a.note).Countdown("repaired")
+		a := &app{Stderr: tty, meter: new(output.Meter), Getenv: func(string) string { return "" }}
+		lacking := output.NoteFunc(a.Note).Countdown("repaired")
 		for _, left := range []int{0, 0, 400, 300, 400, 0, 10, 5, 0} {
 			lacking(left)
 			time.Sleep(time.Second)

@@ -27,7 +27,7 @@ Above it, ordinary tokens no longer list or watch what it holds, change limits,
 or purge a mount.`
 
 type protectOptions struct {
-	*app
+	app    *app
 	with   string
 	yes    bool
 	dryRun bool
@@ -58,8 +58,8 @@ protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
 	cmd.Flags().StringVar(&o.with, "with", "", "file with the operator key that signs the change")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "list who would lose access, and change nothing; it needs no key")
-	return a.local(cmd, func(r *setup.Runner, list []string) error {
-		r.SayTo(a.stderr)
+	return Local(a, cmd, func(r *setup.Runner, list []string) error {
+		r.SayTo(a.Stderr)
 		if o.dryRun {
 			return o.plan(cmd.Context(), r, list)
 		}
@@ -67,7 +67,7 @@ protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
 		if p.Fingerprint == "" {
 			return err
 		}
-		printErr := a.print(p, func(w io.Writer) {
+		printErr := a.Print(p, func(w io.Writer) {
 			output.Row(w, "protected", cmp.Or(p.Prefixes.String(), "(nothing)"))
 			output.Row(w, "fingerprint", p.Fingerprint)
 		})
@@ -94,28 +94,28 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	defer clear(key)
 	p, err := r.Protect(ctx, key, prefixes, func(added dsv.Protected) error {
 		losses, err := o.losses(ctx, r, added)
-		o.waiting.End()
+		o.app.Waiting.End()
 		if err := o.checkRecords(ctx, r, added); err != nil {
 			return err
 		}
-		fmt.Fprintf(o.stderr, "In and below %v, these stop working for good:\n%s\n", added, whatProtectionStops)
+		fmt.Fprintf(o.app.Stderr, "In and below %v, these stop working for good:\n%s\n", added, whatProtectionStops)
 		o.noteNamesakes(added)
 		if err != nil {
-			o.note("WARNING: %v", err)
+			o.app.Note("WARNING: %v", err)
 		} else {
-			o.note("%s", lossesText(losses))
+			o.app.Note("%s", lossesText(losses))
 		}
-		return o.confirmName(ctx, "protecting a prefix in the cluster of "+r.Dir+" cannot be undone", added.String(), o.yes)
+		return ConfirmName(ctx, o.app, "protecting a prefix in the cluster of "+r.Dir+" cannot be undone", added.String(), o.yes)
 	})
 	if err != nil {
 		return none, err
 	}
-	memory := protection.Memory{File: contexts.For(o.getenv), Addr: r.Endpoints()}
+	memory := protection.Memory{File: contexts.For(o.app.Getenv), Addr: r.Endpoints()}
 	memory.Learn(p.Prefixes)
-	o.note("Give each client the fingerprint, and a token from dsvctl token create --end-to-end.")
+	o.app.Note("Give each client the fingerprint, and a token from dsvctl token create --end-to-end.")
 	o.noteSeenValues(prefixes)
-	o.note("Then make new backups, and renew all copies of %s.", r.Dir)
-	return p, o.awaitInForce(ctx, r, key, "")
+	o.app.Note("Then make new backups, and renew all copies of %s.", r.Dir)
+	return p, AwaitInForce(ctx, o.app, r, key, "")
 }
 
 // plan prints what run would do.
@@ -139,7 +139,7 @@ func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []strin
 		return err
 	}
 	o.noteNamesakes(added)
-	return o.print(map[string]any{"dry_run": true, "would_protect": added, "losses": losses}, func(w io.Writer) {
+	return o.app.Print(map[string]any{"dry_run": true, "would_protect": added, "losses": losses}, func(w io.Writer) {
 		output.Row(w, "would protect "+cmp.Or(added.String(), "nothing new"))
 		for line := range strings.SplitSeq(lossesText(losses), "\n") {
 			output.Row(w, line)
@@ -156,10 +156,10 @@ func (o *protectOptions) losses(ctx context.Context, r *setup.Runner, added dsv.
 }
 
 func (o *protectOptions) noteSeenValues(prefixes dsv.Protected) {
-	o.note("Replace the values that are there already: nodes have seen them. An end-to-end context lists those that are left:")
+	o.app.Note("Replace the values that are there already: nodes have seen them. An end-to-end context lists those that are left:")
 	now := dsv.Time{Time: time.Now()}
 	for _, prefix := range prefixes {
-		o.note("  dsvctl secret list -r -n %s --deleted --written-before %v", setup.ShellWord(cmp.Or(prefix, "/")), now)
+		o.app.Note("  dsvctl secret list -r -n %s --deleted --written-before %v", setup.ShellWord(cmp.Or(prefix, "/")), now)
 	}
 }
 
@@ -167,7 +167,7 @@ func (o *protectOptions) noteSeenValues(prefixes dsv.Protected) {
 func (o *protectOptions) noteNamesakes(prefixes dsv.Protected) {
 	for _, prefix := range prefixes {
 		if strings.Contains(prefix, "/") {
-			o.note("A prefix is a namespace. A secret %s:%s, which Vault's clients call %s, stays unprotected.",
+			o.app.Note("A prefix is a namespace. A secret %s:%s, which Vault's clients call %s, stays unprotected.",
 				path.Dir(prefix), path.Base(prefix), prefix)
 		}
 	}

@@ -38,7 +38,7 @@ func askClusterOf(ctx context.Context, a *app, r *setup.Runner, ask func(*client
 			return nil
 		}
 	}
-	own, err := a.client()
+	own, err := a.Client()
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func askClusterOf(ctx context.Context, a *app, r *setup.Runner, ask func(*client
 		return err
 	}
 	if scope.Cluster != r.OperatorConfig().Cluster.ID {
-		return errors.New(a.clusterName() + " is not that of " + r.Dir)
+		return errors.New(a.ClusterName() + " is not that of " + r.Dir)
 	}
 	return ask(own)
 }
@@ -72,16 +72,16 @@ func lossesText(losses []protection.Loss) string {
 func knownProtected(ctx context.Context, a *app) (dsv.Protected, *client.Client) {
 	memory := newMemory(a)
 	known, _ := memory.File.Protected(memory.Addr)
-	observer := a.observer()
-	observer.set.once = true
-	observer.set.Timeout = adviceWait
-	if info, err := os.Stat(observer.set.TokenFile); err == nil && !info.Mode().IsRegular() { // A pipe may have been read.
+	observer := Observer(a)
+	observer.Settings.Once = true
+	observer.Settings.Timeout = adviceWait
+	if info, err := os.Stat(observer.Settings.TokenFile); err == nil && !info.Mode().IsRegular() { // A pipe may have been read.
 		return known, nil
 	}
-	if !observer.set.hasToken() && observer.set.autoLogin == nil {
+	if !observer.Settings.HasToken() && observer.Settings.AutoLogin == nil {
 		return known, nil
 	}
-	c, err := observer.client()
+	c, err := observer.Client()
 	if err != nil {
 		return known, nil
 	}
@@ -104,7 +104,7 @@ func warnOfOrdinaryToken(ctx context.Context, a *app, r auth.Request) {
 		listing.Policy.Roles = policy.Roles
 	}
 	for _, l := range protection.Losses(listing, protected) {
-		a.note("warning: %s is protected, so the token %s reaches no secret there: that takes --end-to-end", l.Prefix, r.Name)
+		a.Note("warning: %s is protected, so the token %s reaches no secret there: that takes --end-to-end", l.Prefix, r.Name)
 	}
 }
 
@@ -126,7 +126,7 @@ func warnOfOrdinaryBindings(ctx context.Context, a *app, changes []policyfile.Ch
 	policy, _ := c.Policy(ctx) // Without the verb observe, the roles stay unknown.
 	for _, l := range protection.Losses(auth.Listing{Policy: policy}, protected) {
 		if slices.Contains(ids, l.ID) {
-			a.note("warning: %s is protected, so the binding %s reaches no secret there: that takes an end-to-end issuer", l.Prefix, l.Name)
+			a.Note("warning: %s is protected, so the binding %s reaches no secret there: that takes an end-to-end issuer", l.Prefix, l.Name)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func (o *protectOptions) checkRecords(ctx context.Context, r *setup.Runner, adde
 			strings.Join(lists.Map(records, dsv.Path.String), ", "), strings.Join(missing, " ")))
 	}
 	if err != nil {
-		o.note("WARNING: could not look for rotation records (%v). If dsvctl rotate works there, protect its records too, as in rotation/%s.", err, added[0])
+		o.app.Note("WARNING: could not look for rotation records (%v). If dsvctl rotate works there, protect its records too, as in rotation/%s.", err, added[0])
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func (o *protectOptions) unprotectedRecords(
 		return nil, nil, err
 	}
 	for _, prefix := range added {
-		found, prefixes, err := transfer.Records{Client: c, Note: o.note}.Unprotected(ctx, prefix, me.Protected.With(added...))
+		found, prefixes, err := transfer.Records{Client: c, Note: o.app.Note}.Unprotected(ctx, prefix, me.Protected.With(added...))
 		if err != nil {
 			failed = err
 		}

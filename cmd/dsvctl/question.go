@@ -12,12 +12,12 @@ import (
 // question asks a person before a command does what cannot be undone. It asks no script, because those of earlier
 // releases give no --yes.
 type question struct {
-	app *app
+	App *app
 	cmd *cobra.Command
 }
 
-// register gives the question to a command, with the flag --yes if it lacks that.
-func (q *question) register(a *app, cmd *cobra.Command) *cobra.Command {
+// Register gives the question to a command, with the flag --yes if it lacks that.
+func (q *question) Register(a *app, cmd *cobra.Command) *cobra.Command {
 	*q = question{a, cmd}
 	if cmd.Flags().Lookup("yes") == nil {
 		cmd.Flags().Bool("yes", false, "do not ask for confirmation at a terminal")
@@ -25,17 +25,17 @@ func (q *question) register(a *app, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// isDue reports whether ask would ask.
-func (q *question) isDue() bool {
+// IsDue reports whether ask would ask.
+func (q *question) IsDue() bool {
 	yes, _ := q.cmd.Flags().GetBool("yes")
 	dryRun, _ := q.cmd.Flags().GetBool("dry-run") // It is false for a command without that flag.
-	return !yes && !dryRun && terminal.Interactive(q.app.stdin, q.app.stdout)
+	return !yes && !dryRun && terminal.Interactive(q.App.Stdin, q.App.Stdout)
 }
 
-// ask tells the effect of the command, and returns an error unless the person types the name of what is hit.
-func (q *question) ask(name, effect string, list ...any) error {
-	if !q.isDue() {
+// Ask tells the effect of the command, and returns an error unless the person types the name of what is hit.
+func (q *question) Ask(name, effect string, list ...any) error {
+	if !q.IsDue() {
 		return nil
 	}
-	return q.app.confirmName(q.cmd.Context(), output.Shown(fmt.Sprintf(effect, list...)), output.Shown(name), false)
+	return ConfirmName(q.cmd.Context(), q.App, output.Shown(fmt.Sprintf(effect, list...)), output.Shown(name), false)
 }

@@ -24,7 +24,7 @@ type historyOptions struct {
 
 func secretHistory(a *app) *cobra.Command {
 	var o historyOptions
-	cmd := a.onSecret(&cobra.Command{
+	cmd := OnSecret(a, &cobra.Command{
 		Use: "history ([NS:]KEY | NS:)", Short: "List the versions of a secret, or the changes of a namespace", Args: args(1, 1),
 		Long: `List the versions of a secret. If the token has the audit right, also show who
 has read them: on standard error, or as "reads" with -o json or yaml.
@@ -34,7 +34,7 @@ made at nearly the same time form one entry, and -o json shows all of its keys.
 This needs the list and history rights, and reads no value.`,
 		Example: "  dsvctl secret history shop/prod:STRIPE_KEY\n  dsvctl secret history shop/prod: --since 7d",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		h, err := c.History(cmd.Context(), p, &dsv.ReadOptions{Consistency: o.how})
+		h, err := c.History(cmd.Context(), p, &dsv.ReadOptions{Consistency: o.Consistency})
 		if err != nil {
 			return err
 		}
@@ -45,11 +45,11 @@ This needs the list and history rights, and reads no value.`,
 			dsv.History
 			Reads []dsv.AuditUse `json:"reads,omitempty"`
 		}{History: h}
-		if o.how != dsv.Local {
-			answer.Reads = a.readersFor(cmd.Context(), c, p)
+		if o.Consistency != dsv.Local {
+			answer.Reads = ReadersFor(cmd.Context(), a, c, p)
 		}
-		defer a.noteReaders(answer.Reads)
-		return a.print(answer, func(w io.Writer) {
+		defer NoteReaders(a, answer.Reads)
+		return a.Print(answer, func(w io.Writer) {
 			by := func(what, author string) string {
 				if author == "" {
 					return ""
@@ -82,7 +82,7 @@ This needs the list and history rights, and reads no value.`,
 					output.Row(w, "", "", "", v.ImportedAt.String(), "", by("imported by ", v.ImportedBy))
 				}
 			}
-			if terminal.Is(a.stdout) {
+			if terminal.Is(a.Stdout) {
 				draw(w, h, time.Now())
 			}
 		})
@@ -90,7 +90,7 @@ This needs the list and history rights, and reads no value.`,
 	o.page.register(cmd)
 	cmd.Flags().Var(&o.since, "since", "for NS:, only changes from this time on")
 	orNamespace(a, cmd, nil, []string{"since"}, o.ofNamespace)
-	o.consistencyFlag(cmd)
+	o.ConsistencyFlag(cmd)
 	return cmd
 }
 

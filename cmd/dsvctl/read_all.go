@@ -17,39 +17,39 @@ import (
 	"github.com/dsvault/dsv/internal/cli/transfer"
 )
 
-// readAll reads the secrets of a namespace, as they are or were at o.at; with below also those below it.
-func (o *readOptions) readAll(
+// ReadAll reads the secrets of a namespace, as they are or were at o.at; with below also those below it.
+func (o *readOptions) ReadAll(
 	ctx context.Context, a *app, c *client.Client, ns string, below bool,
 ) (transfer.Secrets, map[string]transfer.Attributes, error) {
-	return o.readChosen(ctx, a, c, ns, below, transfer.Selection{})
+	return o.ReadChosen(ctx, a, c, ns, below, transfer.Selection{})
 }
 
-// readChosen is readAll for some of the secrets. It reads no other value.
-func (o *readOptions) readChosen(
+// ReadChosen is ReadAll for some of the secrets. It reads no other value.
+func (o *readOptions) ReadChosen(
 	ctx context.Context, a *app, c *client.Client, ns string, below bool, chosen transfer.Selection,
 ) (transfer.Secrets, map[string]transfer.Attributes, error) {
-	names, err := o.selectNames(ctx, a, c, ns, below, chosen)
+	names, err := o.SelectNames(ctx, a, c, ns, below, chosen)
 	if err != nil {
 		return nil, nil, err
 	}
-	all, attrs, err := o.readNames(ctx, a, c, ns, names)
+	all, attrs, err := o.ReadNames(ctx, a, c, ns, names)
 	if err == nil && len(all) == 0 {
-		err = o.nothingIn(ns)
+		err = o.NothingIn(ns)
 	}
 	return all, attrs, err
 }
 
 func (o *readOptions) layersOf(ns string) []string {
-	return append(lists.Map(o.fallbacks, dsv.Namespace.String), strings.Trim(ns, "/"))
+	return append(lists.Map(o.Fallbacks, dsv.Namespace.String), strings.Trim(ns, "/"))
 }
 
-func (o *readOptions) nothingIn(ns string) error {
+func (o *readOptions) NothingIn(ns string) error {
 	where := cmp.Or(strings.Join(o.layersOf(ns), ","), "/")
 	return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+where+": check the namespace, and the time if you gave one")
 }
 
-// selectNames returns the chosen names that may have a value, of which there is at least one.
-func (o *readOptions) selectNames(ctx context.Context, a *app, c *client.Client, ns string, below bool, chosen transfer.Selection) ([]string, error) {
+// SelectNames returns the chosen names that may have a value, of which there is at least one.
+func (o *readOptions) SelectNames(ctx context.Context, a *app, c *client.Client, ns string, below bool, chosen transfer.Selection) ([]string, error) {
 	layers := o.layersOf(ns)
 	if below {
 		if err := protection.CheckWhole(ctx, c, layers...); err != nil {
@@ -61,7 +61,7 @@ func (o *readOptions) selectNames(ctx context.Context, a *app, c *client.Client,
 		return nil, err
 	}
 	if len(names) == 0 {
-		return nil, o.nothingIn(ns)
+		return nil, o.NothingIn(ns)
 	}
 	names, err = chosen.Filter(strings.Trim(ns, "/"), names)
 	if err == nil && len(names) == 0 {
@@ -70,24 +70,24 @@ func (o *readOptions) selectNames(ctx context.Context, a *app, c *client.Client,
 	return names, err
 }
 
-// readNames reads those of the names that have a value.
-func (o *readOptions) readNames(
+// ReadNames reads those of the names that have a value.
+func (o *readOptions) ReadNames(
 	ctx context.Context, a *app, c *client.Client, ns string, names []string,
 ) (_ transfer.Secrets, attrs map[string]transfer.Attributes, _ error) {
 	layers := o.layersOf(ns)
 	var mu sync.Mutex
 	attrs = map[string]transfer.Attributes{}
-	all, err := transfer.Gather(ctx, a.note, names, func(ctx context.Context, name string) (dsv.Secret, error) {
+	all, err := transfer.Gather(ctx, a.Note, names, func(ctx context.Context, name string) (dsv.Secret, error) {
 		p, found, err := o.getFrom(ctx, a, c, layers, name)
 		withheld := dsv.KindOf(err) == dsv.KindDenied && transfer.Records{Client: c}.IsWithheld(ctx, p)
 		mu.Lock()
 		defer mu.Unlock()
 		if withheld {
-			a.note("WARNING: %s is left out: it is the rotation record of a secret that this token may not read", p)
+			a.Note("WARNING: %s is left out: it is the rotation record of a secret that this token may not read", p)
 			return dsv.Secret{}, nil
 		}
 		if dsv.CodeOf(err) == dsv.CodeDeleted {
-			a.note("WARNING: %s is left out: its version of that time was deleted", p)
+			a.Note("WARNING: %s is left out: its version of that time was deleted", p)
 		}
 		if dsv.CodeOf(err) == dsv.CodeExpired && len(layers) > 1 { // It fails dsvctl run too.
 			return dsv.Secret{}, err
@@ -105,24 +105,24 @@ func (o *readOptions) readNames(
 func (o *readOptions) namesIn(ctx context.Context, a *app, c *client.Client, layers []string, below bool) (names []string, _ error) {
 	for _, ns := range layers {
 		// At an earlier time, the names that were purged or moved since may have had values.
-		options := dsv.ListOptions{Deleted: true, SyncMarks: !o.at.IsZero(), Consistency: o.how}
-		list, err := a.names(ctx, c, ns, below, options)
+		options := dsv.ListOptions{Deleted: true, SyncMarks: !o.At.IsZero(), Consistency: o.Consistency}
+		list, err := Names(ctx, a, c, ns, below, options)
 		if err == nil && !below { // With below, names has warned.
-			err = a.warnOfUnlisted(ctx, c, ns, false)
+			err = WarnOfUnlisted(ctx, a, c, ns, false)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if o.at.IsZero() {
-			list = a.onlyLive(list)
+		if o.At.IsZero() {
+			list = OnlyLive(a, list)
 		}
 		if len(list) == 0 && len(layers) > 1 {
-			a.note("WARNING: there is no secret in %s: check the namespace", ns)
+			a.Note("WARNING: there is no secret in %s: check the namespace", ns)
 		}
 		for _, n := range list {
 			names = append(names, strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:"))
 		}
-		a.noteLeftOut(ctx, c, ns, below)
+		NoteLeftOut(ctx, a, c, ns, below)
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil
@@ -134,7 +134,7 @@ func (o *readOptions) getFrom(ctx context.Context, a *app, c *client.Client, lay
 	var overrides []resolve.Override
 	for _, layer := range slices.Backward(layers) {
 		if p, err = transfer.Under(layer, name); err == nil {
-			found, err = o.get(ctx, a, c, p, 0)
+			found, err = o.Get(ctx, a, c, p, 0)
 		}
 		if dsv.CodeOf(err) != dsv.CodeNotFound {
 			break
@@ -144,9 +144,9 @@ func (o *readOptions) getFrom(ctx context.Context, a *app, c *client.Client, lay
 	}
 	switch {
 	case err == nil:
-		err = resolve.GiveWay(a.note, overrides, p.NS)
+		err = resolve.GiveWay(a.Note, overrides, p.NS)
 	case dsv.CodeOf(err) == dsv.CodeNotFound:
-		resolve.TellLeftOut(a.note, overrides...)
+		resolve.TellLeftOut(a.Note, overrides...)
 	}
 	return p, found, err
 }

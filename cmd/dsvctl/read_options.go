@@ -17,57 +17,57 @@ import (
 
 // readOptions are the flags of the commands that read secrets. Each command adds those that it takes.
 type readOptions struct {
-	at        instant
-	how       dsv.Consistency
-	fallbacks []dsv.Namespace // see takesLayers
-	warned    sync.Once       // see get
+	At          instant
+	Consistency dsv.Consistency
+	Fallbacks   []dsv.Namespace // see TakesLayers
+	warned      sync.Once       // see get
 }
 
-// consistencyFlag adds --consistency to a command that reads.
-func (o *readOptions) consistencyFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar((*string)(&o.how), "consistency", "", "strict (default), index or local")
+// ConsistencyFlag adds --consistency to a command that reads.
+func (o *readOptions) ConsistencyFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar((*string)(&o.Consistency), "consistency", "", "strict (default), index or local")
 	completes(cmd, "consistency", "strict", "index", "local")
 }
 
-// atFlag adds --at to a command that reads.
-func (o *readOptions) atFlag(cmd *cobra.Command, usage string) {
-	cmd.Flags().Var(&o.at, "at", usage+": "+instants)
+// AtFlag adds --at to a command that reads.
+func (o *readOptions) AtFlag(cmd *cobra.Command, usage string) {
+	cmd.Flags().Var(&o.At, "at", usage+": "+instants)
 }
 
-// takesLayers lets a command take several namespaces, separated by commas. The last is the command's own, and the
+// TakesLayers lets a command take several namespaces, separated by commas. The last is the command's own, and the
 // others are fallbacks. A repeated -n is no list: it overrides the one before, such as that of an alias.
-func (o *readOptions) takesLayers(a *app, cmd *cobra.Command) {
+func (o *readOptions) TakesLayers(a *app, cmd *cobra.Command) {
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		names := a.set.namespaces()
+		names := a.Settings.Namespaces()
 		if len(names) < 2 {
 			return nil
 		}
 		if slices.Contains(names, "") {
 			return usage("a namespace of the list is empty: is a variable not set? Leave it out if nothing is meant")
 		}
-		a.set.Namespace = names[len(names)-1]
+		a.Settings.Namespace = names[len(names)-1]
 		for _, name := range names[:len(names)-1] {
 			ns, err := dsv.ParseNamespace(name)
 			if err != nil {
 				return err
 			}
-			o.fallbacks = append(o.fallbacks, ns)
+			o.Fallbacks = append(o.Fallbacks, ns)
 		}
 		return nil
 	}
 }
 
-// get reads a secret as --at and --consistency say, or a version of it. It warns once if an answer for an instant is not final.
-func (o *readOptions) get(ctx context.Context, a *app, c *client.Client, p dsv.Path, version uint64) (dsv.Found, error) {
-	found, err := c.Get(ctx, p, &dsv.ReadOptions{Version: version, At: o.at.Time, Consistency: o.how})
+// Get reads a secret as --at and --consistency say, or a version of it. It warns once if an answer for an instant is not final.
+func (o *readOptions) Get(ctx context.Context, a *app, c *client.Client, p dsv.Path, version uint64) (dsv.Found, error) {
+	found, err := c.Get(ctx, p, &dsv.ReadOptions{Version: version, At: o.At.Time, Consistency: o.Consistency})
 	if found.NotFinal {
-		o.warned.Do(func() { a.note(resolve.NotFinal) })
+		o.warned.Do(func() { a.Note(resolve.NotFinal) })
 	}
-	if e, ok := errors.AsType[*dsv.Error](err); ok && e.Code == dsv.CodeNotFound && !o.at.IsZero() {
+	if e, ok := errors.AsType[*dsv.Error](err); ok && e.Code == dsv.CodeNotFound && !o.At.IsZero() {
 		dated := *e // The secret may well exist now, so the message names the time that --at stood for.
-		dated.Detail = "the secret had no live version at " + output.When(dsv.Time{Time: o.at.Time})
+		dated.Detail = "the secret had no live version at " + output.When(dsv.Time{Time: o.At.Time})
 		if e.Gone != "" {
-			dated.Detail = "the secret that had this name at " + output.When(dsv.Time{Time: o.at.Time}) + " " + e.Gone.Phrase(e.MovedTo)
+			dated.Detail = "the secret that had this name at " + output.When(dsv.Time{Time: o.At.Time}) + " " + e.Gone.Phrase(e.MovedTo)
 		}
 		return found, &dated
 	}
@@ -76,12 +76,12 @@ func (o *readOptions) get(ctx context.Context, a *app, c *client.Client, p dsv.P
 
 const splayUsage = "with --watch: wait a random time up to this long after a change, so that instances take turns"
 
-// checkWatch refuses flags that do not go with --watch, or that need it.
-func (o *readOptions) checkWatch(watch bool, splay time.Duration) error {
+// CheckWatch refuses flags that do not go with --watch, or that need it.
+func (o *readOptions) CheckWatch(watch bool, splay time.Duration) error {
 	switch {
 	case splay < 0, splay > 0 && !watch:
 		return usage("--splay takes a time like 30s, and needs --watch")
-	case watch && o.how == dsv.Local:
+	case watch && o.Consistency == dsv.Local:
 		return usage("--watch could miss a change with --consistency local")
 	}
 	return nil
@@ -89,5 +89,5 @@ func (o *readOptions) checkWatch(watch bool, splay time.Duration) error {
 
 // lookup returns where and when the flags have the references of a template looked up.
 func (o *readOptions) lookup(a *app) resolve.Options {
-	return resolve.Options{Namespace: a.namespace, Fallbacks: o.fallbacks, At: o.at.Time, Consistency: o.how}
+	return resolve.Options{Namespace: a.Namespace, Fallbacks: o.Fallbacks, At: o.At.Time, Consistency: o.Consistency}
 }

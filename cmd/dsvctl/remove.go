@@ -20,10 +20,10 @@ import (
 
 func secretDelete(a *app) *cobra.Command {
 	var versions []uint
-	cmd := a.writingWith(&cobra.Command{
+	cmd := writingWith(a, &cobra.Command{
 		Use: "delete ([NS:]KEY | -r NS:)", Short: "Delete a secret; its history stays and undelete brings it back", Args: args(1, 1),
 		Example: "  dsvctl secret delete shop/dev:OLD_KEY\n  dsvctl secret delete -r shop/dev: --dry-run",
-	}, a.printChanged("deleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+	}, printChanged(a, "deleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		if len(versions) > 0 {
 			return c.DeleteVersions(cmd.Context(), p, versionNumbers(versions), o)
 		}
@@ -38,7 +38,7 @@ func secretUndelete(a *app) *cobra.Command {
 	var versions []uint
 	var expires expiry
 	var tree undeleteOptions
-	cmd := a.writingWith(&cobra.Command{
+	cmd := writingWith(a, &cobra.Command{
 		Use: "undelete ([NS:]KEY | -r NS:)", Short: "Bring the last version of a deleted or expired secret back", Args: args(1, 1),
 		Long: `Bring the last version of a deleted or expired secret back.
 
@@ -47,7 +47,7 @@ With -r, bring back what was deleted in and below a namespace since the time of
 ask before restoring them. Expired, destroyed and stolen values stay as they
 are. That needs the list, history and undelete rights.`,
 		Example: "  dsvctl secret undelete shop/prod:STRIPE_KEY\n  dsvctl secret undelete -r shop/prod: --since 1h",
-	}, a.printChanged("undeleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+	}, printChanged(a, "undeleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		o.TTL = expires.after
 		o.Expires = expires.at
 		if len(versions) > 0 {
@@ -65,14 +65,14 @@ are. That needs the list, history and undelete rights.`,
 func secretDestroy(a *app) *cobra.Command {
 	var versions []uint
 	var all, yes bool
-	cmd := a.writingWith(&cobra.Command{
+	cmd := writingWith(a, &cobra.Command{
 		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Destroy versions of a secret permanently", Args: args(1, 1),
 		Example: "  dsvctl secret destroy shop/prod:STRIPE_KEY --versions 1,2",
-	}, a.printChanged("destroyed", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+	}, printChanged(a, "destroyed", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		if all == (len(versions) > 0) {
 			return dsv.Written{}, usage("name the versions with --versions, or give --all")
 		}
-		records := transfer.Records{Client: c, Note: a.note}
+		records := transfer.Records{Client: c, Note: a.Note}
 		if err := records.Tell(cmd.Context(), p); err != nil {
 			return dsv.Written{}, err
 		}
@@ -95,17 +95,17 @@ func secretDestroy(a *app) *cobra.Command {
 
 func secretPurge(a *app) *cobra.Command {
 	var o treeOptions
-	cmd := a.onSecret(&cobra.Command{
+	cmd := OnSecret(a, &cobra.Command{
 		Use: "purge ([NS:]KEY | -r NS:)", Short: "Destroy all versions, and remove the history, labels and limits", Args: args(1, 1),
 		Example: "  dsvctl secret purge shop/dev:OLD_KEY\n  dsvctl secret purge -r shop/dev: --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		record, err := transfer.Records{Client: c, Note: a.note}.ToPurge(cmd.Context(), p)
+		record, err := transfer.Records{Client: c, Note: a.Note}.ToPurge(cmd.Context(), p)
 		if err != nil {
 			return err
 		}
 		hasRecord := !record.NS.IsZero()
 		if hasRecord {
-			a.note("this also purges its rotation record %s", record)
+			a.Note("this also purges its rotation record %s", record)
 		}
 		asked, err := confirmLossOf(cmd, a, c, p, o.yes)
 		if err != nil {
@@ -119,11 +119,11 @@ func secretPurge(a *app) *cobra.Command {
 		}
 		if hasRecord { // It comes second, because the secret may have changed during the question.
 			if _, err := c.Purge(cmd.Context(), record, nil); err != nil && dsv.KindOf(err) != dsv.KindNotFound {
-				a.note("%s is purged, but its passwords are left: run %s", p, followUp(cmd, "purge %s", record))
+				a.Note("%s is purged, but its passwords are left: run %s", p, followUp(cmd, "purge %s", record))
 				return err
 			}
 		}
-		return a.print(w, func(out io.Writer) { output.Row(out, p.String()+" is purged") })
+		return a.Print(w, func(out io.Writer) { output.Row(out, p.String()+" is purged") })
 	})
 	o.removesTrees(a, cmd, dsv.OpPurge)
 	return cmd
@@ -131,7 +131,7 @@ func secretPurge(a *app) *cobra.Command {
 
 // printChanged returns the printer of a command that puts versions into a state. Without versions, destroy takes
 // all of them, and the others take the last one.
-func (a *app) printChanged(state string, versions *[]uint) func(dsv.Path, dsv.Written, error) error {
+func printChanged(a *app, state string, versions *[]uint) func(dsv.Path, dsv.Written, error) error {
 	return func(p dsv.Path, w dsv.Written, err error) error {
 		if err != nil {
 			return err
@@ -152,33 +152,33 @@ func (a *app) printChanged(state string, versions *[]uint) func(dsv.Path, dsv.Wr
 		if !w.Expires.IsZero() {
 			text += ", expires " + output.When(w.Expires)
 		}
-		return a.print(w, func(out io.Writer) { output.Row(out, p.String()+" "+text) })
+		return a.Print(w, func(out io.Writer) { output.Row(out, p.String()+" "+text) })
 	}
 }
 
-// confirmLossOf is confirmLoss for one secret. It returns the position from before its question.
+// confirmLossOf is ConfirmLoss for one secret. It returns the position from before its question.
 func confirmLossOf(cmd *cobra.Command, a *app, c *client.Client, p dsv.Path, yes bool) (dsv.Position, error) {
-	asked, err := positionIf(cmd.Context(), !yes && terminal.Is(a.stdin), c, p)
+	asked, err := positionIf(cmd.Context(), !yes && terminal.Is(a.Stdin), c, p)
 	if err != nil {
 		return asked, err
 	}
-	return asked, a.confirmLoss(cmd.Context(), cmd.Name(), p, yes)
+	return asked, ConfirmLoss(cmd.Context(), a, cmd.Name(), p, yes)
 }
 
-// confirmLoss asks before a command that cannot be undone, unless yes was given.
-func (a *app) confirmLoss(ctx context.Context, command string, p fmt.Stringer, yes bool) error {
-	return a.confirmName(ctx, command+" in "+a.clusterName()+" cannot be undone", p.String(), yes)
+// ConfirmLoss asks before a command that cannot be undone, unless yes was given.
+func ConfirmLoss(ctx context.Context, a *app, command string, p fmt.Stringer, yes bool) error {
+	return ConfirmName(ctx, a, command+" in "+a.ClusterName()+" cannot be undone", p.String(), yes)
 }
 
-// confirmName tells the effect of a command and has the user type a name, unless yes was given.
-func (a *app) confirmName(ctx context.Context, effect, name string, yes bool) error {
+// ConfirmName tells the effect of a command and has the user type a name, unless yes was given.
+func ConfirmName(ctx context.Context, a *app, effect, name string, yes bool) error {
 	if yes {
 		return nil
 	}
-	if !terminal.Is(a.stdin) {
+	if !terminal.Is(a.Stdin) {
 		return usage(effect + ": give --yes")
 	}
-	answer, err := a.line(ctx, effect+". Type "+name+" to go on: ")
+	answer, err := Line(ctx, a, effect+". Type "+name+" to go on: ")
 	if err != nil || answer != name {
 		return cmp.Or(err, usage("not confirmed"))
 	}

@@ -46,8 +46,8 @@ func (o *treeOptions) takesTrees(a *app, cmd *cobra.Command, belowUsage string, 
 			return onSecret(cmd, list)
 		case strings.Contains(name, ":"):
 			return usage("--recursive takes a namespace, and " + name + " is one secret")
-		case !hasColon && !strings.Contains(name, "/") && a.set.Namespace != "":
-			return usage(name + " could be meant as a part of " + a.set.Namespace + ": write the whole namespace, with a colon at its end")
+		case !hasColon && !strings.Contains(name, "/") && a.Settings.Namespace != "":
+			return usage(name + " could be meant as a part of " + a.Settings.Namespace + ": write the whole namespace, with a colon at its end")
 		}
 		if err := refuseFlags(cmd, "is for one secret, and does not go with --recursive", "versions", "expires", "if-version", "idempotency-key"); err != nil {
 			return err
@@ -58,11 +58,11 @@ func (o *treeOptions) takesTrees(a *app, cmd *cobra.Command, belowUsage string, 
 
 func (o *treeOptions) removeTree(a *app, cmd *cobra.Command, name string, kind dsv.OpKind) (err error) {
 	ctx := cmd.Context()
-	r := transfer.Removal{Purge: kind == dsv.OpPurge, Note: a.note}
+	r := transfer.Removal{Purge: kind == dsv.OpPurge, Note: a.Note}
 	if r.Namespace, err = dsv.ParseNamespace(name); err != nil {
 		return err
 	}
-	if r.Client, err = a.client(); err != nil {
+	if r.Client, err = a.Client(); err != nil {
 		return err
 	}
 	if r.Rights, err = rightsOf(ctx, r.Client); err != nil {
@@ -72,28 +72,28 @@ func (o *treeOptions) removeTree(a *app, cmd *cobra.Command, name string, kind d
 		return err
 	}
 	names := lists.Map(r.Secrets, func(l migrate.Listed) dsv.Name { return l.Name })
-	err = a.print(dsv.Names{Namespace: name, Names: names}, func(w io.Writer) { nameRows(w, names, true, false) })
+	err = a.Print(dsv.Names{Namespace: name, Names: names}, func(w io.Writer) { nameRows(w, names, true, false) })
 	if err != nil {
 		return err
 	}
 	count := output.Some(len(names), "secret")
 	if o.dry {
-		a.note("would %s %s", kind, count)
+		a.Note("would %s %s", kind, count)
 		return nil
 	}
-	effect := fmt.Sprintf("this deletes %s in %s", count, a.clusterName())
+	effect := fmt.Sprintf("this deletes %s in %s", count, a.ClusterName())
 	if r.Purge {
-		effect = fmt.Sprintf("this purges %s in %s, and cannot be undone", count, a.clusterName())
+		effect = fmt.Sprintf("this purges %s in %s, and cannot be undone", count, a.ClusterName())
 	}
-	if err := a.confirmName(ctx, effect, name, o.yes); err != nil {
+	if err := ConfirmName(ctx, a, effect, name, o.yes); err != nil {
 		return err
 	}
 	err = r.Run(ctx)
 	if err == nil {
-		a.note("%s %s", r.Outcome(), count)
+		a.Note("%s %s", r.Outcome(), count)
 	}
 	if !r.Since.IsZero() {
-		a.note("to undo that: %s", followUp(cmd, "undelete -r %s: --since %s", name, r.Since))
+		a.Note("to undo that: %s", followUp(cmd, "undelete -r %s: --since %s", name, r.Since))
 	}
 	return err
 }

@@ -24,7 +24,7 @@ import (
 
 func renderCommand(a *app) *cobra.Command {
 	var r renderer
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "render TEMPLATE|-", Short: "Fill secrets into any text, such as a configuration file", Args: args(1, 1),
 		Long: `Replace each secret(NAME) of a text by its value, and write the result to
 standard output or atomically to --out FILE. The secrets of a namespace are all
@@ -70,15 +70,15 @@ again when it has ended.`,
 		return r.run(cmd.Context(), a, c)
 	})
 	f := cmd.Flags()
-	f.StringVar(&r.out.name, "out", "", "write to this file and not to standard output")
-	f.StringVar(&r.out.mode, "mode", "", "permissions of the --out file, like 640 (0600 for a new one)")
+	f.StringVar(&r.out.Name, "out", "", "write to this file and not to standard output")
+	f.StringVar(&r.out.Mode, "mode", "", "permissions of the --out file, like 640 (0600 for a new one)")
 	f.BoolVar(&r.watch, "watch", false, "keep running, and rewrite the file when a secret changes")
 	f.StringVar(&r.command, "exec", "", "run this shell command after the file is written")
 	f.DurationVar(&r.splay, "splay", 0, splayUsage)
-	r.atFlag(cmd, "fill in the values of that time")
-	r.consistencyFlag(cmd)
-	r.takesLayers(a, cmd)
-	r.offline.register(a, cmd)
+	r.AtFlag(cmd, "fill in the values of that time")
+	r.ConsistencyFlag(cmd)
+	r.TakesLayers(a, cmd)
+	r.offline.Register(a, cmd)
 	return cmd
 }
 
@@ -99,22 +99,22 @@ type renderer struct {
 
 func (r *renderer) checkFlags(a *app, template string) error {
 	switch {
-	case a.flags.Output != "":
+	case a.Flags.Output != "":
 		return usage("-o has no meaning here: --out FILE writes a file")
-	case r.out.name == "" && (r.watch || r.command != ""):
+	case r.out.Name == "" && (r.watch || r.command != ""):
 		return usage("--watch and --exec need --out FILE")
-	case r.watch && !r.at.IsZero():
+	case r.watch && !r.At.IsZero():
 		return usage("the values of --at never change: leave out --watch")
 	}
-	if err := r.checkWatch(r.watch, r.splay); err != nil {
+	if err := r.CheckWatch(r.watch, r.splay); err != nil {
 		return err
 	}
-	return r.out.check(template, "")
+	return r.out.Check(template, "")
 }
 
 func (r *renderer) load(ctx context.Context, a *app, name string) error {
-	in := inputOptions{allowEmpty: true} // That it has no secret() is the better error.
-	saved, err := in.input(ctx, a, name, "a template", resolve.MaxFile)
+	in := inputOptions{AllowEmpty: true} // That it has no secret() is the better error.
+	saved, err := in.Input(ctx, a, name, "a template", resolve.MaxFile)
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (r *renderer) load(ctx context.Context, a *app, name string) error {
 	}
 	var faults []dsv.Fault
 	template, err := waiting.Await(ctx, func() (t *render.Template, _ error) {
-		t, faults = render.Parse(saved.Reveal(), name, r.out.name)
+		t, faults = render.Parse(saved.Reveal(), name, r.out.Name)
 		return t, nil
 	})
 	if err != nil {
@@ -135,19 +135,19 @@ func (r *renderer) load(ctx context.Context, a *app, name string) error {
 	if len(template.References()) == 0 { // It may be the rendered file, and --out the template.
 		return usage(output.InputName(name) + " has no secret(NAME), so it is no template; nothing was written")
 	}
-	a.tellLines("WARNING", template.Warnings())
+	a.NoteLines("WARNING", template.Warnings())
 	r.template = template
-	if r.scope, err = resolve.NewScope(name, template.References(), r.lookupFor(a, name)); err != nil {
+	if r.scope, err = resolve.NewScope(name, template.References(), r.LookupFor(a, name)); err != nil {
 		return err
 	}
-	r.fallback, err = r.offline.open(a, &r.readOptions, fallback.Subject{Template: saved.Reveal()}, name, r.out.name)
+	r.fallback, err = r.offline.Open(a, &r.readOptions, fallback.Subject{Template: saved.Reveal()}, name, r.out.Name)
 	return err
 }
 
 // ask returns the call that reads the template's secrets into the scope.
 func (r *renderer) ask(a *app, c *client.Client) fallback.Ask {
 	return func(ctx context.Context) (resolve.Answer, error) {
-		return r.scope.Ask(ctx, c, a.note, r.template.References())
+		return r.scope.Ask(ctx, c, a.Note, r.template.References())
 	}
 }
 
@@ -166,7 +166,7 @@ func (r *renderer) fill(ctx context.Context, a *app) ([]byte, error) {
 		return nil, r.scope.Refuse(faults)
 	}
 	if doubts := r.template.Doubts(values); err == nil && !slices.Equal(doubts, r.doubts) {
-		a.tellLines("WARNING", doubts)
+		a.NoteLines("WARNING", doubts)
 		r.doubts = doubts
 	}
 	r.scope.InUse = r.scope.Sources(r.template.References())
@@ -182,19 +182,19 @@ func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {
 		return err
 	}
 	if names := (run.Supply{}).WithToken(c); len(names) > 0 && r.command != "" {
-		a.note("WARNING: the command of --exec gets dsvctl's token in %s, and so all its rights: unset that", strings.Join(names, ", "))
+		a.Note("WARNING: the command of --exec gets dsvctl's token in %s, and so all its rights: unset that", strings.Join(names, ", "))
 	}
 	var changes <-chan []byte
 	if r.watch {
 		f := run.Follower[[]byte]{
-			Current: text, Equal: bytes.Equal, Splay: r.splay, Stale: r.out.name + " keeps the values that it has",
+			Current: text, Equal: bytes.Equal, Splay: r.splay, Stale: r.out.Name + " keeps the values that it has",
 			Read: func(ctx context.Context, notes io.Writer) ([]byte, error) {
-				if err := r.fallback.Renew(ctx, r.ask(a.withStderr(notes), c)); err != nil {
+				if err := r.fallback.Renew(ctx, r.ask(a.WithStderr(notes), c)); err != nil {
 					return nil, err
 				}
 				return r.fill(ctx, a)
 			},
-			Note: a.note, Report: a.show, Fallback: r.fallback, Secrets: r.scope.Secrets(r.template.References()),
+			Note: a.Note, Report: a.ShowError, Fallback: r.fallback, Secrets: r.scope.Secrets(r.template.References()),
 		}
 		var stop func()
 		if changes, stop, err = f.Start(ctx, c, r.scope.Namespaces(r.template.References())); err != nil {
@@ -202,14 +202,14 @@ func (r *renderer) run(ctx context.Context, a *app, c *client.Client) error {
 		}
 		defer stop()
 	}
-	if err := a.writeOut(ctx, &r.out, text); err != nil {
+	if err := WriteOut(ctx, a, &r.out, text); err != nil {
 		return err
 	}
-	a.waiting.End()
+	a.Waiting.End()
 	if !r.watch {
 		return r.notify(ctx, a)
 	}
-	a.note("dsvctl: %s is written; watching for changes", r.out.name)
+	a.Note("dsvctl: %s is written; watching for changes", r.out.Name)
 	r.keepCurrent(ctx, a, text, changes)
 	return nil
 }
@@ -224,7 +224,7 @@ func (r *renderer) keepCurrent(ctx context.Context, a *app, text []byte, changes
 	var retry <-chan time.Time
 	failed := func(err error) {
 		if err != nil && ctx.Err() == nil {
-			a.note("dsvctl: %v; trying again in %s", err, run.RetryEvery)
+			a.Note("dsvctl: %v; trying again in %s", err, run.RetryEvery)
 			retry = time.After(run.RetryEvery)
 		}
 	}
@@ -246,13 +246,13 @@ func (r *renderer) keepCurrent(ctx context.Context, a *app, text []byte, changes
 			continue
 		case <-retry:
 		case text = <-changes:
-			a.note("dsvctl: a secret has changed; writing %s", r.out.name)
+			a.Note("dsvctl: a secret has changed; writing %s", r.out.Name)
 			if ended != nil {
-				a.note("dsvctl: the command of --exec still runs, and is run again when it has ended")
+				a.Note("dsvctl: the command of --exec still runs, and is run again when it has ended")
 			}
 		}
 		retry = nil
-		err := a.writeOut(ctx, &r.out, text)
+		err := WriteOut(ctx, a, &r.out, text)
 		untold = untold || err == nil
 		failed(err)
 	}
@@ -264,12 +264,12 @@ func (r *renderer) notify(ctx context.Context, a *app) error {
 		return nil
 	}
 	slow := time.AfterFunc(slowExec, func() {
-		a.note("WARNING: the command of --exec has not ended after %s. It should tell a program of %s and end; "+
-			"to start the program itself, use dsvctl run", slowExec, r.out.name)
+		a.Note("WARNING: the command of --exec has not ended after %s. It should tell a program of %s and end; "+
+			"to start the program itself, use dsvctl run", slowExec, r.out.Name)
 	})
 	defer slow.Stop()
-	if err := run.Shell(ctx, r.command, a.stdout, a.stderr); err != nil {
-		return usage(r.out.name + " is written, but the command of --exec has failed: " + err.Error())
+	if err := run.Shell(ctx, r.command, a.Stdout, a.Stderr); err != nil {
+		return usage(r.out.Name + " is written, but the command of --exec has failed: " + err.Error())
 	}
 	return nil
 }

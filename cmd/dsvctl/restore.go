@@ -25,7 +25,7 @@ type restoreOptions struct {
 
 func restoreCommand(a *app) *cobra.Command {
 	o := &restoreOptions{app: a, initFlags: initFlags{Options: setup.Options{Bundles: true}}}
-	c := o.command(a, o.run, &cobra.Command{
+	c := o.Command(a, o.run, &cobra.Command{
 		Use:   "restore BACKUP… --fingerprint HEX --dir DIR --file TOPOLOGY.yaml [--install --with FILE]",
 		Short: "Rebuild a cluster from backups, on new machines",
 		Args:  args(1, math.MaxInt),
@@ -57,15 +57,15 @@ Exit codes with --install: 0 success; 5 a machine has data, or the backups need
 	})
 	c.PreRunE = func(cmd *cobra.Command, _ []string) error { return o.checkFlags(cmd) }
 	fs := c.Flags()
-	fs.StringVar(&o.fingerprint, "fingerprint", "", "fingerprint of the cluster, which tells your backups from forged ones")
+	fs.StringVar(&o.Fingerprint, "fingerprint", "", "fingerprint of the cluster, which tells your backups from forged ones")
 	fs.BoolVar(&o.Practice, "practice", false, "mark the new cluster for good: dsvctl signs no change for it, and it gives no backups")
 	fs.BoolVar(&o.install, "install", false, "also set up the machines through SSH, and bring the secrets back")
 	fs.StringVar(&o.with, "with", "", "file with an operator key from the time of the backups")
 	fs.StringSliceVar(&o.how.Trust, "trust", nil, "nodes whose backups you are sure that nobody has forged")
 	fs.StringSliceVar(&o.how.Keep, "keep-token", nil, "ids of the old tokens that stay valid, or none, or list to see them; all others are revoked permanently")
 	fs.BoolVar(&o.how.Newest, "newest", false, "continue although some nodes do not answer or have unverifiable changes; what only they have is lost")
-	o.ssh = a.sshFlag(c)
-	return o.question.register(a, c)
+	o.ssh = SshFlag(a, c)
+	return o.question.Register(a, c)
 }
 
 // checkFlags comes before the backups are read, which can take long.
@@ -75,7 +75,7 @@ func (o *restoreOptions) checkFlags(cmd *cobra.Command) error {
 		return usage("--with, --trust, --keep-token, --newest and --ssh need --install")
 	case !o.install:
 		return nil
-	case len(o.how.Keep) == 0 && !o.question.isDue():
+	case len(o.how.Keep) == 0 && !o.question.IsDue():
 		return usage("--keep-token is missing, and every old token that it does not name is revoked for good. " +
 			"Give their ids, or none, or list to see them once the nodes are unsealed")
 	}
@@ -86,7 +86,7 @@ func (o *restoreOptions) checkFlags(cmd *cobra.Command) error {
 
 func (o *restoreOptions) run(ctx context.Context) error {
 	if !o.install {
-		return setup.Run(ctx, o.Options, o.app.steps())
+		return setup.Run(ctx, o.Options, o.app.Steps())
 	}
 	err := o.runInstall(ctx)
 	return cmp.Or(ctx.Err(), err)

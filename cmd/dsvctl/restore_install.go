@@ -20,8 +20,8 @@ func (o *restoreOptions) runInstall(ctx context.Context) error {
 		return err
 	}
 	defer clear(key)
-	o.app.waiting.End()
-	dir, err := setup.OpenRestore(o.Options, key, o.app.steps())
+	o.app.Waiting.End()
+	dir, err := setup.OpenRestore(o.Options, key, o.app.Steps())
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (o *restoreOptions) runInstall(ctx context.Context) error {
 		Machines:  machines,
 		Rollout:   *steps,
 		Confirm:   func() error { return o.confirm(hostsOf(dir.Machines())) },
-		Say:       func(format string, list ...any) { fmt.Fprintf(o.app.steps(), format+"\n", list...) },
+		Say:       func(format string, list ...any) { fmt.Fprintf(o.app.Steps(), format+"\n", list...) },
 	}
 	return r.Run(ctx)
 }
@@ -82,9 +82,9 @@ func (m restoreMachines) StartNodes(ctx context.Context, hosts []string) error {
 
 // deliver replaces no file. It hides what the machines print, since they would advise the very steps that follow.
 func (m restoreMachines) deliver(ctx context.Context, archive func(setup.Machine) ([]byte, error), hosts []string, start bool) error {
-	d := delivery{ssh: m.ssh, archive: archive, flags: []string{"--replace", machine.ReplaceNone}, quiet: true}
+	d := delivery{SSH: m.ssh, Archive: archive, Flags: []string{"--replace", machine.ReplaceNone}, Quiet: true}
 	if !start {
-		d.flags = append(d.flags, "--no-start")
+		d.Flags = append(d.Flags, "--no-start")
 	}
-	return m.app.deliver(ctx, d, machinesAt(m.dir, hosts))
+	return Deliver(ctx, m.app, d, machinesAt(m.dir, hosts))
 }

@@ -11,8 +11,8 @@ import (
 // restoreInspectCommand tells `dsvctl restore --install` what this machine has. Its input is the machine's bundle.
 func restoreInspectCommand(a *app) *cobra.Command {
 	c := &cobra.Command{Use: machine.InspectCommand, Args: args(0, 0)}
-	return a.onThisMachine(c, func(m *machine.Machine, _ []string) error {
-		b, err := a.readBundle("-")
+	return onThisMachine(a, c, func(m *machine.Machine, _ []string) error {
+		b, err := ReadBundle(a, "-")
 		if err != nil {
 			return err
 		}
@@ -21,23 +21,23 @@ func restoreInspectCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return json.NewEncoder(a.stdout).Encode(found)
+		return json.NewEncoder(a.Stdout).Encode(found)
 	})
 }
 
 // restoreReceiveCommand stores the backup that `dsvctl restore --install` sends to this machine's node.
 func restoreReceiveCommand(a *app) *cobra.Command {
 	c := &cobra.Command{Use: machine.ReceiveCommand + " SHA256", Args: args(1, 1)}
-	return a.onThisMachine(c, func(m *machine.Machine, list []string) error { return m.ReceiveBackup(a.stdin, list[0]) })
+	return onThisMachine(a, c, func(m *machine.Machine, list []string) error { return m.ReceiveBackup(a.Stdin, list[0]) })
 }
 
 // onThisMachine makes run the body of a hidden command, which another dsvctl calls through SSH.
-func (a *app) onThisMachine(c *cobra.Command, run func(*machine.Machine, []string) error) *cobra.Command {
+func onThisMachine(a *app, c *cobra.Command, run func(*machine.Machine, []string) error) *cobra.Command {
 	c.Hidden = true
 	root := c.Flags().String("root", "/", "directory that stands for the machine")
 	c.RunE = func(_ *cobra.Command, list []string) error {
-		a.waiting.End()
-		m, err := a.thisMachine(*root)
+		a.Waiting.End()
+		m, err := ThisMachine(a, *root)
 		if err != nil {
 			return err
 		}

@@ -12,15 +12,15 @@ import (
 // confirm comes before a restore changes its first machine.
 func (o *restoreOptions) confirm(hosts []string) error {
 	if !o.Practice {
-		o.app.note("IF THE OLD CLUSTER STILL RUNS, stop here and add --practice. Otherwise it could accept what you sign for this one.")
+		o.app.Note("IF THE OLD CLUSTER STILL RUNS, stop here and add --practice. Otherwise it could accept what you sign for this one.")
 	}
-	return o.question.ask(o.Dir, "this puts the backups and the keys of %s on %s", o.Dir, strings.Join(hosts, ", "))
+	return o.question.Ask(o.Dir, "this puts the backups and the keys of %s on %s", o.Dir, strings.Join(hosts, ", "))
 }
 
 // withQuestions returns the choices for the rebuild. A person is asked for those that no flag has made.
 func (o *restoreOptions) withQuestions(ctx context.Context) setup.Rebuilding {
 	how := o.how
-	if !o.question.isDue() {
+	if !o.question.IsDue() {
 		return how
 	}
 	if len(how.Keep) == 0 {
@@ -38,9 +38,9 @@ func (o *restoreOptions) askKeep(ctx context.Context, tokens []setup.BackupToken
 		return nil, nil
 	}
 	all := lists.Map(tokens, func(t setup.BackupToken) string { return t.ID })
-	o.app.note("Tokens that you do not keep are revoked for good. Keep none that was revoked after the backups, or sent to a compromised node.")
+	o.app.Note("Tokens that you do not keep are revoked for good. Keep none that was revoked after the backups, or sent to a compromised node.")
 	for {
-		answer, err := o.app.line(ctx, "Which tokens stay valid? Type their ids, or all, or none: ")
+		answer, err := Line(ctx, o.app, "Which tokens stay valid? Type their ids, or all, or none: ")
 		ids := strings.FieldsFunc(answer, func(r rune) bool { return strings.ContainsRune(`, "`, r) })
 		unknown := slices.IndexFunc(ids, func(id string) bool { return !slices.Contains(all, id) })
 		switch {
@@ -49,7 +49,7 @@ func (o *restoreOptions) askKeep(ctx context.Context, tokens []setup.BackupToken
 		case answer == "all":
 			return all, nil
 		case unknown >= 0: // The note does not quote the word, which may be a whole token.
-			o.app.note("Word %d is no id in the list.", unknown+1)
+			o.app.Note("Word %d is no id in the list.", unknown+1)
 		case len(ids) > 0:
 			return ids, nil
 		}
@@ -58,9 +58,9 @@ func (o *restoreOptions) askKeep(ctx context.Context, tokens []setup.BackupToken
 
 func (o *restoreOptions) askTrust(ctx context.Context) ([]string, error) {
 	nodes := lists.Map(o.Restore, func(b setup.Backup) string { return string(b.Node) })
-	o.app.note("A forged backup could destroy any secret. Without your word, the restore goes on only if the backups confirm each other.")
+	o.app.Note("A forged backup could destroy any secret. Without your word, the restore goes on only if the backups confirm each other.")
 	for {
-		answer, err := o.app.line(ctx, "Are you sure that nobody has forged the backups of "+strings.Join(nodes, ", ")+"? Type yes or no: ")
+		answer, err := Line(ctx, o.app, "Are you sure that nobody has forged the backups of "+strings.Join(nodes, ", ")+"? Type yes or no: ")
 		switch {
 		case err != nil, answer == "no":
 			return nil, err

@@ -37,7 +37,7 @@ func confirmDeletions(ctx context.Context, q question, observer *client.Client, 
 			}
 			losers := lists.Pick(tokens, func(t dsv.Token) (string, bool) { return tokenLine(t), usesRole(t, c.Path) })
 			if len(losers) > 0 {
-				q.app.note("warning: these tokens lose the role %s for good, even if you create it again:\n  %s", c.Path, strings.Join(losers, "\n  "))
+				q.App.Note("warning: these tokens lose the role %s for good, even if you create it again:\n  %s", c.Path, strings.Join(losers, "\n  "))
 				users = append(users, output.Some(len(losers), "token"))
 			}
 		}
@@ -53,7 +53,7 @@ func confirmDeletions(ctx context.Context, q question, observer *client.Client, 
 	if len(names) > 1 {
 		answer = "delete"
 	}
-	return q.ask(answer, "%sdeleting in %s cannot be undone", strings.Join(effects, ""), q.app.clusterName())
+	return q.Ask(answer, "%sdeleting in %s cannot be undone", strings.Join(effects, ""), q.App.ClusterName())
 }
 
 func usesRole(t dsv.Token, role string) bool {

@@ -79,7 +79,7 @@ func (o *roleImport) run(a *app, cmd *cobra.Command, list []string) error {
 	if err != nil {
 		return err
 	}
-	if err := a.printImportReport(result.Report); err != nil {
+	if err := printImportReport(a, result.Report); err != nil {
 		return err
 	}
 	isOpen := func(kind string) bool { return !slices.Contains(o.accept, kind) }
@@ -117,7 +117,7 @@ func (o *roleImport) read(ctx context.Context, a *app, list []string) (*vaultpol
 		if !slices.Equal(list, []string{server}) || hasMounts || o.namespace != "" {
 			return nil, usage("give vault: alone, without a path, files, mounts or --vault-namespace: it reads all of VAULT_NAMESPACE")
 		}
-		client, err := a.vaultClient()
+		client, err := VaultClient(a)
 		if err != nil {
 			return nil, err
 		}
@@ -126,7 +126,7 @@ func (o *roleImport) read(ctx context.Context, a *app, list []string) (*vaultpol
 	if !hasMounts {
 		return nil, usage("name the KV mounts with --mount or --mount-v1, as vault secrets list -detailed shows them")
 	}
-	source, err := vaultpolicy.ReadFiles(list, a.note)
+	source, err := vaultpolicy.ReadFiles(list, a.Note)
 	if err != nil {
 		return nil, err
 	}
@@ -141,13 +141,13 @@ func (o *roleImport) read(ctx context.Context, a *app, list []string) (*vaultpol
 }
 
 // printImportReport makes no table of the report, because a table may cut its lines.
-func (a *app) printImportReport(report vaultpolicy.Report) error {
-	if a.set.Output == "json" || a.set.Output == "yaml" {
-		return a.print(report, nil)
+func printImportReport(a *app, report vaultpolicy.Report) error {
+	if a.Settings.Output == "json" || a.Settings.Output == "yaml" {
+		return a.Print(report, nil)
 	}
 	var text bytes.Buffer
 	report.Print(&text)
-	return a.data(text.Bytes())
+	return a.Write(text.Bytes())
 }
 
 func (o *roleImport) write(ctx context.Context, a *app, result *vaultpolicy.Result) error {
@@ -163,7 +163,7 @@ func (o *roleImport) write(ctx context.Context, a *app, result *vaultpolicy.Resu
 	if err := file.Commit(text); err != nil {
 		return err
 	}
-	a.note("%s has %s, %s and %s. Next: dsvctl access apply %[1]s --dry-run", o.out, output.Some(len(result.File.Roles), "role"),
+	a.Note("%s has %s, %s and %s. Next: dsvctl access apply %[1]s --dry-run", o.out, output.Some(len(result.File.Roles), "role"),
 		output.Some(len(result.File.Issuers), "issuer"), output.Some(len(result.File.Bindings), "binding"))
 	return nil
 }

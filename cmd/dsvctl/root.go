@@ -16,20 +16,20 @@ import (
 // app is what every command shares: the streams, the environment, the global flags and the credentials. A command's
 // own flags are in its options.
 type app struct {
-	stdin          *os.File
-	stdout, stderr io.Writer
-	getenv         func(string) string
-	stdinRead      bool // by a "-" of the command line
-	waiting        *waiting.Notice
+	Stdin          *os.File
+	Stdout, Stderr io.Writer
+	Getenv         func(string) string
+	StdinRead      bool // by a "-" of the command line
+	Waiting        *waiting.Notice
 	meter          *output.Meter
 	account        *stepAccount // see reportsSteps
 
-	flags options // the global flags as they were given
-	set   settings
+	Flags    options // the global flags as they were given
+	Settings settings
 
-	adminFile    string     // see adminFlag
-	adoptedAdmin dsv.Secret // see adoptAdminToken
-	ordinary     *settings  // set as it was before signed took the token out
+	AdminFile    string     // see AdminFlag
+	AdoptedAdmin dsv.Secret // see adoptAdminToken
+	Ordinary     *settings  // set as it was before signed took the token out
 }
 
 func newRoot(a *app) *cobra.Command {
@@ -39,11 +39,11 @@ func newRoot(a *app) *cobra.Command {
 		Example: "  dsvctl secret put team-a/app:DB_PASSWORD\n  dsvctl run -n team-a/app -- npm start",
 		Args:    onlyVerbs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		SilenceUsage: true, SilenceErrors: true,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return a.prepare(cmd) },
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return a.Prepare(cmd) },
 	}
-	root.SetOut(a.stdout)
-	root.SetErr(a.stderr)
-	a.flags.register(root.PersistentFlags())
+	root.SetOut(a.Stdout)
+	root.SetErr(a.Stderr)
+	a.Flags.Register(root.PersistentFlags())
 	completes(root, "output", "table", "json", "yaml")
 	_ = root.RegisterFlagCompletionFunc("namespace", completeNamespaces(a)) // the flag exists
 	_ = root.RegisterFlagCompletionFunc("context", completeContexts(a))
@@ -73,27 +73,27 @@ func newRoot(a *app) *cobra.Command {
 	return root
 }
 
-// prepare loads the settings and starts the progress display. It runs before every command.
-func (a *app) prepare(cmd *cobra.Command) error {
-	if err := a.load(cmd); err != nil {
+// Prepare loads the settings and starts the progress display. It runs before every command.
+func (a *app) Prepare(cmd *cobra.Command) error {
+	if err := a.Load(cmd); err != nil {
 		return err
 	}
-	a.set.Namespace = bareNamespace(a.set.Namespace) // It may come from a variable or a file.
+	a.Settings.Namespace = bareNamespace(a.Settings.Namespace) // It may come from a variable or a file.
 	a.meter = new(output.Meter)
 	for _, note := range flags.Notes(cmd) {
-		a.note("note: %s", note)
+		a.Note("note: %s", note)
 	}
-	cmd.SetContext(a.startWaitNotice(cmd.Context()))
+	cmd.SetContext(startWaitNotice(cmd.Context(), a))
 	return nil
 }
 
 // usage is a fault of the command line.
 func usage(detail string) error { return dsv.Invalid("", detail) }
 
-// remote makes run the body of cmd, with a client of the cluster.
-func (a *app) remote(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
+// Remote makes run the body of cmd, with a client of the cluster.
+func (a *app) Remote(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, list []string) error {
-		c, err := a.client()
+		c, err := a.Client()
 		if err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ import (
 
 func rotateCommand(a *app) *cobra.Command {
 	var o rotate.Options
-	cmd := a.onRotationFile(&cobra.Command{
+	cmd := onRotationFile(a, &cobra.Command{
 		Use: "rotate FILE [NS:KEY...]", Short: "Rotate the passwords that a file lists, when they are due",
 		Long: `Check the secrets of FILE once, or only those that you name, and rotate each one
 that is due. Run it from a timer, on any number of machines.
@@ -39,15 +39,15 @@ and docs/reference/rotation.md the keys of the file.`,
 			return usage("--check changes nothing, so it does not go with --now")
 		}
 		var err error
-		if o.Audit, err = a.auditClient(c); err != nil {
+		if o.Audit, err = a.AuditClient(c); err != nil {
 			return err
 		}
 		report, err := rotate.Run(cmd.Context(), c, entries, o)
 		if err != nil {
 			return err
 		}
-		err = a.print(report, func(w io.Writer) { rotationTable(w, report) })
-		degraded := a.tellRotation(report)
+		err = a.Print(report, func(w io.Writer) { rotationTable(w, report) })
+		degraded := tellRotation(a, report)
 		return cmp.Or(err, cmd.Context().Err(), degraded)
 	})
 	cmd.Flags().BoolVar(&o.Now, "now", false, "rotate at once, and wait for no caller")
@@ -60,7 +60,7 @@ and docs/reference/rotation.md the keys of the file.`,
 func rotateInit(a *app) *cobra.Command {
 	var o rotate.InitOptions
 	var q question
-	cmd := a.onRotationFile(&cobra.Command{
+	cmd := onRotationFile(a, &cobra.Command{
 		Use: "init FILE [NS:KEY...]", Short: "Check the targets, and print the statements that set them up",
 		Long: `Store the first passwords of each secret, and test them at its target. If a
 database refuses them, print the statements that an administrator runs there.
@@ -73,13 +73,13 @@ by hand.`,
 		Example: "  dsvctl rotate init rotate.yaml shop/prod:DB | psql -U postgres",
 	}, func(cmd *cobra.Command, c *client.Client, entries []rotate.Entry) error {
 		// One server would get the passwords of the others, and lose its own where the users have the same names.
-		if servers := rotate.Servers(entries); len(servers) > 1 && a.set.Output == "table" && !terminal.Is(a.stdout) {
+		if servers := rotate.Servers(entries); len(servers) > 1 && a.Settings.Output == "table" && !terminal.Is(a.Stdout) {
 			return usage("the statements for " + strings.Join(servers, " and ") + " would go into one pipe or file: " +
 				"name the secrets of one server after FILE, or use -o json")
 		}
 		if o.Reset {
 			names := lists.Map(entries, func(e rotate.Entry) string { return e.Secret.String() })
-			if err := q.ask("reset", "this replaces all passwords of %s in %s", strings.Join(names, ", "), a.clusterName()); err != nil {
+			if err := q.Ask("reset", "this replaces all passwords of %s in %s", strings.Join(names, ", "), a.ClusterName()); err != nil {
 				return err
 			}
 		}
@@ -87,23 +87,23 @@ by hand.`,
 		switch {
 		case err != nil:
 			return err
-		case a.set.Output == "table":
-			err = a.printStatements(report)
+		case a.Settings.Output == "table":
+			err = printStatements(a, report)
 		default:
-			err = a.print(report, nil)
+			err = a.Print(report, nil)
 		}
-		degraded := a.tellRotation(report)
+		degraded := tellRotation(a, report)
 		return cmp.Or(err, cmd.Context().Err(), degraded)
 	})
 	cmd.Flags().BoolVar(&o.Reset, "reset", false, "replace all passwords; once you run the statements, programs fail until the next dsvctl rotate")
 	cmd.Flags().BoolVar(&o.Abandon, "abandon", false, "give up an unfinished rotation; first stop every dsvctl rotate")
-	return q.register(a, cmd)
+	return q.Register(a, cmd)
 }
 
 // onRotationFile makes run the body of a command whose arguments are a file and some of its secrets.
-func (a *app) onRotationFile(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []rotate.Entry) error) *cobra.Command {
+func onRotationFile(a *app, cmd *cobra.Command, run func(*cobra.Command, *client.Client, []rotate.Entry) error) *cobra.Command {
 	cmd.Args = args(1, 1<<16)
-	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+	return a.Remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		entries, err := rotate.ReadFile(list[0])
 		if errors.Is(err, fs.ErrNotExist) && !strings.Contains(list[0], ".") {
 			return usage("there is no file " + list[0] + ", and rotate takes one that describes rotations. " +
@@ -114,7 +114,7 @@ func (a *app) onRotationFile(cmd *cobra.Command, run func(*cobra.Command, *clien
 		}
 		secrets := make([]dsv.Path, len(list)-1)
 		for i, name := range list[1:] {
-			if secrets[i], err = a.path(name); err != nil {
+			if secrets[i], err = a.Path(name); err != nil {
 				return err
 			}
 		}
@@ -135,29 +135,29 @@ func rotationTable(w io.Writer, report rotate.Report) {
 }
 
 // printStatements keeps standard output for the statements, so that it can be piped into a database's client.
-func (a *app) printStatements(report rotate.Report) error {
+func printStatements(a *app, report rotate.Report) error {
 	for _, r := range report.Secrets {
 		switch {
 		case r.Statements != "":
-			a.note("%s: run these statements as an administrator of %s, and then dsvctl rotate", r.Secret, strings.Join(r.Servers, ", "))
-			if err := a.data([]byte(r.Statements)); err != nil {
+			a.Note("%s: run these statements as an administrator of %s, and then dsvctl rotate", r.Secret, strings.Join(r.Servers, ", "))
+			if err := a.Write([]byte(r.Statements)); err != nil {
 				return err
 			}
 		case r.Error == "":
-			a.note("%s: ready", r.Secret)
+			a.Note("%s: ready", r.Secret)
 		}
 	}
 	return nil
 }
 
 // tellRotation notes what the table has no room for, and returns the exit code if a secret has failed.
-func (a *app) tellRotation(report rotate.Report) error {
-	if a.set.Output == "table" {
+func tellRotation(a *app, report rotate.Report) error {
+	if a.Settings.Output == "table" {
 		for _, r := range report.Secrets {
-			a.tellOfSecret(r)
+			tellOfSecret(a, r)
 		}
 		for _, warning := range report.Warnings {
-			a.note("warning: %s", warning)
+			a.Note("warning: %s", warning)
 		}
 	}
 	if slices.ContainsFunc(report.Secrets, func(r rotate.Result) bool { return r.Error != "" }) {
@@ -166,19 +166,19 @@ func (a *app) tellRotation(report rotate.Report) error {
 	return nil
 }
 
-func (a *app) tellOfSecret(r rotate.Result) {
+func tellOfSecret(a *app, r rotate.Result) {
 	consequence := "which ends with the next rotation"
 	if r.State == rotate.Rotated {
 		consequence = "which has ended now"
 	}
 	for _, use := range r.Readers {
-		a.note("warning: %s: %s has read version %d and no later one, last at %s. It may use that password, %s",
+		a.Note("warning: %s: %s has read version %d and no later one, last at %s. It may use that password, %s",
 			r.Secret, callerText(use.Caller, use.CallerName), use.Version, output.When(use.Last), consequence)
 	}
 	for _, warning := range r.Warnings {
-		a.note("warning: %s: %s", r.Secret, warning)
+		a.Note("warning: %s: %s", r.Secret, warning)
 	}
 	if r.Error != "" {
-		a.note("dsvctl: %s: %s", r.Secret, r.Error)
+		a.Note("dsvctl: %s: %s", r.Secret, r.Error)
 	}
 }

@@ -28,7 +28,7 @@ const (
 
 func runCommand(a *app) *cobra.Command {
 	var r runner
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "run [--env-file FILE] [--only NAME,…] -- PROGRAM [ARGUMENT…]", Short: "Run a program with secrets in its environment", DisableFlagsInUseLine: true,
 		Long: `Run a program with secrets in its environment.
 
@@ -93,10 +93,10 @@ it does not exist.`,
 	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL in a restart")
 	f.DurationVar(&r.splay, "splay", 0, splayUsage)
 	f.StringVar(&r.tempDir, "temp-dir", "", "folder for secret files, which should be in memory (default $RUNTIME_DIRECTORY, $XDG_RUNTIME_DIR or /dev/shm)")
-	r.takesLayers(a, cmd)
-	r.offline.register(a, cmd)
-	r.consistencyFlag(cmd)
-	r.allowEmptyFlag(cmd)
+	r.TakesLayers(a, cmd)
+	r.offline.Register(a, cmd)
+	r.ConsistencyFlag(cmd)
+	r.AllowEmptyFlag(cmd)
 	return cmd
 }
 
@@ -131,7 +131,7 @@ func (r *runner) checkFlags(cmd *cobra.Command) (err error) {
 		return usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
 	}
 	r.only, err = trimNames("--only", r.only)
-	return cmp.Or(err, r.checkWatch(r.watch, r.splay))
+	return cmp.Or(err, r.CheckWatch(r.watch, r.splay))
 }
 
 // envFile returns the name of the .env file, or "" if the program gets the secrets of its namespaces.
@@ -139,7 +139,7 @@ func (r *runner) envFile(a *app) (string, error) {
 	if len(r.files) > 0 || r.noEnvFile {
 		return cmp.Or(r.files...), nil
 	}
-	return a.set.projectTemplate()
+	return a.Settings.ProjectTemplate()
 }
 
 // load reads the template and the key of the fallback. It asks no node.
@@ -150,12 +150,12 @@ func (r *runner) load(ctx context.Context, a *app, c *client.Client) error {
 	}
 	subject := fallback.Subject{Only: r.only}
 	if name != "" {
-		if r.template, err = r.runFile(ctx, a, c, name, r.only); err != nil {
+		if r.template, err = r.RunFile(ctx, a, c, name, r.only); err != nil {
 			return err
 		}
 		subject.Template = r.template.Was
 	}
-	r.fallback, err = r.offline.open(a, &r.readOptions, subject, name)
+	r.fallback, err = r.offline.Open(a, &r.readOptions, subject, name)
 	return err
 }
 
@@ -165,16 +165,16 @@ func (r *runner) read(ctx context.Context, a *app, c *client.Client, passed *res
 	e = r.template
 	ask := func(ctx context.Context) (_ resolve.Answer, err error) {
 		if r.template == nil { // The namespace may have other secrets by now.
-			if e, err = r.namespaceFileAfter(ctx, a, c, r.only, passed); err != nil {
+			if e, err = r.NamespaceFileAfter(ctx, a, c, r.only, passed); err != nil {
 				return resolve.Answer{}, err
 			}
 		}
 		e.InUse = r.inUse
-		return run.Ask(ctx, c, a.note, e, r.allow)
+		return run.Ask(ctx, c, a.Note, e, r.allow)
 	}
 	restore := func(earlier resolve.Answer) (err error) {
 		if r.template == nil {
-			if e, err = r.namespaceFile(ctx, a, c, earlier.Names); err != nil {
+			if e, err = r.NamespaceFile(ctx, a, c, earlier.Names); err != nil {
 				return err
 			}
 		}
@@ -203,18 +203,18 @@ func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []strin
 	var dir string
 	if slices.ContainsFunc(e.Parsed.References(), func(ref dotenv.Ref) bool { return ref.AsFile }) {
 		var remove func()
-		if dir, remove, err = run.FileDir(a.getenv, r.tempDir, a.note); err != nil {
+		if dir, remove, err = run.FileDir(a.Getenv, r.tempDir, a.Note); err != nil {
 			return err
 		}
 		defer remove()
 	}
-	first, err := run.Fill(a.note, e, dir)
+	first, err := run.Fill(a.Note, e, dir)
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
 	for _, name := range first.WithToken(c) {
 		if !slices.Contains(r.allow, name) {
-			a.note("WARNING: the program gets dsvctl's token in %[1]s, and so all its rights: unset that, or give --allow %[1]s if it is meant", name)
+			a.Note("WARNING: the program gets dsvctl's token in %[1]s, and so all its rights: unset that, or give --allow %[1]s if it is meant", name)
 		}
 	}
 	program, err := run.Find(argv, first)
@@ -225,7 +225,7 @@ func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []strin
 		return program.Replace(first)
 	}
 	s := run.Supervisor{
-		Program: program, Streams: a.streams(), Supply: first, Reload: run.SignalNamed(r.signal), Grace: r.grace, Note: a.note,
+		Program: program, Streams: a.Streams(), Supply: first, Reload: run.SignalNamed(r.signal), Grace: r.grace, Note: a.Note,
 		Mask: r.mask,
 	}
 	if r.watch {
@@ -235,7 +235,7 @@ func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []strin
 		}
 		defer stop()
 	}
-	a.waiting.End()
+	a.Waiting.End()
 	code, err := s.Run(ctx)
 	return cmp.Or(err, error(exitError(code)))
 }
@@ -244,13 +244,13 @@ func (r *runner) run(ctx context.Context, a *app, c *client.Client, argv []strin
 func (r *runner) follower(a *app, c *client.Client, e *resolve.File, first run.Supply, dir string) *run.Follower[run.Supply] {
 	passed := e // the last file whose values the program has got
 	read := func(ctx context.Context, notes io.Writer) (run.Supply, error) {
-		a := a.withStderr(notes)
+		a := a.WithStderr(notes)
 		now, err := r.read(ctx, a, c, passed)
 		if err != nil {
 			return run.Supply{}, withOutcome(err, notRestarted)
 		}
 		sources := now.Sources(now.Parsed.References())
-		next, err := run.Fill(a.note, now, dir)
+		next, err := run.Fill(a.Note, now, dir)
 		if err = cmp.Or(next.CheckAfter(first), err); err == nil {
 			passed = now
 			r.inUse = sources
@@ -258,18 +258,18 @@ func (r *runner) follower(a *app, c *client.Client, e *resolve.File, first run.S
 		return next, withOutcome(err, notRestarted)
 	}
 	return &run.Follower[run.Supply]{
-		Current: first, Read: read, Equal: run.Supply.Equal, Splay: r.splay, Stale: run.KeepsValues, Note: a.note, Report: a.show,
+		Current: first, Read: read, Equal: run.Supply.Equal, Splay: r.splay, Stale: run.KeepsValues, Note: a.Note, Report: a.ShowError,
 		Fallback: r.fallback, Secrets: e.Secrets(e.Parsed.References()),
 	}
 }
 
-func (a *app) streams() run.Streams { return run.Streams{In: a.stdin, Out: a.stdout, Err: a.stderr} }
+func (a *app) Streams() run.Streams { return run.Streams{In: a.Stdin, Out: a.Stdout, Err: a.Stderr} }
 
 // cleanupCommand is the second process of [run.FileDir].
 func cleanupCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: run.CleanupCommand + " DIR", Hidden: true, Args: args(1, 1),
-		RunE: func(_ *cobra.Command, list []string) error { return run.Cleanup(list[0], a.stdin) },
+		RunE: func(_ *cobra.Command, list []string) error { return run.Cleanup(list[0], a.Stdin) },
 	}
 }
 

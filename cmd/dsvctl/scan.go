@@ -31,7 +31,7 @@ type scanOptions struct {
 
 func scanCommand(a *app) *cobra.Command {
 	var o scanOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "scan [NS:]… [FILE|FOLDER|-]…", Short: "Search files or standard input for the values of secrets",
 		Long: `Search files, folders or standard input for the values of the namespaces NS:, or
 else those of -n or the project. For each match, show where it is, which secret
@@ -58,11 +58,11 @@ Exit codes: 0 clean; 5 found; 6 nothing found, but a secret or file was not read
 		if err != nil {
 			return err
 		}
-		scan, err := o.prepare(cmd.Context(), c, namespaces, slices.Equal(namespaces, a.set.layers))
+		scan, err := o.prepare(cmd.Context(), c, namespaces, slices.Equal(namespaces, a.Settings.Layers))
 		if err != nil {
 			return err
 		}
-		a.waiting.End()
+		a.Waiting.End()
 		if err := scanInputs(cmd.Context(), a, scan, inputs); err != nil {
 			return err
 		}
@@ -83,10 +83,10 @@ func (o scanOptions) parse(a *app, list []string) (namespaces, inputs []string, 
 		}
 	}
 	if namespaces == nil {
-		if err := a.set.checkNamespace(a.set.Namespace); err != nil {
+		if err := a.Settings.CheckNamespace(a.Settings.Namespace); err != nil {
 			return nil, nil, err
 		}
-		namespaces = a.set.namespaces()
+		namespaces = a.Settings.Namespaces()
 	}
 	if len(namespaces) == 0 || slices.Contains(namespaces, "") {
 		return nil, nil, usage("no namespace: name one like shop/prod:, or all with -r /:")
@@ -96,7 +96,7 @@ func (o scanOptions) parse(a *app, list []string) (namespaces, inputs []string, 
 	}
 	if inputs == nil {
 		// A hook has /dev/null as its input, which would always be clean.
-		if info, err := a.stdin.Stat(); err != nil || info.Mode()&os.ModeCharDevice != 0 {
+		if info, err := a.Stdin.Stat(); err != nil || info.Mode()&os.ModeCharDevice != 0 {
 			return nil, nil, usage("nothing to search: name files or folders, or - for standard input")
 		}
 		inputs = []string{"-"}
@@ -126,13 +126,13 @@ func (o scanOptions) prepare(ctx context.Context, c *client.Client, namespaces [
 
 // scanInputs returns at once after Ctrl-C, which does not end a read of standard input.
 func scanInputs(ctx context.Context, a *app, scan *leaks.Scan, inputs []string) error {
-	if slices.Contains(inputs, "-") && terminal.Is(a.stdin) {
-		a.note("paste the text, then press Enter and Ctrl-D (on Windows, Ctrl-Z and Enter)")
+	if slices.Contains(inputs, "-") && terminal.Is(a.Stdin) {
+		a.Note("paste the text, then press Enter and Ctrl-D (on Windows, Ctrl-Z and Enter)")
 	}
 	return waiting.Run(ctx, func() error {
 		for _, name := range inputs {
 			if name == "-" {
-				scan.Stream(ctx, name, a.stdin)
+				scan.Stream(ctx, name, a.Stdin)
 			} else {
 				scan.Path(ctx, name)
 			}
@@ -142,7 +142,7 @@ func scanInputs(ctx context.Context, a *app, scan *leaks.Scan, inputs []string) 
 }
 
 func printScan(a *app, namespaces []string, r leaks.Report) error {
-	err := a.print(r, func(w io.Writer) {
+	err := a.Print(r, func(w io.Writer) {
 		if len(r.Findings) > 0 {
 			output.Row(w, "PLACE", "SECRET", "VERSION", "LIVE", "FORM")
 		}
@@ -157,15 +157,15 @@ func printScan(a *app, namespaces []string, r leaks.Report) error {
 	if err != nil {
 		return err
 	}
-	a.note("searched %s for %s of %s: %d found",
+	a.Note("searched %s for %s of %s: %d found",
 		output.Some(r.Files, "file"), output.Some(r.Values, "value"), strings.Join(namespaces, ", "), len(r.Findings)+r.Unlisted)
 	if r.Unlisted > 0 {
-		a.note("the list leaves out %s of the same values", output.Some(r.Unlisted, "further place"))
+		a.Note("the list leaves out %s of the same values", output.Some(r.Unlisted, "further place"))
 	}
 	if r.Short > 0 {
-		a.note("skipped %s under %d bytes", output.Some(r.Short, "value"), match.MinLength)
+		a.Note("skipped %s under %d bytes", output.Some(r.Short, "value"), match.MinLength)
 	}
-	incomplete := tellUnread(a.note, r.Unread)
+	incomplete := tellUnread(a.Note, r.Unread)
 	if len(r.Findings) > 0 {
 		return exitError(exitConflict)
 	}

@@ -181,7 +181,7 @@ func TestExitCodes(t *testing.T) {
 		400: exitUsage, 401: exitDenied, 403: exitDenied, 404: exitNotFound, 405: exitServer, 409: exitConflict, 410: exitNotFound, 412: exitConflict,
 		413: exitUsage, 415: exitUsage, 422: exitConflict, 429: exitServer, 500: exitServer, 502: exitServer, 503: exitUnavailable, 504: exitServer, 507: exitServer,
 	} {
-		if got := (&app{stderr: io.Discard}).report(t.Context(), &dsv.Error{Kind: dsv.KindOfStatus(status)}); got != want {
+		if got := (&app{Stderr: io.Discard}).Report(t.Context(), &dsv.Error{Kind: dsv.KindOfStatus(status)}); got != want {
 			t.Errorf("%d: exit code %d, want %d", status, got, want)
 		}
 	}

@@ -31,11 +31,11 @@ func secretCommand(a *app) *cobra.Command {
 		secretDestroy(a), secretList(a), secretHistory(a), secretRollback(a), secretGenerate(a), secretCopy(a), secretMove(a), secretImport(a), secretExport(a))
 }
 
-// onSecret makes run the body of cmd, whose first argument is [NS:]KEY.
-func (a *app) onSecret(cmd *cobra.Command, run func(*cobra.Command, *client.Client, dsv.Path) error) *cobra.Command {
+// OnSecret makes run the body of cmd, whose first argument is [NS:]KEY.
+func OnSecret(a *app, cmd *cobra.Command, run func(*cobra.Command, *client.Client, dsv.Path) error) *cobra.Command {
 	cmd.ValidArgsFunction = completeKeys(a)
-	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		p, err := a.path(list[0])
+	return a.Remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		p, err := a.Path(list[0])
 		if err != nil {
 			return err
 		}
@@ -47,16 +47,16 @@ func (a *app) onSecret(cmd *cobra.Command, run func(*cobra.Command, *client.Clie
 type oneWrite func(*cobra.Command, *client.Client, dsv.Path, *client.WriteOptions) (dsv.Written, error)
 
 // writing is writingWith for a write whose result is a version.
-func (a *app) writing(cmd *cobra.Command, write oneWrite) *cobra.Command {
-	return a.writingWith(cmd, a.printWritten, write)
+func writing(a *app, cmd *cobra.Command, write oneWrite) *cobra.Command {
+	return writingWith(a, cmd, func(p dsv.Path, w dsv.Written, err error) error { return printWritten(a, p, w, err) }, write)
 }
 
-// writingWith is onSecret for a command that makes one write. It adds the flags that all of these share, and prints the result.
-func (a *app) writingWith(cmd *cobra.Command, printResult func(dsv.Path, dsv.Written, error) error, write oneWrite) *cobra.Command {
+// writingWith is OnSecret for a command that makes one write. It adds the flags that all of these share, and prints the result.
+func writingWith(a *app, cmd *cobra.Command, printResult func(dsv.Path, dsv.Written, error) error, write oneWrite) *cobra.Command {
 	var o client.WriteOptions
 	ifVersion := ifVersionFlag(cmd)
 	cmd.Flags().StringVar(&o.IdempotencyKey, "idempotency-key", "", "a repeat of this command with the same key gets the first result, for 24 hours; use a new key for each command (default: random)")
-	return a.onSecret(cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+	return OnSecret(a, cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		o.IfVersion = ifVersion()
 		w, err := write(cmd, c, p, &o)
 		return printResult(p, w, err)
@@ -94,7 +94,7 @@ type writeOptions struct {
 func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 	var flags writeOptions
 	var version versionOptions
-	cmd := a.writing(&cobra.Command{
+	cmd := writing(a, &cobra.Command{
 		Use: verb + " [NS:]KEY [-|@FILE]", Short: short, Args: args(1, 2),
 		Example: "  dsvctl secret " + verb + " team-a/app:DB_PASSWORD\n  dsvctl secret " + verb + " team-a/app:TLS_KEY @tls.key",
 		Long:    short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its trailing newline, as in $(…). A value of\nseveral lines keeps every byte, and so does any value with --exact. Empty input\nis an error without --allow-empty.\n\n" + versionHelp,
@@ -103,12 +103,12 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 		if err := version.addTo(o); err != nil {
 			return dsv.Written{}, err
 		}
-		prompts := cmd.Flags().Arg(1) == "" && terminal.Is(a.stdin)
+		prompts := cmd.Flags().Arg(1) == "" && terminal.Is(a.Stdin)
 		asked, err := positionIf(cmd.Context(), prompts && verb != "create", c, p)
 		if err != nil {
 			return dsv.Written{}, err
 		}
-		value, err := flags.value(cmd.Context(), a, cmd.Flags().Arg(1), p.String())
+		value, err := flags.Value(cmd.Context(), a, cmd.Flags().Arg(1), p.String())
 		if err != nil {
 			return dsv.Written{}, err
 		}
@@ -125,18 +125,18 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 		}
 		mayKeepMark := verb != "create" && !cmd.Flags().Changed("json") && dotenv.IsObject(value)
 		if mayKeepMark {
-			o.JSON = a.markedJSON(cmd.Context(), c, p)
+			o.JSON = markedJSON(cmd.Context(), a, c, p)
 		}
 		w, err := version.write(cmd.Context(), a, c, unchangedSince(asked, write), p, value, *o)
-		a.tellFieldsReplaced(p, w)
+		tellFieldsReplaced(a, p, w)
 		return w, err
 	})
 	version.register(cmd)
 	fieldFlag(cmd, &flags.field)
 	cmd.Flags().BoolVar(&flags.isJSON, "json", false, "the value is a JSON object, and Vault's clients see its fields")
-	flags.allowEmptyFlag(cmd)
-	flags.exactFlag(cmd)
-	flags.trimFlag(cmd)
+	flags.AllowEmptyFlag(cmd)
+	flags.ExactFlag(cmd)
+	flags.TrimFlag(cmd)
 	return cmd
 }
 
@@ -160,32 +160,32 @@ func positionIf(ctx context.Context, asks bool, c *client.Client, p dsv.Path) (d
 }
 
 // tellFieldsReplaced says so if a write of a whole value has taken the place of a JSON object.
-func (a *app) tellFieldsReplaced(p dsv.Path, w dsv.Written) {
+func tellFieldsReplaced(a *app, p dsv.Path, w dsv.Written) {
 	if w.Replaced.JSON {
-		a.note("note: this replaces all fields of %s, which version %d has; --field NAME sets one and keeps the others", p, w.Version-1)
+		a.Note("note: this replaces all fields of %s, which version %d has; --field NAME sets one and keeps the others", p, w.Version-1)
 	}
 }
 
 // markedJSON reports whether Vault's clients see fields in the last version of a secret. It reads no value.
-func (a *app) markedJSON(ctx context.Context, c *client.Client, p dsv.Path) bool {
+func markedJSON(ctx context.Context, a *app, c *client.Client, p dsv.Path) bool {
 	if live, err := c.Head(ctx, p, nil); err == nil {
 		return live.JSON
 	}
 	// Only the history tells of a version that is not live, or to a token without the verb read.
 	history, err := c.History(ctx, p, nil)
 	if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
-		a.note("note: Vault's clients see the fields of this value only with --json")
+		a.Note("note: Vault's clients see the fields of this value only with --json")
 	}
 	return len(history.Versions) > 0 && history.Versions[len(history.Versions)-1].JSON
 }
 
 // printWritten shows what a write did, unless it failed.
-func (a *app) printWritten(p dsv.Path, w dsv.Written, err error) error {
+func printWritten(a *app, p dsv.Path, w dsv.Written, err error) error {
 	if err != nil {
 		return err
 	}
 	w.Namespace, w.Key = p.NS.String(), p.Key.String()
-	return a.print(w, func(out io.Writer) {
+	return a.Print(w, func(out io.Writer) {
 		text := p.String()
 		if w.Version > 0 {
 			text += " version " + strconv.FormatUint(w.Version, 10)
@@ -214,7 +214,7 @@ type rollbackOptions struct {
 func secretRollback(a *app) *cobra.Command {
 	var flags rollbackOptions
 	var ifVersion func() *uint64
-	cmd := a.onSecret(&cobra.Command{
+	cmd := OnSecret(a, &cobra.Command{
 		Use: "rollback ([NS:]KEY | NS:) (--version N | --at TIME)", Short: "Put a secret or a namespace back to how it was", Args: args(1, 1),
 		Long: `Make an earlier value of a secret its newest version. To bring back a password
 that a rotation has retired, give --allow-ended.
@@ -228,42 +228,42 @@ If a key cannot be restored safely, nothing changes until --except leaves it
 out. Up to 256 keys and 4 MiB are changed atomically.`,
 		Example: "  dsvctl secret rollback shop/prod:STRIPE_KEY --version 2\n  dsvctl secret rollback shop/prod: --at 2h --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		if (flags.version == 0) == flags.at.IsZero() { // "the one before" would go back and forth when it is repeated
+		if (flags.version == 0) == flags.At.IsZero() { // "the one before" would go back and forth when it is repeated
 			return usage("say which value, with one of --version and --at: dsvctl secret history " + p.String() + " lists them")
 		}
-		old, err := flags.get(cmd.Context(), a, c, p, flags.version)
+		old, err := flags.Get(cmd.Context(), a, c, p, flags.version)
 		if err != nil {
 			return err
 		}
 		defer old.Value.Wipe()
 		if !flags.allowEnded {
-			rollback := rotate.Rollback{Client: c, Secret: p, Old: old, Note: a.note}
+			rollback := rotate.Rollback{Client: c, Secret: p, Old: old, Note: a.Note}
 			if err := rollback.Check(cmd.Context()); err != nil {
 				return err
 			}
 		}
-		a.note("taking the value of version %d, of %s", old.Version, output.When(old.ValidFrom))
-		a.warnIfStolen(cmd.Context(), c, p, old.Version)
+		a.Note("taking the value of version %d, of %s", old.Version, output.When(old.ValidFrom))
+		warnIfStolen(cmd.Context(), a, c, p, old.Version)
 		o := writeOptionsOf(carried.OfFound(old))
 		o.IfVersion = ifVersion()
 		switch {
 		case old.TTLSeconds > 0: // The limit gives the new version the whole time again.
 			o.Expires = time.Time{}
 		case old.Expires.After(time.Now()):
-			a.note("note: the new version keeps the expiry of that value, at %s", output.When(old.Expires))
+			a.Note("note: the new version keeps the expiry of that value, at %s", output.When(old.Expires))
 		case !old.Expires.IsZero():
 			o.Expires = time.Time{}
-			a.note("WARNING: that version has expired at %s, and the new one does not take over that expiry", output.When(old.Expires))
+			a.Note("WARNING: that version has expired at %s, and the new one does not take over that expiry", output.When(old.Expires))
 		}
 		w, err := unchangedSince(old.Position, (*client.Client).Update)(c, cmd.Context(), p, old.Value, o)
 		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted
 			w, err = unchangedSince(old.Position, (*client.Client).Create)(c, cmd.Context(), p, old.Value, o)
 		}
-		lifetime.TellDropped(a.note, p.String(), w)
-		return a.printWritten(p, w, err)
+		lifetime.TellDropped(a.Note, p.String(), w)
+		return printWritten(a, p, w, err)
 	})
 	cmd.Flags().Uint64Var(&flags.version, "version", 0, "the value of this version")
-	flags.atFlag(cmd, "the value of that time")
+	flags.AtFlag(cmd, "the value of that time")
 	cmd.Flags().StringSliceVar(&flags.except, "except", nil, "for NS:, leave these keys or patterns as they are")
 	cmd.Flags().BoolVar(&flags.dry, "dry-run", false, "for NS:, only show the plan")
 	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
@@ -291,7 +291,7 @@ func secretGenerate(a *app) *cobra.Command {
 	var flags generateOptions
 	var ifVersion func() *uint64
 	var version versionOptions
-	cmd := a.onSecret(&cobra.Command{
+	cmd := OnSecret(a, &cobra.Command{
 		Use: "generate [NS:]KEY", Short: "Create a secret with a random value, which is not shown", Args: args(1, 1),
 		Long: `Create a secret with a random value, which is not shown.
 
@@ -322,7 +322,7 @@ one field with --field.
 			f := fieldWrite{name: flags.field, text: dsv.SecretOf(value), store: store}
 			f.mayCreate, f.mayUpdate, f.keepsOld = !flags.update, true, !flags.update
 			w, err := f.run(cmd.Context(), c, p, *o)
-			return a.printWritten(p, w, err)
+			return printWritten(a, p, w, err)
 		}
 		write := (*client.Client).Create
 		if flags.update {
@@ -333,12 +333,12 @@ one field with --field.
 		}
 		w, err := store(cmd.Context(), write, dsv.SecretOf(value), *o)
 		if !flags.replaceFields {
-			a.tellFieldsReplaced(p, w)
+			tellFieldsReplaced(a, p, w)
 		}
 		if dsv.CodeOf(err) == dsv.CodeExists && !flags.update {
 			return dsv.E(dsv.KindConflict, dsv.CodeExists, p.String()+" exists: --update gives it a new value")
 		}
-		return a.printWritten(p, w, err)
+		return printWritten(a, p, w, err)
 	})
 	cmd.Flags().IntVar(&flags.length, "length", 32, "characters")
 	cmd.Flags().StringVar(&flags.alphabet, "alphabet", "alnum", "alnum (letters and digits), hex or digits")

@@ -15,15 +15,15 @@ import (
 
 const notYetConfirmed = "this is not yet confirmed by enough nodes to hold if some are compromised"
 
-// administerConfirmed sends a setting that may take rights away, so that compromised nodes cannot drop it unnoticed.
-func (a *app) administerConfirmed(ctx context.Context, s *auth.Setting, sign signer) error {
-	if a.set.direct == nil {
+// AdministerConfirmed sends a setting that may take rights away, so that compromised nodes cannot drop it unnoticed.
+func AdministerConfirmed(ctx context.Context, a *app, s *auth.Setting, sign signer) error {
+	if a.Settings.Direct == nil {
 		err := confirmAtGateways(ctx, a, s, sign)
 		if endsCaller := s.GetType() == auth.TokenType || s.GetType() == auth.LogoutType; err != nil || !endsCaller {
 			return err
 		}
 		if protected, _ := knownProtected(ctx, a); len(protected) > 0 {
-			a.note("note: %s. For an end-to-end caller, run it again with an end-to-end context, and name a token by its id", notYetConfirmed)
+			a.Note("note: %s. For an end-to-end caller, run it again with an end-to-end context, and name a token by its id", notYetConfirmed)
 		}
 		return nil
 	}
@@ -32,9 +32,9 @@ func (a *app) administerConfirmed(ctx context.Context, s *auth.Setting, sign sig
 	tooFew := slices.Contains([]dsv.Kind{dsv.KindUnavailable, dsv.KindUnknownOutcome, dsv.KindTooMany}, dsv.KindOf(unconfirmed))
 	switch {
 	case levelTooLow:
-		a.note("note: %s. That needs level 7: upgrade all nodes, then run dsvctl log upgrade", notYetConfirmed)
+		a.Note("note: %s. That needs level 7: upgrade all nodes, then run dsvctl log upgrade", notYetConfirmed)
 	case tooFew:
-		a.note("%s: %v", notYetConfirmed, unconfirmed)
+		a.Note("%s: %v", notYetConfirmed, unconfirmed)
 	default:
 		return unconfirmed
 	}
@@ -42,44 +42,44 @@ func (a *app) administerConfirmed(ctx context.Context, s *auth.Setting, sign sig
 	if err := confirmAtGateways(ctx, a, s, sign); err != nil || levelTooLow {
 		return err
 	}
-	a.note("the change is reported as made, but without proof. Run this again until the nodes confirm it")
+	a.Note("the change is reported as made, but without proof. Run this again until the nodes confirm it")
 	return exitError(exitDegraded)
 }
 
 // confirmAtMembers sends a setting to the members that the fingerprint names. Its signature is all that they check, so
 // the connections use a new key: the context's own token may be missing, or be the one that is revoked.
 func confirmAtMembers(ctx context.Context, a *app, s *auth.Setting, sign signer) error {
-	direct := a.withOwnToken()
-	direct.set.dropCredentials()
-	direct.set.token = auth.NewToken().EndToEndText()
-	direct.set.CA = "" // No authority counts, and its file may be a pipe that was read.
-	c, err := direct.client()
+	direct := a.WithOwnToken()
+	direct.Settings.DropCredentials()
+	direct.Settings.Token = auth.NewToken().EndToEndText()
+	direct.Settings.CA = "" // No authority counts, and its file may be a pipe that was read.
+	c, err := direct.Client()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return a.administer(ctx, c, s, sign)
+	return Administer(ctx, a, c, s, sign)
 }
 
 // confirmAtGateways sends a setting to one address after the other, until two say that it holds, or two that its
 // item does not exist: a node in foreign hands can say either, and drop it. A single address is believed.
 // The setting holds only once it is in force, which is awaited until the timeout.
 func confirmAtGateways(ctx context.Context, a *app, s *auth.Setting, sign signer) (failed error) {
-	defer func(before settings) { a.set = before }(a.set)
-	todo, holds, unknown := slices.Compact(slices.Sorted(slices.Values(a.set.Addr))), 0, 0
-	need, end := min(2, len(todo)), time.Now().Add(cmp.Or(a.set.Timeout, client.DefaultTimeout))
+	defer func(before settings) { a.Settings = before }(a.Settings)
+	todo, holds, unknown := slices.Compact(slices.Sorted(slices.Values(a.Settings.Addr))), 0, 0
+	need, end := min(2, len(todo)), time.Now().Add(cmp.Or(a.Settings.Timeout, client.DefaultTimeout))
 	mayAskAgain := func() bool { return time.Now().Before(end) && sleep.For(ctx, 200*time.Millisecond) }
 	var unaware []dsv.NodeID // by the last answer in which they were too many
 	for ; len(todo) > 0; todo = todo[1:] {
-		a.set.Addr, a.set.once = todo[:1], need > 1
+		a.Settings.Addr, a.Settings.Once = todo[:1], need > 1
 		var done dsv.SettingApplied
-		c, err := a.client()
+		c, err := a.Client()
 		if err == nil {
-			done, err = a.signAndSend(ctx, c, s, sign)
+			done, err = signAndSend(ctx, a, c, s, sign)
 		}
 		switch kind := dsv.KindOf(err); {
 		case err == nil && inForce(done):
-			a.noteMissing(done)
+			noteMissing(a, done)
 			holds++
 		case err == nil:
 			unaware = done.Missing
@@ -98,14 +98,14 @@ func confirmAtGateways(ctx context.Context, a *app, s *auth.Setting, sign signer
 		}
 	}
 	if unaware != nil {
-		a.note("WARNING: the change is in the log, but not in force yet: %v have not applied it, and may serve those whom it shuts out.\n"+
+		a.Note("WARNING: the change is in the log, but not in force yet: %v have not applied it, and may serve those whom it shuts out.\n"+
 			"Run this again when they have caught up: see docs/runbooks/node-lagging.md", unaware)
 		return exitError(exitDegraded)
 	}
 	if holds+unknown == 0 {
 		return failed
 	}
-	a.note("one node says that the change is made, but no second node confirms that: %v\nRun this again, or with the --addr of one node that you trust.", cmp.Or(failed, errors.New("their answers differ")))
+	a.Note("one node says that the change is made, but no second node confirms that: %v\nRun this again, or with the --addr of one node that you trust.", cmp.Or(failed, errors.New("their answers differ")))
 	return exitError(exitDegraded)
 }
 

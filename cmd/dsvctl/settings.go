@@ -35,7 +35,7 @@ type options struct {
 	context string // only a flag
 }
 
-func (f *options) register(fs *pflag.FlagSet) {
+func (f *options) Register(fs *pflag.FlagSet) {
 	fs.StringVar(&f.context, "context", "", "cluster to use, by its name in dsvctl context list (DSV_CONTEXT)")
 	fs.StringSliceVar((*[]string)(&f.Addr), "addr", nil, "nodes to ask, https://host:port; repeat or separate with commas (DSV_ADDR)")
 	fs.StringVar(&f.TokenFile, "token-file", "", "file with the token (DSV_TOKEN, DSV_TOKEN_FILE)")
@@ -45,88 +45,88 @@ func (f *options) register(fs *pflag.FlagSet) {
 	fs.DurationVar(&f.Timeout, "timeout", 0, "time for one call in all, retries included (default 15s)")
 }
 
-// contextFlag returns the value of --context. The field is private, so that it is no key of the configuration file.
-func (f *options) contextFlag() string { return f.context }
+// ContextFlag returns the value of --context. The field is private, so that it is no key of the configuration file.
+func (f *options) ContextFlag() string { return f.context }
 
 // settings is what counts: flags, then the environment, the project file, and the context or else the file.
 type settings struct {
 	options
-	node  dsv.NodeID // that must answer at Addr; "" for any
-	once  bool       // no address is asked twice
-	token dsv.Secret
-	caPEM string // one of CA and caPEM at most
+	Node  dsv.NodeID // that must answer at Addr; "" for any
+	Once  bool       // no address is asked twice
+	Token dsv.Secret
+	CAPEM string // one of CA and CAPEM at most
 
-	autoLogin  *client.AutoLogin // nil if there is a token, or no way to log in
-	logsIn     bool              // the command makes or ends a login, so it needs no credential
-	hedgeAfter time.Duration     // as in client.Config
+	AutoLogin  *client.AutoLogin // nil if there is a token, or no way to log in
+	LogsIn     bool              // the command makes or ends a login, so it needs no credential
+	HedgeAfter time.Duration     // as in client.Config
 
 	endToEndOptions
-	direct            *settings // as they were before turnToGateway, or nil
+	Direct            *settings // as they were before turnToGateway, or nil
 	lacksGatewayToken bool
 
 	projectSettings
-	context  contexts.Choice
-	announce func() error // see loadContext; nil before it
+	Context  contexts.Choice
+	Announce func() error // see loadContext; nil before it
 }
 
-// dropCredentials has later clients send no token.
-func (s *settings) dropCredentials() {
+// DropCredentials has later clients send no token.
+func (s *settings) DropCredentials() {
 	s.TokenFile = ""
-	s.token = dsv.Secret{}
-	s.autoLogin = nil
+	s.Token = dsv.Secret{}
+	s.AutoLogin = nil
 	s.lacksGatewayToken = false
 }
 
-// load works the settings out. It opens no connection.
-func (a *app) load(cmd *cobra.Command) error {
+// Load works the settings out. It opens no connection.
+func (a *app) Load(cmd *cobra.Command) error {
 	if err := notBlank(cmd.Flags()); err != nil {
 		return err
 	}
-	file, err := readSettings(contexts.For(a.getenv).ConfigPath())
+	file, err := readSettings(contexts.For(a.Getenv).ConfigPath())
 	if err != nil {
 		return err
 	}
-	file = a.loadContext(file)
-	s := &a.set
-	s.Addr = a.flags.Addr
-	if len(s.Addr) == 0 && a.getenv("DSV_ADDR") != "" {
-		s.Addr = strings.Split(a.getenv("DSV_ADDR"), ",")
+	file = loadContext(a, file)
+	s := &a.Settings
+	s.Addr = a.Flags.Addr
+	if len(s.Addr) == 0 && a.Getenv("DSV_ADDR") != "" {
+		s.Addr = strings.Split(a.Getenv("DSV_ADDR"), ",")
 	}
 	if len(s.Addr) == 0 {
 		s.Addr = file.Addr
 	}
-	if s.CA = a.flags.CA; s.CA == "" {
-		s.caPEM = a.getenv("DSV_CA_PEM")
+	if s.CA = a.Flags.CA; s.CA == "" {
+		s.CAPEM = a.Getenv("DSV_CA_PEM")
 	}
-	if s.CA == "" && s.caPEM == "" {
-		s.CA = cmp.Or(a.getenv("DSV_CA"), file.CA)
+	if s.CA == "" && s.CAPEM == "" {
+		s.CA = cmp.Or(a.Getenv("DSV_CA"), file.CA)
 	}
-	s.Namespace = s.chooseNamespace(cmp.Or(a.flags.Namespace, a.getenv("DSV_NAMESPACE")), file.Namespace)
-	s.Output = cmp.Or(a.flags.Output, file.Output, "table")
-	if a.namesJWT() { // The environment goes before the file.
+	s.Namespace = s.chooseNamespace(cmp.Or(a.Flags.Namespace, a.Getenv("DSV_NAMESPACE")), file.Namespace)
+	s.Output = cmp.Or(a.Flags.Output, file.Output, "table")
+	if a.NamesJWT() { // The environment goes before the file.
 		file.TokenFile = ""
 	}
-	s.TokenFile = a.flags.TokenFile
-	if t := a.getenv("DSV_TOKEN"); s.TokenFile == "" && t != "" {
-		s.token = client.TokenOf([]byte(t))
-		if file := a.getenv("DSV_TOKEN_FILE"); file != "" {
-			a.note("note: the token is that of DSV_TOKEN, which overrides %s of DSV_TOKEN_FILE", file)
+	s.TokenFile = a.Flags.TokenFile
+	if t := a.Getenv("DSV_TOKEN"); s.TokenFile == "" && t != "" {
+		s.Token = client.TokenOf([]byte(t))
+		if file := a.Getenv("DSV_TOKEN_FILE"); file != "" {
+			a.Note("note: the token is that of DSV_TOKEN, which overrides %s of DSV_TOKEN_FILE", file)
 		}
 	} else {
-		s.TokenFile = cmp.Or(s.TokenFile, a.getenv("DSV_TOKEN_FILE"), file.TokenFile)
+		s.TokenFile = cmp.Or(s.TokenFile, a.Getenv("DSV_TOKEN_FILE"), file.TokenFile)
 	}
-	a.loadLogin(file.Login)
-	s.Timeout = cmp.Or(a.flags.Timeout, file.Timeout)
-	if s.Timeout < 0 || cmd.Flags().Changed("timeout") && a.flags.Timeout == 0 {
+	loadLogin(a, file.Login)
+	s.Timeout = cmp.Or(a.Flags.Timeout, file.Timeout)
+	if s.Timeout < 0 || cmd.Flags().Changed("timeout") && a.Flags.Timeout == 0 {
 		return usage("timeout must be more than 0")
 	}
-	if at := cmd.Flags().Lookup("at"); at != nil && at.Changed && terminal.Is(a.stderr) {
-		a.note("as of %s", at.Value)
+	if at := cmd.Flags().Lookup("at"); at != nil && at.Changed && terminal.Is(a.Stderr) {
+		a.Note("as of %s", at.Value)
 	}
 	if s.Output != "table" && s.Output != "json" && s.Output != "yaml" {
 		return usage("output must be table, json or yaml")
 	}
-	a.loadEndToEnd(cmd)
+	loadEndToEnd(a, cmd)
 	return nil
 }
 
@@ -152,11 +152,11 @@ func readSettings(path string) (options, error) {
 	return s, nil
 }
 
-// client is a client by the settings.
-func (a *app) client() (*client.Client, error) {
-	s := &a.set
-	if s.announce != nil {
-		if err := s.announce(); err != nil {
+// Client is a client by the settings.
+func (a *app) Client() (*client.Client, error) {
+	s := &a.Settings
+	if s.Announce != nil {
+		if err := s.Announce(); err != nil {
 			return nil, err
 		}
 	}
@@ -167,65 +167,65 @@ func (a *app) client() (*client.Client, error) {
 		return nil, err
 	}
 	cfg := client.Config{
-		Endpoints: s.Addr, Node: s.node, Token: s.token, TokenFile: s.TokenFile, CAFile: s.CA, CAPEM: []byte(s.caPEM),
-		Timeout: s.Timeout, HedgeAfter: s.hedgeAfter, Once: s.once, UserAgent: "dsvctl/" + version.Build(),
-		Fingerprint: s.fingerprint,
+		Endpoints: s.Addr, Node: s.Node, Token: s.Token, TokenFile: s.TokenFile, CAFile: s.CA, CAPEM: []byte(s.CAPEM),
+		Timeout: s.Timeout, HedgeAfter: s.HedgeAfter, Once: s.Once, UserAgent: "dsvctl/" + version.Build(),
+		Fingerprint: s.Fingerprint,
 	}
 	memory := newMemory(a)
-	cfg.Login = s.autoLogin
+	cfg.Login = s.AutoLogin
 	cfg.Confirmed = memory.Confirmed
 	cfg.BeforeValue = memory.BeforeValue
-	a.warnIfReadable(s.TokenFile)
-	if a.tellsOfWaiting() {
+	a.WarnIfReadable(s.TokenFile)
+	if tellsOfWaiting(a) {
 		var told sync.Once
 		cfg.Waiting = func(err error) {
-			a.waiting.End()
-			told.Do(func() { a.note("%v\ntrying again; Ctrl-C ends it", err) })
+			a.Waiting.End()
+			told.Do(func() { a.Note("%v\ntrying again; Ctrl-C ends it", err) })
 		}
 	}
 	c, err := e2e.New(cfg)
-	return c, a.explainOverriddenToken(err)
+	return c, explainOverriddenToken(a, err)
 }
 
-func (a *app) readToken(path string) (dsv.Secret, error) {
+func (a *app) ReadToken(path string) (dsv.Secret, error) {
 	b, err := textfile.ReadBytes(path, textfile.MaxSize)
 	if err != nil {
 		return dsv.Secret{}, usage("token file: " + err.Error())
 	}
-	a.warnIfReadable(path)
+	a.WarnIfReadable(path)
 	if client.TokenOf(b).Len() == 0 {
 		return dsv.Secret{}, usage("token file: " + path + " is empty")
 	}
 	return client.TokenOf(b), nil
 }
 
-// warnIfReadable warns of a token file that other users can access.
-func (a *app) warnIfReadable(path string) {
+// WarnIfReadable warns of a token file that other users can access.
+func (a *app) WarnIfReadable(path string) {
 	if disk.OpenToOthers(path) {
-		a.note("warning: %s may be read by others than its owner: %s", path, disk.MakePrivateCommand(path))
+		a.Note("warning: %s may be read by others than its owner: %s", path, disk.MakePrivateCommand(path))
 	}
 }
 
-// namespace is the one the settings name.
-func (a *app) namespace() (dsv.Namespace, error) {
-	if a.set.Namespace == "" {
+// Namespace is the one the settings name.
+func (a *app) Namespace() (dsv.Namespace, error) {
+	if a.Settings.Namespace == "" {
 		return dsv.Namespace{}, usage("no namespace: give -n, or set DSV_NAMESPACE")
 	}
-	if err := a.set.checkNamespace(a.set.Namespace); err != nil {
+	if err := a.Settings.CheckNamespace(a.Settings.Namespace); err != nil {
 		return dsv.Namespace{}, err
 	}
-	return dsv.ParseNamespace(a.set.Namespace)
+	return dsv.ParseNamespace(a.Settings.Namespace)
 }
 
-// path reads [NS:]KEY.
-func (a *app) path(arg string) (dsv.Path, error) {
+// Path reads [NS:]KEY.
+func (a *app) Path(arg string) (dsv.Path, error) {
 	if ns, key, ok := strings.Cut(arg, ":"); ok {
 		return dsv.ParsePath(ns, key)
 	}
 	if i := strings.LastIndexByte(arg, '/'); i >= 0 {
 		return dsv.Path{}, usage("a key has no /: write NAMESPACE:KEY, like " + arg[:i] + ":" + arg[i+1:])
 	}
-	ns, err1 := a.namespace()
+	ns, err1 := a.Namespace()
 	key, err2 := dsv.ParseKey(arg)
 	return dsv.Path{NS: ns, Key: key}, cmp.Or(err1, err2)
 }

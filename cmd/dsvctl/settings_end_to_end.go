@@ -19,8 +19,8 @@ var gatewayCommands = []string{
 
 // endToEndOptions are the settings of end-to-end mode.
 type endToEndOptions struct {
-	fingerprint      string // "" in the ordinary mode
-	pinnedBy         string // the context that has the fingerprint and may save a newer one, or ""
+	Fingerprint      string // "" in the ordinary mode
+	PinnedBy         string // the context that has the fingerprint and may save a newer one, or ""
 	gatewayTokenFile string
 }
 
@@ -32,23 +32,23 @@ func needsGateway(detail string) error {
 }
 
 // loadEndToEnd works the mode out, once the credentials are known.
-func (a *app) loadEndToEnd(cmd *cobra.Command) {
-	s := &a.set
-	if a.getenv("DSV_FINGERPRINT") == "" {
-		s.pinnedBy = s.context.Name
+func loadEndToEnd(a *app, cmd *cobra.Command) {
+	s := &a.Settings
+	if a.Getenv("DSV_FINGERPRINT") == "" {
+		s.PinnedBy = s.Context.Name
 	}
-	s.gatewayTokenFile = cmp.Or(a.getenv("DSV_GATEWAY_TOKEN_FILE"), s.context.GatewayTokenFile)
+	s.gatewayTokenFile = cmp.Or(a.Getenv("DSV_GATEWAY_TOKEN_FILE"), s.Context.GatewayTokenFile)
 	isCommand := func(name string) bool { return strings.HasPrefix(cmd.CommandPath()+" ", "dsvctl "+name+" ") }
-	if s.fingerprint != "" && slices.ContainsFunc(gatewayCommands, isCommand) {
+	if s.Fingerprint != "" && slices.ContainsFunc(gatewayCommands, isCommand) {
 		s.turnToGateway()
 	}
 }
 
 // turnToGateway replaces the end-to-end token by the second one.
 func (s *settings) turnToGateway() {
-	s.direct = new(*s)
-	s.dropCredentials()
-	s.fingerprint = ""
+	s.Direct = new(*s)
+	s.DropCredentials()
+	s.Fingerprint = ""
 	s.TokenFile = s.gatewayTokenFile
 	s.lacksGatewayToken = s.TokenFile == ""
 }
@@ -59,31 +59,31 @@ func (s *settings) checkMode() error {
 	case s.lacksGatewayToken:
 		return needsGateway("this command sends its token to a node, which must not see an end-to-end token. " +
 			"Name a second, ordinary token with DSV_GATEWAY_TOKEN_FILE, or with dsvctl context add --gateway-token-file")
-	case s.fingerprint != "" && !s.hasToken() && s.autoLogin == nil && !s.logsIn:
+	case s.Fingerprint != "" && !s.HasToken() && s.AutoLogin == nil && !s.LogsIn:
 		return errNoEndToEndToken
 	}
 	return nil
 }
 
-// auditClient returns the client for the audit queries of a command that has c. In end-to-end mode without a second
+// AuditClient returns the client for the audit queries of a command that has c. In end-to-end mode without a second
 // token it returns nil.
-func (a *app) auditClient(c *client.Client) (*client.Client, error) {
+func (a *app) AuditClient(c *client.Client) (*client.Client, error) {
 	switch {
 	case !c.EndToEnd():
 		return c, nil
-	case a.set.gatewayTokenFile == "":
+	case a.Settings.gatewayTokenFile == "":
 		return nil, nil
 	}
 	second := *a
-	second.set.turnToGateway()
-	return second.client()
+	second.Settings.turnToGateway()
+	return second.Client()
 }
 
-// withOwnToken returns a copy of the app as it was before turnToGateway.
-func (a *app) withOwnToken() *app {
+// WithOwnToken returns a copy of the app as it was before turnToGateway.
+func (a *app) WithOwnToken() *app {
 	own := *a
-	if a.set.direct != nil {
-		own.set = *a.set.direct
+	if a.Settings.Direct != nil {
+		own.Settings = *a.Settings.Direct
 	}
 	return &own
 }

@@ -15,8 +15,8 @@ const withheldNamespace = "the project's namespace"
 
 // projectSettings are what the project files around the working directory mean for a command.
 type projectSettings struct {
-	project project.File // the nearest accepted one
-	layers  []string     // its namespaces, if the command's namespace is the last of them
+	Project project.File // the nearest accepted one
+	Layers  []string     // its namespaces, if the command's namespace is the last of them
 
 	trust      project.Trust
 	workDir    string
@@ -31,7 +31,7 @@ func (p *projectSettings) findProject(getenv func(string) string) (err error) {
 	if p.workDir, err = project.Here(); err != nil {
 		return nil // A directory that was removed is in no project.
 	}
-	p.project, p.ignored, err = p.trust.Find(p.workDir)
+	p.Project, p.ignored, err = p.trust.Find(p.workDir)
 	p.unaccepted = cmp.Or(slices.DeleteFunc(slices.Clone(p.ignored), p.trust.IsForgotten)...)
 	return err
 }
@@ -40,7 +40,7 @@ func (p *projectSettings) findProject(getenv func(string) string) (err error) {
 // context or of config.yaml.
 func (p *projectSettings) chooseNamespace(given, usual string) string {
 	p.explicit = given != ""
-	names := p.project.Namespaces
+	names := p.Project.Namespaces
 	switch {
 	case p.explicit:
 		return given
@@ -49,19 +49,19 @@ func (p *projectSettings) chooseNamespace(given, usual string) string {
 	case len(names) == 0:
 		return usual
 	}
-	p.layers = names
+	p.Layers = names
 	return names[len(names)-1]
 }
 
-// checkNamespace says why a namespace of the settings is withheld, if it is.
-func (p *projectSettings) checkNamespace(ns string) error {
+// CheckNamespace says why a namespace of the settings is withheld, if it is.
+func (p *projectSettings) CheckNamespace(ns string) error {
 	if ns != withheldNamespace {
 		return nil
 	}
-	if len(p.project.Namespaces) == 0 {
+	if len(p.Project.Namespaces) == 0 {
 		return p.refuseToInherit("your default namespace")
 	}
-	return p.refuseToInherit("the namespaces of " + p.project.Path)
+	return p.refuseToInherit("the namespaces of " + p.Project.Path)
 }
 
 func (p *projectSettings) refuseToInherit(what string) error {
@@ -69,8 +69,8 @@ func (p *projectSettings) refuseToInherit(what string) error {
 		p.unaccepted, what, project.HowToAccept(p.unaccepted)))
 }
 
-// checkTemplate refuses to use the namespace of this directory for a template of another project.
-func (p *projectSettings) checkTemplate(name string) error {
+// CheckTemplate refuses to use the namespace of this directory for a template of another project.
+func (p *projectSettings) CheckTemplate(name string) error {
 	if p.explicit || name == "" || name == "-" {
 		return nil
 	}
@@ -79,23 +79,23 @@ func (p *projectSettings) checkTemplate(name string) error {
 		return nil
 	}
 	return usage(fmt.Sprintf("%s belongs to the project %s, and this directory to %s. Run the command in %s, or give -n",
-		name, other, cmp.Or(p.unaccepted, p.project.Path, "no project"), filepath.Dir(other)))
+		name, other, cmp.Or(p.unaccepted, p.Project.Path, "no project"), filepath.Dir(other)))
 }
 
-// projectTemplate returns the path of the project's .env file, or "" if it has none.
-func (p *projectSettings) projectTemplate() (string, error) {
-	if p.unaccepted != "" && !p.explicit && p.project.EnvFile != "" {
-		return "", p.refuseToInherit("the template of " + p.project.Path)
+// ProjectTemplate returns the path of the project's .env file, or "" if it has none.
+func (p *projectSettings) ProjectTemplate() (string, error) {
+	if p.unaccepted != "" && !p.explicit && p.Project.EnvFile != "" {
+		return "", p.refuseToInherit("the template of " + p.Project.Path)
 	}
-	return p.project.EnvPath()
+	return p.Project.EnvPath()
 }
 
-// templateOf returns the first of a command's arguments, or else the project's .env file.
-func (p *projectSettings) templateOf(list []string) (string, error) {
+// TemplateOf returns the first of a command's arguments, or else the project's .env file.
+func (p *projectSettings) TemplateOf(list []string) (string, error) {
 	if len(list) > 0 {
 		return list[0], nil
 	}
-	name, err := p.projectTemplate()
+	name, err := p.ProjectTemplate()
 	if err == nil && name == "" {
 		return "", usage("too few arguments: name a .env file, or save one for this project with dsvctl setup --env-file FILE")
 	}

@@ -23,7 +23,7 @@ const usualEnvFile = ".env.dsv"
 
 // setupRun is one run of dsvctl setup.
 type setupRun struct {
-	*app
+	app         *app
 	envFile     string
 	yes, forget bool
 }
@@ -51,7 +51,7 @@ need -n or NS:KEY. After a change of its settings, you must accept it again.`,
 }
 
 func (s *setupRun) run(ctx context.Context) error {
-	if len(s.flags.Addr) > 0 || s.flags.CA != "" || s.flags.TokenFile != "" {
+	if len(s.app.Flags.Addr) > 0 || s.app.Flags.CA != "" || s.app.Flags.TokenFile != "" {
 		return usage("a project file holds no address, CA or token: save these with dsvctl context add, and give --context")
 	}
 	dir, err := project.Here()
@@ -59,8 +59,8 @@ func (s *setupRun) run(ctx context.Context) error {
 		return err
 	}
 	nearest := cmp.Or(project.Above(dir)...)
-	hasSettings := cmp.Or(s.flags.contextFlag(), s.flags.Namespace, s.envFile) != ""
-	trust := project.TrustOf(s.getenv)
+	hasSettings := cmp.Or(s.app.Flags.ContextFlag(), s.app.Flags.Namespace, s.envFile) != ""
+	trust := project.TrustOf(s.app.Getenv)
 	var f project.File
 	switch {
 	case s.forget && (hasSettings || s.yes):
@@ -69,7 +69,7 @@ func (s *setupRun) run(ctx context.Context) error {
 		return usage("there is no " + project.FileName + " in this directory or above it")
 	case s.forget:
 		if err = trust.Forget(ctx, nearest); err == nil {
-			s.note("%s has no effect now", nearest)
+			s.app.Note("%s has no effect now", nearest)
 		}
 		return err
 	case hasSettings || nearest == "":
@@ -85,7 +85,7 @@ func (s *setupRun) run(ctx context.Context) error {
 	if err := trust.Accept(ctx, f); err != nil {
 		return err
 	}
-	return s.print(f, func(w io.Writer) { s.rows(w, f) })
+	return s.app.Print(f, func(w io.Writer) { s.rows(w, f) })
 }
 
 // write saves the flags in the project file of dir. Its other settings stay, so they must be accepted.
@@ -98,9 +98,9 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 	if err != nil {
 		return f, err
 	}
-	f.Context = cmp.Or(s.flags.contextFlag(), f.Context)
-	if s.flags.Namespace != "" {
-		f.Namespaces = s.set.namespaces()
+	f.Context = cmp.Or(s.app.Flags.ContextFlag(), f.Context)
+	if s.app.Flags.Namespace != "" {
+		f.Namespaces = s.app.Settings.Namespaces()
 	}
 	if inside, err := filepath.Rel(dir, s.envFile); err == nil { // The flag has an absolute path.
 		s.envFile = inside
@@ -116,8 +116,8 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 	if other := trust.OtherOwner(dir, template); other != "" {
 		return f, usage(f.EnvFile + " belongs to the project " + other + ", so it cannot be the template of " + f.Path)
 	}
-	if s.flags.contextFlag() != "" {
-		if _, err := contexts.For(s.getenv).Choose(contexts.Request{Flag: f.Context}); err != nil {
+	if s.app.Flags.ContextFlag() != "" {
+		if _, err := contexts.For(s.app.Getenv).Choose(contexts.Request{Flag: f.Context}); err != nil {
 			return f, err
 		}
 	}
@@ -131,17 +131,17 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 
 // inUse returns the settings with which a new project file begins.
 func (s *setupRun) inUse() (project.Settings, error) {
-	settings := project.Settings{Context: s.set.context.Name, Namespaces: s.set.namespaces()}
-	if err := s.set.announce(); err != nil {
+	settings := project.Settings{Context: s.app.Settings.Context.Name, Namespaces: s.app.Settings.Namespaces()}
+	if err := s.app.Settings.Announce(); err != nil {
 		return settings, err
 	}
-	if s.set.Namespace == "" {
+	if s.app.Settings.Namespace == "" {
 		return settings, usage("no namespace: give -n, like -n shop/dev")
 	}
 	if _, err := os.Stat(usualEnvFile); err == nil {
 		settings.EnvFile = usualEnvFile
 	}
-	return settings, s.set.checkNamespace(s.set.Namespace)
+	return settings, s.app.Settings.CheckNamespace(s.app.Settings.Namespace)
 }
 
 // confirm shows the settings of a file that somebody else may have written, and asks for them.
@@ -149,17 +149,17 @@ func (s *setupRun) confirm(ctx context.Context, f project.File) error {
 	if s.yes {
 		return nil
 	}
-	s.waiting.End()
-	s.note("%s", output.Table(0, func(w io.Writer) { s.rows(w, f) }))
-	if !terminal.Is(s.stdin) {
+	s.app.Waiting.End()
+	s.app.Note("%s", output.Table(0, func(w io.Writer) { s.rows(w, f) }))
+	if !terminal.Is(s.app.Stdin) {
 		return usage("to accept these settings, give --yes")
 	}
-	return s.accept(ctx, "Programs that you start here with dsvctl run will get secrets of this cluster.")
+	return Accept(ctx, s.app, "Programs that you start here with dsvctl run will get secrets of this cluster.")
 }
 
-// accept asks whether the user trusts settings that somebody else has written.
-func (a *app) accept(ctx context.Context, effect string) error {
-	answer, err := a.line(ctx, effect+" Accept? [y/N] ")
+// Accept asks whether the user trusts settings that somebody else has written.
+func Accept(ctx context.Context, a *app, effect string) error {
+	answer, err := Line(ctx, a, effect+" Accept? [y/N] ")
 	if !strings.EqualFold(answer, "y") && !strings.EqualFold(answer, "yes") {
 		return cmp.Or(err, usage("not accepted"))
 	}
@@ -171,7 +171,7 @@ func (s *setupRun) rows(w io.Writer, f project.File) {
 	if f.Context != "" {
 		cluster = f.Context + ", which you do not have yet: see dsvctl context add"
 	}
-	if known, err := contexts.For(s.getenv).Load(); err == nil && known.Contexts[f.Context].Addr != nil {
+	if known, err := contexts.For(s.app.Getenv).Load(); err == nil && known.Contexts[f.Context].Addr != nil {
 		cluster = f.Context + " (" + shortAddrs(known.Contexts[f.Context].Addr) + ")"
 	}
 	output.Row(w, "project", f.Path)

@@ -43,15 +43,15 @@ Exit codes:
 			if watch && cmd.Flags().Changed("require-margin") {
 				return usage("--require-margin sets the exit code, and --watch does not exit: give one of them")
 			}
-			a.set.once = watch || terminal.Is(a.stdout) // A person wants the bad news at once; a script may wait for a start.
-			c, err := a.client()
+			a.Settings.Once = watch || terminal.Is(a.Stdout) // A person wants the bad news at once; a script may wait for a start.
+			c, err := a.Client()
 			if err != nil {
 				return err
 			}
 			if watch {
-				return a.watchStatus(cmd.Context(), c)
+				return watchStatus(cmd.Context(), a, c)
 			}
-			return a.showStatus(cmd.Context(), c, int(margin))
+			return showStatus(cmd.Context(), a, c, int(margin))
 		},
 	}
 	cmd.Flags().BoolVar(&watch, "watch", false, "ask every 2 seconds until Ctrl-C; into a pipe, print only when something changes")
@@ -59,28 +59,28 @@ Exit codes:
 	return cmd
 }
 
-func (a *app) printsTables() bool { return !a.set.asksForData() }
+func (a *app) PrintsTables() bool { return !a.Settings.AsksForData() }
 
 // showStatus prints the status once, and returns its exit code.
-func (a *app) showStatus(ctx context.Context, c *client.Client, margin int) error {
-	s, err := a.clusterStatus(ctx, c)
-	if dsv.CodeOf(err) == dsv.CodeSealed && a.printsTables() && len(a.set.Addr) > 1 {
-		rows := a.sealedTable(ctx)
-		return cmp.Or[error](a.print(nil, func(w io.Writer) { fmt.Fprint(w, rows) }), exitError(exitUnavailable))
+func showStatus(ctx context.Context, a *app, c *client.Client, margin int) error {
+	s, err := clusterStatus(ctx, a, c)
+	if dsv.CodeOf(err) == dsv.CodeSealed && a.PrintsTables() && len(a.Settings.Addr) > 1 {
+		rows := sealedTable(ctx, a)
+		return cmp.Or[error](a.Print(nil, func(w io.Writer) { fmt.Fprint(w, rows) }), exitError(exitUnavailable))
 	}
 	if dsv.CodeOf(err) == dsv.CodeLogDiverged {
-		a.note("this node disagrees with others about the log. Keep every disk, and name another node with --addr: see %s",
+		a.Note("this node disagrees with others about the log. Keep every disk, and name another node with --addr: see %s",
 			divergence.Runbook)
 	}
 	if err != nil {
 		return err
 	}
-	if err := a.print(s, func(w io.Writer) { statusTable(w, s) }); err != nil {
+	if err := a.Print(s, func(w io.Writer) { statusTable(w, s) }); err != nil {
 		return err
 	}
 	tooSmall := margin > 0 && s.Margin < margin
 	if tooSmall {
-		a.note("the margin is %d, and --require-margin asks for %d", s.Margin, margin)
+		a.Note("the margin is %d, and --require-margin asks for %d", s.Margin, margin)
 	}
 	switch {
 	case s.State == dsv.Healthy && !tooSmall:
@@ -216,7 +216,7 @@ func rtt(ms dsv.Millis) string {
 }
 
 func shardsCommand(a *app) *cobra.Command {
-	return a.remote(&cobra.Command{
+	return a.Remote(&cobra.Command{
 		Use: "shards ([NS:]KEY | NS KEY)", Short: "Show which nodes hold a shard of each version of a secret", Args: args(1, 2),
 		Example: "  dsvctl shards team-a/app:DB_PASSWORD",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -224,7 +224,7 @@ func shardsCommand(a *app) *cobra.Command {
 		if len(list) > 1 {
 			name = bareNamespace(name) + ":" + list[1]
 		}
-		p, err := a.path(name)
+		p, err := a.Path(name)
 		if err != nil {
 			return err
 		}
@@ -232,7 +232,7 @@ func shardsCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return a.print(s, func(w io.Writer) {
+		return a.Print(s, func(w io.Writer) {
 			output.Row(w, "VERSION", "NODE", "RANK", "STATE", "SHARE SET")
 			for _, v := range s.Versions {
 				for _, h := range v.Holders {
@@ -244,7 +244,7 @@ func shardsCommand(a *app) *cobra.Command {
 }
 
 func operationCommand(a *app) *cobra.Command {
-	return a.remote(&cobra.Command{
+	return a.Remote(&cobra.Command{
 		Use: "operation ID", Short: "Show whether a write took effect, by its operation id", Args: args(1, 1),
 		Example: "  dsvctl operation AAEAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
 	},
@@ -257,7 +257,7 @@ func operationCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.print(o, func(w io.Writer) {
+			return a.Print(o, func(w io.Writer) {
 				output.Row(w, o.State, string(o.Code))
 				for _, r := range o.Results {
 					output.Row(w, "version "+strconv.FormatUint(r.Version, 10))

@@ -102,16 +102,16 @@ func backupLine(w io.Writer, s dsv.Status) {
 const sealedPatience = 3 * time.Second
 
 // sealedTable asks each address by itself, since a sealed node knows nothing of the others. It returns the rows.
-func (a *app) sealedTable(ctx context.Context) string {
+func sealedTable(ctx context.Context, a *app) string {
 	ctx, cancel := context.WithTimeout(ctx, sealedPatience)
 	defer cancel()
-	all := a.set.Addr
-	defer func() { a.set.Addr = all }()
-	a.set.once = true
+	all := a.Settings.Addr
+	defer func() { a.Settings.Addr = all }()
+	a.Settings.Once = true
 	clients, errs := make([]*client.Client, len(all)), make([]error, len(all))
 	for i, addr := range all {
-		a.set.Addr = []string{addr}
-		clients[i], errs[i] = a.client()
+		a.Settings.Addr = []string{addr}
+		clients[i], errs[i] = a.Client()
 	}
 	lists.AtOnce(clients, func(i int, c *client.Client) {
 		if c != nil {

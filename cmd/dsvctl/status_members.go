@@ -42,8 +42,8 @@ type statusRound struct {
 }
 
 // clusterStatus returns the status of a node that was named, compared with those of all members that answer.
-func (a *app) clusterStatus(ctx context.Context, c *client.Client) (comparedStatus, error) {
-	first, err := a.askMembers(ctx, c)
+func clusterStatus(ctx context.Context, a *app, c *client.Client) (comparedStatus, error) {
+	first, err := askMembers(ctx, a, c)
 	if err != nil {
 		return comparedStatus{}, err
 	}
@@ -53,7 +53,7 @@ func (a *app) clusterStatus(ctx context.Context, c *client.Client) (comparedStat
 	if !sleep.For(ctx, secondLookAfter) {
 		return comparedStatus{}, ctx.Err()
 	}
-	second, err := a.askMembers(ctx, c)
+	second, err := askMembers(ctx, a, c)
 	if err != nil {
 		return comparedStatus{}, err
 	}
@@ -61,10 +61,10 @@ func (a *app) clusterStatus(ctx context.Context, c *client.Client) (comparedStat
 }
 
 // askMembers asks a node that was named, and then all others at once. It fails only if no named node gives a status.
-func (a *app) askMembers(ctx context.Context, c *client.Client) (statusRound, error) {
+func askMembers(ctx context.Context, a *app, c *client.Client) (statusRound, error) {
 	shown, err := c.Status(ctx)
-	if refusesToken(err) && len(a.set.Addr) > 1 { // The token may be from records that only some members have.
-		named := askEach(ctx, c, a.namedAddresses(nil), nil)
+	if refusesToken(err) && len(a.Settings.Addr) > 1 { // The token may be from records that only some members have.
+		named := askEach(ctx, c, namedAddresses(a, nil), nil)
 		i := slices.IndexFunc(named, func(n memberAnswer) bool { return n.err == nil })
 		if i < 0 {
 			return statusRound{}, err
@@ -83,24 +83,24 @@ func (a *app) askMembers(ctx context.Context, c *client.Client) (statusRound, er
 	others := lists.Pick(members, func(m dsv.MemberStatus) (memberAnswer, bool) {
 		return memberAnswer{node: m.Node, addr: m.Addr}, m.Node != shown.Node
 	})
-	if len(a.set.Addr) > 1 { // A node may be in reach only under another name, as through a forwarded port.
-		others = append(others, a.namedAddresses(members)...)
+	if len(a.Settings.Addr) > 1 { // A node may be in reach only under another name, as through a forwarded port.
+		others = append(others, namedAddresses(a, members)...)
 	}
-	heard := askEach(ctx, c, others, a.prover(ctx, c, shown))
+	heard := askEach(ctx, c, others, prover(ctx, a, c, shown))
 	return statusRound{shown, lists.Map(members, func(m dsv.MemberStatus) memberAnswer { return pickAnswer(m, shown, heard) })}, ctx.Err()
 }
 
 // namedAddresses returns the addresses that the user has named, without those of members.
-func (a *app) namedAddresses(members []dsv.MemberStatus) []memberAnswer {
+func namedAddresses(a *app, members []dsv.MemberStatus) []memberAnswer {
 	known := contexts.Addrs(lists.Map(members, func(m dsv.MemberStatus) string { return m.Addr }))
-	return lists.Pick(a.set.Addr, func(addr string) (memberAnswer, bool) {
+	return lists.Pick(a.Settings.Addr, func(addr string) (memberAnswer, bool) {
 		return memberAnswer{addr: addr}, !known.Covers(contexts.Addrs{addr})
 	})
 }
 
 // prover returns a function that says whether an address may get the token: either the user has named it, or the
 // member proves its key there.
-func (a *app) prover(ctx context.Context, c *client.Client, shown dsv.Status) func(memberAnswer) error {
+func prover(ctx context.Context, a *app, c *client.Client, shown dsv.Status) func(memberAnswer) error {
 	patience := proofPatience
 	if shown.State != dsv.Healthy {
 		patience *= 2
@@ -111,7 +111,7 @@ func (a *app) prover(ctx context.Context, c *client.Client, shown dsv.Status) fu
 		return c.SettingScope(ctx)
 	})
 	return func(m memberAnswer) error {
-		if a.set.Addr.Covers(contexts.Addrs{m.addr}) {
+		if a.Settings.Addr.Covers(contexts.Addrs{m.addr}) {
 			return nil
 		}
 		scope, err := scope()

@@ -20,11 +20,11 @@ const (
 
 // watchStatus shows the status until ctx ends, also through an outage. It redraws a terminal, and otherwise prints
 // only when the gist has changed.
-func (a *app) watchStatus(ctx context.Context, c *client.Client) error {
-	redraws := terminal.Is(a.stdout) && a.printsTables() && a.getenv("TERM") != "dumb"
+func watchStatus(ctx context.Context, a *app, c *client.Client) error {
+	redraws := terminal.Is(a.Stdout) && a.PrintsTables() && a.Getenv("TERM") != "dumb"
 	var last string
 	for wait := time.Duration(0); sleep.For(ctx, wait); wait = statusEvery {
-		view, err := a.viewStatus(ctx, c)
+		view, err := viewStatus(ctx, a, c)
 		if err != nil {
 			return err
 		}
@@ -35,16 +35,16 @@ func (a *app) watchStatus(ctx context.Context, c *client.Client) error {
 		switch {
 		case redraws:
 			lead = clearScreen
-		case a.set.Output == "yaml":
+		case a.Settings.Output == "yaml":
 			lead = "---\n"
-		case a.printsTables() && last != "":
+		case a.PrintsTables() && last != "":
 			lead = "\n"
 		}
 		last = view.gist
-		if err := a.data([]byte(lead)); err != nil {
+		if err := a.Write([]byte(lead)); err != nil {
 			return err
 		}
-		err = a.print(view.value, func(w io.Writer) {
+		err = a.Print(view.value, func(w io.Writer) {
 			output.Row(w, output.When(dsv.Time{Time: time.Now()}))
 			view.table(w)
 		})
@@ -63,8 +63,8 @@ type statusView struct {
 }
 
 // viewStatus asks for the status once. It returns only errors that waiting does not end.
-func (a *app) viewStatus(ctx context.Context, c *client.Client) (statusView, error) {
-	s, err := a.clusterStatus(ctx, c)
+func viewStatus(ctx context.Context, a *app, c *client.Client) (statusView, error) {
+	s, err := clusterStatus(ctx, a, c)
 	if err == nil {
 		gist := fmt.Sprintln(s.State, s.Margin, s.Reachable, len(s.Why), len(s.Warnings))
 		for _, f := range s.Findings {
@@ -81,7 +81,7 @@ func (a *app) viewStatus(ctx context.Context, c *client.Client) (statusView, err
 		table: func(w io.Writer) { output.Row(w, "UNKNOWN  "+err.Error()) },
 	}
 	if dsv.CodeOf(err) == dsv.CodeSealed {
-		rows := a.sealedTable(ctx)
+		rows := sealedTable(ctx, a)
 		view.gist = rows
 		view.table = func(w io.Writer) { fmt.Fprint(w, rows) }
 	}

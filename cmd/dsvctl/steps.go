@@ -18,25 +18,25 @@ func reportsSteps(a *app, cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
 	cmd.Annotations = map[string]string{stepsMark: "yes"}
 	cmd.RunE = func(cmd *cobra.Command, list []string) error {
-		if !a.flags.asksForData() {
+		if !a.Flags.AsksForData() {
 			return run(cmd, list)
 		}
-		a.account = &stepAccount{echo: a.stderr}
+		a.account = &stepAccount{echo: a.Stderr}
 		err := run(cmd, list)
 		steps := a.account.lines()
 		if err != nil && len(steps) == 0 {
 			return err
 		}
-		printErr := a.print(map[string]any{"done": err == nil, "steps": steps}, nil)
+		printErr := a.Print(map[string]any{"done": err == nil, "steps": steps}, nil)
 		return cmp.Or(err, printErr)
 	}
 	return cmd
 }
 
-// steps returns where a command of reportsSteps writes its account.
-func (a *app) steps() io.Writer {
+// Steps returns where a command of reportsSteps writes its account.
+func (a *app) Steps() io.Writer {
 	if a.account == nil {
-		return a.stdout
+		return a.Stdout
 	}
 	return a.account
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func storeCommand(a *app) *cobra.Command {
-	return group("store", "Check the stores of nodes", a.remote(&cobra.Command{
+	return group("store", "Check the stores of nodes", a.Remote(&cobra.Command{
 		Use: "verify [NODE]", Short: "Compare the tokens and roles in memory with the store", Args: args(0, 1),
 		Long: `Have one node, or each in turn, read all tokens and other settings from its
 store now, and compare them with its memory and its indexes. A node corrects
@@ -31,13 +31,13 @@ difference or was not verified.`,
 			if err != nil {
 				return err
 			}
-			return a.verifyStores(cmd.Context(), c, m)
+			return verifyStores(cmd.Context(), a, c, m)
 		}
 		s, err := c.Status(cmd.Context())
 		if err != nil {
 			return err
 		}
-		return a.verifyStores(cmd.Context(), c, s.Members...)
+		return verifyStores(cmd.Context(), a, c, s.Members...)
 	}))
 }
 
@@ -47,12 +47,12 @@ type verification struct {
 	Error string `json:"error,omitempty"`
 }
 
-func (a *app) verifyStores(ctx context.Context, given *client.Client, members ...dsv.MemberStatus) error {
+func verifyStores(ctx context.Context, a *app, given *client.Client, members ...dsv.MemberStatus) error {
 	var all []verification
 	var exitErr error
 	for _, m := range members {
 		var v verification
-		c, _, err := a.clientOf(ctx, given, m)
+		c, _, err := ClientOf(ctx, a, given, m)
 		if err == nil {
 			v.StoreReport, err = c.VerifyStore(ctx)
 		}
@@ -68,7 +68,7 @@ func (a *app) verifyStores(ctx context.Context, given *client.Client, members ..
 		}
 		all = append(all, v)
 	}
-	printErr := a.print(map[string]any{"nodes": all}, func(w io.Writer) { verificationTable(w, all) })
+	printErr := a.Print(map[string]any{"nodes": all}, func(w io.Writer) { verificationTable(w, all) })
 	return cmp.Or(printErr, exitErr)
 }
 

@@ -13,7 +13,7 @@ import (
 
 // adaptToSystem gives dsvctl the folders of Windows, and refuses what cannot work there.
 func adaptToSystem(a *app, root *cobra.Command) {
-	a.getenv = getenvWithFolders
+	a.Getenv = getenvWithFolders
 	terminal.EnableEscapeCodes(os.Stdout)
 	if len(os.Args) > 1 {
 		cobra.MousetrapHelpText = "" // Otherwise cobra takes the start from a shortcut for a mistake.

@@ -89,8 +89,8 @@ func TestLongLineFromATerminal(t *testing.T) {
 	control, tty := pty.Open(t)
 	go control.WriteString(strings.Repeat("x", 5000) + "\n\x04")
 	said := new(strings.Builder)
-	a := &app{stdin: tty, stderr: said}
-	if v, err := new(inputOptions).value(t.Context(), a, "-", "K"); err == nil || !strings.Contains(err.Error(), "cuts off a line") {
+	a := &app{Stdin: tty, Stderr: said}
+	if v, err := new(inputOptions).Value(t.Context(), a, "-", "K"); err == nil || !strings.Contains(err.Error(), "cuts off a line") {
 		t.Errorf("%d bytes: %v", v.Len(), err)
 	}
 	if !strings.Contains(said.String(), "shows what is typed") {

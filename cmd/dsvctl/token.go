@@ -29,7 +29,7 @@ func tokenCommand(a *app) *cobra.Command {
 func tokenCreate(a *app) *cobra.Command {
 	var r auth.Request
 	var out string
-	cmd := a.signed(&cobra.Command{
+	cmd := Signed(a, &cobra.Command{
 		Use: "create NAME {--role ROLE | --prefix NS --verb VERB,…}", Short: "Create a token, and show its text once", Args: args(0, 1),
 		Long: `Create a token. An admin token signs the change on this machine, and is never
 sent. Name it with --admin-token-file or DSV_ADMIN_TOKEN_FILE.
@@ -64,9 +64,9 @@ token for one prefix:
 			}
 		}
 		if len(r.Roles) > 1 {
-			items, _ := a.policyItems(cmd.Context()) // To create a token takes none that may list its roles.
+			items, _ := PolicyItems(cmd.Context(), a) // To create a token takes none that may list its roles.
 			for _, warning := range policyfile.JointWarnings(r.Roles, items) {
-				a.note("warning: token %s: %s", r.Name, warning)
+				a.Note("warning: token %s: %s", r.Name, warning)
 			}
 		}
 		file, err := prepareTokenFile(cmd.Context(), out)
@@ -80,7 +80,7 @@ token for one prefix:
 		defer t.Secret.Wipe()
 		s, err := auth.Issue(t, r)
 		if err == nil {
-			err = a.withSigner(func(sign signer) error { return a.administer(cmd.Context(), c, s, sign) })
+			err = WithSigner(a, func(sign signer) error { return Administer(cmd.Context(), a, c, s, sign) })
 		}
 		if err != nil {
 			return err
@@ -95,14 +95,14 @@ token for one prefix:
 		}
 		text := textOf()
 		defer text.Wipe()
-		a.warnOfOutput(file)
+		WarnOfOutput(a, file)
 		if file == nil {
-			err = a.printNewToken(t.ID, r, text, out)
+			err = printNewToken(a, t.ID, r, text, out)
 		} else if err = commitToken(file, text); err == nil {
-			return a.printNewToken(t.ID, r, text, out)
+			return printNewToken(a, t.ID, r, text, out)
 		}
 		if err != nil {
-			a.note("the token was made but not written; revoke it: dsvctl token revoke %s", t.ID)
+			a.Note("the token was made but not written; revoke it: dsvctl token revoke %s", t.ID)
 		}
 		return err
 	})
@@ -138,71 +138,71 @@ func commitToken(file *outfile.File, text dsv.Secret) error {
 	return file.Commit(line)
 }
 
-// signed is remote for a command that an administrator's signature is enough for. It sends no
+// Signed is remote for a command that an administrator's signature is enough for. It sends no
 // token: the ordinary one may be gone, or be the administrator's.
-func (a *app) signed(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
+func Signed(a *app, cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	cmd.PreRun = func(*cobra.Command, []string) {
-		a.adoptAdminToken()
-		if text, _ := textfile.ReadBytes(a.set.CA, textfile.MaxSize); len(text) > 0 { // it may be a pipe, and revoke makes several clients
-			a.set.CA, a.set.caPEM = "", string(text)
+		adoptAdminToken(a)
+		if text, _ := textfile.ReadBytes(a.Settings.CA, textfile.MaxSize); len(text) > 0 { // it may be a pipe, and revoke makes several clients
+			a.Settings.CA, a.Settings.CAPEM = "", string(text)
 		}
-		a.ordinary = new(a.set)
-		a.set.dropCredentials()
+		a.Ordinary = new(a.Settings)
+		a.Settings.DropCredentials()
 	}
-	a.adminFlag(cmd)
-	return a.remote(cmd, run)
+	AdminFlag(a, cmd)
+	return a.Remote(cmd, run)
 }
 
-// observer returns a copy of the app that sends the ordinary token, with which a signed command looks names up.
-func (a *app) observer() *app {
+// Observer returns a copy of the app that sends the ordinary token, with which a signed command looks names up.
+func Observer(a *app) *app {
 	observer := *a
-	if a.ordinary != nil {
-		observer.set = *a.ordinary
+	if a.Ordinary != nil {
+		observer.Settings = *a.Ordinary
 	}
 	return &observer
 }
 
-// keepOrdinaryToken reads the ordinary token of a signed command for several clients, since its file may be a pipe.
-func (a *app) keepOrdinaryToken() error {
-	if a.ordinary == nil || a.ordinary.TokenFile == "" {
+// KeepOrdinaryToken reads the ordinary token of a signed command for several clients, since its file may be a pipe.
+func KeepOrdinaryToken(a *app) error {
+	if a.Ordinary == nil || a.Ordinary.TokenFile == "" {
 		return nil
 	}
-	token, err := a.readToken(a.ordinary.TokenFile)
+	token, err := a.ReadToken(a.Ordinary.TokenFile)
 	if err != nil {
 		return err
 	}
-	a.ordinary.TokenFile = ""
-	a.ordinary.token = token
+	a.Ordinary.TokenFile = ""
+	a.Ordinary.Token = token
 	return nil
 }
 
-// adminFlag adds the flag of commands that an administrator signs.
-func (a *app) adminFlag(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&a.adminFile, "admin-token-file", "", "file with an admin token, which signs the change and is never sent (DSV_ADMIN_TOKEN_FILE)")
+// AdminFlag adds the flag of commands that an administrator signs.
+func AdminFlag(a *app, cmd *cobra.Command) {
+	cmd.Flags().StringVar(&a.AdminFile, "admin-token-file", "", "file with an admin token, which signs the change and is never sent (DSV_ADMIN_TOKEN_FILE)")
 }
 
-func (a *app) adminPath() string {
-	return cmp.Or(a.adminFile, a.getenv("DSV_ADMIN_TOKEN_FILE"), a.contextAdminPath())
+func AdminPath(a *app) string {
+	return cmp.Or(a.AdminFile, a.Getenv("DSV_ADMIN_TOKEN_FILE"), contextAdminPath(a))
 }
 
 // adminToken returns the text of the administrator's token, and where it is from.
-func (a *app) adminToken() (from string, text dsv.Secret, err error) {
-	if path := a.adminPath(); path != "" {
-		text, err = a.readToken(path)
+func adminToken(a *app) (from string, text dsv.Secret, err error) {
+	if path := AdminPath(a); path != "" {
+		text, err = a.ReadToken(path)
 		return path, text, err
 	}
-	if a.adoptedAdmin.Len() > 0 {
-		return "the source of the token", dsv.SecretOf(bytes.Clone(a.adoptedAdmin.Reveal())), nil
+	if a.AdoptedAdmin.Len() > 0 {
+		return "the source of the token", dsv.SecretOf(bytes.Clone(a.AdoptedAdmin.Reveal())), nil
 	}
-	if given := a.getenv("DSV_ADMIN_TOKEN"); given != "" {
+	if given := a.Getenv("DSV_ADMIN_TOKEN"); given != "" {
 		return "DSV_ADMIN_TOKEN", client.TokenOf([]byte(given)), nil
 	}
 	return "", text, usage("this needs an admin token: give --admin-token-file, or set DSV_ADMIN_TOKEN_FILE")
 }
 
-// asAdmin lends the administrator's token to use, and wipes it afterwards.
-func (a *app) asAdmin(use func(auth.Token) error) error {
-	path, text, err := a.adminToken()
+// AsAdmin lends the administrator's token to use, and wipes it afterwards.
+func AsAdmin(a *app, use func(auth.Token) error) error {
+	path, text, err := adminToken(a)
 	if err != nil {
 		return err
 	}
@@ -218,31 +218,31 @@ func (a *app) asAdmin(use func(auth.Token) error) error {
 // signer signs a setting for a scope.
 type signer func(scope string, s *auth.Setting)
 
-// withSigner lends use the administrator's token, or a key of the operator: that is for
+// WithSigner lends use the administrator's token, or a key of the operator: that is for
 // a cluster whose administrators have lost their tokens. It reads a token once, since its file may be a pipe.
-func (a *app) withSigner(use func(signer) error) error {
-	if key, err := setup.OperatorKey(a.adminPath()); err == nil {
+func WithSigner(a *app, use func(signer) error) error {
+	if key, err := setup.OperatorKey(AdminPath(a)); err == nil {
 		defer clear(key)
 		return use(func(scope string, s *auth.Setting) { auth.SignAs(auth.Operator, key, scope, s) })
 	}
-	return a.asAdmin(func(admin auth.Token) error { return use(admin.Sign) })
+	return AsAdmin(a, func(admin auth.Token) error { return use(admin.Sign) })
 }
 
-// administer signs a setting, sends it, and names the nodes that have not applied it.
-func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting, sign signer) error {
-	done, err := a.signAndSend(ctx, c, s, sign)
-	a.noteMissing(done)
+// Administer signs a setting, sends it, and names the nodes that have not applied it.
+func Administer(ctx context.Context, a *app, c *client.Client, s *auth.Setting, sign signer) error {
+	done, err := signAndSend(ctx, a, c, s, sign)
+	noteMissing(a, done)
 	return err
 }
 
-func (a *app) noteMissing(done dsv.SettingApplied) {
+func noteMissing(a *app, done dsv.SettingApplied) {
 	if len(done.Missing) > 0 {
-		a.note("these nodes have not applied it, and accept the old tokens until they do, even revoked ones; dsvctl status says why: %v", done.Missing)
+		a.Note("these nodes have not applied it, and accept the old tokens until they do, even revoked ones; dsvctl status says why: %v", done.Missing)
 	}
 }
 
 // signAndSend signs once more if the cluster's CONFIG has changed meanwhile.
-func (a *app) signAndSend(ctx context.Context, c *client.Client, s *auth.Setting, sign signer) (none dsv.SettingApplied, _ error) {
+func signAndSend(ctx context.Context, a *app, c *client.Client, s *auth.Setting, sign signer) (none dsv.SettingApplied, _ error) {
 	scope, err := c.SettingScope(ctx)
 	if err != nil {
 		return none, err
@@ -252,7 +252,7 @@ func (a *app) signAndSend(ctx context.Context, c *client.Client, s *auth.Setting
 			return none, setup.RefusePractice()
 		}
 		sign(auth.Scope(s, scope), s)
-		done, err := putSetting(ctx, c.PutSetting, auth.ToSend(s), a.set.Timeout)
+		done, err := putSetting(ctx, c.PutSetting, auth.ToSend(s), a.Settings.Timeout)
 		if e, ok := errors.AsType[*dsv.Error](err); ok && e.Kind == dsv.KindInvalid && e.Field != "" { // It was parsed here before.
 			e.Detail += " (a node of an older release refuses what it does not know yet: upgrade all nodes, then run dsvctl log upgrade)"
 		}
@@ -267,7 +267,7 @@ func (a *app) signAndSend(ctx context.Context, c *client.Client, s *auth.Setting
 	}
 }
 
-func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file string) error {
+func printNewToken(a *app, id string, r auth.Request, text dsv.Secret, file string) error {
 	v := struct {
 		ID       string   `json:"id"`
 		Name     string   `json:"name"`
@@ -282,10 +282,10 @@ func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file str
 	if file == "" {
 		v.Text = string(text.Reveal())
 	}
-	if a.set.Output == "table" {
-		a.note("token %s (%s)", id, r.Name)
+	if a.Settings.Output == "table" {
+		a.Note("token %s (%s)", id, r.Name)
 	}
-	return a.print(v, func(w io.Writer) {
+	return a.Print(v, func(w io.Writer) {
 		if file == "" {
 			output.Row(w, v.Text)
 		}
@@ -295,7 +295,7 @@ func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file str
 func tokenRevoke(a *app) *cobra.Command {
 	var file string
 	var q question
-	cmd := a.signed(&cobra.Command{Use: "revoke {ID | NAME | ACCESSOR | --file FILE}", Short: "Revoke a token",
+	cmd := Signed(a, &cobra.Command{Use: "revoke {ID | NAME | ACCESSOR | --file FILE}", Short: "Revoke a token",
 		Long: `Revoke a token. The exit code is 6 while k nodes have not applied that, since
 they could still serve the token.
 
@@ -320,32 +320,32 @@ anybody by its text in --file.`,
 		Args:    args(0, 1), ValidArgsFunction: completeArgument(a, tokenNames)},
 		func(cmd *cobra.Command, _ *client.Client, list []string) error {
 			if len(list) == 0 || file != "" || isChildAccessor(list[0]) {
-				return a.revokeChild(cmd.Context(), list, file)
+				return revokeChild(cmd.Context(), a, list, file)
 			}
-			id, err := a.tokenID(cmd.Context(), list[0])
+			id, err := tokenID(cmd.Context(), a, list[0])
 			if err != nil {
 				return err
 			}
-			if err := q.ask(list[0], "revoking the token %s and its children in %s cannot be undone", id, a.clusterName()); err != nil {
+			if err := q.Ask(list[0], "revoking the token %s and its children in %s cannot be undone", id, a.ClusterName()); err != nil {
 				return err
 			}
 			s := auth.Revocation(id)
-			if err := a.withSigner(func(sign signer) error { return a.administerConfirmed(cmd.Context(), s, sign) }); err != nil {
+			if err := WithSigner(a, func(sign signer) error { return AdministerConfirmed(cmd.Context(), a, s, sign) }); err != nil {
 				return err
 			}
 			if s.GetAuthor() == id {
-				a.note("that was the admin token that signed this. If there is no other, see dsvctl token create --help")
+				a.Note("that was the admin token that signed this. If there is no other, see dsvctl token create --help")
 			}
-			if id != list[0] && a.set.direct != nil {
-				a.note("note: the nodes give no proof that %s is the id of %s: compare it with the one that token create has shown", id, list[0])
+			if id != list[0] && a.Settings.Direct != nil {
+				a.Note("note: the nodes give no proof that %s is the id of %s: compare it with the one that token create has shown", id, list[0])
 			}
 			noteGrantsOf(cmd.Context(), a, id)
-			return a.printRevoked(id)
+			return printRevoked(a, id)
 		})
 	cmd.Flags().StringVar(&file, "file", "", "file with the text of a child token or a login")
-	return q.register(a, cmd)
+	return q.Register(a, cmd)
 }
 
-func (a *app) printRevoked(what string) error {
-	return a.print(map[string]string{"revoked": what}, func(w io.Writer) { output.Row(w, "revoked "+what) })
+func printRevoked(a *app, what string) error {
+	return a.Print(map[string]string{"revoked": what}, func(w io.Writer) { output.Row(w, "revoked "+what) })
 }

@@ -18,7 +18,7 @@ import (
 func tokenChild(a *app) *cobra.Command {
 	var r dsv.ChildRequest
 	var out string
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "child", Short: "Make a short-lived token with some of your rights", Args: args(0, 0),
 		Long: `Make a child of your token, and show its text once. It needs no administrator.
 The child acts under your name, and ends with your token at the latest.
@@ -50,16 +50,16 @@ it. Child tokens cannot be listed.`,
 			Text string `json:"token,omitempty"`
 			File string `json:"file,omitempty"`
 		}{Login: child, File: out}
-		a.warnOfOutput(file)
+		WarnOfOutput(a, file)
 		if file == nil {
 			v.Text = string(child.Token.Reveal())
 		} else if err := commitToken(file, child.Token); err != nil {
 			return err
 		}
-		if a.set.Output == "table" {
-			a.note("accessor %s\nexpires %s", child.Accessor, describeEnd(child.Expires))
+		if a.Settings.Output == "table" {
+			a.Note("accessor %s\nexpires %s", child.Accessor, describeEnd(child.Expires))
 		}
-		return a.print(v, func(w io.Writer) {
+		return a.Print(v, func(w io.Writer) {
 			if file == nil {
 				output.Row(w, v.Text)
 			}
@@ -77,13 +77,13 @@ it. Child tokens cannot be listed.`,
 
 func tokenShow(a *app) *cobra.Command {
 	var file string
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "show {ACCESSOR | --file FILE}", Short: "Show a child token's rights and expiry", Args: args(0, 1),
 		Example: "  dsvctl token show --file job.token",
 		Long: `Show a child of your token by its accessor, or any token by its text. The exit
 code is 3 if the token is no longer valid.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		ref, err := a.tokenRef(list, file)
+		ref, err := tokenRef(a, list, file)
 		if err != nil {
 			return err
 		}
@@ -92,19 +92,19 @@ code is 3 if the token is no longer valid.`,
 		if err != nil {
 			return err
 		}
-		return a.print(id, func(w io.Writer) { identityRows(w, id) })
+		return a.Print(id, func(w io.Writer) { identityRows(w, id) })
 	})
 	cmd.Flags().StringVar(&file, "file", "", "file with the text of the token to look up")
 	return cmd
 }
 
 // tokenRef returns the token that an argument or else a file names. The caller wipes its text.
-func (a *app) tokenRef(list []string, file string) (ref dsv.TokenRef, err error) {
+func tokenRef(a *app, list []string, file string) (ref dsv.TokenRef, err error) {
 	switch {
 	case (len(list) == 0) == (file == ""):
 		return ref, usage("name the token by an argument or by --file, and not by both")
 	case file != "":
-		ref.Token, err = a.readToken(file)
+		ref.Token, err = a.ReadToken(file)
 		return ref, err
 	case output.HasToken(list[0]):
 		return ref, usage("the text of a token does not belong on a command line: put it into a file, and give --file")
@@ -119,8 +119,8 @@ func isChildAccessor(arg string) bool {
 }
 
 // revokeChild ends a child or a login with the ordinary token.
-func (a *app) revokeChild(ctx context.Context, list []string, file string) error {
-	ref, err := a.tokenRef(list, file)
+func revokeChild(ctx context.Context, a *app, list []string, file string) error {
+	ref, err := tokenRef(a, list, file)
 	if err != nil {
 		return err
 	}
@@ -129,12 +129,12 @@ func (a *app) revokeChild(ctx context.Context, list []string, file string) error
 		token.Secret.Wipe()
 		return usage("this is no child or login token, so an administrator ends it: dsvctl token revoke " + token.ID)
 	}
-	c, err := a.observer().withOwnToken().client()
+	c, err := Observer(a).WithOwnToken().Client()
 	if err != nil {
 		return err
 	}
 	if err := c.RevokeChild(ctx, ref); err != nil {
 		return err
 	}
-	return a.printRevoked(cmp.Or(ref.Accessor, "the token in "+file))
+	return printRevoked(a, cmp.Or(ref.Accessor, "the token in "+file))
 }

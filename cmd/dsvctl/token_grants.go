@@ -18,26 +18,26 @@ func noteGrantsOf(ctx context.Context, a *app, id string) {
 	grants, err := grantsOf(ctx, a, id)
 	switch {
 	case err != nil:
-		a.note("if this was an admin's token, the tokens that it has made still work. "+
+		a.Note("if this was an admin's token, the tokens that it has made still work. "+
 			"List them with the observe right: dsvctl token list --where created_by=token:%s", id)
 	case len(grants) > 0:
-		a.note("warning: what this token has granted stays valid. Revoke or delete what should end too:\n  %s",
+		a.Note("warning: what this token has granted stays valid. Revoke or delete what should end too:\n  %s",
 			strings.Join(grants, "\n  "))
 	}
 }
 
 // grantsOf describes the valid tokens that a token has made, and the roles, issuers and bindings that it has written last.
 func grantsOf(ctx context.Context, a *app, id string) ([]string, error) {
-	if err := a.keepOrdinaryToken(); err != nil {
+	if err := KeepOrdinaryToken(a); err != nil {
 		return nil, err
 	}
-	observer := a.observer()
-	observer.set.once = true
-	isRevoked := bytes.Contains(observer.set.token.Reveal(), []byte(id)) // The audit log would report its use.
-	if isRevoked || a.adoptedAdmin.Len() > 0 {
+	observer := Observer(a)
+	observer.Settings.Once = true
+	isRevoked := bytes.Contains(observer.Settings.Token.Reveal(), []byte(id)) // The audit log would report its use.
+	if isRevoked || a.AdoptedAdmin.Len() > 0 {
 		return nil, errors.New("there is no token that may be sent")
 	}
-	c, err := observer.client()
+	c, err := observer.Client()
 	if err != nil {
 		return nil, err
 	}

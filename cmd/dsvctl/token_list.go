@@ -18,7 +18,7 @@ import (
 func tokenList(a *app) *cobra.Command {
 	var where []string
 	var count bool
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "list", Short: "List tokens", Args: args(0, 0),
 		Long: `List the tokens that are not revoked, expired ones included. With --where, list
 those for which every condition holds:
@@ -34,20 +34,20 @@ prefix=/ finds the tokens for all namespaces. A token with a role has neither.`,
   dsvctl token list --where 'verb has any delete,destroy' --count`,
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		if count {
-			return a.countTokens(cmd.Context(), c, where)
+			return countTokens(cmd.Context(), a, c, where)
 		}
 		list, err := c.FindTokens(cmd.Context(), where...)
 		if err != nil {
 			return err
 		}
-		return a.print(map[string]any{"tokens": list}, func(w io.Writer) { a.tokenTable(w, list) })
+		return a.Print(map[string]any{"tokens": list}, func(w io.Writer) { tokenTable(a, w, list) })
 	})
 	cmd.Flags().StringArrayVar(&where, "where", nil, "condition that a token must meet; repeat for more")
 	cmd.Flags().BoolVar(&count, "count", false, "print only how many tokens there are")
 	return cmd
 }
 
-func (a *app) countTokens(ctx context.Context, c *client.Client, where []string) error {
+func countTokens(ctx context.Context, a *app, c *client.Client, where []string) error {
 	page, err := c.QueryTokens(ctx, dsv.TokenQuery{Where: where, Limit: 1, Count: true})
 	if err != nil {
 		return err
@@ -55,12 +55,12 @@ func (a *app) countTokens(ctx context.Context, c *client.Client, where []string)
 	if page.Total == nil {
 		return dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node has not counted the tokens")
 	}
-	return a.print(map[string]int{"total": *page.Total}, func(w io.Writer) { output.Row(w, strconv.Itoa(*page.Total)) })
+	return a.Print(map[string]int{"total": *page.Total}, func(w io.Writer) { output.Row(w, strconv.Itoa(*page.Total)) })
 }
 
-func (a *app) tokenTable(w io.Writer, list []dsv.Token) {
+func tokenTable(a *app, w io.Writer, list []dsv.Token) {
 	date := func(t dsv.Time) string {
-		if a.width() == 0 || t.IsZero() {
+		if a.Width() == 0 || t.IsZero() {
 			return output.When(t)
 		}
 		return t.UTC().Format("2006-01-02T15:04Z") // With seconds, 80 columns would take a third table.

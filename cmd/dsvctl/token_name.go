@@ -16,25 +16,25 @@ import (
 
 // tokenID returns the id of the token that an id or a unique name stands for. Of several nodes two must agree, since
 // one in foreign hands could name another token, and so save the one that is to be revoked.
-func (a *app) tokenID(ctx context.Context, name string) (string, error) {
+func tokenID(ctx context.Context, a *app, name string) (string, error) {
 	if auth.IsID(name) {
 		return name, nil
 	}
 	if output.HasToken(name) {
 		return "", usage("revoke takes a token's id or name, not its text. The id is the 16 characters after dsv.")
 	}
-	if err := a.keepOrdinaryToken(); err != nil {
+	if err := KeepOrdinaryToken(a); err != nil {
 		return "", err
 	}
-	observer := a.observer()
-	nodes := slices.Compact(slices.Sorted(slices.Values(a.set.Addr)))
-	observer.set.once = len(nodes) > 1
+	observer := Observer(a)
+	nodes := slices.Compact(slices.Sorted(slices.Values(a.Settings.Addr)))
+	observer.Settings.Once = len(nodes) > 1
 	var failed error
 	seen := map[string]bool{}
 	for _, node := range nodes {
-		observer.set.Addr = contexts.Addrs{node}
+		observer.Settings.Addr = contexts.Addrs{node}
 		var ids []string
-		c, err := observer.client()
+		c, err := observer.Client()
 		if err == nil {
 			ids, err = tokensNamed(ctx, c, name)
 		}
@@ -48,7 +48,7 @@ func (a *app) tokenID(ctx context.Context, name string) (string, error) {
 		}
 		seen[answer] = true
 	}
-	a.note("the name could not be looked up, so nothing was revoked. The token's id needs no look-up")
+	a.Note("the name could not be looked up, so nothing was revoked. The token's id needs no look-up")
 	if failed == nil {
 		failed = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no two nodes agree on the tokens of that name")
 	}

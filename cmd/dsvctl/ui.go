@@ -24,14 +24,14 @@ import (
 
 // uiRun is one run of dsvctl ui.
 type uiRun struct {
-	*app
+	app       *app
 	port      uint16
 	noBrowser bool
 }
 
 func uiCommand(a *app) *cobra.Command {
 	u := &uiRun{app: a}
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "ui", Short: "Open the web console, signed in", Args: args(0, 0),
 		Long: `Serve the web console on 127.0.0.1 until Ctrl-C, and open it in the browser, or
 in the program that BROWSER names. dsvctl passes the console's requests on to
@@ -61,20 +61,20 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 		return fmt.Errorf("cannot serve the console; choose another --port: %w", err)
 	}
 	defer listener.Close()
-	console := relay.New(listener.Addr().String(), strings.TrimPrefix(u.clusterName(), "the cluster "), c)
+	console := relay.New(listener.Addr().String(), strings.TrimPrefix(u.app.ClusterName(), "the cluster "), c)
 	link := console.NewLink()
-	u.waiting.End()
-	u.note("The console acts as %s in %s.", me.Name, u.clusterName())
-	u.note("A link works once: Enter prints another, and Ctrl-C ends the console.")
-	fmt.Fprintln(u.stdout, link)
+	u.app.Waiting.End()
+	u.app.Note("The console acts as %s in %s.", me.Name, u.app.ClusterName())
+	u.app.Note("A link works once: Enter prints another, and Ctrl-C ends the console.")
+	fmt.Fprintln(u.app.Stdout, link)
 	if !u.noBrowser {
 		remove := u.openPrivately(link)
 		defer remove()
 	}
 	run.KeepRunningInBackground()
 	go func() { // A read of standard input cannot be interrupted, so this ends with the process.
-		for lines := bufio.NewScanner(u.stdin); lines.Scan(); {
-			fmt.Fprintln(u.stdout, console.NewLink())
+		for lines := bufio.NewScanner(u.app.Stdin); lines.Scan(); {
+			fmt.Fprintln(u.app.Stdout, console.NewLink())
 		}
 	}()
 
@@ -97,7 +97,7 @@ func (u *uiRun) openPrivately(link string) (remove func()) {
 	file := filepath.Join(dir, "console.html")
 	page := `<!doctype html><meta http-equiv="refresh" content="0;url=` + html.EscapeString(link) + `">`
 	if os.WriteFile(file, []byte(page), 0o600) == nil {
-		run.Browser(u.getenv, file)
+		run.Browser(u.app.Getenv, file)
 	}
 	return func() { _ = disk.RemoveAll(dir) }
 }

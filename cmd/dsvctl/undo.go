@@ -19,21 +19,21 @@ import (
 )
 
 func (o *rollbackOptions) ofNamespace(a *app, cmd *cobra.Command, c *client.Client, ns dsv.Namespace) error {
-	if o.at.IsZero() {
+	if o.At.IsZero() {
 		return usage("say to which time, with --at: dsvctl secret history " + ns.String() + ": lists the changes")
 	}
 	if err := refuseEmptyLists(cmd); err != nil {
 		return err
 	}
 	ctx := cmd.Context()
-	at := dsv.Time{Time: o.at.Time}
-	r := transfer.Rollback{Undo: transfer.Undo{Client: c, Note: a.note}, Namespace: ns, At: at.Time, Except: o.except}
+	at := dsv.Time{Time: o.At.Time}
+	r := transfer.Rollback{Undo: transfer.Undo{Client: c, Note: a.Note}, Namespace: ns, At: at.Time, Except: o.except}
 	defer r.Wipe()
 	if err := r.Plan(ctx); err != nil {
 		return err
 	}
 	if r.Partial {
-		a.note("WARNING: this token may list only a part of %s, and the rest stays as it is", ns)
+		a.Note("WARNING: this token may list only a part of %s, and the rest stays as it is", ns)
 	}
 	if err := printSteps(a, r.Steps, describeRollback); err != nil {
 		return err
@@ -44,24 +44,24 @@ func (o *rollbackOptions) ofNamespace(a *app, cmd *cobra.Command, c *client.Clie
 	count := output.Some(len(r.Writes()), "secret")
 	switch n := len(r.Transactions()); {
 	case n == 0:
-		a.note("nothing in %s is to be rolled back to %s", ns, output.When(at))
+		a.Note("nothing in %s is to be rolled back to %s", ns, output.When(at))
 		return nil
 	case n > 1:
-		a.note("WARNING: this takes %d transactions, so programs may see a part of it. If it stops, repeat it with --at %s", n, at)
+		a.Note("WARNING: this takes %d transactions, so programs may see a part of it. If it stops, repeat it with --at %s", n, at)
 	}
 	if o.dry {
-		a.note("would roll back %s to %s", count, output.When(at))
+		a.Note("would roll back %s to %s", count, output.When(at))
 		return nil
 	}
-	effect := fmt.Sprintf("this rolls back %s to %s in %s", count, output.When(at), a.clusterName())
-	if err := a.confirmName(ctx, effect, ns.String(), o.yes); err != nil {
+	effect := fmt.Sprintf("this rolls back %s to %s in %s", count, output.When(at), a.ClusterName())
+	if err := ConfirmName(ctx, a, effect, ns.String(), o.yes); err != nil {
 		return err
 	}
 	if err := r.Run(ctx); err != nil {
-		a.note("to try again: %s", followUp(cmd, "rollback %s: --at %s", ns, at))
+		a.Note("to try again: %s", followUp(cmd, "rollback %s: --at %s", ns, at))
 		return err
 	}
-	a.note("rolled back %s. To undo that: %s", count, followUp(cmd, "rollback %s: --at %s", ns, r.Before))
+	a.Note("rolled back %s. To undo that: %s", count, followUp(cmd, "rollback %s: --at %s", ns, r.Before))
 	return nil
 }
 
@@ -76,10 +76,10 @@ func describeRollback(s transfer.Step) string {
 }
 
 // warnIfStolen tells of a theft whose mark a new version with the same value will lack. That takes the verb history.
-func (a *app) warnIfStolen(ctx context.Context, c *client.Client, p dsv.Path, version uint64) {
+func warnIfStolen(ctx context.Context, a *app, c *client.Client, p dsv.Path, version uint64) {
 	history, _ := c.History(ctx, p, nil)
 	if slices.ContainsFunc(history.Versions, func(v dsv.Version) bool { return v.Version == version && v.Stolen }) {
-		a.note("WARNING: a theft has exposed that value, and status and --stolen will not tell of its new version: replace it soon")
+		a.Note("WARNING: a theft has exposed that value, and status and --stolen will not tell of its new version: replace it soon")
 	}
 }
 
@@ -90,11 +90,11 @@ type undeleteOptions struct {
 
 func (o *undeleteOptions) undeleteTree(a *app, cmd *cobra.Command, name string) (err error) {
 	ctx := cmd.Context()
-	u := transfer.Undeletion{Undo: transfer.Undo{Note: a.note}, Since: o.since.Time}
+	u := transfer.Undeletion{Undo: transfer.Undo{Note: a.Note}, Since: o.since.Time}
 	if u.Namespace, err = dsv.ParseNamespace(name); err != nil {
 		return err
 	}
-	if u.Client, err = a.client(); err != nil {
+	if u.Client, err = a.Client(); err != nil {
 		return err
 	}
 	if u.Rights, err = rightsOf(ctx, u.Client); err != nil {
@@ -111,25 +111,25 @@ func (o *undeleteOptions) undeleteTree(a *app, cmd *cobra.Command, name string) 
 		return err
 	}
 	if u.Others > 0 {
-		a.note("note: this leaves out %s that other deletes, a destroy or an expiry have ended", output.Some(u.Others, "secret"))
+		a.Note("note: this leaves out %s that other deletes, a destroy or an expiry have ended", output.Some(u.Others, "secret"))
 	}
 	count := output.Some(len(u.Writes()), "secret")
 	switch {
 	case len(u.Writes()) == 0:
-		a.note("nothing in or below %s is to be undeleted; --since says how far back to look", name)
+		a.Note("nothing in or below %s is to be undeleted; --since says how far back to look", name)
 		return nil
 	case o.dry:
-		a.note("would undelete %s", count)
+		a.Note("would undelete %s", count)
 		return nil
 	}
-	if err := a.confirmName(ctx, "this undeletes "+count+" in "+a.clusterName(), name, o.yes || !o.since.IsZero()); err != nil {
+	if err := ConfirmName(ctx, a, "this undeletes "+count+" in "+a.ClusterName(), name, o.yes || !o.since.IsZero()); err != nil {
 		return err
 	}
 	if err := u.Run(ctx); err != nil {
-		a.note("to try again: %s", followUp(cmd, "undelete -r %s: --since %s", name, dsv.Time{Time: u.Since}))
+		a.Note("to try again: %s", followUp(cmd, "undelete -r %s: --since %s", name, dsv.Time{Time: u.Since}))
 		return err
 	}
-	a.note("undeleted %s", count)
+	a.Note("undeleted %s", count)
 	return nil
 }
 
@@ -153,7 +153,7 @@ func printSteps(a *app, steps []transfer.Step, describe func(transfer.Step) stri
 		}
 		rows = append(rows, row{s.Path.NS.String(), shown})
 	}
-	return a.print(map[string]any{"steps": rows}, func(w io.Writer) {
+	return a.Print(map[string]any{"steps": rows}, func(w io.Writer) {
 		for _, r := range rows {
 			output.Row(w, string(r.Action), r.Namespace+":"+r.Key, r.Detail)
 		}

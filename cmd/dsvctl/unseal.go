@@ -23,7 +23,7 @@ type unsealOptions struct {
 }
 
 func unsealCommand(a *app) *cobra.Command {
-	o := unsealOptions{key: unseal.KeySource{Stdin: a.stdin, Stderr: a.stderr}}
+	o := unsealOptions{key: unseal.KeySource{Stdin: a.Stdin, Stderr: a.Stderr}}
 	c := &cobra.Command{
 		Use:   "unseal [FILE]",
 		Short: "Unseal the nodes after a total outage, as one of the key custodians",
@@ -45,7 +45,7 @@ problem; 7 all have.`,
 			if len(list) > 0 {
 				o.key.File = list[0]
 			}
-			o.key.CredentialDir = a.getenv("CREDENTIALS_DIRECTORY")
+			o.key.CredentialDir = a.Getenv("CREDENTIALS_DIRECTORY")
 			switch {
 			case o.wait && o.check:
 				return usage("--wait gives shares, and --check gives none: use one of them")
@@ -54,15 +54,15 @@ problem; 7 all have.`,
 			case o.interval < 100*time.Millisecond:
 				return usage("--interval must be at least 100ms")
 			case o.wait:
-				a.waiting.End()
-				service := unseal.Service{Key: o.key, Note: a.note, Interval: o.interval}
+				a.Waiting.End()
+				service := unseal.Service{Key: o.key, Note: a.Note, Interval: o.interval}
 				return service.Run(cmd.Context())
 			}
 			k, err := o.key.Fetch(cmd.Context())
 			if err != nil {
 				return err
 			}
-			return a.unseal(cmd.Context(), k, o.check)
+			return unsealNodes(cmd.Context(), a, k, o.check)
 		},
 	}
 	fs := c.Flags()
@@ -75,18 +75,18 @@ problem; 7 all have.`,
 	return c
 }
 
-func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
+func unsealNodes(ctx context.Context, a *app, k *people.Key, check bool) error {
 	survey := k.Survey(ctx)
 	for _, note := range unseal.MemberNotes(survey) {
-		a.note("%s", note)
+		a.Note("%s", note)
 	}
 	if !check {
 		for _, l := range survey.Nodes {
 			if l.Warning != "" {
-				a.note("warning: %s: %s", l.Node, l.Warning)
+				a.Note("warning: %s: %s", l.Node, l.Warning)
 			}
 			if l.Sealed && l.Good {
-				a.note("giving %s's share of the root key of %s to %s", k.Name, l.Node, l.API)
+				a.Note("giving %s's share of the root key of %s to %s", k.Name, l.Node, l.API)
 			}
 		}
 		survey = k.Give(ctx, survey)
@@ -97,7 +97,7 @@ func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
 		people.Survey
 		Person string `json:"person"`
 	}{k.Cluster.Name, survey, k.Name}
-	if err := a.print(result, func(w io.Writer) {
+	if err := a.Print(result, func(w io.Writer) {
 		output.Row(w, "NODE", "API", "STATE", "SHARE", "PROBLEM")
 		for _, l := range found {
 			output.Row(w, string(l.Node), l.API, unseal.State(l), shareState(l), cmp.Or(l.Problem, l.Warning, "-"))
@@ -134,7 +134,7 @@ func peopleCommand(a *app) *cobra.Command {
 }
 
 func peopleSet(a *app) *cobra.Command {
-	cmd := a.local(&cobra.Command{
+	cmd := Local(a, &cobra.Command{
 		Use: "set --dir DIR N/NAME,…", Short: "Change the key custodians", Args: args(1, 1),
 		Long: `Change who can unseal the nodes after a total outage, in the cluster directory.
 Any N of the custodians are needed. An existing NAME keeps its key, and a new
@@ -153,8 +153,8 @@ func peopleKey(a *app) *cobra.Command {
 			if err := people.MakeFiles(list[0]); err != nil {
 				return usage(err.Error())
 			}
-			a.note("made %s.key, which is yours alone, and %s.pub for whoever runs dsvctl init or dsvctl people set", list[0], list[0])
-			return a.printOr(map[string]string{"key_file": list[0] + ".key", "public_file": list[0] + ".pub"}, "")
+			a.Note("made %s.key, which is yours alone, and %s.pub for whoever runs dsvctl init or dsvctl people set", list[0], list[0])
+			return a.PrintOr(map[string]string{"key_file": list[0] + ".key", "public_file": list[0] + ".pub"}, "")
 		},
 	}
 }

@@ -21,60 +21,60 @@ import (
 
 // inputOptions are the flags of the commands that read a value or a file. Each command adds those that it takes.
 type inputOptions struct {
-	allowEmpty     bool
+	AllowEmpty     bool
 	allowEncrypted bool
 	exact          bool
 	trim           bool
 
-	screen func(io.Reader) io.Reader // if it is set, it may refuse an input while that is read
+	Screen func(io.Reader) io.Reader // if it is set, it may refuse an input while that is read
 }
 
-// allowEmptyFlag gives cmd the flag of every command that reads a value or a
+// AllowEmptyFlag gives cmd the flag of every command that reads a value or a
 // .env file.
-func (o *inputOptions) allowEmptyFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&o.allowEmpty, "allow-empty", false, "accept empty input, which is otherwise an error")
+func (o *inputOptions) AllowEmptyFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.AllowEmpty, "allow-empty", false, "accept empty input, which is otherwise an error")
 }
 
-// exactFlag gives cmd the flag of every command that reads a value.
-func (o *inputOptions) exactFlag(cmd *cobra.Command) {
+// ExactFlag gives cmd the flag of every command that reads a value.
+func (o *inputOptions) ExactFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.exact, "exact", false, "keep every byte of a value: the line end of a single line, and UTF-16")
 }
 
-// allowEncryptedFlag adds the flag of every command that stores the values of a file.
-func (o *inputOptions) allowEncryptedFlag(cmd *cobra.Command) {
+// AllowEncryptedFlag adds the flag of every command that stores the values of a file.
+func (o *inputOptions) AllowEncryptedFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.allowEncrypted, "allow-encrypted", false,
 		"store values that sops, dotenvx, Ansible Vault or a similar tool has encrypted, as ciphertext")
 }
 
-func (o *inputOptions) guard(a *app) secretfile.Guard {
-	return secretfile.Guard{Allow: o.allowEncrypted, Note: a.note}
+func (o *inputOptions) Guard(a *app) secretfile.Guard {
+	return secretfile.Guard{Allow: o.allowEncrypted, Note: a.Note}
 }
 
-// value reads a secret from where arg says: "-" is standard input, "@FILE" a
+// Value reads a secret from where arg says: "-" is standard input, "@FILE" a
 // file, "" a prompt without echo on a terminal. A value itself is refused:
 // arguments can be seen by others. what names the secret. A single line loses its
 // line end, as in $(...), and the mark that Windows puts before it, unless --exact is
 // given.
-func (o *inputOptions) value(ctx context.Context, a *app, arg, what string) (dsv.Secret, error) {
+func (o *inputOptions) Value(ctx context.Context, a *app, arg, what string) (dsv.Secret, error) {
 	if arg == "" {
-		return o.prompt(ctx, a, what, "- for standard input, or @FILE")
+		return o.Prompt(ctx, a, what, "- for standard input, or @FILE")
 	}
 	if arg != "-" && arg[0] != '@' {
 		return dsv.Secret{}, usage("a value never stands in an argument, where others see it: use - for standard input or @FILE")
 	}
-	v, err := o.input(ctx, a, strings.TrimPrefix(arg, "@"), "the value of "+what, dsv.MaxValue)
+	v, err := o.Input(ctx, a, strings.TrimPrefix(arg, "@"), "the value of "+what, dsv.MaxValue)
 	if err == nil && !o.exact && textfile.IsUTF16Value(v.Reveal()) {
-		a.note("note: the value of %s is text in UTF-16, and is stored as UTF-8; --exact keeps its bytes", what)
+		a.Note("note: the value of %s is text in UTF-16, and is stored as UTF-8; --exact keeps its bytes", what)
 		v, err = o.toUTF8(v, strings.TrimPrefix(arg, "@"), "the value of "+what)
 	}
-	o.guard(a).Warn(what, v.Reveal())
+	o.Guard(a).Warn(what, v.Reveal())
 	if err == nil && o.trim {
 		return dsv.SecretOf(textfile.WithoutLineEnd(v.Reveal())), nil
 	}
 	if line := textfile.WithoutLineEnd(bytes.TrimPrefix(v.Reveal(), []byte("\ufeff"))); err == nil && !o.exact && textfile.IsLine(line) {
 		return dsv.SecretOf(line), nil
 	} else if err == nil && !o.exact && !bytes.Contains(line, []byte("\n")) && bytes.HasSuffix(v.Reveal(), []byte("\n")) {
-		a.note("note: the value of %s is no plain text in UTF-8, so it keeps its line end", what)
+		a.Note("note: the value of %s is no plain text in UTF-8, so it keeps its line end", what)
 	}
 	return v, err
 }
@@ -83,7 +83,7 @@ func (o *inputOptions) value(ctx context.Context, a *app, arg, what string) (dsv
 // a program that failed leaves in a pipe or a file, on Windows behind a byte order mark.
 func (o *inputOptions) notEmpty(input []byte, from, expected string) error {
 	text := bytes.TrimPrefix(input, []byte("\ufeff"))
-	if o.allowEmpty || len(textfile.WithoutLineEnd(text)) > 0 && string(input) != "\xff\xfe" {
+	if o.AllowEmpty || len(textfile.WithoutLineEnd(text)) > 0 && string(input) != "\xff\xfe" {
 		return nil
 	}
 	state := " is empty"
@@ -95,17 +95,17 @@ func (o *inputOptions) notEmpty(input []byte, from, expected string) error {
 	return usage(from + state + ", and " + expected + " was expected: give --allow-empty if that is meant")
 }
 
-// input reads standard input ("-") or a file whole, at most most bytes. An error
+// Input reads standard input ("-") or a file whole, at most most bytes. An error
 // says what was expected there.
-func (o *inputOptions) input(ctx context.Context, a *app, name, expected string, most int) (dsv.Secret, error) {
-	in, from := a.stdin, "standard input"
+func (o *inputOptions) Input(ctx context.Context, a *app, name, expected string, most int) (dsv.Secret, error) {
+	in, from := a.Stdin, "standard input"
 	if name == "-" {
-		if a.stdinRead {
+		if a.StdinRead {
 			return dsv.Secret{}, usage("standard input is named twice, and can be read once: use @FILE for the others")
 		}
-		a.stdinRead = true
+		a.StdinRead = true
 		if terminal.Is(in) {
-			a.note("reading %s from the terminal, which shows what is typed; %s ends it", expected, terminal.EndOfInput)
+			a.Note("reading %s from the terminal, which shows what is typed; %s ends it", expected, terminal.EndOfInput)
 		}
 	} else {
 		f, err := waiting.Await(ctx, func() (*os.File, error) { return os.Open(name) }) // a named pipe waits for its writer
@@ -121,8 +121,8 @@ func (o *inputOptions) input(ctx context.Context, a *app, name, expected string,
 	}
 	b, err := waiting.Await(ctx, func() (dsv.Secret, error) {
 		source := io.Reader(in)
-		if o.screen != nil {
-			source = o.screen(in)
+		if o.Screen != nil {
+			source = o.Screen(in)
 		}
 		b, err := dsv.ReadSecret(source, most+1)
 		if err != nil {
@@ -156,9 +156,9 @@ func unreadSize(f *os.File) int64 {
 	return info.Size() - offset
 }
 
-// inputText is input for a file that must be text. It converts UTF-16.
-func (o *inputOptions) inputText(ctx context.Context, a *app, name, expected string, most int) (dsv.Secret, error) {
-	saved, err := o.input(ctx, a, name, expected, most)
+// InputText is input for a file that must be text. It converts UTF-16.
+func (o *inputOptions) InputText(ctx context.Context, a *app, name, expected string, most int) (dsv.Secret, error) {
+	saved, err := o.Input(ctx, a, name, expected, most)
 	if err != nil {
 		return dsv.Secret{}, err
 	}
@@ -177,13 +177,13 @@ func (o *inputOptions) toUTF8(saved dsv.Secret, name, expected string) (dsv.Secr
 	return dsv.SecretOf(text), o.notEmpty(text, output.InputName(name), expected)
 }
 
-// prompt asks for a value on the terminal. instead says how else the value can be given.
-func (o *inputOptions) prompt(ctx context.Context, a *app, what, instead string) (dsv.Secret, error) {
-	if !terminal.Is(a.stdin) {
+// Prompt asks for a value on the terminal. instead says how else the value can be given.
+func (o *inputOptions) Prompt(ctx context.Context, a *app, what, instead string) (dsv.Secret, error) {
+	if !terminal.Is(a.Stdin) {
 		return dsv.Secret{}, usage("no value for " + what + ": give " + instead)
 	}
 	value, err := terminal.Prompt{
-		Terminal: a.stdin, Out: a.stderr, Dumb: a.getenv("TERM") == "dumb",
+		Terminal: a.Stdin, Out: a.Stderr, Dumb: a.Getenv("TERM") == "dumb",
 		Question: "Value of " + what + " (not shown): ", Instead: instead,
 	}.Ask(ctx)
 	if err != nil {
@@ -192,11 +192,11 @@ func (o *inputOptions) prompt(ctx context.Context, a *app, what, instead string)
 	return value, o.notEmpty(value.Reveal(), "the answer", "the value of "+what)
 }
 
-// line asks on the terminal for an answer that is no secret.
-func (a *app) line(ctx context.Context, question string) (string, error) {
-	io.WriteString(a.stderr, question)
+// Line asks on the terminal for an answer that is no secret.
+func Line(ctx context.Context, a *app, question string) (string, error) {
+	io.WriteString(a.Stderr, question)
 	return waiting.Await(ctx, func() (string, error) {
-		line, err := bufio.NewReader(a.stdin).ReadString('\n') // a terminal gives one line at a time
+		line, err := bufio.NewReader(a.Stdin).ReadString('\n') // a terminal gives one line at a time
 		if err != nil {
 			err = usage("not confirmed")
 		}

@@ -10,12 +10,12 @@ import (
 )
 
 // startWaitNotice has the command say if it takes long. The context that it returns carries the notice.
-func (a *app) startWaitNotice(ctx context.Context) context.Context {
-	if !a.tellsOfWaiting() {
+func startWaitNotice(ctx context.Context, a *app) context.Context {
+	if !tellsOfWaiting(a) {
 		return ctx
 	}
-	stderr := a.stderr
-	ctx, a.waiting = waiting.Start(ctx, func() {
+	stderr := a.Stderr
+	ctx, a.Waiting = waiting.Start(ctx, func() {
 		output.Note(stderr, "dsvctl: still working, or waiting for an answer; Ctrl-C ends it")
 	})
 	return ctx
@@ -23,13 +23,13 @@ func (a *app) startWaitNotice(ctx context.Context) context.Context {
 
 // tellsOfWaiting reports whether notes that depend on timing are welcome. They are not where a program parses
 // standard error: with -o json, or if it shares a pipe or file with standard output, as in $(dsvctl … 2>&1).
-func (a *app) tellsOfWaiting() bool {
-	stdout, _ := a.stdout.(*os.File)
-	stderr, _ := a.stderr.(*os.File)
+func tellsOfWaiting(a *app) bool {
+	stdout, _ := a.Stdout.(*os.File)
+	stderr, _ := a.Stderr.(*os.File)
 	out, err1 := stdout.Stat()
 	errs, err2 := stderr.Stat()
-	if err1 != nil || err2 != nil || a.getenv("DSV_QUIET") != "" {
+	if err1 != nil || err2 != nil || a.Getenv("DSV_QUIET") != "" {
 		return false
 	}
-	return terminal.Is(stderr) || a.set.Output != "json" && !os.SameFile(out, errs)
+	return terminal.Is(stderr) || a.Settings.Output != "json" && !os.SameFile(out, errs)
 }

@@ -28,8 +28,8 @@ func TestACommandSaysThatItWaits(t *testing.T) {
 		slowInput := func(ctx context.Context) {
 			_, _ = waiting.Await(ctx, func() (time.Time, error) { return <-time.After(time.Minute), nil })
 		}
-		a := &app{stdout: os.Stdout, stderr: log, getenv: func(string) string { return "" }}
-		ctx := a.startWaitNotice(t.Context())
+		a := &app{Stdout: os.Stdout, Stderr: log, Getenv: func(string) string { return "" }}
+		ctx := startWaitNotice(t.Context(), a)
 		slowInput(ctx)
 		expect("at a prompt", 0)
 		time.Sleep(time.Second)
@@ -47,7 +47,7 @@ func TestNoNoteOfWaitingGetsIntoACapturedValue(t *testing.T) {
 	}
 	defer r.Close()
 	defer w.Close()
-	if a := (&app{stdout: w, stderr: w, getenv: func(string) string { return "" }}); a.tellsOfWaiting() {
+	if a := (&app{Stdout: w, Stderr: w, Getenv: func(string) string { return "" }}); tellsOfWaiting(a) {
 		t.Error("it would")
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/cli/run"
 )
 
@@ -21,7 +22,7 @@ type watchOptions struct {
 
 func watchCommand(a *app) *cobra.Command {
 	var o watchOptions
-	cmd := a.remote(&cobra.Command{
+	cmd := a.Remote(&cobra.Command{
 		Use: "watch [NS]", Short: "Print each change of a secret, or run a command for it", Args: args(0, 1), ValidArgsFunction: completeNamespaces(a),
 		Long: `Print a line for each secret that changes from now on, or with -o json an object
 on each line. No value is read: the watch right is enough. With --recursive, /
@@ -37,12 +38,12 @@ dsvctl's token. If it fails, dsvctl warns and continues.`,
 		Example: "  dsvctl watch -r team-a\n  dsvctl watch -r team-a --exec 'logger \"$DSV_WATCH_KEY $DSV_WATCH_EVENT\"'",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
 		if len(list) > 0 {
-			a.set.Namespace = bareNamespace(list[0])
+			a.Settings.Namespace = bareNamespace(list[0])
 		}
-		w := run.Watcher{Client: c, Below: o.below, Note: a.note, OnHidden: a.tellHidden}
-		everything := o.below && (a.set.Namespace == "/" || a.set.Namespace == "" && len(list) == 0)
+		w := run.Watcher{Client: c, Below: o.below, Note: a.Note, OnHidden: func(view protection.View, tree string) { TellHidden(a, view, tree) }}
+		everything := o.below && (a.Settings.Namespace == "/" || a.Settings.Namespace == "" && len(list) == 0)
 		if !everything {
-			if w.Namespace, err = a.namespace(); err != nil {
+			if w.Namespace, err = a.Namespace(); err != nil {
 				return err
 			}
 		}
@@ -57,41 +58,41 @@ func (o *watchOptions) watch(ctx context.Context, a *app, w *run.Watcher) error 
 	if err := w.Start(ctx); err != nil {
 		return err
 	}
-	a.waiting.End()
+	a.Waiting.End()
 	if names := (run.Supply{}).WithToken(w.Client); len(names) > 0 && o.command != "" {
-		a.note("WARNING: the command of --exec gets dsvctl's token in %s, and so all its rights: unset that", strings.Join(names, ", "))
+		a.Note("WARNING: the command of --exec gets dsvctl's token in %s, and so all its rights: unset that", strings.Join(names, ", "))
 	}
-	a.noteLeftOut(ctx, w.Client, w.Namespace.String(), o.below)
-	a.note("dsvctl: watching %s", cmp.Or(w.Namespace.String(), "/"))
+	NoteLeftOut(ctx, a, w.Client, w.Namespace.String(), o.below)
+	a.Note("dsvctl: watching %s", cmp.Or(w.Namespace.String(), "/"))
 	return w.Each(ctx, func(change run.Change) error {
 		if o.command == "" {
-			return a.printChange(change)
+			return printChange(a, change)
 		}
-		if err := change.Exec(ctx, o.command, a.stdout, a.stderr); err != nil && ctx.Err() == nil {
-			a.note("WARNING: the command of --exec has failed for %s:%s: %v", change.Namespace, change.Key, err)
+		if err := change.Exec(ctx, o.command, a.Stdout, a.Stderr); err != nil && ctx.Err() == nil {
+			a.Note("WARNING: the command of --exec has failed for %s:%s: %v", change.Namespace, change.Key, err)
 		}
 		return nil
 	})
 }
 
-func (a *app) printChange(change run.Change) error {
-	switch a.set.Output {
+func printChange(a *app, change run.Change) error {
+	switch a.Settings.Output {
 	case "json":
 		line, err := json.Marshal(change)
 		if err != nil {
 			return err
 		}
-		return a.data(append(line, '\n'))
+		return a.Write(append(line, '\n'))
 	case "yaml":
 		document, err := output.YAML(change)
 		if err != nil {
 			return err
 		}
-		return a.data(append([]byte("---\n"), document...))
+		return a.Write(append([]byte("---\n"), document...))
 	}
 	line := fmt.Sprintf("%s %s %s:%s", output.When(change.Time), change.Event, cmp.Or(change.Namespace, "/"), change.Key)
 	if change.Version > 0 {
 		line += fmt.Sprintf(" version %d", change.Version)
 	}
-	return a.data([]byte(line + "\n"))
+	return a.Write([]byte(line + "\n"))
 }

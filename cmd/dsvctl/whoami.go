@@ -19,7 +19,7 @@ func whoamiCommand(a *app) *cobra.Command {
 		Use: "whoami", Short: "Show the caller, its rights, its expiry and the cluster", Args: args(0, 0),
 		Example: "  dsvctl whoami",
 	}
-	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, _ []string) error {
+	return a.Remote(cmd, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		id, err := c.WhoAmI(cmd.Context())
 		if err != nil {
 			return err
@@ -29,8 +29,8 @@ func whoamiCommand(a *app) *cobra.Command {
 			Context string   `json:"context,omitempty"`
 			Addr    []string `json:"addr"`
 			Project string   `json:"project,omitempty"`
-		}{id, a.set.context.Name, a.set.Addr, a.set.project.Path}
-		return a.print(answer, func(w io.Writer) {
+		}{id, a.Settings.Context.Name, a.Settings.Addr, a.Settings.Project.Path}
+		return a.Print(answer, func(w io.Writer) {
 			identityRows(w, id)
 			output.Row(w, "cluster", shortAddrs(answer.Addr))
 			if c.EndToEnd() {
