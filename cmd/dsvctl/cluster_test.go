@@ -14,7 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
-	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/server/dev"
 )
@@ -63,7 +64,7 @@ func scriptCluster(t *testing.T, protected ...string) (*dev.Cluster, testscript.
 // It accepts a partial answer, as audit queries give one when a node is slow.
 func printsJSON(ts *testscript.TestScript, _ bool, args []string) {
 	err := ts.Exec(args[0], append(args[1:], "-o", "json")...)
-	if exitErr, ok := err.(interface{ ExitCode() int }); !ok || exitErr.ExitCode() != exitDegraded {
+	if exitErr, ok := err.(interface{ ExitCode() int }); !ok || exitErr.ExitCode() != exit.Degraded {
 		ts.Check(err)
 	}
 	if !json.Valid([]byte(ts.ReadFile("stdout"))) {
@@ -92,7 +93,7 @@ func TestManPages(t *testing.T) {
 	if dir == "" {
 		dir = t.TempDir()
 	}
-	root := newRoot(&app{})
+	root := newRoot(&cmdutil.App{})
 	root.DisableAutoGenTag = true
 	asWritten(root)
 	if err := doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "DSV " + version.Release, Manual: "DSV"}, dir); err != nil {
@@ -111,18 +112,5 @@ func asWritten(cmd *cobra.Command) {
 	}
 	for _, c := range cmd.Commands() {
 		asWritten(c)
-	}
-}
-
-func TestDraw(t *testing.T) {
-	at := func(minute int64) dsv.Time { return dsv.TimeOf((1800000000 + 60*minute) * dsv.MicrosPerSecond) }
-	var got strings.Builder
-	draw(&got, dsv.History{Versions: []dsv.Version{
-		{Version: 1, Intervals: []dsv.Interval{{From: at(0), To: at(0)}}},
-		{Version: 2, Intervals: []dsv.Interval{{From: at(15), To: at(30)}, {From: at(45)}}},
-	}}, at(60).Time)
-	bars := "1\t█" + strings.Repeat("·", 59) + "\n2\t" + strings.Repeat("·", 15) + strings.Repeat("█", 16) + strings.Repeat("·", 14) + strings.Repeat("█", 15) + "\n"
-	if !strings.HasSuffix(got.String(), "now\n"+bars) {
-		t.Error(got.String())
 	}
 }

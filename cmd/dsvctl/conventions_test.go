@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 	"mvdan.cc/sh/v3/syntax"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
@@ -36,7 +37,7 @@ var otherFlagNames = []string{"names", "include", "exclude", "dialect", "force",
 
 // TestConventions holds every command to "Commands of dsvctl" in CONTRIBUTING.md.
 func TestConventions(t *testing.T) {
-	root := newRoot(&app{})
+	root := newRoot(&cmdutil.App{})
 	triedWithJSON := commandsOfScripts(t, root, `^json | -o json`)
 	triedWithColon := commandsOfScripts(t, root, `\w:( |$)`)
 	takesNamespace := regexp.MustCompile(`\b(NS:?|PREFIX…|PATH)([ )]|\]( |$)|$)`)
@@ -45,12 +46,12 @@ func TestConventions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			checkHelp(t, name)
 			checkSpellings(t, cmd)
-			if isGroup(cmd) {
+			if cmdutil.IsGroup(cmd) {
 				return
 			}
 			checkExamples(t, cmd)
 			checkCompletions(t, cmd)
-			if !triedWithJSON[cmd] && cmd.Annotations[stepsMark] == "" && withoutJSON[name] == "" {
+			if !triedWithJSON[cmd] && cmd.Annotations[cmdutil.StepsMark] == "" && withoutJSON[name] == "" {
 				t.Error("no script runs it with -o json: add a line to testdata/cluster/conventions.txtar")
 			}
 			if takesNamespace.MatchString(cmd.Use) && name != "secret import" && !triedWithColon[cmd] {
@@ -139,7 +140,7 @@ func checkExamples(t *testing.T, cmd *cobra.Command) {
 		words := lists.Map(call.Args[1:], func(w *syntax.Word) string {
 			return strings.Trim(cmd.Example[w.Pos().Offset():w.End().Offset()], `'"`)
 		})
-		shown, rest, _ := newRoot(&app{}).Find(words)
+		shown, rest, _ := newRoot(&cmdutil.App{}).Find(words)
 		showsItself = showsItself || shown.CommandPath() == cmd.CommandPath()
 		// The values stay unread, since the time of an example may have passed or lie ahead.
 		shown.Flags().AddFlagSet(shown.InheritedFlags())

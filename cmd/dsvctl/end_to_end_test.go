@@ -12,6 +12,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/server/dev"
@@ -133,8 +134,8 @@ func createScriptTokens(env *testscript.Env) error {
 }
 
 func TestCommandsOfEachModeExist(t *testing.T) {
-	root := newRoot(&app{Stdout: io.Discard, Stderr: io.Discard})
-	for _, name := range gatewayCommands {
+	root := newRoot(&cmdutil.App{Stdout: io.Discard, Stderr: io.Discard})
+	for _, name := range cmdutil.GatewayCommands {
 		if cmd, _, err := root.Find(strings.Fields(name)); err != nil || cmd.CommandPath() != "dsvctl "+name {
 			t.Errorf("there is no dsvctl %s: %v", name, err)
 		}

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 )
 
 // TestTypedFileCommandsAsk covers the questions before a file replaces values, or is trusted.
@@ -27,14 +29,14 @@ func TestTypedFileCommandsAsk(t *testing.T) {
 	}{
 		{command: encrypt, text: "A=1\nB=1", says: "stored 2 secrets"},
 		{command: encrypt, text: "A=2\nB=1\nC=1", says: "updated 1 secret"},
-		{command: encrypt, text: "A=3\nB=3", question: both, answer: "no\n", says: "not confirmed", code: exitUsage},
+		{command: encrypt, text: "A=3\nB=3", question: both, answer: "no\n", says: "not confirmed", code: exit.Usage},
 		{
 			command: encrypt, text: "A=3\nB=3", question: both, meanwhile: "secret generate A --update", answer: "app\n",
-			says: "by somebody else", code: exitConflict,
+			says: "by somebody else", code: exit.Conflict,
 		},
 		{command: "env render --update --in-place", text: "A=enc(\"3\")\nB=enc(\"3\")", question: both, answer: "app\n", says: "updated 2 secrets"},
 		{command: encrypt + " --yes", text: "A=4\nB=4", says: "updated 2 secrets"},
-		{command: "context add", text: export, question: "[y/N] ", answer: "\n", says: "not accepted", code: exitUsage},
+		{command: "context add", text: export, question: "[y/N] ", answer: "\n", says: "not accepted", code: exit.Usage},
 		{command: "context add", text: export, question: "[y/N] ", answer: "y\n", says: "Once you have a token"},
 		{command: "context add --yes second", text: export, says: "Once you have a token"},
 	} {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
@@ -56,7 +58,7 @@ func addSection(root *cobra.Command, title string, commands ...*cobra.Command) {
 }
 
 // setHelp gives the root an overview of one screen, and makes every help fit the terminal.
-func setHelp(a *app, root *cobra.Command) {
+func setHelp(a *cmdutil.App, root *cobra.Command) {
 	root.SetHelpCommand(helpCommand(a))
 	root.SetCompletionCommandGroupID(sectionOther)
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
@@ -71,7 +73,7 @@ func setHelp(a *app, root *cobra.Command) {
 }
 
 // printHelp wraps the lines of a help. Examples stay as they are, so that they can be pasted.
-func printHelp(a *app, cmd *cobra.Command, help string) {
+func printHelp(a *cmdutil.App, cmd *cobra.Command, help string) {
 	width := cmp.Or(a.Width(), helpWidth)
 	for line := range strings.Lines(help) {
 		line = strings.TrimSuffix(line, "\n")
@@ -107,7 +109,7 @@ func catalog(root *cobra.Command, titles []string) string {
 		fmt.Fprintf(&text, "\n%s\n", title)
 		for _, top := range commandsIn(root, title) {
 			eachCommand(top, func(cmd *cobra.Command) {
-				if !cmd.Hidden && cmd.Runnable() && !isGroup(cmd) {
+				if !cmd.Hidden && cmd.Runnable() && !cmdutil.IsGroup(cmd) {
 					fmt.Fprintf(&text, "  %-22s  %s\n", strings.TrimPrefix(cmd.CommandPath(), "dsvctl "), cmd.Short)
 				}
 			})
@@ -120,7 +122,7 @@ func commandsIn(root *cobra.Command, title string) []*cobra.Command {
 	return lists.Pick(root.Commands(), func(c *cobra.Command) (*cobra.Command, bool) { return c, c.GroupID == title && !c.Hidden })
 }
 
-func helpCommand(a *app) *cobra.Command {
+func helpCommand(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "help [COMMAND | access | operations]", Short: "Explain a command, or list those of a topic", GroupID: sectionOther,
 		Example:           "  dsvctl help secret put\n  dsvctl help --all",
@@ -137,8 +139,8 @@ func helpCommand(a *app) *cobra.Command {
 		switch {
 		case err != nil:
 			return err
-		case isGroup(named) && len(rest) > 0:
-			return onlyVerbs(named, rest)
+		case cmdutil.IsGroup(named) && len(rest) > 0:
+			return cmdutil.OnlySubcommands(named, rest)
 		case named == root && *all:
 			titles := lists.Map(root.Groups(), func(g *cobra.Group) string { return g.ID })
 			printHelp(a, root, catalog(root, titles)+"\nFlags:\n"+root.PersistentFlags().FlagUsages())
@@ -156,5 +158,5 @@ func completeHelp(cmd *cobra.Command, list []string, start string) ([]string, co
 	if len(list) == 0 {
 		names = slices.AppendSeq(names, maps.Keys(topics))
 	}
-	return offered(names, start), cobra.ShellCompDirectiveNoFileComp
+	return complete.Matching(names, start), cobra.ShellCompDirectiveNoFileComp
 }

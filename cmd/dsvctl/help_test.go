@@ -4,10 +4,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 )
 
 func TestEveryCommandHasASectionInTheHelp(t *testing.T) {
-	root := newRoot(&app{})
+	root := newRoot(&cmdutil.App{})
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range root.Commands() {
@@ -20,7 +23,7 @@ func TestEveryCommandHasASectionInTheHelp(t *testing.T) {
 func helpText(t *testing.T, line string) string {
 	t.Helper()
 	help, code := command(t, func(string) string { return "" }, line)
-	if code != exitOK {
+	if code != exit.OK {
 		t.Fatalf("%s has the exit code %d:\n%s", line, code, help)
 	}
 	return help
@@ -38,7 +41,7 @@ func TestTheHelpFitsOneScreen(t *testing.T) {
 func TestTheHelpLeadsToEveryCommand(t *testing.T) {
 	all := helpText(t, "help --all")
 	checkWidth(t, all, helpWidth)
-	for _, cmd := range below(newRoot(&app{})) {
+	for _, cmd := range below(newRoot(&cmdutil.App{})) {
 		if !strings.Contains(all, "\n "+strings.TrimPrefix(cmd.CommandPath(), "dsvctl")+" ") {
 			t.Errorf("help --all lacks %s", cmd.CommandPath())
 		}
@@ -55,7 +58,7 @@ func TestTheHelpLeadsToEveryCommand(t *testing.T) {
 func TestUsersHelpAvoidsDesignTerms(t *testing.T) {
 	designTerm := regexp.MustCompile(`(?i)[^-\w]((gateway|coordinator|holder|member|learner|partition|epoch|quorum|barrier|snapshot)s?` +
 		`|verbs|(the|a|that)\s+(verb|pass)|share\s+sets?|void|excess|anew)\b`)
-	root := newRoot(&app{})
+	root := newRoot(&cmdutil.App{})
 	for _, section := range []string{sectionSecrets, sectionLogin, sectionAccess, sectionOther} {
 		for _, top := range commandsIn(root, section) {
 			for _, cmd := range append(below(top), top) {

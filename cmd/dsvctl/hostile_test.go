@@ -17,6 +17,8 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/internal/auth"
 )
 
@@ -24,7 +26,7 @@ import (
 func TestExportStaysInItsFolder(t *testing.T) {
 	getenv := nodeThatSays(t, `{"names":[{"key":"x/../../victim"}],"value":"eA=="}`)
 	dir, said := t.TempDir(), new(strings.Builder)
-	root := newRoot(&app{Stdout: said, Stderr: said, Getenv: getenv})
+	root := newRoot(&cmdutil.App{Stdout: said, Stderr: said, Getenv: getenv})
 	root.SetArgs([]string{"secret", "export", "-n", "a", filepath.Join(dir, "out") + "/"})
 	err := root.ExecuteContext(t.Context())
 	if left, _ := os.ReadDir(dir); err == nil || !strings.Contains(err.Error(), "no secret can have") || len(left) > 0 {
@@ -38,7 +40,7 @@ func TestANodeChoosesNoWordsForTheShell(t *testing.T) {
 		getenv := nodeThatSays(t, `{"namespaces":["`+name+`"],"names":[{"key":"`+name[2:]+`"}]}`)
 		for _, line := range []string{"__complete secret list -n a", "__complete token create --prefix a", "__complete secret get a/", "__complete secret get a:", "ns list", "secret list -r -n a"} {
 			said := new(strings.Builder)
-			root := newRoot(&app{Stdout: said, Stderr: io.Discard, Getenv: getenv})
+			root := newRoot(&cmdutil.App{Stdout: said, Stderr: io.Discard, Getenv: getenv})
 			root.SetOut(said)
 			root.SetErr(io.Discard)
 			root.SetArgs(strings.Fields(line))
@@ -61,7 +63,7 @@ func TestEditRefusesAnAnswerForAnotherFile(t *testing.T) {
 		return cmp.Or(map[string]string{"EDITOR": "sed -i 1aB=new"}[name], node(name))
 	}
 	said := new(strings.Builder)
-	root := newRoot(&app{Stdout: said, Stderr: said, Getenv: getenv})
+	root := newRoot(&cmdutil.App{Stdout: said, Stderr: said, Getenv: getenv})
 	root.SetArgs([]string{"env", "edit", "-n", "a", file})
 	if err := root.ExecuteContext(t.Context()); err == nil || !strings.Contains(said.String(), "another file") {
 		t.Errorf("%v: %s", err, said)
@@ -103,12 +105,12 @@ func TestARevocationNeedsTwoNodes(t *testing.T) {
 		{nodes: "404 honest honest"},
 		{nodes: "403 honest honest"},
 		{nodes: "late late"},
-		{nodes: "yes", code: exitDegraded},
-		{nodes: "404", code: exitDegraded},
-		{nodes: "yes 403", code: exitDegraded},
-		{nodes: "yes 403", self: true, code: exitDegraded},
-		{nodes: "404 404", code: exitNotFound},
-		{nodes: "403", code: exitDenied},
+		{nodes: "yes", code: exit.Degraded},
+		{nodes: "404", code: exit.Degraded},
+		{nodes: "yes 403", code: exit.Degraded},
+		{nodes: "yes 403", self: true, code: exit.Degraded},
+		{nodes: "404 404", code: exit.NotFound},
+		{nodes: "403", code: exit.Denied},
 	} {
 		var got atomic.Bool
 		var env func(string) string

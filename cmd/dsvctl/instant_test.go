@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 )
 
@@ -14,7 +15,7 @@ func TestNotFinalIsTold(t *testing.T) {
 	getenv := nodeThatSays(t, `{"names":[{"namespace":"a","key":"K"},{"namespace":"a","key":"L"}],"value":"eA==","version":1,"not_final":true}`)
 	for _, command := range []string{"get K", "rollback K", "copy a:K b:K", "export -"} {
 		said := new(strings.Builder)
-		root := newRoot(&app{Stdout: io.Discard, Stderr: said, Getenv: getenv})
+		root := newRoot(&cmdutil.App{Stdout: io.Discard, Stderr: said, Getenv: getenv})
 		root.SetArgs(strings.Fields("secret " + command + " -n a --at 1h"))
 		err := root.ExecuteContext(t.Context())
 		if strings.Count(said.String(), resolve.NotFinal) != 1 {
@@ -30,7 +31,7 @@ func TestExportReadsValuesLocally(t *testing.T) {
 			t.Errorf("it asks for %s", r.URL)
 		}
 	})
-	root := newRoot(&app{Stdout: io.Discard, Stderr: io.Discard, Getenv: getenv})
+	root := newRoot(&cmdutil.App{Stdout: io.Discard, Stderr: io.Discard, Getenv: getenv})
 	root.SetArgs(strings.Fields("secret export - -n a --consistency local"))
 	if err := root.ExecuteContext(t.Context()); err != nil {
 		t.Error(err)

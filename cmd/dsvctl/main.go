@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -45,22 +46,22 @@ func execute() int {
 		}
 	}
 	context.AfterFunc(ctx, textfile.Interrupt)
-	a := &app{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv}
+	a := &cmdutil.App{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv}
 	root := newRoot(a)
 	acceptVersionFlag(a, root, os.Args[1:])
 	adaptToSystem(a, root)
 	return a.Report(ctx, root.ExecuteContext(ctx))
 }
 
-func versionCommand(a *app) *cobra.Command {
+func versionCommand(a *cmdutil.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Short: "Print the version", Args: args(0, 0),
+		Use: "version", Short: "Print the version", Args: cmdutil.Args(0, 0),
 		Example: "  dsvctl version",
 		RunE:    func(*cobra.Command, []string) error { return printVersion(a) },
 	}
 }
 
-func printVersion(a *app) error {
+func printVersion(a *cmdutil.App) error {
 	v := struct {
 		Version string `json:"version"`
 		Go      string `json:"go"`

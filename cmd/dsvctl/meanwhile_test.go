@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
@@ -16,7 +17,7 @@ import (
 // command runs dsvctl in this process, and returns all that it has printed, and its exit code.
 func command(t *testing.T, getenv func(string) string, line string) (string, int) {
 	said := new(strings.Builder)
-	a := &app{Stdout: said, Stderr: said, Getenv: getenv}
+	a := &cmdutil.App{Stdout: said, Stderr: said, Getenv: getenv}
 	root := newRoot(a)
 	root.SetArgs(strings.Fields(line))
 	code := a.Report(t.Context(), root.ExecuteContext(t.Context()))

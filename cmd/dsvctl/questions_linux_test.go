@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/tests/kit/pty"
 )
 
@@ -96,7 +97,7 @@ func TestTypedCommandsAsk(t *testing.T) {
 		if _, err := control.WriteString(step.answer); err != nil {
 			t.Fatal(err)
 		}
-		if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exitConflict {
+		if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exit.Conflict {
 			t.Errorf("%s, with a write during its question: %v", step.command, err)
 		}
 	}

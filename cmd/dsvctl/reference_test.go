@@ -10,6 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/dsvctl.md")
@@ -17,7 +20,7 @@ var update = flag.Bool("update", false, "write docs/reference/dsvctl.md")
 // TestReference checks that the reference page says what the commands' help says.
 func TestReference(t *testing.T) {
 	const file = "../../docs/reference/dsvctl.md"
-	want := reference(newRoot(&app{}))
+	want := reference(newRoot(&cmdutil.App{}))
 	if *update {
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			t.Fatal(err)
@@ -35,18 +38,18 @@ var exitCodeMeanings = []struct {
 	code    int
 	meaning string
 }{
-	{exitOK, "Success."},
-	{exitUsage, "Wrong usage, bad input, or a local error."},
-	{exitServer, "A server or network error. A write may have taken effect; the message says so."},
-	{exitNotFound, "Not found, or destroyed."},
-	{exitDenied, "The token is refused, or lacks the right."},
-	{exitConflict, "A conflict: the secret exists, or has another version."},
-	{exitDegraded, "The cluster is degraded, or the command succeeded only in part."},
-	{exitUnavailable, "The cluster is unavailable."},
-	{exitKeyAtRisk, "No keeper is spare (`dsvctl status`)."},
-	{exitNotRun, "The program cannot be run (`dsvctl run`)."},
-	{exitNoSuchThing, "The program does not exist (`dsvctl run`)."},
-	{exitInterrupted, "Interrupted."},
+	{exit.OK, "Success."},
+	{exit.Usage, "Wrong usage, bad input, or a local error."},
+	{exit.Server, "A server or network error. A write may have taken effect; the message says so."},
+	{exit.NotFound, "Not found, or destroyed."},
+	{exit.Denied, "The token is refused, or lacks the right."},
+	{exit.Conflict, "A conflict: the secret exists, or has another version."},
+	{exit.Degraded, "The cluster is degraded, or the command succeeded only in part."},
+	{exit.Unavailable, "The cluster is unavailable."},
+	{exit.KeyAtRisk, "No keeper is spare (`dsvctl status`)."},
+	{exit.NotRun, "The program cannot be run (`dsvctl run`)."},
+	{exit.NoSuchProgram, "The program does not exist (`dsvctl run`)."},
+	{exit.Interrupted, "Interrupted."},
 }
 
 const commonHabits = "`NS:KEY` names a secret, and `NS:` a namespace. Common spellings such as `secrets`, `set`, `ls` and `rm` work too.\n" +

@@ -20,6 +20,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
@@ -178,10 +180,10 @@ func seal(ts *testscript.TestScript, _ bool, args []string) {
 // TestExitCodes maps every kind of answer.
 func TestExitCodes(t *testing.T) {
 	for status, want := range map[int]int{
-		400: exitUsage, 401: exitDenied, 403: exitDenied, 404: exitNotFound, 405: exitServer, 409: exitConflict, 410: exitNotFound, 412: exitConflict,
-		413: exitUsage, 415: exitUsage, 422: exitConflict, 429: exitServer, 500: exitServer, 502: exitServer, 503: exitUnavailable, 504: exitServer, 507: exitServer,
+		400: exit.Usage, 401: exit.Denied, 403: exit.Denied, 404: exit.NotFound, 405: exit.Server, 409: exit.Conflict, 410: exit.NotFound, 412: exit.Conflict,
+		413: exit.Usage, 415: exit.Usage, 422: exit.Conflict, 429: exit.Server, 500: exit.Server, 502: exit.Server, 503: exit.Unavailable, 504: exit.Server, 507: exit.Server,
 	} {
-		if got := (&app{Stderr: io.Discard}).Report(t.Context(), &dsv.Error{Kind: dsv.KindOfStatus(status)}); got != want {
+		if got := (&cmdutil.App{Stderr: io.Discard}).Report(t.Context(), &dsv.Error{Kind: dsv.KindOfStatus(status)}); got != want {
 			t.Errorf("%d: exit code %d, want %d", status, got, want)
 		}
 	}

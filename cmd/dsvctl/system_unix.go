@@ -2,7 +2,11 @@
 
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+)
 
 // adaptToSystem changes nothing, since every command works on Unix.
-func adaptToSystem(*app, *cobra.Command) {}
+func adaptToSystem(*cmdutil.App, *cobra.Command) {}

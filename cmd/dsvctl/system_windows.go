@@ -8,11 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
 // adaptToSystem gives dsvctl the folders of Windows, and refuses what cannot work there.
-func adaptToSystem(a *app, root *cobra.Command) {
+func adaptToSystem(a *cmdutil.App, root *cobra.Command) {
 	a.Getenv = getenvWithFolders
 	terminal.EnableEscapeCodes(os.Stdout)
 	if len(os.Args) > 1 {
@@ -47,7 +48,7 @@ func refuseUnixOnly(cmd *cobra.Command) {
 	path := cmd.CommandPath()
 	if slices.ContainsFunc(unixOnly, func(name string) bool { return strings.HasPrefix(path+" ", "dsvctl "+name+" ") }) {
 		cmd.Args = func(*cobra.Command, []string) error {
-			return usage(path + " does not work on Windows, because it handles the files of a cluster's machines. Run it on Linux, or in WSL")
+			return cmdutil.Usage(path + " does not work on Windows, because it handles the files of a cluster's machines. Run it on Linux, or in WSL")
 		}
 	}
 }

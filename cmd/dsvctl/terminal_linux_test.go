@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -82,20 +83,6 @@ func TestAPromptHasPastesMarked(t *testing.T) {
 	}
 	readUntil(t, control, "\x1b[?2004l")
 	readUntil(t, control, "more than one line")
-}
-
-// A terminal drops the end of a long line without a word.
-func TestLongLineFromATerminal(t *testing.T) {
-	control, tty := pty.Open(t)
-	go control.WriteString(strings.Repeat("x", 5000) + "\n\x04")
-	said := new(strings.Builder)
-	a := &app{Stdin: tty, Stderr: said}
-	if v, err := new(inputOptions).Value(t.Context(), a, "-", "K"); err == nil || !strings.Contains(err.Error(), "cuts off a line") {
-		t.Errorf("%d bytes: %v", v.Len(), err)
-	}
-	if !strings.Contains(said.String(), "shows what is typed") {
-		t.Errorf("nobody is told that the value can be seen: %q", said)
-	}
 }
 
 // TestSavedWhileAPromptWaits: what an editor saved meanwhile is not replaced.
@@ -169,7 +156,7 @@ func TestCtrlCWhileWaiting(t *testing.T) {
 				t.Fatal(err)
 			}
 			_ = cmd.Wait()
-			if got := cmd.ProcessState.ExitCode(); got != exitInterrupted {
+			if got := cmd.ProcessState.ExitCode(); got != exit.Interrupted {
 				t.Errorf("exit code %d", got)
 			}
 			if after, err := unix.IoctlGetTermios(int(tty.Fd()), unix.TCGETS); err != nil || *after != *before {

@@ -1,0 +1,90 @@
+package accesscmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
+)
+
+// applyFile is dsvctl access apply.
+func applyFile(a *cmdutil.App, cmd *cobra.Command, c *client.Client, name, prefixFlag string, dryRun bool, q prompt.Question) error {
+	ctx := cmd.Context()
+	prefix, err := auth.ParsePrefix(prefixFlag)
+	if err != nil || prefix == auth.Everything && cmd.Flags().Changed("prefix") {
+		return cmdutil.Usage("--prefix is no namespace: name a team's, or leave the flag out for the cluster's file")
+	}
+	file, err := policyfile.Read(name, prefix)
+	if err != nil {
+		return err
+	}
+	observer, err := signing.Observer(a).Client()
+	if err != nil {
+		return err
+	}
+	current, err := lookup.PolicyItems(ctx, observer)
+	if err != nil {
+		return err
+	}
+	warnOfChange(a, file.Spares(current), file.Items...)
+	changes, err := policyfile.Plan(file, current)
+	if err != nil {
+		return err
+	}
+	if others := file.LeavesAlone(current); len(others) > 0 {
+		a.Note("left alone: the roles and bindings of %.500s. Their own files change them, with --prefix", strings.Join(others, ", "))
+	}
+	if err := confirmDeletions(ctx, q, observer, current, changes...); err != nil {
+		return err
+	}
+	if dryRun || len(changes) == 0 {
+		return printChanges(a, changes, dryRun)
+	}
+	return signing.WithSigner(a, func(sign signing.Signer) error {
+		if err := checkSigner(ctx, observer, changes, sign); err != nil {
+			return err
+		}
+		return applySigned(ctx, a, c, sign, changes)
+	})
+}
+
+// checkSigner refuses changes of which a prefix admin may make only some. The nodes would refuse the others, but not
+// before those are made.
+func checkSigner(ctx context.Context, observer *client.Client, changes []policyfile.Change, sign signing.Signer) error {
+	first := changes[0]
+	if !slices.ContainsFunc(changes, func(c policyfile.Change) bool { return c.Owner() != first.Owner() }) {
+		return nil
+	}
+	admins, err := observer.FindTokens(ctx, "verb="+auth.Manage.String())
+	if err != nil {
+		return err
+	}
+	probe := new(auth.Setting)
+	sign("", probe) // It tells the author, and is never sent.
+	i := slices.IndexFunc(admins, func(t dsv.Token) bool { return t.ID == probe.GetAuthor() && len(t.Prefixes) == 1 })
+	if i < 0 {
+		return nil
+	}
+	prefix, err := auth.ParsePrefix(admins[i].Prefixes[0])
+	if err != nil {
+		return err
+	}
+	for _, change := range changes {
+		if !change.Within(prefix) {
+			return dsv.E(dsv.KindDenied, dsv.CodeAdministration, fmt.Sprintf("the admin token manages only %v, and cannot %s the %v. "+
+				"Nothing was changed: keep the file to that prefix, and give --prefix %[1]v", prefix, change.Action, change.Ref))
+		}
+	}
+	return nil
+}

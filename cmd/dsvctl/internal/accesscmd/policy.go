@@ -1,0 +1,225 @@
+package accesscmd
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
+)
+
+// policyNoun is what differs between the commands role, issuer and binding.
+type policyNoun struct {
+	name                string // also the type of its settings
+	one                 string // "a role"
+	arg                 string // how one is named on the command line
+	short               string
+	long, example       string // of create
+	onUpdate, onDelete  string // what these mean for callers
+	sample, sampleFlags string // a name and the flags of update, for examples
+
+	// flags registers the flags of create and update, which fill the returned spec.
+	flags func(*pflag.FlagSet) policyfile.Spec
+	// columns are the names of the fields that list shows.
+	columns []string
+	// extra makes a command that only this noun has. It may be nil.
+	extra func(*cmdutil.App) *cobra.Command
+}
+
+func (n policyNoun) command(a *cmdutil.App) *cobra.Command {
+	create := &cobra.Command{Use: "create " + n.arg, Short: "Create " + n.one, Long: n.long, Example: n.example}
+	update := &cobra.Command{
+		Use: "update " + n.arg, Short: "Replace " + n.one,
+		Long: "Replace " + n.one + ". Give all flags, as for create, since no old setting is kept.\n" + n.onUpdate,
+	}
+	commands := []*cobra.Command{n.put(a, update), n.delete(a), n.show(a)}
+	for _, cmd := range commands {
+		cmd.Example = "  dsvctl " + n.name + " " + cmd.Name() + " " + n.sample
+		cmd.ValidArgsFunction = complete.Argument(a, complete.ItemNames(n.name))
+	}
+	update.Example += " " + n.sampleFlags
+	commands = append(commands, n.put(a, create), n.list(a))
+	if n.extra != nil {
+		commands = append(commands, n.extra(a))
+	}
+	return cmdutil.Group(n.name, n.short, commands...)
+}
+
+// put completes the command create or update.
+func (n policyNoun) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
+	cmd.Args = cmdutil.Args(1, 1)
+	spec := n.flags(cmd.Flags())
+	return signing.Command(a, cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if url := cmd.Flag("url"); url != nil && url.Changed && url.Value.String() == "" {
+			return cmdutil.Usage("--url is empty: give the claim iss of the issuer's JWTs") // The default may be a public issuer.
+		}
+		item, err := spec.Item(list[0])
+		if err != nil {
+			return err
+		}
+		var last policyfile.Item
+		var others []policyfile.Item
+		if cmd.Name() == "update" {
+			if last, others, err = n.find(cmd.Context(), a, list[0]); err != nil {
+				return err
+			}
+		}
+		if n.name == auth.BindingType && others == nil {
+			others, _ = signing.PolicyItems(cmd.Context(), a) // To create a binding takes no token that may list its roles.
+		}
+		item = policyfile.IssuersIn(others).Complete(item)
+		change, err := policyfile.Put(item, last)
+		if err != nil {
+			return err
+		}
+		warnOfChange(a, others, item)
+		return applyChanges(cmd.Context(), a, c, change)
+	})
+}
+
+func (n policyNoun) delete(a *cmdutil.App) *cobra.Command {
+	var q prompt.Question
+	cmd := signing.Command(a, &cobra.Command{
+		Use: "delete " + n.arg, Short: "Delete " + n.one, Long: "Delete " + n.one + ".\n" + n.onDelete, Args: cmdutil.Args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if err := signing.KeepOrdinaryToken(a); err != nil {
+			return err
+		}
+		item, all, err := n.find(cmd.Context(), a, list[0])
+		if err != nil {
+			return err
+		}
+		observer, err := signing.Observer(a).Client()
+		if err != nil {
+			return err
+		}
+		change := policyfile.Remove(item)
+		if err := confirmDeletions(cmd.Context(), q, observer, all, change); err != nil {
+			return err
+		}
+		if err := applyChanges(cmd.Context(), a, c, change); err != nil {
+			return err
+		}
+		for _, other := range all {
+			switch {
+			case !slices.Contains(other.Needs, item.Ref):
+			case other.Outlasts(item.Ref):
+				a.Note("the %v goes on with its other roles", other.Ref)
+			default:
+				a.Note("the %v admits nobody now: update or delete it", other.Ref)
+			}
+		}
+		return nil
+	})
+	return q.Register(a, cmd)
+}
+
+func (n policyNoun) list(a *cmdutil.App) *cobra.Command {
+	run := func(cmd *cobra.Command, _ []string) error {
+		items, err := signing.PolicyItems(cmd.Context(), a)
+		if err != nil {
+			return err
+		}
+		roles := slices.DeleteFunc(slices.Clone(items), func(i policyfile.Item) bool { return i.Type != auth.RoleType })
+		items = slices.DeleteFunc(items, func(i policyfile.Item) bool { return i.Type != n.name })
+		values := []any{}
+		for _, item := range items {
+			warnOfItem(a, item, roles)
+			values = append(values, item.Value)
+		}
+		return a.Print(map[string]any{n.name + "s": values}, func(w io.Writer) {
+			output.Row(w, append([]string{"NAME"}, lists.Map(n.columns, strings.ToUpper)...)...)
+			for _, item := range items {
+				output.Row(w, n.cells(item)...)
+			}
+		})
+	}
+	return &cobra.Command{Use: "list", Short: "List " + n.name + "s", Example: "  dsvctl " + n.name + " list", Args: cmdutil.Args(0, 0), RunE: run}
+}
+
+func (n policyNoun) show(a *cmdutil.App) *cobra.Command {
+	run := func(cmd *cobra.Command, list []string) error {
+		item, all, err := n.find(cmd.Context(), a, list[0])
+		if err != nil {
+			return err
+		}
+		warnOfItem(a, item, all)
+		return a.Print(item.Value, func(w io.Writer) {
+			output.Row(w, "name", item.Path)
+			for _, f := range item.Fields {
+				output.Row(w, f.Name, f.Value)
+			}
+			output.Row(w, "id", item.ID)
+			output.Row(w, "revision", strconv.FormatUint(item.Revision, 10))
+			output.Row(w, "updated", output.When(item.Updated)+" by "+item.UpdatedBy)
+		})
+	}
+	return &cobra.Command{Use: "show " + n.arg, Short: "Show " + n.one, Args: cmdutil.Args(1, 1), RunE: run}
+}
+
+// warnOfChange is warnOfItem for the wanted items, and for the cluster's other bindings whose roles they change.
+func warnOfChange(a *cmdutil.App, current []policyfile.Item, wanted ...policyfile.Item) {
+	after := policyfile.With(current, wanted)
+	for _, item := range wanted {
+		warnOfItem(a, item, after)
+	}
+	for _, warning := range policyfile.SideEffects(current, wanted) {
+		a.Note("warning: %s", warning)
+	}
+}
+
+// warnOfItem says what may not work as an item looks. others has its roles, as far as they are known.
+func warnOfItem(a *cmdutil.App, item policyfile.Item, others []policyfile.Item) {
+	if item.Orphan {
+		a.Note("warning: the %v admits nobody, because its role or its issuer was deleted: update or delete it", item.Ref)
+		return
+	}
+	for _, role := range item.DeletedRoles {
+		a.Note("warning: the %v has lost its role %s, which was deleted: update it", item.Ref, role)
+	}
+	for _, warning := range slices.Concat(item.Warnings, policyfile.RuleWarnings(item, others)) {
+		a.Note("warning: %v: %s", item.Ref, warning)
+	}
+}
+
+// find returns the item with a path, and all items of the cluster.
+func (n policyNoun) find(ctx context.Context, a *cmdutil.App, path string) (item policyfile.Item, all []policyfile.Item, err error) {
+	if all, err = signing.PolicyItems(ctx, a); err != nil {
+		return item, nil, err
+	}
+	ref := policyfile.Ref{Type: n.name, Path: path}
+	i := slices.IndexFunc(all, func(item policyfile.Item) bool { return item.Ref == ref })
+	if i < 0 {
+		return item, nil, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no "+ref.String()+": see dsvctl "+n.name+" list")
+	}
+	return all[i], all, nil
+}
+
+// cells returns an item's line in a list.
+func (n policyNoun) cells(item policyfile.Item) []string {
+	cells := []string{item.Path}
+	for _, column := range n.columns {
+		var values []string
+		for _, f := range item.Fields {
+			if f.Name == column {
+				values = append(values, f.Value)
+			}
+		}
+		cells = append(cells, strings.Join(values, " "))
+	}
+	return cells
+}

@@ -1,0 +1,35 @@
+package accesscmd
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
+	"github.com/dsvault/dsv/internal/cli/protection"
+)
+
+// warnOfOrdinaryBindings warns if protected prefixes void rights of the bindings that were just written.
+func warnOfOrdinaryBindings(ctx context.Context, a *cmdutil.App, changes []policyfile.Change) {
+	var ids []string
+	for _, change := range changes {
+		if change.Type == auth.BindingType && len(change.Setting.GetValue()) > 0 {
+			ids = append(ids, change.Setting.GetId())
+		}
+	}
+	if len(ids) == 0 {
+		return
+	}
+	protected, c := signing.KnownProtected(ctx, a)
+	if len(protected) == 0 || c == nil {
+		return
+	}
+	policy, _ := c.Policy(ctx) // Without the verb observe, the roles stay unknown.
+	for _, l := range protection.Losses(auth.Listing{Policy: policy}, protected) {
+		if slices.Contains(ids, l.ID) {
+			a.Note("warning: %s is protected, so the binding %s reaches no secret there: that takes an end-to-end issuer", l.Prefix, l.Name)
+		}
+	}
+}

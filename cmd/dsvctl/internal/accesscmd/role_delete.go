@@ -1,0 +1,64 @@
+package accesscmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/display"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/policyfile"
+)
+
+// confirmDeletions asks before changes delete a role or an issuer that is in use, or a binding, whose logins end. It
+// names the tokens that lose a role even if it does not ask. current has the cluster's items.
+func confirmDeletions(ctx context.Context, q prompt.Question, observer *client.Client, current []policyfile.Item, changes ...policyfile.Change) error {
+	listTokens := sync.OnceValues(func() ([]dsv.Token, error) { return observer.FindTokens(ctx) })
+	var names, effects []string
+	for _, c := range changes {
+		if c.Action != policyfile.Delete {
+			continue
+		}
+		users := lists.Pick(current, func(i policyfile.Item) (string, bool) {
+			return "the " + i.Ref.String(), slices.Contains(i.Needs, c.Ref)
+		})
+		switch c.Type {
+		case auth.BindingType:
+			users = append(users, "its logins")
+		case auth.RoleType:
+			tokens, err := listTokens()
+			if err != nil {
+				return err
+			}
+			losers := lists.Pick(tokens, func(t dsv.Token) (string, bool) { return display.Token(t), usesRole(t, c.Path) })
+			if len(losers) > 0 {
+				q.App.Note("warning: these tokens lose the role %s for good, even if you create it again:\n  %s", c.Path, strings.Join(losers, "\n  "))
+				users = append(users, output.Some(len(losers), "token"))
+			}
+		}
+		if len(users) > 0 {
+			names = append(names, c.Path)
+			effects = append(effects, fmt.Sprintf("the %v is taken from %s\n", c.Ref, strings.Join(users, ", ")))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	answer := names[0]
+	if len(names) > 1 {
+		answer = "delete"
+	}
+	return q.Ask(answer, "%sdeleting in %s cannot be undone", strings.Join(effects, ""), q.App.ClusterName())
+}
+
+func usesRole(t dsv.Token, role string) bool {
+	return slices.Contains(lookup.ListOr(t.Roles, t.Role), role) && !slices.Contains(t.DeletedRoles, role) && !lookup.HasExpired(t)
+}

@@ -1,0 +1,126 @@
+package auditcmd
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+const auditExitCodes = "The exit code is 6 if the audit log has a gap in the time that the answer covers."
+
+// isComplete also judges the answer of an earlier release, which lists no gaps.
+func isComplete(c dsv.AuditCoverage) bool {
+	return len(c.Gaps) == 0 && (c.Complete || !c.CompleteSince.IsZero())
+}
+
+// readsAreComplete is isComplete for the reads of values alone.
+func readsAreComplete(c dsv.AuditCoverage) bool {
+	return c.ReadsComplete || c.Gaps == nil && !c.ReadsCompleteSince.IsZero()
+}
+
+// coverageSince returns what an answer about all time lacks of the time from since on.
+func coverageSince(c dsv.AuditCoverage, since time.Time) dsv.AuditCoverage {
+	if c.Gaps == nil {
+		return c
+	}
+	c.Gaps = slices.DeleteFunc(c.Gaps, func(g dsv.AuditGap) bool { return !g.Until.IsZero() && !g.Until.After(since) })
+	c.Complete = len(c.Gaps) == 0
+	c.ReadsComplete = c.ReadsComplete || !c.ReadsCompleteSince.IsZero() && !c.ReadsCompleteSince.After(since)
+	return c
+}
+
+// joinCoverage returns what two pages lack together.
+func joinCoverage(a, b dsv.AuditCoverage) dsv.AuditCoverage {
+	later := func(x, y dsv.Time) dsv.Time {
+		if y.IsZero() || !x.IsZero() && y.After(x.Time) {
+			return y
+		}
+		return x
+	}
+	a.Complete = a.Complete && b.Complete
+	a.ReadsComplete = a.ReadsComplete && b.ReadsComplete
+	a.CompleteSince = later(a.CompleteSince, b.CompleteSince)
+	a.ReadsCompleteSince = later(a.ReadsCompleteSince, b.ReadsCompleteSince)
+	a.Gaps = union(a.Gaps, b.Gaps)
+	a.Silent = union(a.Silent, b.Silent)
+	a.Damaged = union(a.Damaged, b.Damaged)
+	return a
+}
+
+func union[T comparable](a, b []T) []T {
+	for _, x := range b {
+		if !slices.Contains(a, x) {
+			a = append(a, x)
+		}
+	}
+	return a
+}
+
+// tellCoverage says what an answer about the time from since on lacks. If that is anything, it returns the exit code.
+func tellCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error {
+	if isComplete(c) {
+		if c.CompleteSince.After(since) {
+			a.Note("complete since %s", output.When(c.CompleteSince))
+		}
+		return nil
+	}
+	if len(c.Silent) > 0 {
+		a.Note("WARNING: no answer from %s", nodesText(c.Silent))
+	}
+	if len(c.Damaged) > 0 {
+		a.Note("WARNING: some records of %s cannot be read: run dsvctl audit verify", nodesText(c.Damaged))
+	}
+	tellGaps(a, c.Gaps)
+	switch {
+	case readsAreComplete(c):
+		a.Note("every read of a value still shows; other events may be missing")
+	case c.ReadsCompleteSince.IsZero():
+		a.Note("WARNING: the records of too many nodes are missing, so reads may be missing too")
+	default:
+		a.Note("WARNING: reads are known only since %s: look for earlier ones in your export", output.When(c.ReadsCompleteSince))
+	}
+	if !c.CompleteSince.IsZero() {
+		a.Note("nothing is missing with --since %s", c.CompleteSince.Add(time.Second).UTC().Format(time.RFC3339))
+	}
+	return exit.Error(exit.Degraded)
+}
+
+// tellGaps puts the expired records of all nodes into one line.
+func tellGaps(a *cmdutil.App, gaps []dsv.AuditGap) {
+	expired := lists.Pick(gaps, func(g dsv.AuditGap) (time.Time, bool) { return g.Until.Time, g.Kind == dsv.AuditExpired })
+	if len(expired) > 0 {
+		until := dsv.Time{Time: slices.MaxFunc(expired, time.Time.Compare)}
+		a.Note("WARNING: records before %s have expired (audit.keep)", output.When(until))
+	}
+	causes := map[string]string{
+		dsv.AuditEnded:   "a disk was lost or set back, or the cluster was restored",
+		dsv.AuditLost:    "they were dropped early",
+		dsv.AuditChanged: "some are damaged",
+		dsv.AuditSilent:  "it does not answer",
+
+		dsv.AuditUnrecorded: "it could not write its audit log",
+	}
+	for _, g := range gaps {
+		if g.Kind == dsv.AuditMoved {
+			a.Note("WARNING: records are missing%s: a secret was moved from a name that this token may not audit", periodText(g))
+		} else if g.Kind != dsv.AuditExpired {
+			a.Note("WARNING: records of %s are missing%s: %s", g.Node, periodText(g), cmp.Or(causes[g.Kind], g.Kind))
+		}
+	}
+}
+
+func periodText(g dsv.AuditGap) (text string) {
+	if !g.From.IsZero() {
+		text = " from " + output.When(g.From)
+	}
+	if !g.Until.IsZero() {
+		text += " until " + output.When(g.Until)
+	}
+	return text
+}

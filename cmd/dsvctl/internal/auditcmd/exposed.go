@@ -1,0 +1,177 @@
+package auditcmd
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/display"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/leaks"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+type exposedOptions struct {
+	auditFlags
+	current, compare bool
+	except           []string
+}
+
+func auditExposed(a *cmdutil.App) *cobra.Command {
+	var o exposedOptions
+	cmd := a.Remote(&cobra.Command{
+		Use: "exposed CALLER", Short: "Show what a token or login has read, and what needs a new value", Args: cmdutil.Args(1, 1),
+		Long: `Show each version that a token or login has read, and whether it is still
+current. CALLER is an id or a name. To look for a leaked value, use dsvctl scan.
+
+A newer version or another secret may have the same value. --compare lists every
+secret and field that still has one, in any namespace. It reads the exposed
+values and all current ones, which needs the list, read and history rights.
+` + display.AuditedReadsHelp + "\n\n" + auditExitCodes + "\nIt is also 6 if --compare could not read something, or knows no such caller.",
+		Example: "  dsvctl audit exposed ci --compare\n  dsvctl audit exposed token:3f9c1a7be02d4c55 --since 2026-12-01",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		o.caller = list[0]
+		if err := o.check(); err != nil {
+			return err
+		}
+		f, err := auditFilter(a, o.auditFlags, "")
+		if err != nil {
+			return err
+		}
+		found, err := c.AuditReads(cmd.Context(), f, dsv.AuditByCaller)
+		if err != nil {
+			return err
+		}
+		me, err := warnOfPart(cmd.Context(), a, c, f)
+		if err != nil {
+			return err
+		}
+		if len(found.Reads) == 0 && readsAreComplete(found.AuditCoverage) {
+			a.Note("no read by this caller is recorded. If you expected some, look for its name in dsvctl audit list. For a leaked value, use dsvctl scan")
+		}
+		if o.compare {
+			err = o.printRemaining(cmd.Context(), a, found, comparisonGaps(cmd.Context(), c, me, f, found))
+		} else {
+			err = o.printReads(a, found)
+		}
+		incomplete := tellCoverage(a, found.AuditCoverage, f.Since)
+		return cmp.Or(err, incomplete)
+	})
+	o.registerTimes(cmd)
+	cmd.Flags().BoolVar(&o.current, "current", false, "only versions that are still current, or may be")
+	cmd.Flags().BoolVar(&o.compare, "compare", false, "list the secrets and fields that still have an exposed value")
+	cmd.Flags().StringSliceVar(&o.except, "except", nil, display.ExceptValuesUsage)
+	return cmd
+}
+
+func (o exposedOptions) check() error {
+	switch {
+	case o.caller == "":
+		return cmdutil.Usage("CALLER is empty: give the id or the name of a token or login")
+	case o.except != nil && !o.compare:
+		return cmdutil.Usage("--except needs --compare")
+	}
+	return leaks.Except(o.except).Check()
+}
+
+func (o exposedOptions) printReads(a *cmdutil.App, found dsv.AuditReads) error {
+	current := lists.Count(found.Reads, mayBeCurrent)
+	past := len(found.Reads) - current
+	if o.current {
+		found.Reads = slices.DeleteFunc(found.Reads, func(r dsv.AuditUse) bool { return !mayBeCurrent(r) })
+	}
+	err := a.Print(found, func(w io.Writer) { exposedTable(w, found.Reads) })
+	if current > 0 {
+		a.Note("if this caller has leaked and still has access, end that before you replace the values")
+	}
+	if past > 0 {
+		a.Note("past or destroyed versions were read too (%d), and their values may still be live", past)
+	}
+	if current+past > 0 {
+		a.Note("a newer version or another secret can have the same value: add --compare to find those")
+	}
+	return err
+}
+
+// mayBeCurrent is also true for a version that an undelete would make current, and for one of unknown state.
+func mayBeCurrent(r dsv.AuditUse) bool {
+	return r.State != dsv.VersionPast && r.State != dsv.VersionDestroyed
+}
+
+func exposedTable(w io.Writer, reads []dsv.AuditUse) {
+	output.Row(w, "SECRET", "VERSION", "STATE", "REPLACE", "READS", "LAST", "CALLER", "NOTE")
+	for _, r := range reads {
+		replace := "maybe"
+		if mayBeCurrent(r) {
+			replace = "yes"
+		}
+		output.Row(w, secretText(r.Namespace, r.Key, r.Summed), display.Version(r.Version), cmp.Or(r.State, "unknown"),
+			replace, strconv.FormatUint(r.Count, 10), output.When(r.Last), cmp.Or(r.Caller, "-"), useNote(r))
+	}
+}
+
+// comparisonGaps returns why the reads that were found may not be all that the leaked caller has made.
+func comparisonGaps(ctx context.Context, c *client.Client, me *auth.Caller, f dsv.AuditFilter, found dsv.AuditReads) []leaks.Unread {
+	gaps := []leaks.Unread{}
+	if auditsPart(me, f) {
+		gaps = append(gaps, leaks.Unread{Name: "all of the audit log", Reason: "this token may audit only a part"})
+	}
+	if len(found.Reads) == 0 && !isKnownCaller(ctx, c, f) {
+		reason := "the audit log knows no such caller, so nothing was compared. Check CALLER and -n with dsvctl audit list"
+		gaps = append(gaps, leaks.Unread{Name: "the caller's records", Reason: reason})
+	}
+	return gaps
+}
+
+// isKnownCaller reports whether the caller of a filter has an event of any time in its namespace. Without a namespace,
+// a token that was never used counts too. What cannot be looked up counts as unknown.
+func isKnownCaller(ctx context.Context, c *client.Client, f dsv.AuditFilter) bool {
+	is := func(id, name string) bool { return id == f.Caller || name == f.Caller }
+	page, _ := c.AuditEvents(ctx, dsv.AuditFilter{Namespace: f.Namespace, Caller: f.Caller}, "", dsv.DefaultList)
+	hasEvent := slices.ContainsFunc(page.Events, func(e dsv.AuditEvent) bool { return is(e.Caller, e.CallerName) })
+	if hasEvent || f.Namespace != "" {
+		return hasEvent
+	}
+	tokens, _ := c.FindTokens(ctx)
+	return slices.ContainsFunc(tokens, func(t dsv.Token) bool { return is("token:"+t.ID, t.Name) })
+}
+
+func (o exposedOptions) printRemaining(ctx context.Context, a *cmdutil.App, found dsv.AuditReads, gaps []leaks.Unread) error {
+	c, err := a.WithOwnToken().Client() // In end-to-end mode, no value may pass a gateway.
+	if err != nil {
+		return err
+	}
+	reader := leaks.Reader{Client: c, Except: o.except, Unread: gaps}
+	remaining, err := reader.Compare(ctx, found.Reads)
+	if err != nil {
+		return err
+	}
+	answer := struct {
+		Remaining []leaks.Remaining `json:"remaining"`
+		Unread    []leaks.Unread    `json:"unread"`
+		dsv.AuditCoverage
+	}{remaining, reader.Unread, found.AuditCoverage}
+	err = a.Print(answer, func(w io.Writer) {
+		output.Row(w, "SECRET", "VERSION", "LIVE", "HAS THE VALUE OF")
+		for _, r := range remaining {
+			live := "after an undelete"
+			if r.Live {
+				live = "yes"
+			}
+			output.Row(w, r.Name(), display.Version(r.Version), live, r.Exposed.NameWithVersion())
+		}
+	})
+	incomplete := display.WarnOfUnread(a.Note, reader.Unread)
+	if len(found.Reads) > 0 {
+		a.Note("an exposed value works until you also end it in the system that accepts it")
+	}
+	return cmp.Or(err, incomplete)
+}

@@ -1,0 +1,244 @@
+package auditcmd
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/display"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+func auditReaders(a *cmdutil.App) *cobra.Command {
+	var flags auditFlags
+	cmd := secretio.OnSecret(a, &cobra.Command{
+		Use: "readers [NS:]KEY", Short: "Show who has read a secret, and when last", Args: cmdutil.Args(1, 1),
+		Long:    "Show each caller who has read a version of a secret, also under its earlier\nnames.\n\n" + auditExitCodes,
+		Example: "  dsvctl audit readers team-a/app:DB_PASSWORD --since 30d",
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		f, err := auditFilter(a, flags, p.String())
+		if err != nil {
+			return err
+		}
+		found, err := c.AuditReads(cmd.Context(), f, dsv.AuditByCaller)
+		if err != nil {
+			return err
+		}
+		err = a.Print(found, func(w io.Writer) { readersTable(w, found.Reads) })
+		if len(found.Reads) == 0 && readsAreComplete(found.AuditCoverage) {
+			a.Note("no read of %s is recorded: check the name, since a secret that does not exist has none either", p)
+		}
+		incomplete := tellCoverage(a, found.AuditCoverage, f.Since)
+		return cmp.Or(err, incomplete)
+	})
+	flags.registerTimes(cmd)
+	return cmd
+}
+
+func readersTable(w io.Writer, reads []dsv.AuditUse) {
+	slices.SortStableFunc(reads, func(x, y dsv.AuditUse) int { return y.Last.Compare(x.Last.Time) })
+	output.Row(w, "READ BY", "VERSION", "READS", "FIRST", "LAST", "NOTE")
+	for _, r := range reads {
+		note := useNote(r)
+		if r.MovedTo != "" {
+			note = "read as " + r.Namespace + ":" + r.Key + ", " + note
+		}
+		output.Row(w, display.Caller(r.Caller, r.CallerName), display.Version(r.Version), strconv.FormatUint(r.Count, 10),
+			output.When(r.First), output.When(r.Last), note)
+	}
+}
+
+func onlyFetched(r dsv.AuditUse) bool { return r.Count == 0 }
+
+func useNote(r dsv.AuditUse) string {
+	note := markText(r.Mark, r.Summed)
+	if onlyFetched(r) {
+		note = "fetched for a comparison or a read that failed, says the node that was asked"
+	}
+	switch {
+	case r.MovedTo == "":
+		return note
+	case note == "":
+		return "moved to " + r.MovedTo
+	}
+	return "moved to " + r.MovedTo + "; " + note
+}
+
+// historyPatience is how long a history waits for its readers. It is enough if a member hangs.
+const historyPatience = 6 * time.Second
+
+// ReadersFor returns the reads that the history of a secret shows. Without the verb audit it does not ask, since the
+// refusal would be an event itself.
+func ReadersFor(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Path) []dsv.AuditUse {
+	ctx, cancel := context.WithTimeout(ctx, historyPatience)
+	defer cancel()
+	c, err := a.AuditClient(c)
+	if err != nil {
+		a.Note("readers are missing: %v", err)
+	}
+	if c == nil {
+		return nil
+	}
+	if me, err := lookup.Rights(ctx, c); err != nil || !me.VerbsOn(p).Has(auth.Audit) {
+		return nil
+	}
+	found, err := c.AuditReads(ctx, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String()}, dsv.AuditByCaller)
+	if err != nil || !readsAreComplete(found.AuditCoverage) {
+		a.Note("readers may be missing: dsvctl audit readers %s says why", p)
+	}
+	return slices.DeleteFunc(found.Reads, onlyFetched)
+}
+
+// NoteReaders puts the readers below a table, but on standard error: scripts read the last line of a history.
+func NoteReaders(a *cmdutil.App, reads []dsv.AuditUse) {
+	if len(reads) == 0 || a.Settings.Output != "table" {
+		return
+	}
+	beside := *a
+	beside.Stdout = a.Stderr
+	_ = beside.Print(nil, func(w io.Writer) {
+		output.Row(w)
+		readersTable(w, reads)
+	})
+}
+
+// warnOfPart is lookup.Rights for a question whose answer misleads if it covers only a part of a namespace.
+func warnOfPart(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.AuditFilter) (*auth.Caller, error) {
+	me, err := lookup.Rights(ctx, c)
+	if err == nil && auditsPart(me, f) {
+		a.Note("WARNING: this token may audit only a part of %s, and the rest is left out", cmp.Or(f.Namespace, "/"))
+	}
+	return me, err
+}
+
+// auditsPart reports whether a caller's rights may hide records that a filter selects.
+func auditsPart(me *auth.Caller, f dsv.AuditFilter) bool {
+	tree, _ := auth.ParsePrefix(f.Namespace)
+	isOneSecret := f.Key != ""
+	return !isOneSecret && me.AllowTree(auth.Audit, tree) != nil
+}
+
+// unusedSecret is a row of dsvctl audit unused.
+type unusedSecret struct {
+	Namespace string   `json:"namespace"`
+	Key       string   `json:"key"`
+	Version   uint64   `json:"version"`
+	LastRead  dsv.Time `json:"last_read"`
+}
+
+func auditUnused(a *cmdutil.App) *cobra.Command {
+	var span time.Duration
+	cmd := a.Remote(&cobra.Command{
+		Use: "unused", Short: "List the secrets that nobody has read for 90 days", Args: cmdutil.Args(0, 0),
+		Long: `List the existing secrets that nobody has read in any version, in the namespace
+-n and below it, or everywhere. The token needs the audit and list rights.
+
+A program that has run for longer may still use a value that it read at its
+start, and a new secret is listed until its first read.
+
+` + auditExitCodes,
+		Example: "  dsvctl audit unused\n  dsvctl audit unused -n team-a --for 30d",
+	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		if span <= 0 {
+			return cmdutil.Usage("--for must be a positive time, like 90d")
+		}
+		since := time.Now().Add(-span)
+		unused, coverage, err := findUnused(cmd.Context(), a, c, since)
+		if err != nil {
+			return err
+		}
+		answer := struct {
+			Secrets []unusedSecret `json:"secrets"`
+			dsv.AuditCoverage
+		}{unused, coverage}
+		err = a.Print(answer, func(w io.Writer) {
+			output.Row(w, "SECRET", "VERSION", "LAST READ")
+			for _, s := range unused {
+				output.Row(w, s.Namespace+":"+s.Key, display.Version(s.Version), output.When(s.LastRead))
+			}
+		})
+		if len(unused) > 0 {
+			a.Note("before you delete one: it may be new or just imported, or a program may have read it once and still run")
+		}
+		if !isComplete(coverage) {
+			incomplete := tellCoverage(a, coverage, since)
+			return cmp.Or(err, incomplete)
+		}
+		if coverage.ReadsCompleteSince.After(since) {
+			a.Note("the records begin at %s", output.When(coverage.ReadsCompleteSince))
+		}
+		return err
+	})
+	cmd.Flags().DurationVar(&span, "for", 90*24*time.Hour, "how long nobody has read them")
+	return cmd
+}
+
+// findUnused refuses to answer if reads may be missing, since its answer leads to deletions.
+func findUnused(
+	ctx context.Context, a *cmdutil.App, c *client.Client, since time.Time,
+) (_ []unusedSecret, none dsv.AuditCoverage, _ error) {
+	f, err := auditFilter(a, auditFlags{}, "")
+	if err != nil {
+		return nil, none, err
+	}
+	found, err := c.AuditReads(ctx, f, dsv.AuditBySecret)
+	if err != nil {
+		return nil, none, err
+	}
+	if found.ReadsCompleteSince.IsZero() {
+		missing := nodesText(slices.Concat(found.Silent, found.Damaged))
+		return nil, none, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+			"without all records of "+missing+", nobody can tell what is unused: see dsvctl audit verify")
+	}
+	found.AuditCoverage = coverageSince(found.AuditCoverage, since)
+	me, err := warnOfPart(ctx, a, c, f)
+	if err != nil {
+		return nil, none, err
+	}
+	if a.Settings.Direct != nil { // Only the end-to-end token lists protected secrets.
+		if c, err = a.WithOwnToken().Client(); err != nil {
+			return nil, none, err
+		}
+	}
+	names, err := lookup.Names(ctx, a, c, f.Namespace, true, dsv.ListOptions{})
+	names = slices.DeleteFunc(names, func(n dsv.Name) bool {
+		path, _ := dsv.ParsePath(n.Namespace, n.Key)
+		return !me.VerbsOn(path).Has(auth.Audit)
+	})
+	if err == nil && len(names) == 0 {
+		a.Note("no live secret was found in %s", cmp.Or(f.Namespace, "/"))
+	}
+	for _, r := range found.Reads {
+		if r.Summed && !r.Last.Before(since) {
+			a.Note("WARNING: a caller was over its budget, so all of %s counts as read", secretText(r.Namespace, "", true))
+		}
+	}
+	return unreadSince(since, names, found.Reads), found.AuditCoverage, err
+}
+
+// unreadSince takes a sum for a namespace as a read of all its secrets, and one without a namespace as a read of all.
+func unreadSince(since time.Time, names []dsv.Name, reads []dsv.AuditUse) []unusedSecret {
+	last := map[string]time.Time{}
+	for _, r := range reads {
+		last[r.Namespace+":"+r.Key] = r.Last.Time
+	}
+	unused := []unusedSecret{}
+	for _, n := range names {
+		times := []time.Time{last[n.Namespace+":"+n.Key], last[n.Namespace+":"], last[":"]}
+		if newest := slices.MaxFunc(times, time.Time.Compare); newest.Before(since) {
+			unused = append(unused, unusedSecret{n.Namespace, n.Key, n.Version, dsv.Time{Time: newest}})
+		}
+	}
+	return unused
+}

@@ -1,0 +1,134 @@
+// Package backupcmd implements dsvctl backup.
+package backupcmd
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/operator/backup"
+	"github.com/dsvault/dsv/internal/people"
+)
+
+// New returns the command dsvctl backup.
+func New(a *cmdutil.App) *cobra.Command {
+	var cluster, sum, fingerprint string
+	var warned error
+	o := backup.Options{Note: a.Note, Warn: func(format string, v ...any) { a.Note(format, v...); warned = exit.Error(exit.Degraded) }}
+	c := &cobra.Command{
+		Use: "backup NODE --out (DIR | s3://BUCKET/PREFIX)", Short: "Back up one node to a directory or to S3", Args: cmdutil.Args(1, 1),
+		Long: `Copy a node's store into a new file, encrypted under the node's root key. The
+key custodians can open that key. Backups of k nodes and enough custodian keys
+together reveal every secret, so keep the backups in different places. dsvctl
+restore rebuilds the cluster from them.
+
+The command needs a token with the backup right, or an admin token, and the file
+people/cluster.yaml from dsvctl init, which is not secret. The token only signs,
+and is never sent. dsvctl status shows the age of the backups.
+
+S3 is Amazon's, unless AWS_ENDPOINT_URL_S3 names another. Credentials come from
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or the role of the pod
+or machine.
+
+Exit code 6: the file is written, but may be incomplete.`,
+		Example: "  dsvctl token create --name backup --verb backup --out backup.token\n" +
+			"  dsvctl backup n1 --out /mnt/site-a --cluster cluster.yaml --token-file backup.token",
+		RunE: func(cmd *cobra.Command, list []string) error {
+			if o.Out == "" || cluster == "" {
+				return cmdutil.Usage("--out and --cluster are needed: the place for the backup, and the file people/cluster.yaml that dsvctl init made")
+			}
+			info, err := people.ReadCluster(cluster)
+			if err != nil {
+				return cmdutil.Usage(err.Error())
+			}
+			if err := chooseBackupToken(a); err != nil {
+				return err
+			}
+			return signing.AsAdmin(a, func(admin auth.Token) error {
+				key := admin.Key()
+				defer clear(key)
+				path, err := backup.Make(cmd.Context(), info, dsv.NodeID(list[0]), admin.ID, key, o)
+				if err == nil {
+					err = a.PrintOr(map[string]any{"file": path, "node": list[0], "complete": warned == nil}, path+"\n")
+				}
+				return cmp.Or(err, warned)
+			})
+		},
+	}
+	signing.AdminFlag(a, c)
+	c.Flags().StringVar(&o.Out, "out", "", "directory for the backup, or s3://BUCKET/PREFIX")
+	c.Flags().BoolVar(&o.Together, "together", false, "allow backups of k or more nodes in one directory or bucket")
+	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only the changes since the newest full backup there, which must be kept; make a full one if that is over a week old")
+	get := &cobra.Command{
+		Use: "get BACKUP --sha256 HEX --out DATA_DIR", Short: "Put a backup into the data directory of a new node, after dsvctl restore", Args: cmdutil.Args(1, 1),
+		Example: "  dsvctl backup get /mnt/a/A.dsvbackup --sha256 9c2e… --out /var/lib/dsv",
+		RunE: func(cmd *cobra.Command, list []string) error {
+			if o.Out == "" || sum == "" {
+				return cmdutil.Usage("--out and --sha256 are needed: the data directory of the node, and the sum that dsvctl restore has printed for this backup")
+			}
+			if err := backup.Get(cmd.Context(), list[0], sum, o.Out); err != nil {
+				return err
+			}
+			return a.PrintOr(map[string]string{"file": list[0], "dir": o.Out}, "")
+		},
+	}
+	get.Flags().StringVar(&o.Out, "out", "", "data directory of the node")
+	get.Flags().StringVar(&sum, "sha256", "", "checksum that dsvctl restore printed for this backup")
+	verify := &cobra.Command{
+		Use: "verify BACKUP --cluster cluster.yaml", Short: "Check a backup and its base for damage or forgery; exit code 6 if incomplete", Args: cmdutil.Args(1, 1),
+		Example: "  dsvctl backup verify /mnt/a/A.dsvbackup --cluster cluster.yaml",
+		RunE: func(cmd *cobra.Command, list []string) error {
+			if cluster == "" {
+				return cmdutil.Usage("--cluster is missing: without the file people/cluster.yaml of dsvctl init, nobody can tell whose backup this is")
+			}
+			info, err := people.ReadCluster(cluster)
+			if err != nil {
+				return cmdutil.Usage(err.Error())
+			}
+			b, err := backup.Verify(cmd.Context(), list[0], cmp.Or(fingerprint, info.Fingerprint, info.ID))
+			if err != nil {
+				return err
+			}
+			owned, _, text := b.Owned()
+			plain := fmt.Sprintf("%s has no damage: node %s of cluster %s, as of %s, when it %s\n%s\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), cmp.Or(b.Gap(), "had all its shards"), text)
+			complete := owned > 0 && b.Gap() == ""
+			result := map[string]any{"file": b.File, "node": b.Node, "cluster": info.Name, "time": b.Time, "sha256": b.SHA256, "complete": complete}
+			if err := a.PrintOr(result, plain); err != nil {
+				return err
+			}
+			if !complete {
+				return exit.Error(exit.Degraded)
+			}
+			return nil
+		},
+	}
+	verify.Flags().StringVar(&fingerprint, "fingerprint", "", "earlier fingerprint, for a backup from before an operator key was replaced")
+	c.Flags().StringVar(&cluster, "cluster", "", "file people/cluster.yaml of dsvctl init")
+	verify.Flags().AddFlag(c.Flags().Lookup("cluster"))
+	c.AddCommand(get, verify, backupExtract(a))
+	return c
+}
+
+// chooseBackupToken lets the ordinary token sign, if no administrator's token is given. If both are, the administrator's
+// signs, as it did before there were tokens for backups.
+func chooseBackupToken(a *cmdutil.App) error {
+	hasAdmin := signing.AdminPath(a) != "" || a.Getenv("DSV_ADMIN_TOKEN") != ""
+	switch {
+	case hasAdmin && a.Flags.TokenFile != "":
+		a.Note("note: --token-file is not used, because an admin token is given too, by a flag or a variable")
+	case hasAdmin:
+	case a.Settings.TokenFile != "":
+		a.AdminFile = a.Settings.TokenFile
+	case a.Settings.Token.Len() > 0:
+		a.AdoptedAdmin = a.Settings.Token
+	default:
+		return cmdutil.Usage("this needs a token with the backup right: give --token-file, or set DSV_TOKEN_FILE")
+	}
+	return nil
+}

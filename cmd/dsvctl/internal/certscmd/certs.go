@@ -1,0 +1,56 @@
+// Package certscmd implements dsvctl certs, which renews certificates and changes the CA.
+package certscmd
+
+import (
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// New works on the directory that init made, not on a running cluster.
+func New(a *cmdutil.App) *cobra.Command {
+	local := func(use, short, long string, run func(*setup.Runner) error) *cobra.Command {
+		return clusterdir.Command(a, &cobra.Command{Use: use, Short: short, Long: long, Args: cmdutil.Args(0, 0)},
+			func(r *setup.Runner, _ []string) error { return run(r) })
+	}
+	certs := local("certs", "Show when certificates expire; renew them or change their CA",
+		"Show when each certificate from dsvctl init expires. To renew them or to change\ntheir CA, see docs/operate/certificates.md.", func(r *setup.Runner) error {
+			list, err := r.Certificates()
+			if err != nil {
+				return err
+			}
+			return a.Print(list, func(w io.Writer) {
+				output.Row(w, "CERTIFICATE", "STATE", "ENDS", "FILE")
+				for _, c := range list {
+					output.Row(w, c.Who, c.State, output.When(c.Ends), c.Path)
+				}
+			})
+		})
+	certs.Example = "  dsvctl certs --dir prod"
+	add := local("add", "Add a second CA: both are trusted, and renew signs with the new one", "", func(r *setup.Runner) error {
+		if err := r.AddAuthority(); err != nil {
+			return err
+		}
+		a.Note("Carry ca.crt to every machine (dsvctl certs push) and client, and people/cluster.yaml to the key custodians. 20 seconds later run dsvctl certs renew.")
+		return nil
+	})
+	add.Example = "  dsvctl certs authority add --dir prod"
+	var q prompt.Question
+	remove := local("remove", "Remove the older CA, once no certificate needs it", "", func(r *setup.Runner) error {
+		if err := q.Ask(r.Dir, "removing the older CA from %s cannot be undone", r.Dir); err != nil {
+			return err
+		}
+		return r.DropAuthority()
+	})
+	remove.Example = "  dsvctl certs authority remove --dir prod"
+	q.Register(a, remove)
+	certs.AddCommand(cmdutil.ReportsSteps(a, certsRenew(a)), cmdutil.ReportsSteps(a, certsPush(a)),
+		cmdutil.Group("authority", "Change the certificate authority (CA)", cmdutil.ReportsSteps(a, add), cmdutil.ReportsSteps(a, remove)))
+	return certs
+}

@@ -1,0 +1,77 @@
+// Package clusterdir builds the operators' commands that work in the cluster directory, which --dir names.
+package clusterdir
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// Command makes run the body of a command that works in the directory of the cluster.
+func Command(a *cmdutil.App, c *cobra.Command, run func(r *setup.Runner, list []string) error) *cobra.Command {
+	dir := c.Flags().String("dir", "", "cluster directory, made by dsvctl init")
+	c.RunE = func(_ *cobra.Command, list []string) error {
+		if *dir == "" {
+			return cmdutil.Usage("--dir is missing: it names the directory that dsvctl init made")
+		}
+		r, err := setup.Open(*dir, a.Steps())
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		err = run(r, list)
+		refreshErr := r.RefreshBundles() // A command that fails may have changed folders too.
+		return cmp.Or(err, refreshErr)
+	}
+	return c
+}
+
+// SignedCommand is local for a command that a key of the operator signs.
+func SignedCommand(a *cmdutil.App, c *cobra.Command, run func(context.Context, *setup.Runner, ed25519.PrivateKey, []string) error) *cobra.Command {
+	with := c.Flags().String("with", "", "file with the operator key that signs the change")
+	Command(a, c, func(r *setup.Runner, list []string) error {
+		key, err := OperatorKey(*with)
+		if err != nil {
+			return err
+		}
+		defer clear(key)
+		return run(c.Context(), r, key, list)
+	})
+	return cmdutil.ReportsSteps(a, c)
+}
+
+// AwaitActive ends a command whose change takes a right away. The exit code is 6 while nodes may still grant it.
+func AwaitActive(ctx context.Context, a *cmdutil.App, r *setup.Runner, key ed25519.PrivateKey, lockedOut dsv.NodeID) error {
+	err := r.AwaitInForce(ctx, key, lockedOut)
+	if !errors.Is(err, setup.ErrNotInForce) {
+		return err
+	}
+	a.Note("WARNING: %v.\nEach node applies it when it catches up, so you need not repeat the command: see docs/runbooks/node-lagging.md", err)
+	return exit.Error(exit.Degraded)
+}
+
+// OperatorKey reads the file of --with. The caller clears the key.
+func OperatorKey(path string) (ed25519.PrivateKey, error) {
+	if path == "" {
+		return nil, cmdutil.Usage("--with is missing: it names the file with an operator key")
+	}
+	key, err := setup.OperatorKey(path)
+	if err != nil {
+		return nil, dsv.Invalid("--with", err.Error())
+	}
+	return key, nil
+}
+
+func CertificateLifeFlag(fs *pflag.FlagSet, to *time.Duration) {
+	fs.DurationVar(to, "certificate-life", setup.DefaultCertificateLife, "for how long new certificates are valid")
+}

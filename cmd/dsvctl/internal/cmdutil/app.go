@@ -1,0 +1,64 @@
+// Package cmdutil is the core that all commands of dsvctl share: the streams, the settings, the client, printing and
+// the report of errors. It knows no single command.
+package cmdutil
+
+import (
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/flags"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/run"
+	"github.com/dsvault/dsv/internal/cli/waiting"
+)
+
+// App is what every command shares: the streams, the environment, the global flags and the credentials. A command's
+// own flags are in its options.
+type App struct {
+	Stdin          *os.File
+	Stdout, Stderr io.Writer
+	Getenv         func(string) string
+	StdinRead      bool // by a "-" of the command line
+	Waiting        *waiting.Notice
+	meter          *output.Meter
+	account        *stepAccount // see ReportsSteps
+
+	Flags    Options // the global flags as they were given
+	Settings Settings
+
+	AdminFile    string     // see signing.AdminFlag
+	AdoptedAdmin dsv.Secret // see signing.adoptAdminToken
+	Ordinary     *Settings  // set as it was before signed took the token out
+}
+
+// Prepare loads the settings and starts the progress display. It runs before every command.
+func (a *App) Prepare(cmd *cobra.Command) error {
+	if err := a.Load(cmd); err != nil {
+		return err
+	}
+	a.Settings.Namespace = BareNamespace(a.Settings.Namespace) // It may come from a variable or a file.
+	a.meter = new(output.Meter)
+	for _, note := range flags.Notes(cmd) {
+		a.Note("note: %s", note)
+	}
+	cmd.SetContext(startWaitNotice(cmd.Context(), a))
+	return nil
+}
+
+// Remote makes run the body of cmd, with a client of the cluster.
+func (a *App) Remote(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
+	cmd.RunE = func(cmd *cobra.Command, list []string) error {
+		c, err := a.Client()
+		if err != nil {
+			return err
+		}
+		return run(cmd, c, list)
+	}
+	return cmd
+}
+
+func (a *App) Streams() run.Streams { return run.Streams{In: a.Stdin, Out: a.Stdout, Err: a.Stderr} }

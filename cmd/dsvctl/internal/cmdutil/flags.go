@@ -1,0 +1,66 @@
+package cmdutil
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/parse"
+)
+
+// Instant is a flag for a time as people write it. Without a zone it is local time.
+type Instant struct{ time.Time }
+
+const InstantForms = "yesterday, tuesday, 48h or 7d (ago), 2026-12-15, '2026-12-15 14:30' or 2026-12-15T14:30:00Z"
+
+func (*Instant) Type() string { return "time" }
+
+func (t *Instant) String() string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.Local().Format("Mon 2006-01-02 15:04:05 MST")
+}
+
+func (t *Instant) Set(s string) (err error) {
+	if t.Time, err = parse.Time(s, time.Now(), parse.Past); time.Until(t.Time) > time.Minute {
+		return errors.New("that time has not come yet. Leave the flag out for the current value")
+	}
+	t.Time = t.Truncate(time.Microsecond).UTC()
+	return err
+}
+
+// BareNamespace turns NS: into NS, also in a list with commas. It leaves any other text for its parser to refuse. So a
+// colon alone, as from a variable that is not set, never stands for all namespaces.
+func BareNamespace(text string) string {
+	names := strings.Split(text, ",")
+	for i, name := range names {
+		if ns, key, _ := strings.Cut(name, ":"); ns != "" && key == "" {
+			names[i] = ns
+		}
+	}
+	return strings.Join(names, ",")
+}
+
+// RefuseFlags returns an error if one of the flags was given.
+func RefuseFlags(cmd *cobra.Command, why string, flags ...string) error {
+	for _, flag := range flags {
+		if cmd.Flags().Changed(flag) {
+			return Usage("--" + flag + " " + why)
+		}
+	}
+	return nil
+}
+
+// TrimNames reads the list of a flag, in which blanks may stand beside commas.
+func TrimNames(flag string, names []string) ([]string, error) {
+	out := lists.Map(names, strings.TrimSpace)
+	if slices.Contains(out, "") {
+		return nil, Usage(flag + " has an empty name: write " + flag + " A,B")
+	}
+	return out, nil
+}

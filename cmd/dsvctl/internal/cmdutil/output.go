@@ -1,0 +1,81 @@
+package cmdutil
+
+import (
+	"io"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
+)
+
+// Write writes to standard output and reports what it cannot write.
+func (a *App) Write(b []byte) error {
+	a.Waiting.End()
+	a.meter.Clear()
+	if _, err := a.Stdout.Write(b); err != nil {
+		return Usage("standard output: " + err.Error())
+	}
+	return nil
+}
+
+// Note says something on standard error, or shows there how far some work is.
+func (a *App) Note(format string, list ...any) {
+	switch p, isProgress := output.ProgressOf(list); {
+	case !isProgress:
+		a.meter.Aside(func() { output.Note(a.Stderr, format, list...) })
+	case a.DrawsBars():
+		a.Waiting.End()
+		a.meter.Bar(a.Stderr, p)
+	default:
+		a.meter.Line(a.Stderr, p)
+	}
+}
+
+func (a *App) DrawsBars() bool { return terminal.Is(a.Stderr) && a.Getenv("TERM") != "dumb" }
+
+// AsksForData reports whether the output is to be JSON or YAML.
+func (f *Options) AsksForData() bool { return f.Output == "json" || f.Output == "yaml" }
+
+// PrintOr is print for a result that scripts read as plain text. Only the flag -o changes that, and no default of the
+// configuration file.
+func (a *App) PrintOr(v any, plain string) error {
+	if a.Flags.AsksForData() {
+		return a.Print(v, nil)
+	}
+	if plain == "" {
+		return nil
+	}
+	return a.Write([]byte(plain))
+}
+
+// Print shows v as JSON or YAML, or what table writes.
+func (a *App) Print(v any, table func(w io.Writer)) (err error) {
+	var text []byte
+	switch a.Settings.Output {
+	case "json":
+		text, err = output.JSON(v)
+	case "yaml":
+		text, err = output.YAML(v)
+	default:
+		text = output.Table(a.Width(), table)
+	}
+	if err != nil {
+		return err
+	}
+	return a.Write(text)
+}
+
+// Width returns the columns that a table may take, or 0 for any number.
+func (a *App) Width() int { return terminal.Width(a.Stdout, a.Getenv) }
+
+// NoteLines names lines of a file that do not stop the command, and may not do what was meant.
+func (a *App) NoteLines(level string, lines []dsv.Fault) { output.NoteFunc(a.Note).Lines(level, lines) }
+
+// WithStderr returns a copy of the app whose notes go to w.
+func (a *App) WithStderr(w io.Writer) *App {
+	other := *a
+	other.Stderr = w
+	return &other
+}
+
+func (a *App) PrintsTables() bool { return !a.Settings.AsksForData() }

@@ -1,0 +1,83 @@
+package cmdutil
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/tests/kit/long"
+	"github.com/dsvault/dsv/tests/kit/pty"
+)
+
+// storeSlowly counts four pieces of work of a duration each, with a warning after the second.
+func storeSlowly(t *testing.T, stderr io.Writer, each time.Duration) {
+	synctest.Test(t, func(*testing.T) {
+		a := &App{Stderr: stderr, meter: new(output.Meter), Getenv: func(string) string { return "" }}
+		count := output.NoteFunc(a.Note).Counter("stored", 400)
+		for i := range 4 {
+			time.Sleep(each)
+			count(100)
+			if i == 1 {
+				a.Note("warning")
+			}
+		}
+	})
+}
+
+func TestProgressIsABarAtATerminal(t *testing.T) {
+	control, tty := pty.Open(t)
+	storeSlowly(t, tty, time.Second)
+	fmt.Fprint(tty, "$")
+	for _, text := range []string{"25% |█", "stored 100 of 400, 3s left", "  \rwarning\r\n", "75% |█", "1s left", "  \r$"} {
+		readUntil(t, control, text)
+	}
+}
+
+func TestProgressOfPolledWorkFollowsAGrowingTotal(t *testing.T) {
+	control, tty := pty.Open(t)
+	synctest.Test(t, func(*testing.T) {
+		a := &App{Stderr: tty, meter: new(output.Meter), Getenv: func(string) string { return "" }}
+		lacking := output.NoteFunc(a.Note).Countdown("repaired")
+		for _, left := range []int{0, 0, 400, 300, 400, 0, 10, 5, 0} {
+			lacking(left)
+			time.Sleep(time.Second)
+		}
+	})
+	fmt.Fprint(tty, "$")
+	for _, text := range []string{"repaired 100 of 400, 3s left", "100 of 500, 8s left", "5 of 10, 1s left", "  \r$"} {
+		readUntil(t, control, text)
+	}
+}
+
+func TestProgressIsPlainLinesElsewhere(t *testing.T) {
+	for each, want := range map[time.Duration]string{
+		time.Second:            "stored 200 of 400\nwarning\nstored 400 of 400\n",
+		400 * time.Millisecond: "warning\n",
+	} {
+		var said strings.Builder
+		storeSlowly(t, &said, each)
+		if said.String() != want {
+			t.Errorf("with %v for each piece, it says %q", each, &said)
+		}
+	}
+}
+
+// readUntil reads what the terminal shows, up to text.
+func readUntil(t *testing.T, control *os.File, text string) {
+	t.Helper()
+	if err := control.SetReadDeadline(time.Now().Add(long.Patience)); err != nil {
+		t.Fatal(err)
+	}
+	var seen []byte
+	for b := make([]byte, 1); !bytes.Contains(seen, []byte(text)); seen = append(seen, b[0]) {
+		if _, err := control.Read(b); err != nil {
+			t.Fatalf("%q did not come, only %q: %v", text, seen, err)
+		}
+	}
+}

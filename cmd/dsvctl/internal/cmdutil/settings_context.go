@@ -1,0 +1,117 @@
+package cmdutil
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/project"
+	"github.com/dsvault/dsv/internal/cli/protection"
+	"github.com/dsvault/dsv/internal/cli/run"
+	"github.com/dsvault/dsv/internal/contexts"
+)
+
+// loadContext finds the project file and the context, and returns the options of config.yaml as the context changes them.
+// Faults and notes wait for the first client, so that commands without one work, and can mend them.
+func loadContext(a *App, file Options) Options {
+	s := &a.Settings
+	projectErr := s.findProject(a.Getenv)
+	var contextErr error
+	request := contexts.Request{Addr: a.Flags.Addr, Flag: a.Flags.context, Project: s.Project.Context}
+	s.Context, contextErr = contexts.For(a.Getenv).Choose(request)
+	a.Getenv = s.Context.Env(a.Getenv)
+	s.Announce = sync.OnceValue(func() error {
+		tellUnused(a)
+		run.PassContext(contexts.For(a.Getenv).ForChildren(s.Context, s.Project.Context), a.Getenv("DSV_FINGERPRINT"))
+		return cmp.Or(projectErr, contextErr)
+	})
+
+	if c := s.Context; c.Name != "" { // The other keys of config.yaml belong to another cluster.
+		file = Options{
+			Addr: c.Addr, CA: c.CA, TokenFile: c.TokenFile, Namespace: c.Namespace,
+			Output: file.Output, Timeout: file.Timeout, Login: loginOptions{Provider: file.Login.Provider},
+		}
+	}
+	return file
+}
+
+// ProtectionMemory returns what the contexts know and learn of the cluster that the settings name.
+func ProtectionMemory(a *App) *protection.Memory {
+	s := &a.Settings
+	return &protection.Memory{
+		File: contexts.For(a.Getenv), Addr: slices.Concat(s.Addr, s.Context.Addr), Note: a.Note,
+		Asks: s.Context.Name != "", Fingerprint: s.Fingerprint, PinnedBy: s.PinnedBy,
+	}
+}
+
+// Namespaces returns the layers of the project file, or of a list with commas.
+func (s *Settings) Namespaces() []string {
+	if s.Layers != nil {
+		return s.Layers
+	}
+	return lists.Map(strings.Split(s.Namespace, ","), strings.TrimSpace)
+}
+
+// tellUnused names the settings that look as if they counted, and do not.
+func tellUnused(a *App) {
+	for _, path := range a.Settings.ignored {
+		a.Note("note: %s has no effect until you accept it: %s", path, project.HowToAccept(path))
+	}
+	if a.Settings.Context.Note != "" {
+		a.Note("note: %s", a.Settings.Context.Note)
+	}
+	if len(a.Settings.Project.Namespaces) > 0 && a.Flags.Namespace == "" && a.Getenv("DSV_NAMESPACE") != "" {
+		a.Note("note: DSV_NAMESPACE overrides the namespaces of %s: unset it to use those", a.Settings.Project.Path)
+	}
+}
+
+// explainOverriddenToken adds to the refusal of an unusable token that a variable has put it in the place of the
+// context's own. It returns any other error as it is.
+func explainOverriddenToken(a *App, err error) error {
+	e, ok := errors.AsType[*dsv.Error](err)
+	if !ok || e.Field != "token" {
+		return err
+	}
+	variable := "DSV_TOKEN"
+	if a.Getenv(variable) == "" {
+		variable = "DSV_TOKEN_FILE"
+	}
+	isFromVariable := a.Getenv(variable) != "" && a.Flags.TokenFile == "" && a.Settings.Direct == nil
+	if !isFromVariable || a.Settings.Context.TokenFile == "" {
+		return err
+	}
+	explained := *e
+	explained.Detail += ". This token comes from " + variable + ": unset that to use the context's own"
+	return &explained
+}
+
+// ContextClient returns a client of a second cluster. The credentials in flags and variables are the first one's, so it
+// gets only tokenFile, that of its context, or its saved login.
+func (a *App) ContextClient(name, tokenFile string) (*client.Client, error) {
+	all, err := contexts.For(a.Getenv).Load()
+	if err != nil {
+		return nil, err
+	}
+	named, err := all.Get(name)
+	if err != nil {
+		return nil, err
+	}
+	other := *a
+	other.Settings = Settings{Options: Options{Addr: named.Addr, CA: named.CA, TokenFile: cmp.Or(tokenFile, named.TokenFile), Timeout: a.Settings.Timeout}}
+	other.Settings.Fingerprint = named.Fingerprint
+	other.Settings.PinnedBy = name
+	if !other.Settings.HasToken() {
+		saved := other.SavedLogins()
+		login, found := saved.Load()
+		if !found {
+			return nil, Usage("the context " + name + " has no token: give --source-token-file, or run dsvctl login --context " + name)
+		}
+		other.Settings.AutoLogin = saved.AutoLogin(login)
+	}
+	return other.Client()
+}

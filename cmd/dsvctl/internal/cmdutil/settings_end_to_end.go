@@ -1,0 +1,89 @@
+package cmdutil
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// In end-to-end mode, these commands and those below them go to a gateway, with the second token. None carries a value.
+var GatewayCommands = []string{
+	"audit", "status", "store", "member", "nodes", "keys", "keepers", "backup", "mount",
+	"access", "role", "issuer", "binding", "token create", "token list", "token revoke", "protect",
+}
+
+// endToEndOptions are the settings of end-to-end mode.
+type endToEndOptions struct {
+	Fingerprint      string // "" in the ordinary mode
+	PinnedBy         string // the context that has the fingerprint and may save a newer one, or ""
+	gatewayTokenFile string
+}
+
+var errNoEndToEndToken = Usage("end-to-end mode takes a login or a token of its own: run dsvctl login, " +
+	"or name a token of dsvctl token create --end-to-end with --token-file or DSV_TOKEN_FILE. For jobs and pods, see dsvctl login --help")
+
+func needsGateway(detail string) error {
+	return dsv.E(dsv.KindInvalid, client.CodeNeedsGateway, detail)
+}
+
+// loadEndToEnd works the mode out, once the credentials are known.
+func loadEndToEnd(a *App, cmd *cobra.Command) {
+	s := &a.Settings
+	if a.Getenv("DSV_FINGERPRINT") == "" {
+		s.PinnedBy = s.Context.Name
+	}
+	s.gatewayTokenFile = cmp.Or(a.Getenv("DSV_GATEWAY_TOKEN_FILE"), s.Context.GatewayTokenFile)
+	isCommand := func(name string) bool { return strings.HasPrefix(cmd.CommandPath()+" ", "dsvctl "+name+" ") }
+	if s.Fingerprint != "" && slices.ContainsFunc(GatewayCommands, isCommand) {
+		s.turnToGateway()
+	}
+}
+
+// turnToGateway replaces the end-to-end token by the second one.
+func (s *Settings) turnToGateway() {
+	s.Direct = new(*s)
+	s.DropCredentials()
+	s.Fingerprint = ""
+	s.TokenFile = s.gatewayTokenFile
+	s.lacksGatewayToken = s.TokenFile == ""
+}
+
+// checkMode refuses a client that lacks the token for its mode. No other credential takes that token's place.
+func (s *Settings) checkMode() error {
+	switch {
+	case s.lacksGatewayToken:
+		return needsGateway("this command sends its token to a node, which must not see an end-to-end token. " +
+			"Name a second, ordinary token with DSV_GATEWAY_TOKEN_FILE, or with dsvctl context add --gateway-token-file")
+	case s.Fingerprint != "" && !s.HasToken() && s.AutoLogin == nil && !s.LogsIn:
+		return errNoEndToEndToken
+	}
+	return nil
+}
+
+// AuditClient returns the client for the audit queries of a command that has c. In end-to-end mode without a second
+// token it returns nil.
+func (a *App) AuditClient(c *client.Client) (*client.Client, error) {
+	switch {
+	case !c.EndToEnd():
+		return c, nil
+	case a.Settings.gatewayTokenFile == "":
+		return nil, nil
+	}
+	second := *a
+	second.Settings.turnToGateway()
+	return second.Client()
+}
+
+// WithOwnToken returns a copy of the app as it was before turnToGateway.
+func (a *App) WithOwnToken() *App {
+	own := *a
+	if a.Settings.Direct != nil {
+		own.Settings = *a.Settings.Direct
+	}
+	return &own
+}

@@ -1,0 +1,92 @@
+package cmdutil
+
+import (
+	"cmp"
+	"os"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/client/spiffe"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/cli/oidc"
+	"github.com/dsvault/dsv/internal/cli/savedlogin"
+)
+
+// loginOptions are the keys of the configuration file that say how to log in.
+type loginOptions struct {
+	Binding  string      `yaml:"binding"`
+	Audience string      `yaml:"audience"`
+	Provider oidc.Config `yaml:"provider"`
+}
+
+// loadLogin works out how a command without a token logs in: with a JWT that a variable names, as dsvctl login has
+// saved it, or with the JWT of the job, pod or SPIFFE workload that it runs in.
+func loadLogin(a *App, file loginOptions) {
+	s := &a.Settings
+	s.Fingerprint = cmp.Or(a.Getenv("DSV_FINGERPRINT"), s.Context.Fingerprint)
+	if s.Fingerprint != "" { // The binding and the audience of config.yaml are those of the ordinary mode.
+		file = loginOptions{Audience: dsv.EndToEndAudience, Provider: file.Provider}
+	}
+	s.Login = loginOptions{
+		Binding:  cmp.Or(a.Getenv("DSV_BINDING"), file.Binding),
+		Audience: cmp.Or(a.Getenv("DSV_AUDIENCE"), file.Audience),
+		Provider: file.Provider,
+	}
+	if s.HasToken() {
+		return
+	}
+	if saved := a.SavedLogins(); !a.NamesJWT() {
+		if login, found := saved.Load(); found {
+			s.AutoLogin = saved.AutoLogin(login.Through(a.Getenv("DSV_BINDING")))
+			return
+		}
+	}
+	if jwt := a.WorkloadJWT(); jwt != nil {
+		s.AutoLogin = &client.AutoLogin{JWT: jwt, Binding: s.Login.Binding}
+	}
+}
+
+func (a *App) SavedLogins() savedlogin.File {
+	if a.Settings.Context.Name != "" { // Its login also counts if --addr picks one of its nodes.
+		return savedlogin.For(a.Settings.Context.Addr, a.Getenv, a.Note).InMode(a.Settings.Fingerprint)
+	}
+	return savedlogin.For(a.Settings.Addr, a.Getenv, a.Note).InMode(a.Settings.Fingerprint)
+}
+
+func (s *Settings) HasToken() bool { return s.Token.Len() > 0 || s.TokenFile != "" }
+
+// hasShortLivedToken reports whether the token that is set is that of a login, or a child.
+func (s *Settings) hasShortLivedToken() bool {
+	token := s.Token
+	if info, err := os.Stat(s.TokenFile); err == nil && info.Mode().IsRegular() { // A pipe cannot be read again.
+		text, _ := textfile.ReadBytes(s.TokenFile, textfile.MaxSize)
+		defer clear(text)
+		token = client.TokenOf(text)
+	}
+	signer, err := auth.ParseSigner("", token.Reveal())
+	return err == nil && signer.Chain != nil
+}
+
+// DefaultClientID returns the ID that the mode's application has at a provider, unless another is named.
+func (s *Settings) DefaultClientID() string {
+	if s.Fingerprint != "" {
+		return dsv.EndToEndAudience
+	}
+	return client.DefaultAudience
+}
+
+func (a *App) NamesJWT() bool { return a.Getenv("DSV_JWT") != "" || a.Getenv("DSV_JWT_FILE") != "" }
+
+// WorkloadJWT returns the source of JWTs that the environment offers, or nil.
+func (a *App) WorkloadJWT() client.JWTSource {
+	find := client.JWTFromEnv
+	if a.Settings.Fingerprint != "" {
+		find = client.EndToEndJWTFromEnv
+	}
+	source := find(a.Getenv, a.Settings.Login.Audience)
+	if agent := a.Getenv("SPIFFE_ENDPOINT_SOCKET"); source == nil && agent != "" {
+		return spiffe.JWT(agent, a.Settings.Login.Audience)
+	}
+	return source
+}

@@ -1,0 +1,62 @@
+package cmdutil
+
+import (
+	"cmp"
+	"io"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+)
+
+// StepsMark annotates the commands of ReportsSteps.
+const StepsMark = "steps"
+
+// ReportsSteps is for a command whose output is an account of its steps. Under -o json or yaml, that account goes to
+// standard error as it comes, since it may tell a person what to do. The result then has its lines.
+func ReportsSteps(a *App, cmd *cobra.Command) *cobra.Command {
+	run := cmd.RunE
+	cmd.Annotations = map[string]string{StepsMark: "yes"}
+	cmd.RunE = func(cmd *cobra.Command, list []string) error {
+		if !a.Flags.AsksForData() {
+			return run(cmd, list)
+		}
+		a.account = &stepAccount{echo: a.Stderr}
+		err := run(cmd, list)
+		steps := a.account.lines()
+		if err != nil && len(steps) == 0 {
+			return err
+		}
+		printErr := a.Print(map[string]any{"done": err == nil, "steps": steps}, nil)
+		return cmp.Or(err, printErr)
+	}
+	return cmd
+}
+
+// Steps returns where a command of ReportsSteps writes its account.
+func (a *App) Steps() io.Writer {
+	if a.account == nil {
+		return a.Stdout
+	}
+	return a.account
+}
+
+// stepAccount keeps the text that passes through it. Several machines may report at once.
+type stepAccount struct {
+	mu   sync.Mutex
+	text strings.Builder
+	echo io.Writer
+}
+
+func (s *stepAccount) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.text.Write(b)
+	return s.echo.Write(b)
+}
+
+func (s *stepAccount) lines() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return strings.FieldsFunc(s.text.String(), func(r rune) bool { return r == '\n' })
+}

@@ -1,0 +1,35 @@
+package cmdutil
+
+import (
+	"context"
+	"os"
+
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/cli/waiting"
+)
+
+// startWaitNotice has the command say if it takes long. The context that it returns carries the notice.
+func startWaitNotice(ctx context.Context, a *App) context.Context {
+	if !tellsOfWaiting(a) {
+		return ctx
+	}
+	stderr := a.Stderr
+	ctx, a.Waiting = waiting.Start(ctx, func() {
+		output.Note(stderr, "dsvctl: still working, or waiting for an answer; Ctrl-C ends it")
+	})
+	return ctx
+}
+
+// tellsOfWaiting reports whether notes that depend on timing are welcome. They are not where a program parses
+// standard error: with -o json, or if it shares a pipe or file with standard output, as in $(dsvctl … 2>&1).
+func tellsOfWaiting(a *App) bool {
+	stdout, _ := a.Stdout.(*os.File)
+	stderr, _ := a.Stderr.(*os.File)
+	out, err1 := stdout.Stat()
+	errs, err2 := stderr.Stat()
+	if err1 != nil || err2 != nil || a.Getenv("DSV_QUIET") != "" {
+		return false
+	}
+	return terminal.Is(stderr) || a.Settings.Output != "json" && !os.SameFile(out, errs)
+}

@@ -1,0 +1,152 @@
+// Package deploy selects a cluster's machines, and sends them their bundles through SSH.
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/operator/bundle"
+	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// SSHFlag adds --ssh to c. The function that it returns tells the command to use.
+func SSHFlag(a *cmdutil.App, c *cobra.Command) func() machine.SSH {
+	given := c.Flags().String("ssh", "", "command that logs in to a machine, like 'ssh -l admin' (DSV_SSH)")
+	return func() machine.SSH {
+		return cmp.Or(machine.SSH(*given), machine.SSH(a.Getenv("DSV_SSH")), machine.DefaultSSH)
+	}
+}
+
+// ThisMachine returns the machine below root, which reports its steps on standard output.
+func ThisMachine(a *cmdutil.App, root string) (*machine.Machine, error) {
+	return machine.At(root, func(format string, list ...any) {
+		fmt.Fprintln(a.Steps(), output.Shown(fmt.Sprintf(format, list...)))
+	})
+}
+
+// ChooseMachines returns the named machines, or else all that run a node or a keeper. It never returns a stolen one.
+func ChooseMachines(a *cmdutil.App, r *setup.Runner, hosts []string) ([]setup.Machine, error) {
+	all := r.Machines()
+	hosts = lists.Map(hosts, strings.ToLower)
+	for _, host := range hosts {
+		if !slices.Contains(HostsOf(all), host) {
+			return nil, cmdutil.Usage(fmt.Sprintf("the cluster has no machine %q: it has %s", host, strings.Join(HostsOf(all), ", ")))
+		}
+	}
+	const stolen = "%s was stolen, and is left out. If a machine that you trust has that address now, delete %s"
+	var chosen []setup.Machine
+	for _, m := range all {
+		named := slices.Contains(hosts, m.Host)
+		wanted := named || len(hosts) == 0 && m.RunsDSV()
+		switch mark := r.TheftMark(m); {
+		case !wanted:
+		case mark == "":
+			chosen = append(chosen, m)
+		case named:
+			return nil, cmdutil.Usage(fmt.Sprintf("nothing was done: "+stolen, m.Host, mark))
+		default:
+			a.Note(stolen, m.Host, mark)
+		}
+	}
+	return chosen, nil
+}
+
+func HostsOf(machines []setup.Machine) []string {
+	return lists.Map(machines, func(m setup.Machine) string { return m.Host })
+}
+
+// Delivery sends archives to machines, and has dsvctl install them there.
+type Delivery struct {
+	SSH     machine.SSH
+	Archive func(setup.Machine) ([]byte, error)
+	Flags   []string // of `dsvctl install`
+	Retry   string   // the command that repeats the delivery, without hosts; empty for one step of a longer command
+	Quiet   bool     // hides what the machines print, but not their errors
+}
+
+// advice says how to go on after some hosts have failed.
+func (d Delivery) advice(failed []string) string {
+	if d.Retry == "" {
+		return "run this again"
+	}
+	slices.Sort(failed)
+	retry := append([]string{d.Retry}, d.Flags...)
+	if d.SSH != machine.DefaultSSH {
+		retry = append(retry, "--ssh", setup.ShellWord(string(d.SSH)))
+	}
+	return "run: " + strings.Join(append(retry, failed...), " ")
+}
+
+// Deliver serves all machines at once, and goes on if some fail. It sends nothing unless each has an archive.
+func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.Machine) error {
+	a.Waiting.End()
+	var archives [][]byte
+	for _, m := range machines {
+		archive, err := d.Archive(m)
+		if err != nil {
+			return cmdutil.Usage(fmt.Sprintf("nothing was sent, because %s can have no bundle: %v", m.Host, err))
+		}
+		defer clear(archive)
+		archives = append(archives, archive)
+	}
+
+	var mu sync.Mutex
+	var failed []string
+	lists.AtOnce(machines, func(i int, m setup.Machine) {
+		out, err := d.SSH.Dsvctl(ctx, m.Host, archives[i], slices.Concat([]string{"install", "-"}, d.Flags)...)
+		mu.Lock()
+		defer mu.Unlock()
+		if d.Quiet {
+			out = nil
+		}
+		for line := range strings.Lines(string(out)) {
+			fmt.Fprintf(a.Steps(), "%s: %s\n", m.Host, output.Shown(strings.TrimSpace(line)))
+		}
+		if err != nil {
+			a.Note("%s: FAILED: %v", m.Host, err)
+			failed = append(failed, setup.ShellWord(m.Host))
+		}
+	})
+	if len(failed) == 0 || ctx.Err() != nil {
+		return ctx.Err()
+	}
+
+	a.Note("%d of %s failed. Mend that, and %s", len(failed), output.Some(len(machines), "machine"), d.advice(failed))
+	if len(failed) == len(machines) {
+		return exit.Error(exit.Unavailable)
+	}
+	return exit.Error(exit.Degraded)
+}
+
+func MachinesAt(r *setup.Runner, hosts []string) []setup.Machine {
+	return slices.DeleteFunc(r.Machines(), func(m setup.Machine) bool { return !slices.Contains(hosts, m.Host) })
+}
+
+func ReadBundle(a *cmdutil.App, file string) (*bundle.Bundle, error) {
+	from := a.Stdin
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		from = f
+	}
+	b, err := bundle.Decode(from)
+	if err != nil {
+		return nil, cmdutil.Usage(fmt.Sprintf("%s: %v", from.Name(), err))
+	}
+	return b, nil
+}

@@ -1,0 +1,25 @@
+package display
+
+import (
+	"strings"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/internal/cli/leaks"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+const AuditedReadsHelp = `These reads are audited like any other. So audit unused no longer lists those
+secrets, and a rotation that waits for readers also waits for this token.`
+
+const ExceptValuesUsage = "leave out these secrets or fields, like LOG_* or DB#host"
+
+// WarnOfUnread names what an answer leaves out. If that is anything, it returns the exit code.
+func WarnOfUnread(note output.NoteFunc, unread []leaks.Unread) error {
+	for _, u := range unread {
+		note("WARNING: could not read %s: %s", strings.TrimSuffix(u.Name, ":"), u.Reason)
+	}
+	if len(unread) > 0 {
+		return exit.Error(exit.Degraded)
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+// Package doctorcmd implements dsvctl doctor, which checks the machines of a cluster.
+package doctorcmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/operator/doctor"
+	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// New returns the command dsvctl doctor.
+func New(a *cmdutil.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "doctor [--dir DIR [HOST…]]",
+		Short: "Check files, names, ports, clocks, disks and Kafka, before the first start or later",
+		Long: `Check what the node and the keeper of this machine need; run it as root. With
+--dir, check the workstation, and through SSH each HOST, or else all machines
+that run a node or a keeper. It needs no token, and changes nothing.
+See docs/operate/doctor.md.
+
+Exit codes: 0 no check has failed, though some may warn; 6 one has failed.`,
+		Example: "  dsvctl doctor --dir prod\n  dsvctl doctor --verbose",
+	}
+	dir := c.Flags().String("dir", "", "cluster directory, made by dsvctl init")
+	file := c.Flags().String("config", "", "dsv.yaml of a node that systemd does not run, as in a pod")
+	root := c.Flags().String("root", "/", "check what dsvctl install --root has put below this directory")
+	verbose := c.Flags().BoolP("verbose", "v", false, "also show the checks that pass")
+	ssh := deploy.SSHFlag(a, c)
+	c.MarkFlagsMutuallyExclusive("dir", "config", "root")
+	c.RunE = func(cmd *cobra.Command, hosts []string) error {
+		ctx := cmd.Context()
+		var reports []doctor.Report
+		var err error
+		switch {
+		case *dir != "":
+			reports, err = examineCluster(ctx, a, *dir, hosts, ssh())
+		case len(hosts) > 0 || cmd.Flags().Changed("ssh"):
+			err = cmdutil.Usage("--dir is missing: other machines are checked from the directory of the cluster")
+		case *file != "":
+			reports = []doctor.Report{doctor.Node(ctx, *file, os.LookupEnv)}
+		default:
+			reports, err = examineMachine(ctx, a, *root)
+		}
+		if err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return printReports(a, reports, *verbose)
+	}
+	return c
+}
+
+func examineCluster(ctx context.Context, a *cmdutil.App, dir string, hosts []string, ssh machine.SSH) ([]doctor.Report, error) {
+	r, err := setup.View(dir)
+	if err != nil {
+		return nil, err
+	}
+	machines, err := deploy.ChooseMachines(a, r, hosts)
+	if err != nil {
+		return nil, err
+	}
+	reports := doctor.Cluster(ctx, r.OperatorConfig(), ssh, deploy.HostsOf(machines))
+	workstation := &reports[0]
+	workstation.Results = append(workstation.Results, doctor.JudgeDomains(r.Domains())...)
+	return reports, nil
+}
+
+func examineMachine(ctx context.Context, a *cmdutil.App, root string) ([]doctor.Report, error) {
+	m, err := deploy.ThisMachine(a, root)
+	if err != nil {
+		return nil, err
+	}
+	report, err := doctor.Machine(ctx, m)
+	return []doctor.Report{report}, err
+}
+
+// diagnosis is a result with all machines that have it, so that one cause is told once.
+type diagnosis struct {
+	doctor.Result
+	machines []string
+}
+
+func diagnoses(reports []doctor.Report, state doctor.State) []diagnosis {
+	var all []diagnosis
+	for _, report := range reports {
+		for _, result := range report.Results {
+			if result.State != state {
+				continue
+			}
+			i := slices.IndexFunc(all, func(d diagnosis) bool { return d.Result == result })
+			if i < 0 {
+				i = len(all)
+				all = append(all, diagnosis{Result: result})
+			}
+			all[i].machines = append(all[i].machines, report.Machine)
+		}
+	}
+	return all
+}
+
+func printReports(a *cmdutil.App, reports []doctor.Report, verbose bool) error {
+	failures := diagnoses(reports, doctor.Failed)
+	warnings := diagnoses(reports, doctor.Warning)
+	err := a.Print(reports, func(w io.Writer) {
+		for _, d := range slices.Concat(failures, warnings) {
+			output.Row(w, fmt.Sprintf("%s %s: %s", strings.ToUpper(string(d.State)), d.Check, d.Detail))
+			if len(reports) > 1 {
+				output.Row(w, "  seen on "+strings.Join(d.machines, ", "))
+			}
+			if d.Advice != "" {
+				output.Row(w, "  "+d.Advice)
+			}
+		}
+		for i, report := range reports {
+			passed := lists.Pick(report.Results, func(r doctor.Result) (doctor.Result, bool) { return r, r.State == doctor.OK })
+			summary := fmt.Sprintf("%s: %d of %d checks pass", report.Machine, len(passed), len(report.Results))
+			if report.Version != "" {
+				summary += ", by dsvctl " + report.Version
+			}
+			output.Row(w, summary)
+			for _, r := range passed {
+				if verbose || i == 0 && r.Check == doctor.Domains { // All machines have the same domains.
+					output.Row(w, fmt.Sprintf("  %-8s  %s", r.Check, r.Detail))
+				}
+			}
+		}
+		output.Row(w, output.Some(len(failures), "failure")+", "+output.Some(len(warnings), "warning"))
+	})
+	if err == nil && len(failures) > 0 {
+		return exit.Error(exit.Degraded)
+	}
+	return err
+}

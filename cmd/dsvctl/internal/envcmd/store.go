@@ -1,0 +1,129 @@
+package envcmd
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
+	"github.com/dsvault/dsv/internal/cli/envplan"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// storing are the flags of a command that stores enc()s: where plaintexts come from besides the file, and where the template goes.
+type storing struct {
+	secretio.EnvOptions
+	values   []string // NAME=@FILE or NAME=-
+	fromEnv  bool
+	literal  bool // a value is meant as it is written
+	update   bool
+	question prompt.Question
+	template envplan.Destination
+}
+
+func (s *storing) register(a *cmdutil.App, cmd *cobra.Command) {
+	s.AllowEmptyFlag(cmd)
+	s.AllowEncryptedFlag(cmd)
+	s.ExactFlag(cmd)
+	secretio.UpdateFlag(cmd, &s.update)
+	s.question.Register(a, cmd)
+	cmd.Flags().StringArrayVar(&s.values, "value", nil, "plaintext of enc(NAME): NAME=@FILE, or NAME=- for standard input; repeat for more")
+	cmd.Flags().BoolVar(&s.literal, "literal", false, "store ambiguous values as they are written, without expanding $VARIABLES or cutting at #, and name each")
+	cmd.Flags().BoolVar(&s.fromEnv, "values-from-env", false, "take missing values of enc() from the environment")
+	cmd.Flags().BoolVar(&s.template.InPlace, "in-place", false, "replace FILE by its template, in which enc() has become secret()")
+	cmd.Flags().StringVar(&s.template.Out, "template-out", "", "write the template to this file")
+	cmd.Flags().BoolVar(&s.template.Overwrite, "overwrite", false, "replace an output .env file even if it has values that the new one lacks")
+	cmd.MarkFlagsMutuallyExclusive("in-place", "template-out")
+}
+
+// planner takes the plaintexts that a file lacks from the environment, where that was asked for, or from a prompt on a terminal.
+func (s *storing) planner(a *cmdutil.App) *envplan.Planner {
+	missing := func(ctx context.Context, key string) (dsv.Secret, bool, error) {
+		switch {
+		case s.fromEnv && a.Getenv(key) != "":
+			return dsv.SecretOf([]byte(a.Getenv(key))), true, nil
+		case terminal.Is(a.Stdin):
+			value, err := s.Prompt(ctx, a, key, "--value "+key+"=@FILE")
+			return value, true, err
+		}
+		return dsv.Secret{}, false, nil
+	}
+	return &envplan.Planner{
+		Literal: s.literal, AllowEmpty: s.AllowEmpty, Guard: s.Guard(a), Note: a.Note, Deliberate: s.deliberate, Missing: missing,
+	}
+}
+
+// deliberate reports whether the user has handed in the value of name by itself.
+func (s *storing) deliberate(name string) bool {
+	return slices.ContainsFunc(s.values, func(v string) bool { return strings.HasPrefix(v, name+"=") })
+}
+
+// approve makes the last checks before a plan is stored, and asks a person before it replaces several values.
+func (s *storing) approve(ctx context.Context, a *cmdutil.App, c *client.Client, e *resolve.File, plan dotenv.Plan) error {
+	if len(plan.Stores) == 0 {
+		return nil
+	}
+	if err := a.Settings.CheckTemplate(s.template.Out); err != nil {
+		return err
+	}
+	if !s.update || !s.question.IsDue() {
+		return nil
+	}
+	replaced, err := e.Preview(ctx, c, plan)
+	if err != nil || len(replaced) < 2 {
+		return err
+	}
+	a.Waiting.End()
+	return s.question.Ask(e.NS.String(), "this replaces %d values in %s of %s: %s", len(replaced), e.NS, a.ClusterName(), strings.Join(replaced, ", "))
+}
+
+// printWrites prints the result for -o json and yaml. Otherwise the notes have told it.
+func (s *storing) printWrites(a *cmdutil.App, writes []resolve.Write) error {
+	if a.Settings.Output == "table" {
+		return nil
+	}
+	return a.Print(map[string]any{"secrets": append([]resolve.Write{}, writes...)}, nil)
+}
+
+// commitTemplate writes the template of what was stored. Where that fails it goes to standard
+// output: it must not be lost.
+func commitTemplate(a *cmdutil.App, file *outfile.File, template []byte) error {
+	changed, err := file.CommitUnlessChanged(template)
+	if changed {
+		err = cmdutil.Usage(file.Name() + " was changed meanwhile: put the new text into it by hand")
+	}
+	if err != nil {
+		a.Note("the secrets are stored, but %s could not be written: its new text is on standard output", file.Name())
+		_ = a.Write(template)
+	}
+	return err
+}
+
+// read reads what --value names.
+func (s *storing) read(ctx context.Context, a *cmdutil.App) (map[string]dsv.Secret, error) {
+	out := map[string]dsv.Secret{}
+	for _, v := range s.values {
+		name, source, ok := strings.Cut(v, "=")
+		if !ok || source == "" {
+			return nil, cmdutil.Usage("value must be NAME=@FILE or NAME=-")
+		}
+		if _, twice := out[name]; twice {
+			return nil, cmdutil.Usage("value of " + name + " is given twice")
+		}
+		value, err := s.Value(ctx, a, source, name)
+		if err != nil {
+			return nil, err
+		}
+		out[name] = value
+	}
+	return out, nil
+}

@@ -1,0 +1,128 @@
+// Package installcmd implements dsvctl init and dsvctl install, which create a cluster and install it on its machines.
+// A restore repeats both, so restorecmd builds on this package.
+package installcmd
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/operator/backup"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// InitFlags are what `dsvctl init` is told.
+type InitFlags struct {
+	setup.Options
+	file, nodes, keepers, quorum, Fingerprint string
+	zones                                     []string
+	plaintext, dryRun                         bool
+}
+
+// NewInit returns the command dsvctl init.
+func NewInit(a *cmdutil.App) *cobra.Command {
+	f := InitFlags{Options: setup.Options{Bundles: true}}
+	run := func(ctx context.Context) error { return setup.Run(ctx, f.Options, a.Steps()) }
+	c := f.Command(a, run, &cobra.Command{
+		Use:   "init --dir DIR (--file TOPOLOGY.yaml | --cluster NAME --nodes … --keepers … --brokers …)",
+		Short: "Create a cluster: certificates, keys, configuration, topics and first tokens",
+		Long: `Create all files of a new cluster in one directory, and write its first records
+to Kafka. An interrupted run can be repeated with --dir alone: it continues
+where it stopped and changes nothing that exists. Each machine gets a bundle for
+dsvctl install.
+If that command is to start the brokers too, give --offline here.
+
+With zones, it spreads the shards over them, proposes a quorum, and says what
+the loss of each zone costs: try --dry-run, and see docs/install/zones.md.
+
+For the topology file, see docs/reference/topology.md.`,
+		Example: `  dsvctl init --dir prod --file topology.yaml
+  dsvctl init --dir prod --cluster prod \
+      --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3,n4=10.0.0.4,n5=10.0.0.5 \
+      --keepers k1=10.0.1.1,k2=10.0.1.2,k3=10.0.1.3 --brokers kafka1.example.com:9094`,
+		Args: cmdutil.Args(0, 0),
+	})
+	c.Flags().BoolVar(&f.Offline, "offline", false, "only write the files; do not contact Kafka")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only check the topology, and show what the cluster would survive")
+	return c
+}
+
+// Command has c make a cluster by calling run. Its arguments are the backups to make it from.
+func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *cobra.Command) *cobra.Command {
+	c.RunE = func(cmd *cobra.Command, backups []string) error {
+		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "zone", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
+		if err == nil && f.dryRun {
+			return faultsOnce(setup.Preview(f.Topology, a.Steps()))
+		}
+		f.Restore = make([]setup.Backup, len(backups))
+		for i := 0; i < len(backups) && err == nil; i++ {
+			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i], f.Fingerprint)
+		}
+		if f.Timeout = a.Settings.Timeout; err == nil {
+			err = run(cmd.Context())
+		}
+		return faultsOnce(err)
+	}
+	fs := c.Flags()
+	fs.StringVar(&f.Dir, "dir", "", "cluster directory; created if it is missing")
+	fs.StringVar(&f.file, "file", "", "topology of the cluster (YAML), instead of the flags below")
+	fs.StringVar(&f.Topology.Cluster.Name, "cluster", "", "name of the cluster: topics are NAME.log and NAME.control")
+	fs.StringVar(&f.nodes, "nodes", "", "nodes: ID=HOST[:PORT],…; PORT is the API's (8400), the next two are peer and gossip")
+	fs.StringVar(&f.keepers, "keepers", "", "keepers: ID=HOST[:PORT],…; PORT is 8410")
+	fs.StringArrayVar(&f.zones, "zone", nil, "a zone with its nodes and keepers: NAME=ID,…; once for each zone")
+	fs.StringVar(&f.quorum, "quorum", "", "shards, threshold and write quorum as N,K,W (by default what suits the nodes and zones)")
+	fs.StringSliceVar(&f.Topology.Log.Brokers, "brokers", nil, "Kafka brokers: HOST:PORT,…")
+	fs.IntVar(&f.Topology.Log.Partitions, "partitions", 0, "partitions of the log (1, or 12 with more nodes than shards; a restore takes those of the backups)")
+	fs.StringVar(&f.People, "people", "", "key custodians, who unseal the nodes after a total outage: N/M for any N of M, or N/NAME,FILE.pub,… ("+setup.DefaultPeople+")")
+	clusterdir.CertificateLifeFlag(fs, &f.CertificateLife)
+	fs.BoolVar(&f.plaintext, "broker-plaintext", false, "speak plain TCP to the brokers")
+	return cmdutil.ReportsSteps(a, c)
+}
+
+// topology completes the one asked for, from the file or from flags. It stays the zero one where
+// only a directory is named.
+func (f *InitFlags) topology(restoring, byFlags bool) (err error) {
+	t := &f.Topology
+	switch {
+	case f.dryRun && f.file == "" && !byFlags:
+		return cmdutil.Usage("--dry-run needs a topology: give --file, or --nodes and the other flags")
+	case f.Dir == "" && !f.dryRun:
+		return cmdutil.Usage("--dir is missing: it names the directory of the cluster")
+	case restoring && f.Fingerprint == "":
+		return cmdutil.Usage("--fingerprint is missing, so forged backups could pass for yours. dsvctl restore --help says where to find it")
+	case f.file != "" && byFlags:
+		return cmdutil.Usage("--file stands for the flags that describe the cluster: give one or the other")
+	case f.file != "":
+		*t, err = setup.LoadTopology(f.file)
+		return err
+	case !byFlags:
+		return nil
+	}
+	var errs [4]error
+	t.Nodes, errs[0] = setup.ParseNodes(f.nodes)
+	t.Keepers.Keepers, errs[1] = setup.ParseKeepers(f.keepers)
+	t.Quorum, errs[2] = setup.ParseQuorum(f.quorum)
+	t.Zones, errs[3] = setup.ParseZones(f.zones)
+	t.Log.TLS = !f.plaintext
+	if err := errors.Join(errs[:]...); err != nil {
+		return cmdutil.Usage(err.Error())
+	}
+	return nil
+}
+
+// faultsOnce leaves the list of faults to report, which tells them one by one.
+func faultsOnce(err error) error {
+	e, ok := errors.AsType[*dsv.Error](err)
+	if !ok || len(e.Faults) == 0 {
+		return err
+	}
+	short := *e
+	short.Detail, _, _ = strings.Cut(e.Detail, ":\n")
+	return &short
+}

@@ -1,0 +1,96 @@
+package installcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
+	"github.com/dsvault/dsv/internal/cli/waiting"
+	"github.com/dsvault/dsv/internal/operator/bundle"
+	"github.com/dsvault/dsv/internal/operator/machine"
+)
+
+// New returns the command dsvctl install.
+func New(a *cmdutil.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "install (BUNDLE | --dir DIR [HOST…])",
+		Short: "Install a machine's bundle: users, folders and units; then start its services",
+		Long: `Install a bundle of dsvctl init on this machine, as root. BUNDLE may be - for
+standard input. With --dir, do that through SSH on each HOST, or else on all
+machines that run a node or a keeper.
+
+If the brokers of a new cluster have the package dsv-kafka, --dir without a HOST
+also formats and starts them, creates the log and the first tokens, and waits
+until the cluster is healthy. Each wait lasts up to --timeout, here 5m. Later it
+repairs their ACLs and the settings of the topics, but formats or restarts a
+broker only if asked: see docs/operate/brokers.md.
+
+It is safe to repeat. If an installed file differs from the bundle's, it changes
+nothing until --replace says which files to take. See docs/install/bundles.md.
+
+Exit codes with --dir: 0 success; 5 a step is unsafe, and was refused; 6 some
+machines have failed; 7 all have, or the brokers are not ready.`,
+		Example: `  dsvctl install --dir prod
+  dsvctl install --dir prod --replace people.pub
+  dsvctl install --dir prod --format-broker vault2
+  dsvctl install vault1.example.com.tar`,
+	}
+	o := remoteInstall{app: a}
+	c.Flags().StringVar(&o.dir, "dir", "", "cluster directory, made by dsvctl init")
+	root := c.Flags().String("root", "/", "install below this directory, as for an image, and start nothing")
+	c.Flags().BoolVar(&o.NoStart, "no-start", false, "do not enable or start the services")
+	c.Flags().StringSliceVar(&o.Replace, "replace", nil, "installed files to replace, keeping the others: names like dsv.yaml, or certificates, all or none")
+	c.Flags().BoolVar(&o.formatBroker, "format-broker", false, "format the empty disk of each HOST's broker, if Kafka can lose no record by that")
+	c.Flags().BoolVar(&o.restartBrokers, "restart-brokers", false, "install the brokers' machines, and restart each broker in turn while all are in sync")
+	ssh := deploy.SSHFlag(a, c)
+	c.RunE = func(cmd *cobra.Command, list []string) error {
+		for _, name := range o.Replace {
+			if !bundle.ValidName(name) || bundle.IsCertificate(name) {
+				return cmdutil.Usage(fmt.Sprintf("--replace cannot take %q: write a name like dsv.yaml, or certificates, all or none", name))
+			}
+		}
+		if err := o.checkBrokerFlags(list); err != nil {
+			return err
+		}
+		switch {
+		case o.dir != "" && cmd.Flags().Changed("root"):
+			return cmdutil.Usage("--root is for a BUNDLE on this machine, and --dir for other machines: use one of them")
+		case o.dir != "":
+			o.ssh = ssh()
+			err := o.run(cmd.Context(), list)
+			return cmp.Or(cmd.Context().Err(), err)
+		case len(list) != 1 || cmd.Flags().Changed("ssh"):
+			return cmdutil.Usage("name one bundle for this machine, or give --dir to reach the machines through SSH")
+		}
+		return installHere(cmd.Context(), a, list[0], *root, o.Options)
+	}
+	return cmdutil.ReportsSteps(a, c)
+}
+
+func installHere(ctx context.Context, a *cmdutil.App, file, root string, o machine.Options) error {
+	a.Waiting.End()
+	b, err := waiting.Await(ctx, func() (*bundle.Bundle, error) { return deploy.ReadBundle(a, file) })
+	if err != nil {
+		return err
+	}
+	defer b.Wipe()
+	m, err := deploy.ThisMachine(a, root)
+	if err != nil {
+		return err
+	}
+	err = m.Install(ctx, b, o)
+	switch {
+	case errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0:
+		return cmdutil.Usage(fmt.Sprintf("%v: run this as root", err))
+	case err == nil && file != "-":
+		a.Note("%s has private keys: leave no copy of it on this machine. dsvctl doctor checks the machine.", file)
+	}
+	return faultsOnce(err)
+}

@@ -1,0 +1,67 @@
+package logcmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+func logElectCommand(a *cmdutil.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "elect --dir DIR",
+		Short: "Bring the log back after a power cut, while one broker stays off",
+		Long: `After all brokers have crashed, Kafka may wait for one that does not come back.
+This command compares what the two others have, and makes the one with all
+acknowledged records the leader. It returns when Kafka takes writes again, and
+waits for that up to --timeout, here 2m.
+
+It changes nothing where a partition has a leader, so it is safe to repeat. It
+needs no key and no unsealed node. See docs/runbooks/power-cut.md.
+
+Exit codes: 0 success; 5 no broker can be proved to have all records; 7 too few
+brokers run.`,
+		Example: "  dsvctl log elect --dir prod",
+		Args:    cmdutil.Args(0, 0),
+	}
+	newest := c.Flags().Bool("newest", false, "if nothing proves which broker is right, take the one that has followed the later leader")
+	clusterdir.Command(a, c, func(r *setup.Runner, _ []string) error {
+		a.Waiting.End()
+		ctx, cancel := context.WithTimeout(c.Context(), cmp.Or(a.Flags.Timeout, setup.ElectionTimeout))
+		defer cancel()
+		return r.ElectLeaders(ctx, *newest)
+	})
+	return cmdutil.ReportsSteps(a, c)
+}
+
+func logPruneCommand(a *cmdutil.App) *cobra.Command {
+	var how setup.Pruning
+	var deleting prompt.Question
+	c := clusterdir.SignedCommand(a, &cobra.Command{
+		Use:   "prune --dir DIR --with FILE",
+		Short: "Delete the topics of logs that no node follows any more",
+		Long: `A rebuild leaves the old log in Kafka, and an interrupted one leaves unused
+topics. This command asks each node which log it follows, and deletes the topics
+of all other logs of the cluster. It refuses while a node does not answer.
+
+Give --all only where a runbook says so. It also deletes the log in use, with
+the records that no node has read yet, and writes stop until you rebuild it.`,
+		Example: "  dsvctl log prune --dir prod --with /media/safe/operator-1.key",
+		Args:    cmdutil.Args(0, 0),
+	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+		how.Confirm = func(topics []string) error {
+			return deleting.Ask(r.Dir, "this deletes the topics %s of the cluster of %s for good", strings.Join(topics, ", "), r.Dir)
+		}
+		return r.PruneLog(ctx, key, how)
+	})
+	c.Flags().BoolVar(&how.Newest, "newest", false, "continue although some nodes do not answer; they must then follow the newest log")
+	c.Flags().BoolVar(&how.All, "all", false, "also delete the log that the nodes follow, before dsvctl log rebuild")
+	return deleting.Register(a, c)
+}

@@ -1,0 +1,91 @@
+// Package lookup makes the read-only requests that several groups of commands need: for names of secrets, tokens, the
+// policy and members.
+package lookup
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
+)
+
+// Names lists the secrets of a namespace and, with below, of those below it. Then "" and "/" stand for all.
+func Names(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, below bool, o dsv.ListOptions) ([]dsv.Name, error) {
+	if err := a.Settings.CheckNamespace(ns); err != nil {
+		return nil, err
+	}
+	if below {
+		ns = strings.Trim(ns, "/")
+	} else if ns == "" {
+		_, err := a.Namespace() // It says what to do.
+		return nil, err
+	}
+	listed, err := migrate.Cluster{Client: c, Namespace: ns, Below: below}.List(ctx, o)
+	if err == nil && below {
+		err = WarnOfUnlisted(ctx, a, c, ns, below)
+	}
+	return lists.Map(listed, func(l migrate.Listed) dsv.Name { return l.Name }), err
+}
+
+// WarnOfUnlisted warns if the token's rules may hide secrets of a namespace or, with below, of those below it.
+func WarnOfUnlisted(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, below bool) error {
+	id, err := c.WhoAmI(ctx)
+	if dsv.KindOf(err) == dsv.KindNotFound { // The node is too old to tell.
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	me := auth.CallerWith(id.Rules)
+	tree, _ := auth.ParsePrefix(strings.Trim(ns, "/")) // The node has accepted it.
+	denied := me.AllowNamespace(auth.List, tree.Namespace())
+	if below {
+		denied = me.AllowTree(auth.List, tree)
+		WarnOfHidden(a, protection.Of(c, id), tree.String())
+	}
+	if denied != nil {
+		a.Note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
+	}
+	return nil
+}
+
+func WarnOfHidden(a *cmdutil.App, view protection.View, tree string) {
+	if hidden := view.Hidden(tree); len(hidden) > 0 {
+		a.Note("WARNING: the protected secrets of %v are left out: only an end-to-end context reaches them", hidden)
+	}
+}
+
+// OnlyLive drops the secrets that are not live. It names the expired ones, because nobody has removed them.
+func OnlyLive(a *cmdutil.App, names []dsv.Name) []dsv.Name {
+	return slices.DeleteFunc(names, func(n dsv.Name) bool {
+		if n.Deleted && !n.Expires.IsZero() {
+			a.Note("WARNING: %s:%s is left out: it has expired at %s", n.Namespace, n.Key, output.When(n.Expires))
+		}
+		return n.Deleted
+	})
+}
+
+// FirstBelow returns a namespace below ns that a command has left out, "" if there is none. A recursive one leaves out none.
+func FirstBelow(ctx context.Context, c *client.Client, ns string, recursive bool) (string, error) {
+	if recursive {
+		return "", nil
+	}
+	more, err := c.Namespaces(ctx, &dsv.ListOptions{Prefix: ns, After: ns, Limit: 1, Consistency: dsv.Local})
+	return cmp.Or(more.Namespaces...), err
+}
+
+// NoteLeftOut says if a command that is not recursive leaves out namespaces below ns.
+func NoteLeftOut(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool) {
+	if next, _ := FirstBelow(ctx, c, ns, recursive); next != "" {
+		a.Note("note: the namespaces below %s, like %s, are left out without --recursive", ns, next)
+	}
+}

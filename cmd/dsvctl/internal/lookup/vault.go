@@ -1,0 +1,10 @@
+package lookup
+
+import (
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/cli/migrate/vault"
+)
+
+func VaultClient(a *cmdutil.App) (*vault.Client, error) {
+	return vault.FromEnv(vault.Config{Getenv: a.Getenv, OwnAddrs: a.Settings.Addr, OwnCA: a.Settings.CA, Patience: a.Settings.Timeout, Note: a.Note})
+}

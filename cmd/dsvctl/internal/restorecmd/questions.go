@@ -1,0 +1,72 @@
+package restorecmd
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// confirm comes before a restore changes its first machine.
+func (o *restoreOptions) confirm(hosts []string) error {
+	if !o.Practice {
+		o.app.Note("IF THE OLD CLUSTER STILL RUNS, stop here and add --practice. Otherwise it could accept what you sign for this one.")
+	}
+	return o.question.Ask(o.Dir, "this puts the backups and the keys of %s on %s", o.Dir, strings.Join(hosts, ", "))
+}
+
+// withQuestions returns the choices for the rebuild. A person is asked for those that no flag has made.
+func (o *restoreOptions) withQuestions(ctx context.Context) setup.Rebuilding {
+	how := o.how
+	if !o.question.IsDue() {
+		return how
+	}
+	if len(how.Keep) == 0 {
+		how.AskKeep = func(tokens []setup.BackupToken) ([]string, error) { return o.askKeep(ctx, tokens) }
+	}
+	if len(how.Trust) == 0 {
+		how.AskTrust = func() ([]string, error) { return o.askTrust(ctx) }
+	}
+	return how
+}
+
+// askKeep has no default, since nothing undoes a revocation.
+func (o *restoreOptions) askKeep(ctx context.Context, tokens []setup.BackupToken) ([]string, error) {
+	if len(tokens) == 0 {
+		return nil, nil
+	}
+	all := lists.Map(tokens, func(t setup.BackupToken) string { return t.ID })
+	o.app.Note("Tokens that you do not keep are revoked for good. Keep none that was revoked after the backups, or sent to a compromised node.")
+	for {
+		answer, err := prompt.Line(ctx, o.app, "Which tokens stay valid? Type their ids, or all, or none: ")
+		ids := strings.FieldsFunc(answer, func(r rune) bool { return strings.ContainsRune(`, "`, r) })
+		unknown := slices.IndexFunc(ids, func(id string) bool { return !slices.Contains(all, id) })
+		switch {
+		case err != nil, answer == setup.KeepNone:
+			return nil, err
+		case answer == "all":
+			return all, nil
+		case unknown >= 0: // The note does not quote the word, which may be a whole token.
+			o.app.Note("Word %d is no id in the list.", unknown+1)
+		case len(ids) > 0:
+			return ids, nil
+		}
+	}
+}
+
+func (o *restoreOptions) askTrust(ctx context.Context) ([]string, error) {
+	nodes := lists.Map(o.Restore, func(b setup.Backup) string { return string(b.Node) })
+	o.app.Note("A forged backup could destroy any secret. Without your word, the restore goes on only if the backups confirm each other.")
+	for {
+		answer, err := prompt.Line(ctx, o.app, "Are you sure that nobody has forged the backups of "+strings.Join(nodes, ", ")+"? Type yes or no: ")
+		switch {
+		case err != nil, answer == "no":
+			return nil, err
+		case answer == "yes":
+			return nodes, nil
+		}
+	}
+}

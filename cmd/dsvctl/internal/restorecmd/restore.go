@@ -1,0 +1,100 @@
+// Package restorecmd implements dsvctl restore, and the two hidden commands that it runs on the machines.
+package restorecmd
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/installcmd"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// restoreOptions are what `dsvctl restore` is told.
+type restoreOptions struct {
+	installcmd.InitFlags
+	app      *cmdutil.App
+	install  bool
+	with     string
+	how      setup.Rebuilding
+	ssh      func() machine.SSH
+	question prompt.Question
+}
+
+// New returns the command dsvctl restore.
+func New(a *cmdutil.App) *cobra.Command {
+	o := &restoreOptions{app: a, InitFlags: installcmd.InitFlags{Options: setup.Options{Bundles: true}}}
+	c := o.Command(a, o.run, &cobra.Command{
+		Use:   "restore BACKUP… --fingerprint HEX --dir DIR --file TOPOLOGY.yaml [--install --with FILE]",
+		Short: "Rebuild a cluster from backups, on new machines",
+		Args:  cmdutil.Args(1, math.MaxInt),
+		Long: `Verify the backups of at least k nodes, and create the cluster directory again
+as dsvctl init would: with new certificates and keys, for new machines and
+another Kafka. You also need an old operator key, and enough old key custodians.
+
+With --install, the command goes on through SSH. It sets up the machines and the
+brokers of dsv-kafka, sends each node its backup, waits until the custodians have
+unsealed the nodes, rebuilds the log, and waits until the cluster is healthy. It
+overwrites no data, and is safe to repeat. At a terminal it asks which tokens to
+keep and whether you trust the backups; a script must give --keep-token. Without
+--install, it prints these steps for you to take.
+
+--fingerprint proves that the backups are yours. Use the fingerprint that dsvctl
+operator replace printed last. If you never ran that, use the field fingerprint
+of people/cluster.yaml or of a custodian's key file, or the field id if there is
+none.
+
+A topology without zones, a quorum or partitions gets those of the backups. The
+command prints where the two differ.
+
+If the cluster still runs, give --practice. See docs/operate/restore.md.
+
+Exit codes with --install: 0 success; 5 a machine has data, or the backups need
+--trust; 6 or 7 a step has failed, and the same command goes on.`,
+		Example: `  dsvctl restore --install --with operator-1.key --fingerprint 5e1f… --dir new \
+      --file topology.yaml /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup`,
+	})
+	c.PreRunE = func(cmd *cobra.Command, _ []string) error { return o.checkFlags(cmd) }
+	fs := c.Flags()
+	fs.StringVar(&o.Fingerprint, "fingerprint", "", "fingerprint of the cluster, which tells your backups from forged ones")
+	fs.BoolVar(&o.Practice, "practice", false, "mark the new cluster for good: dsvctl signs no change for it, and it gives no backups")
+	fs.BoolVar(&o.install, "install", false, "also set up the machines through SSH, and bring the secrets back")
+	fs.StringVar(&o.with, "with", "", "file with an operator key from the time of the backups")
+	fs.StringSliceVar(&o.how.Trust, "trust", nil, "nodes whose backups you are sure that nobody has forged")
+	fs.StringSliceVar(&o.how.Keep, "keep-token", nil, "ids of the old tokens that stay valid, or none, or list to see them; all others are revoked permanently")
+	fs.BoolVar(&o.how.Newest, "newest", false, "continue although some nodes do not answer or have unverifiable changes; what only they have is lost")
+	o.ssh = deploy.SSHFlag(a, c)
+	return o.question.Register(a, c)
+}
+
+// checkFlags comes before the backups are read, which can take long.
+func (o *restoreOptions) checkFlags(cmd *cobra.Command) error {
+	switch {
+	case !o.install && slices.ContainsFunc([]string{"with", "trust", "keep-token", "newest", "ssh"}, cmd.Flags().Changed):
+		return cmdutil.Usage("--with, --trust, --keep-token, --newest and --ssh need --install")
+	case !o.install:
+		return nil
+	case len(o.how.Keep) == 0 && !o.question.IsDue():
+		return cmdutil.Usage("--keep-token is missing, and every old token that it does not name is revoked for good. " +
+			"Give their ids, or none, or list to see them once the nodes are unsealed")
+	}
+	key, err := clusterdir.OperatorKey(o.with)
+	clear(key)
+	return err
+}
+
+func (o *restoreOptions) run(ctx context.Context) error {
+	if !o.install {
+		return setup.Run(ctx, o.Options, o.app.Steps())
+	}
+	err := o.runInstall(ctx)
+	return cmp.Or(ctx.Err(), err)
+}

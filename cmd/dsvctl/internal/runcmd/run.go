@@ -1,0 +1,275 @@
+// Package runcmd implements the commands that supply programs with secrets and follow their changes: dsvctl run, render
+// and watch.
+package runcmd
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
+	"github.com/dsvault/dsv/internal/cli/fallback"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/cli/run"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// New returns the command dsvctl run.
+func New(a *cmdutil.App) *cobra.Command {
+	var r runner
+	cmd := a.Remote(&cobra.Command{
+		Use: "run [--env-file FILE] [--only NAME,…] -- PROGRAM [ARGUMENT…]", Short: "Run a program with secrets in its environment", DisableFlagsInUseLine: true,
+		Long: `Run a program with secrets in its environment.
+
+With --env-file, the program gets that file's plain values and its secret()s.
+Without it, the program gets all secrets of the namespace. "${APP_NAME}" is
+expanded from an earlier line or from the environment; an unset variable is an
+error. With -n A,B each secret comes from the last namespace that has it. A
+project file can name the namespaces and the .env file: see dsvctl setup.
+
+TLS_KEY=secret(KEY | file) gives the path of a file with the value. The file is
+kept in memory, and no other user can read it. dsvctl stays as the parent, and
+removes the file when the program ends.
+
+The new variables replace existing ones, and most programs prefer them to their
+own .env files. Of dsvctl's variables, the program gets only DSV_CONTEXT and
+DSV_FINGERPRINT. If another variable has the token, there is a warning. The
+program replaces dsvctl, so the terminal, signals and exit code are the
+program's. Signals that were ignored, like SIGPIPE under systemd, may no longer
+be.
+
+With --watch, dsvctl stays as the parent, and the token needs the watch right:
+  - When a secret changes, dsvctl restarts the program or sends it --signal.
+    A restart also stops the program's children, except daemons.
+  - While secrets cannot be read, the program keeps running with its values.
+    The same holds after a secret expires, until it is replaced or deleted.
+  - It also keeps its values if an override is moved, purged or destroyed. Only
+    a delete gives it the value of an earlier namespace.
+  - The token file is read again when it changes, so the token can be rotated.
+  - dsvctl forwards signals, and exits with the program's exit code. On a
+    terminal, SIGINT and SIGQUIT reach both processes directly.
+  - The program can read a token file of its user. As root or on macOS, it
+    can also read DSV_TOKEN from dsvctl.
+
+` + maskHelp + `
+
+Variables that can make a program run other code, like LD_PRELOAD, are refused
+unless --allow names them. No such list is complete. If others may write to the
+namespace, name the secrets with --env-file or --only.
+
+Exit codes before the program starts: those of dsvctl; 126 it cannot be run; 127
+it does not exist.`,
+		Example: `  dsvctl run -n team-a/app --env-file .env.dsv -- npm start
+  dsvctl run -n team-a/base,team-a/prod --watch --splay 30s -- ./server
+  dsvctl run -n team-a/app --only PGPASSWORD -- psql`,
+		Args: cmdutil.Args(1, 1<<20),
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if err := r.checkFlags(cmd); err != nil {
+			return err
+		}
+		return secretio.WithOutcome(r.run(cmd.Context(), a, c, list), notStarted)
+	})
+	f := cmd.Flags()
+	f.SetInterspersed(false) // what follows the program is the program's
+	f.StringArrayVar(&r.files, "env-file", nil, "take the variables from this file, its secret()s filled in")
+	f.BoolVar(&r.noEnvFile, "no-env-file", false, "do not take the .env file that the project file names")
+	cmd.MarkFlagsMutuallyExclusive("env-file", "no-env-file")
+	f.StringSliceVar(&r.only, "only", nil, "pass only these variables")
+	f.StringSliceVar(&r.allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS, or have dsvctl's token")
+	f.BoolVar(&r.watch, "watch", false, "stay as the parent, and restart the program when a secret changes")
+	f.BoolVar(&r.mask, "mask", false, maskUsage)
+	f.StringVar(&r.signal, "signal", "", "send this signal, like HUP, instead of restarting; secret files are renewed first, but variables stay")
+	f.DurationVar(&r.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL in a restart")
+	f.DurationVar(&r.splay, "splay", 0, secretio.SplayUsage)
+	f.StringVar(&r.tempDir, "temp-dir", "", "folder for secret files, which should be in memory (default $RUNTIME_DIRECTORY, $XDG_RUNTIME_DIR or /dev/shm)")
+	r.TakesLayers(a, cmd)
+	r.offline.Register(a, cmd)
+	r.ConsistencyFlag(cmd)
+	r.AllowEmptyFlag(cmd)
+	return cmd
+}
+
+// runner is dsvctl run.
+type runner struct {
+	secretio.EnvOptions
+	files, only, allow []string
+	tempDir            string
+	watch, noEnvFile   bool
+	mask               bool
+	signal             string
+	grace, splay       time.Duration
+	offline            secretio.FallbackFlags
+
+	template *resolve.File   // nil if the program gets the secrets of its namespaces
+	fallback *fallback.File  // nil without --fallback
+	inUse    resolve.Sources // of the values that the program has
+}
+
+func (r *runner) checkFlags(cmd *cobra.Command) (err error) {
+	usesSignals := cmd.Flags().Changed("signal") || cmd.Flags().Changed("grace")
+	switch {
+	case slices.Contains(r.files, ""):
+		return cmdutil.Usage("--env-file is empty: is a variable not set? Leave it out if nothing is meant")
+	case usesSignals && runtime.GOOS == "windows":
+		return cmdutil.Usage("Windows has no signals, so a restart kills the program at once: leave --signal and --grace out")
+	case usesSignals && !r.watch:
+		return cmdutil.Usage("--signal and --grace need --watch")
+	case r.signal != "" && run.SignalNamed(r.signal) == 0:
+		return cmdutil.Usage("--signal is none: write it like HUP or USR1")
+	case len(r.files) > 1: // other programs read them all
+		return cmdutil.Usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
+	}
+	r.only, err = cmdutil.TrimNames("--only", r.only)
+	return cmp.Or(err, r.CheckWatch(r.watch, r.splay))
+}
+
+// envFile returns the name of the .env file, or "" if the program gets the secrets of its namespaces.
+func (r *runner) envFile(a *cmdutil.App) (string, error) {
+	if len(r.files) > 0 || r.noEnvFile {
+		return cmp.Or(r.files...), nil
+	}
+	return a.Settings.ProjectTemplate()
+}
+
+// load reads the template and the key of the fallback. It asks no node.
+func (r *runner) load(ctx context.Context, a *cmdutil.App, c *client.Client) error {
+	name, err := r.envFile(a)
+	if err != nil {
+		return err
+	}
+	subject := fallback.Subject{Only: r.only}
+	if name != "" {
+		if r.template, err = r.RunFile(ctx, a, c, name, r.only); err != nil {
+			return err
+		}
+		subject.Template = r.template.Was
+	}
+	r.fallback, err = r.offline.Open(a, &r.ReadOptions, subject, name)
+	return err
+}
+
+// read returns the program's .env file with its values. passed is the file that the program runs with, or nil before
+// its start. Only then may the values come from the fallback.
+func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, passed *resolve.File) (e *resolve.File, err error) {
+	e = r.template
+	ask := func(ctx context.Context) (_ resolve.Answer, err error) {
+		if r.template == nil { // The namespace may have other secrets by now.
+			if e, err = r.NamespaceFileAfter(ctx, a, c, r.only, passed); err != nil {
+				return resolve.Answer{}, err
+			}
+		}
+		e.InUse = r.inUse
+		return run.Ask(ctx, c, a.Note, e, r.allow)
+	}
+	restore := func(earlier resolve.Answer) (err error) {
+		if r.template == nil {
+			if e, err = r.NamespaceFile(ctx, a, c, earlier.Names); err != nil {
+				return err
+			}
+		}
+		return run.Restore(e, r.allow, earlier)
+	}
+	if passed == nil {
+		err = r.fallback.Read(ctx, ask, restore)
+	} else {
+		err = r.fallback.Renew(ctx, ask)
+	}
+	return e, err
+}
+
+func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv []string) error {
+	if _, err := run.Find(argv, run.Supply{}); err != nil && !slices.Contains(r.allow, "PATH") { // No secret is read in vain.
+		return err
+	}
+	if err := r.load(ctx, a, c); err != nil {
+		return err
+	}
+	e, err := r.read(ctx, a, c, nil)
+	if err != nil {
+		return err
+	}
+	r.inUse = e.Sources(e.Parsed.References())
+	var dir string
+	if slices.ContainsFunc(e.Parsed.References(), func(ref dotenv.Ref) bool { return ref.AsFile }) {
+		var remove func()
+		if dir, remove, err = run.FileDir(a.Getenv, r.tempDir, a.Note); err != nil {
+			return err
+		}
+		defer remove()
+	}
+	first, err := run.Fill(a.Note, e, dir)
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	for _, name := range first.WithToken(c) {
+		if !slices.Contains(r.allow, name) {
+			a.Note("WARNING: the program gets dsvctl's token in %[1]s, and so all its rights: unset that, or give --allow %[1]s if it is meant", name)
+		}
+	}
+	program, err := run.Find(argv, first)
+	if err != nil {
+		return err
+	}
+	if run.CanReplace && !r.watch && !r.mask && dir == "" {
+		return program.Replace(first)
+	}
+	s := run.Supervisor{
+		Program: program, Streams: a.Streams(), Supply: first, Reload: run.SignalNamed(r.signal), Grace: r.grace, Note: a.Note,
+		Mask: r.mask,
+	}
+	if r.watch {
+		var stop func()
+		if s.Changes, stop, err = r.follower(a, c, e, first, dir).Start(ctx, c, e.Namespaces(e.Parsed.References())); err != nil {
+			return err
+		}
+		defer stop()
+	}
+	a.Waiting.End()
+	code, err := s.Run(ctx)
+	return cmp.Or(err, error(exit.Error(code)))
+}
+
+// follower keeps the supply of e current.
+func (r *runner) follower(a *cmdutil.App, c *client.Client, e *resolve.File, first run.Supply, dir string) *run.Follower[run.Supply] {
+	passed := e // the last file whose values the program has got
+	read := func(ctx context.Context, notes io.Writer) (run.Supply, error) {
+		a := a.WithStderr(notes)
+		now, err := r.read(ctx, a, c, passed)
+		if err != nil {
+			return run.Supply{}, secretio.WithOutcome(err, notRestarted)
+		}
+		sources := now.Sources(now.Parsed.References())
+		next, err := run.Fill(a.Note, now, dir)
+		if err = cmp.Or(next.CheckAfter(first), err); err == nil {
+			passed = now
+			r.inUse = sources
+		}
+		return next, secretio.WithOutcome(err, notRestarted)
+	}
+	return &run.Follower[run.Supply]{
+		Current: first, Read: read, Equal: run.Supply.Equal, Splay: r.splay, Stale: run.KeepsValues, Note: a.Note, Report: a.ShowError,
+		Fallback: r.fallback, Secrets: e.Secrets(e.Parsed.References()),
+	}
+}
+
+// NewCleanup is the second process of [run.FileDir].
+func NewCleanup(a *cmdutil.App) *cobra.Command {
+	return &cobra.Command{
+		Use: run.CleanupCommand + " DIR", Hidden: true, Args: cmdutil.Args(1, 1),
+		RunE: func(_ *cobra.Command, list []string) error { return run.Cleanup(list[0], a.Stdin) },
+	}
+}
+
+// Outcomes of run for a file that is refused.
+const (
+	notStarted   = "the program was not started"
+	notRestarted = "the program was not restarted"
+)

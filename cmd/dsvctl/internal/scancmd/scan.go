@@ -1,0 +1,173 @@
+// Package scancmd implements dsvctl scan, which searches files for the values of secrets.
+package scancmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/display"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/internal/cli/leaks"
+	"github.com/dsvault/dsv/internal/cli/match"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/cli/waiting"
+)
+
+type scanOptions struct {
+	below, old bool
+	except     []string
+}
+
+// New returns the command dsvctl scan.
+func New(a *cmdutil.App) *cobra.Command {
+	var o scanOptions
+	cmd := a.Remote(&cobra.Command{
+		Use: "scan [NS:]… [FILE|FOLDER|-]…", Short: "Search files or standard input for the values of secrets",
+		Long: `Search files, folders or standard input for the values of the namespaces NS:, or
+else those of -n or the project. For each match, show where it is, which secret
+it is, and whether that version is current. No value is shown, and the input
+stays on this machine.
+
+It finds exact copies of whole values, JSON fields and the passwords of URLs,
+also in base64, URL and JSON encoding, indented, or quoted as in a .env file.
+It skips and counts those under 8 bytes. It searches the names of files too, and
+unpacks gzip. Archives like zip, links to folders elsewhere and an empty standard
+input count as not read. It skips .git/objects: to search a repository's past,
+pipe git log -p into it.
+
+It reads all values, and needs the list and read rights; --all-versions also
+needs history.
+` + display.AuditedReadsHelp + `
+
+Exit codes: 0 clean; 5 found; 6 nothing found, but a secret or file was not read.`,
+		Example: `  dsvctl scan shop/prod: build.log deploy/
+  git log -p --all | dsvctl scan -r shop: --all-versions
+  dsvctl scan -r /: -      # paste a key, to learn which secrets have it`,
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		namespaces, inputs, err := o.parse(a, list)
+		if err != nil {
+			return err
+		}
+		scan, err := o.prepare(cmd.Context(), c, namespaces, slices.Equal(namespaces, a.Settings.Layers))
+		if err != nil {
+			return err
+		}
+		a.Waiting.End()
+		if err := scanInputs(cmd.Context(), a, scan, inputs); err != nil {
+			return err
+		}
+		return printScan(a, namespaces, scan.Report)
+	})
+	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also take the namespaces below; /: stands for all")
+	cmd.Flags().BoolVar(&o.old, "all-versions", false, "also search for old versions and deleted secrets")
+	cmd.Flags().StringSliceVar(&o.except, "except", nil, display.ExceptValuesUsage)
+	return cmd
+}
+
+func (o scanOptions) parse(a *cmdutil.App, list []string) (namespaces, inputs []string, _ error) {
+	for _, arg := range list {
+		if ns, ok := strings.CutSuffix(arg, ":"); ok {
+			namespaces = append(namespaces, ns)
+		} else {
+			inputs = append(inputs, arg)
+		}
+	}
+	if namespaces == nil {
+		if err := a.Settings.CheckNamespace(a.Settings.Namespace); err != nil {
+			return nil, nil, err
+		}
+		namespaces = a.Settings.Namespaces()
+	}
+	if len(namespaces) == 0 || slices.Contains(namespaces, "") {
+		return nil, nil, cmdutil.Usage("no namespace: name one like shop/prod:, or all with -r /:")
+	}
+	if slices.Contains(namespaces, "/") && !o.below {
+		return nil, nil, cmdutil.Usage("/ has no secrets of its own: add -r for all namespaces")
+	}
+	if inputs == nil {
+		// A hook has /dev/null as its input, which would always be clean.
+		if info, err := a.Stdin.Stat(); err != nil || info.Mode()&os.ModeCharDevice != 0 {
+			return nil, nil, cmdutil.Usage("nothing to search: name files or folders, or - for standard input")
+		}
+		inputs = []string{"-"}
+	}
+	return namespaces, inputs, leaks.Except(o.except).Check()
+}
+
+// prepare reads the values. The later layers of a project may be empty, since they only override.
+func (o scanOptions) prepare(ctx context.Context, c *client.Client, namespaces []string, areLayers bool) (*leaks.Scan, error) {
+	reader := leaks.Reader{Client: c, Except: o.except}
+	var all []leaks.Version
+	for _, ns := range namespaces {
+		reader.AllowEmpty = areLayers && len(all) > 0
+		versions, err := reader.Namespace(ctx, strings.Trim(ns, "/"), o.below, o.old)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, versions...)
+	}
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(leaks.GCPercent)
+	}
+	scan := leaks.NewScan(all, o.except)
+	scan.Unread = append(scan.Unread, reader.Unread...)
+	return scan, nil
+}
+
+// scanInputs returns at once after Ctrl-C, which does not end a read of standard input.
+func scanInputs(ctx context.Context, a *cmdutil.App, scan *leaks.Scan, inputs []string) error {
+	if slices.Contains(inputs, "-") && terminal.Is(a.Stdin) {
+		a.Note("paste the text, then press Enter and Ctrl-D (on Windows, Ctrl-Z and Enter)")
+	}
+	return waiting.Run(ctx, func() error {
+		for _, name := range inputs {
+			if name == "-" {
+				scan.Stream(ctx, name, a.Stdin)
+			} else {
+				scan.Path(ctx, name)
+			}
+		}
+		return ctx.Err()
+	})
+}
+
+func printScan(a *cmdutil.App, namespaces []string, r leaks.Report) error {
+	err := a.Print(r, func(w io.Writer) {
+		if len(r.Findings) > 0 {
+			output.Row(w, "PLACE", "SECRET", "VERSION", "LIVE", "FORM")
+		}
+		for _, f := range r.Findings {
+			place := fmt.Sprintf("%s:%d:%d", f.File, f.Line, f.Column)
+			if f.Line == 0 {
+				place = f.File + " (its name)"
+			}
+			output.Row(w, place, f.Name(), display.Version(f.Version), output.YesNo(f.Live), f.Form)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	a.Note("searched %s for %s of %s: %d found",
+		output.Some(r.Files, "file"), output.Some(r.Values, "value"), strings.Join(namespaces, ", "), len(r.Findings)+r.Unlisted)
+	if r.Unlisted > 0 {
+		a.Note("the list leaves out %s of the same values", output.Some(r.Unlisted, "further place"))
+	}
+	if r.Short > 0 {
+		a.Note("skipped %s under %d bytes", output.Some(r.Short, "value"), match.MinLength)
+	}
+	incomplete := display.WarnOfUnread(a.Note, r.Unread)
+	if len(r.Findings) > 0 {
+		return exit.Error(exit.Conflict)
+	}
+	return incomplete
+}

@@ -1,0 +1,65 @@
+package secretcmd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/display"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/leaks"
+)
+
+func (o *listOptions) asksForExposed() bool { return o.stolen || !o.writtenBefore.IsZero() }
+
+// onlyExposed applies --stolen and --written-before to a list. If it cannot clear some secrets, it names them, and
+// returns exit code 6 together with the others.
+func (o *listOptions) onlyExposed(ctx context.Context, a *cmdutil.App, c *client.Client, names []dsv.Name) ([]dsv.Name, error) {
+	if !o.asksForExposed() {
+		return names, nil
+	}
+	pathOf := func(n dsv.Name) dsv.Path {
+		path, _ := dsv.ParsePath(cmp.Or(n.Namespace, a.Settings.Namespace), n.Key) // The list has checked its names.
+		return path
+	}
+	reader := leaks.Reader{Client: c}
+	var doubts []leaks.Unread
+	keep := func(exposure leaks.Exposure, isMarked func(dsv.Name) bool) error {
+		found, doubted, err := reader.StillExposed(ctx, lists.Map(names, pathOf), exposure)
+		names = slices.DeleteFunc(names, func(n dsv.Name) bool { return !found[pathOf(n)] && !isMarked(n) })
+		doubts = append(doubts, doubted...)
+		return err
+	}
+	if o.stolen { // The mark in the list needs no right to the history.
+		if err := keep(leaks.ByTheft, func(n dsv.Name) bool { return n.Stolen }); err != nil {
+			return nil, err
+		}
+		for i := range names {
+			names[i].Stolen = true
+		}
+	}
+	if !o.writtenBefore.IsZero() {
+		if err := keep(leaks.WrittenBefore(o.writtenBefore.Time), func(dsv.Name) bool { return false }); err != nil {
+			return nil, err
+		}
+	}
+
+	a.Note("note: this compares only with the versions that the searched secrets still have, so it misses a value from elsewhere, or from before a purge")
+	incomplete := display.WarnOfUnread(a.Note, reader.Unread)
+	if reader.NoHistory {
+		a.Note("WARNING: this token lacks the history right on some secrets, so the list may miss their exposed values")
+		// A job that watches for thefts may have only the list right, and must not fail while there is no sign of one.
+		if len(names) > 0 || !o.writtenBefore.IsZero() {
+			incomplete = exit.Error(exit.Degraded)
+		}
+	}
+	for _, doubt := range doubts {
+		a.Note("WARNING: could not clear %s: %s", doubt.Name, doubt.Reason)
+		incomplete = exit.Error(exit.Degraded)
+	}
+	return names, incomplete
+}

@@ -1,0 +1,62 @@
+package secretcmd
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+)
+
+const lockHelp = `--no-destroy locks the namespace and all below it against accidents: nothing is
+destroyed, purged, moved away or trimmed there. Secrets can still be deleted,
+and still expire. Setting and lifting the lock need the destroy right on all of
+it.`
+
+// confirmTrimming asks before a limit on versions is set on a name. hit says which secrets get it.
+func confirmTrimming(q prompt.Question, change dsv.LimitsChange, name, hit string) error {
+	if change.MaxVersions == nil || *change.MaxVersions == 0 {
+		return nil
+	}
+	kept := output.Some(int(*change.MaxVersions), "version")
+	return q.Ask(name, "in %s, later writes may keep only %s of %s, and destroy the older ones", q.App.ClusterName(), kept, hit)
+}
+
+// tellOfTrimming says what a new limit on versions lets every writer do.
+func tellOfTrimming(note output.NoteFunc, change dsv.LimitsChange, effective dsv.Limits) {
+	if change.MaxVersions != nil && effective.MaxVersions > 0 && !effective.NoDestroy {
+		note("note: writes now destroy old versions, even if their token lacks the destroy right. dsvctl ns limits --no-destroy suspends that")
+	}
+}
+
+// tellOfLocking warns of a lock over no secret, since a mistyped name would leave the real namespace unlocked.
+func tellOfLocking(ctx context.Context, note output.NoteFunc, c *client.Client, ns dsv.Namespace) {
+	page, err := c.Namespaces(ctx, &dsv.ListOptions{Prefix: ns.String(), Limit: 1, Deleted: true})
+	if err == nil && len(page.Namespaces) == 0 && page.Next == "" {
+		note("WARNING: %s is locked, but no secret was found in or below it: check the name", ns)
+	}
+}
+
+// tellOfLifting says what is at stake now that a namespace has no lock of its own. That has taken effect, so it fails no command.
+func tellOfLifting(ctx context.Context, note output.NoteFunc, c *client.Client, ns dsv.Namespace, lockedBy string) {
+	if lockedBy != "" {
+		note("WARNING: %s stays locked, because %s is", ns, lockedBy)
+		return
+	}
+	versions := 0
+	me, err := lookup.Rights(ctx, c)
+	if err == nil {
+		versions, err = transfer.DueForTrimming(ctx, c, me, ns, note)
+	}
+	switch {
+	case err != nil:
+		note("WARNING: the lock is lifted, and later writes may trim versions: %v", err)
+	case versions > 0:
+		note("WARNING: the lock is lifted, and the next writes will trim %s. To keep those, raise --max-versions now", output.Some(versions, "version"))
+	default:
+		note("the lock is lifted, and the next writes will trim no version")
+	}
+}

@@ -1,0 +1,102 @@
+package secretcmd
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+)
+
+// treeOptions are the flags of the commands that take many secrets away from their names, or bring them back.
+type treeOptions struct{ below, dry, yes bool }
+
+func (o *treeOptions) register(cmd *cobra.Command, belowUsage string) {
+	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, belowUsage)
+	cmd.Flags().BoolVar(&o.dry, "dry-run", false, "only show what would be done")
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
+}
+
+// removesTrees gives --recursive to a command that deletes or purges one secret.
+func (o *treeOptions) removesTrees(a *cmdutil.App, cmd *cobra.Command, kind dsv.OpKind) {
+	const belowUsage = "all secrets in and below the namespace NS; it lists them, and asks"
+	o.takesTrees(a, cmd, belowUsage, func(name string) error { return o.removeTree(a, cmd, name, kind) })
+}
+
+// takesTrees gives --recursive to a command for one secret. With that flag, it calls onTree with the namespace.
+func (o *treeOptions) takesTrees(a *cmdutil.App, cmd *cobra.Command, belowUsage string, onTree func(name string) error) {
+	o.register(cmd, belowUsage)
+	onSecret := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, list []string) error {
+		name, hasColon := strings.CutSuffix(list[0], ":")
+		switch {
+		case !o.below && o.dry:
+			return cmdutil.Usage("--dry-run needs --recursive")
+		case !o.below && cmd.Flags().Changed("since"):
+			return cmdutil.Usage("--since needs --recursive")
+		case !o.below && hasColon:
+			return cmdutil.Usage("the key is missing after " + list[0] + " For a whole namespace, give --recursive")
+		case !o.below:
+			return onSecret(cmd, list)
+		case strings.Contains(name, ":"):
+			return cmdutil.Usage("--recursive takes a namespace, and " + name + " is one secret")
+		case !hasColon && !strings.Contains(name, "/") && a.Settings.Namespace != "":
+			return cmdutil.Usage(name + " could be meant as a part of " + a.Settings.Namespace + ": write the whole namespace, with a colon at its end")
+		}
+		if err := cmdutil.RefuseFlags(cmd, "is for one secret, and does not go with --recursive", "versions", "expires", "if-version", "idempotency-key"); err != nil {
+			return err
+		}
+		return onTree(name)
+	}
+}
+
+func (o *treeOptions) removeTree(a *cmdutil.App, cmd *cobra.Command, name string, kind dsv.OpKind) (err error) {
+	ctx := cmd.Context()
+	r := transfer.Removal{Purge: kind == dsv.OpPurge, Note: a.Note}
+	if r.Namespace, err = dsv.ParseNamespace(name); err != nil {
+		return err
+	}
+	if r.Client, err = a.Client(); err != nil {
+		return err
+	}
+	if r.Rights, err = lookup.Rights(ctx, r.Client); err != nil {
+		return err
+	}
+	if err := r.Plan(ctx); err != nil {
+		return err
+	}
+	names := lists.Map(r.Secrets, func(l migrate.Listed) dsv.Name { return l.Name })
+	err = a.Print(dsv.Names{Namespace: name, Names: names}, func(w io.Writer) { nameRows(w, names, true, false) })
+	if err != nil {
+		return err
+	}
+	count := output.Some(len(names), "secret")
+	if o.dry {
+		a.Note("would %s %s", kind, count)
+		return nil
+	}
+	effect := fmt.Sprintf("this deletes %s in %s", count, a.ClusterName())
+	if r.Purge {
+		effect = fmt.Sprintf("this purges %s in %s, and cannot be undone", count, a.ClusterName())
+	}
+	if err := prompt.ConfirmName(ctx, a, effect, name, o.yes); err != nil {
+		return err
+	}
+	err = r.Run(ctx)
+	if err == nil {
+		a.Note("%s %s", r.Outcome(), count)
+	}
+	if !r.Since.IsZero() {
+		a.Note("to undo that: %s", followUp(cmd, "undelete -r %s: --since %s", name, r.Since))
+	}
+	return err
+}

@@ -1,0 +1,91 @@
+package secretcmd
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
+	"github.com/dsvault/dsv/internal/carried"
+	"github.com/dsvault/dsv/internal/cli/lifetime"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/rotate"
+)
+
+type rollbackOptions struct {
+	secretio.ReadOptions
+	version    uint64
+	except     []string
+	dry, yes   bool
+	allowEnded bool
+}
+
+func secretRollback(a *cmdutil.App) *cobra.Command {
+	var flags rollbackOptions
+	var ifVersion func() *uint64
+	cmd := secretio.OnSecret(a, &cobra.Command{
+		Use: "rollback ([NS:]KEY | NS:) (--version N | --at TIME)", Short: "Put a secret or a namespace back to how it was", Args: cmdutil.Args(1, 1),
+		Long: `Make an earlier value of a secret its newest version. To bring back a password
+that a rotation has retired, give --allow-ended.
+
+For NS:, put that one namespace back to how it was at the time of --at. Changed
+values get new versions, deleted secrets return, and newer ones are deleted.
+Labels, limits and rotated passwords stay as they are. The command shows its
+plan and asks.
+
+If a key cannot be restored safely, nothing changes until --except leaves it
+out. Up to 256 keys and 4 MiB are changed atomically.`,
+		Example: "  dsvctl secret rollback shop/prod:STRIPE_KEY --version 2\n  dsvctl secret rollback shop/prod: --at 2h --dry-run",
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		if (flags.version == 0) == flags.At.IsZero() { // "the one before" would go back and forth when it is repeated
+			return cmdutil.Usage("say which value, with one of --version and --at: dsvctl secret history " + p.String() + " lists them")
+		}
+		old, err := flags.Get(cmd.Context(), a, c, p, flags.version)
+		if err != nil {
+			return err
+		}
+		defer old.Value.Wipe()
+		if !flags.allowEnded {
+			rollback := rotate.Rollback{Client: c, Secret: p, Old: old, Note: a.Note}
+			if err := rollback.Check(cmd.Context()); err != nil {
+				return err
+			}
+		}
+		a.Note("taking the value of version %d, of %s", old.Version, output.When(old.ValidFrom))
+		warnIfStolen(cmd.Context(), a, c, p, old.Version)
+		o := writeOptionsOf(carried.OfFound(old))
+		o.IfVersion = ifVersion()
+		switch {
+		case old.TTLSeconds > 0: // The limit gives the new version the whole time again.
+			o.Expires = time.Time{}
+		case old.Expires.After(time.Now()):
+			a.Note("note: the new version keeps the expiry of that value, at %s", output.When(old.Expires))
+		case !old.Expires.IsZero():
+			o.Expires = time.Time{}
+			a.Note("WARNING: that version has expired at %s, and the new one does not take over that expiry", output.When(old.Expires))
+		}
+		w, err := unchangedSince(old.Position, (*client.Client).Update)(c, cmd.Context(), p, old.Value, o)
+		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted
+			w, err = unchangedSince(old.Position, (*client.Client).Create)(c, cmd.Context(), p, old.Value, o)
+		}
+		lifetime.TellDropped(a.Note, p.String(), w)
+		return printWritten(a, p, w, err)
+	})
+	cmd.Flags().Uint64Var(&flags.version, "version", 0, "the value of this version")
+	flags.AtFlag(cmd, "the value of that time")
+	cmd.Flags().StringSliceVar(&flags.except, "except", nil, "for NS:, leave these keys or patterns as they are")
+	cmd.Flags().BoolVar(&flags.dry, "dry-run", false, "for NS:, only show the plan")
+	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
+	cmd.Flags().BoolVar(&flags.allowEnded, "allow-ended", false, "publish even a password that a rotation has retired")
+	orNamespace(a, cmd, []string{"version", "if-version", "allow-ended"}, []string{"except", "dry-run"}, flags.ofNamespace)
+	ifVersion = ifVersionFlag(cmd)
+	return cmd
+}
+
+// writeOptionsOf cannot lie with the other converters in package carried, because the client imports that.
+func writeOptionsOf(p carried.Properties) *client.WriteOptions {
+	return &client.WriteOptions{JSON: p.JSON, Expires: p.Expires.Time, Due: p.Due.Time}
+}

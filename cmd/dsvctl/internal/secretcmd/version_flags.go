@@ -1,0 +1,94 @@
+package secretcmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
+	"github.com/dsvault/dsv/internal/base/parse"
+)
+
+// expiry is a flag for a time that lies ahead: a duration from now, or a date.
+type expiry struct {
+	after time.Duration
+	at    time.Time
+}
+
+const expiryForms = "90d, 12h, 2030-12-15 or 2030-12-15T14:30:00Z"
+
+func (*expiry) Type() string { return "when" }
+
+func (e *expiry) String() string { return dsv.Time{Time: e.time()}.String() }
+
+func (e *expiry) Set(s string) error {
+	if after, err := parse.Duration(s); err == nil && after > 0 {
+		*e = expiry{after: after}
+		return nil
+	}
+	now := time.Now()
+	at, err := parse.Time(s, now, parse.Future)
+	if err != nil {
+		return err
+	}
+	if !at.After(now) {
+		return errors.New("write a time that lies ahead, like " + expiryForms)
+	}
+	*e = expiry{at: at}
+	return nil
+}
+
+// time returns the instant by this machine's clock, or zero if the flag was not given.
+func (e *expiry) time() time.Time {
+	if e.after > 0 {
+		return time.Now().Add(e.after)
+	}
+	return e.at
+}
+
+// versionOptions are the flags of a command that makes a version.
+type versionOptions struct {
+	expires expiry
+	due     dueDate
+	labels  []string
+	notes   func() io.Writer
+}
+
+const versionHelp = `A new version does not inherit the expiry or due date of the previous one. If a
+--ttl limit is set, its time starts again. If the value contains a certificate,
+that sets the due date.`
+
+func (v *versionOptions) register(cmd *cobra.Command) {
+	v.notes = cmd.ErrOrStderr
+	cmd.Flags().Var(&v.expires, "expires", "when the version expires: "+expiryForms)
+	cmd.Flags().Var(&v.due, "due", "when the value should be replaced; it stays readable: "+dueForms)
+	cmd.Flags().StringArrayVar(&v.labels, "label", nil, "also set a label of the secret, as NAME=VALUE; may be repeated")
+}
+
+// addTo puts the expiry and the labels into options. The due date may depend on the value: see dueDate.write.
+func (v *versionOptions) addTo(o *client.WriteOptions) error {
+	o.TTL = v.expires.after
+	o.Expires = v.expires.at
+	labels, err := parseLabels(v.notes(), v.labels)
+	if !labels.IsZero() {
+		o.Metadata = &dsv.MetadataChange{Labels: labels}
+	}
+	return err
+}
+
+// write stores a value with its due date, and says if it overrides a lower layer.
+func (v *versionOptions) write(
+	ctx context.Context, a *cmdutil.App, c *client.Client, write writeFunc, p dsv.Path, value dsv.Secret, o client.WriteOptions,
+) (dsv.Written, error) {
+	w, err := v.due.write(ctx, a, c, write, p, value, o)
+	if err == nil && !w.Unchanged {
+		secretio.NoteOverrides(ctx, a, c, dsv.Reference{Reference: p.String()})
+	}
+	return w, err
+}

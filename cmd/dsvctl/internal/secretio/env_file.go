@@ -1,0 +1,55 @@
+package secretio
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/cli/secretfile"
+	"github.com/dsvault/dsv/internal/cli/waiting"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// EnvOptions are the flags of the commands that read a .env file. Each command adds those that it takes.
+type EnvOptions struct {
+	InputOptions
+	ReadOptions
+}
+
+// ReadEnv reads FILE or - and refuses it with all its faults.
+func (o *EnvOptions) ReadEnv(ctx context.Context, a *cmdutil.App, name string) (*resolve.File, error) {
+	text, err := o.InputText(ctx, a, name, "a .env file", resolve.MaxFile)
+	if err != nil {
+		return nil, err
+	}
+	return waiting.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.LookupFor(a, name)) })
+}
+
+// ReadEnvToStore is ReadEnv for a command that stores the file's plain values.
+func (o *EnvOptions) ReadEnvToStore(ctx context.Context, a *cmdutil.App, name string) (*resolve.File, error) {
+	text, err := o.InputText(ctx, a, name, "a .env file", resolve.MaxFile)
+	if err != nil {
+		return nil, err
+	}
+	return waiting.Await(ctx, func() (*resolve.File, error) {
+		if err := o.Guard(a).CheckFile(output.InputName(name), text.Reveal()); err != nil {
+			return nil, err
+		}
+		if _, faults := dotenv.Parse(text.Reveal()); len(faults) > 0 {
+			return nil, secretfile.ExplainUnreadable(output.InputName(name), text.Reveal(), dotenv.Refusal(name, faults))
+		}
+		return resolve.Parse(name, text.Reveal(), o.LookupFor(a, name))
+	})
+}
+
+// WithOutcome makes the refusal of a file say what it means for the program. Other errors stay as they are.
+func WithOutcome(err error, outcome string) error {
+	if e, ok := errors.AsType[*dsv.Error](err); ok && len(e.Faults) > 0 {
+		e.Detail = strings.Replace(e.Detail, dotenv.NothingStored, outcome, 1)
+	}
+	return err
+}

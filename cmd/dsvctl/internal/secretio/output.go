@@ -1,0 +1,107 @@
+package secretio
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// OutFlags say where rendered values go.
+type OutFlags struct{ Name, Mode string }
+
+// Check refuses to write the values over the template they come from, which has
+// either of these names.
+func (o *OutFlags) Check(from, template string) error {
+	if from == "-" {
+		from = "/dev/stdin"
+	}
+	switch {
+	case o.Name == "" && o.Mode != "":
+		return cmdutil.Usage("--mode applies to a file: give --out too")
+	case o.Name == "" && outfile.Same("/dev/stdout", from):
+		return cmdutil.Usage("standard output is the template " + from + ", which would get the values: write to another file")
+	case o.Name != "" && (outfile.Same(o.Name, from) || template != "" && outfile.Same(o.Name, template)):
+		return cmdutil.Usage(o.Name + " is the template: its values would take its place. Give another name to --out")
+	}
+	if f := resolve.Peek(o.Name); f != nil && len(f.References()) > 0 {
+		return cmdutil.Usage(o.Name + " has secret() or enc(), so it looks like a template, and values would take its place. Give another name to --out, or delete that file")
+	}
+	return nil
+}
+
+func (o *OutFlags) Prepare(ctx context.Context, size int) (*outfile.File, error) {
+	if o.Name == "" {
+		return nil, nil
+	}
+	mode, err := strconv.ParseUint(cmp.Or(o.Mode, "0"), 8, 9)
+	if err != nil || o.Mode != "" && mode&0o600 != 0o600 {
+		return nil, cmdutil.Usage("--mode must be like 600 or 640, and let the owner read and write")
+	}
+	if o.Mode == "" {
+		if err := outfile.Private(o.Name, ", or give --mode. The values that it has now are replaced"); err != nil {
+			return nil, err
+		}
+	}
+	return outfile.Prepare(ctx, o.Name, size, fs.FileMode(mode))
+}
+
+// WriteOut writes secret text to the file of --out, or else to standard output.
+func WriteOut(ctx context.Context, a *cmdutil.App, out *OutFlags, text []byte) error {
+	file, err := out.Prepare(ctx, len(text))
+	if err != nil {
+		return err
+	}
+	WarnOfOutput(a, file)
+	if file == nil {
+		return a.Write(text)
+	}
+	return file.Commit(text)
+}
+
+// WarnOfOutput warns if a shell has sent secrets to a file that others can read. file is nil for standard output.
+func WarnOfOutput(a *cmdutil.App, file *outfile.File) {
+	f, open := a.Stdout.(*os.File)
+	if file != nil {
+		f, open = file.Stream(), file.Stream() != nil
+	}
+	if open && a.Getenv("GITHUB_ACTIONS") != "true" {
+		if outfile.OthersCanRead(f) {
+			a.Note("WARNING: the values go to a file that others can read: --out FILE, or the FILE of export, makes one for you alone")
+		}
+	}
+}
+
+// NoteAmbiguousLines names the lines that not every program reads alike.
+func NoteAmbiguousLines(a *cmdutil.App, rendered []byte) {
+	tell := func(who string, lines []dsv.Fault) {
+		list := lists.Map(lines, func(u dsv.Fault) string { return u.Name + " (" + u.Detail + ")" })
+		if len(list) > 0 {
+			a.Note("note: %s read these lines in another way: %s. --format writes for one program", who, strings.Join(list, ", "))
+		}
+	}
+	tell("some programs", dotenv.Unlike(rendered))
+	tell("docker --env-file or systemd", dotenv.UnlikeInServices(rendered))
+}
+
+func MaskInGitHub(runner io.Writer, values []dsv.Secret) {
+	for _, v := range values {
+		lines := strings.FieldsFunc(string(v.Reveal()), func(r rune) bool { return r == '\n' || r == '\r' })
+		for _, l := range lines {
+			if len(lines) == 1 || len(l) > 3 { // a bracket on a line of its own is no secret
+				fmt.Fprintf(runner, "::add-mask::%s\n", strings.ReplaceAll(l, "%", "%25"))
+			}
+		}
+	}
+}

@@ -1,0 +1,170 @@
+package secretio
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/protection"
+	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+)
+
+// ReadAll reads the secrets of a namespace, as they are or were at o.at; with below also those below it.
+func (o *ReadOptions) ReadAll(
+	ctx context.Context, a *cmdutil.App, c *client.Client, ns string, below bool,
+) (transfer.Secrets, map[string]transfer.Attributes, error) {
+	return o.ReadChosen(ctx, a, c, ns, below, transfer.Selection{})
+}
+
+// ReadChosen is ReadAll for some of the secrets. It reads no other value.
+func (o *ReadOptions) ReadChosen(
+	ctx context.Context, a *cmdutil.App, c *client.Client, ns string, below bool, chosen transfer.Selection,
+) (transfer.Secrets, map[string]transfer.Attributes, error) {
+	names, err := o.SelectNames(ctx, a, c, ns, below, chosen)
+	if err != nil {
+		return nil, nil, err
+	}
+	all, attrs, err := o.ReadNames(ctx, a, c, ns, names)
+	if err == nil && len(all) == 0 {
+		err = o.NothingIn(ns)
+	}
+	return all, attrs, err
+}
+
+func (o *ReadOptions) layersOf(ns string) []string {
+	return append(lists.Map(o.Fallbacks, dsv.Namespace.String), strings.Trim(ns, "/"))
+}
+
+func (o *ReadOptions) NothingIn(ns string) error {
+	where := cmp.Or(strings.Join(o.layersOf(ns), ","), "/")
+	return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+where+": check the namespace, and the time if you gave one")
+}
+
+// SelectNames returns the chosen names that may have a value, of which there is at least one.
+func (o *ReadOptions) SelectNames(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, below bool, chosen transfer.Selection) ([]string, error) {
+	layers := o.layersOf(ns)
+	if below {
+		if err := protection.CheckWhole(ctx, c, layers...); err != nil {
+			return nil, err
+		}
+	}
+	names, err := o.namesIn(ctx, a, c, layers, below)
+	if err != nil {
+		return nil, err
+	}
+	if len(names) == 0 {
+		return nil, o.NothingIn(ns)
+	}
+	names, err = chosen.Filter(strings.Trim(ns, "/"), names)
+	if err == nil && len(names) == 0 {
+		err = cmdutil.Usage("--except leaves out every secret")
+	}
+	return names, err
+}
+
+// ReadNames reads those of the names that have a value.
+func (o *ReadOptions) ReadNames(
+	ctx context.Context, a *cmdutil.App, c *client.Client, ns string, names []string,
+) (_ transfer.Secrets, attrs map[string]transfer.Attributes, _ error) {
+	layers := o.layersOf(ns)
+	var mu sync.Mutex
+	attrs = map[string]transfer.Attributes{}
+	all, err := transfer.Gather(ctx, a.Note, names, func(ctx context.Context, name string) (dsv.Secret, error) {
+		p, found, err := o.getFrom(ctx, a, c, layers, name)
+		withheld := dsv.KindOf(err) == dsv.KindDenied && transfer.Records{Client: c}.IsWithheld(ctx, p)
+		mu.Lock()
+		defer mu.Unlock()
+		if withheld {
+			a.Note("WARNING: %s is left out: it is the rotation record of a secret that this token may not read", p)
+			return dsv.Secret{}, nil
+		}
+		if dsv.CodeOf(err) == dsv.CodeDeleted {
+			a.Note("WARNING: %s is left out: its version of that time was deleted", p)
+		}
+		if dsv.CodeOf(err) == dsv.CodeExpired && len(layers) > 1 { // It fails dsvctl run too.
+			return dsv.Secret{}, err
+		}
+		if dsv.KindOf(err) == dsv.KindNotFound { // not at that time, or not any more
+			err = nil
+		}
+		attrs[name] = transfer.AttributesOf(found)
+		return found.Value, err
+	})
+	return all, attrs, err
+}
+
+// namesIn returns the names that any of the layers has, as KEY or sub/namespace:KEY.
+func (o *ReadOptions) namesIn(ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, below bool) (names []string, _ error) {
+	for _, ns := range layers {
+		// At an earlier time, the names that were purged or moved since may have had values.
+		options := dsv.ListOptions{Deleted: true, SyncMarks: !o.At.IsZero(), Consistency: o.Consistency}
+		list, err := lookup.Names(ctx, a, c, ns, below, options)
+		if err == nil && !below { // With below, names has warned.
+			err = lookup.WarnOfUnlisted(ctx, a, c, ns, false)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if o.At.IsZero() {
+			list = lookup.OnlyLive(a, list)
+		}
+		if len(list) == 0 && len(layers) > 1 {
+			a.Note("WARNING: there is no secret in %s: check the namespace", ns)
+		}
+		for _, n := range list {
+			names = append(names, strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:"))
+		}
+		lookup.NoteLeftOut(ctx, a, c, ns, below)
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// getFrom reads a name from the last layer that has it. As in dsvctl run, only a secret that does not exist gives way
+// to an earlier layer, and not one that has expired or may not be read.
+func (o *ReadOptions) getFrom(ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, name string) (p dsv.Path, found dsv.Found, err error) {
+	var overrides []resolve.Override
+	for _, layer := range slices.Backward(layers) {
+		if p, err = transfer.Under(layer, name); err == nil {
+			found, err = o.Get(ctx, a, c, p, 0)
+		}
+		if dsv.CodeOf(err) != dsv.CodeNotFound {
+			break
+		}
+		e := dsv.AsError(err)
+		overrides = append(overrides, resolve.Override{Path: p, Gone: e.Gone, MovedTo: e.MovedTo})
+	}
+	switch {
+	case err == nil:
+		err = resolve.GiveWay(a.Note, overrides, p.NS)
+	case dsv.CodeOf(err) == dsv.CodeNotFound:
+		resolve.TellLeftOut(a.Note, overrides...)
+	}
+	return p, found, err
+}
+
+// SelectionFlags adds --only and --except to a command that reads a namespace.
+func SelectionFlags(cmd *cobra.Command, chosen *transfer.Selection) {
+	cmd.Flags().StringSliceVar(&chosen.Only, "only", nil, "only these keys or patterns, like 'MAIL_*'")
+	cmd.Flags().StringSliceVar(&chosen.Except, "except", nil, "leave out these keys or patterns")
+}
+
+// RefuseEmptyLists keeps a variable that is not set from selecting every secret.
+func RefuseEmptyLists(cmd *cobra.Command) error {
+	for _, flag := range []string{"only", "except"} {
+		if list, _ := cmd.Flags().GetStringSlice(flag); cmd.Flags().Changed(flag) && len(list) == 0 {
+			return cmdutil.Usage("--" + flag + " is empty: is a variable not set?")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,75 @@
+package signing
+
+import (
+	"bytes"
+	"cmp"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// AdminFlag adds the flag of commands that an administrator signs.
+func AdminFlag(a *cmdutil.App, cmd *cobra.Command) {
+	cmd.Flags().StringVar(&a.AdminFile, "admin-token-file", "", "file with an admin token, which signs the change and is never sent (DSV_ADMIN_TOKEN_FILE)")
+}
+
+func AdminPath(a *cmdutil.App) string {
+	return cmp.Or(a.AdminFile, a.Getenv("DSV_ADMIN_TOKEN_FILE"), contextAdminPath(a))
+}
+
+// contextAdminPath returns the context's admin token file. Whoever names a credential acts with that alone.
+func contextAdminPath(a *cmdutil.App) string {
+	named := cmp.Or(a.Flags.TokenFile, a.Getenv("DSV_TOKEN"), a.Getenv("DSV_TOKEN_FILE"), a.Getenv("DSV_ADMIN_TOKEN"))
+	if named != "" || a.NamesJWT() {
+		return ""
+	}
+	return a.Settings.Context.AdminTokenFile
+}
+
+// adminToken returns the text of the administrator's token, and where it is from.
+func adminToken(a *cmdutil.App) (from string, text dsv.Secret, err error) {
+	if path := AdminPath(a); path != "" {
+		text, err = a.ReadToken(path)
+		return path, text, err
+	}
+	if a.AdoptedAdmin.Len() > 0 {
+		return "the source of the token", dsv.SecretOf(bytes.Clone(a.AdoptedAdmin.Reveal())), nil
+	}
+	if given := a.Getenv("DSV_ADMIN_TOKEN"); given != "" {
+		return "DSV_ADMIN_TOKEN", client.TokenOf([]byte(given)), nil
+	}
+	return "", text, cmdutil.Usage("this needs an admin token: give --admin-token-file, or set DSV_ADMIN_TOKEN_FILE")
+}
+
+// AsAdmin lends the administrator's token to use, and wipes it afterwards.
+func AsAdmin(a *cmdutil.App, use func(auth.Token) error) error {
+	path, text, err := adminToken(a)
+	if err != nil {
+		return err
+	}
+	defer text.Wipe()
+	t, err := auth.ParseToken(text.Reveal())
+	if err != nil {
+		return cmdutil.Usage(path + " does not hold a token. Where an operator key may sign, it must be in a plain file of mode 0600")
+	}
+	defer t.Secret.Wipe()
+	return use(t)
+}
+
+// Signer signs a setting for a scope.
+type Signer func(scope string, s *auth.Setting)
+
+// WithSigner lends use the administrator's token, or a key of the operator: that is for
+// a cluster whose administrators have lost their tokens. It reads a token once, since its file may be a pipe.
+func WithSigner(a *cmdutil.App, use func(Signer) error) error {
+	if key, err := setup.OperatorKey(AdminPath(a)); err == nil {
+		defer clear(key)
+		return use(func(scope string, s *auth.Setting) { auth.SignAs(auth.Operator, key, scope, s) })
+	}
+	return AsAdmin(a, func(admin auth.Token) error { return use(admin.Sign) })
+}

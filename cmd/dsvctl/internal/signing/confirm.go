@@ -1,0 +1,119 @@
+package signing
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/sleep"
+)
+
+const notYetConfirmed = "this is not yet confirmed by enough nodes to hold if some are compromised"
+
+// SendConfirmed sends a setting that may take rights away, so that compromised nodes cannot drop it unnoticed.
+func SendConfirmed(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign Signer) error {
+	if a.Settings.Direct == nil {
+		err := confirmAtGateways(ctx, a, s, sign)
+		if endsCaller := s.GetType() == auth.TokenType || s.GetType() == auth.LogoutType; err != nil || !endsCaller {
+			return err
+		}
+		if protected, _ := KnownProtected(ctx, a); len(protected) > 0 {
+			a.Note("note: %s. For an end-to-end caller, run it again with an end-to-end context, and name a token by its id", notYetConfirmed)
+		}
+		return nil
+	}
+	unconfirmed := confirmAtMembers(ctx, a, s, sign)
+	levelTooLow := errors.Is(unconfirmed, client.ErrNeedsGateway)
+	tooFew := slices.Contains([]dsv.Kind{dsv.KindUnavailable, dsv.KindUnknownOutcome, dsv.KindTooMany}, dsv.KindOf(unconfirmed))
+	switch {
+	case levelTooLow:
+		a.Note("note: %s. That needs level 7: upgrade all nodes, then run dsvctl log upgrade", notYetConfirmed)
+	case tooFew:
+		a.Note("%s: %v", notYetConfirmed, unconfirmed)
+	default:
+		return unconfirmed
+	}
+	// A revocation is urgent, so it goes out wherever it can.
+	if err := confirmAtGateways(ctx, a, s, sign); err != nil || levelTooLow {
+		return err
+	}
+	a.Note("the change is reported as made, but without proof. Run this again until the nodes confirm it")
+	return exit.Error(exit.Degraded)
+}
+
+// confirmAtMembers sends a setting to the members that the fingerprint names. Its signature is all that they check, so
+// the connections use a new key: the context's own token may be missing, or be the one that is revoked.
+func confirmAtMembers(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign Signer) error {
+	direct := a.WithOwnToken()
+	direct.Settings.DropCredentials()
+	direct.Settings.Token = auth.NewToken().EndToEndText()
+	direct.Settings.CA = "" // No authority counts, and its file may be a pipe that was read.
+	c, err := direct.Client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return Send(ctx, a, c, s, sign)
+}
+
+// confirmAtGateways sends a setting to one address after the other, until two say that it holds, or two that its
+// item does not exist: a node in foreign hands can say either, and drop it. A single address is believed.
+// The setting holds only once it is in force, which is awaited until the timeout.
+func confirmAtGateways(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign Signer) (failed error) {
+	defer func(before cmdutil.Settings) { a.Settings = before }(a.Settings)
+	todo, holds, unknown := slices.Compact(slices.Sorted(slices.Values(a.Settings.Addr))), 0, 0
+	need, end := min(2, len(todo)), time.Now().Add(cmp.Or(a.Settings.Timeout, client.DefaultTimeout))
+	mayAskAgain := func() bool { return time.Now().Before(end) && sleep.For(ctx, 200*time.Millisecond) }
+	var unaware []dsv.NodeID // by the last answer in which they were too many
+	for ; len(todo) > 0; todo = todo[1:] {
+		a.Settings.Addr, a.Settings.Once = todo[:1], need > 1
+		var done dsv.SettingApplied
+		c, err := a.Client()
+		if err == nil {
+			done, err = signAndSend(ctx, a, c, s, sign)
+		}
+		switch kind := dsv.KindOf(err); {
+		case err == nil && inForce(done):
+			noteMissing(a, done)
+			holds++
+		case err == nil:
+			unaware = done.Missing
+			if mayAskAgain() {
+				todo = append(todo, todo[0])
+			}
+		case kind == dsv.KindNotFound:
+			unknown++
+		case need > 1 && kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeUnreachable && mayAskAgain():
+			todo = append(todo, todo[0]) // it is asked again after the others
+		case failed == nil || dsv.CodeOf(err) != client.CodeUnreachable: // an answer says more
+			failed = err
+		}
+		if max(holds, unknown) == need {
+			return err
+		}
+	}
+	if unaware != nil {
+		a.Note("WARNING: the change is in the log, but not in force yet: %v have not applied it, and may serve those whom it shuts out.\n"+
+			"Run this again when they have caught up: see docs/runbooks/node-lagging.md", unaware)
+		return exit.Error(exit.Degraded)
+	}
+	if holds+unknown == 0 {
+		return failed
+	}
+	a.Note("one node says that the change is made, but no second node confirms that: %v\nRun this again, or with the --addr of one node that you trust.", cmp.Or(failed, errors.New("their answers differ")))
+	return exit.Error(exit.Degraded)
+}
+
+// inForce reports whether the nodes that lack a setting are too few to serve a read. If the answer does not tell k, the
+// smallest one counts.
+func inForce(done dsv.SettingApplied) bool {
+	const smallestK = 2
+	return len(done.Missing) < max(done.K, smallestK)
+}

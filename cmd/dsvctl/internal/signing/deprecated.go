@@ -1,0 +1,29 @@
+package signing
+
+import (
+	"bytes"
+	"os"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/base/textfile"
+)
+
+// adoptAdminToken lets an administrator's token sign that was given as the ordinary token, if no
+// other signer is named. The token is not sent.
+func adoptAdminToken(a *cmdutil.App) {
+	if AdminPath(a) != "" {
+		return
+	}
+	token := a.Settings.Token
+	if info, err := os.Stat(a.Settings.TokenFile); err == nil && info.Mode().IsRegular() {
+		text, _ := textfile.ReadBytes(a.Settings.TokenFile, textfile.MaxSize) // an unreadable file has no administrator's token
+		token = client.TokenOf(text)
+	}
+	if bytes.HasPrefix(token.Reveal(), []byte(dsv.AdminPrefix)) {
+		a.WarnIfReadable(a.Settings.TokenFile)
+		a.Note("note: giving an admin token as the ordinary token is deprecated. Use --admin-token-file")
+		a.AdoptedAdmin = token
+	}
+}

@@ -1,0 +1,51 @@
+package signing
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// Send signs a setting, sends it, and names the nodes that have not applied it.
+func Send(ctx context.Context, a *cmdutil.App, c *client.Client, s *auth.Setting, sign Signer) error {
+	done, err := signAndSend(ctx, a, c, s, sign)
+	noteMissing(a, done)
+	return err
+}
+
+func noteMissing(a *cmdutil.App, done dsv.SettingApplied) {
+	if len(done.Missing) > 0 {
+		a.Note("these nodes have not applied it, and accept the old tokens until they do, even revoked ones; dsvctl status says why: %v", done.Missing)
+	}
+}
+
+// signAndSend signs once more if the cluster's CONFIG has changed meanwhile.
+func signAndSend(ctx context.Context, a *cmdutil.App, c *client.Client, s *auth.Setting, sign Signer) (none dsv.SettingApplied, _ error) {
+	scope, err := c.SettingScope(ctx)
+	if err != nil {
+		return none, err
+	}
+	for again := true; ; again = false {
+		if scope.Practice {
+			return none, setup.RefusePractice()
+		}
+		sign(auth.Scope(s, scope), s)
+		done, err := putSetting(ctx, c.PutSetting, auth.ToSend(s), a.Settings.Timeout)
+		if e, ok := errors.AsType[*dsv.Error](err); ok && e.Kind == dsv.KindInvalid && e.Field != "" { // It was parsed here before.
+			e.Detail += " (a node of an older release refuses what it does not know yet: upgrade all nodes, then run dsvctl log upgrade)"
+		}
+		if !again || dsv.KindOf(err) != dsv.KindDenied {
+			return done, err
+		}
+		now, failed := c.SettingScope(ctx)
+		if failed != nil || now == scope {
+			return done, err
+		}
+		scope = now
+	}
+}

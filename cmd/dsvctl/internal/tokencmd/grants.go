@@ -1,0 +1,58 @@
+package tokencmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/display"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
+	"github.com/dsvault/dsv/internal/base/lists"
+)
+
+// noteGrantsOf names what a revoked token has signed, since all of that stays in force.
+func noteGrantsOf(ctx context.Context, a *cmdutil.App, id string) {
+	grants, err := grantsOf(ctx, a, id)
+	switch {
+	case err != nil:
+		a.Note("if this was an admin's token, the tokens that it has made still work. "+
+			"List them with the observe right: dsvctl token list --where created_by=token:%s", id)
+	case len(grants) > 0:
+		a.Note("warning: what this token has granted stays valid. Revoke or delete what should end too:\n  %s",
+			strings.Join(grants, "\n  "))
+	}
+}
+
+// grantsOf describes the valid tokens that a token has made, and the roles, issuers and bindings that it has written last.
+func grantsOf(ctx context.Context, a *cmdutil.App, id string) ([]string, error) {
+	if err := signing.KeepOrdinaryToken(a); err != nil {
+		return nil, err
+	}
+	observer := signing.Observer(a)
+	observer.Settings.Once = true
+	isRevoked := bytes.Contains(observer.Settings.Token.Reveal(), []byte(id)) // The audit log would report its use.
+	if isRevoked || a.AdoptedAdmin.Len() > 0 {
+		return nil, errors.New("there is no token that may be sent")
+	}
+	c, err := observer.Client()
+	if err != nil {
+		return nil, err
+	}
+	author := "token:" + id
+	tokens, err := c.FindTokens(ctx, "created_by="+author)
+	if err != nil {
+		return nil, err
+	}
+	grants := lists.Map(slices.DeleteFunc(tokens, lookup.HasExpired), display.Token)
+	items, err := lookup.PolicyItems(ctx, c)
+	for _, item := range items {
+		if item.UpdatedBy == author {
+			grants = append(grants, item.Ref.String())
+		}
+	}
+	return grants, err
+}

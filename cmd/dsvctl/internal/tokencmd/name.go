@@ -1,0 +1,57 @@
+package tokencmd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/contexts"
+)
+
+// tokenID returns the id of the token that an id or a unique name stands for. Of several nodes two must agree, since
+// one in foreign hands could name another token, and so save the one that is to be revoked.
+func tokenID(ctx context.Context, a *cmdutil.App, name string) (string, error) {
+	if auth.IsID(name) {
+		return name, nil
+	}
+	if output.HasToken(name) {
+		return "", cmdutil.Usage("revoke takes a token's id or name, not its text. The id is the 16 characters after dsv.")
+	}
+	if err := signing.KeepOrdinaryToken(a); err != nil {
+		return "", err
+	}
+	observer := signing.Observer(a)
+	nodes := slices.Compact(slices.Sorted(slices.Values(a.Settings.Addr)))
+	observer.Settings.Once = len(nodes) > 1
+	var failed error
+	seen := map[string]bool{}
+	for _, node := range nodes {
+		observer.Settings.Addr = contexts.Addrs{node}
+		var ids []string
+		c, err := observer.Client()
+		if err == nil {
+			ids, err = lookup.TokensNamed(ctx, c, name)
+		}
+		if err != nil {
+			failed = cmp.Or(failed, err)
+			continue
+		}
+		answer := strings.Join(ids, ", ")
+		if seen[answer] || len(nodes) == 1 {
+			return lookup.OnlyToken(name, ids)
+		}
+		seen[answer] = true
+	}
+	a.Note("the name could not be looked up, so nothing was revoked. The token's id needs no look-up")
+	if failed == nil {
+		failed = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no two nodes agree on the tokens of that name")
+	}
+	return "", failed
+}

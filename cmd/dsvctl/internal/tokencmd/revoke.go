@@ -1,0 +1,73 @@
+package tokencmd
+
+import (
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
+)
+
+func tokenRevoke(a *cmdutil.App) *cobra.Command {
+	var file string
+	var q prompt.Question
+	cmd := signing.Command(a, &cobra.Command{Use: "revoke {ID | NAME | ACCESSOR | --file FILE}", Short: "Revoke a token",
+		Long: `Revoke a token. The exit code is 6 while k nodes have not applied that, since
+they could still serve the token.
+
+If --addr names several nodes, two must confirm the revocation, so that one
+compromised node cannot drop it. Name each node once, and no load balancer. The
+exit code is 6 if only one node confirms.
+
+In end-to-end mode, so many nodes must confirm it with their keys that the rest
+(k-1 at most) cannot serve a read. Otherwise the exit code is 6. Revoke an
+end-to-end token that way.
+
+A name must be unique. Looking it up needs a token with the observe right. With
+that right, the command also names what a revoked admin has granted.
+
+A write that began with the token can still take effect for 20 seconds, by the
+clock of the Kafka log. If a node is compromised, remove that node first: that
+stops such writes at once.
+
+A child token needs no administrator. Its parent revokes it by its accessor, and
+anybody by its text in --file.`,
+		Example: "  dsvctl token revoke ci\n  dsvctl token revoke --file job.token",
+		Args:    cmdutil.Args(0, 1), ValidArgsFunction: complete.Argument(a, complete.TokenNames)},
+		func(cmd *cobra.Command, _ *client.Client, list []string) error {
+			if len(list) == 0 || file != "" || isChildAccessor(list[0]) {
+				return revokeChild(cmd.Context(), a, list, file)
+			}
+			id, err := tokenID(cmd.Context(), a, list[0])
+			if err != nil {
+				return err
+			}
+			if err := q.Ask(list[0], "revoking the token %s and its children in %s cannot be undone", id, a.ClusterName()); err != nil {
+				return err
+			}
+			s := auth.Revocation(id)
+			if err := signing.WithSigner(a, func(sign signing.Signer) error { return signing.SendConfirmed(cmd.Context(), a, s, sign) }); err != nil {
+				return err
+			}
+			if s.GetAuthor() == id {
+				a.Note("that was the admin token that signed this. If there is no other, see dsvctl token create --help")
+			}
+			if id != list[0] && a.Settings.Direct != nil {
+				a.Note("note: the nodes give no proof that %s is the id of %s: compare it with the one that token create has shown", id, list[0])
+			}
+			noteGrantsOf(cmd.Context(), a, id)
+			return printRevoked(a, id)
+		})
+	cmd.Flags().StringVar(&file, "file", "", "file with the text of a child token or a login")
+	return q.Register(a, cmd)
+}
+
+func printRevoked(a *cmdutil.App, what string) error {
+	return a.Print(map[string]string{"revoked": what}, func(w io.Writer) { output.Row(w, "revoked "+what) })
+}

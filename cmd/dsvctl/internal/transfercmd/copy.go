@@ -1,0 +1,140 @@
+package transfercmd
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+)
+
+type copyOptions struct {
+	secretio.ReadOptions
+	storeOptions
+	chosen         transfer.Selection
+	below, missing bool
+}
+
+// NewCopy returns the command dsvctl secret copy.
+func NewCopy(a *cmdutil.App) *cobra.Command {
+	var o copyOptions
+	cmd := a.Remote(&cobra.Command{
+		Use: "copy FROM TO", Short: "Copy a secret, or all of a namespace", Args: cmdutil.Args(2, 2), ValidArgsFunction: complete.Keys(a),
+		Long: `Copy the current value of a secret ([NS:]KEY), or of every secret of a namespace
+(NS: with the colon). The history is not copied: dsvctl secret move takes it
+along. An interrupted run can be repeated.
+
+Nothing is stored if the target has another value for a key. --missing adds only
+the keys that it lacks, and --only and --except choose keys. --update replaces
+values, and asks first when you copy a whole namespace at a terminal.`,
+		Example: "  dsvctl secret copy team-a/app:DB_PASSWORD team-a/jobs:\n  dsvctl secret copy shop/staging: shop/prod: --missing\n" +
+			"  dsvctl secret copy shop/staging: shop/prod: --only 'MAIL_*' --update",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		from, whole := strings.CutSuffix(list[0], ":")
+		to, sameKeys := strings.CutSuffix(list[1], ":")
+		if whole && !sameKeys || o.below && !whole || from == "" || to == "" {
+			return cmdutil.Usage("a whole namespace is written with a colon at its end, in FROM and in TO: team-a/app:")
+		}
+		if err := cmp.Or(secretio.NeedsColon(list[0]), secretio.NeedsColon(list[1]), secretio.RefuseEmptyLists(cmd)); err != nil {
+			return err
+		}
+		switch {
+		case o.missing && o.update:
+			return cmdutil.Usage("--missing keeps the values of the target, and --update replaces them: give one of the two")
+		case o.below && copiesIntoItself(from, to):
+			return cmdutil.Usage(to + " lies below " + from + ", so each run would copy the copy: take another namespace")
+		case whole:
+			return o.copyNamespace(cmd.Context(), a, c, from, to)
+		}
+		source, err := a.Path(from)
+		if err = cmp.Or(err, cmdutil.RefuseFlags(cmd, "is for a whole namespace, which ends with a colon", "only", "except")); err != nil {
+			return err
+		}
+		if sameKeys {
+			to += ":" + source.Key.String()
+		}
+		target, err := a.Path(to)
+		if err != nil {
+			return err
+		}
+		return o.copySecret(cmd.Context(), a, c, source, target)
+	})
+	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
+	cmd.Flags().BoolVar(&o.missing, "missing", false, "only keys that the target lacks; those that were deleted there stay deleted")
+	o.question.Register(a, cmd)
+	secretio.SelectionFlags(cmd, &o.chosen)
+	o.AtFlag(cmd, "the values of that time")
+	o.storeOptions.register(cmd)
+	return cmd
+}
+
+func (o *copyOptions) copySecret(ctx context.Context, a *cmdutil.App, c *client.Client, from, to dsv.Path) error {
+	found, err := o.Get(ctx, a, c, from, 0)
+	if err != nil {
+		return err
+	}
+	target := transfer.Target{Client: c, Namespace: to.NS.String(), CopiedFrom: from.NS.String(), Update: o.update, Note: a.Note}
+	key := to.Key.String()
+	_, kept, err := o.leaveExisting(ctx, target, []string{key})
+	if err != nil {
+		return err
+	}
+	all := transfer.Secrets{}
+	if len(kept) == 0 {
+		a.Note("copying %s to %s", from, to)
+		all[key] = found.Value
+	}
+	plan, err := target.Check(ctx, from.String(), all, map[string]transfer.Attributes{key: transfer.AttributesOf(found)})
+	if err != nil {
+		return err
+	}
+	return o.carryOut(ctx, a, target.Client, plan, kept)
+}
+
+func (o *copyOptions) copyNamespace(ctx context.Context, a *cmdutil.App, c *client.Client, from, to string) error {
+	names, err := o.SelectNames(ctx, a, c, from, o.below, o.chosen)
+	if err != nil {
+		return err
+	}
+	target := transfer.Target{Client: c, Namespace: to, CopiedFrom: from, Update: o.update, Selects: true, Note: a.Note}
+	names, kept, err := o.leaveExisting(ctx, target, names)
+	if err != nil {
+		return err
+	}
+	all, attrs, err := o.ReadNames(ctx, a, c, from, names)
+	if err != nil {
+		return err
+	}
+	if len(all)+len(kept) == 0 {
+		return o.NothingIn(from)
+	}
+	return o.storeAsking(ctx, a, target, from, all, attrs, kept)
+}
+
+// leaveExisting applies --missing: see [transfer.Target.Missing].
+func (o *copyOptions) leaveExisting(ctx context.Context, target transfer.Target, names []string) ([]string, []dsv.Reference, error) {
+	if !o.missing {
+		return names, nil, nil
+	}
+	names, kept, err := target.Missing(ctx, names)
+	if len(kept) > 0 {
+		target.Note("leaving %s in %s alone", output.Some(len(kept), "secret"), target.Namespace)
+	}
+	return names, kept, err
+}
+
+// copiesIntoItself reports whether a recursive copy would find its own copies the next time. The namespaces are as the
+// user has typed them. A copy onto the source itself adds no name, and with --at it brings back earlier values.
+func copiesIntoItself(from, to string) bool {
+	from = strings.Trim(from, "/")
+	to = strings.Trim(to, "/")
+	return to != from && dsv.LiesUnder(to, from)
+}

@@ -1,0 +1,161 @@
+package transfercmd
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
+	"github.com/dsvault/dsv/internal/cli/outfile"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+type exportOptions struct {
+	secretio.ReadOptions
+	below        bool
+	withMetadata bool
+	format       string
+	chosen       transfer.Selection
+}
+
+// NewExport returns the command dsvctl secret export.
+func NewExport(a *cmdutil.App) *cobra.Command {
+	var o exportOptions
+	cmd := a.Remote(&cobra.Command{
+		Use: "export FILE.env|FILE.json|FILE.yaml|FOLDER/|-", Short: "Write the values of a namespace in plaintext to a new file or folder", Args: cmdutil.Args(1, 1),
+		Long: `Write the values of a namespace in a form that dsvctl secret import reads: a
+JSON or YAML object, or a folder with a file for each secret. In an object, a
+secret of a sub-namespace is named sub/namespace:KEY. - writes JSON to standard
+output, or YAML with -o yaml. JSON can hold only text.
+
+A file named like .env, prod.env or .env.local gets a variable for each secret.
+--format writes any format of dsvctl env render, whatever the file's name.
+
+With -n A,B, each secret comes from the last namespace that has it.
+
+An export is not a backup: it has no history and is not encrypted.`,
+		Example: "  dsvctl secret export -n shop/dev .env\n  dsvctl secret export -n shop/prod --format k8s:shop - | kubectl apply -f -",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		to := list[0]
+		isFolder := strings.HasSuffix(filepath.ToSlash(to), "/")
+		format := cmp.Or(o.format, exportFormatOf(to, a.Settings.Output))
+		asYAML := format == "yaml"
+		if _, err := os.Lstat(filepath.Clean(to)); to != "-" && (err == nil || format == "" && !isFolder) {
+			return cmdutil.Usage("name a file or folder that is not there yet, and ends with .env, .json, .yaml or /")
+		}
+		if err := secretio.RefuseEmptyLists(cmd); err != nil {
+			return err
+		}
+		switch {
+		case o.withMetadata && !asYAML:
+			return cmdutil.Usage("--with-metadata needs YAML: name a file that ends with .yaml, or give -o yaml with -")
+		case isFolder && o.format != "":
+			return cmdutil.Usage("--format is for a file, and " + to + " is a folder")
+		case !isFolder && !asYAML && format != "json":
+			return o.exportVariables(cmd.Context(), a, c, to, format)
+		}
+		all, attrs, err := o.ReadChosen(cmd.Context(), a, c, a.Settings.Namespace, o.below, o.chosen)
+		if err != nil {
+			return err
+		}
+		if dated := all.Dated(attrs); dated > 0 && !o.withMetadata {
+			a.Note("note: the expiry or due date of %s is left out; --with-metadata keeps it in a YAML file", output.Some(dated, "secret"))
+		}
+		if objects := all.Objects(attrs); objects > 0 && !o.withMetadata {
+			a.Note("note: after an import, Vault's clients would not see the fields of %s; --with-metadata keeps them in a YAML file",
+				output.Some(objects, "secret"))
+		}
+		if isFolder {
+			if err := all.WriteFolder(filepath.Clean(to), a.Note); err != nil {
+				return err
+			}
+			return printExported(a, to, len(all))
+		}
+		var text []byte
+		if o.withMetadata {
+			text = all.EncodeWith(attrs)
+		} else if text, err = all.Encode(asYAML); err != nil {
+			return err
+		}
+		return writeExport(cmd.Context(), a, to, text, len(all))
+	})
+	cmd.Flags().BoolVar(&o.withMetadata, "with-metadata", false, "also write expiries, due dates, labels and JSON marks, as YAML that only dsvctl reads")
+	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
+	cmd.Flags().StringVar(&o.format, "format", "", "env, or a format such as docker, sh or json (default: by the file's name)")
+	complete.Words(cmd, "format", append(dotenv.Dialects(), "env")...)
+	secretio.SelectionFlags(cmd, &o.chosen)
+	o.AtFlag(cmd, "the values of that time")
+	o.ConsistencyFlag(cmd)
+	o.TakesLayers(a, cmd)
+	return cmd
+}
+
+// exportFormatOf returns the format that the name of a file stands for, or "". printed is the value of -o.
+func exportFormatOf(file, printed string) string {
+	switch ext := strings.ToLower(filepath.Ext(file)); {
+	case ext == ".yaml", ext == ".yml", file == "-" && printed == "yaml":
+		return "yaml"
+	case ext == ".json", file == "-":
+		return "json"
+	case ext == ".env", strings.HasPrefix(filepath.Base(file), ".env.") && ext != ".dsv": // A template gets committed.
+		return "env"
+	}
+	return ""
+}
+
+func (o *exportOptions) exportVariables(ctx context.Context, a *cmdutil.App, c *client.Client, to, format string) error {
+	if format == "env" {
+		format = "smart"
+	}
+	dialect, err := dotenv.ParseDialect(format)
+	if err != nil {
+		return cmdutil.Usage("--format takes env or a dialect: " + err.Error())
+	}
+	if o.below {
+		return cmdutil.Usage("variables have no namespaces: leave out --recursive, or join namespaces with -n A,B")
+	}
+	all, _, err := o.ReadChosen(ctx, a, c, a.Settings.Namespace, false, o.chosen)
+	if err != nil {
+		return err
+	}
+	text, err := all.EncodeEnv(dialect)
+	if err != nil {
+		return err
+	}
+	defer clear(text)
+	if format == "smart" {
+		secretio.NoteAmbiguousLines(a, text)
+	}
+	if format == "github" && a.Getenv("GITHUB_ACTIONS") == "true" {
+		secretio.MaskInGitHub(a.Stderr, slices.Collect(maps.Values(all)))
+	}
+	return writeExport(ctx, a, to, text, len(all))
+}
+
+func writeExport(ctx context.Context, a *cmdutil.App, to string, text []byte, secrets int) error {
+	file, err := outfile.Prepare(ctx, to, len(text), 0)
+	if err != nil {
+		return err
+	}
+	secretio.WarnOfOutput(a, file)
+	a.Note("exporting %s", output.Some(secrets, "secret"))
+	if err := file.Commit(text); err != nil || to == "-" {
+		return err
+	}
+	return printExported(a, to, secrets)
+}
+
+func printExported(a *cmdutil.App, file string, secrets int) error {
+	return a.PrintOr(map[string]any{"file": file, "exported": secrets}, "")
+}

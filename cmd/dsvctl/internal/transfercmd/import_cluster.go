@@ -1,0 +1,101 @@
+package transfercmd
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+)
+
+// syncOptions are the flags that only an import from another cluster takes.
+type syncOptions struct {
+	prune, verify, dropDeleted bool
+	revive                     []string
+}
+
+func (o *syncOptions) given() bool { return o.prune || o.verify || o.dropDeleted || len(o.revive) > 0 }
+
+func (o *syncOptions) register(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&o.prune, "prune", false, "from dsv: repeat the source's deletions, trims, destroys and purges in the copies")
+	cmd.Flags().StringSliceVar(&o.revive, "revive", nil, "from dsv: import these names or patterns although they were purged or moved here")
+	cmd.Flags().BoolVar(&o.verify, "verify", false, "from dsv: compare every value that earlier runs have imported")
+	cmd.Flags().BoolVar(&o.dropDeleted, "drop-deleted-versions", false, "from dsv: accept that deleted versions are imported without their values")
+}
+
+// importCluster imports from CONTEXT[/NAMESPACE].
+func (o *importOptions) importCluster(ctx context.Context, a *cmdutil.App, c *client.Client, from string) error {
+	name, tree, _ := strings.Cut(strings.TrimSuffix(cmdutil.BareNamespace(from), "/"), "/")
+	switch {
+	case name == "":
+		return cmdutil.Usage("name the source like dsv:CONTEXT or dsv:CONTEXT/NAMESPACE: see dsvctl context list")
+	case !o.history:
+		return cmdutil.Usage("secrets come from another cluster with all their versions: give --history")
+	}
+	source, err := a.ContextClient(name, o.sourceToken)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	s := transfer.Sync{
+		Source:      source,
+		Target:      c,
+		From:        tree,
+		To:          strings.Trim(cmp.Or(a.Flags.Namespace, tree), "/"), // A default must not move a cluster below one namespace.
+		Except:      o.except,
+		Revive:      o.sync.revive,
+		DropDeleted: o.sync.dropDeleted,
+		Prune:       o.sync.prune,
+		Verify:      o.sync.verify,
+		DryRun:      o.dry,
+		Note:        a.Note,
+	}
+	if err := confirmPruning(ctx, o.question, s, name); err != nil {
+		return err
+	}
+	err = s.Run(ctx)
+	printsChanges := o.dry || a.Flags.AsksForData()
+	if !printsChanges || err != nil && len(s.Changes) == 0 {
+		return err
+	}
+	plan := map[string]any{"secrets": append([]transfer.SyncChange{}, s.Changes...)}
+	printErr := a.Print(plan, func(w io.Writer) {
+		for _, change := range s.Changes {
+			output.Row(w, change.State, change.Secret, output.Some(change.Versions, "new version"), output.Some(change.Destroyed, "destroyed version"))
+		}
+	})
+	return cmp.Or(err, printErr)
+}
+
+// confirmPruning makes a dry run, and asks if the real one would destroy something. source is the name to type.
+func confirmPruning(ctx context.Context, q prompt.Question, trial transfer.Sync, source string) error {
+	if !trial.Prune || !q.IsDue() {
+		return nil
+	}
+	trial.DryRun = true
+	trial.Verify = false
+	trial.Note = func(format string, list ...any) {
+		if _, isProgress := output.ProgressOf(list); isProgress { // The real run gives the other notes.
+			q.App.Note(format, list...)
+		}
+	}
+	// Faults of single secrets do not keep the others from coming, and the real run reports them.
+	if err := trial.Run(ctx); err != nil && len(dsv.AsError(err).Faults) == 0 {
+		return err
+	}
+	hit := lists.Pick(trial.Changes, func(c transfer.SyncChange) (string, bool) { return c.Secret, c.Destroys() })
+	if len(hit) == 0 {
+		return nil
+	}
+	q.App.Note("--prune destroys versions of:\n  %s", strings.Join(hit, "\n  "))
+	return q.Ask(source, "pruning %s in %s cannot be undone", output.Some(len(hit), "secret"), q.App.ClusterName())
+}

@@ -1,0 +1,96 @@
+// Package transfercmd implements the subcommands of dsvctl secret that transfer many secrets at once: copy, import and
+// export.
+package transfercmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/transfer"
+)
+
+// storeOptions are the flags of the commands that store many secrets.
+type storeOptions struct {
+	update, dry bool
+	question    prompt.Question
+}
+
+func (o *storeOptions) register(cmd *cobra.Command) {
+	secretio.UpdateFlag(cmd, &o.update)
+	cmd.Flags().BoolVar(&o.dry, "dry-run", false, "store nothing, and list what would be new, changed or the same")
+}
+
+// storeAll stores secrets below ns, or prints what that would do.
+func (o *storeOptions) storeAll(
+	ctx context.Context, a *cmdutil.App, c *client.Client, from, ns string, all transfer.Secrets, attrs map[string]transfer.Attributes,
+) error {
+	target := transfer.Target{Client: c, Namespace: ns, Update: o.update, Note: a.Note}
+	return o.storeAsking(ctx, a, target, from, all, attrs, nil)
+}
+
+// carryOut stores a plan unless this is a dry run, and prints its rows and those of the secrets that were left alone.
+func (o *storeOptions) carryOut(ctx context.Context, a *cmdutil.App, c *client.Client, plan *transfer.Plan, kept []dsv.Reference) error {
+	if !o.dry {
+		if err := plan.Store(ctx); err != nil {
+			return err
+		}
+		secretio.NoteOverrides(ctx, a, c, plan.Rows...)
+	}
+	rows := slices.Concat(plan.Rows, kept)
+	return a.Print(map[string]any{"secrets": rows}, func(w io.Writer) {
+		if !o.dry { // The notes have told the result.
+			return
+		}
+		for _, r := range rows {
+			output.Row(w, r.State, r.Reference)
+		}
+	})
+}
+
+// storeAsking checks and stores many secrets. A typed command asks before it replaces values.
+func (o *storeOptions) storeAsking(
+	ctx context.Context, a *cmdutil.App, target transfer.Target, from string, all transfer.Secrets, attrs map[string]transfer.Attributes, kept []dsv.Reference,
+) error {
+	to := cmp.Or(target.Namespace, "/")
+	plan, err := target.Check(ctx, from, all, attrs)
+	if err != nil {
+		return err
+	}
+	replaced := replacedBy(plan)
+	if len(replaced) == 0 || !o.question.IsDue() {
+		return o.carryOut(ctx, a, target.Client, plan, kept)
+	}
+	a.Note("%s", strings.Join(replaced, "\n"))
+	if err := o.question.Ask(to, "this replaces %s in %s", output.Some(len(replaced), "value"), a.ClusterName()); err != nil {
+		return err
+	}
+	target.Note = func(string, ...any) {} // The first check has given the warnings.
+	now, err := target.Check(ctx, from, all, attrs)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(replacedBy(now), replaced) {
+		return dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, to+" has changed during the question, so nothing was stored: run the command again")
+	}
+	return o.carryOut(ctx, a, target.Client, plan, kept)
+}
+
+// replacedBy names the live versions that a plan replaces.
+func replacedBy(plan *transfer.Plan) []string {
+	return lists.Pick(plan.Rows, func(r dsv.Reference) (string, bool) {
+		return fmt.Sprintf("replace %s version %d", r.Reference, r.Version), r.State == dsv.RefChanged
+	})
+}
