@@ -1,5 +1,8 @@
-// Command dsvctl is the client of a DSV cluster: secrets, tokens, .env files,
-// the state of the cluster.
+// Command dsvctl is the command-line client of a DSV cluster, for users and for operators.
+//
+// This package only assembles the tree of commands, and provides the help and the aliases. Under internal/, each
+// package whose name ends in cmd implements one group of commands. All groups share the core cmdutil, and the other
+// packages there are helpers that several groups need. The tests here run the whole program.
 package main
 
 import (

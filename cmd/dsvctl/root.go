@@ -31,6 +31,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/flags"
 )
 
+// newRoot assembles the tree of commands.
 func newRoot(a *cmdutil.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:     "dsvctl",
@@ -46,23 +47,7 @@ func newRoot(a *cmdutil.App) *cobra.Command {
 	complete.Words(root, "output", "table", "json", "yaml")
 	_ = root.RegisterFlagCompletionFunc("namespace", complete.Namespaces(a)) // the flag exists
 	_ = root.RegisterFlagCompletionFunc("context", complete.Contexts(a))
-	addSection(root, sectionSecrets,
-		secretcmd.New(a), runcmd.New(a), runcmd.NewRender(a), runcmd.NewWatch(a), rotatecmd.New(a), scancmd.New(a), secretcmd.NewNamespace(a),
-		envcmd.New(a))
-	addSection(root, sectionLogin,
-		contextcmd.New(a), contextcmd.NewSetup(a), logincmd.New(a), logincmd.NewLogout(a), logincmd.NewWhoami(a), uicmd.New(a), statuscmd.New(a))
-	addSection(root, sectionAccess,
-		tokencmd.New(a),
-		accesscmd.NewRole(a), accesscmd.NewIssuer(a), accesscmd.NewBinding(a), accesscmd.New(a), protectcmd.New(a), auditcmd.New(a))
-	addSection(root, sectionCluster,
-		installcmd.NewInit(a), installcmd.New(a), doctorcmd.New(a), nodecmd.NewMember(a), nodecmd.NewStore(a), statuscmd.NewShards(a),
-		nodecmd.NewNodes(a))
-	addSection(root, sectionKeys,
-		certscmd.New(a), keyscmd.New(a), keyscmd.NewKeepers(a), keyscmd.NewOperator(a),
-		unsealcmd.NewCustodians(a))
-	addSection(root, sectionRecovery, backupcmd.New(a), restorecmd.New(a), unsealcmd.New(a), logcmd.New(a),
-		restorecmd.NewInspect(a), restorecmd.NewReceive(a))
-	addSection(root, sectionOther, mountcmd.New(a), statuscmd.NewOperation(a), versionCommand(a), runcmd.NewCleanup(a))
+	addCommands(a, root)
 	setHelp(a, root)
 	eachCommand(root, func(cmd *cobra.Command) {
 		acceptSpellings(cmd)
@@ -70,6 +55,68 @@ func newRoot(a *cmdutil.App) *cobra.Command {
 	})
 	flags.Adopt(root)
 	return root
+}
+
+// addCommands adds all top-level commands, in the sections of the help.
+func addCommands(a *cmdutil.App, root *cobra.Command) {
+	addSection(root, sectionSecrets,
+		secretcmd.New(a),
+		runcmd.New(a),
+		runcmd.NewRender(a),
+		runcmd.NewWatch(a),
+		rotatecmd.New(a),
+		scancmd.New(a),
+		secretcmd.NewNamespace(a),
+		envcmd.New(a),
+	)
+	addSection(root, sectionLogin,
+		contextcmd.New(a),
+		contextcmd.NewSetup(a),
+		logincmd.New(a),
+		logincmd.NewLogout(a),
+		logincmd.NewWhoami(a),
+		uicmd.New(a),
+		statuscmd.New(a),
+	)
+	addSection(root, sectionAccess,
+		tokencmd.New(a),
+		accesscmd.NewRole(a),
+		accesscmd.NewIssuer(a),
+		accesscmd.NewBinding(a),
+		accesscmd.New(a),
+		protectcmd.New(a),
+		auditcmd.New(a),
+	)
+	addSection(root, sectionCluster,
+		installcmd.NewInit(a),
+		installcmd.New(a),
+		doctorcmd.New(a),
+		nodecmd.NewMember(a),
+		nodecmd.NewStore(a),
+		statuscmd.NewShards(a),
+		nodecmd.NewNodes(a),
+	)
+	addSection(root, sectionKeys,
+		certscmd.New(a),
+		keyscmd.New(a),
+		keyscmd.NewKeepers(a),
+		keyscmd.NewOperator(a),
+		unsealcmd.NewCustodians(a),
+	)
+	addSection(root, sectionRecovery,
+		backupcmd.New(a),
+		restorecmd.New(a),
+		unsealcmd.New(a),
+		logcmd.New(a),
+		restorecmd.NewInspect(a),
+		restorecmd.NewReceive(a),
+	)
+	addSection(root, sectionOther,
+		mountcmd.New(a),
+		statuscmd.NewOperation(a),
+		versionCommand(a),
+		runcmd.NewCleanup(a),
+	)
 }
 
 // eachCommand calls do for a command and for all below it.

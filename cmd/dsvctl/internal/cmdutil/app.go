@@ -1,5 +1,5 @@
 // Package cmdutil is the core that all commands of dsvctl share: the streams, the settings, the client, printing and
-// the report of errors. It knows no single command.
+// the report of errors. It imports no group of commands.
 package cmdutil
 
 import (
