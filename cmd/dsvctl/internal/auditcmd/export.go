@@ -16,8 +16,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/outfile"
 )
 
-// exportEvery is how often an export that has caught up asks for new records.
-const exportEvery = time.Second
+// exportPollInterval is how often an export that has caught up asks for new records.
+const exportPollInterval = time.Second
 
 func auditExport(a *cmdutil.App) *cobra.Command {
 	var flags auditFlags
@@ -122,7 +122,7 @@ func (e *exporter) follow(ctx context.Context) error {
 		default:
 			return err
 		}
-		if !sleep.For(ctx, exportEvery) {
+		if !sleep.For(ctx, exportPollInterval) {
 			return nil
 		}
 	}

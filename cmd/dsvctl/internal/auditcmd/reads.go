@@ -75,13 +75,13 @@ func useNote(r dsv.AuditUse) string {
 	return "moved to " + r.MovedTo + "; " + note
 }
 
-// historyPatience is how long a history waits for its readers. It is enough if a member hangs.
-const historyPatience = 6 * time.Second
+// readersTimeout is how long a history waits for its readers. It is enough if a member hangs.
+const readersTimeout = 6 * time.Second
 
 // ReadersFor returns the reads that the history of a secret shows. Without the verb audit it does not ask, since the
 // refusal would be an event itself.
 func ReadersFor(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Path) []dsv.AuditUse {
-	ctx, cancel := context.WithTimeout(ctx, historyPatience)
+	ctx, cancel := context.WithTimeout(ctx, readersTimeout)
 	defer cancel()
 	c, err := a.AuditClient(c)
 	if err != nil {

@@ -43,13 +43,13 @@ would cost meanwhile. That never changes the answer.
 Exit codes: 0 yes; 6 no, and the output says why.`,
 		Example: "  dsvctl nodes may-stop n2 --wait 10m && ssh n2 systemctl restart dsvnode",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		for end := time.Now().Add(wait); ; {
+		for deadline := time.Now().Add(wait); ; {
 			m, err := lookup.MemberStatus(cmd.Context(), c, list[0])
 			if err == nil && len(m.MustRun) == 0 { // nodes ask their keepers once a second, and one may have restarted since
 				time.Sleep(time.Second)
 				m, err = lookup.MemberStatus(cmd.Context(), c, list[0])
 			}
-			if again := len(m.MustRun) > 0 || dsv.KindOf(err) == dsv.KindUnavailable; !again || time.Now().After(end) {
+			if again := len(m.MustRun) > 0 || dsv.KindOf(err) == dsv.KindUnavailable; !again || time.Now().After(deadline) {
 				return printMayStop(a, m, err)
 			}
 			if !sleep.For(cmd.Context(), time.Second) {

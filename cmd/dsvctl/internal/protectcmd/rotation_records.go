@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// recordsPatience bounds the search for records, since protect itself needs only the log.
-const recordsPatience = time.Minute
+// rotationRecordsTimeout bounds the search for records, since protect itself needs only the log.
+const rotationRecordsTimeout = time.Minute
 
 // checkRecords refuses to protect rotated secrets without their records, which have the same passwords. The operator's
 // key lists no secrets, so without a token that does, it can only say where records may lie.
@@ -23,7 +23,7 @@ func (o *protectOptions) checkRecords(ctx context.Context, r *setup.Runner, adde
 	if added.Covers("") {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, recordsPatience)
+	ctx, cancel := context.WithTimeout(ctx, rotationRecordsTimeout)
 	defer cancel()
 	var records []dsv.Path
 	var missing dsv.Protected

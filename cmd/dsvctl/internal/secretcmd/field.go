@@ -37,28 +37,28 @@ func (f fieldWrite) run(ctx context.Context, c *client.Client, p dsv.Path, o cli
 	if o.IdempotencyKey != "" && o.IfVersion == nil {
 		return dsv.Written{}, cmdutil.Usage("with --field, --idempotency-key needs --if-version: otherwise a repeat is another write")
 	}
-	return repeatIfOvertaken(ctx, p, func() (dsv.Written, bool, error) {
-		w, overtaken, err := f.try(ctx, c, p, o)
-		return w, overtaken && o.IfVersion == nil && f.asked == (dsv.Position{}), err
+	return retryOnConflict(ctx, p, func() (dsv.Written, bool, error) {
+		w, conflict, err := f.try(ctx, c, p, o)
+		return w, conflict && o.IfVersion == nil && f.asked == (dsv.Position{}), err
 	})
 }
 
-// repeatIfOvertaken calls try, which reads a secret and writes it, until no other write comes between the two.
-func repeatIfOvertaken(ctx context.Context, p dsv.Path, try func() (_ dsv.Written, overtaken bool, _ error)) (dsv.Written, error) {
-	const patience, longestPause = time.Minute, 500 * time.Millisecond
-	end := time.Now().Add(patience)
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, longestPause) {
-		w, overtaken, err := try()
-		if !overtaken {
+// retryOnConflict calls try, which reads a secret and writes it, until no other write comes between the two.
+func retryOnConflict(ctx context.Context, p dsv.Path, try func() (_ dsv.Written, conflict bool, _ error)) (dsv.Written, error) {
+	const timeout, maxBackoff = time.Minute, 500 * time.Millisecond
+	deadline := time.Now().Add(timeout)
+	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, maxBackoff) {
+		w, conflict, err := try()
+		if !conflict {
 			return w, err
 		}
-		if time.Now().After(end) || !sleep.For(ctx, rand.N(pause)) {
+		if time.Now().After(deadline) || !sleep.For(ctx, rand.N(backoff)) {
 			return w, dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "others kept changing "+p.String()+", so nothing was stored: try again")
 		}
 	}
 }
 
-func (f fieldWrite) try(ctx context.Context, c *client.Client, p dsv.Path, o client.WriteOptions) (_ dsv.Written, overtaken bool, _ error) {
+func (f fieldWrite) try(ctx context.Context, c *client.Client, p dsv.Path, o client.WriteOptions) (_ dsv.Written, conflict bool, _ error) {
 	read := new(dsv.ReadOptions)
 	if o.IfVersion != nil {
 		read.Version = *o.IfVersion
@@ -109,7 +109,7 @@ func (f fieldWrite) create(ctx context.Context, o client.WriteOptions) (dsv.Writ
 }
 
 // createFirst is create for a secret that has never had a version. A deleted one would come back without its other fields.
-func (f fieldWrite) createFirst(ctx context.Context, p dsv.Path, o client.WriteOptions) (_ dsv.Written, overtaken bool, _ error) {
+func (f fieldWrite) createFirst(ctx context.Context, p dsv.Path, o client.WriteOptions) (_ dsv.Written, conflict bool, _ error) {
 	o.IfLastVersion = new(uint64)
 	w, err := f.create(ctx, o)
 	if dsv.CodeOf(err) != dsv.CodeVersionMismatch {
@@ -129,7 +129,7 @@ func withAdvice(err error, advice string) error {
 // updateUnlessFields is an update after refuseFields. The new value does not depend on the old one, so it checks again
 // if another write comes between the two.
 func updateUnlessFields(c *client.Client, ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error) {
-	return repeatIfOvertaken(ctx, p, func() (dsv.Written, bool, error) {
+	return retryOnConflict(ctx, p, func() (dsv.Written, bool, error) {
 		read, err := refuseFields(ctx, c, p)
 		if err != nil {
 			return dsv.Written{}, false, err

@@ -69,8 +69,8 @@ func confirmAtMembers(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign
 func confirmAtGateways(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign Signer) (failed error) {
 	defer func(before cmdutil.Settings) { a.Settings = before }(a.Settings)
 	todo, holds, unknown := slices.Compact(slices.Sorted(slices.Values(a.Settings.Addr))), 0, 0
-	need, end := min(2, len(todo)), time.Now().Add(cmp.Or(a.Settings.Timeout, client.DefaultTimeout))
-	mayAskAgain := func() bool { return time.Now().Before(end) && sleep.For(ctx, 200*time.Millisecond) }
+	need, deadline := min(2, len(todo)), time.Now().Add(cmp.Or(a.Settings.Timeout, client.DefaultTimeout))
+	waitToRetry := func() bool { return time.Now().Before(deadline) && sleep.For(ctx, 200*time.Millisecond) }
 	var unaware []dsv.NodeID // by the last answer in which they were too many
 	for ; len(todo) > 0; todo = todo[1:] {
 		a.Settings.Addr, a.Settings.Once = todo[:1], need > 1
@@ -85,12 +85,12 @@ func confirmAtGateways(ctx context.Context, a *cmdutil.App, s *auth.Setting, sig
 			holds++
 		case err == nil:
 			unaware = done.Missing
-			if mayAskAgain() {
+			if waitToRetry() {
 				todo = append(todo, todo[0])
 			}
 		case kind == dsv.KindNotFound:
 			unknown++
-		case need > 1 && kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeUnreachable && mayAskAgain():
+		case need > 1 && kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeUnreachable && waitToRetry():
 			todo = append(todo, todo[0]) // it is asked again after the others
 		case failed == nil || dsv.CodeOf(err) != client.CodeUnreachable: // an answer says more
 			failed = err

@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 )
 
-// adviceWait bounds a request whose answer can only add a warning to a change that is made already.
-const adviceWait = 5 * time.Second
+// warningTimeout bounds a request whose answer can only add a warning to a change that is made already.
+const warningTimeout = 5 * time.Second
 
 // KnownProtected returns the prefixes of which a signed command can know, and the client that has told them, or nil.
 // Such a command needs no ordinary token, so failures only shorten the list.
@@ -20,7 +20,7 @@ func KnownProtected(ctx context.Context, a *cmdutil.App) (dsv.Protected, *client
 	known, _ := memory.File.Protected(memory.Addr)
 	observer := Observer(a)
 	observer.Settings.Once = true
-	observer.Settings.Timeout = adviceWait
+	observer.Settings.Timeout = warningTimeout
 	if info, err := os.Stat(observer.Settings.TokenFile); err == nil && !info.Mode().IsRegular() { // A pipe may have been read.
 		return known, nil
 	}

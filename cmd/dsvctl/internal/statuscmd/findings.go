@@ -99,12 +99,12 @@ func backupLine(w io.Writer, s dsv.Status) {
 	output.Row(w, line)
 }
 
-// sealedPatience is how long each node has to say why it is sealed.
-const sealedPatience = 3 * time.Second
+// sealedTimeout is how long each node has to say why it is sealed.
+const sealedTimeout = 3 * time.Second
 
 // sealedTable asks each address by itself, since a sealed node knows nothing of the others. It returns the rows.
 func sealedTable(ctx context.Context, a *cmdutil.App) string {
-	ctx, cancel := context.WithTimeout(ctx, sealedPatience)
+	ctx, cancel := context.WithTimeout(ctx, sealedTimeout)
 	defer cancel()
 	all := a.Settings.Addr
 	defer func() { a.Settings.Addr = all }()

@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// proofPatience is how long a member has to prove its key. A firewall makes each status take that long. It counts
+	// proofTimeout is how long a member has to prove its key. A firewall makes each status take that long. It counts
 	// twice if the cluster is not healthy, since then the answers matter more.
-	proofPatience = time.Second
-	// memberPatience is how long a member has for its status, which takes seconds while Kafka is silent.
-	memberPatience = 4 * time.Second
-	// secondLookAfter is the pause before a difference that lag could explain is looked at again.
-	secondLookAfter = time.Second
+	proofTimeout = time.Second
+	// memberTimeout is how long a member has for its status, which takes seconds while Kafka is silent.
+	memberTimeout = 4 * time.Second
+	// recheckDelay is the pause before a difference that lag could explain is looked at again.
+	recheckDelay = time.Second
 	// maxMembersAsked bounds the connections that a lying node can cause.
 	maxMembersAsked = 256
 )
@@ -51,7 +51,7 @@ func clusterStatus(ctx context.Context, a *cmdutil.App, c *client.Client) (compa
 	if !first.inDoubt() {
 		return first.compare(first), nil
 	}
-	if !sleep.For(ctx, secondLookAfter) {
+	if !sleep.For(ctx, recheckDelay) {
 		return comparedStatus{}, ctx.Err()
 	}
 	second, err := askMembers(ctx, a, c)
@@ -102,12 +102,12 @@ func namedAddresses(a *cmdutil.App, members []dsv.MemberStatus) []memberAnswer {
 // prover returns a function that says whether an address may get the token: either the user has named it, or the
 // member proves its key there.
 func prover(ctx context.Context, a *cmdutil.App, c *client.Client, shown dsv.Status) func(memberAnswer) error {
-	patience := proofPatience
+	timeout := proofTimeout
 	if shown.State != dsv.Healthy {
-		patience *= 2
+		timeout *= 2
 	}
 	scope := sync.OnceValues(func() (dsv.SettingScope, error) {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		return c.SettingScope(ctx)
 	})
@@ -119,7 +119,7 @@ func prover(ctx context.Context, a *cmdutil.App, c *client.Client, shown dsv.Sta
 		if err != nil {
 			return dsv.E(dsv.KindUnavailable, client.CodeUnreachable, "no token was sent, since the members' keys are not known: "+err.Error())
 		}
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		return setup.ProveMember(ctx, scope, m.node, m.addr)
 	}
@@ -141,7 +141,7 @@ func askEach(ctx context.Context, c *client.Client, targets []memberAnswer, prov
 }
 
 func statusAt(ctx context.Context, c *client.Client, m memberAnswer) (dsv.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, memberPatience)
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	alone, err := c.At(m.addr, m.node)
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	statusEvery = 2 * time.Second
-	clearScreen = "\x1b[H\x1b[2J"
+	watchInterval = 2 * time.Second
+	clearScreen   = "\x1b[H\x1b[2J"
 )
 
 // watchStatus shows the status until ctx ends, also through an outage. It redraws a terminal, and otherwise prints
@@ -25,7 +25,7 @@ const (
 func watchStatus(ctx context.Context, a *cmdutil.App, c *client.Client) error {
 	redraws := terminal.Is(a.Stdout) && a.PrintsTables() && a.Getenv("TERM") != "dumb"
 	var last string
-	for wait := time.Duration(0); sleep.For(ctx, wait); wait = statusEvery {
+	for wait := time.Duration(0); sleep.For(ctx, wait); wait = watchInterval {
 		view, err := viewStatus(ctx, a, c)
 		if err != nil {
 			return err
