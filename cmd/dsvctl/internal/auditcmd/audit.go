@@ -153,7 +153,7 @@ The token needs the audit right.
 		if len(all.Events) == 0 {
 			a.Note("no event matches")
 		}
-		incomplete := tellCoverage(a, all.AuditCoverage, f.Since)
+		incomplete := reportCoverage(a, all.AuditCoverage, f.Since)
 		if all.Next != "" {
 			a.Note("for older events, raise --limit or add --after %s", all.Next)
 		}

@@ -62,8 +62,8 @@ func union[T comparable](a, b []T) []T {
 	return a
 }
 
-// tellCoverage says what an answer about the time from since on lacks. If that is anything, it returns the exit code.
-func tellCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error {
+// reportCoverage says what an answer about the time from since on lacks. If that is anything, it returns the exit code.
+func reportCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error {
 	if isComplete(c) {
 		if c.CompleteSince.After(since) {
 			a.Note("complete since %s", output.When(c.CompleteSince))
@@ -76,7 +76,7 @@ func tellCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error {
 	if len(c.Damaged) > 0 {
 		a.Note("WARNING: some records of %s cannot be read: run dsvctl audit verify", nodesText(c.Damaged))
 	}
-	tellGaps(a, c.Gaps)
+	warnOfGaps(a, c.Gaps)
 	switch {
 	case readsAreComplete(c):
 		a.Note("every read of a value still shows; other events may be missing")
@@ -91,8 +91,8 @@ func tellCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error {
 	return exit.Error(exit.Degraded)
 }
 
-// tellGaps puts the expired records of all nodes into one line.
-func tellGaps(a *cmdutil.App, gaps []dsv.AuditGap) {
+// warnOfGaps puts the expired records of all nodes into one line.
+func warnOfGaps(a *cmdutil.App, gaps []dsv.AuditGap) {
 	expired := lists.Pick(gaps, func(g dsv.AuditGap) (time.Time, bool) { return g.Until.Time, g.Kind == dsv.AuditExpired })
 	if len(expired) > 0 {
 		until := dsv.Time{Time: slices.MaxFunc(expired, time.Time.Compare)}

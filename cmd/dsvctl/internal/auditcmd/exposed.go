@@ -62,7 +62,7 @@ values and all current ones, which needs the list, read and history rights.
 		} else {
 			err = o.printReads(a, found)
 		}
-		incomplete := tellCoverage(a, found.AuditCoverage, f.Since)
+		incomplete := reportCoverage(a, found.AuditCoverage, f.Since)
 		return cmp.Or(err, incomplete)
 	})
 	o.registerTimes(cmd)

@@ -39,7 +39,7 @@ func auditReaders(a *cmdutil.App) *cobra.Command {
 		if len(found.Reads) == 0 && readsAreComplete(found.AuditCoverage) {
 			a.Note("no read of %s is recorded: check the name, since a secret that does not exist has none either", p)
 		}
-		incomplete := tellCoverage(a, found.AuditCoverage, f.Since)
+		incomplete := reportCoverage(a, found.AuditCoverage, f.Since)
 		return cmp.Or(err, incomplete)
 	})
 	flags.registerTimes(cmd)
@@ -172,7 +172,7 @@ start, and a new secret is listed until its first read.
 			a.Note("before you delete one: it may be new or just imported, or a program may have read it once and still run")
 		}
 		if !isComplete(coverage) {
-			incomplete := tellCoverage(a, coverage, since)
+			incomplete := reportCoverage(a, coverage, since)
 			return cmp.Or(err, incomplete)
 		}
 		if coverage.ReadsCompleteSince.After(since) {

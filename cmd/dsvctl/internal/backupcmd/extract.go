@@ -181,7 +181,7 @@ func (o *extractOptions) backupSet(ctx context.Context, backups []string) (extra
 
 // showProgress returns a function that tells how far the work is. It counts bytes until the number of versions is known.
 func (o *extractOptions) showProgress() func(extract.Progress) {
-	told := time.Now()
+	lastReport := time.Now()
 	var count func(int)
 	var last extract.Progress
 	return func(p extract.Progress) {
@@ -192,10 +192,10 @@ func (o *extractOptions) showProgress() func(extract.Progress) {
 		switch {
 		case p.Versions > 0 && p.Rebuilt > last.Rebuilt:
 			count(p.Rebuilt - last.Rebuilt)
-			told = time.Now()
-		case time.Since(told) >= 2*time.Second:
+			lastReport = time.Now()
+		case time.Since(lastReport) >= 2*time.Second:
 			o.app.Note("read %d MB", p.Bytes/1e6)
-			told = time.Now()
+			lastReport = time.Now()
 		}
 		last = p
 	}

@@ -33,13 +33,13 @@ func (a *App) Note(format string, list ...any) {
 
 func (a *App) DrawsBars() bool { return terminal.Is(a.Stderr) && a.Getenv("TERM") != "dumb" }
 
-// AsksForData reports whether the output is to be JSON or YAML.
-func (f *Options) AsksForData() bool { return f.Output == "json" || f.Output == "yaml" }
+// WantsData reports whether the output is to be JSON or YAML.
+func (f *Options) WantsData() bool { return f.Output == "json" || f.Output == "yaml" }
 
 // PrintOr is print for a result that scripts read as plain text. Only the flag -o changes that, and no default of the
 // configuration file.
 func (a *App) PrintOr(v any, plain string) error {
-	if a.Flags.AsksForData() {
+	if a.Flags.WantsData() {
 		return a.Print(v, nil)
 	}
 	if plain == "" {
@@ -78,4 +78,4 @@ func (a *App) WithStderr(w io.Writer) *App {
 	return &other
 }
 
-func (a *App) PrintsTables() bool { return !a.Settings.AsksForData() }
+func (a *App) PrintsTables() bool { return !a.Settings.WantsData() }

@@ -176,11 +176,11 @@ func (a *App) Client() (*client.Client, error) {
 	cfg.Confirmed = memory.Confirmed
 	cfg.BeforeValue = memory.BeforeValue
 	a.WarnIfReadable(s.TokenFile)
-	if tellsOfWaiting(a) {
-		var told sync.Once
+	if showsWaitNotes(a) {
+		var noted sync.Once
 		cfg.Waiting = func(err error) {
 			a.Waiting.End()
-			told.Do(func() { a.Note("%v\ntrying again; Ctrl-C ends it", err) })
+			noted.Do(func() { a.Note("%v\ntrying again; Ctrl-C ends it", err) })
 		}
 	}
 	c, err := e2e.New(cfg)

@@ -26,7 +26,7 @@ func loadContext(a *App, file Options) Options {
 	s.Context, contextErr = contexts.For(a.Getenv).Choose(request)
 	a.Getenv = s.Context.Env(a.Getenv)
 	s.Announce = sync.OnceValue(func() error {
-		tellUnused(a)
+		noteIgnoredSettings(a)
 		run.PassContext(contexts.For(a.Getenv).ForChildren(s.Context, s.Project.Context), a.Getenv("DSV_FINGERPRINT"))
 		return cmp.Or(projectErr, contextErr)
 	})
@@ -57,8 +57,8 @@ func (s *Settings) Namespaces() []string {
 	return lists.Map(strings.Split(s.Namespace, ","), strings.TrimSpace)
 }
 
-// tellUnused names the settings that look as if they counted, and do not.
-func tellUnused(a *App) {
+// noteIgnoredSettings names the settings that look as if they counted, and do not.
+func noteIgnoredSettings(a *App) {
 	for _, path := range a.Settings.ignored {
 		a.Note("note: %s has no effect until you accept it: %s", path, project.HowToAccept(path))
 	}

@@ -18,7 +18,7 @@ func ReportsSteps(a *App, cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
 	cmd.Annotations = map[string]string{StepsMark: "yes"}
 	cmd.RunE = func(cmd *cobra.Command, list []string) error {
-		if !a.Flags.AsksForData() {
+		if !a.Flags.WantsData() {
 			return run(cmd, list)
 		}
 		a.account = &stepAccount{echo: a.Stderr}

@@ -11,7 +11,7 @@ import (
 
 // startWaitNotice has the command say if it takes long. The context that it returns carries the notice.
 func startWaitNotice(ctx context.Context, a *App) context.Context {
-	if !tellsOfWaiting(a) {
+	if !showsWaitNotes(a) {
 		return ctx
 	}
 	stderr := a.Stderr
@@ -21,9 +21,9 @@ func startWaitNotice(ctx context.Context, a *App) context.Context {
 	return ctx
 }
 
-// tellsOfWaiting reports whether notes that depend on timing are welcome. They are not where a program parses
+// showsWaitNotes reports whether notes that depend on timing are welcome. They are not where a program parses
 // standard error: with -o json, or if it shares a pipe or file with standard output, as in $(dsvctl … 2>&1).
-func tellsOfWaiting(a *App) bool {
+func showsWaitNotes(a *App) bool {
 	stdout, _ := a.Stdout.(*os.File)
 	stderr, _ := a.Stderr.(*os.File)
 	out, err1 := stdout.Stat()

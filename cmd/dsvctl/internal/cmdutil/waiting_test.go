@@ -47,7 +47,7 @@ func TestNoNoteOfWaitingGetsIntoACapturedValue(t *testing.T) {
 	}
 	defer r.Close()
 	defer w.Close()
-	if a := (&App{Stdout: w, Stderr: w, Getenv: func(string) string { return "" }}); tellsOfWaiting(a) {
+	if a := (&App{Stdout: w, Stderr: w, Getenv: func(string) string { return "" }}); showsWaitNotes(a) {
 		t.Error("it would")
 	}
 }

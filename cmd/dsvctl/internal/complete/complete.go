@@ -105,14 +105,14 @@ func TokenNames(ctx context.Context, c *client.Client) []string {
 }
 
 // fromCluster asks the cluster for words to complete, within a second and silently.
-func fromCluster(a *cmdutil.App, cmd *cobra.Command, ask func(context.Context, *client.Client) []string) ([]string, cobra.ShellCompDirective) {
+func fromCluster(a *cmdutil.App, cmd *cobra.Command, query func(context.Context, *client.Client) []string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 	defer cancel()
 	a.Stderr = io.Discard
 	if a.Load(cmd) == nil {
 		a.Settings.PinnedBy = "" // Nobody would see the note about a new fingerprint.
 		if c, err := a.Client(); err == nil {
-			return ask(ctx, c), cobra.ShellCompDirectiveNoFileComp
+			return query(ctx, c), cobra.ShellCompDirectiveNoFileComp
 		}
 	}
 	return nil, cobra.ShellCompDirectiveNoFileComp

@@ -55,7 +55,7 @@ access is denied; 5 a secret exists already.`,
 			err = secretio.WithOutcome(run.Try(cmd.Context(), c, e, o.allow), "dsvctl run would refuse it")
 		} else {
 			a.NoteLines("WARNING: dsvctl run would refuse", run.Faults(e, o.allow))
-			tellUnchecked(a, e.Parsed)
+			warnOfUncheckedLines(a, e.Parsed)
 		}
 		a.NoteLines("WARNING", e.Parsed.Glued())
 		printErr := a.Print(map[string]any{"references": append([]dsv.Reference{}, got.References...)}, func(out io.Writer) {
@@ -73,8 +73,8 @@ access is denied; 5 a secret exists already.`,
 	return cmd
 }
 
-// tellUnchecked names the lines that work only with some values of their secrets.
-func tellUnchecked(a *cmdutil.App, f *dotenv.File) {
+// warnOfUncheckedLines names the lines that work only with some values of their secrets.
+func warnOfUncheckedLines(a *cmdutil.App, f *dotenv.File) {
 	if slices.ContainsFunc(f.References(), func(r dotenv.Ref) bool { return r.Field != "" }) {
 		a.Note("note: fields are not checked, since no value is read: --strict checks them")
 	}

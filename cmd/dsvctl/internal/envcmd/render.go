@@ -122,8 +122,8 @@ func (o *envRenderOptions) fetch(ctx context.Context, a *cmdutil.App, c *client.
 	if err != nil {
 		return err
 	}
-	ask := func(ctx context.Context) (resolve.Answer, error) { return e.Ask(ctx, c, a.Note, e.Parsed.References()) }
-	return file.Read(ctx, ask, e.Restore)
+	fetch := func(ctx context.Context) (resolve.Answer, error) { return e.Ask(ctx, c, a.Note, e.Parsed.References()) }
+	return file.Read(ctx, fetch, e.Restore)
 }
 
 // isOtherText reports a file in which most lines are no assignments.
@@ -174,7 +174,7 @@ func (o *envRenderOptions) render(cmd *cobra.Command, a *cmdutil.App, c *client.
 			return err
 		}
 	}
-	tellRendered(a, e, rendered, to)
+	warnOfRenderedLines(a, e, rendered, to)
 	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.Getenv("GITHUB_ACTIONS") == "true" {
 		maskResolved(a, e)
 	}
@@ -185,8 +185,8 @@ func (o *envRenderOptions) render(cmd *cobra.Command, a *cmdutil.App, c *client.
 	return a.Write(rendered)
 }
 
-// tellRendered names the lines of a rendered file that may not do what was meant.
-func tellRendered(a *cmdutil.App, e *resolve.File, rendered []byte, to dotenv.Dialect) {
+// warnOfRenderedLines names the lines of a rendered file that may not do what was meant.
+func warnOfRenderedLines(a *cmdutil.App, e *resolve.File, rendered []byte, to dotenv.Dialect) {
 	full := e.Parsed.WithVariables(e.Lookup, func(name string) (string, bool) {
 		if a.Getenv(name) != "" && !bytes.Contains(rendered, []byte("${"+name)) && !bytes.Contains(rendered, []byte("$"+name)) {
 			a.Note("WARNING: %s is set in the environment, which render does not read: its default was written. Set it in a line of %s, or use dsvctl run", name, e.Name)

@@ -102,7 +102,7 @@ func (in *remoteInstall) rollout(r *setup.Runner) (*rollout.Rollout, error) {
 	if err != nil {
 		return nil, err
 	}
-	say := func(format string, list ...any) { fmt.Fprintf(in.app.Steps(), format+"\n", list...) }
+	logStep := func(format string, list ...any) { fmt.Fprintf(in.app.Steps(), format+"\n", list...) }
 	return &rollout.Rollout{
 		Brokers: lists.Pick(r.Machines(), func(m setup.Machine) (rollout.Broker, bool) {
 			return rollout.Broker{ID: m.BrokerID(), Host: m.Host, Stolen: r.TheftMark(m) != ""}, m.BrokerID() != 0
@@ -117,8 +117,8 @@ func (in *remoteInstall) rollout(r *setup.Runner) (*rollout.Rollout, error) {
 			d.Quiet = !start || now == setup.NoLog
 			return deploy.Deliver(ctx, in.app, d, deploy.MachinesAt(r, hosts))
 		},
-		AwaitHealthy: func(ctx context.Context) error { return rollout.AwaitHealthy(ctx, r, say) },
+		AwaitHealthy: func(ctx context.Context) error { return rollout.AwaitHealthy(ctx, r, logStep) },
 		Timeout:      cmp.Or(in.app.Flags.Timeout, rollout.DefaultTimeout),
-		Say:          say,
+		Say:          logStep,
 	}, nil
 }

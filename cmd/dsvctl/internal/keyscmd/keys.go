@@ -58,12 +58,12 @@ func rotateRootKey(ctx context.Context, a *cmdutil.App, c *client.Client, before
 		return err
 	}
 	lacking := output.NoteFunc(a.Note).Countdown("repaired")
-	for said, began := "", time.Now(); ; {
-		now := node + " starts again"
+	for lastState, began := "", time.Now(); ; {
+		state := node + " starts again"
 		switch s, err := c.Status(ctx); {
 		case err != nil && time.Since(began) < 20*time.Second: // what a node says while it starts would only frighten
 		case err != nil:
-			now = dsv.AsError(err).Detail
+			state = dsv.AsError(err).Detail
 		case s.Store == before.Store || len(s.Members) == 0:
 		case hasSameRootKey(before, s):
 			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, node+" still has its old root key: it has lost its disk, or runs on "+
@@ -77,14 +77,14 @@ func rotateRootKey(ctx context.Context, a *cmdutil.App, c *client.Client, before
 				output.Row(w, fmt.Sprintf("%s has a new root key, and all its %d shards", node, s.Members[0].Shards))
 			})
 		case a.DrawsBars():
-			now = node + " repairs its shards (dsvctl status says more)"
+			state = node + " repairs its shards (dsvctl status says more)"
 			lacking(int(s.Members[0].Holes))
 		default:
-			now = fmt.Sprintf("%s lacks %d shards", node, s.Members[0].Holes)
+			state = fmt.Sprintf("%s lacks %d shards", node, s.Members[0].Holes)
 		}
-		if now != said {
-			said = now
-			a.Note("waiting: %s", now)
+		if state != lastState {
+			lastState = state
+			a.Note("waiting: %s", state)
 		}
 		if !sleep.For(ctx, time.Second) {
 			return ctx.Err()

@@ -18,19 +18,19 @@ import (
 
 // listAccessOf lists the access to the cluster of a directory.
 func listAccessOf(ctx context.Context, a *cmdutil.App, r *setup.Runner) (listing auth.Listing, err error) {
-	err = askClusterOf(ctx, a, r, func(c *client.Client) (err error) {
+	err = queryClusterOf(ctx, a, r, func(c *client.Client) (err error) {
 		listing, err = lookup.Access(ctx, c)
 		return err
 	})
 	return listing, err
 }
 
-// askClusterOf asks the cluster of a directory with its first token, and if that fails with the user's own.
-func askClusterOf(ctx context.Context, a *cmdutil.App, r *setup.Runner, ask func(*client.Client) error) error {
+// queryClusterOf asks the cluster of a directory with its first token, and if that fails with the user's own.
+func queryClusterOf(ctx context.Context, a *cmdutil.App, r *setup.Runner, query func(*client.Client) error) error {
 	first, err := r.FirstClient(ctx)
 	if err == nil {
 		defer first.Close()
-		if ask(first) == nil {
+		if query(first) == nil {
 			return nil
 		}
 	}
@@ -45,7 +45,7 @@ func askClusterOf(ctx context.Context, a *cmdutil.App, r *setup.Runner, ask func
 	if scope.Cluster != r.OperatorConfig().Cluster.ID {
 		return errors.New(a.ClusterName() + " is not that of " + r.Dir)
 	}
-	return ask(own)
+	return query(own)
 }
 
 func loserText(l protection.Loss) string {

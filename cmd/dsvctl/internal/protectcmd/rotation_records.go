@@ -27,7 +27,7 @@ func (o *protectOptions) checkRecords(ctx context.Context, r *setup.Runner, adde
 	defer cancel()
 	var records []dsv.Path
 	var missing dsv.Protected
-	err := askClusterOf(ctx, o.app, r, func(c *client.Client) (err error) {
+	err := queryClusterOf(ctx, o.app, r, func(c *client.Client) (err error) {
 		records, missing, err = o.unprotectedRecords(ctx, c, added)
 		if len(records) > 0 { // Another token might see fewer.
 			return nil

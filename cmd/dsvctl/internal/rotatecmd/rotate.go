@@ -53,7 +53,7 @@ and docs/reference/rotation.md the keys of the file.`,
 			return err
 		}
 		err = a.Print(report, func(w io.Writer) { rotationTable(w, report) })
-		degraded := tellRotation(a, report)
+		degraded := reportRotation(a, report)
 		return cmp.Or(err, cmd.Context().Err(), degraded)
 	})
 	cmd.Flags().BoolVar(&o.Now, "now", false, "rotate at once, and wait for no caller")
@@ -98,7 +98,7 @@ by hand.`,
 		default:
 			err = a.Print(report, nil)
 		}
-		degraded := tellRotation(a, report)
+		degraded := reportRotation(a, report)
 		return cmp.Or(err, cmd.Context().Err(), degraded)
 	})
 	cmd.Flags().BoolVar(&o.Reset, "reset", false, "replace all passwords; once you run the statements, programs fail until the next dsvctl rotate")
@@ -156,11 +156,11 @@ func printStatements(a *cmdutil.App, report rotate.Report) error {
 	return nil
 }
 
-// tellRotation notes what the table has no room for, and returns the exit code if a secret has failed.
-func tellRotation(a *cmdutil.App, report rotate.Report) error {
+// reportRotation notes what the table has no room for, and returns the exit code if a secret has failed.
+func reportRotation(a *cmdutil.App, report rotate.Report) error {
 	if a.Settings.Output == "table" {
 		for _, r := range report.Secrets {
-			tellOfSecret(a, r)
+			noteResult(a, r)
 		}
 		for _, warning := range report.Warnings {
 			a.Note("warning: %s", warning)
@@ -172,7 +172,7 @@ func tellRotation(a *cmdutil.App, report rotate.Report) error {
 	return nil
 }
 
-func tellOfSecret(a *cmdutil.App, r rotate.Result) {
+func noteResult(a *cmdutil.App, r rotate.Result) {
 	consequence := "which ends with the next rotation"
 	if r.State == rotate.Rotated {
 		consequence = "which has ended now"

@@ -147,8 +147,8 @@ func (r *renderer) load(ctx context.Context, a *cmdutil.App, name string) error 
 	return err
 }
 
-// ask returns the call that reads the template's secrets into the scope.
-func (r *renderer) ask(a *cmdutil.App, c *client.Client) fallback.Ask {
+// fetcher returns the call that reads the template's secrets into the scope.
+func (r *renderer) fetcher(a *cmdutil.App, c *client.Client) fallback.Ask {
 	return func(ctx context.Context) (resolve.Answer, error) {
 		return r.scope.Ask(ctx, c, a.Note, r.template.References())
 	}
@@ -177,7 +177,7 @@ func (r *renderer) fill(ctx context.Context, a *cmdutil.App) ([]byte, error) {
 }
 
 func (r *renderer) run(ctx context.Context, a *cmdutil.App, c *client.Client) error {
-	if err := r.fallback.Read(ctx, r.ask(a, c), r.scope.Restore); err != nil {
+	if err := r.fallback.Read(ctx, r.fetcher(a, c), r.scope.Restore); err != nil {
 		return err
 	}
 	text, err := r.fill(ctx, a)
@@ -192,7 +192,7 @@ func (r *renderer) run(ctx context.Context, a *cmdutil.App, c *client.Client) er
 		f := run.Follower[[]byte]{
 			Current: text, Equal: bytes.Equal, Splay: r.splay, Stale: r.out.Name + " keeps the values that it has",
 			Read: func(ctx context.Context, notes io.Writer) ([]byte, error) {
-				if err := r.fallback.Renew(ctx, r.ask(a.WithStderr(notes), c)); err != nil {
+				if err := r.fallback.Renew(ctx, r.fetcher(a.WithStderr(notes), c)); err != nil {
 					return nil, err
 				}
 				return r.fill(ctx, a)
@@ -231,9 +231,9 @@ func (r *renderer) keepCurrent(ctx context.Context, a *cmdutil.App, text []byte,
 			retry = time.After(run.RetryEvery)
 		}
 	}
-	for untold := true; ; {
-		if untold && ended == nil && r.command != "" {
-			untold, ended = false, make(chan error, 1)
+	for needsExec := true; ; {
+		if needsExec && ended == nil && r.command != "" {
+			needsExec, ended = false, make(chan error, 1)
 			go func(ended chan<- error) { ended <- r.notify(ctx, a) }(ended)
 		}
 		select {
@@ -243,7 +243,7 @@ func (r *renderer) keepCurrent(ctx context.Context, a *cmdutil.App, text []byte,
 			}
 			return
 		case err := <-ended:
-			if ended = nil; !untold {
+			if ended = nil; !needsExec {
 				failed(err)
 			}
 			continue
@@ -256,7 +256,7 @@ func (r *renderer) keepCurrent(ctx context.Context, a *cmdutil.App, text []byte,
 		}
 		retry = nil
 		err := secretio.WriteOut(ctx, a, &r.out, text)
-		untold = untold || err == nil
+		needsExec = needsExec || err == nil
 		failed(err)
 	}
 }

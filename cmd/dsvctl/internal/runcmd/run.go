@@ -160,7 +160,7 @@ func (r *runner) load(ctx context.Context, a *cmdutil.App, c *client.Client) err
 // its start. Only then may the values come from the fallback.
 func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, passed *resolve.File) (e *resolve.File, err error) {
 	e = r.template
-	ask := func(ctx context.Context) (_ resolve.Answer, err error) {
+	fetch := func(ctx context.Context) (_ resolve.Answer, err error) {
 		if r.template == nil { // The namespace may have other secrets by now.
 			if e, err = r.NamespaceFileAfter(ctx, a, c, r.only, passed); err != nil {
 				return resolve.Answer{}, err
@@ -178,9 +178,9 @@ func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, pas
 		return run.Restore(e, r.allow, earlier)
 	}
 	if passed == nil {
-		err = r.fallback.Read(ctx, ask, restore)
+		err = r.fallback.Read(ctx, fetch, restore)
 	} else {
-		err = r.fallback.Renew(ctx, ask)
+		err = r.fallback.Renew(ctx, fetch)
 	}
 	return e, err
 }

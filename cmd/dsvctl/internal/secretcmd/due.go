@@ -69,11 +69,11 @@ func (d *dueDate) write(
 	if d.given && d.at.IsZero() && w.Unchanged { // The same value has kept its date.
 		return w, removeDue(ctx, c, p, w.Version)
 	}
-	told := w
+	reported := w
 	if d.given {
-		told.Replaced.Due = dsv.Time{}
+		reported.Replaced.Due = dsv.Time{}
 	}
-	lifetime.TellDropped(a.Note, p.String(), told)
+	lifetime.TellDropped(a.Note, p.String(), reported)
 	return w, nil
 }
 

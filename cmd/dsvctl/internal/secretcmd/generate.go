@@ -69,7 +69,7 @@ one field with --field.
 		}
 		w, err := store(cmd.Context(), write, dsv.SecretOf(value), *o)
 		if !flags.replaceFields {
-			tellFieldsReplaced(a, p, w)
+			noteFieldsReplaced(a, p, w)
 		}
 		if dsv.CodeOf(err) == dsv.CodeExists && !flags.update {
 			return dsv.E(dsv.KindConflict, dsv.CodeExists, p.String()+" exists: --update gives it a new value")

@@ -88,10 +88,10 @@ secret that they cannot clear, and the exit code is 6 then.
 			if doubt := cmp.Or(lists.Map(selectors, parse.Selector.Doubt)...); doubt != nil {
 				a.Note("note: --label was taken for the text of one label. Otherwise it %v", doubt)
 			}
-		} else if len(names) == 0 && text != "" && !flags.asksForExposed() {
+		} else if len(names) == 0 && text != "" && !flags.filtersExposed() {
 			a.Note("no key has %q in it%s", text, widerSearch(flags.below, o.Deleted))
-		} else if len(names) == 0 && !flags.asksForExposed() {
-			tellEmpty(cmd.Context(), a, c, flags.below)
+		} else if len(names) == 0 && !flags.filtersExposed() {
+			noteEmptyNamespace(cmd.Context(), a, c, flags.below)
 		}
 		printErr := a.Print(dsv.Names{Namespace: a.Settings.Namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
 			nameRows(w, names, flags.below, flags.showLabels)
@@ -180,10 +180,10 @@ func stateOfName(n dsv.Name) string {
 	return "deleted"
 }
 
-// tellEmpty says that nothing is found in the namespace, and whether something lies below it.
-func tellEmpty(ctx context.Context, a *cmdutil.App, c *client.Client, looked bool) {
+// noteEmptyNamespace says that nothing is found in the namespace, and whether something lies below it.
+func noteEmptyNamespace(ctx context.Context, a *cmdutil.App, c *client.Client, recursive bool) {
 	ns := cmp.Or(a.Settings.Namespace, "/")
-	switch next, err := lookup.FirstBelow(ctx, c, ns, looked); {
+	switch next, err := lookup.FirstBelow(ctx, c, ns, recursive); {
 	case err != nil:
 		a.Note("nothing is found in %s; --recursive also looks below it", ns)
 	case next != "":

@@ -14,12 +14,12 @@ import (
 	"github.com/dsvault/dsv/internal/cli/leaks"
 )
 
-func (o *listOptions) asksForExposed() bool { return o.stolen || !o.writtenBefore.IsZero() }
+func (o *listOptions) filtersExposed() bool { return o.stolen || !o.writtenBefore.IsZero() }
 
 // onlyExposed applies --stolen and --written-before to a list. If it cannot clear some secrets, it names them, and
 // returns exit code 6 together with the others.
 func (o *listOptions) onlyExposed(ctx context.Context, a *cmdutil.App, c *client.Client, names []dsv.Name) ([]dsv.Name, error) {
-	if !o.asksForExposed() {
+	if !o.filtersExposed() {
 		return names, nil
 	}
 	pathOf := func(n dsv.Name) dsv.Path {

@@ -25,23 +25,23 @@ func confirmTrimming(q prompt.Question, change dsv.LimitsChange, name, hit strin
 	return q.Ask(name, "in %s, later writes may keep only %s of %s, and destroy the older ones", q.App.ClusterName(), kept, hit)
 }
 
-// tellOfTrimming says what a new limit on versions lets every writer do.
-func tellOfTrimming(note output.NoteFunc, change dsv.LimitsChange, effective dsv.Limits) {
+// noteTrimming says what a new limit on versions lets every writer do.
+func noteTrimming(note output.NoteFunc, change dsv.LimitsChange, effective dsv.Limits) {
 	if change.MaxVersions != nil && effective.MaxVersions > 0 && !effective.NoDestroy {
 		note("note: writes now destroy old versions, even if their token lacks the destroy right. dsvctl ns limits --no-destroy suspends that")
 	}
 }
 
-// tellOfLocking warns of a lock over no secret, since a mistyped name would leave the real namespace unlocked.
-func tellOfLocking(ctx context.Context, note output.NoteFunc, c *client.Client, ns dsv.Namespace) {
+// warnOfEmptyLock warns of a lock over no secret, since a mistyped name would leave the real namespace unlocked.
+func warnOfEmptyLock(ctx context.Context, note output.NoteFunc, c *client.Client, ns dsv.Namespace) {
 	page, err := c.Namespaces(ctx, &dsv.ListOptions{Prefix: ns.String(), Limit: 1, Deleted: true})
 	if err == nil && len(page.Namespaces) == 0 && page.Next == "" {
 		note("WARNING: %s is locked, but no secret was found in or below it: check the name", ns)
 	}
 }
 
-// tellOfLifting says what is at stake now that a namespace has no lock of its own. That has taken effect, so it fails no command.
-func tellOfLifting(ctx context.Context, note output.NoteFunc, c *client.Client, ns dsv.Namespace, lockedBy string) {
+// reportUnlock says what is at stake now that a namespace has no lock of its own. That has taken effect, so it fails no command.
+func reportUnlock(ctx context.Context, note output.NoteFunc, c *client.Client, ns dsv.Namespace, lockedBy string) {
 	if lockedBy != "" {
 		note("WARNING: %s stays locked, because %s is", ns, lockedBy)
 		return

@@ -133,7 +133,7 @@ func secretLimits(a *cmdutil.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		tellOfTrimming(a.Note, change, m.Effective)
+		noteTrimming(a.Note, change, m.Effective)
 		return a.Print(m, func(w io.Writer) { limitRows(w, m.Limits, m.Effective) })
 	})
 }

@@ -85,11 +85,11 @@ func nsLimits(a *cmdutil.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		tellOfTrimming(a.Note, change, l.Effective)
+		noteTrimming(a.Note, change, l.Effective)
 		if *noDestroy {
-			tellOfLocking(cmd.Context(), a.Note, c, ns)
+			warnOfEmptyLock(cmd.Context(), a.Note, c, ns)
 		} else if change.NoDestroy != nil {
-			tellOfLifting(cmd.Context(), a.Note, c, ns, l.LockedBy)
+			reportUnlock(cmd.Context(), a.Note, c, ns, l.LockedBy)
 		}
 		return a.Print(l, func(w io.Writer) { limitRows(w, l.Limits, l.Effective) })
 	})

@@ -117,7 +117,7 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 			o.JSON = markedJSON(cmd.Context(), a, c, p)
 		}
 		w, err := version.write(cmd.Context(), a, c, unchangedSince(asked, write), p, value, *o)
-		tellFieldsReplaced(a, p, w)
+		noteFieldsReplaced(a, p, w)
 		return w, err
 	})
 	version.register(cmd)
@@ -137,8 +137,8 @@ func positionIf(ctx context.Context, asks bool, c *client.Client, p dsv.Path) (d
 	return unchanged.Now(ctx, c, p)
 }
 
-// tellFieldsReplaced says so if a write of a whole value has taken the place of a JSON object.
-func tellFieldsReplaced(a *cmdutil.App, p dsv.Path, w dsv.Written) {
+// noteFieldsReplaced says so if a write of a whole value has taken the place of a JSON object.
+func noteFieldsReplaced(a *cmdutil.App, p dsv.Path, w dsv.Written) {
 	if w.Replaced.JSON {
 		a.Note("note: this replaces all fields of %s, which version %d has; --field NAME sets one and keeps the others", p, w.Version-1)
 	}

@@ -85,14 +85,14 @@ func WarnOfOutput(a *cmdutil.App, file *outfile.File) {
 
 // NoteAmbiguousLines names the lines that not every program reads alike.
 func NoteAmbiguousLines(a *cmdutil.App, rendered []byte) {
-	tell := func(who string, lines []dsv.Fault) {
+	note := func(who string, lines []dsv.Fault) {
 		list := lists.Map(lines, func(u dsv.Fault) string { return u.Name + " (" + u.Detail + ")" })
 		if len(list) > 0 {
 			a.Note("note: %s read these lines in another way: %s. --format writes for one program", who, strings.Join(list, ", "))
 		}
 	}
-	tell("some programs", dotenv.Unlike(rendered))
-	tell("docker --env-file or systemd", dotenv.UnlikeInServices(rendered))
+	note("some programs", dotenv.Unlike(rendered))
+	note("docker --env-file or systemd", dotenv.UnlikeInServices(rendered))
 }
 
 func MaskInGitHub(runner io.Writer, values []dsv.Secret) {

@@ -31,7 +31,7 @@ type answerSummary struct {
 	Error      string                `json:"error,omitempty"` // why it gave no status
 	Code       dsv.Code              `json:"code,omitempty"`
 
-	says string
+	text string
 }
 
 // inDoubt reports whether the round has a difference that may be only a matter of timing.
@@ -141,9 +141,9 @@ func (r statusRound) lacksRecordsOf(m memberAnswer) bool {
 	for i, p := range m.status.Partitions {
 		end := int64(-1)
 		for _, other := range r.answers {
-			told := other.status.Partitions
-			if i < len(told) && told[i].End/dsv.LogPlaces == p.Applied/dsv.LogPlaces {
-				end = max(end, told[i].End)
+			partitions := other.status.Partitions
+			if i < len(partitions) && partitions[i].End/dsv.LogPlaces == p.Applied/dsv.LogPlaces {
+				end = max(end, partitions[i].End)
 			}
 		}
 		if 0 <= end && end <= p.Applied {
@@ -229,13 +229,13 @@ var stanceTexts = map[divergence.Stance]string{
 
 func summarize(m memberAnswer, stance divergence.Stance) answerSummary {
 	if m.err == nil {
-		return answerSummary{Node: m.node, State: m.status.State, Partitions: m.status.Partitions, says: stanceTexts[stance]}
+		return answerSummary{Node: m.node, State: m.status.State, Partitions: m.status.Partitions, text: stanceTexts[stance]}
 	}
-	says := dsv.AsError(m.err).Detail
+	text := dsv.AsError(m.err).Detail
 	if m.unproven {
-		says = "got no token, since it has another configuration or member key"
+		text = "got no token, since it has another configuration or member key"
 	}
-	return answerSummary{Node: m.node, Error: m.err.Error(), Code: dsv.CodeOf(m.err), says: says}
+	return answerSummary{Node: m.node, Error: m.err.Error(), Code: dsv.CodeOf(m.err), text: text}
 }
 
 // answerLines shows each member's own answer, if a finding says that the answers differ.
@@ -247,7 +247,7 @@ func answerLines(w io.Writer, s comparedStatus) {
 	output.Row(w, "ASKED", "LOG", "POSITION", "NEWEST RECORD", "ANSWER")
 	for _, m := range s.Answers {
 		if len(m.Partitions) == 0 {
-			output.Row(w, string(m.Node), "?", "?", "?", m.says)
+			output.Row(w, string(m.Node), "?", "?", "?", m.text)
 			continue
 		}
 		var position int64
@@ -255,6 +255,6 @@ func answerLines(w io.Writer, s comparedStatus) {
 			position += (p.Applied + 1) % dsv.LogPlaces
 		}
 		newest := slices.MaxFunc(m.Partitions, func(p, q dsv.PartitionStatus) int { return p.T.Compare(q.T.Time) })
-		output.Row(w, string(m.Node), strconv.Itoa(generationOf(m.Partitions)), output.Count(position), output.When(newest.T), m.says)
+		output.Row(w, string(m.Node), strconv.Itoa(generationOf(m.Partitions)), output.Count(position), output.When(newest.T), m.text)
 	}
 }

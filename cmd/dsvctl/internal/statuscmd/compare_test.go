@@ -49,7 +49,7 @@ func TestStatusComparesTheAnswers(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		first, second []memberAnswer // without second, the answers stay as they are
-		id, says      string         // of the first finding; empty if there is none
+		id, text      string         // of the first finding; empty if there is none
 	}{
 		"one lags":               {first: []memberAnswer{at9, answerAt(3, 10)}},
 		"one is out of reach":    {first: []memberAnswer{at9, failed(dsv.KindUnavailable, client.CodeUnreachable)}},
@@ -62,18 +62,18 @@ func TestStatusComparesTheAnswers(t *testing.T) {
 			first: []memberAnswer{at9, answerAt(12, -1)}, second: []memberAnswer{answerAt(19, 20), answerAt(22, -1)}},
 		"one learns of a token late": {first: []memberAnswer{at9, refusal}, second: []memberAnswer{at9, at9}},
 
-		"the log went back":       {first: []memberAnswer{at9, answerAt(20, 10, stopped)}, id: divergence.ID, says: "applied on n2 are missing"},
-		"it has not noticed that": {first: []memberAnswer{at9, answerAt(20, -1)}, id: divergence.ID, says: "applied on n2 are missing"},
-		"the log has grown again": {first: []memberAnswer{answerAt(30, 31), answerAt(20, 31, stopped)}, id: divergence.ID, says: "refused by n2"},
-		"its settings diverged":   {first: []memberAnswer{at9, failed(dsv.KindUnavailable, dsv.CodeLogDiverged)}, id: divergence.ID, says: "refused by n2"},
-		"another generation":      {first: []memberAnswer{at9, answerAt(nextLog+9, -1, gone)}, id: divergence.ID, says: "known to n2, but not to n1"},
-		"a peer on a later log":   {first: []memberAnswer{answerAt(9, 10, hearsN2At(nextLog+5)), unproven}, id: divergence.ID, says: "known to n2"},
-		"another newest record":   {first: []memberAnswer{at9, answerAt(9, 10, otherClock)}, id: divergence.ID, says: "on n2 differ"},
+		"the log went back":       {first: []memberAnswer{at9, answerAt(20, 10, stopped)}, id: divergence.ID, text: "applied on n2 are missing"},
+		"it has not noticed that": {first: []memberAnswer{at9, answerAt(20, -1)}, id: divergence.ID, text: "applied on n2 are missing"},
+		"the log has grown again": {first: []memberAnswer{answerAt(30, 31), answerAt(20, 31, stopped)}, id: divergence.ID, text: "refused by n2"},
+		"its settings diverged":   {first: []memberAnswer{at9, failed(dsv.KindUnavailable, dsv.CodeLogDiverged)}, id: divergence.ID, text: "refused by n2"},
+		"another generation":      {first: []memberAnswer{at9, answerAt(nextLog+9, -1, gone)}, id: divergence.ID, text: "known to n2, but not to n1"},
+		"a peer on a later log":   {first: []memberAnswer{answerAt(9, 10, hearsN2At(nextLog+5)), unproven}, id: divergence.ID, text: "known to n2"},
+		"another newest record":   {first: []memberAnswer{at9, answerAt(9, 10, otherClock)}, id: divergence.ID, text: "on n2 differ"},
 		"another digest": {first: []memberAnswer{answerAt(300, 310, digest("256:aa")), answerAt(309, 310, digest("256:bb"))},
-			id: divergence.ID, says: "on n2 differ"},
-		"another member hears more": {first: []memberAnswer{at9, answerAt(9, 10, reports)}, id: divergence.ID, says: "n2 says: `n3 differs`"},
-		"one refuses the token":     {first: []memberAnswer{at9, refusal}, id: notComparedID, says: "n1 accepts is refused by n2"},
-		"one proves nothing":        {first: []memberAnswer{at9, unproven}, id: notComparedID, says: "no token was sent to n2"},
+			id: divergence.ID, text: "on n2 differ"},
+		"another member hears more": {first: []memberAnswer{at9, answerAt(9, 10, reports)}, id: divergence.ID, text: "n2 says: `n3 differs`"},
+		"one refuses the token":     {first: []memberAnswer{at9, refusal}, id: notComparedID, text: "n1 accepts is refused by n2"},
+		"one proves nothing":        {first: []memberAnswer{at9, unproven}, id: notComparedID, text: "no token was sent to n2"},
 	} {
 		before := roundOf(c.first...)
 		now := before
@@ -87,8 +87,8 @@ func TestStatusComparesTheAnswers(t *testing.T) {
 			}
 			continue
 		}
-		if len(s.Findings) == 0 || s.Findings[0].ID != c.id || !strings.Contains(s.Findings[0].Text, c.says) {
-			t.Errorf("%s: got %+v, want %s with %q", name, s.Findings, c.id, c.says)
+		if len(s.Findings) == 0 || s.Findings[0].ID != c.id || !strings.Contains(s.Findings[0].Text, c.text) {
+			t.Errorf("%s: got %+v, want %s with %q", name, s.Findings, c.id, c.text)
 		}
 		if alarm := c.id == divergence.ID; alarm != (s.State == dsv.Degraded) || alarm != (len(s.Alarms) == 1) {
 			t.Errorf("%s: %s with the alarms %q", name, s.State, s.Alarms)

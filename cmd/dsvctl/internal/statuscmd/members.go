@@ -23,8 +23,8 @@ const (
 	memberTimeout = 4 * time.Second
 	// recheckDelay is the pause before a difference that lag could explain is looked at again.
 	recheckDelay = time.Second
-	// maxMembersAsked bounds the connections that a lying node can cause.
-	maxMembersAsked = 256
+	// maxMembersQueried bounds the connections that a lying node can cause.
+	maxMembersQueried = 256
 )
 
 // memberAnswer is what one address has answered to a request for its status.
@@ -44,7 +44,7 @@ type statusRound struct {
 
 // clusterStatus returns the status of a node that was named, compared with those of all members that answer.
 func clusterStatus(ctx context.Context, a *cmdutil.App, c *client.Client) (comparedStatus, error) {
-	first, err := askMembers(ctx, a, c)
+	first, err := queryMembers(ctx, a, c)
 	if err != nil {
 		return comparedStatus{}, err
 	}
@@ -54,18 +54,18 @@ func clusterStatus(ctx context.Context, a *cmdutil.App, c *client.Client) (compa
 	if !sleep.For(ctx, recheckDelay) {
 		return comparedStatus{}, ctx.Err()
 	}
-	second, err := askMembers(ctx, a, c)
+	second, err := queryMembers(ctx, a, c)
 	if err != nil {
 		return comparedStatus{}, err
 	}
 	return second.compare(first), nil
 }
 
-// askMembers asks a node that was named, and then all others at once. It fails only if no named node gives a status.
-func askMembers(ctx context.Context, a *cmdutil.App, c *client.Client) (statusRound, error) {
+// queryMembers asks a node that was named, and then all others at once. It fails only if no named node gives a status.
+func queryMembers(ctx context.Context, a *cmdutil.App, c *client.Client) (statusRound, error) {
 	shown, err := c.Status(ctx)
 	if refusesToken(err) && len(a.Settings.Addr) > 1 { // The token may be from records that only some members have.
-		named := askEach(ctx, c, namedAddresses(a, nil), nil)
+		named := queryEach(ctx, c, namedAddresses(a, nil), nil)
 		i := slices.IndexFunc(named, func(n memberAnswer) bool { return n.err == nil })
 		if i < 0 {
 			return statusRound{}, err
@@ -80,15 +80,15 @@ func askMembers(ctx context.Context, a *cmdutil.App, c *client.Client) (statusRo
 		return statusRound{}, err
 	}
 
-	members := shown.Members[:min(len(shown.Members), maxMembersAsked)]
+	members := shown.Members[:min(len(shown.Members), maxMembersQueried)]
 	others := lists.Pick(members, func(m dsv.MemberStatus) (memberAnswer, bool) {
 		return memberAnswer{node: m.Node, addr: m.Addr}, m.Node != shown.Node
 	})
 	if len(a.Settings.Addr) > 1 { // A node may be in reach only under another name, as through a forwarded port.
 		others = append(others, namedAddresses(a, members)...)
 	}
-	heard := askEach(ctx, c, others, prover(ctx, a, c, shown))
-	return statusRound{shown, lists.Map(members, func(m dsv.MemberStatus) memberAnswer { return pickAnswer(m, shown, heard) })}, ctx.Err()
+	answers := queryEach(ctx, c, others, prover(ctx, a, c, shown))
+	return statusRound{shown, lists.Map(members, func(m dsv.MemberStatus) memberAnswer { return pickAnswer(m, shown, answers) })}, ctx.Err()
 }
 
 // namedAddresses returns the addresses that the user has named, without those of members.
@@ -125,8 +125,8 @@ func prover(ctx context.Context, a *cmdutil.App, c *client.Client, shown dsv.Sta
 	}
 }
 
-// askEach completes each of targets with its answer. With a nil prove, all addresses must be the user's own.
-func askEach(ctx context.Context, c *client.Client, targets []memberAnswer, prove func(memberAnswer) error) []memberAnswer {
+// queryEach completes each of targets with its answer. With a nil prove, all addresses must be the user's own.
+func queryEach(ctx context.Context, c *client.Client, targets []memberAnswer, prove func(memberAnswer) error) []memberAnswer {
 	lists.AtOnce(targets, func(i int, m memberAnswer) {
 		if prove != nil {
 			m.err = prove(m)
@@ -152,14 +152,14 @@ func statusAt(ctx context.Context, c *client.Client, m memberAnswer) (dsv.Status
 }
 
 // pickAnswer returns the answer of a member. The one from its own address counts before those from other addresses.
-func pickAnswer(m dsv.MemberStatus, shown dsv.Status, heard []memberAnswer) memberAnswer {
+func pickAnswer(m dsv.MemberStatus, shown dsv.Status, answers []memberAnswer) memberAnswer {
 	own := memberAnswer{node: m.Node, addr: m.Addr, status: shown}
 	if m.Node == shown.Node {
 		return own
 	}
 	own.err = dsv.E(dsv.KindUnavailable, client.CodeUnreachable, "another node answers at its address")
 	own.status = dsv.Status{}
-	for _, h := range heard {
+	for _, h := range answers {
 		isMember := h.err == nil && h.status.Node == m.Node && h.status.Cluster == shown.Cluster
 		switch {
 		case isMember && (h.node == m.Node || h.node == ""):

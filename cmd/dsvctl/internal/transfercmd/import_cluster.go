@@ -63,7 +63,7 @@ func (o *importOptions) importCluster(ctx context.Context, a *cmdutil.App, c *cl
 		return err
 	}
 	err = s.Run(ctx)
-	printsChanges := o.dry || a.Flags.AsksForData()
+	printsChanges := o.dry || a.Flags.WantsData()
 	if !printsChanges || err != nil && len(s.Changes) == 0 {
 		return err
 	}

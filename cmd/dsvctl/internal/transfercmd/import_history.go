@@ -44,7 +44,7 @@ func (o *importOptions) importHistory(ctx context.Context, a *cmdutil.App, c *cl
 		err = printHistoryPlan(a, h)
 	default:
 		err = h.Copy(ctx)
-		if err == nil && a.Flags.AsksForData() {
+		if err == nil && a.Flags.WantsData() {
 			err = printHistoryPlan(a, h)
 		}
 	}
