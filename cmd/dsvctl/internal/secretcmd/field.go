@@ -18,13 +18,13 @@ import (
 // fieldWrite sets one field of a secret that is a JSON object. No node holds a value, so that is a read and a
 // conditional write.
 type fieldWrite struct {
-	name      string
-	text      dsv.Secret
-	asked     dsv.Position // from before the prompt for text, if there was one
-	mayCreate bool         // the secret need not exist
-	mayUpdate bool         // the secret may exist
-	keepsOld  bool         // a field that exists is not replaced
-	store     func(ctx context.Context, write writeFunc, object dsv.Secret, o client.WriteOptions) (dsv.Written, error)
+	name       string
+	text       dsv.Secret
+	promptedAt dsv.Position // from before the prompt for text, if there was one
+	mayCreate  bool         // the secret need not exist
+	mayUpdate  bool         // the secret may exist
+	keepsOld   bool         // a field that exists is not replaced
+	store      func(ctx context.Context, write writeFunc, object dsv.Secret, o client.WriteOptions) (dsv.Written, error)
 }
 
 func fieldFlag(cmd *cobra.Command, name *string) {
@@ -39,7 +39,7 @@ func (f fieldWrite) run(ctx context.Context, c *client.Client, p dsv.Path, o cli
 	}
 	return retryOnConflict(ctx, p, func() (dsv.Written, bool, error) {
 		w, conflict, err := f.try(ctx, c, p, o)
-		return w, conflict && o.IfVersion == nil && f.asked == (dsv.Position{}), err
+		return w, conflict && o.IfVersion == nil && f.promptedAt == (dsv.Position{}), err
 	})
 }
 
@@ -90,7 +90,7 @@ func (f fieldWrite) try(ctx context.Context, c *client.Client, p dsv.Path, o cli
 		return dsv.Written{}, false, dsv.E(dsv.KindConflict, dsv.CodeExists, p.String()+" has the field "+f.name+": --update gives it a new value")
 	}
 	o.IfVersion, o.JSON = &old.Version, old.JSON
-	w, err := f.store(ctx, unchangedSince(cmp.Or(f.asked, old.Position), (*client.Client).Update), object, o)
+	w, err := f.store(ctx, unchangedSince(cmp.Or(f.promptedAt, old.Position), (*client.Client).Update), object, o)
 	return w, dsv.CodeOf(err) == dsv.CodeVersionMismatch || dsv.KindOf(err) == dsv.KindNotFound, err
 }
 

@@ -77,11 +77,11 @@ func secretDestroy(a *cmdutil.App) *cobra.Command {
 		if err := records.Tell(cmd.Context(), p); err != nil {
 			return dsv.Written{}, err
 		}
-		asked, err := confirmLossOf(cmd, a, c, p, yes)
+		promptedAt, err := confirmLossOf(cmd, a, c, p, yes)
 		if err != nil {
 			return dsv.Written{}, err
 		}
-		return unchanged.Write(asked, *o, func(o *client.WriteOptions) (dsv.Written, error) {
+		return unchanged.Write(promptedAt, *o, func(o *client.WriteOptions) (dsv.Written, error) {
 			if all {
 				return c.DestroyAll(cmd.Context(), p, o)
 			}
@@ -108,11 +108,11 @@ func secretPurge(a *cmdutil.App) *cobra.Command {
 		if hasRecord {
 			a.Note("this also purges its rotation record %s", record)
 		}
-		asked, err := confirmLossOf(cmd, a, c, p, o.yes)
+		promptedAt, err := confirmLossOf(cmd, a, c, p, o.yes)
 		if err != nil {
 			return err
 		}
-		w, err := unchanged.Write(asked, client.WriteOptions{}, func(o *client.WriteOptions) (dsv.Written, error) {
+		w, err := unchanged.Write(promptedAt, client.WriteOptions{}, func(o *client.WriteOptions) (dsv.Written, error) {
 			return c.Purge(cmd.Context(), p, o)
 		})
 		if err != nil {
@@ -159,11 +159,11 @@ func printChanged(a *cmdutil.App, state string, versions *[]uint) func(dsv.Path,
 
 // confirmLossOf is prompt.ConfirmLoss for one secret. It returns the position from before its question.
 func confirmLossOf(cmd *cobra.Command, a *cmdutil.App, c *client.Client, p dsv.Path, yes bool) (dsv.Position, error) {
-	asked, err := positionIf(cmd.Context(), !yes && terminal.Is(a.Stdin), c, p)
+	promptedAt, err := offsetIf(cmd.Context(), !yes && terminal.Is(a.Stdin), c, p)
 	if err != nil {
-		return asked, err
+		return promptedAt, err
 	}
-	return asked, prompt.ConfirmLoss(cmd.Context(), a, cmd.Name(), p, yes)
+	return promptedAt, prompt.ConfirmLoss(cmd.Context(), a, cmd.Name(), p, yes)
 }
 
 func versionNumbers(versions []uint) []uint64 {

@@ -93,7 +93,7 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 			return dsv.Written{}, err
 		}
 		prompts := cmd.Flags().Arg(1) == "" && terminal.Is(a.Stdin)
-		asked, err := positionIf(cmd.Context(), prompts && verb != "create", c, p)
+		promptedAt, err := offsetIf(cmd.Context(), prompts && verb != "create", c, p)
 		if err != nil {
 			return dsv.Written{}, err
 		}
@@ -103,7 +103,7 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 		}
 		defer value.Wipe()
 		if flags.field != "" {
-			f := fieldWrite{name: flags.field, text: value, asked: asked, mayCreate: verb != "update", mayUpdate: verb != "create"}
+			f := fieldWrite{name: flags.field, text: value, promptedAt: promptedAt, mayCreate: verb != "update", mayUpdate: verb != "create"}
 			f.store = func(ctx context.Context, write writeFunc, object dsv.Secret, o client.WriteOptions) (dsv.Written, error) {
 				if cmd.Flags().Changed("json") {
 					o.JSON = flags.isJSON
@@ -116,7 +116,7 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 		if mayKeepMark {
 			o.JSON = markedJSON(cmd.Context(), a, c, p)
 		}
-		w, err := version.write(cmd.Context(), a, c, unchangedSince(asked, write), p, value, *o)
+		w, err := version.write(cmd.Context(), a, c, unchangedSince(promptedAt, write), p, value, *o)
 		noteFieldsReplaced(a, p, w)
 		return w, err
 	})
@@ -129,8 +129,8 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 	return cmd
 }
 
-// positionIf returns the position for a write that follows a question, or the zero one if none is asked.
-func positionIf(ctx context.Context, asks bool, c *client.Client, p dsv.Path) (dsv.Position, error) {
+// offsetIf returns the position for a write that follows a question, or the zero one if none is asked.
+func offsetIf(ctx context.Context, asks bool, c *client.Client, p dsv.Path) (dsv.Position, error) {
 	if !asks {
 		return dsv.Position{}, nil
 	}

@@ -250,11 +250,11 @@ func answerLines(w io.Writer, s comparedStatus) {
 			output.Row(w, string(m.Node), "?", "?", "?", m.text)
 			continue
 		}
-		var position int64
+		var offset int64
 		for _, p := range m.Partitions {
-			position += (p.Applied + 1) % dsv.LogPlaces
+			offset += (p.Applied + 1) % dsv.LogPlaces
 		}
 		newest := slices.MaxFunc(m.Partitions, func(p, q dsv.PartitionStatus) int { return p.T.Compare(q.T.Time) })
-		output.Row(w, string(m.Node), strconv.Itoa(generationOf(m.Partitions)), output.Count(position), output.When(newest.T), m.text)
+		output.Row(w, string(m.Node), strconv.Itoa(generationOf(m.Partitions)), output.Count(offset), output.When(newest.T), m.text)
 	}
 }

@@ -41,8 +41,8 @@ func TestStatusComparesTheAnswers(t *testing.T) {
 	refusal := failed(dsv.KindUnauthenticated, "")
 	unproven := failed(dsv.KindConflict, dsv.CodeNotReady)
 	unproven.unproven = true
-	hearsN2At := func(position int64) func(*dsv.Status) {
-		return func(s *dsv.Status) { s.Members = []dsv.MemberStatus{{Node: "n2", Position: position}} }
+	hearsN2At := func(offset int64) func(*dsv.Status) {
+		return func(s *dsv.Status) { s.Members = []dsv.MemberStatus{{Node: "n2", Position: offset}} }
 	}
 	at9 := answerAt(9, 10)
 	const nextLog = dsv.LogPlaces
