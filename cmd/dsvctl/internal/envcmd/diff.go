@@ -23,7 +23,7 @@ import (
 
 type diffOptions struct {
 	secretio.EnvOptions
-	below bool
+	recursive bool
 }
 
 func envDiff(a *cmdutil.App) *cobra.Command {
@@ -62,7 +62,7 @@ Exit codes: 0 no difference; 5 some difference.`,
 		}
 		return err
 	})
-	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also compare the namespaces below an NS:")
+	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "also compare the namespaces below an NS:")
 	o.AtFlag(cmd, "read OLD as it was at this time")
 	o.TakesLayers(a, cmd)
 	return cmd
@@ -73,7 +73,7 @@ type diffSide struct {
 	file      *resolve.File // nil for a namespace
 	ns        string
 	fallbacks []dsv.Namespace // the earlier layers, if no argument has named ns
-	below     bool            // with the namespaces below ns
+	recursive bool            // with the namespaces below ns
 }
 
 func (o *diffOptions) side(ctx context.Context, a *cmdutil.App, arg string) (diffSide, error) {
@@ -113,7 +113,7 @@ func (o *diffOptions) sides(ctx context.Context, a *cmdutil.App, c *client.Clien
 	if err != nil {
 		return nil, nil, err
 	}
-	old.below, next.below = o.below, o.below
+	old.recursive, next.recursive = o.recursive, o.recursive
 	was, missed, err := old.values(ctx, a, c, o.At, func(dsv.Fault) bool { return earlier })
 	if err != nil {
 		return nil, nil, err
@@ -130,7 +130,7 @@ func (side diffSide) values(
 ) (map[string]dsv.Secret, []dsv.Fault, error) {
 	if side.file == nil {
 		read := secretio.ReadOptions{At: at, Fallbacks: side.fallbacks}
-		all, _, err := read.ReadAll(ctx, a, c, side.ns, side.below)
+		all, _, err := read.ReadAll(ctx, a, c, side.ns, side.recursive)
 		return all, nil, err
 	}
 	side.file.At = at.Time

@@ -19,25 +19,25 @@ import (
 )
 
 // Names lists the secrets of a namespace and, with below, of those below it. Then "" and "/" stand for all.
-func Names(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, below bool, o dsv.ListOptions) ([]dsv.Name, error) {
+func Names(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, o dsv.ListOptions) ([]dsv.Name, error) {
 	if err := a.Settings.CheckNamespace(ns); err != nil {
 		return nil, err
 	}
-	if below {
+	if recursive {
 		ns = strings.Trim(ns, "/")
 	} else if ns == "" {
 		_, err := a.Namespace() // It says what to do.
 		return nil, err
 	}
-	listed, err := migrate.Cluster{Client: c, Namespace: ns, Below: below}.List(ctx, o)
-	if err == nil && below {
-		err = WarnOfUnlisted(ctx, a, c, ns, below)
+	listed, err := migrate.Cluster{Client: c, Namespace: ns, Below: recursive}.List(ctx, o)
+	if err == nil && recursive {
+		err = WarnOfUnlisted(ctx, a, c, ns, recursive)
 	}
 	return lists.Map(listed, func(l migrate.Listed) dsv.Name { return l.Name }), err
 }
 
 // WarnOfUnlisted warns if the token's rules may hide secrets of a namespace or, with below, of those below it.
-func WarnOfUnlisted(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, below bool) error {
+func WarnOfUnlisted(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool) error {
 	id, err := c.WhoAmI(ctx)
 	if dsv.KindOf(err) == dsv.KindNotFound { // The node is too old to tell.
 		return nil
@@ -48,7 +48,7 @@ func WarnOfUnlisted(ctx context.Context, a *cmdutil.App, c *client.Client, ns st
 	me := auth.CallerWith(id.Rules)
 	tree, _ := auth.ParsePrefix(strings.Trim(ns, "/")) // The node has accepted it.
 	denied := me.AllowNamespace(auth.List, tree.Namespace())
-	if below {
+	if recursive {
 		denied = me.AllowTree(auth.List, tree)
 		WarnOfHidden(a, protection.Of(c, id), tree.String())
 	}

@@ -19,8 +19,8 @@ import (
 )
 
 type watchOptions struct {
-	below   bool
-	command string
+	recursive bool
+	command   string
 }
 
 // NewWatch returns the command dsvctl watch.
@@ -44,9 +44,9 @@ dsvctl's token. If it fails, dsvctl warns and continues.`,
 		if len(list) > 0 {
 			a.Settings.Namespace = cmdutil.BareNamespace(list[0])
 		}
-		w := run.Watcher{Client: c, Below: o.below, Note: a.Note}
+		w := run.Watcher{Client: c, Below: o.recursive, Note: a.Note}
 		w.OnHidden = func(view protection.View, tree string) { lookup.WarnOfHidden(a, view, tree) }
-		everything := o.below && (a.Settings.Namespace == "/" || a.Settings.Namespace == "" && len(list) == 0)
+		everything := o.recursive && (a.Settings.Namespace == "/" || a.Settings.Namespace == "" && len(list) == 0)
 		if !everything {
 			if w.Namespace, err = a.Namespace(); err != nil {
 				return err
@@ -54,7 +54,7 @@ dsvctl's token. If it fails, dsvctl warns and continues.`,
 		}
 		return o.watch(cmd.Context(), a, &w)
 	})
-	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below, including new ones")
+	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "also the namespaces below, including new ones")
 	cmd.Flags().StringVar(&o.command, "exec", "", "run this shell command for each change, and print nothing")
 	return cmd
 }
@@ -67,7 +67,7 @@ func (o *watchOptions) watch(ctx context.Context, a *cmdutil.App, w *run.Watcher
 	if names := (run.Supply{}).WithToken(w.Client); len(names) > 0 && o.command != "" {
 		a.Note("WARNING: the command of --exec gets dsvctl's token in %s, and so all its rights: unset that", strings.Join(names, ", "))
 	}
-	lookup.NoteLeftOut(ctx, a, w.Client, w.Namespace.String(), o.below)
+	lookup.NoteLeftOut(ctx, a, w.Client, w.Namespace.String(), o.recursive)
 	a.Note("dsvctl: watching %s", cmp.Or(w.Namespace.String(), "/"))
 	return w.Each(ctx, func(change run.Change) error {
 		if o.command == "" {

@@ -24,8 +24,8 @@ import (
 )
 
 type scanOptions struct {
-	below, old bool
-	except     []string
+	recursive, old bool
+	except         []string
 }
 
 // New returns the command dsvctl scan.
@@ -68,7 +68,7 @@ Exit codes: 0 clean; 5 found; 6 nothing found, but a secret or file was not read
 		}
 		return printScan(a, namespaces, scan.Report)
 	})
-	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also take the namespaces below; /: stands for all")
+	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "also take the namespaces below; /: stands for all")
 	cmd.Flags().BoolVar(&o.old, "all-versions", false, "also search for old versions and deleted secrets")
 	cmd.Flags().StringSliceVar(&o.except, "except", nil, display.ExceptValuesUsage)
 	return cmd
@@ -91,7 +91,7 @@ func (o scanOptions) parse(a *cmdutil.App, list []string) (namespaces, inputs []
 	if len(namespaces) == 0 || slices.Contains(namespaces, "") {
 		return nil, nil, cmdutil.Usage("no namespace: name one like shop/prod:, or all with -r /:")
 	}
-	if slices.Contains(namespaces, "/") && !o.below {
+	if slices.Contains(namespaces, "/") && !o.recursive {
 		return nil, nil, cmdutil.Usage("/ has no secrets of its own: add -r for all namespaces")
 	}
 	if inputs == nil {
@@ -110,7 +110,7 @@ func (o scanOptions) prepare(ctx context.Context, c *client.Client, namespaces [
 	var all []leaks.Version
 	for _, ns := range namespaces {
 		reader.AllowEmpty = areLayers && len(all) > 0
-		versions, err := reader.Namespace(ctx, strings.Trim(ns, "/"), o.below, o.old)
+		versions, err := reader.Namespace(ctx, strings.Trim(ns, "/"), o.recursive, o.old)
 		if err != nil {
 			return nil, err
 		}

@@ -28,10 +28,10 @@ import (
 
 type listOptions struct {
 	secretio.ReadOptions
-	stolen, below, showLabels bool
-	labels                    []string
-	expiring                  expiry
-	writtenBefore             cmdutil.Instant
+	stolen, recursive, showLabels bool
+	labels                        []string
+	expiring                      expiry
+	writtenBefore                 cmdutil.Instant
 }
 
 func secretList(a *cmdutil.App) *cobra.Command {
@@ -70,7 +70,7 @@ secret that they cannot clear, and the exit code is 6 then.
 		o.Consistency = flags.Consistency
 		o.ExpiresBy = flags.expiring.time()
 		o.Deleted = o.Deleted || flags.stolen
-		names, err := lookup.Names(cmd.Context(), a, c, a.Settings.Namespace, flags.below, o)
+		names, err := lookup.Names(cmd.Context(), a, c, a.Settings.Namespace, flags.recursive, o)
 		if err != nil {
 			return err
 		}
@@ -89,17 +89,17 @@ secret that they cannot clear, and the exit code is 6 then.
 				a.Note("note: --label was taken for the text of one label. Otherwise it %v", doubt)
 			}
 		} else if len(names) == 0 && text != "" && !flags.filtersExposed() {
-			a.Note("no key has %q in it%s", text, widerSearch(flags.below, o.Deleted))
+			a.Note("no key has %q in it%s", text, widerSearch(flags.recursive, o.Deleted))
 		} else if len(names) == 0 && !flags.filtersExposed() {
-			noteEmptyNamespace(cmd.Context(), a, c, flags.below)
+			noteEmptyNamespace(cmd.Context(), a, c, flags.recursive)
 		}
 		printErr := a.Print(dsv.Names{Namespace: a.Settings.Namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
-			nameRows(w, names, flags.below, flags.showLabels)
+			nameRows(w, names, flags.recursive, flags.showLabels)
 		})
 		return cmp.Or(printErr, err)
 	})
 	cmd.Flags().StringVar(&o.Prefix, "key-prefix", "", "only keys that begin with this text")
-	cmd.Flags().BoolVarP(&flags.below, "recursive", "r", false, "also in the namespaces below")
+	cmd.Flags().BoolVarP(&flags.recursive, "recursive", "r", false, "also in the namespaces below")
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted and expired secrets")
 	cmd.Flags().StringArrayVarP(&flags.labels, "label", "l", nil, "only secrets that match this selector, as in kubectl: a=b, a!=b, a, !a, 'a in (b,c)'; repeat or separate with commas")
 	cmd.Flags().BoolVar(&flags.showLabels, "show-labels", false, "add a column with the labels")
@@ -130,8 +130,8 @@ func searchOf(list []string) (ns, text string, _ error) {
 }
 
 // widerSearch names the flags that a search has not used yet.
-func widerSearch(below, deleted bool) (advice string) {
-	if !below {
+func widerSearch(recursive, deleted bool) (advice string) {
+	if !recursive {
 		advice += "; --recursive also looks below the namespace"
 	}
 	if !deleted {

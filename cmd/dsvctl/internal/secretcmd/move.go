@@ -47,7 +47,7 @@ import on the new one, and list for a namespace. Without observe it cannot tell
 who gains access, so it asks at a terminal.`,
 		Example: "  dsvctl secret move team-a/app:DB_PASS DB_PASSWORD\n  dsvctl secret move --recursive team-a: billing:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
-		m := &transfer.Move{Client: c, Below: o.below, DropDeleted: o.dropDeleted, Note: a.Note}
+		m := &transfer.Move{Client: c, Below: o.recursive, DropDeleted: o.dropDeleted, Note: a.Note}
 		if m.From, m.To, err = o.names(a, list[0], list[1]); err != nil {
 			return err
 		}
@@ -69,7 +69,7 @@ func (o *moveOptions) names(a *cmdutil.App, fromText, toText string) (from, to d
 	fromNS, whole := strings.CutSuffix(fromText, ":")
 	toNS, sameKeys := strings.CutSuffix(toText, ":")
 	switch {
-	case whole && !sameKeys, o.below && !whole:
+	case whole && !sameKeys, o.recursive && !whole:
 		err = cmdutil.Usage("a whole namespace is written with a colon at its end, in FROM and in TO: team-a/app:")
 	case whole:
 		from.NS, err = dsv.ParseNamespace(fromNS)
@@ -94,7 +94,7 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 	source := m.From.String()
 	if whole {
 		source = m.From.NS.String()
-		lookup.NoteLeftOut(ctx, a, m.Client, source, o.below)
+		lookup.NoteLeftOut(ctx, a, m.Client, source, o.recursive)
 	}
 	if err := m.Plan(ctx); err != nil {
 		return err
@@ -106,7 +106,7 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 		a.Note("WARNING: %s", warning)
 	}
 	count := output.Some(len(m.Secrets), "secret")
-	if o.dry {
+	if o.dryRun {
 		a.Note("would move %s", count)
 		return nil
 	}

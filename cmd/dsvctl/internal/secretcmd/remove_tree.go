@@ -18,34 +18,34 @@ import (
 )
 
 // treeOptions are the flags of the commands that take many secrets away from their names, or bring them back.
-type treeOptions struct{ below, dry, yes bool }
+type treeOptions struct{ recursive, dryRun, yes bool }
 
-func (o *treeOptions) register(cmd *cobra.Command, belowUsage string) {
-	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, belowUsage)
-	cmd.Flags().BoolVar(&o.dry, "dry-run", false, "only show what would be done")
+func (o *treeOptions) register(cmd *cobra.Command, recursiveUsage string) {
+	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, recursiveUsage)
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only show what would be done")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
 }
 
 // removesTrees gives --recursive to a command that deletes or purges one secret.
 func (o *treeOptions) removesTrees(a *cmdutil.App, cmd *cobra.Command, kind dsv.OpKind) {
-	const belowUsage = "all secrets in and below the namespace NS; it lists them, and asks"
-	o.takesTrees(a, cmd, belowUsage, func(name string) error { return o.removeTree(a, cmd, name, kind) })
+	const recursiveUsage = "all secrets in and below the namespace NS; it lists them, and asks"
+	o.takesTrees(a, cmd, recursiveUsage, func(name string) error { return o.removeTree(a, cmd, name, kind) })
 }
 
 // takesTrees gives --recursive to a command for one secret. With that flag, it calls onTree with the namespace.
-func (o *treeOptions) takesTrees(a *cmdutil.App, cmd *cobra.Command, belowUsage string, onTree func(name string) error) {
-	o.register(cmd, belowUsage)
+func (o *treeOptions) takesTrees(a *cmdutil.App, cmd *cobra.Command, recursiveUsage string, onTree func(name string) error) {
+	o.register(cmd, recursiveUsage)
 	onSecret := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, list []string) error {
 		name, hasColon := strings.CutSuffix(list[0], ":")
 		switch {
-		case !o.below && o.dry:
+		case !o.recursive && o.dryRun:
 			return cmdutil.Usage("--dry-run needs --recursive")
-		case !o.below && cmd.Flags().Changed("since"):
+		case !o.recursive && cmd.Flags().Changed("since"):
 			return cmdutil.Usage("--since needs --recursive")
-		case !o.below && hasColon:
+		case !o.recursive && hasColon:
 			return cmdutil.Usage("the key is missing after " + list[0] + " For a whole namespace, give --recursive")
-		case !o.below:
+		case !o.recursive:
 			return onSecret(cmd, list)
 		case strings.Contains(name, ":"):
 			return cmdutil.Usage("--recursive takes a namespace, and " + name + " is one secret")
@@ -80,7 +80,7 @@ func (o *treeOptions) removeTree(a *cmdutil.App, cmd *cobra.Command, name string
 		return err
 	}
 	count := output.Some(len(names), "secret")
-	if o.dry {
+	if o.dryRun {
 		a.Note("would %s %s", kind, count)
 		return nil
 	}

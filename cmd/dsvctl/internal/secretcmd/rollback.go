@@ -17,10 +17,10 @@ import (
 
 type rollbackOptions struct {
 	secretio.ReadOptions
-	version    uint64
-	except     []string
-	dry, yes   bool
-	allowEnded bool
+	version     uint64
+	except      []string
+	dryRun, yes bool
+	allowEnded  bool
 }
 
 func secretRollback(a *cmdutil.App) *cobra.Command {
@@ -77,7 +77,7 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 	cmd.Flags().Uint64Var(&flags.version, "version", 0, "the value of this version")
 	flags.AtFlag(cmd, "the value of that time")
 	cmd.Flags().StringSliceVar(&flags.except, "except", nil, "for NS:, leave these keys or patterns as they are")
-	cmd.Flags().BoolVar(&flags.dry, "dry-run", false, "for NS:, only show the plan")
+	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "for NS:, only show the plan")
 	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
 	cmd.Flags().BoolVar(&flags.allowEnded, "allow-ended", false, "publish even a password that a rotation has retired")
 	orNamespace(a, cmd, []string{"version", "if-version", "allow-ended"}, []string{"except", "dry-run"}, flags.ofNamespace)

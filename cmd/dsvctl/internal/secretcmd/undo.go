@@ -53,7 +53,7 @@ func (o *rollbackOptions) ofNamespace(a *cmdutil.App, cmd *cobra.Command, c *cli
 	case n > 1:
 		a.Note("WARNING: this takes %d transactions, so programs may see a part of it. If it stops, repeat it with --at %s", n, at)
 	}
-	if o.dry {
+	if o.dryRun {
 		a.Note("would roll back %s to %s", count, output.When(at))
 		return nil
 	}
@@ -122,7 +122,7 @@ func (o *undeleteOptions) undeleteTree(a *cmdutil.App, cmd *cobra.Command, name 
 	case len(u.Writes()) == 0:
 		a.Note("nothing in or below %s is to be undeleted; --since says how far back to look", name)
 		return nil
-	case o.dry:
+	case o.dryRun:
 		a.Note("would undelete %s", count)
 		return nil
 	}

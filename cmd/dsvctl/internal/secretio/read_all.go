@@ -21,16 +21,16 @@ import (
 
 // ReadAll reads the secrets of a namespace, as they are or were at o.at; with below also those below it.
 func (o *ReadOptions) ReadAll(
-	ctx context.Context, a *cmdutil.App, c *client.Client, ns string, below bool,
+	ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool,
 ) (transfer.Secrets, map[string]transfer.Attributes, error) {
-	return o.ReadChosen(ctx, a, c, ns, below, transfer.Selection{})
+	return o.ReadChosen(ctx, a, c, ns, recursive, transfer.Selection{})
 }
 
 // ReadChosen is ReadAll for some of the secrets. It reads no other value.
 func (o *ReadOptions) ReadChosen(
-	ctx context.Context, a *cmdutil.App, c *client.Client, ns string, below bool, chosen transfer.Selection,
+	ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, chosen transfer.Selection,
 ) (transfer.Secrets, map[string]transfer.Attributes, error) {
-	names, err := o.SelectNames(ctx, a, c, ns, below, chosen)
+	names, err := o.SelectNames(ctx, a, c, ns, recursive, chosen)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -51,14 +51,14 @@ func (o *ReadOptions) NothingIn(ns string) error {
 }
 
 // SelectNames returns the chosen names that may have a value, of which there is at least one.
-func (o *ReadOptions) SelectNames(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, below bool, chosen transfer.Selection) ([]string, error) {
+func (o *ReadOptions) SelectNames(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, chosen transfer.Selection) ([]string, error) {
 	layers := o.layersOf(ns)
-	if below {
+	if recursive {
 		if err := protection.CheckWhole(ctx, c, layers...); err != nil {
 			return nil, err
 		}
 	}
-	names, err := o.namesIn(ctx, a, c, layers, below)
+	names, err := o.namesIn(ctx, a, c, layers, recursive)
 	if err != nil {
 		return nil, err
 	}
@@ -104,12 +104,12 @@ func (o *ReadOptions) ReadNames(
 }
 
 // namesIn returns the names that any of the layers has, as KEY or sub/namespace:KEY.
-func (o *ReadOptions) namesIn(ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, below bool) (names []string, _ error) {
+func (o *ReadOptions) namesIn(ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, recursive bool) (names []string, _ error) {
 	for _, ns := range layers {
 		// At an earlier time, the names that were purged or moved since may have had values.
 		options := dsv.ListOptions{Deleted: true, SyncMarks: !o.At.IsZero(), Consistency: o.Consistency}
-		list, err := lookup.Names(ctx, a, c, ns, below, options)
-		if err == nil && !below { // With below, names has warned.
+		list, err := lookup.Names(ctx, a, c, ns, recursive, options)
+		if err == nil && !recursive { // With below, names has warned.
 			err = lookup.WarnOfUnlisted(ctx, a, c, ns, false)
 		}
 		if err != nil {
@@ -124,7 +124,7 @@ func (o *ReadOptions) namesIn(ctx context.Context, a *cmdutil.App, c *client.Cli
 		for _, n := range list {
 			names = append(names, strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:"))
 		}
-		lookup.NoteLeftOut(ctx, a, c, ns, below)
+		lookup.NoteLeftOut(ctx, a, c, ns, recursive)
 	}
 	slices.Sort(names)
 	return slices.Compact(names), nil

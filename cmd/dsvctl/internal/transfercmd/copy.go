@@ -19,8 +19,8 @@ import (
 type copyOptions struct {
 	secretio.ReadOptions
 	storeOptions
-	chosen         transfer.Selection
-	below, missing bool
+	chosen             transfer.Selection
+	recursive, missing bool
 }
 
 // NewCopy returns the command dsvctl secret copy.
@@ -40,7 +40,7 @@ values, and asks first when you copy a whole namespace at a terminal.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		from, whole := strings.CutSuffix(list[0], ":")
 		to, sameKeys := strings.CutSuffix(list[1], ":")
-		if whole && !sameKeys || o.below && !whole || from == "" || to == "" {
+		if whole && !sameKeys || o.recursive && !whole || from == "" || to == "" {
 			return cmdutil.Usage("a whole namespace is written with a colon at its end, in FROM and in TO: team-a/app:")
 		}
 		if err := cmp.Or(secretio.NeedsColon(list[0]), secretio.NeedsColon(list[1]), secretio.RefuseEmptyLists(cmd)); err != nil {
@@ -49,7 +49,7 @@ values, and asks first when you copy a whole namespace at a terminal.`,
 		switch {
 		case o.missing && o.update:
 			return cmdutil.Usage("--missing keeps the values of the target, and --update replaces them: give one of the two")
-		case o.below && copiesIntoItself(from, to):
+		case o.recursive && copiesIntoItself(from, to):
 			return cmdutil.Usage(to + " lies below " + from + ", so each run would copy the copy: take another namespace")
 		case whole:
 			return o.copyNamespace(cmd.Context(), a, c, from, to)
@@ -67,7 +67,7 @@ values, and asks first when you copy a whole namespace at a terminal.`,
 		}
 		return o.copySecret(cmd.Context(), a, c, source, target)
 	})
-	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
+	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "also the namespaces below")
 	cmd.Flags().BoolVar(&o.missing, "missing", false, "only keys that the target lacks; those that were deleted there stay deleted")
 	o.question.Register(a, cmd)
 	secretio.SelectionFlags(cmd, &o.chosen)
@@ -100,7 +100,7 @@ func (o *copyOptions) copySecret(ctx context.Context, a *cmdutil.App, c *client.
 }
 
 func (o *copyOptions) copyNamespace(ctx context.Context, a *cmdutil.App, c *client.Client, from, to string) error {
-	names, err := o.SelectNames(ctx, a, c, from, o.below, o.chosen)
+	names, err := o.SelectNames(ctx, a, c, from, o.recursive, o.chosen)
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ import (
 
 type exportOptions struct {
 	secretio.ReadOptions
-	below        bool
+	recursive    bool
 	withMetadata bool
 	format       string
 	chosen       transfer.Selection
@@ -65,7 +65,7 @@ An export is not a backup: it has no history and is not encrypted.`,
 		case !isFolder && !asYAML && format != "json":
 			return o.exportVariables(cmd.Context(), a, c, to, format)
 		}
-		all, attrs, err := o.ReadChosen(cmd.Context(), a, c, a.Settings.Namespace, o.below, o.chosen)
+		all, attrs, err := o.ReadChosen(cmd.Context(), a, c, a.Settings.Namespace, o.recursive, o.chosen)
 		if err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ An export is not a backup: it has no history and is not encrypted.`,
 		return writeExport(cmd.Context(), a, to, text, len(all))
 	})
 	cmd.Flags().BoolVar(&o.withMetadata, "with-metadata", false, "also write expiries, due dates, labels and JSON marks, as YAML that only dsvctl reads")
-	cmd.Flags().BoolVarP(&o.below, "recursive", "r", false, "also the namespaces below")
+	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "also the namespaces below")
 	cmd.Flags().StringVar(&o.format, "format", "", "env, or a format such as docker, sh or json (default: by the file's name)")
 	complete.Words(cmd, "format", append(dotenv.Dialects(), "env")...)
 	secretio.SelectionFlags(cmd, &o.chosen)
@@ -122,7 +122,7 @@ func (o *exportOptions) exportVariables(ctx context.Context, a *cmdutil.App, c *
 	if err != nil {
 		return cmdutil.Usage("--format takes env or a dialect: " + err.Error())
 	}
-	if o.below {
+	if o.recursive {
 		return cmdutil.Usage("variables have no namespaces: leave out --recursive, or join namespaces with -n A,B")
 	}
 	all, _, err := o.ReadChosen(ctx, a, c, a.Settings.Namespace, false, o.chosen)

@@ -56,14 +56,14 @@ func (o *importOptions) importCluster(ctx context.Context, a *cmdutil.App, c *cl
 		DropDeleted: o.sync.dropDeleted,
 		Prune:       o.sync.prune,
 		Verify:      o.sync.verify,
-		DryRun:      o.dry,
+		DryRun:      o.dryRun,
 		Note:        a.Note,
 	}
 	if err := confirmPruning(ctx, o.question, s, name); err != nil {
 		return err
 	}
 	err = s.Run(ctx)
-	printsChanges := o.dry || a.Flags.WantsData()
+	printsChanges := o.dryRun || a.Flags.WantsData()
 	if !printsChanges || err != nil && len(s.Changes) == 0 {
 		return err
 	}

@@ -40,7 +40,7 @@ func (o *importOptions) importHistory(ctx context.Context, a *cmdutil.App, c *cl
 	h, err := in.Inspect(ctx, c, from, source)
 	switch {
 	case err != nil:
-	case o.dry:
+	case o.dryRun:
 		err = printHistoryPlan(a, h)
 	default:
 		err = h.Copy(ctx)

@@ -24,13 +24,13 @@ import (
 
 // storeOptions are the flags of the commands that store many secrets.
 type storeOptions struct {
-	update, dry bool
-	question    prompt.Question
+	update, dryRun bool
+	question       prompt.Question
 }
 
 func (o *storeOptions) register(cmd *cobra.Command) {
 	secretio.UpdateFlag(cmd, &o.update)
-	cmd.Flags().BoolVar(&o.dry, "dry-run", false, "store nothing, and list what would be new, changed or the same")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "store nothing, and list what would be new, changed or the same")
 }
 
 // storeAll stores secrets below ns, or prints what that would do.
@@ -43,7 +43,7 @@ func (o *storeOptions) storeAll(
 
 // carryOut stores a plan unless this is a dry run, and prints its rows and those of the secrets that were left alone.
 func (o *storeOptions) carryOut(ctx context.Context, a *cmdutil.App, c *client.Client, plan *transfer.Plan, kept []dsv.Reference) error {
-	if !o.dry {
+	if !o.dryRun {
 		if err := plan.Store(ctx); err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func (o *storeOptions) carryOut(ctx context.Context, a *cmdutil.App, c *client.C
 	}
 	rows := slices.Concat(plan.Rows, kept)
 	return a.Print(map[string]any{"secrets": rows}, func(w io.Writer) {
-		if !o.dry { // The notes have told the result.
+		if !o.dryRun { // The notes have told the result.
 			return
 		}
 		for _, r := range rows {
