@@ -51,7 +51,7 @@ func TestConventions(t *testing.T) {
 			}
 			checkExamples(t, cmd)
 			checkCompletions(t, cmd)
-			if !triedWithJSON[cmd] && cmd.Annotations[cmdutil.StepsMark] == "" && withoutJSON[name] == "" {
+			if !triedWithJSON[cmd] && cmd.Annotations[cmdutil.StepsAnnotation] == "" && withoutJSON[name] == "" {
 				t.Error("no script runs it with -o json: add a line to testdata/cluster/conventions.txtar")
 			}
 			if takesNamespace.MatchString(cmd.Use) && name != "secret import" && !triedWithColon[cmd] {

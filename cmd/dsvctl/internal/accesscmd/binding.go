@@ -16,9 +16,9 @@ import (
 )
 
 // NewBinding returns the command dsvctl binding.
-func NewBinding(a *cmdutil.App) *cobra.Command { return bindingNoun.command(a) }
+func NewBinding(a *cmdutil.App) *cobra.Command { return bindingKind.command(a) }
 
-var bindingNoun = policyNoun{
+var bindingKind = policyKind{
 	name: auth.BindingType, one: "a binding", arg: "ISSUER/NAME",
 	short: "Manage bindings, which give roles to certain JWTs of an issuer",
 	long: `Create a binding. A JWT must satisfy every flag. Repeat a flag to accept any of

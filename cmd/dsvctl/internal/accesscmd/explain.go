@@ -63,7 +63,7 @@ With --verb, the exit code is 4 unless the caller has all of those rights.`,
 	f.StringVar(&who.Role, "role", "", "ask about this role")
 	f.StringSliceVar(&verbNames, "verb", nil, "fail unless the caller has these rights")
 	cmd.MarkFlagsMutuallyExclusive("caller", "binding", "role")
-	complete.Verbs(cmd, onSecrets)
+	complete.Verbs(cmd, verbsOnSecrets)
 	return cmd
 }
 

@@ -13,9 +13,9 @@ import (
 )
 
 // NewIssuer returns the command dsvctl issuer.
-func NewIssuer(a *cmdutil.App) *cobra.Command { return issuerNoun.command(a) }
+func NewIssuer(a *cmdutil.App) *cobra.Command { return issuerKind.command(a) }
 
-var issuerNoun = policyNoun{
+var issuerKind = policyKind{
 	name: auth.IssuerType, one: "an issuer", arg: "NAME",
 	short: "Manage the issuers whose JWTs can log in",
 	long: `Create an issuer.

@@ -22,8 +22,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
-// policyNoun is what differs between the commands role, issuer and binding.
-type policyNoun struct {
+// policyKind is what differs between the commands role, issuer and binding.
+type policyKind struct {
 	name                string // also the type of its settings
 	one                 string // "a role"
 	arg                 string // how one is named on the command line
@@ -40,7 +40,7 @@ type policyNoun struct {
 	extra func(*cmdutil.App) *cobra.Command
 }
 
-func (n policyNoun) command(a *cmdutil.App) *cobra.Command {
+func (n policyKind) command(a *cmdutil.App) *cobra.Command {
 	create := &cobra.Command{Use: "create " + n.arg, Short: "Create " + n.one, Long: n.long, Example: n.example}
 	update := &cobra.Command{
 		Use: "update " + n.arg, Short: "Replace " + n.one,
@@ -60,7 +60,7 @@ func (n policyNoun) command(a *cmdutil.App) *cobra.Command {
 }
 
 // put completes the command create or update.
-func (n policyNoun) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
+func (n policyKind) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cmdutil.Args(1, 1)
 	spec := n.flags(cmd.Flags())
 	return signing.Command(a, cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -91,7 +91,7 @@ func (n policyNoun) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 	})
 }
 
-func (n policyNoun) delete(a *cmdutil.App) *cobra.Command {
+func (n policyKind) delete(a *cmdutil.App) *cobra.Command {
 	var q prompt.Question
 	cmd := signing.Command(a, &cobra.Command{
 		Use: "delete " + n.arg, Short: "Delete " + n.one, Long: "Delete " + n.one + ".\n" + n.onDelete, Args: cmdutil.Args(1, 1),
@@ -128,7 +128,7 @@ func (n policyNoun) delete(a *cmdutil.App) *cobra.Command {
 	return q.Register(a, cmd)
 }
 
-func (n policyNoun) list(a *cmdutil.App) *cobra.Command {
+func (n policyKind) list(a *cmdutil.App) *cobra.Command {
 	run := func(cmd *cobra.Command, _ []string) error {
 		items, err := signing.PolicyItems(cmd.Context(), a)
 		if err != nil {
@@ -151,7 +151,7 @@ func (n policyNoun) list(a *cmdutil.App) *cobra.Command {
 	return &cobra.Command{Use: "list", Short: "List " + n.name + "s", Example: "  dsvctl " + n.name + " list", Args: cmdutil.Args(0, 0), RunE: run}
 }
 
-func (n policyNoun) show(a *cmdutil.App) *cobra.Command {
+func (n policyKind) show(a *cmdutil.App) *cobra.Command {
 	run := func(cmd *cobra.Command, list []string) error {
 		item, all, err := n.find(cmd.Context(), a, list[0])
 		if err != nil {
@@ -197,7 +197,7 @@ func warnOfItem(a *cmdutil.App, item policyfile.Item, others []policyfile.Item) 
 }
 
 // find returns the item with a path, and all items of the cluster.
-func (n policyNoun) find(ctx context.Context, a *cmdutil.App, path string) (item policyfile.Item, all []policyfile.Item, err error) {
+func (n policyKind) find(ctx context.Context, a *cmdutil.App, path string) (item policyfile.Item, all []policyfile.Item, err error) {
 	if all, err = signing.PolicyItems(ctx, a); err != nil {
 		return item, nil, err
 	}
@@ -210,7 +210,7 @@ func (n policyNoun) find(ctx context.Context, a *cmdutil.App, path string) (item
 }
 
 // cells returns an item's line in a list.
-func (n policyNoun) cells(item policyfile.Item) []string {
+func (n policyKind) cells(item policyfile.Item) []string {
 	cells := []string{item.Path}
 	for _, column := range n.columns {
 		var values []string

@@ -14,9 +14,9 @@ import (
 )
 
 // NewRole returns the command dsvctl role.
-func NewRole(a *cmdutil.App) *cobra.Command { return roleNoun.command(a) }
+func NewRole(a *cmdutil.App) *cobra.Command { return roleKind.command(a) }
 
-var roleNoun = policyNoun{
+var roleKind = policyKind{
 	name: auth.RoleType, one: "a role", arg: "NAME",
 	short: "Manage roles, which say what tokens and logins may do",
 	long: `Create a role.

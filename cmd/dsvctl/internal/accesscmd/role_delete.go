@@ -38,10 +38,10 @@ func confirmDeletions(ctx context.Context, q prompt.Question, observer *client.C
 			if err != nil {
 				return err
 			}
-			losers := lists.Pick(tokens, func(t dsv.Token) (string, bool) { return display.Token(t), usesRole(t, c.Path) })
-			if len(losers) > 0 {
-				q.App.Note("warning: these tokens lose the role %s for good, even if you create it again:\n  %s", c.Path, strings.Join(losers, "\n  "))
-				users = append(users, output.Some(len(losers), "token"))
+			affected := lists.Pick(tokens, func(t dsv.Token) (string, bool) { return display.Token(t), usesRole(t, c.Path) })
+			if len(affected) > 0 {
+				q.App.Note("warning: these tokens lose the role %s for good, even if you create it again:\n  %s", c.Path, strings.Join(affected, "\n  "))
+				users = append(users, output.Some(len(affected), "token"))
 			}
 		}
 		if len(users) > 0 {

@@ -23,8 +23,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
-// onSecrets are the verbs that are about a secret.
-const onSecrets = auth.AllVerbs &^ auth.Observe
+// verbsOnSecrets are the verbs that are about a secret.
+const verbsOnSecrets = auth.AllVerbs &^ auth.Observe
 
 func accessWho(a *cmdutil.App) *cobra.Command {
 	var verbNames []string
@@ -46,7 +46,7 @@ The secrets need not exist. It needs a token with the observe right.`,
 		if err != nil {
 			return err
 		}
-		all, answer, err := whoReaches(cmd.Context(), a, c, append(list, a.Flags.Namespace+":")[0])
+		all, answer, err := rightsTo(cmd.Context(), a, c, append(list, a.Flags.Namespace+":")[0])
 		if err != nil {
 			return err
 		}
@@ -65,18 +65,18 @@ The secrets need not exist. It needs a token with the observe right.`,
 		})
 	})
 	cmd.Flags().StringSliceVar(&verbNames, "verb", nil, "only those with one of these rights or presets, and admins")
-	complete.Verbs(cmd, onSecrets)
+	complete.Verbs(cmd, verbsOnSecrets)
 	return cmd
 }
 
-// whoReaches returns the rights to a secret or to NS:, and the field that names it in the result.
-func whoReaches(ctx context.Context, a *cmdutil.App, c *client.Client, name string) ([]dsv.Rights, map[string]any, error) {
+// rightsTo returns the rights to a secret or to NS:, and the field that names it in the result.
+func rightsTo(ctx context.Context, a *cmdutil.App, c *client.Client, name string) ([]dsv.Rights, map[string]any, error) {
 	ns := cmdutil.BareNamespace(name)
 	switch {
 	case name == ":", strings.Contains(name, "/") && !strings.Contains(name, ":"):
 		return nil, nil, cmdutil.Usage("name a secret like shop/prod:KEY, or a namespace with its colon, like shop/prod:")
 	case ns != name:
-		all, err := whoReachesTree(ctx, c, ns)
+		all, err := rightsToTree(ctx, c, ns)
 		return all, map[string]any{"namespace": ns}, err
 	}
 	p, err := a.Path(name)
@@ -87,8 +87,8 @@ func whoReaches(ctx context.Context, a *cmdutil.App, c *client.Client, name stri
 	return all, map[string]any{"secret": p}, err
 }
 
-// whoReachesTree works the answer out from the cluster's lists, since nodes answer only for one secret.
-func whoReachesTree(ctx context.Context, c *client.Client, name string) ([]dsv.Rights, error) {
+// rightsToTree works the answer out from the cluster's lists, since nodes answer only for one secret.
+func rightsToTree(ctx context.Context, c *client.Client, name string) ([]dsv.Rights, error) {
 	tree := auth.Everything
 	if name != "/" {
 		ns, err := dsv.ParseNamespace(name)
@@ -115,7 +115,7 @@ func hasOneOf(r dsv.Rights, names []string) bool {
 // secretVerbs reads the flag --verb of a question about a secret.
 func secretVerbs(names []string) (auth.Verb, error) {
 	verbs, err := auth.ParseVerbs(policyfile.ExpandVerbs(names))
-	if other := verbs &^ onSecrets; other != 0 {
+	if other := verbs &^ verbsOnSecrets; other != 0 {
 		return 0, cmdutil.Usage(fmt.Sprintf("--verb %v is not about a secret: see dsvctl token list", other))
 	}
 	return verbs, err
@@ -133,7 +133,7 @@ func withVerbs(all []dsv.Rights, wanted auth.Verb) []dsv.Rights {
 }
 
 func verbsText(e dsv.RuleEffect) string {
-	if slices.Equal(e.Verbs, onSecrets.Names()) {
+	if slices.Equal(e.Verbs, verbsOnSecrets.Names()) {
 		return "all"
 	}
 	return strings.Join(e.Verbs, ",")

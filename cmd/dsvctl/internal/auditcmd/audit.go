@@ -31,13 +31,13 @@ func New(a *cmdutil.App) *cobra.Command {
 // auditFlags select events.
 type auditFlags struct {
 	caller, operation, outcome string
-	since, until               bound
+	since, until               timeBound
 }
 
-// bound is an instant that may lie ahead, as the end of a period does.
-type bound struct{ cmdutil.Instant }
+// timeBound is an instant that may lie ahead, as the end of a period does.
+type timeBound struct{ cmdutil.Instant }
 
-func (b *bound) Set(s string) (err error) {
+func (b *timeBound) Set(s string) (err error) {
 	b.Time, err = parse.Time(s, time.Now(), parse.Past)
 	return err
 }

@@ -64,7 +64,7 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 		if follow {
 			return e.follow(cmd.Context())
 		}
-		if err := e.catchUp(cmd.Context()); err != nil || !e.lost && e.trouble == "" {
+		if err := e.catchUp(cmd.Context()); err != nil || !e.lost && e.problem == "" {
 			return err
 		}
 		return exit.Error(exit.Degraded)
@@ -85,7 +85,7 @@ type exporter struct {
 	sink   *auditexport.Sink
 
 	lost    bool   // a node had lost records
-	trouble string // why records are held up now
+	problem string // why records are held up now
 }
 
 // catchUp writes all records that the nodes have.
@@ -101,9 +101,9 @@ func (e *exporter) catchUp(ctx context.Context) error {
 			e.app.Note("WARNING: the export may lack records of %s. %s", gap.Node, problemText(gap))
 		}
 		if len(page.Silent) > 0 {
-			e.setTrouble("no answer from " + nodesText(page.Silent))
+			e.setProblem("no answer from " + nodesText(page.Silent))
 		} else {
-			e.setTrouble("")
+			e.setProblem("")
 		}
 		if err := e.sink.Write(page); err != nil || !page.More {
 			return err
@@ -118,7 +118,7 @@ func (e *exporter) follow(ctx context.Context) error {
 		switch kind := dsv.KindOf(err); {
 		case err == nil, ctx.Err() != nil:
 		case kind == dsv.KindUnavailable, kind == dsv.KindTooMany:
-			e.setTrouble("the cluster does not answer (" + string(dsv.CodeOf(err)) + ")")
+			e.setProblem("the cluster does not answer (" + string(dsv.CodeOf(err)) + ")")
 		default:
 			return err
 		}
@@ -128,14 +128,14 @@ func (e *exporter) follow(ctx context.Context) error {
 	}
 }
 
-// setTrouble tells of each change once.
-func (e *exporter) setTrouble(trouble string) {
+// setProblem tells of each change once.
+func (e *exporter) setProblem(problem string) {
 	switch {
-	case trouble == e.trouble:
-	case trouble == "":
+	case problem == e.problem:
+	case problem == "":
 		e.app.Note("all nodes answer again")
 	default:
-		e.app.Note("WARNING: %s; those records are not exported yet", trouble)
+		e.app.Note("WARNING: %s; those records are not exported yet", problem)
 	}
-	e.trouble = trouble
+	e.problem = problem
 }

@@ -50,7 +50,7 @@ values and all current ones, which needs the list, read and history rights.
 		if err != nil {
 			return err
 		}
-		me, err := warnOfPart(cmd.Context(), a, c, f)
+		me, err := warnOfPartialRights(cmd.Context(), a, c, f)
 		if err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func exposedTable(w io.Writer, reads []dsv.AuditUse) {
 // comparisonGaps returns why the reads that were found may not be all that the leaked caller has made.
 func comparisonGaps(ctx context.Context, c *client.Client, me *auth.Caller, f dsv.AuditFilter, found dsv.AuditReads) []leaks.Unread {
 	gaps := []leaks.Unread{}
-	if auditsPart(me, f) {
+	if hasPartialRights(me, f) {
 		gaps = append(gaps, leaks.Unread{Name: "all of the audit log", Reason: "this token may audit only a part"})
 	}
 	if len(found.Reads) == 0 && !isKnownCaller(ctx, c, f) {
@@ -145,7 +145,7 @@ func isKnownCaller(ctx context.Context, c *client.Client, f dsv.AuditFilter) boo
 }
 
 func (o exposedOptions) printRemaining(ctx context.Context, a *cmdutil.App, found dsv.AuditReads, gaps []leaks.Unread) error {
-	c, err := a.WithOwnToken().Client() // In end-to-end mode, no value may pass a gateway.
+	c, err := a.WithEndToEndToken().Client() // In end-to-end mode, no value may pass a gateway.
 	if err != nil {
 		return err
 	}

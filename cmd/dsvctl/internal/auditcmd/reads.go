@@ -113,17 +113,17 @@ func NoteReaders(a *cmdutil.App, reads []dsv.AuditUse) {
 	})
 }
 
-// warnOfPart is lookup.Rights for a question whose answer misleads if it covers only a part of a namespace.
-func warnOfPart(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.AuditFilter) (*auth.Caller, error) {
+// warnOfPartialRights is lookup.Rights for a question whose answer misleads if it covers only a part of a namespace.
+func warnOfPartialRights(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.AuditFilter) (*auth.Caller, error) {
 	me, err := lookup.Rights(ctx, c)
-	if err == nil && auditsPart(me, f) {
+	if err == nil && hasPartialRights(me, f) {
 		a.Note("WARNING: this token may audit only a part of %s, and the rest is left out", cmp.Or(f.Namespace, "/"))
 	}
 	return me, err
 }
 
-// auditsPart reports whether a caller's rights may hide records that a filter selects.
-func auditsPart(me *auth.Caller, f dsv.AuditFilter) bool {
+// hasPartialRights reports whether a caller's rights may hide records that a filter selects.
+func hasPartialRights(me *auth.Caller, f dsv.AuditFilter) bool {
 	tree, _ := auth.ParsePrefix(f.Namespace)
 	isOneSecret := f.Key != ""
 	return !isOneSecret && me.AllowTree(auth.Audit, tree) != nil
@@ -202,12 +202,12 @@ func findUnused(
 			"without all records of "+missing+", nobody can tell what is unused: see dsvctl audit verify")
 	}
 	found.AuditCoverage = coverageSince(found.AuditCoverage, since)
-	me, err := warnOfPart(ctx, a, c, f)
+	me, err := warnOfPartialRights(ctx, a, c, f)
 	if err != nil {
 		return nil, none, err
 	}
-	if a.Settings.Direct != nil { // Only the end-to-end token lists protected secrets.
-		if c, err = a.WithOwnToken().Client(); err != nil {
+	if a.Settings.BeforeGateway != nil { // Only the end-to-end token lists protected secrets.
+		if c, err = a.WithEndToEndToken().Client(); err != nil {
 			return nil, none, err
 		}
 	}

@@ -25,14 +25,14 @@ type App struct {
 	StdinRead      bool // by a "-" of the command line
 	Waiting        *waiting.Notice
 	meter          *output.Meter
-	account        *stepAccount // see ReportsSteps
+	stepLog        *stepLog // see ReportsSteps
 
 	Flags    Options // the global flags as they were given
 	Settings Settings
 
-	AdminFile    string     // see signing.AdminFlag
-	AdoptedAdmin dsv.Secret // see signing.adoptAdminToken
-	Ordinary     *Settings  // set as it was before signed took the token out
+	AdminFile        string     // see signing.AdminFlag
+	AdoptedAdmin     dsv.Secret // see signing.adoptAdminToken
+	ObserverSettings *Settings  // set as it was before signed took the token out
 }
 
 // Prepare loads the settings and starts the progress display. It runs before every command.

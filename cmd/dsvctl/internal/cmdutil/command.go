@@ -28,12 +28,14 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 		_ = cmd.Help()
 		return Usage("a subcommand is missing")
 	}}
-	g.Annotations = map[string]string{groupMark: "yes"}
+	g.Annotations = map[string]string{groupAnnotation: "yes"}
 	g.AddCommand(commands...)
 	return g
 }
 
-// groupMark annotates the commands of group.
-const groupMark = "group"
+// groupAnnotation annotates the commands of group.
+const groupAnnotation = "group"
 
-func IsGroup(cmd *cobra.Command) bool { return !cmd.HasParent() || cmd.Annotations[groupMark] != "" }
+func IsGroup(cmd *cobra.Command) bool {
+	return !cmd.HasParent() || cmd.Annotations[groupAnnotation] != ""
+}

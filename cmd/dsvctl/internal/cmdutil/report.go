@@ -90,7 +90,7 @@ func hintOfMode(a *App, e *dsv.Error) string {
 		return "this token is that of a login, or a child: get a new one, or leave it out and run dsvctl login"
 	case a.Settings.Fingerprint != "":
 		return "an administrator makes a new one with dsvctl token create --end-to-end: name it with --token-file or DSV_TOKEN_FILE"
-	case a.Settings.Direct != nil:
+	case a.Settings.BeforeGateway != nil:
 		return "this command uses the second token: name a valid one with DSV_GATEWAY_TOKEN_FILE, or dsvctl context add NAME --update --gateway-token-file"
 	}
 	return ""
@@ -144,14 +144,14 @@ func hint(e *dsv.Error) string {
 	case e.Kind == dsv.KindUnauthenticated:
 		return "set DSV_TOKEN or DSV_TOKEN_FILE to a valid token, or give --token-file, or log in: see dsvctl login --help"
 	}
-	_, stranger := errors.AsType[x509.UnknownAuthorityError](e)
+	_, isUnknownCA := errors.AsType[x509.UnknownAuthorityError](e)
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](e)
 	switch {
 	case ok && invalid.Reason == x509.Expired:
 		return "if this machine's clock is right, that certificate has expired: dsvctl certs renew --dir DIR makes new ones"
-	case stranger && e.Code == dsv.CodeLogUnavailable:
+	case isUnknownCA && e.Code == dsv.CodeLogUnavailable:
 		return "a Kafka that others run has its own CA: name its certificate in the topology, as log.kafka.ca"
-	case stranger:
+	case isUnknownCA:
 		return "set DSV_CA to the ca.crt of this cluster, or give --ca"
 	}
 	return ""

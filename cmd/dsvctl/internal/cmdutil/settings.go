@@ -51,22 +51,22 @@ func (f *Options) ContextFlag() string { return f.context }
 // Settings is what counts: flags, then the environment, the project file, and the context or else the file.
 type Settings struct {
 	Options
-	Node  dsv.NodeID // that must answer at Addr; "" for any
-	Once  bool       // no address is asked twice
-	Token dsv.Secret
-	CAPEM string // one of CA and CAPEM at most
+	Node    dsv.NodeID // that must answer at Addr; "" for any
+	NoRetry bool       // no address is asked twice
+	Token   dsv.Secret
+	CAPEM   string // one of CA and CAPEM at most
 
 	AutoLogin  *client.AutoLogin // nil if there is a token, or no way to log in
 	LogsIn     bool              // the command makes or ends a login, so it needs no credential
 	HedgeAfter time.Duration     // as in client.Config
 
 	endToEndOptions
-	Direct            *Settings // as they were before turnToGateway, or nil
+	BeforeGateway     *Settings // as they were before useGatewayToken, or nil
 	lacksGatewayToken bool
 
 	projectSettings
-	Context  contexts.Choice
-	Announce func() error // see loadContext; nil before it
+	Context      contexts.Choice
+	CheckContext func() error // see loadContext; nil before it
 }
 
 // DropCredentials has later clients send no token.
@@ -79,7 +79,7 @@ func (s *Settings) DropCredentials() {
 
 // Load works the settings out. It opens no connection.
 func (a *App) Load(cmd *cobra.Command) error {
-	if err := notBlank(cmd.Flags()); err != nil {
+	if err := refuseEmptyFlags(cmd.Flags()); err != nil {
 		return err
 	}
 	file, err := readSettings(contexts.For(a.Getenv).ConfigPath())
@@ -130,10 +130,10 @@ func (a *App) Load(cmd *cobra.Command) error {
 	return nil
 }
 
-// notBlank refuses a flag that is given with an empty value, as by --out "$FILE" where FILE
+// refuseEmptyFlags refuses a flag that is given with an empty value, as by --out "$FILE" where FILE
 // is not set. It would count as not given: another namespace, another token, or a secret
 // on standard output.
-func notBlank(fs *pflag.FlagSet) (err error) {
+func refuseEmptyFlags(fs *pflag.FlagSet) (err error) {
 	fs.Visit(func(f *pflag.Flag) {
 		if v := f.Value.String(); v == "" || v == "[]" && f.Value.Type() != "stringArray" { // commands check the items of an array themselves
 			err = Usage("--" + f.Name + " is empty: is a variable not set? Leave it out if nothing is meant")
@@ -155,8 +155,8 @@ func readSettings(path string) (Options, error) {
 // Client is a client by the settings.
 func (a *App) Client() (*client.Client, error) {
 	s := &a.Settings
-	if s.Announce != nil {
-		if err := s.Announce(); err != nil {
+	if s.CheckContext != nil {
+		if err := s.CheckContext(); err != nil {
 			return nil, err
 		}
 	}
@@ -168,7 +168,7 @@ func (a *App) Client() (*client.Client, error) {
 	}
 	cfg := client.Config{
 		Endpoints: s.Addr, Node: s.Node, Token: s.Token, TokenFile: s.TokenFile, CAFile: s.CA, CAPEM: []byte(s.CAPEM),
-		Timeout: s.Timeout, HedgeAfter: s.HedgeAfter, Once: s.Once, UserAgent: "dsvctl/" + version.Build(),
+		Timeout: s.Timeout, HedgeAfter: s.HedgeAfter, Once: s.NoRetry, UserAgent: "dsvctl/" + version.Build(),
 		Fingerprint: s.Fingerprint,
 	}
 	memory := ProtectionMemory(a)

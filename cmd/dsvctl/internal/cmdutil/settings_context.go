@@ -25,7 +25,7 @@ func loadContext(a *App, file Options) Options {
 	request := contexts.Request{Addr: a.Flags.Addr, Flag: a.Flags.context, Project: s.Project.Context}
 	s.Context, contextErr = contexts.For(a.Getenv).Choose(request)
 	a.Getenv = s.Context.Env(a.Getenv)
-	s.Announce = sync.OnceValue(func() error {
+	s.CheckContext = sync.OnceValue(func() error {
 		noteIgnoredSettings(a)
 		run.PassContext(contexts.For(a.Getenv).ForChildren(s.Context, s.Project.Context), a.Getenv("DSV_FINGERPRINT"))
 		return cmp.Or(projectErr, contextErr)
@@ -81,7 +81,7 @@ func explainOverriddenToken(a *App, err error) error {
 	if a.Getenv(variable) == "" {
 		variable = "DSV_TOKEN_FILE"
 	}
-	isFromVariable := a.Getenv(variable) != "" && a.Flags.TokenFile == "" && a.Settings.Direct == nil
+	isFromVariable := a.Getenv(variable) != "" && a.Flags.TokenFile == "" && a.Settings.BeforeGateway == nil
 	if !isFromVariable || a.Settings.Context.TokenFile == "" {
 		return err
 	}

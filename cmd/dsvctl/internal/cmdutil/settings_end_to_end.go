@@ -40,13 +40,13 @@ func loadEndToEnd(a *App, cmd *cobra.Command) {
 	s.gatewayTokenFile = cmp.Or(a.Getenv("DSV_GATEWAY_TOKEN_FILE"), s.Context.GatewayTokenFile)
 	isCommand := func(name string) bool { return strings.HasPrefix(cmd.CommandPath()+" ", "dsvctl "+name+" ") }
 	if s.Fingerprint != "" && slices.ContainsFunc(GatewayCommands, isCommand) {
-		s.turnToGateway()
+		s.useGatewayToken()
 	}
 }
 
-// turnToGateway replaces the end-to-end token by the second one.
-func (s *Settings) turnToGateway() {
-	s.Direct = new(*s)
+// useGatewayToken replaces the end-to-end token by the second one.
+func (s *Settings) useGatewayToken() {
+	s.BeforeGateway = new(*s)
 	s.DropCredentials()
 	s.Fingerprint = ""
 	s.TokenFile = s.gatewayTokenFile
@@ -75,15 +75,15 @@ func (a *App) AuditClient(c *client.Client) (*client.Client, error) {
 		return nil, nil
 	}
 	second := *a
-	second.Settings.turnToGateway()
+	second.Settings.useGatewayToken()
 	return second.Client()
 }
 
-// WithOwnToken returns a copy of the app as it was before turnToGateway.
-func (a *App) WithOwnToken() *App {
+// WithEndToEndToken returns a copy of the app as it was before useGatewayToken.
+func (a *App) WithEndToEndToken() *App {
 	own := *a
-	if a.Settings.Direct != nil {
-		own.Settings = *a.Settings.Direct
+	if a.Settings.BeforeGateway != nil {
+		own.Settings = *a.Settings.BeforeGateway
 	}
 	return &own
 }

@@ -9,21 +9,21 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// StepsMark annotates the commands of ReportsSteps.
-const StepsMark = "steps"
+// StepsAnnotation annotates the commands of ReportsSteps.
+const StepsAnnotation = "steps"
 
 // ReportsSteps is for a command whose output is an account of its steps. Under -o json or yaml, that account goes to
 // standard error as it comes, since it may tell a person what to do. The result then has its lines.
 func ReportsSteps(a *App, cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
-	cmd.Annotations = map[string]string{StepsMark: "yes"}
+	cmd.Annotations = map[string]string{StepsAnnotation: "yes"}
 	cmd.RunE = func(cmd *cobra.Command, list []string) error {
 		if !a.Flags.WantsData() {
 			return run(cmd, list)
 		}
-		a.account = &stepAccount{echo: a.Stderr}
+		a.stepLog = &stepLog{echo: a.Stderr}
 		err := run(cmd, list)
-		steps := a.account.lines()
+		steps := a.stepLog.lines()
 		if err != nil && len(steps) == 0 {
 			return err
 		}
@@ -35,27 +35,27 @@ func ReportsSteps(a *App, cmd *cobra.Command) *cobra.Command {
 
 // Steps returns where a command of ReportsSteps writes its account.
 func (a *App) Steps() io.Writer {
-	if a.account == nil {
+	if a.stepLog == nil {
 		return a.Stdout
 	}
-	return a.account
+	return a.stepLog
 }
 
-// stepAccount keeps the text that passes through it. Several machines may report at once.
-type stepAccount struct {
+// stepLog keeps the text that passes through it. Several machines may report at once.
+type stepLog struct {
 	mu   sync.Mutex
 	text strings.Builder
 	echo io.Writer
 }
 
-func (s *stepAccount) Write(b []byte) (int, error) {
+func (s *stepLog) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.text.Write(b)
 	return s.echo.Write(b)
 }
 
-func (s *stepAccount) lines() []string {
+func (s *stepLog) lines() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return strings.FieldsFunc(s.text.String(), func(r rune) bool { return r == '\n' })

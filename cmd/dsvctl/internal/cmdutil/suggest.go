@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// adviceOn answers the guesses for which no command has a similar name.
-var adviceOn = map[string]string{
+// adviceForGuess answers the guesses for which no command has a similar name.
+var adviceForGuess = map[string]string{
 	"dsvctl invite":    "give a colleague a token with dsvctl token create, or a login with dsvctl binding create",
 	"dsvctl project":   "dsvctl setup saves the settings of a project",
 	"dsvctl projects":  "dsvctl ns list shows the namespaces, and dsvctl setup saves the settings of a project",
@@ -17,8 +17,8 @@ var adviceOn = map[string]string{
 	"dsvctl ns delete": "a namespace goes with its last secret, so use dsvctl secret delete -r NS:",
 }
 
-// otherWords are what other tools call our verbs. They are too far from ours to be aliases, and lead to a suggestion.
-var otherWords = map[string]string{
+// synonyms are what other tools call our verbs. They are too far from ours to be aliases, and lead to a suggestion.
+var synonyms = map[string]string{
 	"write": "put", "new": "create", "read": "get", "cat": "get", "find": "list", "search": "list", "del": "delete",
 	"rename": "move", "log": "history", "versions": "history", "revert": "rollback", "restore": "undelete",
 	"exec": "run", "decrypt": "render", "kv": "secret", "delete": "revoke", "rm": "revoke",
@@ -36,7 +36,7 @@ func OnlySubcommands(cmd *cobra.Command, list []string) error {
 		for _, c := range g.Commands() {
 			switch {
 			case c.Hidden:
-			case c.Name() == word, c.HasAlias(word), c.Name() == otherWords[word]:
+			case c.Name() == word, c.HasAlias(word), c.Name() == synonyms[word]:
 				meant = append(meant, c.CommandPath())
 			case g == cmd && slices.Contains(cmd.SuggestionsFor(word), c.Name()):
 				similar = append(similar, c.CommandPath())
@@ -51,5 +51,5 @@ func OnlySubcommands(cmd *cobra.Command, list []string) error {
 		advice = "did you mean " + strings.Join(meant, ", or ") + "?"
 	}
 	guess := cmd.CommandPath() + " " + word
-	return Usage("there is no " + guess + ": " + cmp.Or(adviceOn[guess], advice))
+	return Usage("there is no " + guess + ": " + cmp.Or(adviceForGuess[guess], advice))
 }

@@ -43,8 +43,8 @@ func (d *contextAdder) namesFile(list []string) bool {
 	return list[0] == "-" || slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(list[0]))
 }
 
-// join adds the context of the arguments [NAME] FILE.
-func (d *contextAdder) join(ctx context.Context, list []string) error {
+// addFromFile adds the context of the arguments [NAME] FILE.
+func (d *contextAdder) addFromFile(ctx context.Context, list []string) error {
 	e, err := d.readExport(ctx, list)
 	if err != nil {
 		return err

@@ -54,7 +54,7 @@ second, ordinary one from --gateway-token-file.`,
   dsvctl context add prod --update -n shop/prod`,
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if d.namesFile(list) {
-				return d.join(cmd.Context(), list)
+				return d.addFromFile(cmd.Context(), list)
 			}
 			name := list[0]
 			if err := contexts.CheckName(name); err != nil {
@@ -202,7 +202,7 @@ func printContexts(a *cmdutil.App) error {
 	if err != nil {
 		return err
 	}
-	if source := overrulerOf(a, s.Current); source != "" && s.Current != "" {
+	if source := overrideOf(a, s.Current); source != "" && s.Current != "" {
 		a.Note("note: here, %s overrides the current context", source)
 	}
 	return a.Print(s, func(w io.Writer) {
@@ -218,8 +218,8 @@ func printContexts(a *cmdutil.App) error {
 	})
 }
 
-// overrulerOf names what keeps commands in this shell and directory from using the current context, or returns "".
-func overrulerOf(a *cmdutil.App, current string) string {
+// overrideOf names what keeps commands in this shell and directory from using the current context, or returns "".
+func overrideOf(a *cmdutil.App, current string) string {
 	switch {
 	case a.Getenv("DSV_ADDR") != "":
 		return "DSV_ADDR"

@@ -74,7 +74,7 @@ func (x *contextExporter) choose(list []string) (err error) {
 	case len(x.app.Flags.Addr) > 0 || x.app.Flags.CA != "":
 		return cmdutil.Usage("an export has the saved settings of a context: save --addr and --ca with dsvctl context add first")
 	case len(list) == 0:
-		err = x.app.Settings.Announce()
+		err = x.app.Settings.CheckContext()
 	default:
 		if err := contexts.CheckName(list[0]); err != nil {
 			return err

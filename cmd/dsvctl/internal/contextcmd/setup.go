@@ -94,7 +94,7 @@ func (s *setupRun) run(ctx context.Context) error {
 // write saves the flags in the project file of dir. Its other settings stay, so they must be accepted.
 func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (project.File, error) {
 	f, err := project.Read(filepath.Join(dir, project.FileName))
-	isForeign := err == nil && !trust.Accepts(f)
+	isUnaccepted := err == nil && !trust.Accepts(f)
 	if errors.Is(err, fs.ErrNotExist) {
 		f.Settings, err = s.inUse()
 	}
@@ -124,7 +124,7 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 			return f, err
 		}
 	}
-	if isForeign {
+	if isUnaccepted {
 		if err := s.confirm(ctx, f); err != nil {
 			return f, err
 		}
@@ -135,7 +135,7 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 // inUse returns the settings with which a new project file begins.
 func (s *setupRun) inUse() (project.Settings, error) {
 	settings := project.Settings{Context: s.app.Settings.Context.Name, Namespaces: s.app.Settings.Namespaces()}
-	if err := s.app.Settings.Announce(); err != nil {
+	if err := s.app.Settings.CheckContext(); err != nil {
 		return settings, err
 	}
 	if s.app.Settings.Namespace == "" {

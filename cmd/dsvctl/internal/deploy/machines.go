@@ -45,7 +45,7 @@ func ChooseMachines(a *cmdutil.App, r *setup.Runner, hosts []string) ([]setup.Ma
 			return nil, cmdutil.Usage(fmt.Sprintf("the cluster has no machine %q: it has %s", host, strings.Join(HostsOf(all), ", ")))
 		}
 	}
-	const stolen = "%s was stolen, and is left out. If a machine that you trust has that address now, delete %s"
+	const compromisedFormat = "%s was stolen, and is left out. If a machine that you trust has that address now, delete %s"
 	var chosen []setup.Machine
 	for _, m := range all {
 		named := slices.Contains(hosts, m.Host)
@@ -55,9 +55,9 @@ func ChooseMachines(a *cmdutil.App, r *setup.Runner, hosts []string) ([]setup.Ma
 		case mark == "":
 			chosen = append(chosen, m)
 		case named:
-			return nil, cmdutil.Usage(fmt.Sprintf("nothing was done: "+stolen, m.Host, mark))
+			return nil, cmdutil.Usage(fmt.Sprintf("nothing was done: "+compromisedFormat, m.Host, mark))
 		default:
-			a.Note(stolen, m.Host, mark)
+			a.Note(compromisedFormat, m.Host, mark)
 		}
 	}
 	return chosen, nil

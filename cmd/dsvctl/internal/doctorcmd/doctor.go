@@ -46,13 +46,13 @@ Exit codes: 0 no check has failed, though some may warn; 6 one has failed.`,
 		var err error
 		switch {
 		case *dir != "":
-			reports, err = examineCluster(ctx, a, *dir, hosts, ssh())
+			reports, err = checkCluster(ctx, a, *dir, hosts, ssh())
 		case len(hosts) > 0 || cmd.Flags().Changed("ssh"):
 			err = cmdutil.Usage("--dir is missing: other machines are checked from the directory of the cluster")
 		case *file != "":
 			reports = []doctor.Report{doctor.Node(ctx, *file, os.LookupEnv)}
 		default:
-			reports, err = examineMachine(ctx, a, *root)
+			reports, err = checkMachine(ctx, a, *root)
 		}
 		if err != nil {
 			return err
@@ -65,7 +65,7 @@ Exit codes: 0 no check has failed, though some may warn; 6 one has failed.`,
 	return c
 }
 
-func examineCluster(ctx context.Context, a *cmdutil.App, dir string, hosts []string, ssh machine.SSH) ([]doctor.Report, error) {
+func checkCluster(ctx context.Context, a *cmdutil.App, dir string, hosts []string, ssh machine.SSH) ([]doctor.Report, error) {
 	r, err := setup.View(dir)
 	if err != nil {
 		return nil, err
@@ -80,7 +80,7 @@ func examineCluster(ctx context.Context, a *cmdutil.App, dir string, hosts []str
 	return reports, nil
 }
 
-func examineMachine(ctx context.Context, a *cmdutil.App, root string) ([]doctor.Report, error) {
+func checkMachine(ctx context.Context, a *cmdutil.App, root string) ([]doctor.Report, error) {
 	m, err := deploy.ThisMachine(a, root)
 	if err != nil {
 		return nil, err

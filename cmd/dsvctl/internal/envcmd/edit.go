@@ -25,7 +25,7 @@ import (
 )
 
 type editOptions struct {
-	storing
+	storeOptions
 	tempDir string
 }
 

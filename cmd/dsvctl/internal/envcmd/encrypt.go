@@ -19,7 +19,7 @@ import (
 )
 
 type encryptOptions struct {
-	storing
+	storeOptions
 	chosen envplan.Selection
 }
 

@@ -20,7 +20,7 @@ import (
 )
 
 type envRenderOptions struct {
-	storing
+	storeOptions
 	out     secretio.OutFlags
 	dialect string
 	offline secretio.FallbackFlags

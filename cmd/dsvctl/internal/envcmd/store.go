@@ -19,8 +19,8 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// storing are the flags of a command that stores enc()s: where plaintexts come from besides the file, and where the template goes.
-type storing struct {
+// storeOptions are the flags of a command that stores enc()s: where plaintexts come from besides the file, and where the template goes.
+type storeOptions struct {
 	secretio.EnvOptions
 	values   []string // NAME=@FILE or NAME=-
 	fromEnv  bool
@@ -30,7 +30,7 @@ type storing struct {
 	template envplan.Destination
 }
 
-func (s *storing) register(a *cmdutil.App, cmd *cobra.Command) {
+func (s *storeOptions) register(a *cmdutil.App, cmd *cobra.Command) {
 	s.AllowEmptyFlag(cmd)
 	s.AllowEncryptedFlag(cmd)
 	s.ExactFlag(cmd)
@@ -46,7 +46,7 @@ func (s *storing) register(a *cmdutil.App, cmd *cobra.Command) {
 }
 
 // planner takes the plaintexts that a file lacks from the environment, where that was asked for, or from a prompt on a terminal.
-func (s *storing) planner(a *cmdutil.App) *envplan.Planner {
+func (s *storeOptions) planner(a *cmdutil.App) *envplan.Planner {
 	missing := func(ctx context.Context, key string) (dsv.Secret, bool, error) {
 		switch {
 		case s.fromEnv && a.Getenv(key) != "":
@@ -58,17 +58,17 @@ func (s *storing) planner(a *cmdutil.App) *envplan.Planner {
 		return dsv.Secret{}, false, nil
 	}
 	return &envplan.Planner{
-		Literal: s.literal, AllowEmpty: s.AllowEmpty, Guard: s.Guard(a), Note: a.Note, Deliberate: s.deliberate, Missing: missing,
+		Literal: s.literal, AllowEmpty: s.AllowEmpty, Guard: s.Guard(a), Note: a.Note, Deliberate: s.isGivenByFlag, Missing: missing,
 	}
 }
 
-// deliberate reports whether the user has handed in the value of name by itself.
-func (s *storing) deliberate(name string) bool {
+// isGivenByFlag reports whether the user has handed in the value of name by itself.
+func (s *storeOptions) isGivenByFlag(name string) bool {
 	return slices.ContainsFunc(s.values, func(v string) bool { return strings.HasPrefix(v, name+"=") })
 }
 
 // approve makes the last checks before a plan is stored, and asks a person before it replaces several values.
-func (s *storing) approve(ctx context.Context, a *cmdutil.App, c *client.Client, e *resolve.File, plan dotenv.Plan) error {
+func (s *storeOptions) approve(ctx context.Context, a *cmdutil.App, c *client.Client, e *resolve.File, plan dotenv.Plan) error {
 	if len(plan.Stores) == 0 {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (s *storing) approve(ctx context.Context, a *cmdutil.App, c *client.Client,
 }
 
 // printWrites prints the result for -o json and yaml. Otherwise the notes have told it.
-func (s *storing) printWrites(a *cmdutil.App, writes []resolve.Write) error {
+func (s *storeOptions) printWrites(a *cmdutil.App, writes []resolve.Write) error {
 	if a.Settings.Output == "table" {
 		return nil
 	}
@@ -109,7 +109,7 @@ func commitTemplate(a *cmdutil.App, file *outfile.File, template []byte) error {
 }
 
 // read reads what --value names.
-func (s *storing) read(ctx context.Context, a *cmdutil.App) (map[string]dsv.Secret, error) {
+func (s *storeOptions) read(ctx context.Context, a *cmdutil.App) (map[string]dsv.Secret, error) {
 	out := map[string]dsv.Secret{}
 	for _, v := range s.values {
 		name, source, ok := strings.Cut(v, "=")

@@ -58,7 +58,7 @@ func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *
 	c.RunE = func(cmd *cobra.Command, backups []string) error {
 		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "zone", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
 		if err == nil && f.dryRun {
-			return faultsOnce(setup.Preview(f.Topology, a.Steps()))
+			return withoutFaultList(setup.Preview(f.Topology, a.Steps()))
 		}
 		f.Restore = make([]setup.Backup, len(backups))
 		for i := 0; i < len(backups) && err == nil; i++ {
@@ -67,7 +67,7 @@ func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *
 		if f.Timeout = a.Settings.Timeout; err == nil {
 			err = run(cmd.Context())
 		}
-		return faultsOnce(err)
+		return withoutFaultList(err)
 	}
 	fs := c.Flags()
 	fs.StringVar(&f.Dir, "dir", "", "cluster directory; created if it is missing")
@@ -116,8 +116,8 @@ func (f *InitFlags) topology(restoring, byFlags bool) (err error) {
 	return nil
 }
 
-// faultsOnce leaves the list of faults to report, which tells them one by one.
-func faultsOnce(err error) error {
+// withoutFaultList leaves the list of faults to report, which tells them one by one.
+func withoutFaultList(err error) error {
 	e, ok := errors.AsType[*dsv.Error](err)
 	if !ok || len(e.Faults) == 0 {
 		return err

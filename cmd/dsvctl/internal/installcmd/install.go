@@ -92,5 +92,5 @@ func installHere(ctx context.Context, a *cmdutil.App, file, root string, o machi
 	case err == nil && file != "-":
 		a.Note("%s has private keys: leave no copy of it on this machine. dsvctl doctor checks the machine.", file)
 	}
-	return faultsOnce(err)
+	return withoutFaultList(err)
 }

@@ -57,7 +57,7 @@ func rotateRootKey(ctx context.Context, a *cmdutil.App, c *client.Client, before
 	if err != nil {
 		return err
 	}
-	lacking := output.NoteFunc(a.Note).Countdown("repaired")
+	missingShards := output.NoteFunc(a.Note).Countdown("repaired")
 	for lastState, began := "", time.Now(); ; {
 		state := node + " starts again"
 		switch s, err := c.Status(ctx); {
@@ -78,7 +78,7 @@ func rotateRootKey(ctx context.Context, a *cmdutil.App, c *client.Client, before
 			})
 		case a.DrawsBars():
 			state = node + " repairs its shards (dsvctl status says more)"
-			lacking(int(s.Members[0].Holes))
+			missingShards(int(s.Members[0].Holes))
 		default:
 			state = fmt.Sprintf("%s lacks %d shards", node, s.Members[0].Holes)
 		}

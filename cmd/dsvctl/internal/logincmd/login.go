@@ -26,13 +26,13 @@ import (
 // loginRun is one run of dsvctl login.
 type loginRun struct {
 	app        *cmdutil.App
-	way        savedlogin.Entry // from the flags, and completed by chooseWay
+	method     savedlogin.Entry // from the flags, and completed by chooseMethod
 	device     bool
 	port       uint16
 	explain    bool
 	printToken bool
-	// offlineUnasked is set if the default scopes have brought an offline token.
-	offlineUnasked bool
+	// offlineByDefault is set if the default scopes have brought an offline token.
+	offlineByDefault bool
 }
 
 // New returns the command dsvctl login.
@@ -70,20 +70,20 @@ and a pod's token is /var/run/secrets/dsv-e2e/token.`,
 		ValidArgsFunction: complete.Argument(a, complete.ItemNames(auth.BindingType)),
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if len(list) > 0 {
-				l.way.Binding = list[0]
+				l.method.Binding = list[0]
 			}
 			return l.run(cmd.Context())
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&l.way.Provider.URL, "provider", "", "URL of your OpenID provider")
-	f.StringVar(&l.way.Provider.ClientID, "client-id", "", "ID of DSV's application at the provider (default dsv)")
-	f.StringSliceVar(&l.way.Provider.Scopes, "scope", nil,
+	f.StringVar(&l.method.Provider.URL, "provider", "", "URL of your OpenID provider")
+	f.StringVar(&l.method.Provider.ClientID, "client-id", "", "ID of DSV's application at the provider (default dsv)")
+	f.StringSliceVar(&l.method.Provider.Scopes, "scope", nil,
 		"scopes besides openid (default: email, profile, groups and offline_access, as far as offered)")
-	f.StringVar(&l.way.Provider.CAFile, "provider-ca", "", "file with the CA of the provider, PEM")
+	f.StringVar(&l.method.Provider.CAFile, "provider-ca", "", "file with the CA of the provider, PEM")
 	f.BoolVar(&l.device, "device", false, "enter a code on another device, in place of a browser on this one")
 	f.Uint16Var(&l.port, "port", 8250, "port of the redirect URI http://127.0.0.1:PORT/oidc/callback; 0 for any")
-	f.StringVar(&l.way.JWTFile, "jwt-file", "", "log in with the JWT in this file")
+	f.StringVar(&l.method.JWTFile, "jwt-file", "", "log in with the JWT in this file")
 	f.BoolVar(&l.explain, "explain", false, "show the JWT's claims and every reason for a refusal; save nothing")
 	f.BoolVar(&l.printToken, "print-token", false, "print the token, as for VAULT_TOKEN; save nothing")
 	cmd.MarkFlagsMutuallyExclusive("jwt-file", "provider")
@@ -93,20 +93,20 @@ and a pod's token is /var/run/secrets/dsv-e2e/token.`,
 }
 
 func (l *loginRun) run(ctx context.Context) error {
-	overruled := l.app.Settings.HasToken() || l.app.NamesJWT()
+	overridden := l.app.Settings.HasToken() || l.app.NamesJWT()
 	l.app.Settings.DropCredentials()
 	l.app.Settings.LogsIn = true
 	c, err := l.app.Client()
 	if err != nil {
 		return err
 	}
-	l.chooseWay()
+	l.chooseMethod()
 	jwt, err := l.jwt(ctx)
 	if err != nil {
 		return err
 	}
 	defer jwt.Wipe()
-	login, err := c.Login(ctx, (&client.AutoLogin{Binding: l.way.Binding}).Request(jwt))
+	login, err := c.Login(ctx, (&client.AutoLogin{Binding: l.method.Binding}).Request(jwt))
 	switch {
 	case l.explain:
 		return explainLogin(l.app, jwt, login, err)
@@ -117,17 +117,17 @@ func (l *loginRun) run(ctx context.Context) error {
 	}
 
 	// A job's login is not saved: the next job on the same machine would find it.
-	if l.way.JWTFile != "" || l.way.Provider.URL != "" {
-		l.way.Only = l.app.Settings.Context.Addr
-		replaced, err := l.app.SavedLogins().Save(ctx, l.way, login)
+	if l.method.JWTFile != "" || l.method.Provider.URL != "" {
+		l.method.Only = l.app.Settings.Context.Addr
+		replaced, err := l.app.SavedLogins().Save(ctx, l.method, login)
 		if err != nil {
 			return err
 		}
 		l.revokeReplaced(ctx, replaced)
-		if l.offlineUnasked {
+		if l.offlineByDefault {
 			l.app.Note("note: this login has the scope offline_access, so it can outlast your session at the provider. End it with dsvctl logout")
 		}
-		if overruled {
+		if overridden {
 			l.app.Note("note: other commands will use the token or JWT that is set, and not this login: " +
 				"unset DSV_TOKEN, DSV_TOKEN_FILE, DSV_JWT, DSV_JWT_FILE and token_file, and use a context without a token file")
 		}
@@ -167,17 +167,17 @@ func describeLogin(l dsv.Login) string {
 	return "as " + l.Name + " through " + strings.Join(paths, " and ") + ", with " + roles + " until " + output.When(l.Expires)
 }
 
-// chooseWay takes what the flags leave open from the configuration, and then from the last login. The provider never
+// chooseMethod takes what the flags leave open from the configuration, and then from the last login. The provider never
 // comes from a node, which could send people to a false one, or have them fetch an ID token for another application.
-func (l *loginRun) chooseWay() {
-	way := &l.way
-	way.Binding = cmp.Or(way.Binding, l.app.Settings.Login.Binding)
-	forPerson := way.Provider.URL != "" || l.device
-	if way.JWTFile != "" || l.app.NamesJWT() && !forPerson {
+func (l *loginRun) chooseMethod() {
+	method := &l.method
+	method.Binding = cmp.Or(method.Binding, l.app.Settings.Login.Binding)
+	interactive := method.Provider.URL != "" || l.device
+	if method.JWTFile != "" || l.app.NamesJWT() && !interactive {
 		return
 	}
 	last, _ := l.app.SavedLogins().Load()
-	p := &way.Provider
+	p := &method.Provider
 	if l.app.Settings.Context.Name == "" { // The provider of config.yaml may be that of another cluster.
 		p.URL = cmp.Or(p.URL, l.app.Settings.Login.Provider.URL)
 	}
@@ -202,26 +202,26 @@ func (l *loginRun) chooseWay() {
 		}
 	}
 	if p.URL == last.Provider.URL {
-		way.Binding = cmp.Or(way.Binding, last.Binding)
-		way.JWTFile = last.JWTFile
+		method.Binding = cmp.Or(method.Binding, last.Binding)
+		method.JWTFile = last.JWTFile
 	}
 }
 
 // ChooseProvider returns the provider at which a person's dsvctl login would log in. given is what the flags name.
 func ChooseProvider(a *cmdutil.App, given oidc.Config) oidc.Config {
-	l := loginRun{app: a, way: savedlogin.Entry{Provider: given}, device: true}
-	l.chooseWay()
-	return l.way.Provider
+	l := loginRun{app: a, method: savedlogin.Entry{Provider: given}, device: true}
+	l.chooseMethod()
+	return l.method.Provider
 }
 
 // jwt gets the JWT in the chosen way.
 func (l *loginRun) jwt(ctx context.Context) (dsv.Secret, error) {
-	if l.way.Provider.URL != "" {
-		return client.JWTSource(l.askProvider).Fetch(ctx)
+	if l.method.Provider.URL != "" {
+		return client.JWTSource(l.loginAtProvider).Fetch(ctx)
 	}
 	source := l.app.WorkloadJWT()
-	if l.way.JWTFile != "" {
-		source = client.JWTFile(l.way.JWTFile)
+	if l.method.JWTFile != "" {
+		source = client.JWTFile(l.method.JWTFile)
 	}
 	if source == nil || l.device {
 		return dsv.Secret{}, cmdutil.Usage("there is nothing to log in with: give --provider or --jwt-file. " +
@@ -232,15 +232,15 @@ func (l *loginRun) jwt(ctx context.Context) (dsv.Secret, error) {
 	return source.Fetch(ctx)
 }
 
-// askProvider takes the person through the browser flow or the device flow.
-func (l *loginRun) askProvider(ctx context.Context) (dsv.Secret, error) {
-	l.way.Provider.ClientID = cmp.Or(l.way.Provider.ClientID, l.app.Settings.DefaultClientID())
-	provider, err := oidc.Discover(ctx, l.way.Provider)
+// loginAtProvider takes the person through the browser flow or the device flow.
+func (l *loginRun) loginAtProvider(ctx context.Context) (dsv.Secret, error) {
+	l.method.Provider.ClientID = cmp.Or(l.method.Provider.ClientID, l.app.Settings.DefaultClientID())
+	provider, err := oidc.Discover(ctx, l.method.Provider)
 	if err != nil {
 		return dsv.Secret{}, err
 	}
 	if !l.explain && !l.printToken {
-		l.app.SavedLogins().EndRenewal(ctx, l.way.Provider.URL)
+		l.app.SavedLogins().EndRenewal(ctx, l.method.Provider.URL)
 	}
 	l.app.Waiting.End() // From here on, the command waits for the person.
 	var tokens oidc.Tokens
@@ -251,8 +251,8 @@ func (l *loginRun) askProvider(ctx context.Context) (dsv.Secret, error) {
 	} else {
 		tokens, err = provider.Browser(ctx, l.port, l.openBrowser)
 	}
-	l.way.RefreshToken = tokens.Refresh
-	l.offlineUnasked = tokens.Refresh != "" && l.way.Provider.Scopes == nil && provider.OfflineAccess()
+	l.method.RefreshToken = tokens.Refresh
+	l.offlineByDefault = tokens.Refresh != "" && l.method.Provider.Scopes == nil && provider.OfflineAccess()
 	return dsv.SecretOf([]byte(tokens.ID)), err
 }
 

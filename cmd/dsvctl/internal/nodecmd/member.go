@@ -56,7 +56,7 @@ add one first, or use dsvctl member replace.`,
 }
 
 // memberChange is a command that changes the members. Its arguments are who leaves, if one does, and who comes, if one does.
-func memberChange(a *cmdutil.App, c *cobra.Command, leaves, comes bool) *cobra.Command {
+func memberChange(a *cmdutil.App, c *cobra.Command, leaves, joins bool) *cobra.Command {
 	var ch setup.MemberChange
 	var q prompt.Question
 	clusterdir.SignedCommand(a, c, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
@@ -84,7 +84,7 @@ func memberChange(a *cmdutil.App, c *cobra.Command, leaves, comes bool) *cobra.C
 		return clusterdir.AwaitActive(ctx, a, r, key, "")
 	})
 	c.Flags().BoolVar(&ch.Dry, "dry-run", false, "only show what would move, and how many nodes may fail meanwhile")
-	if comes {
+	if joins {
 		c.Flags().StringVar(&ch.Zone, "zone", "", "zone of NEW, if the cluster names zones")
 	}
 	if leaves {

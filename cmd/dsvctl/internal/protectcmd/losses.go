@@ -48,7 +48,7 @@ func queryClusterOf(ctx context.Context, a *cmdutil.App, r *setup.Runner, query 
 	return query(own)
 }
 
-func loserText(l protection.Loss) string {
+func lossSubject(l protection.Loss) string {
 	return display.Subject(dsv.Rights{Kind: l.Kind, ID: l.ID, Name: l.Name})
 }
 
@@ -58,7 +58,7 @@ func lossesText(losses []protection.Loss) string {
 	}
 	lines := []string{"These lose access, with their children and logins:"}
 	for _, l := range losses {
-		lines = append(lines, fmt.Sprintf("  %s: %s in %s", loserText(l), strings.Join(l.Verbs, ","), l.Prefix))
+		lines = append(lines, fmt.Sprintf("  %s: %s in %s", lossSubject(l), strings.Join(l.Verbs, ","), l.Prefix))
 	}
 	return strings.Join(lines, "\n")
 }

@@ -100,7 +100,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 	p, err := r.Protect(ctx, key, prefixes, func(added dsv.Protected) error {
 		losses, err := o.losses(ctx, r, added)
 		o.app.Waiting.End()
-		if err := o.checkRecords(ctx, r, added); err != nil {
+		if err := o.checkRotationRecords(ctx, r, added); err != nil {
 			return err
 		}
 		fmt.Fprintf(o.app.Stderr, "In and below %v, these stop working for good:\n%s\n", added, whatProtectionStops)
@@ -140,7 +140,7 @@ func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []strin
 	if err != nil {
 		return err
 	}
-	if err := o.checkRecords(ctx, r, added); err != nil {
+	if err := o.checkRotationRecords(ctx, r, added); err != nil {
 		return err
 	}
 	o.noteNamesakes(added)

@@ -17,9 +17,9 @@ import (
 // rotationRecordsTimeout bounds the search for records, since protect itself needs only the log.
 const rotationRecordsTimeout = time.Minute
 
-// checkRecords refuses to protect rotated secrets without their records, which have the same passwords. The operator's
+// checkRotationRecords refuses to protect rotated secrets without their records, which have the same passwords. The operator's
 // key lists no secrets, so without a token that does, it can only say where records may lie.
-func (o *protectOptions) checkRecords(ctx context.Context, r *setup.Runner, added dsv.Protected) error {
+func (o *protectOptions) checkRotationRecords(ctx context.Context, r *setup.Runner, added dsv.Protected) error {
 	if added.Covers("") {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (o *protectOptions) checkRecords(ctx context.Context, r *setup.Runner, adde
 	var records []dsv.Path
 	var missing dsv.Protected
 	err := queryClusterOf(ctx, o.app, r, func(c *client.Client) (err error) {
-		records, missing, err = o.unprotectedRecords(ctx, c, added)
+		records, missing, err = o.unprotectedRotationRecords(ctx, c, added)
 		if len(records) > 0 { // Another token might see fewer.
 			return nil
 		}
@@ -44,8 +44,8 @@ func (o *protectOptions) checkRecords(ctx context.Context, r *setup.Runner, adde
 	return nil
 }
 
-// unprotectedRecords returns what it has found also after an error.
-func (o *protectOptions) unprotectedRecords(
+// unprotectedRotationRecords returns what it has found also after an error.
+func (o *protectOptions) unprotectedRotationRecords(
 	ctx context.Context, c *client.Client, added dsv.Protected,
 ) (records []dsv.Path, missing dsv.Protected, failed error) {
 	me, err := c.WhoAmI(ctx)

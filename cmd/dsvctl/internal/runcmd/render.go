@@ -97,7 +97,7 @@ type renderer struct {
 	template *render.Template
 	scope    resolve.Scope
 	fallback *fallback.File // nil without --fallback
-	doubts   []dsv.Fault    // about the last text, which --watch does not repeat
+	warnings []dsv.Fault    // about the last text, which --watch does not repeat
 }
 
 func (r *renderer) checkFlags(a *cmdutil.App, template string) error {
@@ -168,9 +168,9 @@ func (r *renderer) fill(ctx context.Context, a *cmdutil.App) ([]byte, error) {
 	if err == nil && len(faults) > 0 {
 		return nil, r.scope.Refuse(faults)
 	}
-	if doubts := r.template.Doubts(values); err == nil && !slices.Equal(doubts, r.doubts) {
-		a.NoteLines("WARNING", doubts)
-		r.doubts = doubts
+	if warnings := r.template.Doubts(values); err == nil && !slices.Equal(warnings, r.warnings) {
+		a.NoteLines("WARNING", warnings)
+		r.warnings = warnings
 	}
 	r.scope.InUse = r.scope.Sources(r.template.References())
 	return text, err

@@ -86,7 +86,7 @@ This needs the list and history rights, and reads no value.`,
 				}
 			}
 			if terminal.Is(a.Stdout) {
-				draw(w, h, time.Now())
+				drawTimeline(w, h, time.Now())
 			}
 		})
 	})
@@ -104,8 +104,8 @@ func expiryWord(expires dsv.Time) string {
 	return "expired"
 }
 
-// draw shows each version as a bar over the time since the first one began. No interval is too short to see.
-func draw(w io.Writer, h dsv.History, now time.Time) {
+// drawTimeline shows each version as a bar over the time since the first one began. No interval is too short to see.
+func drawTimeline(w io.Writer, h dsv.History, now time.Time) {
 	const width = 60
 	var first dsv.Time
 	for _, v := range h.Versions {

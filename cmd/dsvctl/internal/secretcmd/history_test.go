@@ -10,7 +10,7 @@ import (
 func TestDraw(t *testing.T) {
 	at := func(minute int64) dsv.Time { return dsv.TimeOf((1800000000 + 60*minute) * dsv.MicrosPerSecond) }
 	var got strings.Builder
-	draw(&got, dsv.History{Versions: []dsv.Version{
+	drawTimeline(&got, dsv.History{Versions: []dsv.Version{
 		{Version: 1, Intervals: []dsv.Interval{{From: at(0), To: at(0)}}},
 		{Version: 2, Intervals: []dsv.Interval{{From: at(15), To: at(30)}, {From: at(45)}}},
 	}}, at(60).Time)

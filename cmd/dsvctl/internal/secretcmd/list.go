@@ -28,10 +28,10 @@ import (
 
 type listOptions struct {
 	secretio.ReadOptions
-	stolen, recursive, showLabels bool
-	labels                        []string
-	expiring                      expiry
-	writtenBefore                 cmdutil.Instant
+	compromised, recursive, showLabels bool
+	labels                             []string
+	expiring                           expiry
+	writtenBefore                      cmdutil.Instant
 }
 
 func secretList(a *cmdutil.App) *cobra.Command {
@@ -69,7 +69,7 @@ secret that they cannot clear, and the exit code is 6 then.
 		}
 		o.Consistency = flags.Consistency
 		o.ExpiresBy = flags.expiring.time()
-		o.Deleted = o.Deleted || flags.stolen
+		o.Deleted = o.Deleted || flags.compromised
 		names, err := lookup.Names(cmd.Context(), a, c, a.Settings.Namespace, flags.recursive, o)
 		if err != nil {
 			return err
@@ -104,7 +104,7 @@ secret that they cannot clear, and the exit code is 6 then.
 	cmd.Flags().StringArrayVarP(&flags.labels, "label", "l", nil, "only secrets that match this selector, as in kubectl: a=b, a!=b, a, !a, 'a in (b,c)'; repeat or separate with commas")
 	cmd.Flags().BoolVar(&flags.showLabels, "show-labels", false, "add a column with the labels")
 	cmd.Flags().Var(&flags.expiring, "expiring", "only secrets that expire or are due by then, including those already past: "+expiryForms)
-	cmd.Flags().BoolVar(&flags.stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held enough shards to read them, or just one too few")
+	cmd.Flags().BoolVar(&flags.compromised, "stolen", false, "only secrets that need a new value, because stolen nodes held enough shards to read them, or just one too few")
 	cmd.Flags().Var(&flags.writtenBefore, "written-before", "only secrets that have had no new value in this cluster since then: "+cmdutil.InstantForms)
 	flags.ConsistencyFlag(cmd)
 	return cmd

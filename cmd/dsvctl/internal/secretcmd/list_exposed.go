@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/leaks"
 )
 
-func (o *listOptions) filtersExposed() bool { return o.stolen || !o.writtenBefore.IsZero() }
+func (o *listOptions) filtersExposed() bool { return o.compromised || !o.writtenBefore.IsZero() }
 
 // onlyExposed applies --stolen and --written-before to a list. If it cannot clear some secrets, it names them, and
 // returns exit code 6 together with the others.
@@ -27,14 +27,14 @@ func (o *listOptions) onlyExposed(ctx context.Context, a *cmdutil.App, c *client
 		return path
 	}
 	reader := leaks.Reader{Client: c}
-	var doubts []leaks.Unread
+	var unverified []leaks.Unread
 	keep := func(exposure leaks.Exposure, isMarked func(dsv.Name) bool) error {
 		found, doubted, err := reader.StillExposed(ctx, lists.Map(names, pathOf), exposure)
 		names = slices.DeleteFunc(names, func(n dsv.Name) bool { return !found[pathOf(n)] && !isMarked(n) })
-		doubts = append(doubts, doubted...)
+		unverified = append(unverified, doubted...)
 		return err
 	}
-	if o.stolen { // The mark in the list needs no right to the history.
+	if o.compromised { // The mark in the list needs no right to the history.
 		if err := keep(leaks.ByTheft, func(n dsv.Name) bool { return n.Stolen }); err != nil {
 			return nil, err
 		}
@@ -57,7 +57,7 @@ func (o *listOptions) onlyExposed(ctx context.Context, a *cmdutil.App, c *client
 			incomplete = exit.Error(exit.Degraded)
 		}
 	}
-	for _, doubt := range doubts {
+	for _, doubt := range unverified {
 		a.Note("WARNING: could not clear %s: %s", doubt.Name, doubt.Reason)
 		incomplete = exit.Error(exit.Degraded)
 	}

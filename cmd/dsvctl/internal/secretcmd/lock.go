@@ -17,12 +17,12 @@ and still expire. Setting and lifting the lock need the destroy right on all of
 it.`
 
 // confirmTrimming asks before a limit on versions is set on a name. hit says which secrets get it.
-func confirmTrimming(q prompt.Question, change dsv.LimitsChange, name, hit string) error {
+func confirmTrimming(q prompt.Question, change dsv.LimitsChange, name, affected string) error {
 	if change.MaxVersions == nil || *change.MaxVersions == 0 {
 		return nil
 	}
 	kept := output.Some(int(*change.MaxVersions), "version")
-	return q.Ask(name, "in %s, later writes may keep only %s of %s, and destroy the older ones", q.App.ClusterName(), kept, hit)
+	return q.Ask(name, "in %s, later writes may keep only %s of %s, and destroy the older ones", q.App.ClusterName(), kept, affected)
 }
 
 // noteTrimming says what a new limit on versions lets every writer do.

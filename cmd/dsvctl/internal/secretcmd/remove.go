@@ -21,7 +21,7 @@ import (
 
 func secretDelete(a *cmdutil.App) *cobra.Command {
 	var versions []uint
-	cmd := writingWith(a, &cobra.Command{
+	cmd := writeCommand(a, &cobra.Command{
 		Use: "delete ([NS:]KEY | -r NS:)", Short: "Delete a secret; its history stays and undelete brings it back", Args: cmdutil.Args(1, 1),
 		Example: "  dsvctl secret delete shop/dev:OLD_KEY\n  dsvctl secret delete -r shop/dev: --dry-run",
 	}, printChanged(a, "deleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
@@ -39,7 +39,7 @@ func secretUndelete(a *cmdutil.App) *cobra.Command {
 	var versions []uint
 	var expires expiry
 	var tree undeleteOptions
-	cmd := writingWith(a, &cobra.Command{
+	cmd := writeCommand(a, &cobra.Command{
 		Use: "undelete ([NS:]KEY | -r NS:)", Short: "Bring the last version of a deleted or expired secret back", Args: cmdutil.Args(1, 1),
 		Long: `Bring the last version of a deleted or expired secret back.
 
@@ -66,15 +66,15 @@ are. That needs the list, history and undelete rights.`,
 func secretDestroy(a *cmdutil.App) *cobra.Command {
 	var versions []uint
 	var all, yes bool
-	cmd := writingWith(a, &cobra.Command{
+	cmd := writeCommand(a, &cobra.Command{
 		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Destroy versions of a secret permanently", Args: cmdutil.Args(1, 1),
 		Example: "  dsvctl secret destroy shop/prod:STRIPE_KEY --versions 1,2",
 	}, printChanged(a, "destroyed", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		if all == (len(versions) > 0) {
 			return dsv.Written{}, cmdutil.Usage("name the versions with --versions, or give --all")
 		}
-		records := transfer.Records{Client: c, Note: a.Note}
-		if err := records.Tell(cmd.Context(), p); err != nil {
+		rotationRecords := transfer.Records{Client: c, Note: a.Note}
+		if err := rotationRecords.Tell(cmd.Context(), p); err != nil {
 			return dsv.Written{}, err
 		}
 		promptedAt, err := confirmLossOf(cmd, a, c, p, yes)
@@ -100,13 +100,13 @@ func secretPurge(a *cmdutil.App) *cobra.Command {
 		Use: "purge ([NS:]KEY | -r NS:)", Short: "Destroy all versions, and remove the history, labels and limits", Args: cmdutil.Args(1, 1),
 		Example: "  dsvctl secret purge shop/dev:OLD_KEY\n  dsvctl secret purge -r shop/dev: --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		record, err := transfer.Records{Client: c, Note: a.Note}.ToPurge(cmd.Context(), p)
+		rotationRecord, err := transfer.Records{Client: c, Note: a.Note}.ToPurge(cmd.Context(), p)
 		if err != nil {
 			return err
 		}
-		hasRecord := !record.NS.IsZero()
-		if hasRecord {
-			a.Note("this also purges its rotation record %s", record)
+		hasRotationRecord := !rotationRecord.NS.IsZero()
+		if hasRotationRecord {
+			a.Note("this also purges its rotation record %s", rotationRecord)
 		}
 		promptedAt, err := confirmLossOf(cmd, a, c, p, o.yes)
 		if err != nil {
@@ -118,9 +118,9 @@ func secretPurge(a *cmdutil.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if hasRecord { // It comes second, because the secret may have changed during the question.
-			if _, err := c.Purge(cmd.Context(), record, nil); err != nil && dsv.KindOf(err) != dsv.KindNotFound {
-				a.Note("%s is purged, but its passwords are left: run %s", p, followUp(cmd, "purge %s", record))
+		if hasRotationRecord { // It comes second, because the secret may have changed during the question.
+			if _, err := c.Purge(cmd.Context(), rotationRecord, nil); err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+				a.Note("%s is purged, but its passwords are left: run %s", p, followUp(cmd, "purge %s", rotationRecord))
 				return err
 			}
 		}

@@ -55,7 +55,7 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 			}
 		}
 		a.Note("taking the value of version %d, of %s", old.Version, output.When(old.ValidFrom))
-		warnIfStolen(cmd.Context(), a, c, p, old.Version)
+		warnIfCompromised(cmd.Context(), a, c, p, old.Version)
 		o := writeOptionsOf(carried.OfFound(old))
 		o.IfVersion = ifVersion()
 		switch {

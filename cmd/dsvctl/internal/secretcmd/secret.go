@@ -31,17 +31,17 @@ func New(a *cmdutil.App) *cobra.Command {
 		secretDestroy(a), secretList(a), secretHistory(a), secretRollback(a), secretGenerate(a), transfercmd.NewCopy(a), secretMove(a), transfercmd.NewImport(a), transfercmd.NewExport(a))
 }
 
-// oneWrite is the body of a command that makes one write.
-type oneWrite func(*cobra.Command, *client.Client, dsv.Path, *client.WriteOptions) (dsv.Written, error)
+// writeBody is the body of a command that makes one write.
+type writeBody func(*cobra.Command, *client.Client, dsv.Path, *client.WriteOptions) (dsv.Written, error)
 
-// writing is writingWith for a write whose result is a version.
-func writing(a *cmdutil.App, cmd *cobra.Command, write oneWrite) *cobra.Command {
+// versionWriteCommand is writeCommand for a write whose result is a version.
+func versionWriteCommand(a *cmdutil.App, cmd *cobra.Command, write writeBody) *cobra.Command {
 	printResult := func(p dsv.Path, w dsv.Written, err error) error { return printWritten(a, p, w, err) }
-	return writingWith(a, cmd, printResult, write)
+	return writeCommand(a, cmd, printResult, write)
 }
 
-// writingWith is secretio.OnSecret for a command that makes one write. It adds the flags that all of these share, and prints the result.
-func writingWith(a *cmdutil.App, cmd *cobra.Command, printResult func(dsv.Path, dsv.Written, error) error, write oneWrite) *cobra.Command {
+// writeCommand is secretio.OnSecret for a command that makes one write. It adds the flags that all of these share, and prints the result.
+func writeCommand(a *cmdutil.App, cmd *cobra.Command, printResult func(dsv.Path, dsv.Written, error) error, write writeBody) *cobra.Command {
 	var o client.WriteOptions
 	ifVersion := ifVersionFlag(cmd)
 	cmd.Flags().StringVar(&o.IdempotencyKey, "idempotency-key", "", "a repeat of this command with the same key gets the first result, for 24 hours; use a new key for each command (default: random)")
@@ -83,7 +83,7 @@ type writeOptions struct {
 func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Command {
 	var flags writeOptions
 	var version versionOptions
-	cmd := writing(a, &cobra.Command{
+	cmd := versionWriteCommand(a, &cobra.Command{
 		Use: verb + " [NS:]KEY [-|@FILE]", Short: short, Args: cmdutil.Args(1, 2),
 		Example: "  dsvctl secret " + verb + " team-a/app:DB_PASSWORD\n  dsvctl secret " + verb + " team-a/app:TLS_KEY @tls.key",
 		Long:    short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its trailing newline, as in $(…). A value of\nseveral lines keeps every byte, and so does any value with --exact. Empty input\nis an error without --allow-empty.\n\n" + versionHelp,

@@ -79,8 +79,8 @@ func describeRollback(s transfer.Step) string {
 	return fmt.Sprintf("version %d, in place of %d", s.Version, s.Current)
 }
 
-// warnIfStolen tells of a theft whose mark a new version with the same value will lack. That takes the verb history.
-func warnIfStolen(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Path, version uint64) {
+// warnIfCompromised tells of a theft whose mark a new version with the same value will lack. That takes the verb history.
+func warnIfCompromised(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Path, version uint64) {
 	history, _ := c.History(ctx, p, nil)
 	if slices.ContainsFunc(history.Versions, func(v dsv.Version) bool { return v.Version == version && v.Stolen }) {
 		a.Note("WARNING: a theft has exposed that value, and status and --stolen will not tell of its new version: replace it soon")

@@ -81,7 +81,7 @@ func (o *FallbackFlags) Open(a *cmdutil.App, read *ReadOptions, subject fallback
 func probe(ctx context.Context, a *cmdutil.App) error {
 	unauthenticated := *a
 	unauthenticated.Settings.DropCredentials()
-	unauthenticated.Settings.Once = true
+	unauthenticated.Settings.NoRetry = true
 	c, err := unauthenticated.Client()
 	if err != nil {
 		return err

@@ -19,9 +19,9 @@ const notYetConfirmed = "this is not yet confirmed by enough nodes to hold if so
 
 // SendConfirmed sends a setting that may take rights away, so that compromised nodes cannot drop it unnoticed.
 func SendConfirmed(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign Signer) error {
-	if a.Settings.Direct == nil {
+	if a.Settings.BeforeGateway == nil {
 		err := confirmAtGateways(ctx, a, s, sign)
-		if endsCaller := s.GetType() == auth.TokenType || s.GetType() == auth.LogoutType; err != nil || !endsCaller {
+		if revokesCaller := s.GetType() == auth.TokenType || s.GetType() == auth.LogoutType; err != nil || !revokesCaller {
 			return err
 		}
 		if protected, _ := KnownProtected(ctx, a); len(protected) > 0 {
@@ -51,7 +51,7 @@ func SendConfirmed(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign Si
 // confirmAtMembers sends a setting to the members that the fingerprint names. Its signature is all that they check, so
 // the connections use a new key: the context's own token may be missing, or be the one that is revoked.
 func confirmAtMembers(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign Signer) error {
-	direct := a.WithOwnToken()
+	direct := a.WithEndToEndToken()
 	direct.Settings.DropCredentials()
 	direct.Settings.Token = auth.NewToken().EndToEndText()
 	direct.Settings.CA = "" // No authority counts, and its file may be a pipe that was read.
@@ -68,23 +68,23 @@ func confirmAtMembers(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign
 // The setting holds only once it is in force, which is awaited until the timeout.
 func confirmAtGateways(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign Signer) (failed error) {
 	defer func(before cmdutil.Settings) { a.Settings = before }(a.Settings)
-	todo, holds, unknown := slices.Compact(slices.Sorted(slices.Values(a.Settings.Addr))), 0, 0
+	todo, confirmations, unknown := slices.Compact(slices.Sorted(slices.Values(a.Settings.Addr))), 0, 0
 	need, deadline := min(2, len(todo)), time.Now().Add(cmp.Or(a.Settings.Timeout, client.DefaultTimeout))
 	waitToRetry := func() bool { return time.Now().Before(deadline) && sleep.For(ctx, 200*time.Millisecond) }
-	var unaware []dsv.NodeID // by the last answer in which they were too many
+	var lagging []dsv.NodeID // by the last answer in which they were too many
 	for ; len(todo) > 0; todo = todo[1:] {
-		a.Settings.Addr, a.Settings.Once = todo[:1], need > 1
+		a.Settings.Addr, a.Settings.NoRetry = todo[:1], need > 1
 		var done dsv.SettingApplied
 		c, err := a.Client()
 		if err == nil {
 			done, err = signAndSend(ctx, a, c, s, sign)
 		}
 		switch kind := dsv.KindOf(err); {
-		case err == nil && inForce(done):
+		case err == nil && isActive(done):
 			noteMissing(a, done)
-			holds++
+			confirmations++
 		case err == nil:
-			unaware = done.Missing
+			lagging = done.Missing
 			if waitToRetry() {
 				todo = append(todo, todo[0])
 			}
@@ -95,25 +95,25 @@ func confirmAtGateways(ctx context.Context, a *cmdutil.App, s *auth.Setting, sig
 		case failed == nil || dsv.CodeOf(err) != client.CodeUnreachable: // an answer says more
 			failed = err
 		}
-		if max(holds, unknown) == need {
+		if max(confirmations, unknown) == need {
 			return err
 		}
 	}
-	if unaware != nil {
+	if lagging != nil {
 		a.Note("WARNING: the change is in the log, but not in force yet: %v have not applied it, and may serve those whom it shuts out.\n"+
-			"Run this again when they have caught up: see docs/runbooks/node-lagging.md", unaware)
+			"Run this again when they have caught up: see docs/runbooks/node-lagging.md", lagging)
 		return exit.Error(exit.Degraded)
 	}
-	if holds+unknown == 0 {
+	if confirmations+unknown == 0 {
 		return failed
 	}
 	a.Note("one node says that the change is made, but no second node confirms that: %v\nRun this again, or with the --addr of one node that you trust.", cmp.Or(failed, errors.New("their answers differ")))
 	return exit.Error(exit.Degraded)
 }
 
-// inForce reports whether the nodes that lack a setting are too few to serve a read. If the answer does not tell k, the
+// isActive reports whether the nodes that lack a setting are too few to serve a read. If the answer does not tell k, the
 // smallest one counts.
-func inForce(done dsv.SettingApplied) bool {
+func isActive(done dsv.SettingApplied) bool {
 	const smallestK = 2
 	return len(done.Missing) < max(done.K, smallestK)
 }

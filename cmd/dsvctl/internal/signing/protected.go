@@ -19,7 +19,7 @@ func KnownProtected(ctx context.Context, a *cmdutil.App) (dsv.Protected, *client
 	memory := cmdutil.ProtectionMemory(a)
 	known, _ := memory.File.Protected(memory.Addr)
 	observer := Observer(a)
-	observer.Settings.Once = true
+	observer.Settings.NoRetry = true
 	observer.Settings.Timeout = warningTimeout
 	if info, err := os.Stat(observer.Settings.TokenFile); err == nil && !info.Mode().IsRegular() { // A pipe may have been read.
 		return known, nil

@@ -22,7 +22,7 @@ func Command(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *clien
 		if text, _ := textfile.ReadBytes(a.Settings.CA, textfile.MaxSize); len(text) > 0 { // it may be a pipe, and revoke makes several clients
 			a.Settings.CA, a.Settings.CAPEM = "", string(text)
 		}
-		a.Ordinary = new(a.Settings)
+		a.ObserverSettings = new(a.Settings)
 		a.Settings.DropCredentials()
 	}
 	AdminFlag(a, cmd)
@@ -32,23 +32,23 @@ func Command(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *clien
 // Observer returns a copy of the app that sends the ordinary token, with which a signed command looks names up.
 func Observer(a *cmdutil.App) *cmdutil.App {
 	observer := *a
-	if a.Ordinary != nil {
-		observer.Settings = *a.Ordinary
+	if a.ObserverSettings != nil {
+		observer.Settings = *a.ObserverSettings
 	}
 	return &observer
 }
 
 // KeepOrdinaryToken reads the ordinary token of a signed command for several clients, since its file may be a pipe.
 func KeepOrdinaryToken(a *cmdutil.App) error {
-	if a.Ordinary == nil || a.Ordinary.TokenFile == "" {
+	if a.ObserverSettings == nil || a.ObserverSettings.TokenFile == "" {
 		return nil
 	}
-	token, err := a.ReadToken(a.Ordinary.TokenFile)
+	token, err := a.ReadToken(a.ObserverSettings.TokenFile)
 	if err != nil {
 		return err
 	}
-	a.Ordinary.TokenFile = ""
-	a.Ordinary.Token = token
+	a.ObserverSettings.TokenFile = ""
+	a.ObserverSettings.Token = token
 	return nil
 }
 

@@ -34,8 +34,8 @@ type answerSummary struct {
 	text string
 }
 
-// inDoubt reports whether the round has a difference that may be only a matter of timing.
-func (r statusRound) inDoubt() bool {
+// needsRecheck reports whether the round has a difference that may be only a matter of timing.
+func (r statusRound) needsRecheck() bool {
 	return slices.ContainsFunc(r.answers, func(m memberAnswer) bool {
 		aheadUnnoticed := r.lacksRecordsOf(m) && stanceOf(m) != divergence.Refuses
 		return aheadUnnoticed || refusesToken(m.err) || r.unproven(m)

@@ -77,7 +77,7 @@ func TestStatusComparesTheAnswers(t *testing.T) {
 	} {
 		before := roundOf(c.first...)
 		now := before
-		if before.inDoubt() && c.second != nil {
+		if before.needsRecheck() && c.second != nil {
 			now = roundOf(c.second...)
 		}
 		s := now.compare(before)

@@ -108,7 +108,7 @@ func sealedTable(ctx context.Context, a *cmdutil.App) string {
 	defer cancel()
 	all := a.Settings.Addr
 	defer func() { a.Settings.Addr = all }()
-	a.Settings.Once = true
+	a.Settings.NoRetry = true
 	clients, errs := make([]*client.Client, len(all)), make([]error, len(all))
 	for i, addr := range all {
 		a.Settings.Addr = []string{addr}

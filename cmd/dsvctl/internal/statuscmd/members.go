@@ -48,7 +48,7 @@ func clusterStatus(ctx context.Context, a *cmdutil.App, c *client.Client) (compa
 	if err != nil {
 		return comparedStatus{}, err
 	}
-	if !first.inDoubt() {
+	if !first.needsRecheck() {
 		return first.compare(first), nil
 	}
 	if !sleep.For(ctx, recheckDelay) {

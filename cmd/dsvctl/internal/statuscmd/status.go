@@ -48,7 +48,7 @@ Exit codes:
 			if watch && cmd.Flags().Changed("require-margin") {
 				return cmdutil.Usage("--require-margin sets the exit code, and --watch does not exit: give one of them")
 			}
-			a.Settings.Once = watch || terminal.Is(a.Stdout) // A person wants the bad news at once; a script may wait for a start.
+			a.Settings.NoRetry = watch || terminal.Is(a.Stdout) // A person wants the bad news at once; a script may wait for a start.
 			c, err := a.Client()
 			if err != nil {
 				return err

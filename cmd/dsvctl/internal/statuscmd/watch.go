@@ -30,7 +30,7 @@ func watchStatus(ctx context.Context, a *cmdutil.App, c *client.Client) error {
 		if err != nil {
 			return err
 		}
-		if !redraws && view.gist == last {
+		if !redraws && view.summary == last {
 			continue
 		}
 		var lead string
@@ -42,7 +42,7 @@ func watchStatus(ctx context.Context, a *cmdutil.App, c *client.Client) error {
 		case a.PrintsTables() && last != "":
 			lead = "\n"
 		}
-		last = view.gist
+		last = view.summary
 		if err := a.Write([]byte(lead)); err != nil {
 			return err
 		}
@@ -59,32 +59,32 @@ func watchStatus(ctx context.Context, a *cmdutil.App, c *client.Client) error {
 
 // statusView is one picture of a watch.
 type statusView struct {
-	gist  string // leaves out what changes all the time, like positions and ages
-	value any
-	table func(io.Writer)
+	summary string // leaves out what changes all the time, like positions and ages
+	value   any
+	table   func(io.Writer)
 }
 
 // viewStatus asks for the status once. It returns only errors that waiting does not end.
 func viewStatus(ctx context.Context, a *cmdutil.App, c *client.Client) (statusView, error) {
 	s, err := clusterStatus(ctx, a, c)
 	if err == nil {
-		gist := fmt.Sprintln(s.State, s.Margin, s.Reachable, len(s.Why), len(s.Warnings))
+		summary := fmt.Sprintln(s.State, s.Margin, s.Reachable, len(s.Why), len(s.Warnings))
 		for _, f := range s.Findings {
-			gist += fmt.Sprintln(f.ID, f.Subject)
+			summary += fmt.Sprintln(f.ID, f.Subject)
 		}
-		return statusView{gist, s, func(w io.Writer) { statusTable(w, s) }}, nil
+		return statusView{summary, s, func(w io.Writer) { statusTable(w, s) }}, nil
 	}
 	if code := exit.OfKind[dsv.KindOf(err)]; ctx.Err() != nil || code == exit.Denied || code == exit.Usage {
 		return statusView{}, err
 	}
 	view := statusView{
-		gist:  "failure " + string(dsv.CodeOf(err)),
-		value: map[string]any{"error": err.Error(), "code": dsv.CodeOf(err)},
-		table: func(w io.Writer) { output.Row(w, "UNKNOWN  "+err.Error()) },
+		summary: "failure " + string(dsv.CodeOf(err)),
+		value:   map[string]any{"error": err.Error(), "code": dsv.CodeOf(err)},
+		table:   func(w io.Writer) { output.Row(w, "UNKNOWN  "+err.Error()) },
 	}
 	if dsv.CodeOf(err) == dsv.CodeSealed {
 		rows := sealedTable(ctx, a)
-		view.gist = rows
+		view.summary = rows
 		view.table = func(w io.Writer) { fmt.Fprint(w, rows) }
 	}
 	return view, ctx.Err()

@@ -134,7 +134,7 @@ func revokeChild(ctx context.Context, a *cmdutil.App, list []string, file string
 		token.Secret.Wipe()
 		return cmdutil.Usage("this is no child or login token, so an administrator ends it: dsvctl token revoke " + token.ID)
 	}
-	c, err := signing.Observer(a).WithOwnToken().Client()
+	c, err := signing.Observer(a).WithEndToEndToken().Client()
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func grantsOf(ctx context.Context, a *cmdutil.App, id string) ([]string, error) 
 		return nil, err
 	}
 	observer := signing.Observer(a)
-	observer.Settings.Once = true
+	observer.Settings.NoRetry = true
 	isRevoked := bytes.Contains(observer.Settings.Token.Reveal(), []byte(id)) // The audit log would report its use.
 	if isRevoked || a.AdoptedAdmin.Len() > 0 {
 		return nil, errors.New("there is no token that may be sent")

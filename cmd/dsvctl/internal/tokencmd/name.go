@@ -29,7 +29,7 @@ func tokenID(ctx context.Context, a *cmdutil.App, name string) (string, error) {
 	}
 	observer := signing.Observer(a)
 	nodes := slices.Compact(slices.Sorted(slices.Values(a.Settings.Addr)))
-	observer.Settings.Once = len(nodes) > 1
+	observer.Settings.NoRetry = len(nodes) > 1
 	var failed error
 	seen := map[string]bool{}
 	for _, node := range nodes {

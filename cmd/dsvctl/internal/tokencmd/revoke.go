@@ -58,7 +58,7 @@ anybody by its text in --file.`,
 			if s.GetAuthor() == id {
 				a.Note("that was the admin token that signed this. If there is no other, see dsvctl token create --help")
 			}
-			if id != list[0] && a.Settings.Direct != nil {
+			if id != list[0] && a.Settings.BeforeGateway != nil {
 				a.Note("note: the nodes give no proof that %s is the id of %s: compare it with the one that token create has shown", id, list[0])
 			}
 			noteGrantsOf(cmd.Context(), a, id)

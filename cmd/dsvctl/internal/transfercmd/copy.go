@@ -96,7 +96,7 @@ func (o *copyOptions) copySecret(ctx context.Context, a *cmdutil.App, c *client.
 	if err != nil {
 		return err
 	}
-	return o.carryOut(ctx, a, target.Client, plan, kept)
+	return o.apply(ctx, a, target.Client, plan, kept)
 }
 
 func (o *copyOptions) copyNamespace(ctx context.Context, a *cmdutil.App, c *client.Client, from, to string) error {
@@ -116,7 +116,7 @@ func (o *copyOptions) copyNamespace(ctx context.Context, a *cmdutil.App, c *clie
 	if len(all)+len(kept) == 0 {
 		return o.NothingIn(from)
 	}
-	return o.storeAsking(ctx, a, target, from, all, attrs, kept)
+	return o.storeConfirmed(ctx, a, target, from, all, attrs, kept)
 }
 
 // leaveExisting applies --missing: see [transfer.Target.Missing].

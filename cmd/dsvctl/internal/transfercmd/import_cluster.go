@@ -92,10 +92,10 @@ func confirmPruning(ctx context.Context, q prompt.Question, trial transfer.Sync,
 	if err := trial.Run(ctx); err != nil && len(dsv.AsError(err).Faults) == 0 {
 		return err
 	}
-	hit := lists.Pick(trial.Changes, func(c transfer.SyncChange) (string, bool) { return c.Secret, c.Destroys() })
-	if len(hit) == 0 {
+	affected := lists.Pick(trial.Changes, func(c transfer.SyncChange) (string, bool) { return c.Secret, c.Destroys() })
+	if len(affected) == 0 {
 		return nil
 	}
-	q.App.Note("--prune destroys versions of:\n  %s", strings.Join(hit, "\n  "))
-	return q.Ask(source, "pruning %s in %s cannot be undone", output.Some(len(hit), "secret"), q.App.ClusterName())
+	q.App.Note("--prune destroys versions of:\n  %s", strings.Join(affected, "\n  "))
+	return q.Ask(source, "pruning %s in %s cannot be undone", output.Some(len(affected), "secret"), q.App.ClusterName())
 }

@@ -38,11 +38,11 @@ func (o *storeOptions) storeAll(
 	ctx context.Context, a *cmdutil.App, c *client.Client, from, ns string, all transfer.Secrets, attrs map[string]transfer.Attributes,
 ) error {
 	target := transfer.Target{Client: c, Namespace: ns, Update: o.update, Note: a.Note}
-	return o.storeAsking(ctx, a, target, from, all, attrs, nil)
+	return o.storeConfirmed(ctx, a, target, from, all, attrs, nil)
 }
 
-// carryOut stores a plan unless this is a dry run, and prints its rows and those of the secrets that were left alone.
-func (o *storeOptions) carryOut(ctx context.Context, a *cmdutil.App, c *client.Client, plan *transfer.Plan, kept []dsv.Reference) error {
+// apply stores a plan unless this is a dry run, and prints its rows and those of the secrets that were left alone.
+func (o *storeOptions) apply(ctx context.Context, a *cmdutil.App, c *client.Client, plan *transfer.Plan, kept []dsv.Reference) error {
 	if !o.dryRun {
 		if err := plan.Store(ctx); err != nil {
 			return err
@@ -60,8 +60,8 @@ func (o *storeOptions) carryOut(ctx context.Context, a *cmdutil.App, c *client.C
 	})
 }
 
-// storeAsking checks and stores many secrets. A typed command asks before it replaces values.
-func (o *storeOptions) storeAsking(
+// storeConfirmed checks and stores many secrets. A typed command asks before it replaces values.
+func (o *storeOptions) storeConfirmed(
 	ctx context.Context, a *cmdutil.App, target transfer.Target, from string, all transfer.Secrets, attrs map[string]transfer.Attributes, kept []dsv.Reference,
 ) error {
 	to := cmp.Or(target.Namespace, "/")
@@ -71,7 +71,7 @@ func (o *storeOptions) storeAsking(
 	}
 	replaced := replacedBy(plan)
 	if len(replaced) == 0 || !o.question.IsDue() {
-		return o.carryOut(ctx, a, target.Client, plan, kept)
+		return o.apply(ctx, a, target.Client, plan, kept)
 	}
 	a.Note("%s", strings.Join(replaced, "\n"))
 	if err := o.question.Ask(to, "this replaces %s in %s", output.Some(len(replaced), "value"), a.ClusterName()); err != nil {
@@ -85,7 +85,7 @@ func (o *storeOptions) storeAsking(
 	if !slices.Equal(replacedBy(now), replaced) {
 		return dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, to+" has changed during the question, so nothing was stored: run the command again")
 	}
-	return o.carryOut(ctx, a, target.Client, plan, kept)
+	return o.apply(ctx, a, target.Client, plan, kept)
 }
 
 // replacedBy names the live versions that a plan replaces.

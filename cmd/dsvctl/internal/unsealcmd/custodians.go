@@ -11,10 +11,10 @@ import (
 
 // NewCustodians returns the command dsvctl people.
 func NewCustodians(a *cmdutil.App) *cobra.Command {
-	return cmdutil.Group("people", "Manage the key custodians, who unseal the nodes after a total outage", peopleSet(a), peopleKey(a))
+	return cmdutil.Group("people", "Manage the key custodians, who unseal the nodes after a total outage", custodiansSet(a), custodiansKey(a))
 }
 
-func peopleSet(a *cmdutil.App) *cobra.Command {
+func custodiansSet(a *cmdutil.App) *cobra.Command {
 	cmd := clusterdir.Command(a, &cobra.Command{
 		Use: "set --dir DIR N/NAME,…", Short: "Change the key custodians", Args: cmdutil.Args(1, 1),
 		Long: `Change who can unseal the nodes after a total outage, in the cluster directory.
@@ -26,7 +26,7 @@ key. N/M means M custodians named person-1, person-2 and so on.`,
 	return cmdutil.ReportsSteps(a, cmd)
 }
 
-func peopleKey(a *cmdutil.App) *cobra.Command {
+func custodiansKey(a *cmdutil.App) *cobra.Command {
 	return &cobra.Command{
 		Use: "key NAME", Short: "Create your custodian key: NAME.key, and NAME.pub for init or people set", Args: cmdutil.Args(1, 1),
 		Example: "  dsvctl people key alice",

@@ -84,12 +84,12 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 		a.Note("%s", note)
 	}
 	if !check {
-		for _, l := range survey.Nodes {
-			if l.Warning != "" {
-				a.Note("warning: %s: %s", l.Node, l.Warning)
+		for _, node := range survey.Nodes {
+			if node.Warning != "" {
+				a.Note("warning: %s: %s", node.Node, node.Warning)
 			}
-			if l.Sealed && l.Good {
-				a.Note("giving %s's share of the root key of %s to %s", k.Name, l.Node, l.API)
+			if node.Sealed && node.Good {
+				a.Note("giving %s's share of the root key of %s to %s", k.Name, node.Node, node.API)
 			}
 		}
 		survey = k.Give(ctx, survey)
@@ -98,17 +98,17 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 	result := struct {
 		Cluster string `json:"cluster"`
 		people.Survey
-		Person string `json:"person"`
+		Custodian string `json:"person"`
 	}{k.Cluster.Name, survey, k.Name}
 	if err := a.Print(result, func(w io.Writer) {
 		output.Row(w, "NODE", "API", "STATE", "SHARE", "PROBLEM")
-		for _, l := range found {
-			output.Row(w, string(l.Node), l.API, unseal.State(l), shareState(l), cmp.Or(l.Problem, l.Warning, "-"))
+		for _, node := range found {
+			output.Row(w, string(node.Node), node.API, unseal.State(node), shareState(node), cmp.Or(node.Problem, node.Warning, "-"))
 		}
 	}); err != nil {
 		return err
 	}
-	switch lists.Count(found, func(l people.Look) bool { return !l.Good || l.Problem != "" }) {
+	switch lists.Count(found, func(node people.Look) bool { return !node.Good || node.Problem != "" }) {
 	case 0:
 		if len(survey.Unconfirmed) == 0 {
 			return nil
@@ -120,14 +120,14 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 }
 
 // shareState is how this person's share is there.
-func shareState(l people.Look) string {
+func shareState(node people.Look) string {
 	switch {
-	case !l.Good && l.Given:
+	case !node.Good && node.Given:
 		return "sent"
-	case !l.Good:
+	case !node.Good:
 		return "-"
-	case l.Given:
+	case node.Given:
 		return "given"
 	}
-	return fmt.Sprintf("good, %d of %d open it", l.Need, l.Of)
+	return fmt.Sprintf("good, %d of %d open it", node.Need, node.Of)
 }
