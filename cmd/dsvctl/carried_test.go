@@ -72,8 +72,8 @@ func (s sampleProperties) has(ts *testscript.TestScript, neg bool, args []string
 	}
 }
 
-// putStolen imports a version that a theft has exposed: put-stolen NAMESPACE KEY
-func putStolen(ts *testscript.TestScript, _ bool, args []string) {
+// putCompromised imports a version that a theft has exposed: put-stolen NAMESPACE KEY
+func putCompromised(ts *testscript.TestScript, _ bool, args []string) {
 	c, p := scriptSecret(ts, args)
 	in := &dsv.ImportedVersion{Version: 1, Last: true, Exposure: dsv.ExposureRead, Intervals: []dsv.Interval{{From: dsv.TimeOf(1)}}}
 	_, err := c.Import(context.Background(), p, dsv.Op{Import: in, Value: dsv.SecretOf([]byte("known"))}, nil)
@@ -100,7 +100,7 @@ func TestEveryPropertySurvivesEveryTransfer(t *testing.T) {
 	params.Dir = "testdata/carried"
 	params.Cmds["put-sample"] = sample.put
 	params.Cmds["has-sample"] = sample.has
-	params.Cmds["put-stolen"] = putStolen
+	params.Cmds["put-stolen"] = putCompromised
 	testscript.Run(t, params)
 }
 

@@ -41,7 +41,7 @@ func TestConventions(t *testing.T) {
 	triedWithJSON := commandsOfScripts(t, root, `^json | -o json`)
 	triedWithColon := commandsOfScripts(t, root, `\w:( |$)`)
 	takesNamespace := regexp.MustCompile(`\b(NS:?|PREFIX…|PATH)([ )]|\]( |$)|$)`)
-	for _, cmd := range below(root) {
+	for _, cmd := range descendants(root) {
 		name := strings.TrimPrefix(cmd.CommandPath(), "dsvctl ")
 		t.Run(name, func(t *testing.T) {
 			checkHelp(t, name)

@@ -17,9 +17,9 @@ import (
 	"github.com/dsvault/dsv/internal/server/dev"
 )
 
-// cable points DSV_ADDR at a relay to the first node, which drops all traffic while the file "cut" exists.
+// cuttableRelay points DSV_ADDR at a relay to the first node, which drops all traffic while the file "cut" exists.
 // The nodes' own addresses stay in DIRECT.
-func cable(ts *testscript.TestScript, _ bool, _ []string) {
+func cuttableRelay(ts *testscript.TestScript, _ bool, _ []string) {
 	node, _, _ := strings.Cut(strings.TrimPrefix(ts.Getenv("DSV_ADDR"), "https://"), ",")
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	ts.Check(err)
@@ -66,8 +66,8 @@ func (w unlessCut) Write(p []byte) (int, error) {
 	return w.to.Write(p)
 }
 
-// TestAnswersTellTheFirstExpiry goes from a node to the answer that a fallback file holds.
-func TestAnswersTellTheFirstExpiry(t *testing.T) {
+// TestAnswersCarryTheFirstExpiry goes from a node to the answer that a fallback file holds.
+func TestAnswersCarryTheFirstExpiry(t *testing.T) {
 	cluster := startDev(t).Context()
 	c, err := client.New(client.Config{Endpoints: cluster.Addr, CAFile: cluster.CA, TokenFile: cluster.TokenFile})
 	if err != nil {

@@ -22,7 +22,7 @@ func TestEveryCommandHasASectionInTheHelp(t *testing.T) {
 
 func helpText(t *testing.T, line string) string {
 	t.Helper()
-	help, code := command(t, func(string) string { return "" }, line)
+	help, code := runInProcess(t, func(string) string { return "" }, line)
 	if code != exit.OK {
 		t.Fatalf("%s has the exit code %d:\n%s", line, code, help)
 	}
@@ -41,7 +41,7 @@ func TestTheHelpFitsOneScreen(t *testing.T) {
 func TestTheHelpLeadsToEveryCommand(t *testing.T) {
 	all := helpText(t, "help --all")
 	checkWidth(t, all, helpWidth)
-	for _, cmd := range below(newRoot(&cmdutil.App{})) {
+	for _, cmd := range descendants(newRoot(&cmdutil.App{})) {
 		if !strings.Contains(all, "\n "+strings.TrimPrefix(cmd.CommandPath(), "dsvctl")+" ") {
 			t.Errorf("help --all lacks %s", cmd.CommandPath())
 		}
@@ -61,7 +61,7 @@ func TestUsersHelpAvoidsDesignTerms(t *testing.T) {
 	root := newRoot(&cmdutil.App{})
 	for _, section := range []string{sectionSecrets, sectionLogin, sectionAccess, sectionOther} {
 		for _, top := range commandsIn(root, section) {
-			for _, cmd := range append(below(top), top) {
+			for _, cmd := range append(descendants(top), top) {
 				help := strings.Join([]string{"", cmd.Short, cmd.Long, cmd.LocalFlags().FlagUsages()}, "\n")
 				help = strings.ReplaceAll(help, ", verbs: ", " ") // This is a key of the access file.
 				if found := designTerm.FindAllString(help, -1); found != nil {

@@ -24,28 +24,28 @@ import (
 
 // A node in foreign hands does not choose which files an export writes.
 func TestExportStaysInItsFolder(t *testing.T) {
-	getenv := nodeThatSays(t, `{"names":[{"key":"x/../../victim"}],"value":"eA=="}`)
-	dir, said := t.TempDir(), new(strings.Builder)
-	root := newRoot(&cmdutil.App{Stdout: said, Stderr: said, Getenv: getenv})
+	getenv := nodeThatAnswers(t, `{"names":[{"key":"x/../../victim"}],"value":"eA=="}`)
+	dir, printed := t.TempDir(), new(strings.Builder)
+	root := newRoot(&cmdutil.App{Stdout: printed, Stderr: printed, Getenv: getenv})
 	root.SetArgs([]string{"secret", "export", "-n", "a", filepath.Join(dir, "out") + "/"})
 	err := root.ExecuteContext(t.Context())
 	if left, _ := os.ReadDir(dir); err == nil || !strings.Contains(err.Error(), "no secret can have") || len(left) > 0 {
-		t.Errorf("%v, and wrote %v\n%s", err, left, said)
+		t.Errorf("%v, and wrote %v\n%s", err, left, printed)
 	}
 }
 
 // A shell evaluates a word that it has completed, and scripts loop over lists. A node must not get a command in there.
 func TestANodeChoosesNoWordsForTheShell(t *testing.T) {
 	for name, honest := range map[string]bool{"a/b": true, "a/$(id)": false} {
-		getenv := nodeThatSays(t, `{"namespaces":["`+name+`"],"names":[{"key":"`+name[2:]+`"}]}`)
+		getenv := nodeThatAnswers(t, `{"namespaces":["`+name+`"],"names":[{"key":"`+name[2:]+`"}]}`)
 		for _, line := range []string{"__complete secret list -n a", "__complete token create --prefix a", "__complete secret get a/", "__complete secret get a:", "ns list", "secret list -r -n a"} {
-			said := new(strings.Builder)
-			root := newRoot(&cmdutil.App{Stdout: said, Stderr: io.Discard, Getenv: getenv})
-			root.SetOut(said)
+			printed := new(strings.Builder)
+			root := newRoot(&cmdutil.App{Stdout: printed, Stderr: io.Discard, Getenv: getenv})
+			root.SetOut(printed)
 			root.SetErr(io.Discard)
 			root.SetArgs(strings.Fields(line))
 			_ = root.ExecuteContext(t.Context())
-			if got := said.String(); strings.Contains(got, "$(") || honest && !strings.Contains(got, "a/b") && !strings.Contains(got, "a:b") {
+			if got := printed.String(); strings.Contains(got, "$(") || honest && !strings.Contains(got, "a/b") && !strings.Contains(got, "a:b") {
 				t.Errorf("%s, for %s: %q", line, name, got)
 			}
 		}
@@ -58,22 +58,22 @@ func TestEditRefusesAnAnswerForAnotherFile(t *testing.T) {
 	if err := os.WriteFile(file, []byte("A=secret(A)\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	node := nodeThatSays(t, `{"references":[{"line":1,"state":"found","version":1,"value":"eA=="}]}`)
+	node := nodeThatAnswers(t, `{"references":[{"line":1,"state":"found","version":1,"value":"eA=="}]}`)
 	getenv := func(name string) string {
 		return cmp.Or(map[string]string{"EDITOR": "sed -i 1aB=new"}[name], node(name))
 	}
-	said := new(strings.Builder)
-	root := newRoot(&cmdutil.App{Stdout: said, Stderr: said, Getenv: getenv})
+	printed := new(strings.Builder)
+	root := newRoot(&cmdutil.App{Stdout: printed, Stderr: printed, Getenv: getenv})
 	root.SetArgs([]string{"env", "edit", "-n", "a", file})
-	if err := root.ExecuteContext(t.Context()); err == nil || !strings.Contains(said.String(), "another file") {
-		t.Errorf("%v: %s", err, said)
+	if err := root.ExecuteContext(t.Context()); err == nil || !strings.Contains(printed.String(), "another file") {
+		t.Errorf("%v: %s", err, printed)
 	}
 }
 
-// nodeThatSays starts a node that gives one answer to every request, and returns an environment that names it. Each of look sees every request.
-func nodeThatSays(t *testing.T, answer string, look ...func(*http.Request)) func(string) string {
+// nodeThatAnswers starts a node that gives one answer to every request, and returns an environment that names it. Each of look sees every request.
+func nodeThatAnswers(t *testing.T, answer string, inspect ...func(*http.Request)) func(string) string {
 	return nodeThatDoes(t, func(w http.ResponseWriter, r *http.Request) {
-		for _, f := range look {
+		for _, f := range inspect {
 			f(r)
 		}
 		w.Header().Set("DSV-Code", "ok")
@@ -143,9 +143,9 @@ func TestARevocationNeedsTwoNodes(t *testing.T) {
 			id = token.ID
 		}
 		// One more node is off, and the first is named twice.
-		said, code := command(t, env, "token revoke "+id+" --admin-token-file "+file+" --addr 127.0.0.1:1,"+addrs[0]+","+strings.Join(addrs, ","))
-		if code != c.code || slices.Contains(kinds, "honest") && !(got.Load() && strings.Contains(said, "[n5]")) {
-			t.Errorf("%+v: exit code %d, an honest node has it: %v\n%s", c, code, got.Load(), said)
+		printed, code := runInProcess(t, env, "token revoke "+id+" --admin-token-file "+file+" --addr 127.0.0.1:1,"+addrs[0]+","+strings.Join(addrs, ","))
+		if code != c.code || slices.Contains(kinds, "honest") && !(got.Load() && strings.Contains(printed, "[n5]")) {
+			t.Errorf("%+v: exit code %d, an honest node has it: %v\n%s", c, code, got.Load(), printed)
 		}
 	}
 }

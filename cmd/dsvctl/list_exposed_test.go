@@ -10,7 +10,7 @@ import (
 )
 
 // An import brings the marks of a theft, for which the script would otherwise need stolen nodes.
-func TestListOfStolenSecrets(t *testing.T) {
+func TestListOfCompromisedSecrets(t *testing.T) {
 	cluster, params := scriptCluster(t)
 	given := cluster.Context()
 	c, err := client.New(client.Config{Endpoints: given.Addr, CAFile: given.CA, TokenFile: given.TokenFile})

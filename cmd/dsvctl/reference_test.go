@@ -62,7 +62,7 @@ func reference(root *cobra.Command) string {
 	page.WriteString("# dsvctl\n\nThis page is generated from the help texts in `cmd/dsvctl`. " +
 		"`dsvctl COMMAND --help` prints the same, and `dsvctl completion --help` explains shell completion.\n\n")
 	page.WriteString(commonHabits)
-	commands := below(root)
+	commands := descendants(root)
 	page.WriteString("| Command | Purpose |\n|---|---|\n")
 	for _, c := range commands {
 		anchor := strings.ReplaceAll(c.CommandPath(), " ", "-")
@@ -80,11 +80,11 @@ func reference(root *cobra.Command) string {
 	return page.String()
 }
 
-// below returns all commands below a command, each before its own subcommands.
-func below(parent *cobra.Command) (all []*cobra.Command) {
+// descendants returns all commands below a command, each before its own subcommands.
+func descendants(parent *cobra.Command) (all []*cobra.Command) {
 	for _, c := range parent.Commands() {
 		if c.IsAvailableCommand() {
-			all = append(append(all, c), below(c)...)
+			all = append(append(all, c), descendants(c)...)
 		}
 	}
 	return all

@@ -60,10 +60,10 @@ func TestProgressIsPlainLinesElsewhere(t *testing.T) {
 		time.Second:            "stored 200 of 400\nwarning\nstored 400 of 400\n",
 		400 * time.Millisecond: "warning\n",
 	} {
-		var said strings.Builder
-		storeSlowly(t, &said, each)
-		if said.String() != want {
-			t.Errorf("with %v for each piece, it says %q", each, &said)
+		var printed strings.Builder
+		storeSlowly(t, &printed, each)
+		if printed.String() != want {
+			t.Errorf("with %v for each piece, it says %q", each, &printed)
 		}
 	}
 }

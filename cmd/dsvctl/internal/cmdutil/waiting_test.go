@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
-func TestACommandSaysThatItWaits(t *testing.T) {
+func TestASlowCommandShowsAWaitNotice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 		if err != nil {

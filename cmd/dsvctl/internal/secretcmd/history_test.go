@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-func TestDraw(t *testing.T) {
+func TestDrawTimeline(t *testing.T) {
 	at := func(minute int64) dsv.Time { return dsv.TimeOf((1800000000 + 60*minute) * dsv.MicrosPerSecond) }
 	var got strings.Builder
 	drawTimeline(&got, dsv.History{Versions: []dsv.Version{

@@ -41,7 +41,7 @@ func TestStatusComparesTheAnswers(t *testing.T) {
 	refusal := failed(dsv.KindUnauthenticated, "")
 	unproven := failed(dsv.KindConflict, dsv.CodeNotReady)
 	unproven.unproven = true
-	hearsN2At := func(offset int64) func(*dsv.Status) {
+	seesN2At := func(offset int64) func(*dsv.Status) {
 		return func(s *dsv.Status) { s.Members = []dsv.MemberStatus{{Node: "n2", Position: offset}} }
 	}
 	at9 := answerAt(9, 10)
@@ -57,7 +57,7 @@ func TestStatusComparesTheAnswers(t *testing.T) {
 		"one lagged past a trim": {first: []memberAnswer{at9, answerAt(3, 10, stopped, trimmed)}},
 		"one asks an old leader": {first: []memberAnswer{at9, answerAt(20, 21)}},
 		"one awaits a new log":   {first: []memberAnswer{answerAt(nextLog+9, nextLog+10), answerAt(9, -1, gone)}},
-		"one has yet to restart": {first: []memberAnswer{answerAt(nextLog+9, nextLog+10, hearsN2At(10)), unproven}},
+		"one has yet to restart": {first: []memberAnswer{answerAt(nextLog+9, nextLog+10, seesN2At(10)), unproven}},
 		"one pulls under load": {
 			first: []memberAnswer{at9, answerAt(12, -1)}, second: []memberAnswer{answerAt(19, 20), answerAt(22, -1)}},
 		"one learns of a token late": {first: []memberAnswer{at9, refusal}, second: []memberAnswer{at9, at9}},
@@ -67,7 +67,7 @@ func TestStatusComparesTheAnswers(t *testing.T) {
 		"the log has grown again": {first: []memberAnswer{answerAt(30, 31), answerAt(20, 31, stopped)}, id: divergence.ID, text: "refused by n2"},
 		"its settings diverged":   {first: []memberAnswer{at9, failed(dsv.KindUnavailable, dsv.CodeLogDiverged)}, id: divergence.ID, text: "refused by n2"},
 		"another generation":      {first: []memberAnswer{at9, answerAt(nextLog+9, -1, gone)}, id: divergence.ID, text: "known to n2, but not to n1"},
-		"a peer on a later log":   {first: []memberAnswer{answerAt(9, 10, hearsN2At(nextLog+5)), unproven}, id: divergence.ID, text: "known to n2"},
+		"a peer on a later log":   {first: []memberAnswer{answerAt(9, 10, seesN2At(nextLog+5)), unproven}, id: divergence.ID, text: "known to n2"},
 		"another newest record":   {first: []memberAnswer{at9, answerAt(9, 10, otherClock)}, id: divergence.ID, text: "on n2 differ"},
 		"another digest": {first: []memberAnswer{answerAt(300, 310, digest("256:aa")), answerAt(309, 310, digest("256:bb"))},
 			id: divergence.ID, text: "on n2 differ"},

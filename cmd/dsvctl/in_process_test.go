@@ -14,14 +14,14 @@ import (
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
-// command runs dsvctl in this process, and returns all that it has printed, and its exit code.
-func command(t *testing.T, getenv func(string) string, line string) (string, int) {
-	said := new(strings.Builder)
-	a := &cmdutil.App{Stdout: said, Stderr: said, Getenv: getenv}
+// runInProcess runs dsvctl in this process, and returns all that it has printed, and its exit code.
+func runInProcess(t *testing.T, getenv func(string) string, line string) (string, int) {
+	printed := new(strings.Builder)
+	a := &cmdutil.App{Stdout: printed, Stderr: printed, Getenv: getenv}
 	root := newRoot(a)
 	root.SetArgs(strings.Fields(line))
 	code := a.Report(t.Context(), root.ExecuteContext(t.Context()))
-	return said.String(), code
+	return printed.String(), code
 }
 
 // An editor saves the file while its secrets are being stored. The new line may be the only copy of a value.
@@ -42,9 +42,9 @@ func TestSavedWhileSecretsAreStored(t *testing.T) {
 			time.Sleep(20 * time.Millisecond) // a tick of the file system's clock
 			return os.WriteFile(file, []byte(saved), 0o600)
 		})
-		said, code := command(t, func(name string) string { return env[name] }, "env encrypt --in-place -n a "+file)
-		if got, _ := os.ReadFile(file); string(got) != saved || code == 0 || !strings.Contains(said, "X=secret(X)") {
-			t.Errorf("exit %d, the file has %q: %s", code, got, said)
+		printed, code := runInProcess(t, func(name string) string { return env[name] }, "env encrypt --in-place -n a "+file)
+		if got, _ := os.ReadFile(file); string(got) != saved || code == 0 || !strings.Contains(printed, "X=secret(X)") {
+			t.Errorf("exit %d, the file has %q: %s", code, got, printed)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func TestAnErrorInJSONCommandsNoTerminal(t *testing.T) {
 		w.WriteHeader(http.StatusBadRequest)
 		_, _ = io.WriteString(w, `{"detail":"mark\u009d52;c;aWQK\u009c\u009b2J"}`)
 	})
-	if said, _ := command(t, getenv, "secret get a:B -o json"); strings.ContainsAny(said, "\u009b\u009d") || !strings.Contains(said, "mark") {
-		t.Errorf("%+q", said)
+	if printed, _ := runInProcess(t, getenv, "secret get a:B -o json"); strings.ContainsAny(printed, "\u009b\u009d") || !strings.Contains(printed, "mark") {
+		t.Errorf("%+q", printed)
 	}
 }

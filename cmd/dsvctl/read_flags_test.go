@@ -11,22 +11,22 @@ import (
 )
 
 // Each command that takes the values of an instant warns once if they may still change.
-func TestNotFinalIsTold(t *testing.T) {
-	getenv := nodeThatSays(t, `{"names":[{"namespace":"a","key":"K"},{"namespace":"a","key":"L"}],"value":"eA==","version":1,"not_final":true}`)
+func TestNotFinalIsReported(t *testing.T) {
+	getenv := nodeThatAnswers(t, `{"names":[{"namespace":"a","key":"K"},{"namespace":"a","key":"L"}],"value":"eA==","version":1,"not_final":true}`)
 	for _, command := range []string{"get K", "rollback K", "copy a:K b:K", "export -"} {
-		said := new(strings.Builder)
-		root := newRoot(&cmdutil.App{Stdout: io.Discard, Stderr: said, Getenv: getenv})
+		printed := new(strings.Builder)
+		root := newRoot(&cmdutil.App{Stdout: io.Discard, Stderr: printed, Getenv: getenv})
 		root.SetArgs(strings.Fields("secret " + command + " -n a --at 1h"))
 		err := root.ExecuteContext(t.Context())
-		if strings.Count(said.String(), resolve.NotFinal) != 1 {
-			t.Errorf("%s: %v, and it says\n%s", command, err, said)
+		if strings.Count(printed.String(), resolve.NotFinal) != 1 {
+			t.Errorf("%s: %v, and it says\n%s", command, err, printed)
 		}
 	}
 }
 
 // An export may be the last chance to save values, when no strict read succeeds any more.
 func TestExportReadsValuesLocally(t *testing.T) {
-	getenv := nodeThatSays(t, `{"names":[{"namespace":"a","key":"K"}],"value":"eA==","version":1}`, func(r *http.Request) {
+	getenv := nodeThatAnswers(t, `{"names":[{"namespace":"a","key":"K"}],"value":"eA==","version":1}`, func(r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/K") && r.URL.Query().Get("consistency") != "local" {
 			t.Errorf("it asks for %s", r.URL)
 		}
