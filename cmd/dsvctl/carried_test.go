@@ -72,7 +72,7 @@ func (s sampleProperties) has(ts *testscript.TestScript, neg bool, args []string
 	}
 }
 
-// putCompromised imports a version that a theft has exposed: put-stolen NAMESPACE KEY
+// putCompromised imports a version that is marked as compromised: put-stolen NAMESPACE KEY
 func putCompromised(ts *testscript.TestScript, _ bool, args []string) {
 	c, p := scriptSecret(ts, args)
 	in := &dsv.ImportedVersion{Version: 1, Last: true, Exposure: dsv.ExposureRead, Intervals: []dsv.Interval{{From: dsv.TimeOf(1)}}}

@@ -22,7 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// A node in foreign hands does not choose which files an export writes.
+// A compromised node does not choose which files an export writes.
 func TestExportStaysInItsFolder(t *testing.T) {
 	getenv := nodeThatAnswers(t, `{"names":[{"key":"x/../../victim"}],"value":"eA=="}`)
 	dir, printed := t.TempDir(), new(strings.Builder)
@@ -70,7 +70,7 @@ func TestEditRefusesAnAnswerForAnotherFile(t *testing.T) {
 	}
 }
 
-// nodeThatAnswers starts a node that gives one answer to every request, and returns an environment that names it. Each of look sees every request.
+// nodeThatAnswers starts a node that gives one answer to every request, and returns an environment that names it. Each of inspect sees every request.
 func nodeThatAnswers(t *testing.T, answer string, inspect ...func(*http.Request)) func(string) string {
 	return nodeThatDoes(t, func(w http.ResponseWriter, r *http.Request) {
 		for _, f := range inspect {
@@ -88,7 +88,7 @@ func nodeThatDoes(t *testing.T, answer http.HandlerFunc) func(string) string {
 	return func(name string) string { return env[name] }
 }
 
-// A node in foreign hands drops a revocation, whatever it answers. Nor can it hide who has missed one.
+// A compromised node drops a revocation, whatever it answers. Nor can it hide who has missed one.
 func TestARevocationNeedsTwoNodes(t *testing.T) {
 	token, file := auth.NewToken(), filepath.Join(t.TempDir(), "admin.token")
 	if err := os.WriteFile(file, token.AdminText().Reveal(), 0o600); err != nil {

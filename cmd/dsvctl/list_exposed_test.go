@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// An import brings the marks of a theft, for which the script would otherwise need stolen nodes.
+// An import marks versions as compromised, for which the script would otherwise need compromised nodes.
 func TestListOfCompromisedSecrets(t *testing.T) {
 	cluster, params := scriptCluster(t)
 	given := cluster.Context()

@@ -42,10 +42,10 @@ func execute() int {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	for _, s := range []os.Signal{os.Interrupt, syscall.SIGTERM} {
-		if !signal.Ignored(s) { // as shells have it for what runs in the background
+		if !signal.Ignored(s) { // Shells make background jobs ignore it.
 			ctx, stop = signal.NotifyContext(ctx, s)
 			defer stop()
-			context.AfterFunc(ctx, stop) // a second Ctrl-C ends what does not hear the first
+			context.AfterFunc(ctx, stop) // A second Ctrl-C ends a command that ignores the first.
 		}
 	}
 	context.AfterFunc(ctx, textfile.Interrupt)

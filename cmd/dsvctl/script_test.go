@@ -167,7 +167,7 @@ func state(ts *testscript.TestScript, _ bool, args []string) {
 	})
 }
 
-// seal seals the node: seal REASON, or opens it again: seal
+// seal seals the node: seal REASON, or unseals it again: seal
 func seal(ts *testscript.TestScript, _ bool, args []string) {
 	n := ts.Value(nodeKey{}).(served).Node
 	if len(args) == 0 {

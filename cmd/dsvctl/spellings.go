@@ -68,7 +68,7 @@ func acceptFlagAliases(flags *pflag.FlagSet) {
 	}
 }
 
-// namespaceValue stands before the value of a flag that takes namespaces.
+// namespaceValue wraps the value of a flag that takes namespaces, so that it accepts NS: too.
 type namespaceValue struct{ pflag.Value }
 
 func (v namespaceValue) Set(text string) error { return v.Value.Set(cmdutil.BareNamespace(text)) }

@@ -71,7 +71,7 @@ func checkSigner(ctx context.Context, observer *client.Client, changes []policyf
 		return err
 	}
 	probe := new(auth.Setting)
-	sign("", probe) // It tells the author, and is never sent.
+	sign("", probe) // Signing reveals the author. This setting is never sent.
 	i := slices.IndexFunc(admins, func(t dsv.Token) bool { return t.ID == probe.GetAuthor() && len(t.Prefixes) == 1 })
 	if i < 0 {
 		return nil

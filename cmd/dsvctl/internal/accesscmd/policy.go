@@ -79,7 +79,7 @@ func (n policyKind) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 			}
 		}
 		if n.name == auth.BindingType && others == nil {
-			others, _ = signing.PolicyItems(cmd.Context(), a) // To create a binding takes no token that may list its roles.
+			others, _ = signing.PolicyItems(cmd.Context(), a) // Creating a binding must work without a token that can list roles.
 		}
 		item = policyfile.IssuersIn(others).Complete(item)
 		change, err := policyfile.Put(item, last)
@@ -182,7 +182,7 @@ func warnOfChange(a *cmdutil.App, current []policyfile.Item, wanted ...policyfil
 	}
 }
 
-// warnOfItem says what may not work as an item looks. others has its roles, as far as they are known.
+// warnOfItem warns where an item may not work as it appears to. others has its roles, as far as they are known.
 func warnOfItem(a *cmdutil.App, item policyfile.Item, others []policyfile.Item) {
 	if item.Orphan {
 		a.Note("warning: the %v admits nobody, because its role or its issuer was deleted: update or delete it", item.Ref)

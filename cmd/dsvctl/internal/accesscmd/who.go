@@ -87,7 +87,7 @@ func rightsTo(ctx context.Context, a *cmdutil.App, c *client.Client, name string
 	return all, map[string]any{"secret": p}, err
 }
 
-// rightsToTree works the answer out from the cluster's lists, since nodes answer only for one secret.
+// rightsToTree computes the rights to a tree from the cluster's lists, since nodes answer only for one secret.
 func rightsToTree(ctx context.Context, c *client.Client, name string) ([]dsv.Rights, error) {
 	tree := auth.Everything
 	if name != "/" {
@@ -125,7 +125,7 @@ func secretVerbs(names []string) (auth.Verb, error) {
 func withVerbs(all []dsv.Rights, wanted auth.Verb) []dsv.Rights {
 	for i := range all {
 		all[i].Rules = slices.DeleteFunc(all[i].Rules, func(e dsv.RuleEffect) bool {
-			verbs, err := auth.ParseVerbs(e.Verbs) // One that this release does not know may be what is wanted.
+			verbs, err := auth.ParseVerbs(e.Verbs) // A verb that this release does not know may be the wanted one.
 			return err == nil && verbs&wanted == 0 && !verbs.SignsOnly()
 		})
 	}

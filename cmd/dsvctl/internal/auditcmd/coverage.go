@@ -14,7 +14,8 @@ import (
 
 const auditExitCodes = "The exit code is 6 if the audit log has a gap in the time that the answer covers."
 
-// isComplete also judges the answer of an earlier release, which lists no gaps.
+// isComplete reports whether no audit record is missing. It also handles the answer of an earlier release, which lists
+// no gaps.
 func isComplete(c dsv.AuditCoverage) bool {
 	return len(c.Gaps) == 0 && (c.Complete || !c.CompleteSince.IsZero())
 }
@@ -24,7 +25,7 @@ func readsAreComplete(c dsv.AuditCoverage) bool {
 	return c.ReadsComplete || c.Gaps == nil && !c.ReadsCompleteSince.IsZero()
 }
 
-// coverageSince returns what an answer about all time lacks of the time from since on.
+// coverageSince narrows the coverage of a query over all time to the time from since on.
 func coverageSince(c dsv.AuditCoverage, since time.Time) dsv.AuditCoverage {
 	if c.Gaps == nil {
 		return c
@@ -35,7 +36,7 @@ func coverageSince(c dsv.AuditCoverage, since time.Time) dsv.AuditCoverage {
 	return c
 }
 
-// joinCoverage returns what two pages lack together.
+// joinCoverage combines the coverage of two pages.
 func joinCoverage(a, b dsv.AuditCoverage) dsv.AuditCoverage {
 	later := func(x, y dsv.Time) dsv.Time {
 		if y.IsZero() || !x.IsZero() && y.After(x.Time) {
@@ -62,7 +63,7 @@ func union[T comparable](a, b []T) []T {
 	return a
 }
 
-// reportCoverage says what an answer about the time from since on lacks. If that is anything, it returns the exit code.
+// reportCoverage warns of the audit records that are missing from since on. If there are any, it returns the exit code.
 func reportCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error {
 	if isComplete(c) {
 		if c.CompleteSince.After(since) {
@@ -91,7 +92,7 @@ func reportCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error 
 	return exit.Error(exit.Degraded)
 }
 
-// warnOfGaps puts the expired records of all nodes into one line.
+// warnOfGaps prints a warning for each gap. The expired audit records of all nodes share one line.
 func warnOfGaps(a *cmdutil.App, gaps []dsv.AuditGap) {
 	expired := lists.Pick(gaps, func(g dsv.AuditGap) (time.Time, bool) { return g.Until.Time, g.Kind == dsv.AuditExpired })
 	if len(expired) > 0 {

@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/outfile"
 )
 
-// exportPollInterval is how often an export that has caught up asks for new records.
+// exportPollInterval is how often an export that has caught up asks for new audit records.
 const exportPollInterval = time.Second
 
 func auditExport(a *cmdutil.App) *cobra.Command {
@@ -84,11 +84,11 @@ type exporter struct {
 	filter dsv.AuditFilter
 	sink   *auditexport.Sink
 
-	lost    bool   // a node had lost records
-	problem string // why records are held up now
+	lost    bool   // A node has lost audit records.
+	problem string // why audit records are delayed now, or ""
 }
 
-// catchUp writes all records that the nodes have.
+// catchUp writes all audit records that the nodes have.
 func (e *exporter) catchUp(ctx context.Context) error {
 	for {
 		page, err := e.client.AuditRecords(ctx, e.filter, e.sink.After(), dsv.MaxList)
@@ -111,7 +111,7 @@ func (e *exporter) catchUp(ctx context.Context) error {
 	}
 }
 
-// follow outlasts an outage of the cluster. It ends without an error when ctx does.
+// follow keeps exporting, also through an outage of the cluster. It ends without an error when ctx does.
 func (e *exporter) follow(ctx context.Context) error {
 	for {
 		err := e.catchUp(ctx)
@@ -128,7 +128,7 @@ func (e *exporter) follow(ctx context.Context) error {
 	}
 }
 
-// setProblem tells of each change once.
+// setProblem prints a note whenever the problem changes.
 func (e *exporter) setProblem(problem string) {
 	switch {
 	case problem == e.problem:

@@ -75,7 +75,7 @@ func useNote(r dsv.AuditUse) string {
 	return "moved to " + r.MovedTo + "; " + note
 }
 
-// readersTimeout is how long a history waits for its readers. It is enough if a member hangs.
+// readersTimeout is how long dsvctl secret history waits for the list of readers. It is enough even if a member hangs.
 const readersTimeout = 6 * time.Second
 
 // ReadersFor returns the reads that the history of a secret shows. Without the verb audit it does not ask, since the
@@ -113,7 +113,7 @@ func NoteReaders(a *cmdutil.App, reads []dsv.AuditUse) {
 	})
 }
 
-// warnOfPartialRights is lookup.Rights for a question whose answer misleads if it covers only a part of a namespace.
+// warnOfPartialRights returns the caller's rights, and warns if they cover only a part of what the filter selects.
 func warnOfPartialRights(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.AuditFilter) (*auth.Caller, error) {
 	me, err := lookup.Rights(ctx, c)
 	if err == nil && hasPartialRights(me, f) {
@@ -122,7 +122,7 @@ func warnOfPartialRights(ctx context.Context, a *cmdutil.App, c *client.Client, 
 	return me, err
 }
 
-// hasPartialRights reports whether a caller's rights may hide records that a filter selects.
+// hasPartialRights reports whether a caller's rights may hide audit records that a filter selects.
 func hasPartialRights(me *auth.Caller, f dsv.AuditFilter) bool {
 	tree, _ := auth.ParsePrefix(f.Namespace)
 	isOneSecret := f.Key != ""
@@ -227,7 +227,8 @@ func findUnused(
 	return unreadSince(since, names, found.Reads), found.AuditCoverage, err
 }
 
-// unreadSince takes a sum for a namespace as a read of all its secrets, and one without a namespace as a read of all.
+// unreadSince returns the secrets that nobody has read since a time. A summed event for a namespace counts as a read of
+// all its secrets, and one without a namespace as a read of every secret.
 func unreadSince(since time.Time, names []dsv.Name, reads []dsv.AuditUse) []unusedSecret {
 	last := map[string]time.Time{}
 	for _, r := range reads {

@@ -179,7 +179,7 @@ func (o *extractOptions) backupSet(ctx context.Context, backups []string) (extra
 	return set, nil
 }
 
-// showProgress returns a function that tells how far the work is. It counts bytes until the number of versions is known.
+// showProgress returns a function that reports the progress. It counts bytes until the number of versions is known.
 func (o *extractOptions) showProgress() func(extract.Progress) {
 	lastReport := time.Now()
 	var count func(int)

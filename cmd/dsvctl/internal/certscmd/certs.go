@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// New works on the directory that init made, not on a running cluster.
+// New returns the command dsvctl certs. It works on the cluster directory, and not on a running cluster.
 func New(a *cmdutil.App) *cobra.Command {
 	local := func(use, short, long string, run func(*setup.Runner) error) *cobra.Command {
 		return clusterdir.Command(a, &cobra.Command{Use: use, Short: short, Long: long, Args: cmdutil.Args(0, 0)},

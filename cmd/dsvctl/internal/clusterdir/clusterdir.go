@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// Command makes run the body of a command that works in the directory of the cluster.
+// Command adds --dir to c, and sets run as its body. The directory is open while run runs.
 func Command(a *cmdutil.App, c *cobra.Command, run func(r *setup.Runner, list []string) error) *cobra.Command {
 	dir := c.Flags().String("dir", "", "cluster directory, made by dsvctl init")
 	c.RunE = func(_ *cobra.Command, list []string) error {
@@ -36,7 +36,7 @@ func Command(a *cmdutil.App, c *cobra.Command, run func(r *setup.Runner, list []
 	return c
 }
 
-// SignedCommand is local for a command that a key of the operator signs.
+// SignedCommand is like Command, for a change that an operator key signs. It adds --with.
 func SignedCommand(a *cmdutil.App, c *cobra.Command, run func(context.Context, *setup.Runner, ed25519.PrivateKey, []string) error) *cobra.Command {
 	with := c.Flags().String("with", "", "file with the operator key that signs the change")
 	Command(a, c, func(r *setup.Runner, list []string) error {
@@ -50,7 +50,8 @@ func SignedCommand(a *cmdutil.App, c *cobra.Command, run func(context.Context, *
 	return cmdutil.ReportsSteps(a, c)
 }
 
-// AwaitActive ends a command whose change takes a right away. The exit code is 6 while nodes may still grant it.
+// AwaitActive waits until a change that takes a right away is active. It returns exit code 6 if nodes may still grant
+// the right.
 func AwaitActive(ctx context.Context, a *cmdutil.App, r *setup.Runner, key ed25519.PrivateKey, lockedOut dsv.NodeID) error {
 	err := r.AwaitInForce(ctx, key, lockedOut)
 	if !errors.Is(err, setup.ErrNotInForce) {
@@ -72,6 +73,7 @@ func OperatorKey(path string) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
+// CertificateLifeFlag adds --certificate-life.
 func CertificateLifeFlag(fs *pflag.FlagSet, to *time.Duration) {
 	fs.DurationVar(to, "certificate-life", setup.DefaultCertificateLife, "for how long new certificates are valid")
 }

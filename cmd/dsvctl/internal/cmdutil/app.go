@@ -16,13 +16,13 @@ import (
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
-// App is what every command shares: the streams, the environment, the global flags and the credentials. A command's
-// own flags are in its options.
+// App is what every command shares: the streams, the environment, the global flags and the credentials. A command keeps
+// its own flags in a type of its own package.
 type App struct {
 	Stdin          *os.File
 	Stdout, Stderr io.Writer
 	Getenv         func(string) string
-	StdinRead      bool // by a "-" of the command line
+	StdinRead      bool // A "-" on the command line has consumed Stdin.
 	Waiting        *waiting.Notice
 	meter          *output.Meter
 	stepLog        *stepLog // see ReportsSteps
@@ -30,9 +30,9 @@ type App struct {
 	Flags    Options // the global flags as they were given
 	Settings Settings
 
-	AdminFile        string     // see signing.AdminFlag
-	AdoptedAdmin     dsv.Secret // see signing.adoptAdminToken
-	ObserverSettings *Settings  // set as it was before signed took the token out
+	AdminFile        string     // the value of --admin-token-file
+	AdoptedAdmin     dsv.Secret // an admin token that was given as the ordinary token
+	ObserverSettings *Settings  // Settings before signing.Command removed the ordinary token
 }
 
 // Prepare loads the settings and starts the progress display. It runs before every command.
@@ -49,7 +49,7 @@ func (a *App) Prepare(cmd *cobra.Command) error {
 	return nil
 }
 
-// Remote makes run the body of cmd, with a client of the cluster.
+// Remote sets run as the body of cmd, and passes it a client of the cluster.
 func (a *App) Remote(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, list []string) error {
 		c, err := a.Client()
@@ -61,4 +61,5 @@ func (a *App) Remote(cmd *cobra.Command, run func(*cobra.Command, *client.Client
 	return cmd
 }
 
+// Streams returns the standard streams for a child process.
 func (a *App) Streams() run.Streams { return run.Streams{In: a.Stdin, Out: a.Stdout, Err: a.Stderr} }

@@ -7,8 +7,8 @@ import (
 	"github.com/dsvault/dsv/internal/contexts"
 )
 
-// ClusterName names the cluster that the command speaks to, for a person who is about to confirm something.
-// It fits into a sentence, as in "Delete 3 secrets of " + a.ClusterName() + "?".
+// ClusterName names the cluster in use, for a user who is about to confirm something. It fits into a sentence, as in
+// "Delete 3 secrets of " + a.ClusterName() + "?".
 func (a *App) ClusterName() string {
 	if name := a.Settings.Context.Name; name != "" {
 		return "the cluster " + name + " (" + ShortAddrs(a.Settings.Addr) + ")"

@@ -6,10 +6,10 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Usage is a fault of the command line.
+// Usage returns the error for a mistake on the command line.
 func Usage(detail string) error { return dsv.Invalid("", detail) }
 
-// Args refuses another number of arguments than low to high.
+// Args accepts between low and high arguments.
 func Args(low, high int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, list []string) error {
 		switch {
@@ -22,7 +22,7 @@ func Args(low, high int) cobra.PositionalArgs {
 	}
 }
 
-// Group is a command that only holds others.
+// Group returns a command that only holds subcommands.
 func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	g := &cobra.Command{Use: use, Short: short, Args: OnlySubcommands, RunE: func(cmd *cobra.Command, _ []string) error {
 		_ = cmd.Help()
@@ -33,9 +33,10 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	return g
 }
 
-// groupAnnotation annotates the commands of group.
+// groupAnnotation marks the commands that Group has made.
 const groupAnnotation = "group"
 
+// IsGroup reports whether cmd only holds subcommands.
 func IsGroup(cmd *cobra.Command) bool {
 	return !cmd.HasParent() || cmd.Annotations[groupAnnotation] != ""
 }

@@ -12,9 +12,10 @@ import (
 	"github.com/dsvault/dsv/internal/base/parse"
 )
 
-// Instant is a flag for a time as people write it. Without a zone it is local time.
+// Instant is a flag for a time in the past, in one of the InstantForms. Without a zone it is local time.
 type Instant struct{ time.Time }
 
+// InstantForms lists the forms of an Instant for a help text.
 const InstantForms = "yesterday, tuesday, 48h or 7d (ago), 2026-12-15, '2026-12-15 14:30' or 2026-12-15T14:30:00Z"
 
 func (*Instant) Type() string { return "time" }
@@ -56,7 +57,7 @@ func RefuseFlags(cmd *cobra.Command, why string, flags ...string) error {
 	return nil
 }
 
-// TrimNames reads the list of a flag, in which blanks may stand beside commas.
+// TrimNames removes the blanks around the names that a flag lists, and refuses an empty name.
 func TrimNames(flag string, names []string) ([]string, error) {
 	out := lists.Map(names, strings.TrimSpace)
 	if slices.Contains(out, "") {

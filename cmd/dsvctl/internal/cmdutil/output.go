@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
-// Write writes to standard output and reports what it cannot write.
+// Write writes to standard output, after it has cleared the progress bar and ended the wait notice.
 func (a *App) Write(b []byte) error {
 	a.Waiting.End()
 	a.meter.Clear()
@@ -18,7 +18,7 @@ func (a *App) Write(b []byte) error {
 	return nil
 }
 
-// Note says something on standard error, or shows there how far some work is.
+// Note prints a message on standard error. If the arguments carry a progress count, it shows that instead.
 func (a *App) Note(format string, list ...any) {
 	switch p, isProgress := output.ProgressOf(list); {
 	case !isProgress:
@@ -31,13 +31,14 @@ func (a *App) Note(format string, list ...any) {
 	}
 }
 
+// DrawsBars reports whether standard error is a terminal that can show a progress bar.
 func (a *App) DrawsBars() bool { return terminal.Is(a.Stderr) && a.Getenv("TERM") != "dumb" }
 
 // WantsData reports whether the output is to be JSON or YAML.
 func (f *Options) WantsData() bool { return f.Output == "json" || f.Output == "yaml" }
 
-// PrintOr is print for a result that scripts read as plain text. Only the flag -o changes that, and no default of the
-// configuration file.
+// PrintOr is like Print, for a result that scripts read as plain text. Only the flag -o turns that into JSON or YAML: a
+// default in the configuration file does not.
 func (a *App) PrintOr(v any, plain string) error {
 	if a.Flags.WantsData() {
 		return a.Print(v, nil)
@@ -48,7 +49,7 @@ func (a *App) PrintOr(v any, plain string) error {
 	return a.Write([]byte(plain))
 }
 
-// Print shows v as JSON or YAML, or what table writes.
+// Print prints v if the output is JSON or YAML. Otherwise it prints what table writes.
 func (a *App) Print(v any, table func(w io.Writer)) (err error) {
 	var text []byte
 	switch a.Settings.Output {
@@ -68,7 +69,7 @@ func (a *App) Print(v any, table func(w io.Writer)) (err error) {
 // Width returns the columns that a table may take, or 0 for any number.
 func (a *App) Width() int { return terminal.Width(a.Stdout, a.Getenv) }
 
-// NoteLines names lines of a file that do not stop the command, and may not do what was meant.
+// NoteLines warns of lines of a file that may not do what was meant, but do not stop the command.
 func (a *App) NoteLines(level string, lines []dsv.Fault) { output.NoteFunc(a.Note).Lines(level, lines) }
 
 // WithStderr returns a copy of the app whose notes go to w.
@@ -78,4 +79,5 @@ func (a *App) WithStderr(w io.Writer) *App {
 	return &other
 }
 
+// PrintsTables reports whether results are printed as tables, and not as JSON or YAML.
 func (a *App) PrintsTables() bool { return !a.Settings.WantsData() }

@@ -75,10 +75,10 @@ func (a *App) Report(ctx context.Context, err error) int {
 	return code
 }
 
-// ShowError is report for an error that does not end the command.
+// ShowError is like Report, for an error that does not end the command.
 func (a *App) ShowError(ctx context.Context, err error) { a.Report(ctx, err) }
 
-// hintOfMode returns the hint for an error whose usual one would mislead under a protected prefix, or "".
+// hintOfMode returns the hint for an error whose usual hint would mislead under a protected prefix, or "".
 func hintOfMode(a *App, e *dsv.Error) string {
 	switch {
 	case errors.Is(e, protection.ErrNotSent):

@@ -35,6 +35,7 @@ type Options struct {
 	context string // only a flag
 }
 
+// Register adds the global flags to fs.
 func (f *Options) Register(fs *pflag.FlagSet) {
 	fs.StringVar(&f.context, "context", "", "cluster to use, by its name in dsvctl context list (DSV_CONTEXT)")
 	fs.StringSliceVar((*[]string)(&f.Addr), "addr", nil, "nodes to ask, https://host:port; repeat or separate with commas (DSV_ADDR)")
@@ -48,28 +49,29 @@ func (f *Options) Register(fs *pflag.FlagSet) {
 // ContextFlag returns the value of --context. The field is private, so that it is no key of the configuration file.
 func (f *Options) ContextFlag() string { return f.context }
 
-// Settings is what counts: flags, then the environment, the project file, and the context or else the file.
+// Settings are the effective settings of a command. Flags take precedence, then the environment, the project file, and
+// the context or else the configuration file.
 type Settings struct {
 	Options
-	Node    dsv.NodeID // that must answer at Addr; "" for any
-	NoRetry bool       // no address is asked twice
+	Node    dsv.NodeID // the node that must answer at Addr, or "" for any
+	NoRetry bool       // No address is tried twice.
 	Token   dsv.Secret
-	CAPEM   string // one of CA and CAPEM at most
+	CAPEM   string // At most one of CA and CAPEM is set.
 
 	AutoLogin  *client.AutoLogin // nil if there is a token, or no way to log in
 	LogsIn     bool              // the command makes or ends a login, so it needs no credential
 	HedgeAfter time.Duration     // as in client.Config
 
 	endToEndOptions
-	BeforeGateway     *Settings // as they were before useGatewayToken, or nil
+	BeforeGateway     *Settings // the settings before useGatewayToken, or nil if that has not run
 	lacksGatewayToken bool
 
 	projectSettings
 	Context      contexts.Choice
-	CheckContext func() error // see loadContext; nil before it
+	CheckContext func() error // reports what loadContext has deferred; nil until that has run
 }
 
-// DropCredentials has later clients send no token.
+// DropCredentials makes later clients send no token.
 func (s *Settings) DropCredentials() {
 	s.TokenFile = ""
 	s.Token = dsv.Secret{}
@@ -77,7 +79,7 @@ func (s *Settings) DropCredentials() {
 	s.lacksGatewayToken = false
 }
 
-// Load works the settings out. It opens no connection.
+// Load computes the settings. It opens no connection.
 func (a *App) Load(cmd *cobra.Command) error {
 	if err := refuseEmptyFlags(cmd.Flags()); err != nil {
 		return err
@@ -103,7 +105,7 @@ func (a *App) Load(cmd *cobra.Command) error {
 	}
 	s.Namespace = s.chooseNamespace(cmp.Or(a.Flags.Namespace, a.Getenv("DSV_NAMESPACE")), file.Namespace)
 	s.Output = cmp.Or(a.Flags.Output, file.Output, "table")
-	if a.NamesJWT() { // The environment goes before the file.
+	if a.NamesJWT() { // The environment takes precedence over the file.
 		file.TokenFile = ""
 	}
 	s.TokenFile = a.Flags.TokenFile
@@ -130,9 +132,9 @@ func (a *App) Load(cmd *cobra.Command) error {
 	return nil
 }
 
-// refuseEmptyFlags refuses a flag that is given with an empty value, as by --out "$FILE" where FILE
-// is not set. It would count as not given: another namespace, another token, or a secret
-// on standard output.
+// refuseEmptyFlags refuses a flag that is given with an empty value, as by --out "$FILE" where FILE is not set. The
+// flag would otherwise count as absent, which could mean another namespace, another token, or a secret on standard
+// output.
 func refuseEmptyFlags(fs *pflag.FlagSet) (err error) {
 	fs.Visit(func(f *pflag.Flag) {
 		if v := f.Value.String(); v == "" || v == "[]" && f.Value.Type() != "stringArray" { // commands check the items of an array themselves
@@ -152,7 +154,7 @@ func readSettings(path string) (Options, error) {
 	return s, nil
 }
 
-// Client is a client by the settings.
+// Client returns a new client of the cluster that the settings name.
 func (a *App) Client() (*client.Client, error) {
 	s := &a.Settings
 	if s.CheckContext != nil {
@@ -187,6 +189,7 @@ func (a *App) Client() (*client.Client, error) {
 	return c, explainOverriddenToken(a, err)
 }
 
+// ReadToken reads a token file. It refuses an empty one, and warns if other users can read it.
 func (a *App) ReadToken(path string) (dsv.Secret, error) {
 	b, err := textfile.ReadBytes(path, textfile.MaxSize)
 	if err != nil {
@@ -206,7 +209,7 @@ func (a *App) WarnIfReadable(path string) {
 	}
 }
 
-// Namespace is the one the settings name.
+// Namespace returns the namespace of the settings, or an error that says how to name one.
 func (a *App) Namespace() (dsv.Namespace, error) {
 	if a.Settings.Namespace == "" {
 		return dsv.Namespace{}, Usage("no namespace: give -n, or set DSV_NAMESPACE")
@@ -217,7 +220,7 @@ func (a *App) Namespace() (dsv.Namespace, error) {
 	return dsv.ParseNamespace(a.Settings.Namespace)
 }
 
-// Path reads [NS:]KEY.
+// Path parses an argument of the form [NS:]KEY.
 func (a *App) Path(arg string) (dsv.Path, error) {
 	if ns, key, ok := strings.Cut(arg, ":"); ok {
 		return dsv.ParsePath(ns, key)

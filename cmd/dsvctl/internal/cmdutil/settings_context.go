@@ -17,7 +17,7 @@ import (
 )
 
 // loadContext finds the project file and the context, and returns the options of config.yaml as the context changes them.
-// Faults and notes wait for the first client, so that commands without one work, and can mend them.
+// Errors and notes are deferred until the first client is made, so that commands without a client can still fix them.
 func loadContext(a *App, file Options) Options {
 	s := &a.Settings
 	projectErr := s.findProject(a.Getenv)
@@ -40,7 +40,7 @@ func loadContext(a *App, file Options) Options {
 	return file
 }
 
-// ProtectionMemory returns what the contexts know and learn of the cluster that the settings name.
+// ProtectionMemory returns the store in which the contexts remember this cluster's fingerprint and protected prefixes.
 func ProtectionMemory(a *App) *protection.Memory {
 	s := &a.Settings
 	return &protection.Memory{
@@ -57,7 +57,7 @@ func (s *Settings) Namespaces() []string {
 	return lists.Map(strings.Split(s.Namespace, ","), strings.TrimSpace)
 }
 
-// noteIgnoredSettings names the settings that look as if they counted, and do not.
+// noteIgnoredSettings names the settings that the user may expect to apply, but that have no effect.
 func noteIgnoredSettings(a *App) {
 	for _, path := range a.Settings.ignored {
 		a.Note("note: %s has no effect until you accept it: %s", path, project.HowToAccept(path))
@@ -70,8 +70,8 @@ func noteIgnoredSettings(a *App) {
 	}
 }
 
-// explainOverriddenToken adds to the refusal of an unusable token that a variable has put it in the place of the
-// context's own. It returns any other error as it is.
+// explainOverriddenToken adds a hint to the error for an unusable token, if a variable has overridden the context's own
+// token. It returns any other error unchanged.
 func explainOverriddenToken(a *App, err error) error {
 	e, ok := errors.AsType[*dsv.Error](err)
 	if !ok || e.Field != "token" {
@@ -90,8 +90,8 @@ func explainOverriddenToken(a *App, err error) error {
 	return &explained
 }
 
-// ContextClient returns a client of a second cluster. The credentials in flags and variables are the first one's, so it
-// gets only tokenFile, that of its context, or its saved login.
+// ContextClient returns a client of the cluster of another context. The credentials in flags and variables belong to
+// the cluster in use, so this client gets only tokenFile, the context's own token, or its saved login.
 func (a *App) ContextClient(name, tokenFile string) (*client.Client, error) {
 	all, err := contexts.For(a.Getenv).Load()
 	if err != nil {

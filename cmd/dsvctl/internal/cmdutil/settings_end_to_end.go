@@ -11,7 +11,8 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// In end-to-end mode, these commands and those below them go to a gateway, with the second token. None carries a value.
+// GatewayCommands are the commands that go to a gateway even in end-to-end mode, together with their subcommands. They
+// use the gateway token, and none carries a value.
 var GatewayCommands = []string{
 	"audit", "status", "store", "member", "nodes", "keys", "keepers", "backup", "mount",
 	"access", "role", "issuer", "binding", "token create", "token list", "token revoke", "protect",
@@ -31,7 +32,7 @@ func needsGateway(detail string) error {
 	return dsv.E(dsv.KindInvalid, client.CodeNeedsGateway, detail)
 }
 
-// loadEndToEnd works the mode out, once the credentials are known.
+// loadEndToEnd completes the settings of end-to-end mode. The credentials must be loaded already.
 func loadEndToEnd(a *App, cmd *cobra.Command) {
 	s := &a.Settings
 	if a.Getenv("DSV_FINGERPRINT") == "" {
@@ -44,7 +45,7 @@ func loadEndToEnd(a *App, cmd *cobra.Command) {
 	}
 }
 
-// useGatewayToken replaces the end-to-end token by the second one.
+// useGatewayToken replaces the end-to-end token with the ordinary token that is meant for gateways.
 func (s *Settings) useGatewayToken() {
 	s.BeforeGateway = new(*s)
 	s.DropCredentials()
@@ -65,8 +66,8 @@ func (s *Settings) checkMode() error {
 	return nil
 }
 
-// AuditClient returns the client for the audit queries of a command that has c. In end-to-end mode without a second
-// token it returns nil.
+// AuditClient returns the client for the audit queries of a command whose own client is c. In end-to-end mode without a
+// gateway token, it returns nil.
 func (a *App) AuditClient(c *client.Client) (*client.Client, error) {
 	switch {
 	case !c.EndToEnd():
@@ -79,7 +80,7 @@ func (a *App) AuditClient(c *client.Client) (*client.Client, error) {
 	return second.Client()
 }
 
-// WithEndToEndToken returns a copy of the app as it was before useGatewayToken.
+// WithEndToEndToken returns a copy of the app with useGatewayToken undone. In the ordinary mode, it is a plain copy.
 func (a *App) WithEndToEndToken() *App {
 	own := *a
 	if a.Settings.BeforeGateway != nil {

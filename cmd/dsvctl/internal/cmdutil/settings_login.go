@@ -47,6 +47,7 @@ func loadLogin(a *App, file loginOptions) {
 	}
 }
 
+// SavedLogins returns the file in which dsvctl login keeps the login for this cluster and mode.
 func (a *App) SavedLogins() savedlogin.File {
 	if a.Settings.Context.Name != "" { // Its login also counts if --addr picks one of its nodes.
 		return savedlogin.For(a.Settings.Context.Addr, a.Getenv, a.Note).InMode(a.Settings.Fingerprint)
@@ -54,6 +55,7 @@ func (a *App) SavedLogins() savedlogin.File {
 	return savedlogin.For(a.Settings.Addr, a.Getenv, a.Note).InMode(a.Settings.Fingerprint)
 }
 
+// HasToken reports whether a token or a token file is set.
 func (s *Settings) HasToken() bool { return s.Token.Len() > 0 || s.TokenFile != "" }
 
 // hasShortLivedToken reports whether the token that is set is that of a login, or a child.
@@ -76,6 +78,7 @@ func (s *Settings) DefaultClientID() string {
 	return client.DefaultAudience
 }
 
+// NamesJWT reports whether a variable names a JWT to log in with.
 func (a *App) NamesJWT() bool { return a.Getenv("DSV_JWT") != "" || a.Getenv("DSV_JWT_FILE") != "" }
 
 // WorkloadJWT returns the source of JWTs that the environment offers, or nil.

@@ -24,7 +24,7 @@ type projectSettings struct {
 	trust      project.Trust
 	workDir    string
 	ignored    []string // the nearer project files
-	unaccepted string   // the nearest of those that the user has not forgotten on purpose, or ""
+	unaccepted string   // the nearest of those that the user has not explicitly forgotten, or ""
 	explicit   bool     // a flag or a variable names the namespace
 }
 
@@ -56,7 +56,7 @@ func (p *projectSettings) chooseNamespace(given, usual string) string {
 	return names[len(names)-1]
 }
 
-// CheckNamespace says why a namespace of the settings is withheld, if it is.
+// CheckNamespace returns an error that explains why, if ns is the withheld namespace.
 func (p *projectSettings) CheckNamespace(ns string) error {
 	if ns != withheldNamespace {
 		return nil

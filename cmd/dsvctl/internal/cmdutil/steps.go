@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// StepsAnnotation annotates the commands of ReportsSteps.
+// StepsAnnotation marks the commands that ReportsSteps has wrapped.
 const StepsAnnotation = "steps"
 
-// ReportsSteps is for a command whose output is an account of its steps. Under -o json or yaml, that account goes to
-// standard error as it comes, since it may tell a person what to do. The result then has its lines.
+// ReportsSteps wraps a command whose output is a log of its steps. Under -o json or yaml, each step goes to standard
+// error at once, since it may tell the user what to do. The result then lists all steps.
 func ReportsSteps(a *App, cmd *cobra.Command) *cobra.Command {
 	run := cmd.RunE
 	cmd.Annotations = map[string]string{StepsAnnotation: "yes"}
@@ -33,7 +33,7 @@ func ReportsSteps(a *App, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// Steps returns where a command of ReportsSteps writes its account.
+// Steps returns the writer to which a command that ReportsSteps has wrapped logs its steps.
 func (a *App) Steps() io.Writer {
 	if a.stepLog == nil {
 		return a.Stdout

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// adviceForGuess answers the guesses for which no command has a similar name.
+// adviceForGuess has advice for commands that users guess, and that resemble no real command.
 var adviceForGuess = map[string]string{
 	"dsvctl invite":    "give a colleague a token with dsvctl token create, or a login with dsvctl binding create",
 	"dsvctl project":   "dsvctl setup saves the settings of a project",
@@ -17,14 +17,15 @@ var adviceForGuess = map[string]string{
 	"dsvctl ns delete": "a namespace goes with its last secret, so use dsvctl secret delete -r NS:",
 }
 
-// synonyms are what other tools call our verbs. They are too far from ours to be aliases, and lead to a suggestion.
+// synonyms maps other tools' words to our subcommands. They are too far from ours to be aliases, and lead to a
+// suggestion.
 var synonyms = map[string]string{
 	"write": "put", "new": "create", "read": "get", "cat": "get", "find": "list", "search": "list", "del": "delete",
 	"rename": "move", "log": "history", "versions": "history", "revert": "rollback", "restore": "undelete",
 	"exec": "run", "decrypt": "render", "kv": "secret", "delete": "revoke", "rm": "revoke",
 }
 
-// OnlySubcommands refuses a word that is none of the commands below cmd, and names those that may be meant.
+// OnlySubcommands refuses an argument that is no subcommand of cmd, and suggests those that may be meant.
 func OnlySubcommands(cmd *cobra.Command, list []string) error {
 	if len(list) == 0 {
 		return nil

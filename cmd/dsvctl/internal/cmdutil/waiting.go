@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
-// startWaitNotice has the command say if it takes long. The context that it returns carries the notice.
+// startWaitNotice makes the command print a notice if it takes long. The returned context carries the notice.
 func startWaitNotice(ctx context.Context, a *App) context.Context {
 	if !showsWaitNotes(a) {
 		return ctx
@@ -21,7 +21,7 @@ func startWaitNotice(ctx context.Context, a *App) context.Context {
 	return ctx
 }
 
-// showsWaitNotes reports whether notes that depend on timing are welcome. They are not where a program parses
+// showsWaitNotes reports whether notes that depend on timing may be printed. They may not where a program parses
 // standard error: with -o json, or if it shares a pipe or file with standard output, as in $(dsvctl … 2>&1).
 func showsWaitNotes(a *App) bool {
 	stdout, _ := a.Stdout.(*os.File)

@@ -27,7 +27,7 @@ import (
 // NameSource lists names for a completion. It gives none after an error, since nobody would see that.
 type NameSource func(context.Context, *client.Client) []string
 
-// Register has Tab complete what a flag's name or the argument CALLER stands for in every command.
+// Register adds the completions that follow from a flag's name, or from an argument CALLER, in any command.
 func Register(a *cmdutil.App, cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		var complete cobra.CompletionFunc
@@ -48,13 +48,14 @@ func Register(a *cmdutil.App, cmd *cobra.Command) {
 	}
 }
 
+// Names returns a completion that offers the names of a source.
 func Names(a *cmdutil.App, names NameSource) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, start string) ([]string, cobra.ShellCompDirective) {
 		return fromCluster(a, cmd, func(ctx context.Context, c *client.Client) []string { return Matching(names(ctx, c), start) })
 	}
 }
 
-// Argument is Names for the only argument of a command.
+// Argument is like Names, for the only argument of a command.
 func Argument(a *cmdutil.App, names NameSource) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, list []string, start string) ([]string, cobra.ShellCompDirective) {
 		if len(list) > 0 {

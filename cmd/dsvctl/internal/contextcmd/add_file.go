@@ -20,7 +20,8 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// contextAdder is one run of dsvctl context add. This file has its form that reads the result of dsvctl context export.
+// contextAdder is one run of dsvctl context add. Its methods handle the form that reads a file of dsvctl context
+// export.
 type contextAdder struct {
 	app      *cmdutil.App
 	mode     modeFlags
@@ -28,7 +29,7 @@ type contextAdder struct {
 	question prompt.Question
 }
 
-// namesFile reports whether the last argument is a file. A single one is a name wherever it can work as one.
+// namesFile reports whether the last argument is a file. A single argument counts as a name wherever it can be one.
 func (d *contextAdder) namesFile(list []string) bool {
 	if len(list) == 2 {
 		return true
@@ -96,7 +97,7 @@ func (d *contextAdder) readExport(ctx context.Context, list []string) (e context
 		return e, cmdutil.Usage("a file is never merged with other settings of a cluster: leave out --update, --addr, --ca and --fingerprint")
 	}
 	name := list[len(list)-1]
-	in := secretio.InputOptions{AllowEmpty: true} // What it lacks is the better error.
+	in := secretio.InputOptions{AllowEmpty: true} // The parser gives a better error for an empty file.
 	text, err := in.Input(ctx, d.app, name, "a file of dsvctl context export", contexts.MaxExport)
 	if err != nil {
 		return e, err

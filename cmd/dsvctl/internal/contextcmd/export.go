@@ -87,7 +87,7 @@ func (x *contextExporter) choose(list []string) (err error) {
 	return err
 }
 
-// login returns the provider that dsvctl login would ask, or nil. The binding stays out, since it picks one person's roles.
+// login returns the provider that dsvctl login would ask, or nil. The binding stays out, since it picks one user's roles.
 func (x *contextExporter) login() (*contexts.Login, error) {
 	x.app.Settings.Fingerprint = x.app.Settings.Context.Fingerprint // The context may be another than the one in use.
 	p := logincmd.ChooseProvider(x.app, x.provider)

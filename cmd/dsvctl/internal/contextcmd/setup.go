@@ -147,7 +147,7 @@ func (s *setupRun) inUse() (project.Settings, error) {
 	return settings, s.app.Settings.CheckNamespace(s.app.Settings.Namespace)
 }
 
-// confirm shows the settings of a file that somebody else may have written, and asks for them.
+// confirm shows the settings of a file that somebody else may have written, and asks the user to accept them.
 func (s *setupRun) confirm(ctx context.Context, f project.File) error {
 	if s.yes {
 		return nil

@@ -21,7 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// SSHFlag adds --ssh to c. The function that it returns tells the command to use.
+// SSHFlag adds --ssh to c. The function that it returns gives the SSH command to use.
 func SSHFlag(a *cmdutil.App, c *cobra.Command) func() machine.SSH {
 	given := c.Flags().String("ssh", "", "command that logs in to a machine, like 'ssh -l admin' (DSV_SSH)")
 	return func() machine.SSH {
@@ -36,7 +36,8 @@ func ThisMachine(a *cmdutil.App, root string) (*machine.Machine, error) {
 	})
 }
 
-// ChooseMachines returns the named machines, or else all that run a node or a keeper. It never returns a stolen one.
+// ChooseMachines returns the named machines, or else all that run a node or a keeper. It never returns a compromised
+// one.
 func ChooseMachines(a *cmdutil.App, r *setup.Runner, hosts []string) ([]setup.Machine, error) {
 	all := r.Machines()
 	hosts = lists.Map(hosts, strings.ToLower)
@@ -63,6 +64,7 @@ func ChooseMachines(a *cmdutil.App, r *setup.Runner, hosts []string) ([]setup.Ma
 	return chosen, nil
 }
 
+// HostsOf returns the host names of machines.
 func HostsOf(machines []setup.Machine) []string {
 	return lists.Map(machines, func(m setup.Machine) string { return m.Host })
 }
@@ -89,7 +91,7 @@ func (d Delivery) advice(failed []string) string {
 	return "run: " + strings.Join(append(retry, failed...), " ")
 }
 
-// Deliver serves all machines at once, and goes on if some fail. It sends nothing unless each has an archive.
+// Deliver sends to all machines at once, and continues if some fail. It sends nothing unless each has an archive.
 func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.Machine) error {
 	a.Waiting.End()
 	var archives [][]byte
@@ -130,10 +132,12 @@ func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.M
 	return exit.Error(exit.Degraded)
 }
 
+// MachinesAt returns the cluster's machines that have one of the host names.
 func MachinesAt(r *setup.Runner, hosts []string) []setup.Machine {
 	return slices.DeleteFunc(r.Machines(), func(m setup.Machine) bool { return !slices.Contains(hosts, m.Host) })
 }
 
+// ReadBundle reads a bundle from a file, or from standard input for "-". The caller wipes it.
 func ReadBundle(a *cmdutil.App, file string) (*bundle.Bundle, error) {
 	from := a.Stdin
 	if file != "-" {

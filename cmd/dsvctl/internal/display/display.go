@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/placement"
 )
 
+// Caller formats a caller's id and name, of which either may be empty.
 func Caller(id, name string) string {
 	if id == "" || name == "" {
 		return cmp.Or(id, name, "-")
@@ -24,6 +25,7 @@ func Caller(id, name string) string {
 	return id + " (" + name + ")"
 }
 
+// Version formats the number of a version, or a dash for none.
 func Version(version uint64) string {
 	if version == 0 {
 		return "-"
@@ -31,6 +33,7 @@ func Version(version uint64) string {
 	return strconv.FormatUint(version, 10)
 }
 
+// Subject names the token, binding or role that has some rights.
 func Subject(r dsv.Rights) string {
 	if r.Kind == dsv.RightsOfBinding || r.Kind == dsv.RightsOfRole {
 		return r.Kind + " " + r.Name
@@ -46,6 +49,7 @@ func Token(t dsv.Token) string {
 	return fmt.Sprintf("token %s (%s), until %s", t.Name, t.ID, output.When(t.Expires))
 }
 
+// IdentityRows writes a caller's identity and rules as the rows of a table.
 func IdentityRows(w io.Writer, id dsv.Identity) {
 	output.Row(w, "name", id.Name)
 	output.Row(w, "caller", id.Caller)
@@ -67,6 +71,7 @@ func IdentityRows(w io.Writer, id dsv.Identity) {
 	output.Row(w, "expires", Expiry(id.Expires))
 }
 
+// Expiry formats the expiry of a token, with the time that is left.
 func Expiry(t dsv.Time) string {
 	if t.IsZero() {
 		return "never"

@@ -89,7 +89,7 @@ func checkMachine(ctx context.Context, a *cmdutil.App, root string) ([]doctor.Re
 	return []doctor.Report{report}, err
 }
 
-// diagnosis is a result with all machines that have it, so that one cause is told once.
+// diagnosis is a result with all machines that have it, so that one cause is reported once.
 type diagnosis struct {
 	doctor.Result
 	machines []string

@@ -73,7 +73,7 @@ type diffSide struct {
 	file      *resolve.File // nil for a namespace
 	ns        string
 	fallbacks []dsv.Namespace // the earlier layers, if no argument has named ns
-	recursive bool            // with the namespaces below ns
+	recursive bool            // The namespaces below ns are included.
 }
 
 func (o *diffOptions) side(ctx context.Context, a *cmdutil.App, arg string) (diffSide, error) {

@@ -55,7 +55,7 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.` + storingL
 			return err
 		}
 		a.Waiting.End()
-		run.SurviveSignals() // the folder must go
+		run.SurviveSignals() // The folder must be removed in any case.
 		dir, err := run.PrivateDir(a.Getenv, o.tempDir, "dsv-")
 		if err != nil {
 			return err

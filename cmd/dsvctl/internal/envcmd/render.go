@@ -112,7 +112,7 @@ func (o *envRenderOptions) run(cmd *cobra.Command, a *cmdutil.App, c *client.Cli
 	return o.render(cmd, a, c, e, values, to)
 }
 
-// fetch has e.Lookup find all values, and stores none.
+// fetch reads all values, so that e.Lookup finds them. It stores nothing.
 func (o *envRenderOptions) fetch(ctx context.Context, a *cmdutil.App, c *client.Client, e *resolve.File, plan dotenv.Plan) error {
 	if e.Stores() {
 		_, err := e.Resolve(ctx, c, a.Note, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: true})

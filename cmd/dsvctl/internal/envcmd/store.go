@@ -19,7 +19,8 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// storeOptions are the flags of a command that stores enc()s: where plaintexts come from besides the file, and where the template goes.
+// storeOptions are the flags of a command that stores the enc() values of a file. They say where plaintexts come from
+// besides the file, and where the template goes.
 type storeOptions struct {
 	secretio.EnvOptions
 	values   []string // NAME=@FILE or NAME=-
@@ -62,12 +63,12 @@ func (s *storeOptions) planner(a *cmdutil.App) *envplan.Planner {
 	}
 }
 
-// isGivenByFlag reports whether the user has handed in the value of name by itself.
+// isGivenByFlag reports whether the user has given the value of name with --value.
 func (s *storeOptions) isGivenByFlag(name string) bool {
 	return slices.ContainsFunc(s.values, func(v string) bool { return strings.HasPrefix(v, name+"=") })
 }
 
-// approve makes the last checks before a plan is stored, and asks a person before it replaces several values.
+// approve makes the last checks before a plan is stored, and asks the user before it replaces several values.
 func (s *storeOptions) approve(ctx context.Context, a *cmdutil.App, c *client.Client, e *resolve.File, plan dotenv.Plan) error {
 	if len(plan.Stores) == 0 {
 		return nil
@@ -86,7 +87,7 @@ func (s *storeOptions) approve(ctx context.Context, a *cmdutil.App, c *client.Cl
 	return s.question.Ask(e.NS.String(), "this replaces %d values in %s of %s: %s", len(replaced), e.NS, a.ClusterName(), strings.Join(replaced, ", "))
 }
 
-// printWrites prints the result for -o json and yaml. Otherwise the notes have told it.
+// printWrites prints the result for -o json and yaml. Otherwise the notes have shown it.
 func (s *storeOptions) printWrites(a *cmdutil.App, writes []resolve.Write) error {
 	if a.Settings.Output == "table" {
 		return nil

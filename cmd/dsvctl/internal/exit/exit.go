@@ -7,11 +7,11 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Exit codes.
+// The exit codes of all commands.
 const (
 	OK          = 0
-	Usage       = 1 // usage or local
-	Server      = 2 // server or network
+	Usage       = 1 // a mistake on the command line, or a local error
+	Server      = 2 // an error of a node or of the network
 	NotFound    = 3
 	Denied      = 4
 	Conflict    = 5
@@ -21,11 +21,12 @@ const (
 	Interrupted = 130 // Ctrl-C, as shells report it
 )
 
-// Error is an exit code that needs no message.
+// Error ends a command with an exit code, and without a message.
 type Error int
 
 func (e Error) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
+// OfKind has the exit code for each kind of error. All other kinds get Server.
 var OfKind = map[dsv.Kind]int{
 	dsv.KindInvalid: Usage, dsv.KindTooLarge: Usage, dsv.KindUnsupportedMedia: Usage,
 	dsv.KindUnauthenticated: Denied, dsv.KindDenied: Denied,

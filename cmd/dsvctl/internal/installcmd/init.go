@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// InitFlags are what `dsvctl init` is told.
+// InitFlags are the flags of dsvctl init, which dsvctl restore takes too.
 type InitFlags struct {
 	setup.Options
 	file, nodes, keepers, quorum, Fingerprint string
@@ -53,7 +53,8 @@ For the topology file, see docs/reference/topology.md.`,
 	return c
 }
 
-// Command has c make a cluster by calling run. Its arguments are the backups to make it from.
+// Command adds the flags to c, and gives it a body that creates a cluster by calling run. The arguments of c are the
+// backups to restore, if any.
 func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, backups []string) error {
 		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "zone", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
@@ -85,8 +86,7 @@ func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *
 	return cmdutil.ReportsSteps(a, c)
 }
 
-// topology completes the one asked for, from the file or from flags. It stays the zero one where
-// only a directory is named.
+// topology builds the topology from the file or from the flags. It stays zero if only a directory is named.
 func (f *InitFlags) topology(restoring, byFlags bool) (err error) {
 	t := &f.Topology
 	switch {
@@ -116,7 +116,7 @@ func (f *InitFlags) topology(restoring, byFlags bool) (err error) {
 	return nil
 }
 
-// withoutFaultList leaves the list of faults to report, which tells them one by one.
+// withoutFaultList cuts the list of faults from an error's text, since [cmdutil.App.Report] prints them one by one.
 func withoutFaultList(err error) error {
 	e, ok := errors.AsType[*dsv.Error](err)
 	if !ok || len(e.Faults) == 0 {

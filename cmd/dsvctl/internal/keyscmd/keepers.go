@@ -71,7 +71,7 @@ func reshareAll(a *cmdutil.App, cmd *cobra.Command, given *client.Client, s dsv.
 		switch dsv.KindOf(err) {
 		case dsv.KindInvalid, dsv.KindDenied, dsv.KindUnauthenticated:
 			if len(done) == 0 {
-				return err // the others would say the same
+				return err // The other nodes would refuse it too.
 			}
 		}
 		if err == nil {

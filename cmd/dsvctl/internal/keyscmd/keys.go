@@ -50,7 +50,7 @@ its disk has room for both stores.
 	return cmdutil.Group("keys", "Change the root keys of nodes", cmd)
 }
 
-// rotateRootKey gives the one node of c a new root key, and waits until its new store is whole.
+// rotateRootKey gives the one node of c a new root key, and waits until the node is in sync again.
 func rotateRootKey(ctx context.Context, a *cmdutil.App, c *client.Client, before dsv.Status) error {
 	node := string(before.Node)
 	err := signing.AsAdmin(a, func(admin auth.Token) error { return c.RotateRootKey(ctx, admin.SignCommand) })
@@ -61,7 +61,7 @@ func rotateRootKey(ctx context.Context, a *cmdutil.App, c *client.Client, before
 	for lastState, began := "", time.Now(); ; {
 		state := node + " starts again"
 		switch s, err := c.Status(ctx); {
-		case err != nil && time.Since(began) < 20*time.Second: // what a node says while it starts would only frighten
+		case err != nil && time.Since(began) < 20*time.Second: // Errors are normal while a node starts.
 		case err != nil:
 			state = dsv.AsError(err).Detail
 		case s.Store == before.Store || len(s.Members) == 0:

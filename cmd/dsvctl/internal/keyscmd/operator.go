@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// NewOperator is about the two keys that sign which keys count in the cluster.
+// NewOperator returns the command dsvctl operator, which replaces one of the two operator keys.
 func NewOperator(a *cmdutil.App) *cobra.Command {
 	var q prompt.Question
 	c := clusterdir.SignedCommand(a, &cobra.Command{

@@ -135,7 +135,7 @@ func (l *loginRun) run(ctx context.Context) error {
 	return l.app.Print(login, func(w io.Writer) { output.Row(w, "logged in "+describeLogin(login)) })
 }
 
-// revokeReplaced ends the login that a new one has replaced. A failure is only a warning, since the new login works.
+// revokeReplaced revokes the login that a new one has replaced. A failure is only a warning, since the new login works.
 func (l *loginRun) revokeReplaced(ctx context.Context, old savedlogin.Entry) {
 	ctx, cancel := context.WithTimeout(ctx, client.DefaultAttemptTimeout)
 	defer cancel()
@@ -168,7 +168,7 @@ func describeLogin(l dsv.Login) string {
 }
 
 // chooseMethod takes what the flags leave open from the configuration, and then from the last login. The provider never
-// comes from a node, which could send people to a false one, or have them fetch an ID token for another application.
+// comes from a node, which could send users to a fake one, or have them fetch an ID token for another application.
 func (l *loginRun) chooseMethod() {
 	method := &l.method
 	method.Binding = cmp.Or(method.Binding, l.app.Settings.Login.Binding)
@@ -207,14 +207,14 @@ func (l *loginRun) chooseMethod() {
 	}
 }
 
-// ChooseProvider returns the provider at which a person's dsvctl login would log in. given is what the flags name.
+// ChooseProvider returns the provider at which an interactive dsvctl login would log in. given is what the flags name.
 func ChooseProvider(a *cmdutil.App, given oidc.Config) oidc.Config {
 	l := loginRun{app: a, method: savedlogin.Entry{Provider: given}, device: true}
 	l.chooseMethod()
 	return l.method.Provider
 }
 
-// jwt gets the JWT in the chosen way.
+// jwt gets the JWT by the chosen method.
 func (l *loginRun) jwt(ctx context.Context) (dsv.Secret, error) {
 	if l.method.Provider.URL != "" {
 		return client.JWTSource(l.loginAtProvider).Fetch(ctx)
@@ -232,7 +232,7 @@ func (l *loginRun) jwt(ctx context.Context) (dsv.Secret, error) {
 	return source.Fetch(ctx)
 }
 
-// loginAtProvider takes the person through the browser flow or the device flow.
+// loginAtProvider takes the user through the browser flow or the device flow.
 func (l *loginRun) loginAtProvider(ctx context.Context) (dsv.Secret, error) {
 	l.method.Provider.ClientID = cmp.Or(l.method.Provider.ClientID, l.app.Settings.DefaultClientID())
 	provider, err := oidc.Discover(ctx, l.method.Provider)
@@ -242,7 +242,7 @@ func (l *loginRun) loginAtProvider(ctx context.Context) (dsv.Secret, error) {
 	if !l.explain && !l.printToken {
 		l.app.SavedLogins().EndRenewal(ctx, l.method.Provider.URL)
 	}
-	l.app.Waiting.End() // From here on, the command waits for the person.
+	l.app.Waiting.End() // From here on, the command waits for the user.
 	var tokens oidc.Tokens
 	if l.device {
 		tokens, err = provider.Device(ctx, func(url, code string) {

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
+// PolicyItems lists the cluster's roles, issuers and bindings.
 func PolicyItems(ctx context.Context, c *client.Client) ([]policyfile.Item, error) {
 	policy, err := c.Policy(ctx)
 	if err != nil {
@@ -21,6 +22,7 @@ func PolicyItems(ctx context.Context, c *client.Client) ([]policyfile.Item, erro
 	return policyfile.Items(policy)
 }
 
+// Access lists all that decides access: the policy, the tokens and the protected prefixes.
 func Access(ctx context.Context, c *client.Client) (auth.Listing, error) {
 	policy, err := c.Policy(ctx)
 	if err != nil {
@@ -59,6 +61,7 @@ func TokensNamed(ctx context.Context, c *client.Client, name string) ([]string, 
 	return active, err
 }
 
+// OnlyToken returns the single id that TokensNamed has found for a name. It refuses none, and several.
 func OnlyToken(name string, ids []string) (string, error) {
 	switch len(ids) {
 	case 0: // Scripts take the exit code for "not found" to mean that the token is gone, and this may be a garbled id.
@@ -70,6 +73,7 @@ func OnlyToken(name string, ids []string) (string, error) {
 	return "", cmdutil.Usage(output.Some(len(ids), "token") + " are named " + name + ": name one by its id: " + strings.Join(ids, ", "))
 }
 
+// HasExpired reports whether a token has expired by this machine's clock.
 func HasExpired(t dsv.Token) bool { return !t.Expires.IsZero() && !t.Expires.After(time.Now()) }
 
 // ListOr returns a list of roles or bindings, or else the single one with which an older node answers.

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// MemberStatus asks how a node is.
+// MemberStatus returns the entry of one member in the cluster's status.
 func MemberStatus(ctx context.Context, c *client.Client, node string) (dsv.MemberStatus, error) {
 	s, err := c.Status(ctx)
 	if err != nil {

@@ -18,7 +18,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
-// Names lists the secrets of a namespace and, with below, of those below it. Then "" and "/" stand for all.
+// Names lists the secrets of a namespace. If recursive is set, it includes the namespaces below, and "" and "/" stand
+// for all.
 func Names(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, o dsv.ListOptions) ([]dsv.Name, error) {
 	if err := a.Settings.CheckNamespace(ns); err != nil {
 		return nil, err
@@ -26,7 +27,7 @@ func Names(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, rec
 	if recursive {
 		ns = strings.Trim(ns, "/")
 	} else if ns == "" {
-		_, err := a.Namespace() // It says what to do.
+		_, err := a.Namespace() // Its error says how to name a namespace.
 		return nil, err
 	}
 	listed, err := migrate.Cluster{Client: c, Namespace: ns, Below: recursive}.List(ctx, o)
@@ -36,10 +37,10 @@ func Names(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, rec
 	return lists.Map(listed, func(l migrate.Listed) dsv.Name { return l.Name }), err
 }
 
-// WarnOfUnlisted warns if the token's rules may hide secrets of a namespace or, with below, of those below it.
+// WarnOfUnlisted warns if the token's rules may hide secrets of a namespace or, if recursive is set, of those below it.
 func WarnOfUnlisted(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool) error {
 	id, err := c.WhoAmI(ctx)
-	if dsv.KindOf(err) == dsv.KindNotFound { // The node is too old to tell.
+	if dsv.KindOf(err) == dsv.KindNotFound { // The node is too old to report the token's rules.
 		return nil
 	}
 	if err != nil {
@@ -58,6 +59,7 @@ func WarnOfUnlisted(ctx context.Context, a *cmdutil.App, c *client.Client, ns st
 	return nil
 }
 
+// WarnOfHidden warns of the protected prefixes in a tree that this client cannot see.
 func WarnOfHidden(a *cmdutil.App, view protection.View, tree string) {
 	if hidden := view.Hidden(tree); len(hidden) > 0 {
 		a.Note("WARNING: the protected secrets of %v are left out: only an end-to-end context reaches them", hidden)
@@ -74,7 +76,7 @@ func OnlyLive(a *cmdutil.App, names []dsv.Name) []dsv.Name {
 	})
 }
 
-// FirstBelow returns a namespace below ns that a command has left out, "" if there is none. A recursive one leaves out none.
+// FirstBelow returns a namespace below ns that a command has left out, or "". A recursive command leaves out none.
 func FirstBelow(ctx context.Context, c *client.Client, ns string, recursive bool) (string, error) {
 	if recursive {
 		return "", nil

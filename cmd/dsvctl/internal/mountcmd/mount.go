@@ -99,7 +99,7 @@ func mountUpdate(a *cmdutil.App) *cobra.Command {
 	})
 }
 
-// mountFlags adds the flags for the settings of a mount. The function that it returns tells which were given.
+// mountFlags adds the flags for the settings of a mount. The function that it returns gives those that were set.
 func mountFlags(cmd *cobra.Command) func() (dsv.MountChange, error) {
 	var change dsv.MountChange
 	flags := cmd.Flags()

@@ -55,7 +55,8 @@ add one first, or use dsvctl member replace.`,
 		}, true, false))
 }
 
-// memberChange is a command that changes the members. Its arguments are who leaves, if one does, and who comes, if one does.
+// memberChange completes a command that changes the members. Its arguments are the node that leaves and the node that
+// joins, as far as there are such.
 func memberChange(a *cmdutil.App, c *cobra.Command, leaves, joins bool) *cobra.Command {
 	var ch setup.MemberChange
 	var q prompt.Question

@@ -94,7 +94,7 @@ node stops until you copy the new key to it, so do this for one node at a time.`
 		Example: "  dsvctl nodes new-key n2 --dir prod --with /media/safe/operator-1.key",
 		Args:    cmdutil.Args(1, 1),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
-		if list[0] == "" { // that would replace a key of the operator
+		if list[0] == "" { // An empty id would replace an operator key.
 			return dsv.Invalid("ID", "is empty")
 		}
 		if err := q.Ask(list[0], "the cluster of %s will refuse the present key and store of %s for good", r.Dir, list[0]); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
-// Line asks on the terminal for an answer that is no secret.
+// Line asks at the terminal for an answer that is not secret.
 func Line(ctx context.Context, a *cmdutil.App, question string) (string, error) {
 	io.WriteString(a.Stderr, question)
 	return waiting.Await(ctx, func() (string, error) {
@@ -25,7 +25,7 @@ func Line(ctx context.Context, a *cmdutil.App, question string) (string, error) 
 	})
 }
 
-// ConfirmName tells the effect of a command and has the user type a name, unless yes was given.
+// ConfirmName shows the effect of a command and makes the user type a name to confirm it, unless yes is set.
 func ConfirmName(ctx context.Context, a *cmdutil.App, effect, name string, yes bool) error {
 	if yes {
 		return nil

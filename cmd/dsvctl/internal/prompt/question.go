@@ -11,14 +11,14 @@ import (
 	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
-// Question asks a person before a command does what cannot be undone. It asks no script, because those of earlier
-// releases give no --yes.
+// Question asks the user before a command does what cannot be undone. It never asks a script, because scripts written
+// for earlier releases give no --yes.
 type Question struct {
 	App *cmdutil.App
 	cmd *cobra.Command
 }
 
-// Register gives the question to a command, with the flag --yes if it lacks that.
+// Register attaches the question to a command, and adds the flag --yes if the command lacks it.
 func (q *Question) Register(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 	*q = Question{a, cmd}
 	if cmd.Flags().Lookup("yes") == nil {
@@ -27,14 +27,14 @@ func (q *Question) Register(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// IsDue reports whether ask would ask.
+// IsDue reports whether Ask would prompt the user.
 func (q *Question) IsDue() bool {
 	yes, _ := q.cmd.Flags().GetBool("yes")
 	dryRun, _ := q.cmd.Flags().GetBool("dry-run") // It is false for a command without that flag.
 	return !yes && !dryRun && terminal.Interactive(q.App.Stdin, q.App.Stdout)
 }
 
-// Ask tells the effect of the command, and returns an error unless the person types the name of what is hit.
+// Ask shows the effect of the command, and returns an error unless the user types the name of what is affected.
 func (q *Question) Ask(name, effect string, list ...any) error {
 	if !q.IsDue() {
 		return nil

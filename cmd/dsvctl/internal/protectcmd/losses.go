@@ -25,7 +25,7 @@ func listAccessOf(ctx context.Context, a *cmdutil.App, r *setup.Runner) (listing
 	return listing, err
 }
 
-// queryClusterOf asks the cluster of a directory with its first token, and if that fails with the user's own.
+// queryClusterOf queries the cluster of a directory with its first token, and if that fails with the user's own.
 func queryClusterOf(ctx context.Context, a *cmdutil.App, r *setup.Runner, query func(*client.Client) error) error {
 	first, err := r.FirstClient(ctx)
 	if err == nil {

@@ -80,7 +80,8 @@ protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
 	})
 }
 
-// run returns what the log protects. That comes together with an error if it is not in force yet.
+// run protects the prefixes, and returns all that the log protects. It also returns an error if the change is not
+// active yet.
 func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string) (none setup.Protection, _ error) {
 	if len(list) == 0 && (o.yes || o.with != "") {
 		return none, cmdutil.Usage("PREFIX is missing. To only show what is protected, leave out --with and --yes")

@@ -14,11 +14,11 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// rotationRecordsTimeout bounds the search for records, since protect itself needs only the log.
+// rotationRecordsTimeout bounds the search for rotation records, since protect itself needs only the log.
 const rotationRecordsTimeout = time.Minute
 
-// checkRotationRecords refuses to protect rotated secrets without their records, which have the same passwords. The operator's
-// key lists no secrets, so without a token that does, it can only say where records may lie.
+// checkRotationRecords refuses to protect rotated secrets without their rotation records, which have the same
+// passwords. An operator key cannot list secrets, so without a token that can, it only warns where such records may be.
 func (o *protectOptions) checkRotationRecords(ctx context.Context, r *setup.Runner, added dsv.Protected) error {
 	if added.Covers("") {
 		return nil
@@ -44,7 +44,8 @@ func (o *protectOptions) checkRotationRecords(ctx context.Context, r *setup.Runn
 	return nil
 }
 
-// unprotectedRotationRecords returns what it has found also after an error.
+// unprotectedRotationRecords returns the rotation records that would stay unprotected, and the prefixes that would
+// cover them. After an error, it returns what it has found so far.
 func (o *protectOptions) unprotectedRotationRecords(
 	ctx context.Context, c *client.Client, added dsv.Protected,
 ) (records []dsv.Path, missing dsv.Protected, failed error) {

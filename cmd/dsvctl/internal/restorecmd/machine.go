@@ -10,7 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/operator/machine"
 )
 
-// NewInspect tells `dsvctl restore --install` what this machine has. Its input is the machine's bundle.
+// NewInspect returns the hidden command that reports to dsvctl restore --install what this machine has. Its input is
+// the machine's bundle.
 func NewInspect(a *cmdutil.App) *cobra.Command {
 	c := &cobra.Command{Use: machine.InspectCommand, Args: cmdutil.Args(0, 0)}
 	return onThisMachine(a, c, func(m *machine.Machine, _ []string) error {
@@ -27,7 +28,8 @@ func NewInspect(a *cmdutil.App) *cobra.Command {
 	})
 }
 
-// NewReceive stores the backup that `dsvctl restore --install` sends to this machine's node.
+// NewReceive returns the hidden command that stores the backup which dsvctl restore --install sends to this machine's
+// node.
 func NewReceive(a *cmdutil.App) *cobra.Command {
 	c := &cobra.Command{Use: machine.ReceiveCommand + " SHA256", Args: cmdutil.Args(1, 1)}
 	return onThisMachine(a, c, func(m *machine.Machine, list []string) error { return m.ReceiveBackup(a.Stdin, list[0]) })

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// confirm comes before a restore changes its first machine.
+// confirm asks the user before a restore changes its first machine.
 func (o *restoreOptions) confirm(hosts []string) error {
 	if !o.Practice {
 		o.app.Note("IF THE OLD CLUSTER STILL RUNS, stop here and add --practice. Otherwise it could accept what you sign for this one.")
@@ -18,7 +18,7 @@ func (o *restoreOptions) confirm(hosts []string) error {
 	return o.question.Ask(o.Dir, "this puts the backups and the keys of %s on %s", o.Dir, strings.Join(hosts, ", "))
 }
 
-// withQuestions returns the choices for the rebuild. A person is asked for those that no flag has made.
+// withQuestions returns the choices for the log rebuild. The user is asked for those that no flag has made.
 func (o *restoreOptions) withQuestions(ctx context.Context) setup.Rebuilding {
 	how := o.how
 	if !o.question.IsDue() {
@@ -33,7 +33,7 @@ func (o *restoreOptions) withQuestions(ctx context.Context) setup.Rebuilding {
 	return how
 }
 
-// askKeep has no default, since nothing undoes a revocation.
+// askKeep asks which tokens stay valid. It offers no default, since nothing undoes a revocation.
 func (o *restoreOptions) askKeep(ctx context.Context, tokens []setup.BackupToken) ([]string, error) {
 	if len(tokens) == 0 {
 		return nil, nil

@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// restoreOptions are what `dsvctl restore` is told.
+// restoreOptions are the flags of dsvctl restore.
 type restoreOptions struct {
 	installcmd.InitFlags
 	app      *cmdutil.App
@@ -75,7 +75,7 @@ Exit codes with --install: 0 success; 5 a machine has data, or the backups need
 	return o.question.Register(a, c)
 }
 
-// checkFlags comes before the backups are read, which can take long.
+// checkFlags runs before the backups are read, which can take long.
 func (o *restoreOptions) checkFlags(cmd *cobra.Command) error {
 	switch {
 	case !o.install && slices.ContainsFunc([]string{"with", "trust", "keep-token", "newest", "ssh"}, cmd.Flags().Changed):

@@ -116,7 +116,7 @@ func (r *renderer) checkFlags(a *cmdutil.App, template string) error {
 }
 
 func (r *renderer) load(ctx context.Context, a *cmdutil.App, name string) error {
-	in := secretio.InputOptions{AllowEmpty: true} // That it has no secret() is the better error.
+	in := secretio.InputOptions{AllowEmpty: true} // An empty template gets a better error below.
 	saved, err := in.Input(ctx, a, name, "a template", resolve.MaxFile)
 	if err != nil {
 		return err

@@ -78,7 +78,7 @@ it does not exist.`,
 		return secretio.WithOutcome(r.run(cmd.Context(), a, c, list), notStarted)
 	})
 	f := cmd.Flags()
-	f.SetInterspersed(false) // what follows the program is the program's
+	f.SetInterspersed(false) // The flags after the program's name belong to the program.
 	f.StringArrayVar(&r.files, "env-file", nil, "take the variables from this file, its secret()s filled in")
 	f.BoolVar(&r.noEnvFile, "no-env-file", false, "do not take the .env file that the project file names")
 	cmd.MarkFlagsMutuallyExclusive("env-file", "no-env-file")
@@ -124,7 +124,7 @@ func (r *runner) checkFlags(cmd *cobra.Command) (err error) {
 		return cmdutil.Usage("--signal and --grace need --watch")
 	case r.signal != "" && run.SignalNamed(r.signal) == 0:
 		return cmdutil.Usage("--signal is none: write it like HUP or USR1")
-	case len(r.files) > 1: // other programs read them all
+	case len(r.files) > 1: // Other tools read several files, so taking the last one would surprise.
 		return cmdutil.Usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
 	}
 	r.only, err = cmdutil.TrimNames("--only", r.only)
@@ -260,7 +260,7 @@ func (r *runner) follower(a *cmdutil.App, c *client.Client, e *resolve.File, fir
 	}
 }
 
-// NewCleanup is the second process of [run.FileDir].
+// NewCleanup returns the hidden command that runs as the second process of [run.FileDir].
 func NewCleanup(a *cmdutil.App) *cobra.Command {
 	return &cobra.Command{
 		Use: run.CleanupCommand + " DIR", Hidden: true, Args: cmdutil.Args(1, 1),

@@ -20,7 +20,7 @@ import (
 type fieldWrite struct {
 	name       string
 	text       dsv.Secret
-	promptedAt dsv.Position // from before the prompt for text, if there was one
+	promptedAt dsv.Position // the offset before the prompt for text, if there was one
 	mayCreate  bool         // the secret need not exist
 	mayUpdate  bool         // the secret may exist
 	keepsOld   bool         // a field that exists is not replaced
@@ -31,8 +31,8 @@ func fieldFlag(cmd *cobra.Command, name *string) {
 	cmd.Flags().StringVar(name, "field", "", "set only this field of a JSON object, and keep the others; needs the read right too")
 }
 
-// run begins again if another write comes between its read and its write, unless the caller has named the version,
-// or was prompted.
+// run writes the field. It retries if another write comes between its read and its write, unless the caller has named
+// the version, or was prompted.
 func (f fieldWrite) run(ctx context.Context, c *client.Client, p dsv.Path, o client.WriteOptions) (dsv.Written, error) {
 	if o.IdempotencyKey != "" && o.IfVersion == nil {
 		return dsv.Written{}, cmdutil.Usage("with --field, --idempotency-key needs --if-version: otherwise a repeat is another write")
@@ -119,7 +119,7 @@ func (f fieldWrite) createFirst(ctx context.Context, p dsv.Path, o client.WriteO
 		"other fields back, and dsvctl secret create --field begins without them")
 }
 
-// withAdvice adds a way on to a node's refusal.
+// withAdvice appends advice to a node's refusal.
 func withAdvice(err error, advice string) error {
 	e := *dsv.AsError(err)
 	e.Detail += "; " + advice
@@ -140,7 +140,7 @@ func updateUnlessFields(c *client.Client, ctx context.Context, p dsv.Path, value
 }
 
 // refuseFields refuses to replace a JSON object by a value without fields. What cannot be read passes.
-// It returns the position of its read.
+// It returns the offset of its read.
 func refuseFields(ctx context.Context, c *client.Client, p dsv.Path) (dsv.Position, error) {
 	old, err := c.Get(ctx, p, nil)
 	defer old.Value.Wipe()

@@ -75,7 +75,7 @@ secret that they cannot clear, and the exit code is 6 then.
 			return err
 		}
 		names = slices.DeleteFunc(names, func(n dsv.Name) bool {
-			match, _ := path.Match("*"+strings.ToUpper(text)+"*", strings.ToUpper(n.Key)) // it has no [
+			match, _ := path.Match("*"+strings.ToUpper(text)+"*", strings.ToUpper(n.Key)) // The text has no [, so the pattern is valid.
 			return !match || !selectors.Matches(n.Labels.Map())
 		})
 		names, err = flags.onlyExposed(cmd.Context(), a, c, names)

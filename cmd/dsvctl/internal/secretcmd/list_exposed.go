@@ -16,8 +16,8 @@ import (
 
 func (o *listOptions) filtersExposed() bool { return o.compromised || !o.writtenBefore.IsZero() }
 
-// onlyExposed applies --stolen and --written-before to a list. If it cannot clear some secrets, it names them, and
-// returns exit code 6 together with the others.
+// onlyExposed applies --stolen and --written-before to a list. If it cannot verify some secrets, it names them, and
+// returns exit code 6 together with the list.
 func (o *listOptions) onlyExposed(ctx context.Context, a *cmdutil.App, c *client.Client, names []dsv.Name) ([]dsv.Name, error) {
 	if !o.filtersExposed() {
 		return names, nil
@@ -52,7 +52,7 @@ func (o *listOptions) onlyExposed(ctx context.Context, a *cmdutil.App, c *client
 	incomplete := display.WarnOfUnread(a.Note, reader.Unread)
 	if reader.NoHistory {
 		a.Note("WARNING: this token lacks the history right on some secrets, so the list may miss their exposed values")
-		// A job that watches for thefts may have only the list right, and must not fail while there is no sign of one.
+		// A job that watches for compromised secrets may have only the list right, and must not fail while there is no sign of one.
 		if len(names) > 0 || !o.writtenBefore.IsZero() {
 			incomplete = exit.Error(exit.Degraded)
 		}

@@ -16,7 +16,7 @@ destroyed, purged, moved away or trimmed there. Secrets can still be deleted,
 and still expire. Setting and lifting the lock need the destroy right on all of
 it.`
 
-// confirmTrimming asks before a limit on versions is set on a name. hit says which secrets get it.
+// confirmTrimming asks before a limit on versions is set on a name. affected describes the secrets that get it.
 func confirmTrimming(q prompt.Question, change dsv.LimitsChange, name, affected string) error {
 	if change.MaxVersions == nil || *change.MaxVersions == 0 {
 		return nil
@@ -40,7 +40,8 @@ func warnOfEmptyLock(ctx context.Context, note output.NoteFunc, c *client.Client
 	}
 }
 
-// reportUnlock says what is at stake now that a namespace has no lock of its own. That has taken effect, so it fails no command.
+// reportUnlock says what is at stake now that a namespace has no lock of its own. The change has taken effect, so a
+// failure here fails no command.
 func reportUnlock(ctx context.Context, note output.NoteFunc, c *client.Client, ns dsv.Namespace, lockedBy string) {
 	if lockedBy != "" {
 		note("WARNING: %s stays locked, because %s is", ns, lockedBy)

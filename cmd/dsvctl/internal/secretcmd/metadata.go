@@ -138,7 +138,7 @@ func secretLimits(a *cmdutil.App) *cobra.Command {
 	})
 }
 
-// limitFlags adds the flags that set limits. The function that it returns tells which were given.
+// limitFlags adds the flags that set limits. The function that it returns gives those that were set.
 func limitFlags(cmd *cobra.Command) func() (dsv.LimitsChange, error) {
 	var ttl time.Duration
 	flags := cmd.Flags()

@@ -110,7 +110,7 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 		a.Note("would move %s", count)
 		return nil
 	}
-	// Unknown readers stop only a typed command: a script whose token lacks the verb observe must keep working.
+	// Unknown readers stop only an interactive command: a script whose token lacks the verb observe must keep working.
 	if whole || len(m.Warnings) > 0 || m.ReadersUnknown && terminal.Interactive(a.Stdin, a.Stdout) {
 		if err := prompt.ConfirmName(ctx, a, fmt.Sprintf("this moves %s in %s", count, a.ClusterName()), source, o.yes); err != nil {
 			return err

@@ -157,7 +157,7 @@ func printChanged(a *cmdutil.App, state string, versions *[]uint) func(dsv.Path,
 	}
 }
 
-// confirmLossOf is prompt.ConfirmLoss for one secret. It returns the position from before its question.
+// confirmLossOf is [prompt.ConfirmLoss] for one secret. It returns the offset from before its question.
 func confirmLossOf(cmd *cobra.Command, a *cmdutil.App, c *client.Client, p dsv.Path, yes bool) (dsv.Position, error) {
 	promptedAt, err := offsetIf(cmd.Context(), !yes && terminal.Is(a.Stdin), c, p)
 	if err != nil {

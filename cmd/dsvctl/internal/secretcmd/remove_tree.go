@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/transfer"
 )
 
-// treeOptions are the flags of the commands that take many secrets away from their names, or bring them back.
+// treeOptions are the flags of the commands that delete, purge, move or undelete many secrets.
 type treeOptions struct{ recursive, dryRun, yes bool }
 
 func (o *treeOptions) register(cmd *cobra.Command, recursiveUsage string) {

@@ -85,7 +85,8 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 	return cmd
 }
 
-// writeOptionsOf cannot lie with the other converters in package carried, because the client imports that.
+// writeOptionsOf converts properties to the options of a write. It cannot be in package carried, which the client
+// imports.
 func writeOptionsOf(p carried.Properties) *client.WriteOptions {
 	return &client.WriteOptions{JSON: p.JSON, Expires: p.Expires.Time, Due: p.Due.Time}
 }

@@ -34,13 +34,14 @@ func New(a *cmdutil.App) *cobra.Command {
 // writeBody is the body of a command that makes one write.
 type writeBody func(*cobra.Command, *client.Client, dsv.Path, *client.WriteOptions) (dsv.Written, error)
 
-// versionWriteCommand is writeCommand for a write whose result is a version.
+// versionWriteCommand is like writeCommand, for a write whose result is a version.
 func versionWriteCommand(a *cmdutil.App, cmd *cobra.Command, write writeBody) *cobra.Command {
 	printResult := func(p dsv.Path, w dsv.Written, err error) error { return printWritten(a, p, w, err) }
 	return writeCommand(a, cmd, printResult, write)
 }
 
-// writeCommand is secretio.OnSecret for a command that makes one write. It adds the flags that all of these share, and prints the result.
+// writeCommand is like [secretio.OnSecret], for a command that makes one write. It adds the flags that all of these
+// share, and prints the result.
 func writeCommand(a *cmdutil.App, cmd *cobra.Command, printResult func(dsv.Path, dsv.Written, error) error, write writeBody) *cobra.Command {
 	var o client.WriteOptions
 	ifVersion := ifVersionFlag(cmd)
@@ -129,7 +130,7 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 	return cmd
 }
 
-// offsetIf returns the position for a write that follows a question, or the zero one if none is asked.
+// offsetIf returns the current offset for a write that follows a prompt, or zero if there is no prompt.
 func offsetIf(ctx context.Context, asks bool, c *client.Client, p dsv.Path) (dsv.Position, error) {
 	if !asks {
 		return dsv.Position{}, nil
@@ -149,7 +150,7 @@ func markedJSON(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Pat
 	if live, err := c.Head(ctx, p, nil); err == nil {
 		return live.JSON
 	}
-	// Only the history tells of a version that is not live, or to a token without the verb read.
+	// If the version is not live, or the token lacks the verb read, only the history shows the mark.
 	history, err := c.History(ctx, p, nil)
 	if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 		a.Note("note: Vault's clients see the fields of this value only with --json")

@@ -79,7 +79,8 @@ func describeRollback(s transfer.Step) string {
 	return fmt.Sprintf("version %d, in place of %d", s.Version, s.Current)
 }
 
-// warnIfCompromised tells of a theft whose mark a new version with the same value will lack. That takes the verb history.
+// warnIfCompromised warns if a version is marked as compromised, since a new version with the same value lacks that
+// mark. It needs the verb history.
 func warnIfCompromised(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Path, version uint64) {
 	history, _ := c.History(ctx, p, nil)
 	if slices.ContainsFunc(history.Versions, func(v dsv.Version) bool { return v.Version == version && v.Stolen }) {

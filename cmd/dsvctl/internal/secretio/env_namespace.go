@@ -15,15 +15,15 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// NamespaceForFile reads NS: in the place of a file. A file of that name goes first.
+// NamespaceForFile accepts NS: in place of a file. An existing file of that name takes precedence.
 func NamespaceForFile(arg string) (ns string, ok bool) {
 	ns, ok = strings.CutSuffix(arg, ":")
 	_, err := os.Stat(arg)
 	return ns, ok && err != nil
 }
 
-// RunFile reads the .env file, or makes one that names all secrets of the
-// namespace, and keeps the names of only, if there are any.
+// RunFile reads the named .env file. Without a name, it builds one from all secrets of the namespace. If only is not
+// empty, it keeps just those variables.
 func (o *EnvOptions) RunFile(ctx context.Context, a *cmdutil.App, c *client.Client, name string, only []string) (*resolve.File, error) {
 	if name == "" {
 		return o.NamespaceFile(ctx, a, c, only)
@@ -38,7 +38,8 @@ func (o *EnvOptions) RunFile(ctx context.Context, a *cmdutil.App, c *client.Clie
 	return e, e.CheckStored()
 }
 
-// NamespaceFile is a .env file with a secret() for each of names; none is all.
+// NamespaceFile builds a .env file with a secret() for each key in only, or for all keys of the namespace if only is
+// empty.
 func (o *EnvOptions) NamespaceFile(ctx context.Context, a *cmdutil.App, c *client.Client, only []string) (*resolve.File, error) {
 	return o.NamespaceFileAfter(ctx, a, c, only, nil)
 }

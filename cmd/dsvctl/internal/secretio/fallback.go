@@ -22,13 +22,13 @@ when the cluster has been unavailable for 3 seconds, or for --timeout. The file
 is deleted when the cluster refuses the caller, or says that a secret is gone.
 Anyone who has both the file and its key can read the values.`
 
-// FallbackFlags are the flags of the commands that can work while the cluster is away.
+// FallbackFlags are the flags of the commands that can work while the cluster is unavailable.
 type FallbackFlags struct {
 	Path, keyPath string
 	maxStale      time.Duration
 }
 
-// Register adds the flags to a command that has its RunE.
+// Register adds the flags to a command. Its RunE must be set already.
 func (o *FallbackFlags) Register(a *cmdutil.App, cmd *cobra.Command) {
 	cmd.Long += fallbackHelp
 	f := cmd.Flags()

@@ -29,23 +29,23 @@ type InputOptions struct {
 	Screen func(io.Reader) io.Reader // if it is set, it may refuse an input while that is read
 }
 
-// AllowEmptyFlag gives cmd the flag of every command that reads a value or a
-// .env file.
+// AllowEmptyFlag adds --allow-empty to a command that reads a value or a .env file.
 func (o *InputOptions) AllowEmptyFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.AllowEmpty, "allow-empty", false, "accept empty input, which is otherwise an error")
 }
 
-// ExactFlag gives cmd the flag of every command that reads a value.
+// ExactFlag adds --exact to a command that reads a value.
 func (o *InputOptions) ExactFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.exact, "exact", false, "keep every byte of a value: the line end of a single line, and UTF-16")
 }
 
-// AllowEncryptedFlag adds the flag of every command that stores the values of a file.
+// AllowEncryptedFlag adds --allow-encrypted to a command that stores the values of a file.
 func (o *InputOptions) AllowEncryptedFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.allowEncrypted, "allow-encrypted", false,
 		"store values that sops, dotenvx, Ansible Vault or a similar tool has encrypted, as ciphertext")
 }
 
+// Guard returns the check for values that another tool has encrypted.
 func (o *InputOptions) Guard(a *cmdutil.App) secretfile.Guard {
 	return secretfile.Guard{Allow: o.allowEncrypted, Note: a.Note}
 }
@@ -95,8 +95,8 @@ func (o *InputOptions) notEmpty(input []byte, from, expected string) error {
 	return cmdutil.Usage(from + state + ", and " + expected + " was expected: give --allow-empty if that is meant")
 }
 
-// Input reads standard input ("-") or a file whole, at most most bytes. An error
-// says what was expected there.
+// Input reads all of a file, or of standard input for "-". It refuses more than most bytes. expected describes the
+// content in errors.
 func (o *InputOptions) Input(ctx context.Context, a *cmdutil.App, name, expected string, most int) (dsv.Secret, error) {
 	in, from := a.Stdin, "standard input"
 	if name == "-" {
@@ -156,7 +156,7 @@ func unreadSize(f *os.File) int64 {
 	return info.Size() - offset
 }
 
-// InputText is input for a file that must be text. It converts UTF-16.
+// InputText is like Input, for a file that must be text. It converts UTF-16.
 func (o *InputOptions) InputText(ctx context.Context, a *cmdutil.App, name, expected string, most int) (dsv.Secret, error) {
 	saved, err := o.Input(ctx, a, name, expected, most)
 	if err != nil {
@@ -165,7 +165,7 @@ func (o *InputOptions) InputText(ctx context.Context, a *cmdutil.App, name, expe
 	return o.toUTF8(saved, name, expected)
 }
 
-// toUTF8 converts what input has read, which the caller does not use again.
+// toUTF8 converts what Input has read, which the caller does not use again.
 func (o *InputOptions) toUTF8(saved dsv.Secret, name, expected string) (dsv.Secret, error) {
 	if textfile.IsUTF16(saved.Reveal()) {
 		defer saved.Wipe()
@@ -192,9 +192,8 @@ func (o *InputOptions) Prompt(ctx context.Context, a *cmdutil.App, what, instead
 	return value, o.notEmpty(value.Reveal(), "the answer", "the value of "+what)
 }
 
-// This file keeps the command lines of earlier releases working. See CHANGELOG.md.
-
-// TrimFlag adds --trim. It is not marked as deprecated for cobra, whose warning would go to standard output.
+// TrimFlag adds --trim, which keeps the command lines of earlier releases working. It is not marked as deprecated for
+// cobra, whose warning would go to standard output.
 func (o *InputOptions) TrimFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.trim, "trim", false,
 		"deprecated: drop one final line end from any value; a single line loses it anyway")

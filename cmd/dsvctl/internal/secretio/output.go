@@ -21,8 +21,8 @@ import (
 // OutFlags say where rendered values go.
 type OutFlags struct{ Name, Mode string }
 
-// Check refuses to write the values over the template they come from, which has
-// either of these names.
+// Check refuses to write the values over their template. from is the template that was read, and template the one that
+// the command writes, or "".
 func (o *OutFlags) Check(from, template string) error {
 	if from == "-" {
 		from = "/dev/stdin"
@@ -41,6 +41,7 @@ func (o *OutFlags) Check(from, template string) error {
 	return nil
 }
 
+// Prepare returns the file of --out with room for size bytes, or nil for standard output.
 func (o *OutFlags) Prepare(ctx context.Context, size int) (*outfile.File, error) {
 	if o.Name == "" {
 		return nil, nil
@@ -95,6 +96,7 @@ func NoteAmbiguousLines(a *cmdutil.App, rendered []byte) {
 	note("docker --env-file or systemd", dotenv.UnlikeInServices(rendered))
 }
 
+// MaskInGitHub writes the commands that make a runner of GitHub Actions hide values in its log.
 func MaskInGitHub(runner io.Writer, values []dsv.Secret) {
 	for _, v := range values {
 		lines := strings.FieldsFunc(string(v.Reveal()), func(r rune) bool { return r == '\n' || r == '\r' })

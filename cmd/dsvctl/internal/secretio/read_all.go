@@ -19,7 +19,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/transfer"
 )
 
-// ReadAll reads the secrets of a namespace, as they are or were at o.at; with below also those below it.
+// ReadAll reads the secrets of a namespace, as they are now or were at o.At. If recursive is set, it includes the
+// namespaces below.
 func (o *ReadOptions) ReadAll(
 	ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool,
 ) (transfer.Secrets, map[string]transfer.Attributes, error) {
@@ -45,6 +46,7 @@ func (o *ReadOptions) layersOf(ns string) []string {
 	return append(lists.Map(o.Fallbacks, dsv.Namespace.String), strings.Trim(ns, "/"))
 }
 
+// NothingIn returns the error for a namespace that has no secret in any layer.
 func (o *ReadOptions) NothingIn(ns string) error {
 	where := cmp.Or(strings.Join(o.layersOf(ns), ","), "/")
 	return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+where+": check the namespace, and the time if you gave one")
@@ -109,7 +111,7 @@ func (o *ReadOptions) namesIn(ctx context.Context, a *cmdutil.App, c *client.Cli
 		// At an earlier time, the names that were purged or moved since may have had values.
 		options := dsv.ListOptions{Deleted: true, SyncMarks: !o.At.IsZero(), Consistency: o.Consistency}
 		list, err := lookup.Names(ctx, a, c, ns, recursive, options)
-		if err == nil && !recursive { // With below, names has warned.
+		if err == nil && !recursive { // In a recursive list, lookup.Names has warned.
 			err = lookup.WarnOfUnlisted(ctx, a, c, ns, false)
 		}
 		if err != nil {

@@ -22,7 +22,7 @@ type ReadOptions struct {
 	At          cmdutil.Instant
 	Consistency dsv.Consistency
 	Fallbacks   []dsv.Namespace // see TakesLayers
-	warned      sync.Once       // see get
+	warned      sync.Once       // see Get
 }
 
 // ConsistencyFlag adds --consistency to a command that reads.
@@ -76,6 +76,7 @@ func (o *ReadOptions) Get(ctx context.Context, a *cmdutil.App, c *client.Client,
 	return found, err
 }
 
+// SplayUsage is the usage of --splay.
 const SplayUsage = "with --watch: wait a random time up to this long after a change, so that instances take turns"
 
 // CheckWatch refuses flags that do not go with --watch, or that need it.
@@ -89,12 +90,13 @@ func (o *ReadOptions) CheckWatch(watch bool, splay time.Duration) error {
 	return nil
 }
 
-// lookup returns where and when the flags have the references of a template looked up.
+// lookup returns the namespaces, the time and the consistency with which the references of a template are resolved.
 func (o *ReadOptions) lookup(a *cmdutil.App) resolve.Options {
 	return resolve.Options{Namespace: a.Namespace, Fallbacks: o.Fallbacks, At: o.At.Time, Consistency: o.Consistency}
 }
 
-// LookupFor is lookup for the template in a file, which gets no namespace from another project than its own.
+// LookupFor is like lookup, for the template in a file. It refuses this project's namespace if the file belongs to
+// another project.
 func (o *ReadOptions) LookupFor(a *cmdutil.App, template string) resolve.Options {
 	options := o.lookup(a)
 	options.Namespace = func() (dsv.Namespace, error) {

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
 )
 
-// OnSecret makes run the body of cmd, whose first argument is [NS:]KEY.
+// OnSecret sets run as the body of cmd, whose first argument is [NS:]KEY.
 func OnSecret(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *client.Client, dsv.Path) error) *cobra.Command {
 	cmd.ValidArgsFunction = complete.Keys(a)
 	return a.Remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {

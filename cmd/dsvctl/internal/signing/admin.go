@@ -13,16 +13,18 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// AdminFlag adds the flag of commands that an administrator signs.
+// AdminFlag adds --admin-token-file to a command that an admin token signs.
 func AdminFlag(a *cmdutil.App, cmd *cobra.Command) {
 	cmd.Flags().StringVar(&a.AdminFile, "admin-token-file", "", "file with an admin token, which signs the change and is never sent (DSV_ADMIN_TOKEN_FILE)")
 }
 
+// AdminPath returns the admin token file that the flag, the environment or the context names, or "".
 func AdminPath(a *cmdutil.App) string {
 	return cmp.Or(a.AdminFile, a.Getenv("DSV_ADMIN_TOKEN_FILE"), contextAdminPath(a))
 }
 
-// contextAdminPath returns the context's admin token file. Whoever names a credential acts with that alone.
+// contextAdminPath returns the context's admin token file. It returns "" if the user has named any credential, since
+// the command must then act with that one alone.
 func contextAdminPath(a *cmdutil.App) string {
 	named := cmp.Or(a.Flags.TokenFile, a.Getenv("DSV_TOKEN"), a.Getenv("DSV_TOKEN_FILE"), a.Getenv("DSV_ADMIN_TOKEN"))
 	if named != "" || a.NamesJWT() {
@@ -31,7 +33,7 @@ func contextAdminPath(a *cmdutil.App) string {
 	return a.Settings.Context.AdminTokenFile
 }
 
-// adminToken returns the text of the administrator's token, and where it is from.
+// adminToken returns the text of the admin token, and where it is from.
 func adminToken(a *cmdutil.App) (from string, text dsv.Secret, err error) {
 	if path := AdminPath(a); path != "" {
 		text, err = a.ReadToken(path)
@@ -46,7 +48,7 @@ func adminToken(a *cmdutil.App) (from string, text dsv.Secret, err error) {
 	return "", text, cmdutil.Usage("this needs an admin token: give --admin-token-file, or set DSV_ADMIN_TOKEN_FILE")
 }
 
-// AsAdmin lends the administrator's token to use, and wipes it afterwards.
+// AsAdmin calls use with the admin token, and wipes the token afterwards.
 func AsAdmin(a *cmdutil.App, use func(auth.Token) error) error {
 	path, text, err := adminToken(a)
 	if err != nil {
@@ -64,8 +66,8 @@ func AsAdmin(a *cmdutil.App, use func(auth.Token) error) error {
 // Signer signs a setting for a scope.
 type Signer func(scope string, s *auth.Setting)
 
-// WithSigner lends use the administrator's token, or a key of the operator: that is for
-// a cluster whose administrators have lost their tokens. It reads a token once, since its file may be a pipe.
+// WithSigner calls use with a signer for the admin token. The file may hold an operator key instead, for a cluster
+// whose admin tokens are lost. It reads a token once, since its file may be a pipe.
 func WithSigner(a *cmdutil.App, use func(Signer) error) error {
 	if key, err := setup.OperatorKey(AdminPath(a)); err == nil {
 		defer clear(key)

@@ -54,7 +54,7 @@ func confirmAtMembers(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign
 	direct := a.WithEndToEndToken()
 	direct.Settings.DropCredentials()
 	direct.Settings.Token = auth.NewToken().EndToEndText()
-	direct.Settings.CA = "" // No authority counts, and its file may be a pipe that was read.
+	direct.Settings.CA = "" // No CA is needed here, and its file may be a pipe that was read already.
 	c, err := direct.Client()
 	if err != nil {
 		return err
@@ -63,15 +63,16 @@ func confirmAtMembers(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign
 	return Send(ctx, a, c, s, sign)
 }
 
-// confirmAtGateways sends a setting to one address after the other, until two say that it holds, or two that its
-// item does not exist: a node in foreign hands can say either, and drop it. A single address is believed.
-// The setting holds only once it is in force, which is awaited until the timeout.
+// confirmAtGateways sends a setting to one address after the other, until two confirm it, or two report that its item
+// does not exist. One is not enough, since a compromised node can give either answer and drop the setting. If only one
+// address is configured, it is trusted. A confirmation counts once the setting is active, which is awaited until the
+// timeout.
 func confirmAtGateways(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign Signer) (failed error) {
 	defer func(before cmdutil.Settings) { a.Settings = before }(a.Settings)
 	todo, confirmations, unknown := slices.Compact(slices.Sorted(slices.Values(a.Settings.Addr))), 0, 0
 	need, deadline := min(2, len(todo)), time.Now().Add(cmp.Or(a.Settings.Timeout, client.DefaultTimeout))
 	waitToRetry := func() bool { return time.Now().Before(deadline) && sleep.For(ctx, 200*time.Millisecond) }
-	var lagging []dsv.NodeID // by the last answer in which they were too many
+	var lagging []dsv.NodeID // from the last answer in which too many nodes lacked the setting
 	for ; len(todo) > 0; todo = todo[1:] {
 		a.Settings.Addr, a.Settings.NoRetry = todo[:1], need > 1
 		var done dsv.SettingApplied
@@ -91,8 +92,8 @@ func confirmAtGateways(ctx context.Context, a *cmdutil.App, s *auth.Setting, sig
 		case kind == dsv.KindNotFound:
 			unknown++
 		case need > 1 && kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeUnreachable && waitToRetry():
-			todo = append(todo, todo[0]) // it is asked again after the others
-		case failed == nil || dsv.CodeOf(err) != client.CodeUnreachable: // an answer says more
+			todo = append(todo, todo[0]) // It is retried after the others.
+		case failed == nil || dsv.CodeOf(err) != client.CodeUnreachable: // A node's refusal is more useful than a network error.
 			failed = err
 		}
 		if max(confirmations, unknown) == need {
@@ -111,8 +112,8 @@ func confirmAtGateways(ctx context.Context, a *cmdutil.App, s *auth.Setting, sig
 	return exit.Error(exit.Degraded)
 }
 
-// isActive reports whether the nodes that lack a setting are too few to serve a read. If the answer does not tell k, the
-// smallest one counts.
+// isActive reports whether the nodes that lack a setting are too few to serve a read. If the answer does not include k,
+// it assumes the smallest possible one.
 func isActive(done dsv.SettingApplied) bool {
 	const smallestK = 2
 	return len(done.Missing) < max(done.K, smallestK)

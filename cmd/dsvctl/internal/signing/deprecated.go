@@ -10,15 +10,15 @@ import (
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
-// adoptAdminToken lets an administrator's token sign that was given as the ordinary token, if no
-// other signer is named. The token is not sent.
+// adoptAdminToken lets an admin token sign that was given as the ordinary token, if no other signer is named. The token
+// is not sent. This keeps the command lines of earlier releases working.
 func adoptAdminToken(a *cmdutil.App) {
 	if AdminPath(a) != "" {
 		return
 	}
 	token := a.Settings.Token
 	if info, err := os.Stat(a.Settings.TokenFile); err == nil && info.Mode().IsRegular() {
-		text, _ := textfile.ReadBytes(a.Settings.TokenFile, textfile.MaxSize) // an unreadable file has no administrator's token
+		text, _ := textfile.ReadBytes(a.Settings.TokenFile, textfile.MaxSize) // An unreadable file has no admin token.
 		token = client.TokenOf(text)
 	}
 	if bytes.HasPrefix(token.Reveal(), []byte(dsv.AdminPrefix)) {

@@ -13,8 +13,8 @@ import (
 // warningTimeout bounds a request whose answer can only add a warning to a change that is made already.
 const warningTimeout = 5 * time.Second
 
-// KnownProtected returns the prefixes of which a signed command can know, and the client that has told them, or nil.
-// Such a command needs no ordinary token, so failures only shorten the list.
+// KnownProtected returns the protected prefixes that a signed command can find out, and the client that has fetched
+// them, or nil. Such a command needs no ordinary token, so failures only shorten the list.
 func KnownProtected(ctx context.Context, a *cmdutil.App) (dsv.Protected, *client.Client) {
 	memory := cmdutil.ProtectionMemory(a)
 	known, _ := memory.File.Protected(memory.Addr)

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/divergence"
 )
 
-// notComparedID is that of the finding about members that run, but give this command no status.
+// notComparedID identifies the finding about members that run, but give this command no status.
 const notComparedID = "members-not-compared"
 
 // comparedStatus is the status of one node, with the findings that the answers of all members add.
@@ -23,7 +23,7 @@ type comparedStatus struct {
 	Answers []answerSummary `json:"answers"`
 }
 
-// answerSummary is what one member has said of its copy of the log.
+// answerSummary is what one member has reported about its copy of the log.
 type answerSummary struct {
 	Node       dsv.NodeID            `json:"node"`
 	State      string                `json:"state,omitempty"` // of the cluster, as this member sees it
@@ -78,7 +78,7 @@ func (r statusRound) answerOf(node dsv.NodeID) memberAnswer {
 	return r.answers[i]
 }
 
-// asPeer returns what a member has told the named node over their own connection, if it has answered there.
+// asPeer returns what a member has reported to the named node over their own connection, if it has answered there.
 func (r statusRound) asPeer(node dsv.NodeID) (_ dsv.MemberStatus, answered bool) {
 	i := slices.IndexFunc(r.shown.Members, func(m dsv.MemberStatus) bool { return m.Node == node && m.Shards >= 0 })
 	if i < 0 {
@@ -98,7 +98,7 @@ func (r statusRound) unproven(m memberAnswer) bool {
 func (r statusRound) copyOf(m, earlier memberAnswer) divergence.Copy {
 	c := divergence.Copy{Node: m.node, Generation: generationOf(m.status.Partitions), Stance: stanceOf(m)}
 	if peer, answered := r.asPeer(m.node); m.unproven && answered && len(r.shown.Partitions) > 0 {
-		// A member on another log has another configuration, so it fails the proof. Its position still tells the log.
+		// A member on another log has another configuration, so it fails the proof. Its offset still shows which log it is on.
 		c.Generation = int(peer.Position / int64(len(r.shown.Partitions)) / dsv.LogPlaces)
 		c.Stance = divergence.Waits
 		return c
@@ -116,7 +116,7 @@ func (r statusRound) copyOf(m, earlier memberAnswer) divergence.Copy {
 	return c
 }
 
-// stanceOf goes by a member's own answer alone.
+// stanceOf derives a member's stance from its own answer alone.
 func stanceOf(m memberAnswer) divergence.Stance {
 	trimmed := func(p dsv.PartitionStatus) bool { return p.Diverged != "" && p.Begin > p.Applied+1 }
 	hasApplied := func(p dsv.PartitionStatus) bool { return p.Applied >= 0 }
@@ -135,8 +135,9 @@ func stanceOf(m memberAnswer) divergence.Stance {
 	return divergence.Follows
 }
 
-// lacksRecordsOf reports whether a member has applied an offset that the log has not reached, by all that Kafka has
-// told the members in this round. One broker's word is not enough, since a deposed leader reports an old end.
+// lacksRecordsOf reports whether a member has applied an offset that the log has not reached, according to all ends
+// that Kafka has reported to the members in this round. One broker's answer is not enough, since a stale leader reports
+// an old end.
 func (r statusRound) lacksRecordsOf(m memberAnswer) bool {
 	for i, p := range m.status.Partitions {
 		end := int64(-1)
@@ -179,8 +180,8 @@ func hasFinding(s dsv.Status, ids ...string) bool {
 	return slices.ContainsFunc(s.Findings, func(f dsv.Finding) bool { return slices.Contains(ids, f.ID) })
 }
 
-// reportedDisagreement returns one that a member has found by itself, or nil. It may hear nodes that are out of reach
-// from here. The text is quoted, because a compromised node could give advice about others.
+// reportedDisagreement returns a disagreement that a member has found by itself, or nil. A member may reach nodes that
+// this machine cannot. The text is quoted, because a compromised node could give advice about others.
 func (r statusRound) reportedDisagreement() *divergence.Disagreement {
 	for _, m := range r.answers {
 		for _, f := range m.status.Findings {

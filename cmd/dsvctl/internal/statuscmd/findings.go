@@ -99,10 +99,10 @@ func backupLine(w io.Writer, s dsv.Status) {
 	output.Row(w, line)
 }
 
-// sealedTimeout is how long each node has to say why it is sealed.
+// sealedTimeout is how long each node has to report why it is sealed.
 const sealedTimeout = 3 * time.Second
 
-// sealedTable asks each address by itself, since a sealed node knows nothing of the others. It returns the rows.
+// sealedTable queries each address by itself, since a sealed node knows nothing of the others. It returns the rows.
 func sealedTable(ctx context.Context, a *cmdutil.App) string {
 	ctx, cancel := context.WithTimeout(ctx, sealedTimeout)
 	defer cancel()

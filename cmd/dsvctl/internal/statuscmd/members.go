@@ -21,7 +21,7 @@ const (
 	proofTimeout = time.Second
 	// memberTimeout is how long a member has for its status, which takes seconds while Kafka is silent.
 	memberTimeout = 4 * time.Second
-	// recheckDelay is the pause before a difference that lag could explain is looked at again.
+	// recheckDelay is the delay before a difference that lag could explain is checked again.
 	recheckDelay = time.Second
 	// maxMembersQueried bounds the connections that a lying node can cause.
 	maxMembersQueried = 256
@@ -29,7 +29,7 @@ const (
 
 // memberAnswer is what one address has answered to a request for its status.
 type memberAnswer struct {
-	node     dsv.NodeID // empty if the address is no member's, and has not told
+	node     dsv.NodeID // empty if the address is no member's, and has not answered
 	addr     string
 	status   dsv.Status
 	err      error
@@ -61,7 +61,7 @@ func clusterStatus(ctx context.Context, a *cmdutil.App, c *client.Client) (compa
 	return second.compare(first), nil
 }
 
-// queryMembers asks a node that was named, and then all others at once. It fails only if no named node gives a status.
+// queryMembers queries a node that was named, and then all others at once. It fails only if no named node gives a status.
 func queryMembers(ctx context.Context, a *cmdutil.App, c *client.Client) (statusRound, error) {
 	shown, err := c.Status(ctx)
 	if refusesToken(err) && len(a.Settings.Addr) > 1 { // The token may be from records that only some members have.

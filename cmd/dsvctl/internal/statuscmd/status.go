@@ -48,7 +48,7 @@ Exit codes:
 			if watch && cmd.Flags().Changed("require-margin") {
 				return cmdutil.Usage("--require-margin sets the exit code, and --watch does not exit: give one of them")
 			}
-			a.Settings.NoRetry = watch || terminal.Is(a.Stdout) // A person wants the bad news at once; a script may wait for a start.
+			a.Settings.NoRetry = watch || terminal.Is(a.Stdout) // A user at a terminal wants the bad news at once; a script may wait for a start.
 			c, err := a.Client()
 			if err != nil {
 				return err
@@ -127,7 +127,7 @@ func statusTable(w io.Writer, compared comparedStatus) {
 	display.DomainLines(w, s.Domains)
 }
 
-// memberRow prints one node. Of a node that has not answered, it leaves out what was heard earlier.
+// memberRow prints one node. Of a node that has not answered, it leaves out the outdated values.
 func memberRow(w io.Writer, s dsv.Status, m dsv.MemberStatus) {
 	name, sealed := string(m.Node), output.YesNo(m.Sealed)
 	if m.Node == s.Node {
@@ -141,7 +141,7 @@ func memberRow(w io.Writer, s dsv.Status, m dsv.MemberStatus) {
 		switch {
 		case m.State != "alive":
 			sealed = "?"
-		case !m.Sealed: // Gossip takes some seconds to give a node up.
+		case !m.Sealed: // Gossip takes some seconds to declare a node dead.
 			m.State, sealed = "silent", "?"
 		}
 	}
@@ -149,7 +149,7 @@ func memberRow(w io.Writer, s dsv.Status, m dsv.MemberStatus) {
 		output.Count(m.Staged), mebibytes(m.DiskFree), rtt(m.RTT), output.When(m.LastSeen), cmp.Or(m.Software, "?"), m.Addr)
 }
 
-// marginsText gives the margins of reads and of writes in words. Nodes of release 0.4 or earlier tell only the first.
+// marginsText gives the margins of reads and of writes in words. Nodes of release 0.4 or earlier report only the first.
 func marginsText(s dsv.Status) string {
 	reads := "reads " + marginText(s.Margin)
 	if s.WriteMargin == nil {

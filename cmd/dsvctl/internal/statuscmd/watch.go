@@ -21,7 +21,7 @@ const (
 )
 
 // watchStatus shows the status until ctx ends, also through an outage. It redraws a terminal, and otherwise prints
-// only when the gist has changed.
+// only when the summary has changed.
 func watchStatus(ctx context.Context, a *cmdutil.App, c *client.Client) error {
 	redraws := terminal.Is(a.Stdout) && a.PrintsTables() && a.Getenv("TERM") != "dumb"
 	var last string
@@ -57,9 +57,9 @@ func watchStatus(ctx context.Context, a *cmdutil.App, c *client.Client) error {
 	return ctx.Err()
 }
 
-// statusView is one picture of a watch.
+// statusView is what a watch shows at one time.
 type statusView struct {
-	summary string // leaves out what changes all the time, like positions and ages
+	summary string // leaves out what changes all the time, like offsets and ages
 	value   any
 	table   func(io.Writer)
 }

@@ -123,7 +123,7 @@ func isChildAccessor(arg string) bool {
 	return hasLink && auth.IsAccessor(short)
 }
 
-// revokeChild ends a child or a login with the ordinary token.
+// revokeChild revokes a child token or a login with the ordinary token.
 func revokeChild(ctx context.Context, a *cmdutil.App, list []string, file string) error {
 	ref, err := tokenRef(a, list, file)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// noteGrantsOf names what a revoked token has signed, since all of that stays in force.
+// noteGrantsOf names what a revoked token has signed, since all of that stays active.
 func noteGrantsOf(ctx context.Context, a *cmdutil.App, id string) {
 	grants, err := grantsOf(ctx, a, id)
 	switch {

@@ -16,7 +16,7 @@ import (
 )
 
 // tokenID returns the id of the token that an id or a unique name stands for. Of several nodes two must agree, since
-// one in foreign hands could name another token, and so save the one that is to be revoked.
+// a compromised one could name another token, and so spare the one that is to be revoked.
 func tokenID(ctx context.Context, a *cmdutil.App, name string) (string, error) {
 	if auth.IsID(name) {
 		return name, nil

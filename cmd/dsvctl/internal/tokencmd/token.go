@@ -60,14 +60,14 @@ token for one prefix:
 				return cmdutil.Usage("--prefix takes only a namespace. For a key or an exception, give --role: see dsvctl role create --help")
 			case strings.ContainsAny(p, ",*"):
 				return cmdutil.Usage("--prefix " + p + " is no namespace: repeat --prefix for more than one; each covers all below it")
-			case p == "": // all, for a node; here it is a variable that is not set
+			case p == "": // A node would take this for all namespaces, but it is probably an unset variable.
 				return cmdutil.Usage("--prefix is empty: name a namespace, or / for all of them")
 			case p == "/":
 				r.Prefixes[i] = ""
 			}
 		}
 		if len(r.Roles) > 1 {
-			items, _ := signing.PolicyItems(cmd.Context(), a) // To create a token takes none that may list its roles.
+			items, _ := signing.PolicyItems(cmd.Context(), a) // Creating a token must work without a token that can list roles.
 			for _, warning := range policyfile.JointWarnings(r.Roles, items) {
 				a.Note("warning: token %s: %s", r.Name, warning)
 			}

@@ -145,7 +145,7 @@ func (o *importOptions) namespace(a *cmdutil.App, from string) (_ string, err er
 	switch legacy := migrate.IsLegacy(from); {
 	case o.sync.given():
 		return "", cmdutil.Usage("--prune, --revive, --verify and --drop-deleted-versions are for a source dsv:CONTEXT")
-	case legacy && !o.history: // As a folder it would give keys and stores.
+	case legacy && !o.history: // Read as a folder, it would import the nodes' keys and stores.
 		return "", cmdutil.Usage(from + " is a directory of release 0.1: give --history to import its secrets")
 	case legacy: // DSV_NAMESPACE must not move a whole cluster below one namespace.
 		a.Settings.Namespace = cmp.Or(a.Flags.Namespace, "/")

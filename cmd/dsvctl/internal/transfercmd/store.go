@@ -51,7 +51,7 @@ func (o *storeOptions) apply(ctx context.Context, a *cmdutil.App, c *client.Clie
 	}
 	rows := slices.Concat(plan.Rows, kept)
 	return a.Print(map[string]any{"secrets": rows}, func(w io.Writer) {
-		if !o.dryRun { // The notes have told the result.
+		if !o.dryRun { // The notes have shown the result.
 			return
 		}
 		for _, r := range rows {
@@ -60,7 +60,7 @@ func (o *storeOptions) apply(ctx context.Context, a *cmdutil.App, c *client.Clie
 	})
 }
 
-// storeConfirmed checks and stores many secrets. A typed command asks before it replaces values.
+// storeConfirmed checks and stores many secrets. An interactive command asks before it replaces values.
 func (o *storeOptions) storeConfirmed(
 	ctx context.Context, a *cmdutil.App, target transfer.Target, from string, all transfer.Secrets, attrs map[string]transfer.Attributes, kept []dsv.Reference,
 ) error {

@@ -91,7 +91,7 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 }
 
 // openPrivately takes the browser to link through a private file, because other users can read a command line.
-// If that fails, the person opens the link.
+// If that fails, the user opens the link.
 func (u *uiRun) openPrivately(link string) (remove func()) {
 	dir, err := disk.MkdirPrivate("", "dsv-ui-")
 	if err != nil {

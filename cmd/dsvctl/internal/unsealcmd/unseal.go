@@ -119,7 +119,7 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 	return exit.Error(exit.Degraded)
 }
 
-// shareState is how this person's share is there.
+// shareState describes the state of this custodian's share at a node.
 func shareState(node people.Look) string {
 	switch {
 	case !node.Good && node.Given:
