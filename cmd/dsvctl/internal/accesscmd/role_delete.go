@@ -20,7 +20,9 @@ import (
 
 // confirmDeletions asks before changes delete a role or an issuer that is in use, or a binding, whose logins are then revoked. It
 // names the tokens that lose a role even if it does not ask. current has the cluster's items.
-func confirmDeletions(ctx context.Context, q prompt.Question, observer *client.Client, current []policyfile.Item, changes ...policyfile.Change) error {
+func confirmDeletions(
+	ctx context.Context, q prompt.Question, observer *client.Client, current []policyfile.Item, changes ...policyfile.Change,
+) error {
 	listTokens := sync.OnceValues(func() ([]dsv.Token, error) { return observer.FindTokens(ctx) })
 	var names, effects []string
 	for _, c := range changes {

@@ -37,7 +37,9 @@ func Command(a *cmdutil.App, c *cobra.Command, run func(r *setup.Runner, list []
 }
 
 // SignedCommand is like Command, for a change that an operator key signs. It adds --with.
-func SignedCommand(a *cmdutil.App, c *cobra.Command, run func(context.Context, *setup.Runner, ed25519.PrivateKey, []string) error) *cobra.Command {
+func SignedCommand(
+	a *cmdutil.App, c *cobra.Command, run func(context.Context, *setup.Runner, ed25519.PrivateKey, []string) error,
+) *cobra.Command {
 	with := c.Flags().String("with", "", "file with the operator key that signs the change")
 	Command(a, c, func(r *setup.Runner, list []string) error {
 		key, err := OperatorKey(*with)

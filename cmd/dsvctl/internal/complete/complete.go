@@ -106,7 +106,9 @@ func TokenNames(ctx context.Context, c *client.Client) []string {
 }
 
 // fromCluster asks the cluster for words to complete, within a second and silently.
-func fromCluster(a *cmdutil.App, cmd *cobra.Command, query func(context.Context, *client.Client) []string) ([]string, cobra.ShellCompDirective) {
+func fromCluster(
+	a *cmdutil.App, cmd *cobra.Command, query func(context.Context, *client.Client) []string,
+) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 	defer cancel()
 	a.Stderr = io.Discard

@@ -27,7 +27,8 @@ type contextExporter struct {
 func contextExport(a *cmdutil.App) *cobra.Command {
 	x := &contextExporter{app: a}
 	cmd := &cobra.Command{
-		Use: "export [NAME]", Short: "Print a file with which a colleague can add a context", Args: cmdutil.Args(0, 1), ValidArgsFunction: complete.Contexts(a),
+		Use: "export [NAME]", Short: "Print a file with which a colleague can add a context", Args: cmdutil.Args(0, 1),
+		ValidArgsFunction: complete.Contexts(a),
 		Long: `Print the addresses, the CA and the fingerprint of a context, and the provider of
 your last login there. The result has no credential, path or command. A colleague
 reads it with dsvctl context add FILE. Without NAME, take the context in use.`,

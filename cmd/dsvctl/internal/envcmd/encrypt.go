@@ -54,7 +54,8 @@ them is secret. To store only a part of a value, write enc(NAME) in its place.` 
 		if err != nil {
 			return err
 		}
-		if e.Stores() && !o.template.KeepsTemplate() && e.Name != "-" && terminal.Is(a.Stdout) { // a user who only wants a preview would store the values and leave them in the file
+		if e.Stores() && !o.template.KeepsTemplate() && e.Name != "-" && terminal.Is(a.Stdout) {
+			// A user who only wants a preview would store the values and leave them in the file.
 			return cmdutil.Usage("nothing is stored yet: give --in-place to put the template in the place of " + e.Name + ", or --template-out FILE")
 		}
 		return o.encrypt(cmd, a, c, e, values)

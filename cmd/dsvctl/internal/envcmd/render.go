@@ -133,7 +133,9 @@ func isOtherText(name string) bool {
 	return len(faults) > bytes.Count(text, []byte("="))
 }
 
-func (o *envRenderOptions) render(cmd *cobra.Command, a *cmdutil.App, c *client.Client, e *resolve.File, values map[string]dsv.Secret, to dotenv.Dialect) error {
+func (o *envRenderOptions) render(
+	cmd *cobra.Command, a *cmdutil.App, c *client.Client, e *resolve.File, values map[string]dsv.Secret, to dotenv.Dialect,
+) error {
 	plan, err := o.planner(a).Plan(cmd.Context(), e, values)
 	if err != nil {
 		return err

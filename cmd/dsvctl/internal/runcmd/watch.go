@@ -27,7 +27,8 @@ type watchOptions struct {
 func NewWatch(a *cmdutil.App) *cobra.Command {
 	var o watchOptions
 	cmd := a.Remote(&cobra.Command{
-		Use: "watch [NS]", Short: "Print each change of a secret, or run a command for it", Args: cmdutil.Args(0, 1), ValidArgsFunction: complete.Namespaces(a),
+		Use: "watch [NS]", Short: "Print each change of a secret, or run a command for it", Args: cmdutil.Args(0, 1),
+		ValidArgsFunction: complete.Namespaces(a),
 		Long: `Print a line for each secret that changes from now on, or with -o json an object
 on each line. No value is read: the watch right is enough. With --recursive, /
 stands for all namespaces. After an outage, it continues where it stopped.

@@ -18,7 +18,9 @@ import (
 )
 
 // orNamespace lets a command for one secret take NS: too, for which it calls run. Each form refuses the flags of the other.
-func orNamespace(a *cmdutil.App, cmd *cobra.Command, secretFlags, namespaceFlags []string, run func(*cmdutil.App, *cobra.Command, *client.Client, dsv.Namespace) error) {
+func orNamespace(
+	a *cmdutil.App, cmd *cobra.Command, secretFlags, namespaceFlags []string, run func(*cmdutil.App, *cobra.Command, *client.Client, dsv.Namespace) error,
+) {
 	onSecret := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, list []string) error {
 		name, isNamespace := strings.CutSuffix(list[0], ":")

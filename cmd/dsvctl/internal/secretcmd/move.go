@@ -29,7 +29,8 @@ type moveOptions struct {
 func secretMove(a *cmdutil.App) *cobra.Command {
 	var o moveOptions
 	cmd := a.Remote(&cobra.Command{
-		Use: "move FROM TO", Short: "Rename a secret or a namespace, with history and labels", Args: cmdutil.Args(2, 2), ValidArgsFunction: complete.Keys(a),
+		Use: "move FROM TO", Short: "Rename a secret or a namespace, with history and labels", Args: cmdutil.Args(2, 2),
+		ValidArgsFunction: complete.Keys(a),
 		Long: `Move a secret ([NS:]KEY), or every secret of a namespace (NS: with the colon),
 with all versions, dates, labels and its own limits. If TO names no namespace,
 the secret stays in the same one. The old name is purged once both sides are

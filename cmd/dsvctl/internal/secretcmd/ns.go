@@ -25,8 +25,9 @@ func NewNamespace(a *cmdutil.App) *cobra.Command {
 	var o dsv.ListOptions
 	var read secretio.ReadOptions
 	cmd := a.Remote(&cobra.Command{
-		Use: "list [NS]", Short: "List the namespaces that have secrets: all, or NS and those below it", Args: cmdutil.Args(0, 1), ValidArgsFunction: complete.Namespaces(a),
-		Example: "  dsvctl ns list\n  dsvctl ns list team-a:",
+		Use: "list [NS]", Short: "List the namespaces that have secrets: all, or NS and those below it", Args: cmdutil.Args(0, 1),
+		ValidArgsFunction: complete.Namespaces(a),
+		Example:           "  dsvctl ns list\n  dsvctl ns list team-a:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		o.Prefix, o.Consistency = strings.Trim(cmdutil.BareNamespace(cmp.Or(append(list, a.Flags.Namespace)...)), "/"), read.Consistency
 		all, err := migrate.Namespaces(cmd.Context(), c, o)

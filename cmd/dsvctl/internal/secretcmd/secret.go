@@ -28,7 +28,8 @@ func New(a *cmdutil.App) *cobra.Command {
 		secretWrite(a, "put", "Create or update a secret", (*client.Client).Put),
 		secretGet(a),
 		secretDelete(a), secretUndelete(a), secretPurge(a), secretLabel(a), secretDue(a), secretLimits(a), secretMetadata(a),
-		secretDestroy(a), secretList(a), secretHistory(a), secretRollback(a), secretGenerate(a), transfercmd.NewCopy(a), secretMove(a), transfercmd.NewImport(a), transfercmd.NewExport(a))
+		secretDestroy(a), secretList(a), secretHistory(a), secretRollback(a), secretGenerate(a), secretMove(a),
+		transfercmd.NewCopy(a), transfercmd.NewImport(a), transfercmd.NewExport(a))
 }
 
 // writeBody is the body of a command that makes one write.

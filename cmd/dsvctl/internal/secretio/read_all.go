@@ -53,7 +53,9 @@ func (o *ReadOptions) NothingIn(ns string) error {
 }
 
 // SelectNames returns the chosen names that may have a value, of which there is at least one.
-func (o *ReadOptions) SelectNames(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, chosen transfer.Selection) ([]string, error) {
+func (o *ReadOptions) SelectNames(
+	ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, chosen transfer.Selection,
+) ([]string, error) {
 	layers := o.layersOf(ns)
 	if recursive {
 		if err := protection.CheckWhole(ctx, c, layers...); err != nil {
@@ -106,7 +108,9 @@ func (o *ReadOptions) ReadNames(
 }
 
 // namesIn returns the names that any of the layers has, as KEY or sub/namespace:KEY.
-func (o *ReadOptions) namesIn(ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, recursive bool) (names []string, _ error) {
+func (o *ReadOptions) namesIn(
+	ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, recursive bool,
+) (names []string, _ error) {
 	for _, ns := range layers {
 		// At an earlier time, the names that were purged or moved since may have had values.
 		options := dsv.ListOptions{Deleted: true, SyncMarks: !o.At.IsZero(), Consistency: o.Consistency}
@@ -134,7 +138,9 @@ func (o *ReadOptions) namesIn(ctx context.Context, a *cmdutil.App, c *client.Cli
 
 // getFrom reads a name from the last layer that has it. As in dsvctl run, only a secret that does not exist gives way
 // to an earlier layer, and not one that has expired or may not be read.
-func (o *ReadOptions) getFrom(ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, name string) (p dsv.Path, found dsv.Found, err error) {
+func (o *ReadOptions) getFrom(
+	ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, name string,
+) (p dsv.Path, found dsv.Found, err error) {
 	var overrides []resolve.Override
 	for _, layer := range slices.Backward(layers) {
 		if p, err = transfer.Under(layer, name); err == nil {

@@ -19,7 +19,8 @@ import (
 func Command(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	cmd.PreRun = func(*cobra.Command, []string) {
 		adoptAdminToken(a)
-		if text, _ := textfile.ReadBytes(a.Settings.CA, textfile.MaxSize); len(text) > 0 { // It may be a pipe, and token revoke makes several clients.
+		if text, _ := textfile.ReadBytes(a.Settings.CA, textfile.MaxSize); len(text) > 0 {
+			// It may be a pipe, and token revoke makes several clients.
 			a.Settings.CA, a.Settings.CAPEM = "", string(text)
 		}
 		a.ObserverSettings = new(a.Settings)
