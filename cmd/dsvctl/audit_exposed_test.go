@@ -11,6 +11,7 @@ import (
 
 // TestCompare has a cluster of its own, since --compare reads all secrets.
 func TestCompare(t *testing.T) {
+	long.Slow(t)
 	_, params := scriptCluster(t)
 	params.Dir = "testdata/compare"
 	testscript.Run(t, atOneNode(params))

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/carried"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // sampleProperties has a value for each property of a version, by the name of its field.
@@ -72,8 +73,8 @@ func (s sampleProperties) has(ts *testscript.TestScript, neg bool, args []string
 	}
 }
 
-// putStolen imports a version that a theft has exposed: put-stolen NAMESPACE KEY
-func putStolen(ts *testscript.TestScript, _ bool, args []string) {
+// putCompromised imports a version that is marked as compromised: put-stolen NAMESPACE KEY
+func putCompromised(ts *testscript.TestScript, _ bool, args []string) {
 	c, p := scriptSecret(ts, args)
 	in := &dsv.ImportedVersion{Version: 1, Last: true, Exposure: dsv.ExposureRead, Intervals: []dsv.Interval{{From: dsv.TimeOf(1)}}}
 	_, err := c.Import(context.Background(), p, dsv.Op{Import: in, Value: dsv.SecretOf([]byte("known"))}, nil)
@@ -95,12 +96,13 @@ func scriptSecret(ts *testscript.TestScript, args []string) (*client.Client, dsv
 }
 
 func TestEveryPropertySurvivesEveryTransfer(t *testing.T) {
+	long.Slow(t)
 	sample := newSampleProperties(t)
 	_, params := scriptCluster(t)
 	params.Dir = "testdata/carried"
 	params.Cmds["put-sample"] = sample.put
 	params.Cmds["has-sample"] = sample.has
-	params.Cmds["put-stolen"] = putStolen
+	params.Cmds["put-stolen"] = putCompromised
 	testscript.Run(t, params)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/server/dev"
@@ -39,6 +40,7 @@ func scriptsIn(dir, names string) []string {
 
 // TestEndToEnd runs testdata/end-to-end/*.txtar, which use both modes through the contexts plain and pinned.
 func TestEndToEnd(t *testing.T) {
+	long.Slow(t)
 	c, params := scriptCluster(t, "pay", "rotation/pay/db", "mixed/inner", "vaulted", "render", "setfield", "undo", "undo-ttl")
 	t.Run("contexts", func(t *testing.T) {
 		both := params
@@ -133,8 +135,8 @@ func createScriptTokens(env *testscript.Env) error {
 }
 
 func TestCommandsOfEachModeExist(t *testing.T) {
-	root := newRoot(&app{stdout: io.Discard, stderr: io.Discard})
-	for _, name := range gatewayCommands {
+	root := newRoot(&cmdutil.App{Stdout: io.Discard, Stderr: io.Discard})
+	for _, name := range cmdutil.GatewayCommands {
 		if cmd, _, err := root.Find(strings.Fields(name)); err != nil || cmd.CommandPath() != "dsvctl "+name {
 			t.Errorf("there is no dsvctl %s: %v", name, err)
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// An import brings the marks of a theft, for which the script would otherwise need stolen nodes.
-func TestListOfStolenSecrets(t *testing.T) {
+// An import marks versions as compromised, for which the script would otherwise need compromised nodes.
+func TestListOfCompromisedSecrets(t *testing.T) {
 	cluster, params := scriptCluster(t)
 	given := cluster.Context()
 	c, err := client.New(client.Config{Endpoints: given.Addr, CAFile: given.CA, TokenFile: given.TokenFile})

@@ -16,12 +16,14 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/dev"
 	"github.com/dsvault/dsv/tests/kit/issuer"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/workload"
 )
 
 // TestAccessScripts runs scripts against five real nodes, each with an issuer of its own on loopback.
 // Those in testdata/policy and testdata/team run by themselves, because access apply deletes what others have made.
 func TestAccessScripts(t *testing.T) {
+	long.Slow(t)
 	clusterDir := t.TempDir()
 	c, err := dev.Start(t.Context(), dev.Options{Dir: clusterDir})
 	if err != nil {
@@ -113,6 +115,7 @@ func visit(ts *testscript.TestScript, _ bool, args []string) {
 
 // TestEndToEndLoginScript has a cluster of its own, because it applies access files.
 func TestEndToEndLoginScript(t *testing.T) {
+	long.Slow(t)
 	c, params := scriptCluster(t, "pay")
 	ordinary := params.Setup
 	params.Files = []string{"testdata/end-to-end-login/logins.txtar"}

@@ -1,5 +1,8 @@
-// Command dsvctl is the client of a DSV cluster: secrets, tokens, .env files,
-// the state of the cluster.
+// Command dsvctl is the command-line client of a DSV cluster, for users and for operators.
+//
+// This package only assembles the tree of commands, and provides the help and the aliases. Under internal/, each
+// package whose name ends in cmd implements one group of commands. All groups share the core cmdutil, and the other
+// packages there are helpers that several groups need. The tests here run the whole program.
 package main
 
 import (
@@ -13,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -38,32 +42,32 @@ func execute() int {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	for _, s := range []os.Signal{os.Interrupt, syscall.SIGTERM} {
-		if !signal.Ignored(s) { // as shells have it for what runs in the background
+		if !signal.Ignored(s) { // Shells make background jobs ignore it.
 			ctx, stop = signal.NotifyContext(ctx, s)
 			defer stop()
-			context.AfterFunc(ctx, stop) // a second Ctrl-C ends what does not hear the first
+			context.AfterFunc(ctx, stop) // A second Ctrl-C ends a command that ignores the first.
 		}
 	}
 	context.AfterFunc(ctx, textfile.Interrupt)
-	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv}
+	a := &cmdutil.App{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv}
 	root := newRoot(a)
 	acceptVersionFlag(a, root, os.Args[1:])
 	adaptToSystem(a, root)
-	return a.report(ctx, root.ExecuteContext(ctx))
+	return a.Report(ctx, root.ExecuteContext(ctx))
 }
 
-func versionCommand(a *app) *cobra.Command {
+func versionCommand(a *cmdutil.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "version", Short: "Print the version", Args: args(0, 0),
+		Use: "version", Short: "Print the version", Args: cmdutil.Args(0, 0),
 		Example: "  dsvctl version",
 		RunE:    func(*cobra.Command, []string) error { return printVersion(a) },
 	}
 }
 
-func printVersion(a *app) error {
+func printVersion(a *cmdutil.App) error {
 	v := struct {
 		Version string `json:"version"`
 		Go      string `json:"go"`
 	}{version.Build(), runtime.Version()}
-	return a.print(v, func(w io.Writer) { output.Row(w, "dsvctl "+v.Version+" "+v.Go) })
+	return a.Print(v, func(w io.Writer) { output.Row(w, "dsvctl "+v.Version+" "+v.Go) })
 }

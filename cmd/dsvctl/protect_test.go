@@ -7,10 +7,12 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // Protection is for good, so this script has a cluster of its own.
 func TestProtect(t *testing.T) {
+	long.Slow(t)
 	dir := t.TempDir()
 	c, err := dev.Start(t.Context(), dev.Options{Dir: dir, Protect: []string{"bank"}})
 	if err != nil {

@@ -8,11 +8,14 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/pty"
 )
 
 // TestTypedCommandsAsk covers the questions that a script does not get.
 func TestTypedCommandsAsk(t *testing.T) {
+	long.Slow(t)
 	c, _ := scriptCluster(t)
 	dir := t.TempDir()
 	cluster := c.Context()
@@ -96,7 +99,7 @@ func TestTypedCommandsAsk(t *testing.T) {
 		if _, err := control.WriteString(step.answer); err != nil {
 			t.Fatal(err)
 		}
-		if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exitConflict {
+		if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exit.Conflict {
 			t.Errorf("%s, with a write during its question: %v", step.command, err)
 		}
 	}

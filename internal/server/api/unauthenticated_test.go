@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/need"
 )
 
@@ -34,6 +35,7 @@ func TestOneRequestAConnection(t *testing.T) {
 // Whoever opens connections without end loses his own oldest ones, and nobody else does. They take
 // no more memory than the first of them.
 func TestStrangersConnectionsAreBounded(t *testing.T) {
+	long.Slow(t)
 	n := apitest.Serve(t, apitest.New(), nil)
 	reused := false
 	user := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: n.Roots}}}

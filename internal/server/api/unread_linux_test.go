@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // unsent is what the kernel keeps for the sockets of a port: in all, and for those that the server has closed.
@@ -31,6 +32,7 @@ func unsent(addr string) (all, closed int64) {
 
 // A stranger asks for the public document many times over each connection, and reads nothing.
 func TestUnreadAnswersTakeLittleMemory(t *testing.T) {
+	long.Slow(t)
 	const conns = 60
 	n := apitest.Serve(t, apitest.New(), nil)
 	addr, ask := strings.TrimPrefix(n.URL, "https://"), strings.Repeat("GET /v1/openapi.json HTTP/1.1\r\nHost: a\r\n\r\n", 45)

@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func testPath(t testing.TB) dsv.Path {
@@ -91,6 +92,7 @@ func TestMalformedStage(t *testing.T) {
 // Eight million bytes of the smallest elements must not become a hundred times
 // as many.
 func TestHostileMessagesAllocateLittle(t *testing.T) {
+	long.Slow(t)
 	for name, decode := range map[string]func([]byte) error{
 		"stage":  func(b []byte) error { _, err := decodeStage(b); return err },
 		"answer": func(b []byte) error { _, err := decodeAnswer(b, len(b)); return err },

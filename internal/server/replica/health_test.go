@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // symptoms asks a node every question about its health, and lists the answers that a healthy node does not give.
@@ -100,6 +101,7 @@ func appendConfig(c *core.Cluster, change func(*meta.Config), to ...dsv.Partitio
 // The questions about a node's health look alike, and differ on purpose: for example, a full disk stops writes but
 // no reads, and a damaged partition stops no other. This table pins the answers in each state.
 func TestHealthTruthTable(t *testing.T) {
+	long.Slow(t)
 	closeLog := func(next *meta.Config) { next.Closed = true }
 	for _, state := range []struct {
 		name  string

@@ -23,6 +23,7 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/kit/inspect"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // reader is a replica of n1 that is handed its records instead of reading a log.
@@ -227,6 +228,7 @@ func TestNoTokenSignsItself(t *testing.T) {
 // Whatever a record says, it is applied: an error would stop every node at it, and
 // again after each restart.
 func TestNoRecordStopsTheReplica(t *testing.T) {
+	long.Slow(t)
 	r := newReader(t)
 	must := func(what string, err error) {
 		t.Helper()
