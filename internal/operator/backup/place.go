@@ -103,7 +103,11 @@ func (directory) put(_ context.Context, file string, write func(io.Writer) error
 		return err
 	}
 	defer os.Remove(f.Name()) // without effect once it has its name
-	if err := cmp.Or(write(f), f.Sync(), f.Close()); err != nil {
+	err = write(f)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err := cmp.Or(err, f.Close()); err != nil {
 		return err
 	}
 	if err := os.Rename(f.Name(), file); err != nil {

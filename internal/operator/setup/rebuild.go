@@ -90,8 +90,10 @@ func (b *rebuild) finishEarlierRun(ctx context.Context, nodes []*reported, gener
 	if log, err := b.dir.openLog(ctx, "", nil); err == nil {
 		log.close()
 	}
+	// The nodes follow the new log whether or not the brokers are saved, so the wait does not depend on that.
 	saveErr := b.saveBrokers()
-	return cmp.Or(saveErr, b.awaitNodes(ctx, nodes, generation))
+	awaitErr := b.awaitNodes(ctx, nodes, generation)
+	return cmp.Or(saveErr, awaitErr)
 }
 
 // saveBrokers writes the new brokers into the topology file, if the log moves.
