@@ -21,7 +21,7 @@ import (
 	"unicode"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 )
@@ -194,9 +194,9 @@ func Read(ctx context.Context, file, fingerprint string, use func(*recovery.Read
 }
 
 // Verify reads all of a backup, and finds any damage. It refuses one that does not fit fingerprint.
-func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err error) {
+func Verify(ctx context.Context, file, fingerprint string) (b backupset.Backup, err error) {
 	err = Read(ctx, file, fingerprint, func(r *recovery.Reader) (err error) {
-		b = setup.Backup{File: file, Header: r.Header}
+		b = backupset.Backup{File: file, Header: r.Header}
 		b.SHA256, err = copyWhole(io.Discard, r)
 		return err
 	})
@@ -205,7 +205,7 @@ func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err 
 
 // Copy writes a verified backup to w as one whole file. The receiver compares its SHA-256, since the file may have been
 // replaced meanwhile. No byte of another node's backup is written.
-func Copy(ctx context.Context, b setup.Backup, w io.Writer) error {
+func Copy(ctx context.Context, b backupset.Backup, w io.Writer) error {
 	return read(ctx, b.File, func(r *recovery.Reader) error {
 		if r.ClusterID != b.ClusterID || r.Node != b.Node {
 			return errors.New("somebody has put another backup in its place since it was verified")

@@ -16,6 +16,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/operator/backupset"
+	"github.com/dsvault/dsv/internal/operator/restore"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -120,7 +122,7 @@ func TestANameThatATerminalObeys(t *testing.T) {
 				s.Errorf("the name %q: %v", bad, err)
 			}
 		}
-		var all []setup.Backup
+		var all []backupset.Backup
 		for _, node := range []dsv.NodeID{"n1", "n2", "n3"} {
 			file := name(string(node) + "$(id)'")
 			s.replace(file, s.stream(node, "a", piece))
@@ -129,7 +131,7 @@ func TestANameThatATerminalObeys(t *testing.T) {
 			all = append(all, b)
 		}
 		said := new(strings.Builder)
-		s.must(setup.Run(s.Context(), setup.Options{Dir: s.TempDir(), Topology: s.top, Restore: all}, said))
+		s.must(restore.ByHand(restore.Options{Options: setup.Options{Dir: s.TempDir(), Topology: s.top}, Backups: all}, said))
 		if !strings.Contains(said.String(), `get '`+s.Out+`/n1$(id)'\'`+`'' --sha256`) {
 			s.Error(said)
 		}

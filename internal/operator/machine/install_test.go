@@ -27,7 +27,7 @@ func must(t *testing.T, err error) {
 }
 
 // newCluster makes a directory whose first machine has a node, a keeper and a broker.
-func newCluster(t *testing.T) *setup.Runner {
+func newCluster(t *testing.T) *setup.Directory {
 	o := setup.Options{Dir: t.TempDir(), Offline: true}
 	o.Topology.Cluster.Name = "prod"
 	o.Topology.Log.TLS = true

@@ -10,15 +10,15 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/rollout"
-	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
 const runbook = "docs/runbooks/restore-refused.md"
 
 // check returns what each host has, or all the reasons to change none of them.
-func (r *Restore) check(ctx context.Context, stage setup.RestoreStage) (map[string]machine.Inspection, error) {
+func (r *Restore) check(ctx context.Context, stage Stage) (map[string]machine.Inspection, error) {
 	if err := r.checkChoices(); err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (r *Restore) check(ctx context.Context, stage setup.RestoreStage) (map[stri
 	case failures != "":
 		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 			"no machine was changed, because not all could be checked. Each needs SSH, and the package of this version of DSV:"+failures)
-	case len(r.Rollout.Brokers) == 0 && stage == setup.BeforeLog:
+	case len(r.Rollout.Brokers) == 0 && stage == BeforeLog:
 		r.Say("checking Kafka")
 		return found, r.Directory.CheckKafka(ctx)
 	}
@@ -68,9 +68,9 @@ func (r *Restore) checkChoices() error {
 			return dsv.Invalid("--trust", "must name some of these nodes, each once: "+strings.Join(nodes, ", "))
 		}
 	}
-	hasWord := slices.Contains(r.How.Keep, setup.KeepNone) || slices.Contains(r.How.Keep, setup.KeepList)
+	hasWord := slices.Contains(r.How.Keep, rebuild.KeepNone) || slices.Contains(r.How.Keep, rebuild.KeepList)
 	if hasWord && len(r.How.Keep) > 1 {
-		return dsv.Invalid("--keep-token", "takes either ids, or "+setup.KeepNone+", or "+setup.KeepList)
+		return dsv.Invalid("--keep-token", "takes either ids, or "+rebuild.KeepNone+", or "+rebuild.KeepList)
 	}
 	return nil
 }
@@ -99,12 +99,12 @@ func (r *Restore) inspect(ctx context.Context, h Host) (machine.Inspection, erro
 }
 
 // nodeObstacle returns why a host's node cannot begin with the backup that this run has for it, or "".
-func (r *Restore) nodeObstacle(h Host, in machine.Inspection, stage setup.RestoreStage) string {
+func (r *Restore) nodeObstacle(h Host, in machine.Inspection, stage Stage) string {
 	b := r.backupOf(h)
 	switch {
 	case h.Node == "":
 		return ""
-	case stage != setup.BeforeLog && b != nil && !in.NodeHasData:
+	case stage != BeforeLog && b != nil && !in.NodeHasData:
 		return fmt.Sprintf("%s has not started from its backup, and %s has had a log: start over with a new directory", h.Node, r.Files.Dir)
 	case in.NodeStarted && b != nil && !in.NodeHasData:
 		return fmt.Sprintf("%s is enabled, and would start without its backup: run systemctl disable --now dsvnode", h.Node)

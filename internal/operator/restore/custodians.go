@@ -11,7 +11,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 const (
@@ -22,24 +21,24 @@ const (
 	reminderInterval = 5 * time.Minute
 )
 
-type nodeStates map[dsv.NodeID]setup.NodeState
+type nodeStates map[dsv.NodeID]NodeState
 
 // in returns the nodes that are in a state, in order.
-func (s nodeStates) in(state setup.NodeState) []string {
+func (s nodeStates) in(state NodeState) []string {
 	return lists.Pick(slices.Sorted(maps.Keys(s)), func(id dsv.NodeID) (string, bool) { return string(id), s[id] == state })
 }
 
 // String says what the nodes wait for.
 func (s nodeStates) String() string {
 	var parts []string
-	add := func(what string, state setup.NodeState) {
+	add := func(what string, state NodeState) {
 		if nodes := s.in(state); len(nodes) > 0 {
 			parts = append(parts, what+": "+strings.Join(nodes, ", "))
 		}
 	}
-	add("still sealed", setup.NodeSealed)
-	add("reading the backup", setup.NodeLoading)
-	add("no answer (see journalctl -u dsvnode there)", setup.NodeSilent)
+	add("still sealed", NodeSealed)
+	add("reading the backup", NodeLoading)
+	add("no answer (see journalctl -u dsvnode there)", NodeSilent)
 	return strings.Join(parts, "; ")
 }
 
@@ -58,8 +57,8 @@ func (r *Restore) awaitCustodians(ctx context.Context) error {
 		if r.canRebuild(states) {
 			return nil
 		}
-		starting := len(states.in(setup.NodeSilent)) > 0 && time.Since(began) < startTime
-		if !starting && !invited && len(states.in(setup.NodeSealed)) > 0 {
+		starting := len(states.in(NodeSilent)) > 0 && time.Since(began) < startTime
+		if !starting && !invited && len(states.in(NodeSealed)) > 0 {
 			r.Say("\nNow enough key custodians each run this, with the key that they had when the backups were made:\n  %s\n"+
 				"That file is not secret. This command waits for them; if you stop it, run it again later.\n"+
 				"A node that was unsealed once, and has lost its power since, needs their new keys instead.", r.Files.UnsealLine())
@@ -99,9 +98,9 @@ func (r *Restore) awaitUnsealed(ctx context.Context) error {
 
 // canRebuild reports whether all nodes have read their backups. With --newest, k nodes do if the others are silent.
 func (r *Restore) canRebuild(states nodeStates) bool {
-	loaded := len(states.in(setup.NodeLoaded))
+	loaded := len(states.in(NodeLoaded))
 	if r.How.Newest && loaded >= r.Quorum.K {
-		return loaded+len(states.in(setup.NodeSilent)) == len(states)
+		return loaded+len(states.in(NodeSilent)) == len(states)
 	}
 	return loaded == len(states)
 }

@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // tellWhatIsLeft lists what only the operator can do, the most urgent first.
-func (r *Restore) tellWhatIsLeft(protection setup.Protection) {
+func (r *Restore) tellWhatIsLeft(protection protect.Status) {
 	if r.Practice {
 		r.Say("\nThis was a practice. The cluster has all secrets, so give its keys to nobody, and wipe its disks, its Kafka and %s afterwards.",
 			r.Files.Dir)

@@ -11,7 +11,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/protect"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/rollout"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -19,22 +22,22 @@ import (
 // Machines reaches the machines of the new cluster.
 type Machines interface {
 	Inspect(ctx context.Context, host string) (machine.Inspection, error)
-	SendBackup(ctx context.Context, host string, b setup.Backup) error
+	SendBackup(ctx context.Context, host string, b backupset.Backup) error
 	// StartNodes enables and starts the nodes of hosts, which rollout.Rollout.Deliver holds back in a restore.
 	StartNodes(ctx context.Context, hosts []string) error
 }
 
-// Directory is the new cluster directory, and reaches the nodes and Kafka. setup.RestoreDirectory implements it.
+// Directory is the new cluster directory, and reaches the nodes and Kafka. ClusterDirectory implements it.
 type Directory interface {
-	Stage() setup.RestoreStage
+	Stage() Stage
 	BackupChanged(node dsv.NodeID) bool
 	NoteBackups() error
 	CheckKafka(ctx context.Context) error
-	NodeStates(ctx context.Context) (map[dsv.NodeID]setup.NodeState, error)
+	NodeStates(ctx context.Context) (map[dsv.NodeID]NodeState, error)
 	SealedNodes(ctx context.Context) ([]string, error)
-	Rebuild(ctx context.Context, how setup.Rebuilding) error
+	Rebuild(ctx context.Context, how rebuild.Options) error
 	RefreshBundles() error
-	KnownProtection() (setup.Protection, error)
+	KnownProtection() (protect.Status, error)
 }
 
 // Host is a machine of the topology.
@@ -49,10 +52,10 @@ type Host struct {
 // Restore brings one cluster back from its backups.
 type Restore struct {
 	Hosts    []Host
-	Backups  []setup.Backup
+	Backups  []backupset.Backup
 	Quorum   dsv.Quorum
 	Practice bool
-	How      setup.Rebuilding
+	How      rebuild.Options
 	Files    setup.Layout
 
 	Directory Directory
@@ -71,18 +74,18 @@ func (r *Restore) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if stage == setup.BeforeLog {
+	if stage == BeforeLog {
 		if err := r.setUp(ctx, found); err != nil {
 			return err
 		}
 	}
-	if stage == setup.LogDone {
+	if stage == LogDone {
 		r.Say("The log of %s is rebuilt already, so no backup is read again.", r.Files.Dir)
 	} else if err := r.rebuildLog(ctx); err != nil {
 		return err
 	}
-	if r.Directory.Stage() != setup.LogDone {
-		r.Say("The log is not rebuilt yet. To go on, repeat this command with --keep-token ID,ID or --keep-token %s.", setup.KeepNone)
+	if r.Directory.Stage() != LogDone {
+		r.Say("The log is not rebuilt yet. To go on, repeat this command with --keep-token ID,ID or --keep-token %s.", rebuild.KeepNone)
 		return nil
 	}
 	return r.finish(ctx)
@@ -182,8 +185,8 @@ func (r *Restore) hosts(wanted func(Host) bool) []string {
 }
 
 // backupOf returns the backup of a host's node, or nil.
-func (r *Restore) backupOf(h Host) *setup.Backup {
-	i := slices.IndexFunc(r.Backups, func(b setup.Backup) bool { return b.Node == h.Node })
+func (r *Restore) backupOf(h Host) *backupset.Backup {
+	i := slices.IndexFunc(r.Backups, func(b backupset.Backup) bool { return b.Node == h.Node })
 	if i < 0 {
 		return nil
 	}

@@ -12,8 +12,11 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/protect"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/rollout"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -40,8 +43,8 @@ type site struct {
 	mu      sync.Mutex
 	boxes   map[string]*box
 	brokers []string
-	stage   setup.RestoreStage
-	states  func() map[dsv.NodeID]setup.NodeState
+	stage   Stage
+	states  func() map[dsv.NodeID]NodeState
 	cutEnds time.Time // Until then, a power cut keeps the nodes without a backup sealed.
 	changed dsv.NodeID
 	topics  error
@@ -57,8 +60,8 @@ func newSite(t *testing.T, disk machine.Disk) *site {
 	for _, host := range []string{"a", "b", "c", "d", "k"} {
 		s.boxes[host] = &box{disk: disk}
 	}
-	s.states = func() map[dsv.NodeID]setup.NodeState {
-		return map[dsv.NodeID]setup.NodeState{"a": setup.NodeLoaded, "b": setup.NodeLoaded}
+	s.states = func() map[dsv.NodeID]NodeState {
+		return map[dsv.NodeID]NodeState{"a": NodeLoaded, "b": NodeLoaded}
 	}
 	return s
 }
@@ -68,7 +71,7 @@ func (s *site) restore() *Restore {
 	r := &Restore{
 		Hosts:     []Host{{"a", "a", true}, {"b", "b", true}, {"c", "c", true}, {"d", "d", true}},
 		Quorum:    dsv.Quorum{N: 4, K: 2, W: 3},
-		How:       setup.Rebuilding{Keep: []string{setup.KeepNone}},
+		How:       rebuild.Options{Keep: []string{rebuild.KeepNone}},
 		Files:     setup.Layout{Dir: "new"},
 		Directory: s,
 		Machines:  s,
@@ -80,7 +83,7 @@ func (s *site) restore() *Restore {
 		Say:     say,
 	}
 	for _, node := range []dsv.NodeID{"a", "b"} {
-		r.Backups = append(r.Backups, setup.Backup{SHA256: "sum of " + string(node), Header: recovery.Header{Node: node}})
+		r.Backups = append(r.Backups, backupset.Backup{SHA256: "sum of " + string(node), Header: recovery.Header{Node: node}})
 	}
 	for i, host := range s.brokers {
 		r.Rollout.Brokers = append(r.Rollout.Brokers, rollout.Broker{ID: int32(i + 1), Host: host})
@@ -135,7 +138,7 @@ func (s *site) FormatBroker(_ context.Context, host, _ string) error {
 	return s.step("format " + host)
 }
 
-func (s *site) SendBackup(_ context.Context, host string, backup setup.Backup) error {
+func (s *site) SendBackup(_ context.Context, host string, backup backupset.Backup) error {
 	b := s.boxes[host]
 	if b.Installed == nil || b.NodeStarted {
 		s.t.Errorf("%s cannot take a backup after %q", host, s.steps)
@@ -163,24 +166,24 @@ func (s *site) AllowNodes(context.Context) error {
 	return s.step("allow")
 }
 
-func (s *site) Rebuild(_ context.Context, how setup.Rebuilding) error {
+func (s *site) Rebuild(_ context.Context, how rebuild.Options) error {
 	if how.Lists() {
 		return nil
 	}
-	s.stage = setup.LogBegun
+	s.stage = LogBegun
 	if err := s.step("begin the log"); err != nil {
 		return err
 	}
-	s.stage = setup.LogDone
+	s.stage = LogDone
 	return s.step("end the log")
 }
 
 func (s *site) RefreshBundles() error {
-	s.held = s.stage != setup.LogDone
+	s.held = s.stage != LogDone
 	return s.step("bundles")
 }
 
-func (s *site) NodeStates(context.Context) (map[dsv.NodeID]setup.NodeState, error) {
+func (s *site) NodeStates(context.Context) (map[dsv.NodeID]NodeState, error) {
 	return s.states(), nil
 }
 
@@ -193,11 +196,11 @@ func (s *site) SealedNodes(context.Context) ([]string, error) {
 
 func (s *site) ID() string                                  { return "id" }
 func (s *site) AwaitInSync(context.Context, ...int32) error { return s.step("in sync") }
-func (s *site) Stage() setup.RestoreStage                   { return s.stage }
+func (s *site) Stage() Stage                                { return s.stage }
 func (s *site) BackupChanged(node dsv.NodeID) bool          { return node == s.changed }
 func (s *site) NoteBackups() error                          { return s.step("note") }
 func (s *site) CheckKafka(context.Context) error            { return s.topics }
-func (s *site) KnownProtection() (setup.Protection, error)  { return setup.Protection{}, nil }
+func (s *site) KnownProtection() (protect.Status, error)    { return protect.Status{}, nil }
 
 // checkRestored fails unless each step was taken, and none that changes a disk was taken twice.
 func (s *site) checkRestored(packaged bool) {
@@ -269,11 +272,11 @@ func TestRefusalsComeBeforeAnyChange(t *testing.T) {
 			s.boxes["c"].Inspection = started
 			s.changed = "c"
 		}},
-		{"start over", dsv.KindConflict, func(s *site, _ *Restore) { s.stage = setup.LogBegun }},
-		{"start over", dsv.KindConflict, func(s *site, _ *Restore) { s.stage = setup.LogDone }},
+		{"start over", dsv.KindConflict, func(s *site, _ *Restore) { s.stage = LogBegun }},
+		{"start over", dsv.KindConflict, func(s *site, _ *Restore) { s.stage = LogDone }},
 		{"--trust", dsv.KindInvalid, func(_ *site, r *Restore) { r.How.Trust = []string{"a", "x"} }},
 		{"--trust", dsv.KindInvalid, func(_ *site, r *Restore) { r.How.Trust = []string{"a", "a"} }},
-		{"--keep-token", dsv.KindInvalid, func(_ *site, r *Restore) { r.How.Keep = []string{"id", setup.KeepNone} }},
+		{"--keep-token", dsv.KindInvalid, func(_ *site, r *Restore) { r.How.Keep = []string{"id", rebuild.KeepNone} }},
 		{"not confirmed", dsv.KindInvalid, func(_ *site, r *Restore) {
 			r.Confirm = func() error { return dsv.Invalid("", "not confirmed") }
 		}},
@@ -299,19 +302,19 @@ func TestCustodiansMayTakeHours(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, machine.DiskNew)
 		began := time.Now()
-		s.states = func() map[dsv.NodeID]setup.NodeState {
+		s.states = func() map[dsv.NodeID]NodeState {
 			switch waited := time.Since(began); {
 			case waited < 5*time.Second:
 				if strings.Contains(s.said.String(), "dsvctl unseal") {
 					t.Error("the custodians were called before b listened")
 				}
-				return nodeStates{"a": setup.NodeSealed, "b": setup.NodeSilent}
+				return nodeStates{"a": NodeSealed, "b": NodeSilent}
 			case waited < time.Hour:
-				return nodeStates{"a": setup.NodeSealed, "b": setup.NodeSealed}
+				return nodeStates{"a": NodeSealed, "b": NodeSealed}
 			case waited < 2*time.Hour:
-				return nodeStates{"a": setup.NodeLoading, "b": setup.NodeSealed}
+				return nodeStates{"a": NodeLoading, "b": NodeSealed}
 			}
-			return nodeStates{"a": setup.NodeLoaded, "b": setup.NodeLoaded}
+			return nodeStates{"a": NodeLoaded, "b": NodeLoaded}
 		}
 		if err := s.restore().Run(t.Context()); err != nil || time.Since(began) < 2*time.Hour {
 			t.Fatalf("%v after %v", err, time.Since(began))
@@ -346,17 +349,17 @@ func TestNodesWithoutABackupAreUnsealedAfterAPowerCut(t *testing.T) {
 func TestOnlyNewestGoesOnWithoutASilentNode(t *testing.T) {
 	for _, c := range []struct {
 		newest       bool
-		second, last setup.NodeState
+		second, last NodeState
 		want         bool
 	}{
-		{false, setup.NodeLoaded, setup.NodeSilent, false},
-		{true, setup.NodeLoaded, setup.NodeSilent, true},
-		{true, setup.NodeLoaded, setup.NodeLoading, false},
-		{true, setup.NodeLoaded, setup.NodeSealed, false},
-		{true, setup.NodeSilent, setup.NodeSilent, false},
+		{false, NodeLoaded, NodeSilent, false},
+		{true, NodeLoaded, NodeSilent, true},
+		{true, NodeLoaded, NodeLoading, false},
+		{true, NodeLoaded, NodeSealed, false},
+		{true, NodeSilent, NodeSilent, false},
 	} {
-		r := Restore{Quorum: dsv.Quorum{K: 2}, How: setup.Rebuilding{Newest: c.newest}}
-		if got := r.canRebuild(nodeStates{"a": setup.NodeLoaded, "b": c.second, "c": c.last}); got != c.want {
+		r := Restore{Quorum: dsv.Quorum{K: 2}, How: rebuild.Options{Newest: c.newest}}
+		if got := r.canRebuild(nodeStates{"a": NodeLoaded, "b": c.second, "c": c.last}); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
@@ -365,7 +368,7 @@ func TestOnlyNewestGoesOnWithoutASilentNode(t *testing.T) {
 func TestListingTheTokensMakesNoLog(t *testing.T) {
 	s := newSite(t, machine.DiskNew)
 	r := s.restore()
-	r.How.Keep = []string{setup.KeepList}
+	r.How.Keep = []string{rebuild.KeepList}
 	if err := r.Run(t.Context()); err != nil || slices.Contains(s.steps, "healthy") || !strings.Contains(s.said.String(), "not rebuilt yet") {
 		t.Errorf("%v after %q:\n%s", err, s.steps, &s.said)
 	}

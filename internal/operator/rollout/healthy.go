@@ -8,16 +8,17 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // AwaitHealthy asks the nodes with the directory's first token until the cluster is healthy, and says how to reach it.
-func AwaitHealthy(ctx context.Context, r *setup.Runner, say func(format string, a ...any)) error {
+func AwaitHealthy(ctx context.Context, r *setup.Directory, say func(format string, a ...any)) error {
 	files := setup.Layout{Dir: r.Dir}
 	var reason error
 	for {
 		var status dsv.Status
-		c, err := r.FirstClient(ctx)
+		c, err := membership.FirstClient(ctx, r)
 		if err == nil {
 			status, err = c.Status(ctx)
 			c.Close()

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/bundle"
+	"github.com/dsvault/dsv/internal/operator/failure"
 )
 
 // Machine is a host of the topology, with the processes that run there.
@@ -64,7 +64,7 @@ func (m Machine) Node() dsv.NodeID {
 }
 
 // Machines returns the hosts of nodes and keepers, and those of brokers that use the cluster's certificates.
-func (r *Runner) Machines() []Machine {
+func (d *Directory) Machines() []Machine {
 	var all []Machine
 	add := func(host string, p process) {
 		host = strings.ToLower(host)
@@ -75,15 +75,15 @@ func (r *Runner) Machines() []Machine {
 		}
 		all[i].processes = append(all[i].processes, p)
 	}
-	for _, n := range r.t.Nodes {
-		add(n.Host, process{role: bundle.Node, name: string(n.ID), folder: r.lay.Node(n.ID), dataDir: n.DataDir})
+	for _, n := range d.Topology.Nodes {
+		add(n.Host, process{role: bundle.Node, name: string(n.ID), folder: d.Layout().Node(n.ID), dataDir: n.DataDir})
 	}
-	for _, k := range r.t.Keepers.Keepers {
-		add(hostOf(k.Addr), process{role: bundle.Keeper, name: string(k.Keeper), folder: r.lay.Keeper(k.Keeper), port: portOf(k.Addr)})
+	for _, k := range d.Topology.Keepers.Keepers {
+		add(hostOf(k.Addr), process{role: bundle.Keeper, name: string(k.Keeper), folder: d.Layout().Keeper(k.Keeper), port: portOf(k.Addr)})
 	}
-	if r.t.bundlesBrokers() {
-		for i, address := range r.t.Log.Brokers {
-			add(hostOf(address), process{role: bundle.Broker, name: strconv.Itoa(i + 1), folder: r.lay.Broker(), broker: i})
+	if d.Topology.bundlesBrokers() {
+		for i, address := range d.Topology.Log.Brokers {
+			add(hostOf(address), process{role: bundle.Broker, name: strconv.Itoa(i + 1), folder: d.Layout().Broker(), broker: i})
 		}
 	}
 	return all
@@ -97,21 +97,21 @@ func portOf(address string) uint16 {
 }
 
 // Bundle returns the archive that installs a machine, from its folders as they are now. The caller wipes it.
-func (r *Runner) Bundle(m Machine) ([]byte, error) {
-	return r.archive(m, bundle.Manifest{Host: m.Host, Hold: r.hold()})
+func (d *Directory) Bundle(m Machine) ([]byte, error) {
+	return d.archive(m, bundle.Manifest{Host: m.Host, Hold: d.hold()})
 }
 
 // BundleWithoutHold is Bundle for a machine whose node may start, since a restore has given it its backup.
-func (r *Runner) BundleWithoutHold(m Machine) ([]byte, error) {
-	return r.archive(m, bundle.Manifest{Host: m.Host})
+func (d *Directory) BundleWithoutHold(m Machine) ([]byte, error) {
+	return d.archive(m, bundle.Manifest{Host: m.Host})
 }
 
 // Renewal is Bundle for the certificates alone.
-func (r *Runner) Renewal(m Machine) ([]byte, error) {
-	return r.archive(m, bundle.Manifest{Host: m.Host, Renewal: true})
+func (d *Directory) Renewal(m Machine) ([]byte, error) {
+	return d.archive(m, bundle.Manifest{Host: m.Host, Renewal: true})
 }
 
-func (r *Runner) archive(m Machine, manifest bundle.Manifest) ([]byte, error) {
+func (d *Directory) archive(m Machine, manifest bundle.Manifest) ([]byte, error) {
 	b := &bundle.Bundle{Manifest: manifest, Folders: map[bundle.Role]bundle.Folder{}}
 	defer b.Wipe()
 	for _, p := range m.processes {
@@ -128,8 +128,8 @@ func (r *Runner) archive(m Machine, manifest bundle.Manifest) ([]byte, error) {
 			b.KeeperPort = p.port
 		case b.Renewal:
 		case p.role == bundle.Broker:
-			folder[bundle.PropertiesFile] = r.t.brokerSettings(p.broker)
-			b.KafkaID = r.t.kafkaID()
+			folder[bundle.PropertiesFile] = d.Topology.brokerSettings(p.broker)
+			b.KafkaID = d.Topology.kafkaID()
 		case filepath.IsAbs(p.dataDir):
 			b.DataDir = filepath.Clean(p.dataDir)
 		}
@@ -169,11 +169,11 @@ func readFolder(dir string, onlyCertificates bool) (bundle.Folder, error) {
 }
 
 // hold returns why no node may start yet, or "".
-func (r *Runner) hold() string {
-	if r.restoring() {
+func (d *Directory) hold() string {
+	if d.IsRestoring() {
 		return "a restore is under way. Fetch the node's backup if it has one, and then run systemctl enable --now dsvnode"
 	}
-	if p, _ := r.progress(); p != complete {
+	if p, _ := d.progress(); p != complete {
 		return "the cluster has no log yet. When Kafka runs, run dsvctl init without --offline, and install again"
 	}
 	return ""
@@ -181,70 +181,42 @@ func (r *Runner) hold() string {
 
 // RefreshBundles makes the bundles match the folders again, if the directory has bundles. It goes by the stored
 // topology, since a dry run changes the one in memory. It prints nothing.
-func (r *Runner) RefreshBundles() error {
-	if !exists(r.lay.Bundles()) {
+func (d *Directory) RefreshBundles() error {
+	if !Exists(d.Layout().Bundles()) {
 		return nil
 	}
-	stored, err := View(r.Dir)
+	stored, err := View(d.Dir)
 	if err != nil {
 		return err
 	}
-	return stored.writeBundles()
+	return stored.WriteBundles()
 }
 
-// writeBundles writes the bundle of each machine that can have one. It deletes all others, which have old keys.
-func (r *Runner) writeBundles() error {
+// WriteBundles writes the bundle of each machine that can have one. It deletes all others, which have old keys.
+func (d *Directory) WriteBundles() error {
 	var current []string
-	for _, m := range r.Machines() {
-		archive, err := r.Bundle(m)
+	for _, m := range d.Machines() {
+		archive, err := d.Bundle(m)
 		if err != nil {
 			continue // Its folder may be kept elsewhere. `dsvctl install` tells the reason.
 		}
-		path := r.lay.Bundle(m.Host)
-		err = r.write(path, archive, 0o600)
+		path := d.Layout().Bundle(m.Host)
+		err = d.write(path, archive, 0o600)
 		clear(archive)
 		if err != nil {
 			return err
 		}
 		current = append(current, path)
 	}
-	entries, err := os.ReadDir(r.lay.Bundles())
+	entries, err := os.ReadDir(d.Layout().Bundles())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, e := range entries {
-		path := filepath.Join(r.lay.Bundles(), e.Name())
+		path := filepath.Join(d.Layout().Bundles(), e.Name())
 		if filepath.Ext(path) == bundleExt && !slices.Contains(current, path) {
 			err = cmp.Or(err, os.Remove(path))
 		}
 	}
-	return local(r.lay.Bundles(), err)
-}
-
-// allBundled reports whether every machine with a node or a keeper has a bundle.
-func (r *Runner) allBundled() bool {
-	return !slices.ContainsFunc(r.Machines(), func(m Machine) bool { return m.RunsDSV() && !exists(r.lay.Bundle(m.Host)) })
-}
-
-// tellBundles says which bundle belongs to which machine, and how to install them.
-func (r *Runner) tellBundles() {
-	r.say("Each machine has a bundle:")
-	w := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
-	for _, m := range r.Machines() {
-		if path := r.lay.Bundle(m.Host); exists(path) {
-			fmt.Fprintf(w, "  %s\t%s\n", path, m)
-		}
-	}
-	_ = w.Flush()
-	r.say("Install them through SSH: dsvctl install --dir %s\nOr on each machine, as root: dsvctl install BUNDLE\n", ShellWord(r.Dir))
-}
-
-// tellNewNode says how to start a node that joins.
-func (r *Runner) tellNewNode(n Node) {
-	if exists(r.lay.Bundle(n.Host)) {
-		r.say("Install and start %s now, in another terminal: dsvctl install --dir %s %s\nWithout SSH, its bundle is %s, and its folder %s.",
-			n.ID, ShellWord(r.Dir), ShellWord(n.Host), r.lay.Bundle(n.Host), r.lay.Node(n.ID))
-		return
-	}
-	r.say("Carry %s to %s as /etc/dsv, and start it there, unless it runs already: %s", r.lay.Node(n.ID), n.Host, n.command())
+	return failure.File(d.Layout().Bundles(), err)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/operator/failure"
 )
 
 // How long certificates are valid.
@@ -33,21 +34,21 @@ type Certificate struct {
 
 // Certificates lists the authorities of a cluster, the one in force first, and then the
 // certificates of all processes and of the operator.
-func (r *Runner) Certificates() ([]Certificate, error) {
+func (d *Directory) Certificates() ([]Certificate, error) {
 	var list []Certificate
 	add := func(path string) error {
 		ends, err := identity.ReadEnds(path)
 		if err != nil {
-			return conflict(r.Dir, err.Error())
+			return failure.Conflict(d.Dir, err.Error())
 		}
 		for _, e := range ends {
 			list = append(list, Certificate{Who: e.Who, Path: path, Ends: dsv.Time{Time: e.At}, State: e.State()})
 		}
 		return nil
 	}
-	err := add(r.lay.CACert())
-	for _, o := range r.owners() {
-		if path := Identity(o.dir).Cert; exists(path) {
+	err := add(d.Layout().CACert())
+	for _, o := range d.owners() {
+		if path := Identity(o.dir).Cert; Exists(path) {
 			err = errors.Join(err, add(path))
 		} else {
 			list = append(list, Certificate{Who: string(o.role) + " " + o.name, Path: path, State: "missing"})
@@ -58,26 +59,26 @@ func (r *Runner) Certificates() ([]Certificate, error) {
 
 // Renew gives every process and the operator a new key and certificate, signed by the
 // newest authority and valid for life. Processes that run notice.
-func (r *Runner) Renew(life time.Duration) error {
-	r.CertificateLife = life
-	ca, err := r.authority()
+func (d *Directory) Renew(life time.Duration) error {
+	d.certificateLife = life
+	ca, err := d.authority()
 	if err != nil {
 		return err
 	}
-	for _, o := range r.owners() {
-		if err := r.issue(ca, o); err != nil {
+	for _, o := range d.owners() {
+		if err := d.issue(ca, o); err != nil {
 			return err
 		}
 	}
-	return r.keystore()
+	return d.keystore()
 }
 
 // AddAuthority makes a second authority. Everybody trusts both from then on, and the next
 // Renew signs with the new one.
-func (r *Runner) AddAuthority() error {
+func (d *Directory) AddAuthority() error {
 	const done = "has two authorities already: end that change with dsvctl certs renew and certs authority remove. " +
 		"If a key was seen since it began, change the authority again: see docs/operate/certificates.md"
-	return r.changeAuthority(done, func(ca *identity.CA) (*identity.CA, error) {
+	return d.changeAuthority(done, func(ca *identity.CA) (*identity.CA, error) {
 		if !ca.Alone() {
 			return ca, nil
 		}
@@ -87,18 +88,18 @@ func (r *Runner) AddAuthority() error {
 
 // DropAuthority takes the older authority out, so that nobody trusts it any more. It refuses
 // while a certificate in the directory is signed by that one.
-func (r *Runner) DropAuthority() error {
+func (d *Directory) DropAuthority() error {
 	const done = "has one authority: to change it, run dsvctl certs authority add first"
-	return r.changeAuthority(done, func(ca *identity.CA) (*identity.CA, error) {
+	return d.changeAuthority(done, func(ca *identity.CA) (*identity.CA, error) {
 		next := ca.WithoutOthers()
-		for _, o := range r.owners() {
+		for _, o := range d.owners() {
 			f := Identity(o.dir)
 			cert, _ := textfile.Read(f.Cert)
 			key, _ := textfile.Read(f.Key)
 			_, err := identity.FromPEM(next.PEM(), cert, key)
 			clear(key)
 			if err != nil {
-				return nil, conflict(f.Cert, "is missing, or not good without the older authority: run dsvctl certs renew first")
+				return nil, failure.Conflict(f.Cert, "is missing, or not good without the older authority: run dsvctl certs renew first")
 			}
 		}
 		return next, nil
@@ -107,8 +108,8 @@ func (r *Runner) DropAuthority() error {
 
 // changeAuthority replaces the authorities and gives everybody the new ca.crt. Run again, it
 // completes what was cut short. If there is nothing to do, it refuses with done.
-func (r *Runner) changeAuthority(done string, change func(*identity.CA) (*identity.CA, error)) error {
-	old, err := r.authority()
+func (d *Directory) changeAuthority(done string, change func(*identity.CA) (*identity.CA, error)) error {
+	old, err := d.authority()
 	if err != nil {
 		return err
 	}
@@ -116,22 +117,22 @@ func (r *Runner) changeAuthority(done string, change func(*identity.CA) (*identi
 	if err != nil {
 		return err
 	}
-	if err := ca.Save(r.lay.CA()); err != nil {
+	if err := ca.Save(d.Layout().CA()); err != nil {
 		return err
 	}
 	if !bytes.Equal(ca.PEM(), old.PEM()) {
-		r.note(r.lay.CACert())
+		d.note(d.Layout().CACert())
 	}
-	for _, o := range r.owners() {
-		if err := r.write(Identity(o.dir).CA, ca.PEM(), 0o644); err != nil {
+	for _, o := range d.owners() {
+		if err := d.write(Identity(o.dir).CA, ca.PEM(), 0o644); err != nil {
 			return err
 		}
 	}
-	if _, err := r.writePeopleCluster(); err != nil {
+	if _, err := d.WriteCustodianCluster(); err != nil {
 		return err
 	}
-	if r.made == 0 {
-		return conflict(r.lay.CACert(), done)
+	if d.made == 0 {
+		return failure.Conflict(d.Layout().CACert(), done)
 	}
 	return nil
 }
@@ -144,38 +145,39 @@ type owner struct {
 	hosts []string
 }
 
-func (r *Runner) owners() []owner {
-	list := lists.Map(r.t.Nodes, func(n Node) owner {
-		return owner{r.lay.Node(n.ID), identity.RoleNode, string(n.ID), slices.Concat([]string{n.Host}, n.Names, r.t.Names)}
+func (d *Directory) owners() []owner {
+	list := lists.Map(d.Topology.Nodes, func(n Node) owner {
+		return owner{d.Layout().Node(n.ID), identity.RoleNode, string(n.ID), slices.Concat([]string{n.Host}, n.Names, d.Topology.Names)}
 	})
-	for _, k := range r.t.Keepers.Keepers {
-		list = append(list, owner{r.lay.Keeper(k.Keeper), identity.RoleKeeper, string(k.Keeper), nil}) // no host name: with it, a keeper could pass for a node of its machine
+	for _, k := range d.Topology.Keepers.Keepers {
+		list = append(list, owner{d.Layout().Keeper(k.Keeper), identity.RoleKeeper, string(k.Keeper), nil}) // no host name: with it, a keeper could pass for a node of its machine
 	}
-	return append(list, owner{r.lay.Broker(), identity.RoleBroker, "broker", sortedSet(lists.Map(r.t.Log.Brokers, hostOf))},
-		owner{r.lay.Operator(), identity.RoleOperator, "operator", nil})
+	brokerHosts := slices.Compact(slices.Sorted(slices.Values(lists.Map(d.Topology.Log.Brokers, hostOf))))
+	return append(list, owner{d.Layout().Broker(), identity.RoleBroker, "broker", brokerHosts},
+		owner{d.Layout().Operator(), identity.RoleOperator, "operator", nil})
 }
 
 // authority loads the certificate authority.
-func (r *Runner) authority() (*identity.CA, error) {
-	dir := r.lay.CA()
+func (d *Directory) authority() (*identity.CA, error) {
+	dir := d.Layout().CA()
 	ca, err := identity.LoadCA(dir)
 	if err != nil {
-		return nil, conflict(dir, err.Error())
+		return nil, failure.Conflict(dir, err.Error())
 	}
-	if ca.Cluster() != r.t.Cluster.Name {
-		return nil, conflict(dir, "is the certificate authority of "+ca.Cluster()+", not of "+r.t.Cluster.Name)
+	if ca.Cluster() != d.Topology.Cluster.Name {
+		return nil, failure.Conflict(dir, "is the certificate authority of "+ca.Cluster()+", not of "+d.Topology.Cluster.Name)
 	}
 	return ca, nil
 }
 
 // issue gives an owner a new key and certificate.
-func (r *Runner) issue(ca *identity.CA, o owner) error {
-	life := cmp.Or(r.CertificateLife, DefaultCertificateLife)
+func (d *Directory) issue(ca *identity.CA, o owner) error {
+	life := cmp.Or(d.certificateLife, DefaultCertificateLife)
 	if life < time.Second {
 		return dsv.Invalid("certificate life", "must be at least 1s")
 	}
 	if err := os.MkdirAll(o.dir, 0o700); err != nil {
-		return local(o.dir, err)
+		return failure.File(o.dir, err)
 	}
 	cert, key, err := ca.Issue(o.role, o.name, o.hosts, life)
 	if err != nil {
@@ -186,20 +188,20 @@ func (r *Runner) issue(ca *identity.CA, o owner) error {
 	if err := identity.WriteFiles(f, ca.PEM(), cert, key); err != nil {
 		return err
 	}
-	r.note(f.Cert)
+	d.note(f.Cert)
 	return nil
 }
 
 // keystore writes the brokers' key and certificate in the form that Apache Kafka reads.
-func (r *Runner) keystore() error {
-	f := Identity(r.lay.Broker())
+func (d *Directory) keystore() error {
+	f := Identity(d.Layout().Broker())
 	key, err1 := textfile.Read(f.Key)
 	cert, err2 := textfile.Read(f.Cert)
 	if err := errors.Join(err1, err2); err != nil {
-		return local(r.lay.Broker(), err)
+		return failure.File(d.Layout().Broker(), err)
 	}
 	defer clear(key)
 	store := slices.Concat(key, cert)
 	defer clear(store)
-	return r.write(filepath.Join(r.lay.Broker(), keystoreFile), store, 0o600)
+	return d.write(filepath.Join(d.Layout().Broker(), keystoreFile), store, 0o600)
 }

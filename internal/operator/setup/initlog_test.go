@@ -1,4 +1,4 @@
-package setup
+package setup_test
 
 import (
 	"net"
@@ -9,6 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
 	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
@@ -41,16 +43,16 @@ func TestInitLogWithoutFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = b.Close() }()
-	o := LogOptions{Topology: topology(ln.Addr().String()), Identity: issue(identity.RoleOperator, "operator"), Key: identity.NewKey()}
+	o := setup.LogOptions{Topology: setuptest.Topology(ln.Addr().String()), Identity: issue(identity.RoleOperator, "operator"), Key: identity.NewKey()}
 	if err := o.Topology.Check(); err != nil {
 		t.Fatal(err)
 	}
-	keys := NewKeys(&o.Topology)
-	o.Operator = signer(keys.Operators[1])
+	keys := setup.NewKeys(&o.Topology)
+	o.Operator = setuptest.Signer(keys.Operators[1])
 	if err := o.Topology.Found(keys); err != nil {
 		t.Fatal(err)
 	}
-	text, _, err := InitLog(t.Context(), o)
+	text, _, err := setup.InitLog(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,16 +60,16 @@ func TestInitLogWithoutFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := logWork{LogOptions: o}
-	l, found, err := w.open(t.Context())
+	w := setup.LogAccess{LogOptions: o}
+	l, found, err := w.Open(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = l.Close() }()
-	if len(found.configured) != o.Topology.Log.Partitions+1 || !found.made[made.ID] {
-		t.Errorf("%d partitions have CONFIG, the log has made %v; the text is of %s", len(found.configured), found.made, made.ID)
+	if len(found.Configured) != o.Topology.Log.Partitions+1 || !found.Made[made.ID] {
+		t.Errorf("%d partitions have CONFIG, the log has made %v; the text is of %s", len(found.Configured), found.Made, made.ID)
 	}
-	if _, _, err := InitLog(t.Context(), o); dsv.KindOf(err) != dsv.KindConflict {
+	if _, _, err := setup.InitLog(t.Context(), o); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("a second first token: %v", err)
 	}
 }

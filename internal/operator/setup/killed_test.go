@@ -1,4 +1,4 @@
-package setup
+package setup_test
 
 import (
 	"bytes"
@@ -6,24 +6,27 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
 )
 
 // While a certificate is replaced, its key file has two keys. A run is killed then, before or after the new certificate is there.
 func TestInitAfterAKillBetweenTwoKeys(t *testing.T) {
-	l := Layout{t.TempDir()}
-	do(t, Options{Dir: l.Dir, Topology: topology("127.0.0.1:1"), Offline: true})
-	other, err := os.ReadFile(Identity(l.Operator()).Key)
-	noFault(t, err)
+	l := setup.Layout{Dir: t.TempDir()}
+	setuptest.Init(t, setup.Options{Dir: l.Dir, Topology: setuptest.Topology("127.0.0.1:1"), Offline: true})
+	other, err := os.ReadFile(setup.Identity(l.Operator()).Key)
+	setuptest.Must(t, err)
 	for _, fitsFirst := range []bool{false, true} {
-		own, err := os.ReadFile(Identity(l.Broker()).Key)
-		noFault(t, err)
+		own, err := os.ReadFile(setup.Identity(l.Broker()).Key)
+		setuptest.Must(t, err)
 		both := slices.Concat(other, own)
 		if fitsFirst {
 			both = slices.Concat(own, other)
 		}
-		noFault(t, os.WriteFile(Identity(l.Broker()).Key, both, 0o600))
-		do(t, Options{Dir: l.Dir, Offline: true})
-		store, err := os.ReadFile(filepath.Join(l.Broker(), keystoreFile))
+		setuptest.Must(t, os.WriteFile(setup.Identity(l.Broker()).Key, both, 0o600))
+		setuptest.Init(t, setup.Options{Dir: l.Dir, Offline: true})
+		store, err := os.ReadFile(filepath.Join(l.Broker(), setup.KeystoreFile))
 		if n := bytes.Count(store, []byte("BEGIN PRIVATE KEY")); n != 1 {
 			t.Errorf("Kafka gets %d keys: %v", n, err)
 		}

@@ -12,13 +12,13 @@ import (
 
 // Names of files inside the folders of a cluster's directory.
 const (
-	topologyFile  = "cluster.yaml"
+	TopologyFile  = "cluster.yaml"
 	caFile        = "ca.crt"
 	certFile      = "tls.crt"
 	keyFile       = "tls.key"
 	logKeyFile    = "log.key"
 	gossipKeyFile = "gossip.key"
-	configFile    = "dsv.yaml"
+	ConfigFile    = "dsv.yaml"
 	keystoreFile  = "keystore.pem"
 	peopleFile    = "people.pub"
 	memberKeyFile = "member.key"
@@ -29,7 +29,7 @@ type Layout struct{ Dir string }
 
 // Paths of the whole cluster. CACert is the certificate that clients trust, People has the
 // people's public keys, PeopleCluster what a person has to know of the cluster.
-func (l Layout) Topology() string  { return filepath.Join(l.Dir, topologyFile) }
+func (l Layout) Topology() string  { return filepath.Join(l.Dir, TopologyFile) }
 func (l Layout) CA() string        { return filepath.Join(l.Dir, "ca") }
 func (l Layout) CACert() string    { return filepath.Join(l.Dir, "ca", caFile) }
 func (l Layout) LogKey() string    { return filepath.Join(l.Dir, "keys", logKeyFile) }
@@ -37,19 +37,19 @@ func (l Layout) GossipKey() string { return filepath.Join(l.Dir, "keys", gossipK
 func (l Layout) OperatorKey(i int) string {
 	return filepath.Join(l.Dir, fmt.Sprintf("operator-%d.key", i))
 }
-func (l Layout) AdminToken() string    { return filepath.Join(l.Dir, "admin.token") }
-func (l Layout) Token() string         { return filepath.Join(l.Dir, "token") }
-func (l Layout) People() string        { return filepath.Join(l.Dir, "people", peopleFile) }
-func (l Layout) PeopleCluster() string { return filepath.Join(l.Dir, "people", "cluster.yaml") }
-func (l Layout) known() string         { return filepath.Join(l.Dir, "log.config") }
-func (l Layout) used() string          { return filepath.Join(l.Dir, "log.number") }
-func (l Layout) restored() string      { return filepath.Join(l.Dir, "restored") } // see Runner.restoredWith
-func (l Layout) progress() string      { return filepath.Join(l.Dir, "log.progress") }
+func (l Layout) AdminToken() string     { return filepath.Join(l.Dir, "admin.token") }
+func (l Layout) Token() string          { return filepath.Join(l.Dir, "token") }
+func (l Layout) People() string         { return filepath.Join(l.Dir, "people", peopleFile) }
+func (l Layout) PeopleCluster() string  { return filepath.Join(l.Dir, "people", "cluster.yaml") }
+func (l Layout) KnownConfigs() string   { return filepath.Join(l.Dir, "log.config") }
+func (l Layout) UsedGeneration() string { return filepath.Join(l.Dir, "log.number") }
+func (l Layout) RestoreNotes() string   { return filepath.Join(l.Dir, "restored") }
+func (l Layout) progress() string       { return filepath.Join(l.Dir, "log.progress") }
 
 // Folders of the processes and of the operator, a node's configuration file and own key, and a
 // person's private key.
 func (l Layout) Node(id dsv.NodeID) string       { return filepath.Join(l.Dir, "nodes", string(id)) }
-func (l Layout) NodeConfig(id dsv.NodeID) string { return filepath.Join(l.Node(id), configFile) }
+func (l Layout) NodeConfig(id dsv.NodeID) string { return filepath.Join(l.Node(id), ConfigFile) }
 func (l Layout) MemberKey(id dsv.NodeID) string  { return filepath.Join(l.Node(id), memberKeyFile) }
 func (l Layout) Keeper(id dsv.NodeID) string     { return filepath.Join(l.Dir, "keepers", string(id)) }
 func (l Layout) Broker() string                  { return filepath.Join(l.Dir, "broker") }
@@ -69,4 +69,12 @@ func (l Layout) Bundles() string { return filepath.Join(l.Dir, "bundles") }
 // Bundle is the bundle of a machine. The zone of an IPv6 address may have any character, so the name is escaped.
 func (l Layout) Bundle(host string) string {
 	return filepath.Join(l.Bundles(), url.PathEscape(strings.ToLower(host))+bundleExt)
+}
+
+// RestoredNodes is PeopleCluster with only the nodes that begin with a backup.
+func (l Layout) RestoredNodes() string { return filepath.Join(l.Dir, "people", "restored.yaml") }
+
+// UnsealLine returns the command with which each old custodian unseals the nodes of a restore.
+func (l Layout) UnsealLine() string {
+	return "dsvctl unseal KEY_FILE --cluster " + ShellWord(l.RestoredNodes())
 }

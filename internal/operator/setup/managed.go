@@ -7,51 +7,39 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
-	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/operator/failure"
 )
-
-// adoptManaged adds settings to log.kafka.managed_settings of the stored topology. An operator often learns only from
-// a first run of init which ones the service fixes.
-func (r *Runner) adoptManaged(settings []string) error {
-	kafka := &r.t.Log.Kafka
-	added := lackingIn(kafka.ManagedSettings, settings)
-	if len(added) == 0 {
-		return nil
-	}
-	kafka.ManagedSettings = append(kafka.ManagedSettings, added...)
-	return r.writeTopology()
-}
 
 // passManaged adds the topology's managed settings to the configuration file of a node. It keeps all other keys and
 // the comments, which may be the operator's.
-func (r *Runner) passManaged(path string) error {
-	if len(r.t.Log.Kafka.ManagedSettings) == 0 {
+func (d *Directory) passManaged(path string) error {
+	if len(d.Topology.Log.Kafka.ManagedSettings) == 0 {
 		return nil
 	}
 	text, err := textfile.ReadBytes(path, textfile.MaxSize)
 	if err != nil {
-		return local(path, err)
+		return failure.File(path, err)
 	}
 	if _, err := yamlfile.Document(text); err != nil {
-		return local(path, err)
+		return failure.File(path, err)
 	}
 	var document yaml.Node // Unlike its root, it has the comments at both ends of the file.
 	if err := yaml.Unmarshal(text, &document); err != nil {
-		return local(path, err)
+		return failure.File(path, err)
 	}
 	list := valueAt(&document, "log", "kafka", "managed_settings")
 	var have []string
 	if list == nil || list.Decode(&have) != nil {
-		return conflict(path, "has no place for the list log.kafka.managed_settings: correct the file, or delete it")
+		return failure.Conflict(path, "has no place for the list log.kafka.managed_settings: correct the file, or delete it")
 	}
-	added := lackingIn(have, r.t.Log.Kafka.ManagedSettings)
+	added := MissingSettings(have, d.Topology.Log.Kafka.ManagedSettings)
 	if len(added) == 0 {
 		return nil
 	}
 	if err := list.Encode(append(have, added...)); err != nil {
 		return err
 	}
-	return r.writeYAML(path, "", &document)
+	return d.WriteYAML(path, "", &document)
 }
 
 // valueAt returns the value at a path of keys, and adds the keys that are missing. It returns nil if something on
@@ -85,14 +73,7 @@ func valueOf(mapping *yaml.Node, key string) *yaml.Node {
 	return value
 }
 
-// lackingIn returns those of want that are not in have.
-func lackingIn(have, want []string) []string {
+// MissingSettings returns those of want that are not in have.
+func MissingSettings(have, want []string) []string {
 	return slices.DeleteFunc(slices.Clone(want), func(name string) bool { return slices.Contains(have, name) })
-}
-
-// tellReliances says which promises rest on the Kafka service of l.
-func tellReliances(say func(string, ...any), l *commitlog.Log) {
-	for _, reliance := range l.Reliances() {
-		say("log   %s", reliance)
-	}
 }

@@ -1,4 +1,4 @@
-package setup
+package setup_test
 
 import (
 	"os"
@@ -8,20 +8,22 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
 	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
 // The advice of a refused init can be followed in the same directory, whose files exist by then.
 func TestInitOnAManagedService(t *testing.T) {
 	t.Parallel()
-	l, b := beginWithBroker(t)
+	l, b := setuptest.BeginWithBroker(t)
 	faults.Service{Refuses: []string{"flush.messages"}, Reports: map[string]string{"flush.messages": "10000"}}.Imitate(b.Fake())
-	refuse(t, Options{Dir: l.Dir}, dsv.KindConflict, "managed_settings: [flush.messages]")
+	setuptest.Refuse(t, setup.Options{Dir: l.Dir}, dsv.KindConflict, "managed_settings: [flush.messages]")
 
 	edit(t, l.NodeConfig("n1"), "\nlog:\n", "\n# my note\nlog:\n    kafka: {managed_settings: [compression.type]}\n")
-	top := stored(t, l)
+	top := setuptest.Stored(t, l)
 	top.Log.Kafka.ManagedSettings = []string{"flush.messages"}
-	said := do(t, Options{Dir: l.Dir, Topology: top})
+	said := setuptest.Init(t, setup.Options{Dir: l.Dir, Topology: top})
 	if !strings.Contains(said, `survive a power cut of all brokers: flush.messages is "10000"`) {
 		t.Errorf("init does not name the promise:\n%s", said)
 	}
@@ -34,7 +36,7 @@ func TestInitOnAManagedService(t *testing.T) {
 	if text, _ := os.ReadFile(l.NodeConfig("n1")); !strings.Contains(string(text), "# my note") {
 		t.Errorf("the comment is lost:\n%s", text)
 	}
-	if said := do(t, Options{Dir: l.Dir}); strings.Contains(said, "made  ") {
+	if said := setuptest.Init(t, setup.Options{Dir: l.Dir}); strings.Contains(said, "made  ") {
 		t.Errorf("a further run writes files:\n%s", said)
 	}
 }

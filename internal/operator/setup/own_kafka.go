@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/operator/failure"
 )
 
 // The brokers' settings make one principal of all nodes' certificates, and one of all keepers'.
@@ -20,12 +21,12 @@ func (t *Topology) bundlesBrokers() bool { return t.Log.TLS && t.Log.Kafka.CA ==
 
 // OwnKafka is the Kafka that runs with the settings of the bundles.
 type OwnKafka struct {
-	r *Runner
+	dir *Directory
 }
 
 // OwnKafka returns the Kafka of the bundles, which writes to out what it does.
-func (r *Runner) OwnKafka(out io.Writer) OwnKafka {
-	return OwnKafka{&Runner{Options: r.Options, lay: r.lay, t: r.t, out: out}}
+func (d *Directory) OwnKafka(out io.Writer) OwnKafka {
+	return OwnKafka{&Directory{Dir: d.Dir, Topology: d.Topology, Out: out, Dial: d.Dial, Logger: d.Logger}}
 }
 
 // Stage says how far the directory has come with its log.
@@ -41,11 +42,11 @@ const (
 
 // Stage reads the stage from the directory.
 func (k OwnKafka) Stage() (Stage, error) {
-	p, err := k.r.progress()
+	p, err := k.dir.progress()
 	switch {
 	case err != nil:
 		return InService, err
-	case k.r.restoring(): // A restore also marks the log as complete, so that nobody writes first records.
+	case k.dir.IsRestoring(): // A restore also marks the log as complete, so that nobody writes first records.
 		return Restoring, nil
 	case p == complete:
 		return InService, nil
@@ -56,11 +57,11 @@ func (k OwnKafka) Stage() (Stage, error) {
 }
 
 // ID returns the id with which the brokers are formatted.
-func (k OwnKafka) ID() string { return k.r.t.kafkaID() }
+func (k OwnKafka) ID() string { return k.dir.Topology.kafkaID() }
 
 // AwaitInSync is commitlog.Admin.AwaitInSync.
 func (k OwnKafka) AwaitInSync(ctx context.Context, absent ...int32) error {
-	admin, err := k.r.kafkaAdmin()
+	admin, err := k.dir.KafkaAdmin()
 	if err != nil {
 		return err
 	}
@@ -70,16 +71,16 @@ func (k OwnKafka) AwaitInSync(ctx context.Context, absent ...int32) error {
 
 // AllowNodes gives the nodes their ACLs, and takes away those that they and the keepers must not have.
 func (k OwnKafka) AllowNodes(ctx context.Context) error {
-	cfg, err := k.r.adminConfig()
+	cfg, err := k.dir.adminConfig()
 	if err != nil {
 		return err
 	}
-	return k.r.t.allowNodes(ctx, cfg, k.r.say)
+	return k.dir.Topology.AllowNodes(ctx, cfg, k.dir.Printf)
 }
 
 // CorrectTopics corrects the settings of the newest log's topics. It creates none, since that would be an empty log.
 func (k OwnKafka) CorrectTopics(ctx context.Context) error {
-	cfg, _, err := k.r.newestLog(ctx)
+	cfg, _, err := k.dir.NewestLog(ctx)
 	if err != nil {
 		return err
 	}
@@ -91,14 +92,14 @@ func (k OwnKafka) CorrectTopics(ctx context.Context) error {
 	defer admin.Close()
 	corrected, err := admin.CorrectTopics(ctx)
 	if wrong, ok := errors.AsType[*commitlog.SettingsError](err); ok && wrong.Missing() != "" {
-		k.r.say("log   the topic %s is missing: see docs/runbooks/log-lost.md", wrong.Missing())
+		k.dir.Printf("log   the topic %s is missing: see docs/runbooks/log-lost.md", wrong.Missing())
 		return nil
 	}
 	if err != nil {
-		return logError("topics", err)
+		return failure.Log("topics", err)
 	}
 	for _, s := range corrected {
-		k.r.say("log   corrected %s of the topic %s from %s to %s", s.Name, s.Topic, s.Found, s.Wanted)
+		k.dir.Printf("log   corrected %s of the topic %s from %s to %s", s.Name, s.Topic, s.Found, s.Wanted)
 	}
 	return nil
 }
@@ -107,47 +108,47 @@ func (k OwnKafka) CorrectTopics(ctx context.Context) error {
 func (k OwnKafka) Upgrade(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
-	admin, err := k.r.kafkaAdmin()
+	admin, err := k.dir.KafkaAdmin()
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
 	id, err := admin.KafkaID(ctx)
 	if err != nil {
-		return logError("Kafka", err)
+		return failure.Log("Kafka", err)
 	}
 	if id != k.ID() {
-		return conflict("Kafka", "was not set up from this cluster's bundles, so nothing was changed: upgrade it with its own tools")
+		return failure.Conflict("Kafka", "was not set up from this cluster's bundles, so nothing was changed: upgrade it with its own tools")
 	}
 	if err := admin.AwaitInSync(ctx); err != nil {
-		return logError("Kafka", err)
+		return failure.Log("Kafka", err)
 	}
 	from, to, err := admin.RaiseMetadataVersion(ctx)
 	switch {
 	case err != nil:
-		return logError("Kafka", err)
+		return failure.Log("Kafka", err)
 	case from == to:
-		k.r.say("log   Kafka's metadata.version is %d, the highest that all brokers support", to)
+		k.dir.Printf("log   Kafka's metadata.version is %d, the highest that all brokers support", to)
 	default:
-		k.r.say("log   raised Kafka's metadata.version from %d to %d", from, to)
+		k.dir.Printf("log   raised Kafka's metadata.version from %d to %d", from, to)
 	}
 	return nil
 }
 
 // CreateLog creates the topics and the first tokens as Run does, and lifts the hold of the bundles.
 func (k OwnKafka) CreateLog(ctx context.Context) error {
-	if err := k.r.lockDir(); err != nil {
+	if err := k.dir.lockDir(); err != nil {
 		return err
 	}
-	defer k.r.unlock()
-	if err := k.r.log(ctx); err != nil {
+	defer k.dir.unlock()
+	if err := k.dir.log(ctx); err != nil {
 		return err
 	}
-	return k.r.RefreshBundles()
+	return k.dir.RefreshBundles()
 }
 
-// allowNodes repairs the ACLs of a Kafka that was formatted for this cluster. It leaves any other Kafka alone.
-func (t *Topology) allowNodes(ctx context.Context, cfg commitlog.Config, say func(string, ...any)) error {
+// AllowNodes repairs the ACLs of a Kafka that was formatted for this cluster. It leaves any other Kafka alone.
+func (t *Topology) AllowNodes(ctx context.Context, cfg commitlog.Config, say func(string, ...any)) error {
 	if !t.bundlesBrokers() {
 		return nil
 	}
@@ -158,14 +159,14 @@ func (t *Topology) allowNodes(ctx context.Context, cfg commitlog.Config, say fun
 	defer admin.Close()
 	id, err := admin.KafkaID(ctx)
 	if err != nil || id != t.kafkaID() {
-		return logError("ACLs", err)
+		return failure.Log("ACLs", err)
 	}
 	created, deleted, err := admin.RepairACLs(ctx, nodePrincipal, keeperPrincipal, anyPrincipal)
 	if len(created) > 0 {
-		say("log   ACLs let the nodes read and write the topics %s.*, and delete old records", t.topics())
+		say("log   ACLs let the nodes read and write the topics %s.*, and delete old records", t.TopicPrefix())
 	}
 	for _, acl := range deleted {
 		say("log   deleted the ACL %s", acl)
 	}
-	return logError("ACLs", err)
+	return failure.Log("ACLs", err)
 }

@@ -14,8 +14,8 @@ func (t *Topology) proposedPartitions() int {
 	return 1
 }
 
-// keepPartitions replaces a proposed number of partitions by the number that the cluster has.
-func (t *Topology) keepPartitions(actual int) {
+// KeepPartitions replaces a proposed number of partitions by the number that the cluster has.
+func (t *Topology) KeepPartitions(actual int) {
 	if t.PartitionsProposed {
 		t.Log.Partitions = actual
 		t.PartitionsProposed = false

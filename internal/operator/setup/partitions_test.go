@@ -1,17 +1,16 @@
-package setup
+package setup_test
 
 import (
-	"encoding/base64"
 	"io"
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
 )
 
-func withPartitions(partitions int) Topology {
-	top := topology("127.0.0.1:1")
+func withPartitions(partitions int) setup.Topology {
+	top := setuptest.Topology("127.0.0.1:1")
 	top.Log.Partitions = partitions
 	return top
 }
@@ -30,16 +29,15 @@ func TestProposedPartitionsUseEveryNode(t *testing.T) {
 }
 
 func TestUnnamedPartitionsAreThoseOfTheCluster(t *testing.T) {
-	run := func(dir string, partitions int) (Topology, error) {
-		o := Options{Dir: dir, Topology: withPartitions(partitions), Offline: true}
-		if err := Run(t.Context(), o, io.Discard); err != nil {
-			return Topology{}, err
+	run := func(dir string, partitions int) (setup.Topology, error) {
+		o := setup.Options{Dir: dir, Topology: withPartitions(partitions), Offline: true}
+		if err := setup.Run(t.Context(), o, io.Discard); err != nil {
+			return setup.Topology{}, err
 		}
-		return LoadTopology(Layout{dir}.Topology())
+		return setup.LoadTopology(setup.Layout{Dir: dir}.Topology())
 	}
 	dir := t.TempDir()
-	was, err := run(dir, 12)
-	if err != nil {
+	if _, err := run(dir, 12); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := run(dir, 0); err != nil || got.Log.Partitions != 12 {
@@ -47,17 +45,5 @@ func TestUnnamedPartitionsAreThoseOfTheCluster(t *testing.T) {
 	}
 	if _, err := run(dir, 1); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("a second init that names another number: %v", err)
-	}
-
-	configs := [][]byte{crypt.Must(base64.StdEncoding.DecodeString(was.Config))}
-	var backups []Backup
-	for _, id := range was.members() {
-		header := recovery.Header{Cluster: was.Cluster.Name, ClusterID: was.Cluster.ID, Node: id, Configs: configs}
-		backups = append(backups, Backup{File: "file", Header: header})
-	}
-	r := &Runner{Options: Options{Topology: withPartitions(0), Restore: backups}}
-	r.Topology.fill()
-	if err := r.checkBackups(); err != nil || r.Topology.Log.Partitions != 12 {
-		t.Errorf("a restore has %d partitions: %v", r.Topology.Log.Partitions, err)
 	}
 }

@@ -16,85 +16,60 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/operator/failure"
 	"github.com/dsvault/dsv/internal/people"
 )
 
 // DefaultPeople is who can open the nodes of a new cluster after everything was off.
 const DefaultPeople = "2/3"
 
-// people makes the keys of the people, or checks that the existing keys match what was asked for.
-func (r *Runner) people() error {
-	if err := r.takeBack(r.lay.People()); err != nil {
-		return err
-	}
-	old, err := readPeople(r.lay)
-	if err != nil {
-		return err
-	}
-	if _, err := r.writePeopleCluster(); err != nil || r.People == "" && old.Need > 0 {
-		return err
-	}
-	asked := cmp.Or(r.People, DefaultPeople)
-	g, fresh, err := r.choose(asked, old)
-	if err != nil {
-		return err
-	}
-	if old.Need == 0 {
-		return r.writePeople(g, fresh)
-	}
-	if !reflect.DeepEqual(g, old) {
-		return conflict(r.lay.People(), "has other key custodians than --people "+asked+": change them with dsvctl people set")
-	}
-	return nil
-}
-
 // SetPeople changes who can open the nodes, and says
 // what is to be carried where. asked is N/M, N people of M that are needed, or N/NAME,NAME,…:
 // a name keeps its key, a new one gets one, and FILE.pub is the public key of somebody who
 // made it alone.
-func (r *Runner) SetPeople(asked string) error {
-	back := r.takeBack(r.lay.People())
-	old, err := readPeople(r.lay)
+func (d *Directory) SetPeople(asked string) error {
+	back := d.takeBack(d.Layout().People())
+	old, err := readPeople(d.Layout())
 	if err := cmp.Or(back, err); err != nil {
 		return err
 	}
-	g, fresh, err := r.choose(asked, old)
+	g, fresh, err := d.choose(asked, old)
 	if err != nil {
 		return err
 	}
-	if err := r.writePeople(g, fresh); err != nil {
+	if err := d.writePeople(g, fresh); err != nil {
 		return err
 	}
-	for _, n := range r.t.Nodes {
-		if err := r.copyFile(r.lay.People(), filepath.Join(r.lay.Node(n.ID), peopleFile)); err != nil {
+	for _, n := range d.Topology.Nodes {
+		if err := d.copyFile(d.Layout().People(), filepath.Join(d.Layout().Node(n.ID), peopleFile)); err != nil {
 			return err
 		}
 	}
-	if err := r.tellPeople(); err != nil {
+	if err := d.PrintCustodians(); err != nil {
 		return err
 	}
 	if reflect.DeepEqual(g, old) {
-		r.say("\nThese are the same key custodians with the same keys. Whoever has lost a key needs a new name.")
+		d.Printf("\nThese are the same key custodians with the same keys. Whoever has lost a key needs a new name.")
 	}
 	for _, p := range old.People {
 		switch {
 		case slices.ContainsFunc(g.People, p.SameKey):
 		case slices.ContainsFunc(g.People, func(q people.Person) bool { return q.Name == p.Name }):
-			r.say("\nWARNING %s has a NEW KEY, from a file of public keys, and the earlier one counts no more. Go on only if %[1]s has given you that file.", p.Name)
+			d.Printf("\nWARNING %s has a NEW KEY, from a file of public keys, and the earlier one counts no more. Go on only if %[1]s has given you that file.", p.Name)
 		default:
-			r.say("\n%s is no longer one of them.", p.Name)
+			d.Printf("\n%s is no longer one of them.", p.Name)
 		}
 	}
 	hasLeft := func(p people.Person) bool { return !slices.ContainsFunc(g.People, p.SameKey) }
 	if old.Need > 0 && lists.Count(old.People, hasLeft) >= old.Need {
-		r.say("\nWARNING: the keys that count no more are enough to unseal. With shares that they have kept, they open " +
+		d.Printf("\nWARNING: the keys that count no more are enough to unseal. With shares that they have kept, they open " +
 			"later disks and backups too, until you run dsvctl keys rotate for each node: see docs/operate/keys.md.")
 	}
-	r.say("\nNow carry nodes/ID/%s to each node, beside its %s. Until then the earlier key custodians unseal that node.",
-		peopleFile, configFile)
-	r.say("Through SSH, this does it: dsvctl install --dir %s --replace %s", ShellWord(r.Dir), peopleFile)
-	r.say("It is done when dsvctl status says HEALTHY and names these key custodians: %s.", g)
-	r.say("Then let each key custodian run dsvctl unseal FILE --check. Backups made before still open with the earlier keys.")
+	d.Printf("\nNow carry nodes/ID/%s to each node, beside its %s. Until then the earlier key custodians unseal that node.",
+		peopleFile, ConfigFile)
+	d.Printf("Through SSH, this does it: dsvctl install --dir %s --replace %s", ShellWord(d.Dir), peopleFile)
+	d.Printf("It is done when dsvctl status says HEALTHY and names these key custodians: %s.", g)
+	d.Printf("Then let each key custodian run dsvctl unseal FILE --check. Backups made before still open with the earlier keys.")
 	return nil
 }
 
@@ -102,13 +77,13 @@ func (r *Runner) SetPeople(asked string) error {
 func readPeople(l Layout) (people.Group, error) {
 	g, err := people.ReadGroup(l.People())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return g, conflict(l.People(), err.Error())
+		return g, failure.Conflict(l.People(), err.Error())
 	}
 	return g, nil
 }
 
 // choose finds or makes the key of everybody who is asked for. Nothing is written.
-func (r *Runner) choose(asked string, old people.Group) (g people.Group, fresh []*people.Key, err error) {
+func (d *Directory) choose(asked string, old people.Group) (g people.Group, fresh []*people.Key, err error) {
 	need, who, ok := strings.Cut(asked, "/")
 	needed, err := parse.Int(need, math.MinInt, math.MaxInt)
 	g.Need = int(needed)
@@ -123,7 +98,7 @@ func (r *Runner) choose(asked string, old people.Group) (g people.Group, fresh [
 		}
 	}
 	for _, name := range names {
-		p, key, err := r.person(name, old)
+		p, key, err := d.person(name, old)
 		if err != nil {
 			return g, nil, err
 		}
@@ -137,7 +112,7 @@ func (r *Runner) choose(asked string, old people.Group) (g people.Group, fresh [
 
 // person finds a public key in a file, among those of old, or in the folder of a first run
 // that stopped; else it makes a key.
-func (r *Runner) person(name string, old people.Group) (people.Person, *people.Key, error) {
+func (d *Directory) person(name string, old people.Group) (people.Person, *people.Key, error) {
 	if strings.HasSuffix(name, ".pub") {
 		one, err := people.ReadGroup(name)
 		if err == nil && len(one.People) > 1 {
@@ -151,12 +126,12 @@ func (r *Runner) person(name string, old people.Group) (people.Person, *people.K
 	if i := slices.IndexFunc(old.People, func(p people.Person) bool { return p.Name == name }); i >= 0 {
 		return old.People[i], nil, nil
 	}
-	path := r.lay.PersonKey(name)
+	path := d.Layout().PersonKey(name)
 	if key, err := people.ReadKey(path); err == nil && old.Need == 0 {
 		return key.Person(), nil, nil
 	}
-	if exists(path) && old.Need > 0 { // of somebody who was dismissed, perhaps, and has a copy
-		return people.Person{}, nil, conflict(path, "is there, but is not the key of a key custodian: move it away, and "+name+" gets a new key. Older backups may need it")
+	if Exists(path) && old.Need > 0 { // of somebody who was dismissed, perhaps, and has a copy
+		return people.Person{}, nil, failure.Conflict(path, "is there, but is not the key of a key custodian: move it away, and "+name+" gets a new key. Older backups may need it")
 	}
 	key, err := people.NewKey(name)
 	if err != nil {
@@ -165,21 +140,21 @@ func (r *Runner) person(name string, old people.Group) (people.Person, *people.K
 	return key.Person(), key, nil
 }
 
-// writePeopleCluster writes what people have to know of the cluster. It changes with the
+// WriteCustodianCluster writes what people have to know of the cluster. It changes with the
 // authority and the nodes.
-func (r *Runner) writePeopleCluster() (*people.Cluster, error) {
-	authority, err := textfile.Read(r.lay.CACert())
+func (d *Directory) WriteCustodianCluster() (*people.Cluster, error) {
+	authority, err := textfile.Read(d.Layout().CACert())
 	if err != nil {
-		return nil, local(r.lay.CACert(), err)
+		return nil, failure.File(d.Layout().CACert(), err)
 	}
-	c := &people.Cluster{Name: r.t.Cluster.Name, ID: r.t.Cluster.ID, Fingerprint: r.t.Fingerprint, Authority: string(authority)}
-	c.Nodes = lists.Map(r.t.Nodes, func(n Node) people.Node { return people.Node{ID: n.ID, API: join(n.Host, n.Ports.API)} })
-	return c, r.writeYAML(r.lay.PeopleCluster(), "", map[string]any{"cluster": c})
+	c := &people.Cluster{Name: d.Topology.Cluster.Name, ID: d.Topology.Cluster.ID, Fingerprint: d.Topology.Fingerprint, Authority: string(authority)}
+	c.Nodes = lists.Map(d.Topology.Nodes, func(n Node) people.Node { return people.Node{ID: n.ID, API: join(n.Host, n.Ports.API)} })
+	return c, d.WriteYAML(d.Layout().PeopleCluster(), "", map[string]any{"cluster": c})
 }
 
 // writePeople writes the private keys before the public ones, which bring them into use.
-func (r *Runner) writePeople(g people.Group, fresh []*people.Key) error {
-	c, err := r.writePeopleCluster()
+func (d *Directory) writePeople(g people.Group, fresh []*people.Key) error {
+	c, err := d.WriteCustodianCluster()
 	if err != nil {
 		return err
 	}
@@ -187,36 +162,36 @@ func (r *Runner) writePeople(g people.Group, fresh []*people.Key) error {
 		key.Cluster = c
 		text := key.Text()
 		defer clear(text)
-		if err := r.write(r.lay.PersonKey(key.Name), text, 0o600); err != nil {
+		if err := d.write(d.Layout().PersonKey(key.Name), text, 0o600); err != nil {
 			return err
 		}
 	}
 	head := fmt.Sprintf("# Public keys of people. Any %d of them open a node that gets its root key from no keeper.\n", g.Need)
-	return r.writeYAML(r.lay.People(), head, g)
+	return d.WriteYAML(d.Layout().People(), head, g)
 }
 
-// tellPeople says where each private key belongs that still lies here.
-func (r *Runner) tellPeople() error {
-	g, err := readPeople(r.lay)
+// PrintCustodians says where each private key belongs that still lies here.
+func (d *Directory) PrintCustodians() error {
+	g, err := readPeople(d.Layout())
 	if err != nil {
 		return err
 	}
 	if g.Need == len(g.People) && g.Need > 0 {
-		r.say("\nWARNING all %d key custodians are needed: if one of them loses the key, a power cut of everything loses every secret. Name one more.", g.Need)
+		d.Printf("\nWARNING all %d key custodians are needed: if one of them loses the key, a power cut of everything loses every secret. Name one more.", g.Need)
 	}
 	var here []string
 	for _, p := range g.People {
-		path := r.lay.PersonKey(p.Name)
+		path := d.Layout().PersonKey(p.Name)
 		if key, err := people.ReadKey(path); err == nil && p.SameKey(key.Person()) {
 			here = append(here, path)
-		} else if exists(path) {
-			r.say("\n%s is not the key that counts for %s: do not hand it out.", path, p.Name)
+		} else if Exists(path) {
+			d.Printf("\n%s is not the key that counts for %s: do not hand it out.", path, p.Name)
 		}
 	}
 	if len(here) > 0 {
-		r.say("\nAfter a power cut of everything, any %d of these %d key custodians unseal the cluster with dsvctl unseal. "+
+		d.Printf("\nAfter a power cut of everything, any %d of these %d key custodians unseal the cluster with dsvctl unseal. "+
 			"Without them every secret is lost then.", g.Need, len(g.People))
-		r.say("Give each key custodian one file, to be kept like a password and on no machine of the cluster, "+
+		d.Printf("Give each key custodian one file, to be kept like a password and on no machine of the cluster, "+
 			"and delete it here:\n  %s", strings.Join(here, "\n  "))
 	}
 	return nil

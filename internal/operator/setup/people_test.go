@@ -1,4 +1,4 @@
-package setup
+package setup_test
 
 import (
 	"errors"
@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
 	"github.com/dsvault/dsv/internal/people"
 )
 
@@ -21,9 +23,9 @@ func TestPeople(t *testing.T) {
 	if err := people.MakeFiles("carol"); err != nil {
 		t.Fatal(err)
 	}
-	l := Layout{filepath.Join(t.TempDir(), "cluster")}
-	o := Options{Dir: l.Dir, Topology: topology("127.0.0.1:9094"), People: "2/alice,bob,carol.pub", Offline: true}
-	out := do(t, o)
+	l := setup.Layout{Dir: filepath.Join(t.TempDir(), "cluster")}
+	o := setup.Options{Dir: l.Dir, Topology: setuptest.Topology("127.0.0.1:9094"), People: "2/alice,bob,carol.pub", Offline: true}
+	out := setuptest.Init(t, o)
 	for _, name := range []string{"alice", "bob"} {
 		k, err := people.ReadKey(l.PersonKey(name))
 		if err != nil {
@@ -36,23 +38,23 @@ func TestPeople(t *testing.T) {
 			t.Errorf("nobody says where the key of %s belongs:\n%s", name, out)
 		}
 	}
-	if exists(l.PersonKey("carol")) {
+	if setup.Exists(l.PersonKey("carol")) {
 		t.Error("carol has a second key")
 	}
 	if c, err := people.ReadCluster(l.PeopleCluster()); err != nil || len(c.Nodes) != 5 {
 		t.Errorf("what carol needs: %+v, %v", c, err)
 	}
-	before, err := people.ReadGroup(filepath.Join(l.Node("n5"), peopleFile))
+	before, err := people.ReadGroup(filepath.Join(l.Node("n5"), setup.CustodiansFile))
 	if err != nil || before.Need != 2 || len(before.People) != 3 {
 		t.Fatalf("a node has %+v, %v", before, err)
 	}
-	if again := do(t, o); strings.Contains(again, "made") {
+	if again := setuptest.Init(t, o); strings.Contains(again, "made") {
 		t.Errorf("a second run:\n%s", again)
 	}
 	o.People = "2/3"
-	refuse(t, o, dsv.KindConflict, "other key custodians")
+	setuptest.Refuse(t, o, dsv.KindConflict, "other key custodians")
 	for _, wrong := range []string{"3", "1/3", "4/3", "2/99", "2/alice,alice", "2/a b,c", "2/alice,nobody.pub", "x/3"} {
-		refuse(t, Options{Dir: filepath.Join(t.TempDir(), "x"), Topology: o.Topology, People: wrong, Offline: true}, dsv.KindInvalid, "")
+		setuptest.Refuse(t, setup.Options{Dir: filepath.Join(t.TempDir(), "x"), Topology: o.Topology, People: wrong, Offline: true}, dsv.KindInvalid, "")
 	}
 
 	if err := os.RemoveAll(l.Node("n5")); err != nil { // it was carried to its machine
@@ -66,7 +68,7 @@ func TestPeople(t *testing.T) {
 		}
 		out += said.String()
 	}
-	after, err := people.ReadGroup(filepath.Join(l.Node("n5"), peopleFile))
+	after, err := people.ReadGroup(filepath.Join(l.Node("n5"), setup.CustodiansFile))
 	if err != nil || len(after.People) != 3 || !reflect.DeepEqual(after.People[0], before.People[0]) || after.People[1].Name != "dana" {
 		t.Errorf("a node has %+v, %v", after, err)
 	}
@@ -102,7 +104,7 @@ func TestPrivateKeysAreNowhereElse(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "cluster")
 	t.Setenv("TMPDIR", tmp)
-	do(t, Options{Dir: dir, Topology: topology("127.0.0.1:9094"), Offline: true})
+	setuptest.Init(t, setup.Options{Dir: dir, Topology: setuptest.Topology("127.0.0.1:9094"), Offline: true})
 	if info, err := os.Stat(tmp); err != nil || !info.ModTime().Equal(long) {
 		t.Errorf("a file was in %s: %v", tmp, err)
 	}
@@ -110,15 +112,19 @@ func TestPrivateKeysAreNowhereElse(t *testing.T) {
 
 // The operator has handed out the keys, and emptied the folder. A name that stays must keep its key all the same.
 func TestPeopleKeepTheirKeysWithoutTheFolder(t *testing.T) {
-	l := begin(t)
-	do(t, Options{Dir: l.Dir})
-	before, _ := readPeople(l)
+	l := setuptest.Begin(t)
+	setuptest.Init(t, setup.Options{Dir: l.Dir})
+	before, _ := setup.ReadCustodians(l)
 	files, _ := filepath.Glob(filepath.Join(l.Dir, "people", "*"))
 	for _, f := range files {
 		_ = os.Remove(f)
 	}
 	err := setPeople(l.Dir, "2/person-1,person-2,dana", new(strings.Builder))
-	if after, _ := readPeople(l); err != nil || !before.People[0].SameKey(after.People[0]) {
+	if after, _ := setup.ReadCustodians(l); err != nil || !before.People[0].SameKey(after.People[0]) {
 		t.Error("person-1 has another key:", err)
 	}
+}
+
+func setPeople(dir, asked string, out io.Writer) error {
+	return setuptest.RunIn(dir, out, func(r *setup.Directory) error { return r.SetPeople(asked) })
 }

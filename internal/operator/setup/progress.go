@@ -6,10 +6,11 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/operator/failure"
+	"github.com/dsvault/dsv/internal/operator/logio"
 )
 
 // progress says which of the first records have been written. It is kept in a file, so that
@@ -29,25 +30,25 @@ const (
 // progress is what the directory remembers. The first token's file is made after
 // "configured" is remembered: a directory that has the token and no log.progress
 // is of an older version, or lost that file, and its log had its first records.
-func (r *Runner) progress() (progress, error) {
-	path := r.lay.progress()
+func (d *Directory) progress() (progress, error) {
+	path := d.Layout().progress()
 	b, err := textfile.ReadBytes(path, textfile.MaxSize)
 	switch p := progress(strings.TrimSpace(string(b))); {
-	case errors.Is(err, fs.ErrNotExist) && exists(r.lay.AdminToken()):
+	case errors.Is(err, fs.ErrNotExist) && Exists(d.Layout().AdminToken()):
 		return complete, identity.WriteWhole(path, []byte(complete+"\n"), 0o600)
 	case errors.Is(err, fs.ErrNotExist):
 		return begun, nil
 	case err != nil:
-		return begun, local(path, err)
+		return begun, failure.File(path, err)
 	case p != configured && p != complete:
-		return begun, conflict(path, "must say "+string(configured)+" or "+string(complete))
+		return begun, failure.Conflict(path, "must say "+string(configured)+" or "+string(complete))
 	default:
 		return p, nil
 	}
 }
 
 // reached writes p to the progress file, if there is one and it does not say so already.
-func (w *logWork) reached(p progress) error {
+func (w *logInit) reached(p progress) error {
 	if w.progressAt == "" || w.before == complete || w.before == p {
 		return nil
 	}
@@ -56,7 +57,7 @@ func (w *logWork) reached(p progress) error {
 
 // checkTopics refuses a log that had its first records and now lacks a topic. It must run
 // before the topics are made, since that would make an empty one.
-func (w *logWork) checkTopics(ctx context.Context, cfg commitlog.Config) error {
+func (w *logInit) checkTopics(ctx context.Context, cfg commitlog.Config) error {
 	if w.before == begun {
 		return nil
 	}
@@ -66,31 +67,25 @@ func (w *logWork) checkTopics(ctx context.Context, cfg commitlog.Config) error {
 	}
 	wrong, ok := errors.AsType[*commitlog.SettingsError](err)
 	if !ok {
-		return logError("topics", err)
+		return failure.Log("topics", err)
 	}
 	if topic := wrong.Missing(); topic != "" {
-		return gone("topic " + topic + " is missing")
+		return failure.LogGone("topic " + topic + " is missing")
 	}
 	return nil // commitlog.Init corrects or reports other settings
 }
 
 // checkRecords refuses a log that has lost one of its first records.
-func (w *logWork) checkRecords(found *surveyed) error {
-	t, partitions := &w.Topology, len(found.configured)
-	if found.configured[commitlog.Control] {
+func (w *logInit) checkRecords(found *logio.Survey) error {
+	t, partitions := &w.access.Topology, len(found.Configured)
+	if found.Configured[commitlog.Control] {
 		partitions--
 	}
 	switch {
 	case w.before != begun && partitions < t.Log.Partitions:
-		return gone("topic " + t.topics() + ".log is empty or lacks its first records")
-	case w.before == complete && found.founder == "":
-		return gone("topic " + t.topics() + ".control is empty or lacks its first records")
+		return failure.LogGone("topic " + t.TopicPrefix() + ".log is empty or lacks its first records")
+	case w.before == complete && found.Founder == "":
+		return failure.LogGone("topic " + t.TopicPrefix() + ".control is empty or lacks its first records")
 	}
 	return nil
-}
-
-func gone(why string) error {
-	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeLogDiverged,
-		Detail: "the log of this cluster is gone, or a part of it: " + why + ". The nodes still have the secrets: " +
-			"do not start over, stop no node and no keeper, and see docs/runbooks/log-lost.md"}
 }

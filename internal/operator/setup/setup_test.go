@@ -1,4 +1,4 @@
-package setup
+package setup_test
 
 import (
 	"crypto/tls"
@@ -24,14 +24,16 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
 )
 
 // TestNodesStartFromWhatInitWrites: each node's file passes the node's own
 // check, with its certificate good for its host, and no private file is open.
 func TestNodesStartFromWhatInitWrites(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "cluster")
-	l := Layout{dir}
-	do(t, Options{Dir: dir, Topology: topology("127.0.0.1:9094"), Offline: true})
+	l := setup.Layout{Dir: dir}
+	setuptest.Init(t, setup.Options{Dir: dir, Topology: setuptest.Topology("127.0.0.1:9094"), Offline: true})
 	for _, id := range []dsv.NodeID{"n1", "n2", "n3", "n4", "n5"} {
 		c, err := config.Load(l.NodeConfig(id), nil)
 		if err != nil {
@@ -50,13 +52,13 @@ func TestNodesStartFromWhatInitWrites(t *testing.T) {
 	}
 	for _, id := range []dsv.NodeID{"k1", "k2", "k3"} {
 		c := config.DefaultKeeperConfig()
-		c.Identity = Identity(l.Keeper(id))
+		c.Identity = setup.Identity(l.Keeper(id))
 		if _, err := c.Load(); err != nil {
 			t.Error(err)
 		}
 	}
 	b := config.DefaultBrokerConfig()
-	b.DataDir, b.TLS = dir, Identity(l.Broker())
+	b.DataDir, b.TLS = dir, setup.Identity(l.Broker())
 	if _, err := b.Load(); err != nil {
 		t.Error(err)
 	}
@@ -77,15 +79,15 @@ func TestNodesStartFromWhatInitWrites(t *testing.T) {
 
 // TestInitTwiceChangesNothing: files keep their bytes, the log its records.
 func TestInitTwiceChangesNothing(t *testing.T) {
-	l := begin(t)
-	first := do(t, Options{Dir: l.Dir})
-	files, records := snapshot(t, l.Dir), readLog(t, l)
-	for name, o := range map[string]Options{
+	l := setuptest.Begin(t)
+	first := setuptest.Init(t, setup.Options{Dir: l.Dir})
+	files, records := snapshot(t, l.Dir), setuptest.ReadLog(t, l)
+	for name, o := range map[string]setup.Options{
 		"without topology": {Dir: l.Dir},
-		"with the same":    {Dir: l.Dir, Topology: stored(t, l)},
+		"with the same":    {Dir: l.Dir, Topology: setuptest.Stored(t, l)},
 		"offline":          {Dir: l.Dir, Offline: true},
 	} {
-		out := do(t, o)
+		out := setuptest.Init(t, o)
 		if strings.Contains(out, "made") || strings.Contains(out, "CONFIG") {
 			t.Errorf("%s: made something again:\n%s", name, out)
 		}
@@ -93,7 +95,7 @@ func TestInitTwiceChangesNothing(t *testing.T) {
 			t.Errorf("%s: files changed:\n%s", name, d)
 		}
 	}
-	if d := cmp.Diff(records, readLog(t, l), protocmp.Transform()); d != "" {
+	if d := cmp.Diff(records, setuptest.ReadLog(t, l), protocmp.Transform()); d != "" {
 		t.Errorf("the log changed:\n%s", d)
 	}
 	if len(records) != 6 {
@@ -103,11 +105,11 @@ func TestInitTwiceChangesNothing(t *testing.T) {
 
 // TestTheLogSaysWhatTheTopologySays reads the records back as a node does.
 func TestTheLogSaysWhatTheTopologySays(t *testing.T) {
-	l := begin(t)
-	out := do(t, Options{Dir: l.Dir})
-	top := stored(t, l)
+	l := setuptest.Begin(t)
+	out := setuptest.Init(t, setup.Options{Dir: l.Dir})
+	top := setuptest.Stored(t, l)
 	grants := map[string]auth.Verb{}
-	for place, rec := range readLog(t, l) {
+	for place, rec := range setuptest.ReadLog(t, l) {
 		if rec.GetSetting() == nil {
 			c, void := meta.Accept(meta.Config{}, rec.GetConfig())
 			if void != "" || c.ClusterID != top.Cluster.ID || !slices.Equal(c.Members, []dsv.NodeID{"n1", "n2", "n3", "n4", "n5"}) || c.Q != (dsv.Quorum{K: 3, N: 5, W: 4}) || c.Partitions != 3 {
@@ -129,7 +131,7 @@ func TestTheLogSaysWhatTheTopologySays(t *testing.T) {
 		grants[string(g.Key[:])] = g.Verbs
 	}
 	for path, want := range map[string]auth.Verb{l.AdminToken(): auth.Admin, l.Token(): auth.AllVerbs} {
-		token, err := readToken(path)
+		token, err := setup.ReadToken(path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -145,8 +147,8 @@ func TestTheLogSaysWhatTheTopologySays(t *testing.T) {
 // TestInitGoesOn: whatever one part is missing comes back, and nothing else
 // changes.
 func TestInitGoesOn(t *testing.T) {
-	l := begin(t)
-	do(t, Options{Dir: l.Dir})
+	l := setuptest.Begin(t)
+	setuptest.Init(t, setup.Options{Dir: l.Dir})
 	before := snapshot(t, l.Dir)
 	for name, missing := range map[string][]string{
 		"a node's copy of a key": {"nodes/n2/log.key"},
@@ -164,7 +166,7 @@ func TestInitGoesOn(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			do(t, Options{Dir: l.Dir})
+			setuptest.Init(t, setup.Options{Dir: l.Dir})
 			after := snapshot(t, l.Dir)
 			for p, text := range before {
 				touched := false
@@ -186,11 +188,11 @@ func TestInitGoesOn(t *testing.T) {
 	if err := os.Remove(l.Token()); err != nil {
 		t.Fatal(err)
 	}
-	out := do(t, Options{Dir: l.Dir})
-	if !strings.Contains(out, "is missing and was made earlier") || exists(l.Token()) {
+	out := setuptest.Init(t, setup.Options{Dir: l.Dir})
+	if !strings.Contains(out, "is missing and was made earlier") || setup.Exists(l.Token()) {
 		t.Errorf("a second first token:\n%s", out)
 	}
-	if n := len(readLog(t, l)); n != 6 {
+	if n := len(setuptest.ReadLog(t, l)); n != 6 {
 		t.Errorf("%d records after all that, want 6", n)
 	}
 }
@@ -198,16 +200,16 @@ func TestInitGoesOn(t *testing.T) {
 // TestTokenFileBeforeRecord: a run that died between the two is completed
 // with the same token.
 func TestTokenFileBeforeRecord(t *testing.T) {
-	l, b := beginWithBroker(t)
-	do(t, Options{Dir: l.Dir})
+	l, b := setuptest.BeginWithBroker(t)
+	setuptest.Init(t, setup.Options{Dir: l.Dir})
 	recreate(t, b, commitlog.Control)
-	remember(t, l, configured)
+	remember(t, l, setup.Configured)
 	token := auth.NewToken()
 	if err := os.WriteFile(l.AdminToken(), append(token.AdminText().Reveal(), '\n'), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	do(t, Options{Dir: l.Dir})
-	if got := readLog(t, l)["65535:1"].GetSetting().GetId(); got != token.ID {
+	setuptest.Init(t, setup.Options{Dir: l.Dir})
+	if got := setuptest.ReadLog(t, l)["65535:1"].GetSetting().GetId(); got != token.ID {
 		t.Errorf("the log has token %s, the file %s", got, token.ID)
 	}
 }
@@ -218,37 +220,55 @@ func TestInitOnRealKafka(t *testing.T) {
 	if addrs == "" {
 		t.Skip("DSV_TEST_KAFKA is not set: make test-kafka sets it")
 	}
-	l := Layout{filepath.Join(t.TempDir(), "cluster")}
-	top := topology(strings.Split(addrs, ",")...)
+	l := setup.Layout{Dir: filepath.Join(t.TempDir(), "cluster")}
+	top := setuptest.Topology(strings.Split(addrs, ",")...)
 	top.Log.TLS, top.Cluster.Name = false, fmt.Sprintf("setup-%d", time.Now().UnixNano())
 	for range 2 {
-		do(t, Options{Dir: l.Dir, Topology: top})
+		setuptest.Init(t, setup.Options{Dir: l.Dir, Topology: top})
 	}
-	if n := len(readLog(t, l)); n != 6 {
+	if n := len(setuptest.ReadLog(t, l)); n != 6 {
 		t.Errorf("%d records after two runs, want 6", n)
 	}
-	other := Layout{filepath.Join(t.TempDir(), "other")}
-	refuse(t, Options{Dir: other.Dir, Topology: top}, dsv.KindConflict, "the topics are another cluster's")
+	other := setup.Layout{Dir: filepath.Join(t.TempDir(), "other")}
+	setuptest.Refuse(t, setup.Options{Dir: other.Dir, Topology: top}, dsv.KindConflict, "the topics are another cluster's")
 }
 
 // A node has another address in the topology: its certificate and the people's list follow.
 func TestNodeMoves(t *testing.T) {
-	l := Layout{filepath.Join(t.TempDir(), "cluster")}
-	do(t, Options{Dir: l.Dir, Topology: topology("127.0.0.1:9094"), Offline: true})
-	r, err := Open(l.Dir, io.Discard)
+	l := setup.Layout{Dir: filepath.Join(t.TempDir(), "cluster")}
+	setuptest.Init(t, setup.Options{Dir: l.Dir, Topology: setuptest.Topology("127.0.0.1:9094"), Offline: true})
+	r, err := setup.Open(l.Dir, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.t.Nodes[1].Host = "new.example.com"
-	if err := errors.Join(r.writeTopology(), r.unlock()); err != nil {
+	r.Topology.Nodes[1].Host = "new.example.com"
+	if err := errors.Join(r.WriteTopology(), r.Close()); err != nil {
 		t.Fatal(err)
 	}
-	do(t, Options{Dir: l.Dir, Offline: true})
-	f := Identity(l.Node(r.t.Nodes[1].ID))
+	setuptest.Init(t, setup.Options{Dir: l.Dir, Offline: true})
+	f := setup.Identity(l.Node(r.Topology.Nodes[1].ID))
 	if pair, err := tls.LoadX509KeyPair(f.Cert, f.Key); err != nil || pair.Leaf.VerifyHostname("new.example.com") != nil {
 		t.Errorf("the certificate lacks the new name, or %v", err)
 	}
 	if text, _ := os.ReadFile(l.PeopleCluster()); !strings.Contains(string(text), "new.example.com") {
 		t.Errorf("people ask the old address:\n%s", text)
 	}
+}
+
+func snapshot(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	err := filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		b, err := os.ReadFile(p)
+		rel, _ := filepath.Rel(dir, p)
+		files[rel] = string(b)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
 }

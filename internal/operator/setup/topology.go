@@ -110,7 +110,7 @@ func (t *Topology) Check() error {
 }
 
 func (t *Topology) check(f *config.Faults) {
-	t.fill()
+	t.FillDefaults()
 	for i, n := range t.Nodes {
 		at := fmt.Sprintf("nodes[%d]", i)
 		checkHost(f, at+".host", n.Host)
@@ -173,8 +173,8 @@ func inTopology(s string) string {
 	return strings.ReplaceAll(memberAddress.ReplaceAllString(s, "nodes$1.ports.$2"), "members", "nodes")
 }
 
-// fill sets the defaults.
-func (t *Topology) fill() {
+// FillDefaults sets the defaults, and checks nothing.
+func (t *Topology) FillDefaults() {
 	d := config.Default()
 	t.Log.Keep = cmp.Or(t.Log.Keep, d.Log.Keep)
 	t.Keepers.Threshold = cmp.Or(t.Keepers.Threshold, d.Keepers.Threshold)
@@ -219,8 +219,8 @@ func checkHost(f *config.Faults, path, host string) {
 	}
 }
 
-// members returns the ids of all nodes, sorted, as CONFIG has them.
-func (t *Topology) members() []dsv.NodeID {
+// Members returns the ids of all nodes, sorted, as CONFIG has them.
+func (t *Topology) Members() []dsv.NodeID {
 	ids := lists.Map(t.Nodes, func(n Node) dsv.NodeID { return n.ID })
 	slices.Sort(ids)
 	return ids
@@ -257,3 +257,6 @@ func (t *Topology) NodeConfig(n Node) config.Config {
 }
 
 func join(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+
+// Address returns host:port for one of the node's ports.
+func (n Node) Address(port int) string { return join(n.Host, port) }

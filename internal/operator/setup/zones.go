@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/yamlfile"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/operator/failure"
 	"github.com/dsvault/dsv/internal/placement"
 )
 
@@ -18,21 +19,22 @@ func (t *Topology) checkZones(f *config.Faults) {
 	if f.Has("zones") {
 		return
 	}
-	nodes := t.members()
+	nodes := t.Members()
 	layout := placement.Layout{Nodes: nodes, Keepers: t.Keepers, Zones: t.Zones}
 	if unplaced := layout.Unplaced(); len(unplaced) > 0 {
 		f.Add("zones", "lacks %s: give every node and keeper a zone", placement.Join(unplaced))
 	}
 	for _, name := range t.Zones.Names() {
 		for i, id := range t.Zones[name] {
-			if !slices.Contains(nodes, id) && !t.hasKeeper(id) {
+			if !slices.Contains(nodes, id) && !t.HasKeeper(id) {
 				f.Add(fmt.Sprintf("zones.%s[%d]", name, i), "%q is neither a node nor a keeper", id)
 			}
 		}
 	}
 }
 
-func (t *Topology) hasKeeper(id dsv.NodeID) bool {
+// HasKeeper reports whether one of the keepers has this id.
+func (t *Topology) HasKeeper(id dsv.NodeID) bool {
 	return slices.ContainsFunc(t.Keepers.Keepers, func(k dsv.KeeperAddress) bool { return k.Keeper == id })
 }
 
@@ -41,25 +43,25 @@ func (t *Topology) firstHolders() [][]dsv.NodeID {
 	if len(t.Zones) == 0 {
 		return nil
 	}
-	return t.Zones.Spread(t.members(), t.Quorum.N, t.Log.Partitions)
+	return t.Zones.Spread(t.Members(), t.Quorum.N, t.Log.Partitions)
 }
 
 // Domains returns the failure domains by the newest CONFIG that the directory knows, as if all nodes were healthy.
-func (r *Runner) Domains() ([]dsv.Domain, error) {
-	_, conf, err := r.known()
+func (d *Directory) Domains() ([]dsv.Domain, error) {
+	_, conf, err := d.KnownConfigs()
 	switch {
 	case err != nil || conf.Epoch > 0:
-	case len(r.Restore) > 0:
-		conf, err = r.Restore[0].Config()
+	case d.backupConfig != nil:
+		conf = *d.backupConfig
 	default:
-		_, conf, err = r.t.config()
+		_, conf, err = d.Topology.config()
 	}
 	if err != nil {
 		return nil, err
 	}
-	domains := r.domains(conf)
-	if len(domains) > 0 && !slices.Equal(conf.Members, r.t.members()) {
-		return nil, conflict(r.lay.Topology(), "has other nodes than the last CONFIG that the directory knows: ask dsvctl status")
+	domains := d.domains(conf)
+	if len(domains) > 0 && !slices.Equal(conf.Members, d.Topology.Members()) {
+		return nil, failure.Conflict(d.Layout().Topology(), "has other nodes than the last CONFIG that the directory knows: ask dsvctl status")
 	}
 	return domains, nil
 }
@@ -68,20 +70,20 @@ func (t *Topology) layout(conf meta.Config) placement.Layout {
 	return placement.Layout{Quorum: conf.Q, Nodes: conf.Members, Holders: conf.Owners, Keepers: t.Keepers, Zones: t.Zones}
 }
 
-func (r *Runner) domains(conf meta.Config) []dsv.Domain {
-	layout := r.t.layout(conf)
-	layout.Databases = r.databases()
+func (d *Directory) domains(conf meta.Config) []dsv.Domain {
+	layout := d.Topology.layout(conf)
+	layout.Databases = d.databases()
 	return layout.Assess(placement.Faults{})
 }
 
 // databases returns the nodes on each database server, as far as their files in the directory tell. It knows a server
 // only by its address, whereas running nodes ask for its identity.
-func (r *Runner) databases() map[string][]dsv.NodeID {
+func (d *Directory) databases() map[string][]dsv.NodeID {
 	servers := map[string][]dsv.NodeID{}
-	for _, n := range r.t.Nodes {
+	for _, n := range d.Topology.Nodes {
 		var file struct{ Store config.StoreConfig }
 		decoder := yamlfile.Decoder{SkipUnknown: true}
-		if decoder.Read(r.lay.NodeConfig(n.ID), &file) != nil || len(file.Store.Addresses) == 0 {
+		if decoder.Read(d.Layout().NodeConfig(n.ID), &file) != nil || len(file.Store.Addresses) == 0 {
 			continue
 		}
 		address := strings.ToLower(slices.Min(file.Store.Addresses))
@@ -95,56 +97,34 @@ func (r *Runner) databases() map[string][]dsv.NodeID {
 }
 
 // tellZones says what the loss of each domain costs in the cluster of the directory.
-func (r *Runner) tellZones() {
-	domains, err := r.Domains()
+func (d *Directory) tellZones() {
+	domains, err := d.Domains()
 	if err != nil {
-		r.say("WARNING: the failure domains are not known: %v", err)
+		d.Printf("WARNING: the failure domains are not known: %v", err)
 	}
-	r.tellDomains("Failure domains", domains)
+	d.tellDomains("Failure domains", domains)
 }
 
-func (r *Runner) tellDomains(title string, domains []dsv.Domain) {
+func (d *Directory) tellDomains(title string, domains []dsv.Domain) {
 	if len(domains) == 0 {
 		return
 	}
-	r.say("%s, if Kafka outlives each (docs/install/zones.md):", title)
-	for _, d := range domains {
-		if placement.Unsafe(d) {
-			r.say("  WARNING: %s", placement.Describe(d))
+	d.Printf("%s, if Kafka outlives each (docs/install/zones.md):", title)
+	for _, domain := range domains {
+		if placement.Unsafe(domain) {
+			d.Printf("  WARNING: %s", placement.Describe(domain))
 		} else {
-			r.say("  %s", placement.Describe(d))
+			d.Printf("  %s", placement.Describe(domain))
 		}
 	}
-	r.say("")
+	d.Printf("")
 }
 
-// placeNewNode puts the node that a change adds into its zone, in the topology in memory.
-func (r *Runner) placeNewNode(ch MemberChange) error {
-	zones := r.t.Zones
-	was := zones.Of(ch.New.ID) // An interrupted run has placed it.
-	switch {
-	case ch.New.ID == "", ch.Zone == "" && (was != "" || len(zones) == 0):
-		return nil
-	case len(zones) == 0:
-		return dsv.Invalid("--zone", "needs zones in "+r.lay.Topology()+": see docs/install/zones.md")
-	case ch.Zone == "":
-		return dsv.Invalid("--zone", "is missing: the cluster has the zones "+strings.Join(zones.Names(), ", "))
-	case !placement.ValidName(ch.Zone):
-		return dsv.Invalid("--zone", "must be "+placement.NameRule)
-	case was != "" && was != ch.Zone:
-		return dsv.Invalid("--zone", fmt.Sprintf("contradicts %s, which has %s in %s", r.lay.Topology(), ch.New.ID, was))
-	case zones[ch.Zone] == nil:
-		r.say("%s is a new zone, beside %s", ch.Zone, strings.Join(zones.Names(), ", "))
-	}
-	r.t.Zones = zones.With(ch.New.ID, ch.Zone)
-	return nil
-}
-
-// tellDomainChange compares the domains now with those once the leaving node, if there is one, has retired from next.
-func (r *Runner) tellDomainChange(now, next meta.Config, leaving dsv.NodeID) {
+// PrintDomainChange compares the domains now with those once the leaving node, if there is one, has retired from next.
+func (d *Directory) PrintDomainChange(now, next meta.Config, leaving dsv.NodeID) {
 	if leaving != "" {
 		next = next.Retire(leaving)
 	}
-	r.tellDomains("Failure domains now", r.domains(now))
-	r.tellDomains("Failure domains after this change", r.domains(next))
+	d.tellDomains("Failure domains now", d.domains(now))
+	d.tellDomains("Failure domains after this change", d.domains(next))
 }

@@ -16,22 +16,13 @@ const fewestZones = 3
 
 // proposedQuorum returns the quorum of a topology that names none.
 func (t *Topology) proposedQuorum() dsv.Quorum {
-	nodes := t.members()
+	nodes := t.Members()
 	usual := quorumFor(len(nodes))
-	repeatsID := len(slices.Compact(t.members())) < len(nodes) // Check reports that.
+	repeatsID := len(slices.Compact(t.Members())) < len(nodes) // Check reports that.
 	if repeatsID || t.Zones.Count(nodes) < fewestZones {
 		return usual
 	}
 	return t.Zones.Choices(nodes, usual)[0].Quorum
-}
-
-// keepQuorumOf replaces a proposed quorum by that of a backup, since a restored cluster has it in any zones.
-// It leaves a faulty backup to checkBackups.
-func (t *Topology) keepQuorumOf(b Backup) {
-	if was, err := b.Config(); err == nil && t.Proposed {
-		t.Quorum = was.Q
-		t.Proposed = false
-	}
 }
 
 // checkProposal refuses to take unasked a quorum that gives up something which the nodes would have without zones.
@@ -55,8 +46,8 @@ func (t *Topology) checkProposal() error {
 }
 
 // tellChoices shows the quorums that a new cluster could have on its zones, with the price of each.
-func (r *Runner) tellChoices(t *Topology) {
-	nodes := t.members()
+func (d *Directory) tellChoices(t *Topology) {
+	nodes := t.Members()
 	zones := t.Zones.Count(nodes)
 	if zones < 2 {
 		return
@@ -65,8 +56,8 @@ func (r *Runner) tellChoices(t *Topology) {
 	if taken := t.Zones.Judge(nodes, t.Quorum); !slices.Contains(choices, taken) {
 		choices = append(choices, taken)
 	}
-	r.say("Quorums for %d nodes in %d zones. The choice is for good:", len(nodes), zones)
-	w := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
+	d.Printf("Quorums for %d nodes in %d zones. The choice is for good:", len(nodes), zones)
+	w := tabwriter.NewWriter(d.Out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "  N,K,W\tA ZONE IS DESTROYED\tA ZONE IS AWAY\tA NODE RESTARTS\tSECRETS ARE READ BY")
 	for _, c := range choices {
 		fmt.Fprintf(w, "  %d,%d,%d%s\t%s\t%s\t%s\t%d nodes%s\n", c.N, c.K, c.W, t.markOf(c),
@@ -77,7 +68,7 @@ func (r *Runner) tellChoices(t *Topology) {
 	}
 	_ = w.Flush()
 	if zones <= fewestZones {
-		r.say("It takes four zones to both keep writing without a zone and lose nothing with it. " +
+		d.Printf("It takes four zones to both keep writing without a zone and lose nothing with it. " +
 			"Three zones do best with two nodes in each.")
 	}
 }
@@ -104,11 +95,11 @@ func Preview(t Topology, out io.Writer) error {
 	if err := t.Check(); err != nil {
 		return err
 	}
-	r := &Runner{t: t, out: out}
-	r.tellChoices(&t)
-	r.tellTolerance()
-	conf := meta.Config{Q: t.Quorum, Members: t.members(), Owners: t.firstHolders()}
-	r.tellDomains("Failure domains", t.layout(conf).Assess(placement.Faults{}))
-	r.say("nothing was made")
+	d := &Directory{Topology: t, Out: out}
+	d.tellChoices(&t)
+	d.tellTolerance()
+	conf := meta.Config{Q: t.Quorum, Members: t.Members(), Owners: t.firstHolders()}
+	d.tellDomains("Failure domains", t.layout(conf).Assess(placement.Faults{}))
+	d.Printf("nothing was made")
 	return t.checkProposal()
 }

@@ -1,6 +1,6 @@
 package extract
 
-// This file chooses the snapshot of a partition by the rules of a restore: see backupSnapshot in package setup.
+// This file chooses the snapshot of a partition by the rules of a restore: see backupSnapshot in package rebuild.
 
 import (
 	"cmp"

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/backup"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/state"
@@ -19,7 +19,7 @@ import (
 
 // source is one backup while it is read.
 type source struct {
-	setup.Backup
+	backupset.Backup
 	shardKey dsv.Secret
 	shards   *state.ShardCipher
 	metadata table
@@ -39,7 +39,7 @@ func (s Set) open(ctx context.Context) (all sources, err error) {
 		return nil, dsv.Invalid("BACKUP", "is missing")
 	}
 	for _, file := range s.Backups {
-		src := &source{Backup: setup.Backup{File: file}}
+		src := &source{Backup: backupset.Backup{File: file}}
 		src.next, src.stop = iter.Pull(func(yield func([]*metapb.Row) bool) {
 			src.err = backup.Read(ctx, file, s.Fingerprint, func(r *recovery.Reader) error {
 				return src.decrypt(ctx, r, s.Keys, yield)
@@ -50,7 +50,7 @@ func (s Set) open(ctx context.Context) (all sources, err error) {
 			return all, err
 		}
 	}
-	_, err = setup.CompareBackups(lists.Map(all, func(src *source) setup.Backup { return src.Backup }), s.Warn)
+	_, err = backupset.Compare(lists.Map(all, func(src *source) backupset.Backup { return src.Backup }), s.Warn)
 	return all, err
 }
 

@@ -1,0 +1,59 @@
+// Package failure builds the errors that the operator's commands share, so that each has the same kind, code and advice
+// everywhere.
+package failure
+
+import (
+	"errors"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/recovery"
+)
+
+// Conflict says that the state of a file, a node or the log, which path names, forbids the command.
+func Conflict(path, detail string) error {
+	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: path, Detail: detail}
+}
+
+// File says that a file or folder cannot be used. It is nil for nil.
+func File(path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Path: path, Detail: "cannot be used", Err: err}
+}
+
+// Log says what an error of the log means to the operator. It is nil for nil.
+func Log(what string, err error) error {
+	if fixed, ok := errors.AsType[*commitlog.FixedError](err); ok {
+		return Conflict(what, fixed.Error())
+	}
+	switch _, wrong := errors.AsType[*commitlog.SettingsError](err); {
+	case err == nil:
+		return nil
+	case errors.Is(err, recovery.ErrUnreadable):
+		return LogGone(err.Error())
+	case errors.Is(err, recovery.ErrOther):
+		return Conflict(what, recovery.ErrOther.Error())
+	case wrong:
+		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: what, Err: err,
+			Detail: "the topics are not as they must be: dsvctl init corrects those that the nodes follow. " +
+				"Have empty ones that were made in advance corrected or deleted, or list what the service fixes in " +
+				"log.kafka.managed_settings: see docs/runbooks/topics-changed.md"}
+	}
+	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Path: what, Err: err,
+		Detail: "the log does not work as it should; run the command again once it does"}
+}
+
+// LogGone says that Kafka has lost the log or a part of it. why is the evidence.
+func LogGone(why string) error {
+	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeLogDiverged,
+		Detail: "the log of this cluster is gone, or a part of it: " + why + ". The nodes still have the secrets: " +
+			"do not start over, stop no node and no keeper, and see docs/runbooks/log-lost.md"}
+}
+
+// Practice returns the error of a command that would sign a change for a practice cluster.
+func Practice() error {
+	return dsv.E(dsv.KindConflict, dsv.CodeAdministration, "this cluster was restored for practice, so nothing was signed: "+
+		"the live cluster could accept the same change. See docs/operate/restore.md#practise")
+}

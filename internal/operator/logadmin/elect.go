@@ -1,0 +1,56 @@
+package logadmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// ElectionTimeout is how long ElectLeaders should be given, since the brokers may still be starting.
+const ElectionTimeout = 2 * time.Minute
+
+// Elect is commitlog.Admin.Elect with the operator's certificate. It needs neither the nodes nor an operator key.
+func Elect(ctx context.Context, d *setup.Directory, newest bool) error {
+	admin, err := d.KafkaAdmin()
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	d.Printf("log   asking %s", strings.Join(d.Topology.Log.Brokers, ", "))
+	err = admin.Elect(ctx, newest, func(e commitlog.Election) {
+		verdict := "which has all acknowledged records"
+		if !e.Proven {
+			verdict = "which has followed the later leader. WARNING: nothing proves that it has all acknowledged records"
+		}
+		d.Printf("log   %s, partition %d: elected broker %d, %s", e.Topic, e.Partition, e.Leader, verdict)
+	})
+	if err != nil {
+		return electionError(err)
+	}
+	d.Printf("log   every partition has a leader, and takes writes")
+	return nil
+}
+
+// electionError adds the next step to an error of commitlog.Admin.Elect.
+func electionError(err error) error {
+	const runbook = "see docs/runbooks/power-cut.md"
+	refusal := func(next string) error {
+		return dsv.E(dsv.KindConflict, dsv.CodeLogDiverged, fmt.Sprintf("%v. %s", err, next))
+	}
+	switch {
+	case errors.Is(err, commitlog.ErrForked):
+		return refusal("Start the missing broker. If it cannot come back, add --newest: " + runbook)
+	case errors.Is(err, commitlog.ErrNotDurable):
+		return refusal("Only the missing broker is sure to have all records, so start it: " + runbook)
+	case errors.Is(err, commitlog.ErrWrongLeader):
+		return refusal("Keep all nodes running, and see docs/runbooks/log-lost.md")
+	}
+	return dsv.E(dsv.KindUnavailable, dsv.CodeLogUnavailable,
+		fmt.Sprintf("the log takes no writes yet: %v. Start two of the three brokers, and run this again", err))
+}

@@ -1,0 +1,67 @@
+package logadmin
+
+import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/version"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/operator/configlog"
+	"github.com/dsvault/dsv/internal/operator/reports"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/recovery"
+)
+
+// Upgrade lets the nodes write records of all levels that this version of DSV understands. It refuses
+// while a node does not understand them, or does not answer.
+func Upgrade(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey) error {
+	l, err := configlog.Open(ctx, d, "dsvctl log upgrade", key)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	if next := l.Found.Config; next.Level < meta.Level {
+		if err := checkLevels(ctx, d, key, next.Members); err != nil {
+			return err
+		}
+		next.Level, next.Software = meta.Level, version.Software()
+		err = l.Activate(ctx, next, key)
+	} else { // an earlier run may have come so far
+		err = l.Spread(ctx)
+	}
+	if err == nil {
+		d.Printf("log   records of level %d are in force, which %s and later versions understand", l.Found.Config.Level, l.Found.Config.Software)
+		d.Printf("Upgrade the dsvctl of each backup job, and make new backups: see docs/operate/upgrade.md")
+	}
+	return err
+}
+
+// checkLevels returns an error that names each member which does not understand the records of this version.
+func checkLevels(ctx context.Context, d *setup.Directory, key []byte, members []dsv.NodeID) error {
+	nodes, err := reports.Nodes(d, key)
+	if err != nil {
+		return err
+	}
+	reports.Ask(ctx, nodes, 0, (*recovery.Node).Report)
+	var lack []string
+	for _, m := range members {
+		i := slices.IndexFunc(nodes, func(n *reports.Node) bool { return n.ID == m })
+		switch {
+		case i < 0:
+			lack = append(lack, fmt.Sprintf("%s is a member that %s does not have", m, setup.TopologyFile))
+		case nodes[i].Err != nil:
+			lack = append(lack, fmt.Sprintf("%s has not told what it understands: %v", m, nodes[i].Err))
+		case nodes[i].Level < meta.Level:
+			lack = append(lack, fmt.Sprintf("%s understands records of level %d", m, nodes[i].Level))
+		}
+	}
+	if len(lack) > 0 {
+		return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("nothing was done, because not all nodes understand records of level %d:\n  %s\nStart %s on them, and run this again",
+			meta.Level, strings.Join(lack, "\n  "), version.Software()))
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+package membership
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+const (
+	// proofTime bounds the question to one address.
+	proofTime = 5 * time.Second
+	// maxChainBytes bounds the answer.
+	maxChainBytes = 64 << 20
+)
+
+// ProveMember returns nil if the peer at host:port has the key that a CONFIG names for a member. scope identifies that
+// CONFIG, and must come from a node that the caller trusts.
+func ProveMember(ctx context.Context, scope dsv.SettingScope, member dsv.NodeID, address string) error {
+	key, told, err := askPeer(ctx, address)
+	if err != nil {
+		detail := fmt.Sprintf("no token was sent to %s, since it has not proved to be %s", address, member)
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: client.CodeUnreachable, Detail: detail, Err: err}
+	}
+	conf, err := meta.ReadChainAsClient(told.Configs, scope.Cluster)
+	if err != nil || conf.ID() != scope.Config || !bytes.Equal(key, conf.KeyOf(member)) {
+		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("no token was sent to %s, since it does not prove "+
+			"the present member key of %s. Unless a node lags, see docs/runbooks/member-key-mismatch.md", address, member))
+	}
+	return nil
+}
+
+// FirstClient returns a client with the directory's first token, which asks no node twice. It has those of Endpoints
+// that prove the member key which this directory has for them. The caller closes it.
+func FirstClient(ctx context.Context, d *setup.Directory) (*client.Client, error) {
+	configs, known, err := d.KnownConfigs()
+	if err != nil {
+		return nil, err
+	}
+	members := d.UncompromisedMembers()
+	proven := make([]bool, len(members))
+	lists.AtOnce(members, func(i int, m config.Member) {
+		key, _, _ := askPeer(ctx, m.API) // A sealed node proves its key too, and then tells nothing.
+		proven[i] = key != nil && bytes.Equal(key, d.KeyOfMember(m.ID, configs, known))
+	})
+	var endpoints []string
+	for i, m := range members {
+		if proven[i] {
+			endpoints = append(endpoints, "https://"+m.API)
+		}
+	}
+	if len(endpoints) == 0 {
+		return nil, dsv.E(dsv.KindUnavailable, client.CodeUnreachable, "no node answers with the member key that "+d.Dir+" has for it")
+	}
+	return client.New(client.Config{Endpoints: endpoints, CAFile: d.Layout().CACert(), TokenFile: d.Layout().Token(), Once: true})
+}
+
+// askPeer returns the key that the peer at an address has proved, and what it tells anybody. The key may come with an
+// error.
+func askPeer(ctx context.Context, address string) (key []byte, told direct.Cluster, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, proofTime)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+direct.PathConfig, nil)
+	if err != nil {
+		return nil, told, err
+	}
+	nobody := ed25519.NewKeyFromSeed(identity.NewKey().Reveal())
+	transport := &http.Transport{TLSClientConfig: direct.ClientTLS(nobody), DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return nil, told, err
+	}
+	defer resp.Body.Close()
+	key = direct.PeerKey(resp.TLS)
+	if resp.StatusCode != http.StatusOK {
+		return key, told, fmt.Errorf("it answers %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxChainBytes))
+	if err != nil {
+		return key, told, err
+	}
+	parts, err := direct.Split(body)
+	if err == nil {
+		err = direct.Decode(parts[0], &told)
+	}
+	return key, told, err
+}

@@ -1,0 +1,201 @@
+package rebuild
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/operator/failure"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/recovery"
+)
+
+// restoredKeys returns the public keys of all members in the directory, if dsvctl restore has made them and none of
+// configs has one of them; otherwise nil. Only this identifies a restore: a node's word that it comes from a backup
+// proves nothing.
+func (b *rebuild) restoredKeys(configs []*metapb.Config) (keys [][]byte) {
+	for _, id := range b.dir.Topology.Members() {
+		key := b.dir.MemberKey(id)
+		if key == nil || setup.ChainHasKey(configs, key) || !b.dir.Layout().RestoreNoted(hex.EncodeToString(key)) {
+			return nil
+		}
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+// followsRestoredLog reports whether a run that broke off has completed the first log of a restore, and nodes read it.
+// cfg is that of the log that conf names.
+func (b *rebuild) followsRestoredLog(ctx context.Context, nodes []*reported, cfg commitlog.Config, conf meta.Config) bool {
+	if b.restoring || !setup.Exists(b.dir.Layout().RestoreNotes()) || len(b.following(nodes)) == 0 {
+		return false
+	}
+	cfg.Generation--
+	complete, err := recovery.Newer(ctx, cfg, conf)
+	return err == nil && complete == conf.Generation
+}
+
+// prepareKafka readies the Kafka of a restore for its first log. Brokers that were formatted by hand lack the ACLs.
+func (b *rebuild) prepareKafka(ctx context.Context, cfg commitlog.Config) error {
+	if err := CheckOwnKafka(ctx, cfg); err != nil {
+		return err
+	}
+	return b.dir.Topology.AllowNodes(ctx, cfg, b.say)
+}
+
+func (b *rebuild) errNoRestore() error {
+	return failure.Conflict(b.dir.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes "+
+		"that answer come from backups. Start and unseal all nodes, and see docs/runbooks/restore-refused.md")
+}
+
+// checkAllBackups refuses while a node that was to be restored has not reported its backup. Without that node, an older
+// backup might decide what is kept.
+func (b *rebuild) checkAllBackups(answered []*reported) error {
+	for _, id := range b.dir.Topology.Members() {
+		hasReported := slices.ContainsFunc(answered, func(n *reported) bool { return n.ID == id && n.Restored })
+		if b.dir.Layout().RestoreNoted(string(id)) && !hasReported {
+			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, string(id)+" has not told of its backup, so nothing was "+
+				"done. Give it the backup, unseal it and run this again; before you use --newest, "+
+				"see docs/runbooks/restore-refused.md")
+		}
+	}
+	return nil
+}
+
+// backupSnapshots chooses among restored nodes, for each partition, the newest snapshot whose secrets k holders have
+// shards of. It returns them as chooseSnapshots does, and tells the operator what is lost.
+func (b *rebuild) backupSnapshots(
+	ctx context.Context, nodes []*reported, newest bool,
+) (places []meta.Place, from [][]*reported, err error) {
+	_, conf, _ := newestChain(nodes, b.clusterID()) // run has checked the error.
+	b.revocations = nil
+	b.destroyed = make([][]meta.Ended, b.partitions()+1)
+	if err := b.readFates(ctx, nodes, conf); err != nil {
+		return nil, nil, err
+	}
+	for p := range b.partitions() + 1 {
+		same, err := b.backupSnapshot(ctx, nodes, conf, p, newest)
+		if err != nil {
+			return nil, nil, err
+		}
+		places = append(places, same[0].Places[p])
+		from = append(from, same)
+	}
+	b.tellDoubts(ctx, nodes, from)
+	return places, from, b.checkMoves(ctx, from, conf, newest)
+}
+
+// backupSnapshot returns the nodes that have the snapshot from which a partition is restored.
+func (b *rebuild) backupSnapshot(
+	ctx context.Context, nodes []*reported, conf meta.Config, p int, newest bool,
+) (same []*reported, err error) {
+	k, name := b.quorum().K, b.partitionName(p)
+	holders := countHolders(nodes, conf, p)
+	if holders < k {
+		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf(
+			"for some secrets only %d nodes have told the state of their backup, and it takes %d: "+
+				"start them, and unseal them, then run this again", holders, k))
+	}
+	deciding := b.decidingBackup(ctx, nodes, conf, p)
+	if deciding == nil {
+		return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
+			"the backups differ in %s, as after any write between them, so nothing was done. Name all nodes whose "+
+				"backups you are sure of, with --trust NODE,NODE,NODE: see docs/runbooks/restore-refused.md", name))
+	}
+	place := deciding.Places[p]
+
+	asNew := filter(nodes, func(n *reported) bool { return n.Places[p].Next >= place.Next })
+	lacksShards := p < b.partitions() && countHolders(asNew, conf, p) < k
+	if lacksShards && !newest {
+		return nil, failure.Conflict("--trust", fmt.Sprintf("leaves out %s, whose backup of %s is older, so later writes would "+
+			"have too few shards. Name that node too; before you use --newest, see docs/runbooks/restore-refused.md",
+			ids(without(nodes, asNew)), name))
+	}
+
+	same = filter(nodes, func(n *reported) bool { return n.Places[p] == place })
+	c := b.bestRestorable(ctx, same, nodes, conf, p)
+	newer := filter(c.rivals, func(n *reported) bool { return n.Places[p].Next > place.Next })
+	if countHolders(newer, conf, p) >= k && !newest && !b.trusts(deciding) {
+		return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
+			"the backups of %s have changes in %s that nothing proves. Name those that you are sure of with "+
+				"--trust NODE,NODE,NODE, or take the older one of %s with --newest: see docs/runbooks/restore-refused.md",
+			ids(newer), name, ids(same)))
+	}
+
+	b.say("%s: as in the backup of %s", name, ids(c.same))
+	b.destroyed[p] = c.destroyed
+	for _, what := range b.repeatLogouts(c.losses) {
+		b.say("only in other backups, and so lost: %s", what)
+	}
+	b.tellDestroyed(c.destroyed)
+	for _, move := range c.undone {
+		b.say("moved between the backups, and restored under its old name: %s", move)
+	}
+	for _, path := range c.shardless {
+		b.say("lost, since too few of these backups have its shards: a version of %s", path)
+	}
+	if len(c.shardless) > 0 {
+		b.say("WARNING: if such a version is the newest, reads of its secret fail. " +
+			"A backup of one more node may save it: see docs/operate/restore.md")
+	}
+	for _, what := range c.unsure {
+		b.say("may be lost: %s", what)
+	}
+	return c.same, nil
+}
+
+// decidingBackup returns the node whose snapshot of a partition is restored, or nil if none is proven or trusted. Since
+// records overwrite rows, they prove only the snapshot to which they lead. So the oldest backup alone is never proven.
+func (b *rebuild) decidingBackup(ctx context.Context, nodes []*reported, conf meta.Config, p int) *reported {
+	// kth returns the index of the newest node that k holders have reached, or -1.
+	kth := func(newestFirst []*reported) int {
+		for i := range newestFirst {
+			if countHolders(newestFirst[:i+1], conf, p) >= b.quorum().K {
+				return i
+			}
+		}
+		return -1
+	}
+	trusted := slices.Concat(bySnapshot(filter(nodes, b.trusts), p)...)
+	slices.Reverse(trusted)
+	i := kth(trusted)
+	if i >= 0 {
+		return trusted[i]
+	}
+
+	for _, c := range b.candidates(ctx, nodes, p) {
+		// A majority is enough for the control topic: settings need no shards, and the old tokens are revoked.
+		if p == b.partitions() && 2*len(c.same) > len(nodes) {
+			return c.same[0]
+		}
+		i := kth(c.witnesses)
+		if i <= 0 {
+			continue
+		}
+		hasOlder := i+1 < len(c.witnesses)
+		hasTwin := c.witnesses[i-1].Places[p] == c.witnesses[i].Places[p]
+		if hasOlder || hasTwin {
+			return c.witnesses[i]
+		}
+	}
+	if len(trusted) == 0 {
+		return nil
+	}
+	return trusted[len(trusted)-1]
+}
+
+// CheckOwnKafka keeps a restore away from the topics of its original. Nothing tells whether that is lost or only stopped.
+func CheckOwnKafka(ctx context.Context, cfg commitlog.Config) error {
+	topics, err := recovery.Occupied(ctx, cfg)
+	if err != nil || len(topics) == 0 {
+		return failure.Log("topics", err)
+	}
+	return failure.Conflict("Kafka", "has the topics "+strings.Join(topics, ", ")+" of a cluster that may be live, so nothing was done. "+
+		"Restore with another Kafka or another topic_prefix: see docs/runbooks/restore-refused.md")
+}

@@ -1,0 +1,166 @@
+package rebuild
+
+// This file handles the versions that one backup of a restore has, and that a later one has destroyed.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// restorable is a snapshot from a backup, and the versions in it that come back as destroyed.
+type restorable struct {
+	choice
+	destroyed []meta.Ended
+	undone    []string // the moves of secrets that come back under their old names
+}
+
+// lostValues counts the secrets whose current value max_versions or a move has taken from too many backups.
+func (r restorable) lostValues() int {
+	return lists.Count(r.destroyed, func(e meta.Ended) bool { return e.Live && !e.OnPurpose })
+}
+
+// bestRestorable evaluates the snapshot that same have. If trims or moves have taken current values of it, an older
+// trusted backup may still form a set with the others, and then its snapshot is returned.
+func (b *rebuild) bestRestorable(ctx context.Context, same, nodes []*reported, conf meta.Config, p int) restorable {
+	wanted := b.restorableOf(ctx, same, nodes, conf, p)
+	if wanted.lostValues() == 0 {
+		return wanted
+	}
+	older := filter(nodes, func(n *reported) bool { return n.Places[p].Next < same[0].Places[p].Next })
+	for _, earlier := range slices.Backward(bySnapshot(older, p)) {
+		if !slices.ContainsFunc(earlier, b.trusts) {
+			continue
+		}
+		r := b.restorableOf(ctx, earlier, nodes, conf, p)
+		if r.lostValues() == 0 && len(r.shardless) <= len(wanted.shardless) && r.unsure == nil {
+			b.say("%s: max_versions or a move has left too few shards of %d values in the backup of %s, so an older one counts",
+				b.partitionName(p), wanted.lostValues(), ids(same))
+			return r
+		}
+	}
+	return wanted
+}
+
+// restorableOf finds the versions in the snapshot of same that later backups have destroyed. One comes back as
+// destroyed if fewer than k backups have its shards, or if a trusted backup has destroyed it on purpose. So the word
+// of an untrusted backup destroys nothing that could be read.
+func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, conf meta.Config, index int) restorable {
+	r := restorable{choice: b.evaluate(ctx, candidate{same: same, witnesses: same}, nodes, conf, index)}
+	later := filter(r.rivals, func(n *reported) bool { return n.Places[index].Next > same[0].Places[index].Next })
+	if index == b.partitions() || len(later) == 0 {
+		return r
+	}
+	p := dsv.Partition(index)
+	var survivors meta.Survivors
+	if err := readSnapshot(ctx, same, p, survivors.Add); err != nil {
+		r.unsure = append(r.unsure, fmt.Sprintf("destroys in %s, which could not be read: %v", b.partitionName(index), err))
+		return r
+	}
+
+	bySet := map[string]meta.Ended{}
+	var moved []meta.Ended
+	for _, group := range bySnapshot(later, index) {
+		ended, err := survivors.EndedIn(func(each func(*metapb.State) error) error {
+			return readSnapshot(ctx, group, p, each)
+		})
+		if err != nil {
+			r.unsure = append(r.unsure, fmt.Sprintf("destroys that %s has, which could not be read: %v", ids(group), err))
+			continue
+		}
+		trusted := slices.ContainsFunc(group, b.trusts)
+		for _, e := range ended {
+			_, few := r.fewShards[e.Set]
+			if e.Moved() {
+				moved = append(moved, e)
+			}
+			copyDestroyed := e.Moved() && b.fates.OnPurpose(e.Path, e.Number)
+			if few && r.allTold || e.OnPurpose && trusted || copyDestroyed {
+				e.OnPurpose = e.OnPurpose || copyDestroyed || bySet[e.Set].OnPurpose
+				bySet[e.Set] = e
+			}
+		}
+	}
+	r.destroyed = slices.SortedFunc(maps.Values(bySet), func(x, y meta.Ended) int {
+		return cmp.Or(cmp.Compare(x.Path.String(), y.Path.String()), cmp.Compare(x.Number, y.Number))
+	})
+
+	r.undone = sortedSet(lists.Pick(moved, func(e meta.Ended) (string, bool) {
+		_, destroyed := bySet[e.Set]
+		return fmt.Sprintf("%s, moved to %s", e.Path, e.MovedTo), !destroyed
+	}))
+
+	r.shardless = nil
+	for set, path := range r.fewShards {
+		if _, destroyed := bySet[set]; !destroyed {
+			r.shardless = append(r.shardless, path.String())
+		}
+	}
+	r.shardless = sortedSet(r.shardless)
+	return r
+}
+
+// tellDestroyed names the versions that come back as destroyed, and warns if other backups might have saved some.
+func (b *rebuild) tellDestroyed(destroyed []meta.Ended) {
+	for _, e := range destroyed {
+		what := fmt.Sprintf("version %d of %s", e.Public, e.Path)
+		if e.Live {
+			what += ", which leaves that secret without a value"
+		}
+		switch {
+		case e.OnPurpose:
+			b.say("destroyed between the backups, and so restored as destroyed: %s", what)
+		case e.Moved():
+			b.say("lost, since its move to %s has left too few shards in these backups, and restored as destroyed: %s", e.MovedTo, what)
+		default:
+			b.say("lost, since max_versions has left too few shards in these backups, and restored as destroyed: %s", what)
+		}
+	}
+	if slices.ContainsFunc(destroyed, func(e meta.Ended) bool { return !e.OnPurpose }) {
+		b.say("WARNING: backups of other nodes from the same time may still have these shards. " +
+			"Keep all backups, and see docs/runbooks/restore-refused.md#versions-come-back-as-destroyed")
+	}
+}
+
+// markDestroyed destroys b.destroyed in a copy of each snapshot that has some. It makes the copy in st, and puts it
+// into places and from instead of the nodes.
+func (b *rebuild) markDestroyed(ctx context.Context, st store.Store, places []meta.Place, from [][]*reported) error {
+	for i, destroyed := range b.destroyed {
+		if len(destroyed) == 0 {
+			continue
+		}
+		p := dsv.Partition(i)
+		err := copySnapshot(ctx, st, p, from[i]...) // If catchUp has made the copy, this writes the same rows again.
+		for _, e := range destroyed {
+			if err != nil {
+				break
+			}
+			err = store.Transact(ctx, st, store.ReadWrite, store.Txn.CommitNoSync, func(tx store.Txn) error {
+				return meta.MarkDestroyed(tx, p, e.Path, e.Number)
+			})
+		}
+		if err == nil {
+			places[i], err = placeIn(ctx, st, p)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", state.PartitionName(p), err)
+		}
+		from[i] = copyIn(st, from[i][0], places)
+	}
+	return nil
+}
+
+// copyIn returns what stands for a node whose snapshot was copied into st, and has changed there.
+func copyIn(st store.Store, of *reported, places []meta.Place) []*reported {
+	return []*reported{{Node: of.Node, Report: recovery.Report{Places: places}, source: &recovery.Source{Store: st}}}
+}

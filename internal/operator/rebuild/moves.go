@@ -1,0 +1,108 @@
+package rebuild
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/operator/failure"
+)
+
+// readFates sets b.fates from the newest trusted snapshot of each partition.
+func (b *rebuild) readFates(ctx context.Context, nodes []*reported, conf meta.Config) error {
+	b.fates = meta.Fates{}
+	trusted := filter(nodes, b.trusts)
+	if conf.Level < meta.IfUnchangedLevel || len(trusted) == 0 {
+		return nil
+	}
+	for p := range b.partitions() {
+		if err := b.addFates(ctx, b.newestReadable(ctx, trusted, p), p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// newestReadable returns the nodes with the newest snapshot that can be read whole, or else those with the oldest.
+// So a damaged backup that the restore does not need neither stops it nor adds a row.
+func (b *rebuild) newestReadable(ctx context.Context, nodes []*reported, p int) []*reported {
+	groups := bySnapshot(nodes, p)
+	for _, same := range slices.Backward(groups[1:]) {
+		err := readSnapshot(ctx, same, dsv.Partition(p), func(*metapb.State) error { return nil })
+		if err == nil {
+			return same
+		}
+		b.say("WARNING: %s in the backup of %s could not be read, so its moves and destroys are not known: %v", b.partitionName(p), ids(same), err)
+	}
+	return groups[0]
+}
+
+func (b *rebuild) addFates(ctx context.Context, same []*reported, p int) error {
+	if err := readSnapshot(ctx, same, dsv.Partition(p), b.fates.Add); err != nil {
+		return fmt.Errorf("%s in the backup of %s: %w", b.partitionName(p), ids(same), err)
+	}
+	return nil
+}
+
+// checkMoves names the moves that the chosen snapshots tear apart. Unless the operator accepts losses, it refuses if
+// a moved version comes back under no name.
+func (b *rebuild) checkMoves(ctx context.Context, from [][]*reported, conf meta.Config, acceptsLosses bool) error {
+	if conf.Level < meta.IfUnchangedLevel {
+		return nil
+	}
+	offsets := make([]int64, b.partitions())
+	for p := range offsets {
+		offsets[p] = from[p][0].Places[p].Next - 1
+		if slices.ContainsFunc(from[p], b.trusts) {
+			continue // readFates has read this snapshot, or a later one.
+		}
+		if err := b.addFates(ctx, from[p], p); err != nil {
+			return err
+		}
+	}
+	torn := b.fates.Torn(offsets)
+	for _, move := range torn {
+		b.say("lost, since these backups have its old name after a move and its new name before it: %s, moved to %s", move.From, move.To)
+	}
+	shardless := lists.Count(slices.Concat(b.destroyed...), func(e meta.Ended) bool { return e.Moved() && !e.OnPurpose })
+	if len(torn)+shardless == 0 || acceptsLosses {
+		return nil
+	}
+	return failure.Conflict("the backups", "lose secrets that were moved between them, as named above, so nothing was done. Take another set, "+
+		"or accept the loss with --newest: see docs/runbooks/restore-refused.md#a-moved-secret-is-lost")
+}
+
+// tellDoubts names the versions that come back although they may have been destroyed after a move. It takes the word
+// of any backup, since it changes nothing.
+func (b *rebuild) tellDoubts(ctx context.Context, nodes []*reported, from [][]*reported) {
+	var doubts meta.Doubts
+	destroyed := map[meta.Location]bool{}
+	for p := range b.partitions() {
+		for _, same := range slices.Backward(bySnapshot(nodes, p)) {
+			if readSnapshot(ctx, same, dsv.Partition(p), doubts.AddNewest) == nil { // compare has named those that fail.
+				break
+			}
+		}
+		for _, e := range b.destroyed[p] {
+			destroyed[meta.Location{Path: e.Path, Number: e.Number}] = true
+		}
+	}
+	if !doubts.Any() {
+		return
+	}
+	for p := range b.partitions() {
+		if err := readSnapshot(ctx, from[p], dsv.Partition(p), doubts.AddRestored); err != nil {
+			b.say("WARNING: %s could not be searched for versions that were destroyed after a move: %v", b.partitionName(p), err)
+		}
+	}
+	for _, d := range doubts.List() {
+		if !destroyed[d.Location] {
+			b.say("WARNING: version %d of %s comes back, and may have been destroyed under the name %s. If so, destroy it again",
+				d.Public, d.Path, d.NewName)
+		}
+	}
+}

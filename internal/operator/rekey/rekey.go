@@ -1,0 +1,117 @@
+// Package rekey replaces an operator key or a member key, for `dsvctl operator replace` and `dsvctl nodes new-key`.
+package rekey
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/operator/configlog"
+	"github.com/dsvault/dsv/internal/operator/failure"
+	"github.com/dsvault/dsv/internal/operator/protect"
+	"github.com/dsvault/dsv/internal/operator/reports"
+	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/recovery"
+)
+
+// Replace makes a new key for a node, whose old one somebody has seen, and puts it in force. Without a node it
+// does so for the operator's other key. After an error it can be run again and goes on.
+func Replace(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, node dsv.NodeID) error {
+	command := "dsvctl operator replace"
+	if node != "" {
+		command = "dsvctl nodes new-key " + string(node)
+	}
+	l, err := configlog.Open(ctx, d, command, key)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	next := l.Found.Config
+	mine := slices.IndexFunc(next.Operators, func(o []byte) bool { return bytes.Equal(o, key.Public().(ed25519.PublicKey)) })
+	if mine < 0 || len(next.Operators) != 2 {
+		return dsv.Invalid("--with", "is not one of the two current operator keys")
+	}
+	path, keys, i := d.Layout().OperatorKey(2-mine), &next.Operators, 1-mine
+	if node != "" {
+		path, keys, i = d.Layout().MemberKey(node), &next.MemberKeys, slices.Index(next.Members, node)
+	}
+	if i < 0 {
+		return dsv.Invalid("ID", fmt.Sprintf("%q is no member of the cluster", node))
+	}
+	fresh, err := d.EnsureKey(path + ".new")
+	if err != nil {
+		return err
+	}
+	switch {
+	case bytes.Equal((*keys)[i], fresh):
+		d.Printf("WARNING: this run makes no new key. It ends an earlier one, whose key is in force. If somebody has seen THAT key, run this once more: else he keeps all that it gives.")
+		err = l.Spread(ctx)
+	case setup.ChainHasKey(l.Found.Configs, fresh):
+		return failure.Conflict(path+".new", "is left from an earlier run, and has a key that counted before, so nothing was done: delete it, and run this again")
+	default:
+		*keys = slices.Clone(*keys)
+		(*keys)[i] = fresh
+		err = l.Activate(ctx, next, key)
+	}
+	if err == nil {
+		err = l.CheckPartitions(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if err := os.Rename(path+".new", path); err != nil {
+		return failure.File(path, err)
+	}
+	if err := disk.SyncDir(filepath.Dir(path)); err != nil {
+		return failure.File(path, err)
+	}
+	if node == "" {
+		d.Printf("The key in force now is %s: put it into its safe, and delete it here. "+
+			"Make new backups, since the old ones bring the old key back.", path)
+		d.Printf("IF SOMEBODY HAS SEEN THE OLD KEY: what was done with it stays. " +
+			"Revoke all tokens in dsvctl token list that you do not know, and see docs/runbooks/operator-key-stolen.md.")
+		d.Printf("The fingerprint is now %s. Put it into both safes, and renew all copies of this directory and of %s: "+
+			"see docs/operate/keys.md.", d.Topology.Fingerprint, d.Layout().PeopleCluster())
+		tellUnaware(ctx, d, key, l.Found.Config)
+	} else {
+		d.Printf("The key of %s is now %s. Carry it to the node, beside its %s, and start the node again: "+
+			"until then the node takes no part.", node, path, setup.ConfigFile)
+		warnOfUnmarkedHost(d, node)
+		d.Printf("Renew all copies of this directory: in an older one, dsvctl log rebuild believes whoever has the old key. " +
+			"See docs/operate/keys.md.")
+		protect.PrintFingerprint(d)
+	}
+	return nil
+}
+
+// tellUnaware names the members that do not say that they have read the CONFIGs of the fingerprint.
+func tellUnaware(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, now meta.Config) {
+	nodes, _ := reports.Nodes(d, key) // after an error all are named
+	reports.Ask(ctx, nodes, 0, (*recovery.Node).Report)
+	for _, id := range now.Members {
+		if !slices.ContainsFunc(nodes, func(n *reports.Node) bool {
+			return n.ID == id && n.Err == nil && recovery.Header{ClusterID: now.ClusterID, Configs: n.Configs}.Proves(d.Topology.Fingerprint)
+		}) {
+			d.Printf("WARNING: %s may not have read this, so keep strangers from Kafka. Before it starts, delete the topics "+
+				"%s.log.N and %[2]s.control.N with an N above %d, but none that a later log rebuild or log move of yours has made. "+
+				"See docs/runbooks/operator-key-stolen.md.",
+				id, d.Topology.TopicPrefix(), now.Generation)
+		}
+	}
+}
+
+// warnOfUnmarkedHost follows a new member key, which locks a thief out only as long as it stays away from his machine.
+func warnOfUnmarkedHost(d *setup.Directory, node dsv.NodeID) {
+	for _, n := range d.Topology.Nodes {
+		if mark := d.Layout().StolenMark(n.Host); n.ID == node && !setup.Exists(mark) {
+			d.Printf("IF ITS MACHINE WAS STOLEN: create the file %s now, or dsvctl install and dsvctl certs push send new keys there.", mark)
+		}
+	}
+}

@@ -1,0 +1,22 @@
+package setup
+
+// The tests that use setuptest are outside this package, since setuptest imports it. They need these names.
+
+const (
+	CustodiansFile = peopleFile
+	KeystoreFile   = keystoreFile
+	LockFile       = lockFile
+
+	Configured = configured
+	Complete   = complete
+)
+
+type Progress = progress
+
+var (
+	Either         = either
+	FirstConfig    = (*Topology).config
+	ProgressFile   = Layout.progress
+	ReadCustodians = readPeople
+	ReadToken      = readToken
+)

@@ -1,0 +1,123 @@
+package setup
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"text/tabwriter"
+)
+
+// PrintMachines says what the cluster survives, and which bundle or folder belongs to which machine.
+func (d *Directory) PrintMachines(bundles bool) {
+	d.tellTolerance()
+	d.tellZones()
+	if bundles && d.allBundled() {
+		d.tellBundles()
+	} else {
+		d.tellFolders()
+	}
+	nodes := map[string]int{}
+	for _, n := range d.Topology.Nodes {
+		nodes[strings.ToLower(n.Host)]++
+	}
+	keepers := map[string]int{}
+	for _, k := range d.Topology.Keepers.Keepers {
+		keepers[strings.ToLower(hostOf(k.Addr))]++
+	}
+	for _, host := range slices.Sorted(maps.Keys(nodes)) {
+		if nodes[host] > 1 {
+			d.Printf("WARNING: %s has %d nodes, so it counts as %d in the numbers above, and %d nodes together read every secret. Give each node a machine; if not, give each its own directories.",
+				host, nodes[host], nodes[host], d.Topology.Quorum.K)
+		}
+	}
+	for _, host := range slices.Sorted(maps.Keys(keepers)) {
+		if keepers[host] >= d.Topology.Keepers.Threshold {
+			d.Printf("WARNING: %s has %d keepers, and %d keepers open any node: whoever holds this machine reads the shards on every disk or backup that he gets.", host, keepers[host], d.Topology.Keepers.Threshold)
+		}
+	}
+	d.Printf("%s stays off the cluster: whoever has it can be any node. Keep a copy of %s with it: a node that loses its %s can never take part again.",
+		filepath.Join(d.Layout().CA(), "ca.key"), d.Layout().Node(""), memberKeyFile)
+}
+
+// tellTolerance says how many nodes may fail.
+func (d *Directory) tellTolerance() {
+	q := d.Topology.Quorum
+	d.Printf("\nOf %d nodes, %d may be off and every secret can be read; %d may be off and every secret can be written.\n"+
+		"%d may be lost for good at any moment; %d if `dsvctl status` said HEALTHY before.\n",
+		len(d.Topology.Nodes), q.N-q.K, q.N-q.W, q.W-q.K, q.N-q.K)
+}
+
+// tellFolders says where each folder belongs in an installation by hand.
+func (d *Directory) tellFolders() {
+	d.Printf("Give each machine its folder:")
+	w := tabwriter.NewWriter(d.Out, 0, 0, 2, ' ', 0)
+	for _, n := range d.Topology.Nodes {
+		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv\t%s\n", n.Host, d.Layout().Node(n.ID), n.command())
+	}
+	for _, k := range d.Topology.Keepers.Keepers {
+		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv-keeper\tcd /etc/dsv-keeper && %s\n", hostOf(k.Addr), d.Layout().Keeper(k.Keeper), keeperCommand(k.Addr))
+	}
+	if d.Topology.Log.Kafka.CA == "" {
+		fmt.Fprintf(w, "  the brokers\t%s\tdocs/reference/files.md says what for\t\n", d.Layout().Broker())
+	}
+	_ = w.Flush()
+}
+
+// keeperCommand starts the keeper that nodes reach at addr.
+func keeperCommand(addr string) string {
+	port := portOf(addr)
+	if port == defaultKeeperPort {
+		return "dsvnode keeper"
+	}
+	return fmt.Sprint("dsvnode keeper --listen :", port)
+}
+
+// command starts a node. Unless the topology names a data directory, it uses that of the systemd unit.
+func (n Node) command() string {
+	const serve = "dsvnode serve --config /etc/dsv/dsv.yaml"
+	if n.DataDir != "" && n.DataDir != "data" {
+		return serve
+	}
+	return "DSV_DATA_DIR=/var/lib/dsv " + serve
+}
+
+// allBundled reports whether every machine with a node or a keeper has a bundle.
+func (d *Directory) allBundled() bool {
+	return !slices.ContainsFunc(d.Machines(), func(m Machine) bool { return m.RunsDSV() && !Exists(d.Layout().Bundle(m.Host)) })
+}
+
+// tellBundles says which bundle belongs to which machine, and how to install them.
+func (d *Directory) tellBundles() {
+	d.Printf("Each machine has a bundle:")
+	w := tabwriter.NewWriter(d.Out, 0, 0, 2, ' ', 0)
+	for _, m := range d.Machines() {
+		if path := d.Layout().Bundle(m.Host); Exists(path) {
+			fmt.Fprintf(w, "  %s\t%s\n", path, m)
+		}
+	}
+	_ = w.Flush()
+	d.Printf("Install them through SSH: dsvctl install --dir %s\nOr on each machine, as root: dsvctl install BUNDLE\n", ShellWord(d.Dir))
+}
+
+// PrintNewNode says how to start a node that joins.
+func (d *Directory) PrintNewNode(n Node) {
+	if Exists(d.Layout().Bundle(n.Host)) {
+		d.Printf("Install and start %s now, in another terminal: dsvctl install --dir %s %s\nWithout SSH, its bundle is %s, and its folder %s.",
+			n.ID, ShellWord(d.Dir), ShellWord(n.Host), d.Layout().Bundle(n.Host), d.Layout().Node(n.ID))
+		return
+	}
+	d.Printf("Carry %s to %s as /etc/dsv, and start it there, unless it runs already: %s", d.Layout().Node(n.ID), n.Host, n.command())
+}
+
+// tellOperators says where the operator's keys belong that still lie here.
+func (d *Directory) tellOperators() {
+	here := slices.DeleteFunc([]string{d.Layout().OperatorKey(1), d.Layout().OperatorKey(2)}, func(path string) bool { return !Exists(path) })
+	if len(here) > 0 {
+		d.Printf("\nThe operator's keys sign which keys count in this cluster. " +
+			"If one is lost or stolen, the other replaces it (dsvctl operator replace): see docs/operate/keys.md.")
+		d.Printf("Once the first tokens are there, put each into a safe of its own, away from the cluster, "+
+			"and delete it here:\n  %s", strings.Join(here, "\n  "))
+	}
+}
