@@ -17,12 +17,12 @@ func lifeFlag(fs *pflag.FlagSet, to *time.Duration) {
 
 // certsCommand works on the directory that init made, not on a running cluster.
 func certsCommand(a *app) *cobra.Command {
-	local := func(use, short, long string, run func(*setup.Runner) error) *cobra.Command {
+	local := func(use, short, long string, run func(*setup.Directory) error) *cobra.Command {
 		return a.local(&cobra.Command{Use: use, Short: short, Long: long, Args: args(0, 0)},
-			func(r *setup.Runner, _ []string) error { return run(r) })
+			func(r *setup.Directory, _ []string) error { return run(r) })
 	}
 	certs := local("certs", "Show when certificates expire; renew them or change their CA",
-		"Show when each certificate from dsvctl init expires. To renew them or to change\ntheir CA, see docs/operate/certificates.md.", func(r *setup.Runner) error {
+		"Show when each certificate from dsvctl init expires. To renew them or to change\ntheir CA, see docs/operate/certificates.md.", func(r *setup.Directory) error {
 			list, err := r.Certificates()
 			if err != nil {
 				return err
@@ -35,7 +35,7 @@ func certsCommand(a *app) *cobra.Command {
 			})
 		})
 	certs.Example = "  dsvctl certs --dir prod"
-	add := local("add", "Add a second CA: both are trusted, and renew signs with the new one", "", func(r *setup.Runner) error {
+	add := local("add", "Add a second CA: both are trusted, and renew signs with the new one", "", func(r *setup.Directory) error {
 		if err := r.AddAuthority(); err != nil {
 			return err
 		}
@@ -44,7 +44,7 @@ func certsCommand(a *app) *cobra.Command {
 	})
 	add.Example = "  dsvctl certs authority add --dir prod"
 	var q question
-	remove := local("remove", "Remove the older CA, once no certificate needs it", "", func(r *setup.Runner) error {
+	remove := local("remove", "Remove the older CA, once no certificate needs it", "", func(r *setup.Directory) error {
 		if err := q.ask(r.Dir, "removing the older CA from %s cannot be undone", r.Dir); err != nil {
 			return err
 		}

@@ -24,7 +24,7 @@ does. Running processes load the new files without a restart.`,
 	lifeFlag(c.Flags(), &life)
 	push := c.Flags().Bool("push", false, "send the certificates to the machines through SSH")
 	ssh := a.sshFlag(c)
-	return a.local(c, func(r *setup.Runner, _ []string) error {
+	return a.local(c, func(r *setup.Directory, _ []string) error {
 		if err := r.Renew(life); err != nil {
 			return err
 		}
@@ -49,12 +49,12 @@ Exit codes: 0 every running node and keeper shows its new certificate; 6 some
 machines have failed; 7 all have.`,
 	}
 	ssh := a.sshFlag(c)
-	return a.local(c, func(r *setup.Runner, hosts []string) error {
+	return a.local(c, func(r *setup.Directory, hosts []string) error {
 		return a.pushCertificates(c.Context(), r, hosts, ssh())
 	})
 }
 
-func (a *app) pushCertificates(ctx context.Context, r *setup.Runner, hosts []string, ssh machine.SSH) error {
+func (a *app) pushCertificates(ctx context.Context, r *setup.Directory, hosts []string, ssh machine.SSH) error {
 	machines, err := a.chooseMachines(r, hosts)
 	if err != nil {
 		return err

@@ -10,12 +10,17 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/operator/backup"
+	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // initFlags are what `dsvctl init` is told.
 type initFlags struct {
 	setup.Options
+	// Restore and Practice are for dsvctl restore.
+	Restore  []backupset.Backup
+	Practice bool
+
 	file, nodes, keepers, quorum, fingerprint string
 	zones                                     []string
 	plaintext, dryRun                         bool
@@ -55,7 +60,7 @@ func (f *initFlags) command(a *app, run func(context.Context) error, c *cobra.Co
 		if err == nil && f.dryRun {
 			return faultsOnce(setup.Preview(f.Topology, a.steps()))
 		}
-		f.Restore = make([]setup.Backup, len(backups))
+		f.Restore = make([]backupset.Backup, len(backups))
 		for i := 0; i < len(backups) && err == nil; i++ {
 			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i], f.fingerprint)
 		}

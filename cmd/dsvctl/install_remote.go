@@ -78,7 +78,7 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	return cmp.Or(repairErr, err)
 }
 
-func (in *remoteInstall) delivery(r *setup.Runner, start bool) delivery {
+func (in *remoteInstall) delivery(r *setup.Directory, start bool) delivery {
 	d := delivery{ssh: in.ssh, archive: r.Bundle}
 	if !start {
 		d.flags = append(d.flags, "--no-start")
@@ -89,7 +89,7 @@ func (in *remoteInstall) delivery(r *setup.Runner, start bool) delivery {
 	return d
 }
 
-func (in *remoteInstall) rollout(r *setup.Runner) (*rollout.Rollout, error) {
+func (in *remoteInstall) rollout(r *setup.Directory) (*rollout.Rollout, error) {
 	kafka := r.OwnKafka(in.app.steps())
 	stage, err := kafka.Stage()
 	if err != nil {
@@ -116,6 +116,6 @@ func (in *remoteInstall) rollout(r *setup.Runner) (*rollout.Rollout, error) {
 	}, nil
 }
 
-func machinesAt(r *setup.Runner, hosts []string) []setup.Machine {
+func machinesAt(r *setup.Directory, hosts []string) []setup.Machine {
 	return slices.DeleteFunc(r.Machines(), func(m setup.Machine) bool { return !slices.Contains(hosts, m.Host) })
 }

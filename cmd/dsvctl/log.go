@@ -6,11 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/operator/logadmin"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 func logCommand(a *app) *cobra.Command {
-	how, brokers := setup.Rebuilding{}, []string{}
+	how, brokers := rebuild.Options{}, []string{}
 	var rebuilding, upgrading, moving question
 	c := a.asOperator(&cobra.Command{
 		Use:   "rebuild --dir DIR --with FILE",
@@ -25,14 +27,14 @@ Run it where the cluster directory is. --with names an operator key. See
 docs/runbooks/log-lost.md.`,
 		Example: "  dsvctl log rebuild --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
-	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, _ []string) error {
 		if how.Lists() {
-			return r.RebuildLog(ctx, key, how)
+			return rebuild.Run(ctx, r, key, how)
 		}
 		if err := rebuilding.ask(r.Dir, "replacing the log of the cluster of %s cannot be undone", r.Dir); err != nil {
 			return err
 		}
-		return r.RebuildLog(ctx, key, how)
+		return rebuild.Run(ctx, r, key, how)
 	})
 	c.Flags().BoolVar(&how.Newest, "newest", false, "continue although some nodes do not answer or have unverifiable changes; what only they have is lost")
 	c.Flags().StringSliceVar(&how.Trust, "trust", nil, "nodes to believe where nodes disagree and no signature decides")
@@ -53,11 +55,11 @@ With --kafka, it also enables the formats of the brokers' version of Kafka. You
 then cannot go back to an older package dsv-kafka either.`,
 		Example: "  dsvctl log upgrade --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
-	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, _ []string) error {
 		if err := upgrading.ask(r.Dir, "after this, the cluster of %s cannot go back to an older release", r.Dir); err != nil {
 			return err
 		}
-		if err := r.UpgradeLog(ctx, key); err != nil || !kafkaToo {
+		if err := logadmin.Upgrade(ctx, r, key); err != nil || !kafkaToo {
 			return err
 		}
 		return r.OwnKafka(a.steps()).Upgrade(ctx)
@@ -76,11 +78,11 @@ has the new brokers in its file and can use them. It names the nodes that it
 could not check.`,
 		Example: "  dsvctl log move --brokers new1:9094,new2:9094,new3:9094 \\\n      --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
-	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, _ []string) error {
 		if err := moving.ask(r.Dir, "this closes the present log of the cluster of %s for good", r.Dir); err != nil {
 			return err
 		}
-		return r.MoveLog(ctx, key, brokers, how)
+		return rebuild.Move(ctx, r, key, brokers, how)
 	})
 	move.Flags().StringSliceVar(&brokers, "brokers", nil, "the new brokers: HOST:PORT, separated by commas")
 	move.Flags().AddFlag(c.Flags().Lookup("newest")) // it may ask for these two, once the old log is closed

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/operator/logadmin"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -29,17 +30,17 @@ brokers run.`,
 		Args:    args(0, 0),
 	}
 	newest := c.Flags().Bool("newest", false, "if nothing proves which broker is right, take the one that has followed the later leader")
-	a.local(c, func(r *setup.Runner, _ []string) error {
+	a.local(c, func(r *setup.Directory, _ []string) error {
 		a.waiting.End()
-		ctx, cancel := context.WithTimeout(c.Context(), cmp.Or(a.flags.Timeout, setup.ElectionTimeout))
+		ctx, cancel := context.WithTimeout(c.Context(), cmp.Or(a.flags.Timeout, logadmin.ElectionTimeout))
 		defer cancel()
-		return r.ElectLeaders(ctx, *newest)
+		return logadmin.Elect(ctx, r, *newest)
 	})
 	return reportsSteps(a, c)
 }
 
 func logPruneCommand(a *app) *cobra.Command {
-	var how setup.Pruning
+	var how logadmin.PruneOptions
 	var deleting question
 	c := a.asOperator(&cobra.Command{
 		Use:   "prune --dir DIR --with FILE",
@@ -52,11 +53,11 @@ Give --all only where a runbook says so. It also deletes the log in use, with
 the records that no node has read yet, and writes stop until you rebuild it.`,
 		Example: "  dsvctl log prune --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
-	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, _ []string) error {
 		how.Confirm = func(topics []string) error {
 			return deleting.ask(r.Dir, "this deletes the topics %s of the cluster of %s for good", strings.Join(topics, ", "), r.Dir)
 		}
-		return r.PruneLog(ctx, key, how)
+		return logadmin.Prune(ctx, r, key, how)
 	})
 	c.Flags().BoolVar(&how.Newest, "newest", false, "continue although some nodes do not answer; they must then follow the newest log")
 	c.Flags().BoolVar(&how.All, "all", false, "also delete the log that the nodes follow, before dsvctl log rebuild")

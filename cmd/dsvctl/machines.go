@@ -32,7 +32,7 @@ func (a *app) thisMachine(root string) (*machine.Machine, error) {
 }
 
 // chooseMachines returns the named machines, or else all that run a node or a keeper. It never returns a stolen one.
-func (a *app) chooseMachines(r *setup.Runner, hosts []string) ([]setup.Machine, error) {
+func (a *app) chooseMachines(r *setup.Directory, hosts []string) ([]setup.Machine, error) {
 	all := r.Machines()
 	hosts = lists.Map(hosts, strings.ToLower)
 	for _, host := range hosts {

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -51,9 +52,9 @@ add one first, or use dsvctl member replace.`,
 
 // memberChange is a command that changes the members. Its arguments are who leaves, if one does, and who comes, if one does.
 func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
-	var ch setup.MemberChange
+	var ch membership.Change
 	var q question
-	a.asOperator(c, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
+	a.asOperator(c, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, list []string) error {
 		if leaves {
 			ch.Old, list = dsv.NodeID(list[0]), list[1:]
 		}
@@ -72,7 +73,7 @@ func memberChange(a *app, c *cobra.Command, leaves, comes bool) *cobra.Command {
 		if a.drawsBars() && terminal.Is(a.steps()) { // A script gets the counts among the steps.
 			ch.Progress = output.NoteFunc(a.note).Countdown("handed over")
 		}
-		if err := r.ChangeMembers(ctx, key, ch); err != nil || !leaves || ch.Dry {
+		if err := membership.Apply(ctx, r, key, ch); err != nil || !leaves || ch.Dry {
 			return err
 		}
 		return a.awaitInForce(ctx, r, key, "")

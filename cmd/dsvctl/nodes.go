@@ -16,6 +16,8 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/operator/membership"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/placement"
 )
@@ -72,7 +74,7 @@ func (a *app) clientOf(ctx context.Context, given *client.Client, m dsv.MemberSt
 	if !a.set.Addr.Covers(addrs{m.Addr}) {
 		scope, err := given.SettingScope(ctx)
 		if err == nil {
-			err = setup.ProveMember(ctx, scope, m.Node, m.Addr)
+			err = membership.ProveMember(ctx, scope, m.Node, m.Addr)
 		}
 		if err != nil {
 			return nil, dsv.Status{}, err
@@ -123,7 +125,7 @@ func nodesNewKey(a *app) *cobra.Command {
 node stops until you copy the new key to it, so do this for one node at a time.`,
 		Example: "  dsvctl nodes new-key n2 --dir prod --with /media/safe/operator-1.key",
 		Args:    args(1, 1),
-	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
+	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, list []string) error {
 		if list[0] == "" { // that would replace a key of the operator
 			return dsv.Invalid("ID", "is empty")
 		}
@@ -131,7 +133,7 @@ node stops until you copy the new key to it, so do this for one node at a time.`
 			return err
 		}
 		node := dsv.NodeID(list[0])
-		if err := r.ReplaceKey(ctx, key, node); err != nil {
+		if err := rekey.Replace(ctx, r, key, node); err != nil {
 			return err
 		}
 		return a.awaitInForce(ctx, r, key, node)

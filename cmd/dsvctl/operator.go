@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/operator/configlog"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -26,11 +28,11 @@ Tokens that the replaced key created stay valid. If the key was stolen, check
 dsvctl token list and revoke the tokens that you do not know.`,
 		Example: "  dsvctl operator replace --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
-	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, _ []string) error {
 		if err := q.ask(r.Dir, "the cluster of %s will refuse the operator key that --with does not name, for good", r.Dir); err != nil {
 			return err
 		}
-		if err := r.ReplaceKey(ctx, key, ""); err != nil {
+		if err := rekey.Replace(ctx, r, key, ""); err != nil {
 			return err
 		}
 		return a.awaitInForce(ctx, r, key, "")
@@ -39,7 +41,7 @@ dsvctl token list and revoke the tokens that you do not know.`,
 }
 
 // local makes run the body of a command that works in the directory of the cluster.
-func (a *app) local(c *cobra.Command, run func(r *setup.Runner, list []string) error) *cobra.Command {
+func (a *app) local(c *cobra.Command, run func(r *setup.Directory, list []string) error) *cobra.Command {
 	dir := c.Flags().String("dir", "", "cluster directory, made by dsvctl init")
 	c.RunE = func(_ *cobra.Command, list []string) error {
 		if *dir == "" {
@@ -58,9 +60,9 @@ func (a *app) local(c *cobra.Command, run func(r *setup.Runner, list []string) e
 }
 
 // asOperator is local for a command that a key of the operator signs.
-func (a *app) asOperator(c *cobra.Command, run func(context.Context, *setup.Runner, ed25519.PrivateKey, []string) error) *cobra.Command {
+func (a *app) asOperator(c *cobra.Command, run func(context.Context, *setup.Directory, ed25519.PrivateKey, []string) error) *cobra.Command {
 	with := c.Flags().String("with", "", "file with the operator key that signs the change")
-	a.local(c, func(r *setup.Runner, list []string) error {
+	a.local(c, func(r *setup.Directory, list []string) error {
 		key, err := operatorKey(*with)
 		if err != nil {
 			return err
@@ -72,9 +74,9 @@ func (a *app) asOperator(c *cobra.Command, run func(context.Context, *setup.Runn
 }
 
 // awaitInForce ends a command whose change takes a right away. The exit code is 6 while nodes may still grant it.
-func (a *app) awaitInForce(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, lockedOut dsv.NodeID) error {
-	err := r.AwaitInForce(ctx, key, lockedOut)
-	if !errors.Is(err, setup.ErrNotInForce) {
+func (a *app) awaitInForce(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, lockedOut dsv.NodeID) error {
+	err := configlog.AwaitActive(ctx, r, key, lockedOut)
+	if !errors.Is(err, configlog.ErrNotActive) {
 		return err
 	}
 	a.note("WARNING: %v.\nEach node applies it when it catches up, so you need not repeat the command: see docs/runbooks/node-lagging.md", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/contexts"
+	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -58,8 +59,8 @@ protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
 	cmd.Flags().StringVar(&o.with, "with", "", "file with the operator key that signs the change")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "list who would lose access, and change nothing; it needs no key")
-	return a.local(cmd, func(r *setup.Runner, list []string) error {
-		r.SayTo(a.stderr)
+	return a.local(cmd, func(r *setup.Directory, list []string) error {
+		r.Out = a.stderr
 		if o.dryRun {
 			return o.plan(cmd.Context(), r, list)
 		}
@@ -76,12 +77,12 @@ protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
 }
 
 // run returns what the log protects. That comes together with an error if it is not in force yet.
-func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string) (none setup.Protection, _ error) {
+func (o *protectOptions) run(ctx context.Context, r *setup.Directory, list []string) (none protect.Status, _ error) {
 	if len(list) == 0 && (o.yes || o.with != "") {
 		return none, usage("PREFIX is missing. To only show what is protected, leave out --with and --yes")
 	}
 	if len(list) == 0 {
-		return r.Protection(ctx)
+		return protect.Current(ctx, r)
 	}
 	prefixes, err := setup.ParseProtected(lists.Map(list, bareNamespace))
 	if err != nil {
@@ -92,7 +93,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 		return none, err
 	}
 	defer clear(key)
-	p, err := r.Protect(ctx, key, prefixes, func(added dsv.Protected) error {
+	p, err := protect.Add(ctx, r, key, prefixes, func(added dsv.Protected) error {
 		losses, err := o.losses(ctx, r, added)
 		o.waiting.End()
 		if err := o.checkRecords(ctx, r, added); err != nil {
@@ -119,7 +120,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 }
 
 // plan prints what run would do.
-func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []string) error {
+func (o *protectOptions) plan(ctx context.Context, r *setup.Directory, list []string) error {
 	if len(list) == 0 {
 		return usage("PREFIX is missing. To only show what is protected, leave out --dry-run")
 	}
@@ -127,7 +128,7 @@ func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []strin
 	if err != nil {
 		return err
 	}
-	added, err := r.PlanProtection(ctx, prefixes)
+	added, err := protect.Plan(ctx, r, prefixes)
 	if err != nil {
 		return err
 	}
@@ -147,7 +148,7 @@ func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []strin
 	})
 }
 
-func (o *protectOptions) losses(ctx context.Context, r *setup.Runner, added dsv.Protected) ([]protection.Loss, error) {
+func (o *protectOptions) losses(ctx context.Context, r *setup.Directory, added dsv.Protected) ([]protection.Loss, error) {
 	listing, err := listAccessOf(ctx, o.app, r)
 	if err != nil {
 		return nil, fmt.Errorf("it is not known who loses access, which takes a token of this cluster with the observe right: %v", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 	"github.com/dsvault/dsv/internal/cli/protection"
+	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -21,7 +22,7 @@ import (
 const adviceWait = 5 * time.Second
 
 // listAccessOf lists the access to the cluster of a directory.
-func listAccessOf(ctx context.Context, a *app, r *setup.Runner) (listing auth.Listing, err error) {
+func listAccessOf(ctx context.Context, a *app, r *setup.Directory) (listing auth.Listing, err error) {
 	err = askClusterOf(ctx, a, r, func(c *client.Client) (err error) {
 		listing, err = listAccess(ctx, c)
 		return err
@@ -30,8 +31,8 @@ func listAccessOf(ctx context.Context, a *app, r *setup.Runner) (listing auth.Li
 }
 
 // askClusterOf asks the cluster of a directory with its first token, and if that fails with the user's own.
-func askClusterOf(ctx context.Context, a *app, r *setup.Runner, ask func(*client.Client) error) error {
-	first, err := r.FirstClient(ctx)
+func askClusterOf(ctx context.Context, a *app, r *setup.Directory, ask func(*client.Client) error) error {
+	first, err := membership.FirstClient(ctx, r)
 	if err == nil {
 		defer first.Close()
 		if ask(first) == nil {

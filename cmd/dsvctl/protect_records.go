@@ -18,7 +18,7 @@ const recordsPatience = time.Minute
 
 // checkRecords refuses to protect rotated secrets without their records, which have the same passwords. The operator's
 // key lists no secrets, so without a token that does, it can only say where records may lie.
-func (o *protectOptions) checkRecords(ctx context.Context, r *setup.Runner, added dsv.Protected) error {
+func (o *protectOptions) checkRecords(ctx context.Context, r *setup.Directory, added dsv.Protected) error {
 	if added.Covers("") {
 		return nil
 	}

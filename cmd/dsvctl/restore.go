@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/operator/restore"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -18,7 +20,7 @@ type restoreOptions struct {
 	app      *app
 	install  bool
 	with     string
-	how      setup.Rebuilding
+	how      rebuild.Options
 	ssh      func() machine.SSH
 	question question
 }
@@ -86,7 +88,7 @@ func (o *restoreOptions) checkFlags(cmd *cobra.Command) error {
 
 func (o *restoreOptions) run(ctx context.Context) error {
 	if !o.install {
-		return setup.Run(ctx, o.Options, o.app.steps())
+		return restore.ByHand(restore.Options{Options: o.Options, Backups: o.Restore, Practice: o.Practice}, o.app.steps())
 	}
 	err := o.runInstall(ctx)
 	return cmp.Or(ctx.Err(), err)

@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/operator/backup"
+	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/restore"
 	"github.com/dsvault/dsv/internal/operator/setup"
@@ -21,21 +22,21 @@ func (o *restoreOptions) runInstall(ctx context.Context) error {
 	}
 	defer clear(key)
 	o.app.waiting.End()
-	dir, err := setup.OpenRestore(o.Options, key, o.app.steps())
+	dir, err := restore.Open(restore.Options{Options: o.Options, Backups: o.Restore, Practice: o.Practice}, key, o.app.steps())
 	if err != nil {
 		return err
 	}
 	defer dir.Close()
 
-	machines := restoreMachines{app: o.app, ssh: o.ssh(), dir: dir.Runner}
-	steps, err := (&remoteInstall{app: o.app, ssh: machines.ssh}).rollout(dir.Runner)
+	machines := restoreMachines{app: o.app, ssh: o.ssh(), dir: dir.Directory}
+	steps, err := (&remoteInstall{app: o.app, ssh: machines.ssh}).rollout(dir.Directory)
 	if err != nil {
 		return err
 	}
 	steps.Deliver = func(ctx context.Context, hosts []string, start bool) error {
 		return machines.deliver(ctx, dir.Bundle, hosts, start)
 	}
-	conf, _ := o.Restore[0].Config() // OpenRestore has verified it.
+	conf, _ := o.Restore[0].Config() // restore.Open has verified it.
 	r := restore.Restore{
 		Hosts: lists.Map(dir.Machines(), func(m setup.Machine) restore.Host {
 			return restore.Host{Name: m.Host, Node: m.Node(), RunsDSV: m.RunsDSV()}
@@ -58,7 +59,7 @@ func (o *restoreOptions) runInstall(ctx context.Context) error {
 type restoreMachines struct {
 	app *app
 	ssh machine.SSH
-	dir *setup.Runner
+	dir *setup.Directory
 }
 
 func (m restoreMachines) Inspect(ctx context.Context, host string) (machine.Inspection, error) {
@@ -72,7 +73,7 @@ func (m restoreMachines) Inspect(ctx context.Context, host string) (machine.Insp
 	return in, err
 }
 
-func (m restoreMachines) SendBackup(ctx context.Context, host string, b setup.Backup) error {
+func (m restoreMachines) SendBackup(ctx context.Context, host string, b backupset.Backup) error {
 	return m.ssh.SendBackup(ctx, host, b.SHA256, func(w io.Writer) error { return backup.Copy(ctx, b, w) })
 }
 

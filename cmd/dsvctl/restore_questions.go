@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/backupset"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 )
 
 // confirm comes before a restore changes its first machine.
@@ -18,13 +19,13 @@ func (o *restoreOptions) confirm(hosts []string) error {
 }
 
 // withQuestions returns the choices for the rebuild. A person is asked for those that no flag has made.
-func (o *restoreOptions) withQuestions(ctx context.Context) setup.Rebuilding {
+func (o *restoreOptions) withQuestions(ctx context.Context) rebuild.Options {
 	how := o.how
 	if !o.question.isDue() {
 		return how
 	}
 	if len(how.Keep) == 0 {
-		how.AskKeep = func(tokens []setup.BackupToken) ([]string, error) { return o.askKeep(ctx, tokens) }
+		how.AskKeep = func(tokens []rebuild.BackupToken) ([]string, error) { return o.askKeep(ctx, tokens) }
 	}
 	if len(how.Trust) == 0 {
 		how.AskTrust = func() ([]string, error) { return o.askTrust(ctx) }
@@ -33,18 +34,18 @@ func (o *restoreOptions) withQuestions(ctx context.Context) setup.Rebuilding {
 }
 
 // askKeep has no default, since nothing undoes a revocation.
-func (o *restoreOptions) askKeep(ctx context.Context, tokens []setup.BackupToken) ([]string, error) {
+func (o *restoreOptions) askKeep(ctx context.Context, tokens []rebuild.BackupToken) ([]string, error) {
 	if len(tokens) == 0 {
 		return nil, nil
 	}
-	all := lists.Map(tokens, func(t setup.BackupToken) string { return t.ID })
+	all := lists.Map(tokens, func(t rebuild.BackupToken) string { return t.ID })
 	o.app.note("Tokens that you do not keep are revoked for good. Keep none that was revoked after the backups, or sent to a compromised node.")
 	for {
 		answer, err := o.app.line(ctx, "Which tokens stay valid? Type their ids, or all, or none: ")
 		ids := strings.FieldsFunc(answer, func(r rune) bool { return strings.ContainsRune(`, "`, r) })
 		unknown := slices.IndexFunc(ids, func(id string) bool { return !slices.Contains(all, id) })
 		switch {
-		case err != nil, answer == setup.KeepNone:
+		case err != nil, answer == rebuild.KeepNone:
 			return nil, err
 		case answer == "all":
 			return all, nil
@@ -57,7 +58,7 @@ func (o *restoreOptions) askKeep(ctx context.Context, tokens []setup.BackupToken
 }
 
 func (o *restoreOptions) askTrust(ctx context.Context) ([]string, error) {
-	nodes := lists.Map(o.Restore, func(b setup.Backup) string { return string(b.Node) })
+	nodes := lists.Map(o.Restore, func(b backupset.Backup) string { return string(b.Node) })
 	o.app.note("A forged backup could destroy any secret. Without your word, the restore goes on only if the backups confirm each other.")
 	for {
 		answer, err := o.app.line(ctx, "Are you sure that nobody has forged the backups of "+strings.Join(nodes, ", ")+"? Type yes or no: ")

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
 )
 
 const (
@@ -119,7 +119,7 @@ func (a *app) prover(ctx context.Context, c *client.Client, shown dsv.Status) fu
 		}
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
-		return setup.ProveMember(ctx, scope, m.node, m.addr)
+		return membership.ProveMember(ctx, scope, m.node, m.addr)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
+	"github.com/dsvault/dsv/internal/operator/failure"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -245,7 +246,7 @@ func (a *app) signAndSend(ctx context.Context, c *client.Client, s *auth.Setting
 	}
 	for again := true; ; again = false {
 		if scope.Practice {
-			return none, setup.RefusePractice()
+			return none, failure.Practice()
 		}
 		sign(auth.Scope(s, scope), s)
 		done, err := putSetting(ctx, c.PutSetting, auth.ToSend(s), a.set.Timeout)

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
+	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -30,7 +31,7 @@ func (s *site) pin(t *testing.T, tokenFile string) {
 	t.Helper()
 	dir, err := setup.View(s.lay.Dir)
 	must(t, err)
-	protection, err := dir.KnownProtection()
+	protection, err := protect.Known(dir)
 	must(t, err)
 	s.fingerprint = protection.Fingerprint
 	s.endToEndToken = tokenFile

@@ -27,6 +27,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/node"
@@ -222,7 +223,7 @@ func TestGuest(t *testing.T) {
 	defer tool.Close()
 	key, err := setup.OperatorKey(lay.OperatorKey(1))
 	others.check(err)
-	err = tool.RebuildLog(ctx, key, setup.Rebuilding{Close: true, Newest: true})
+	err = rebuild.Run(ctx, tool, key, rebuild.Options{Close: true, Newest: true})
 	if !strings.Contains(fmt.Sprint(err), "no ACL allows Write on topic "+prefix+"prod.log.1") || nodes[0].Replica().Health().Has(health.LogClosed) {
 		t.Errorf("log rebuild --close: %v", err)
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -127,7 +127,7 @@ func TestGoneWhileItAnswers(t *testing.T) {
 		change := func(gone bool) error {
 			ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 			defer cancel()
-			return w.changeMembers(ctx, io.Discard, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Gone: gone})
+			return w.changeMembers(ctx, io.Discard, membership.Change{Old: "n2", New: w.newSlot(5).described(), Gone: gone})
 		}
 		for _, gone := range []bool{true, false, true} {
 			if err := change(gone); err == nil || gone && !strings.Contains(err.Error(), "answers") {

@@ -22,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
@@ -292,14 +293,14 @@ func TestARebuildSetsTheTimeBack(t *testing.T) {
 		c := w.apiClient()
 		defer c.Close()
 		j := w.writeDuringAJump(c)
-		w.wantClockRefusal("a rebuild on a wrong clock", w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.wantClockRefusal("a rebuild on a wrong clock", w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 		w.put(0, core.Path("other", "K"), "the log is open")
 
 		w.broker.Jump(-clockJump)
 		w.interruptRebuild("writing into the new topics")
 		w.stopNode(4)
 		var said strings.Builder
-		w.must(w.rebuildLog(&said, setup.Rebuilding{Close: true, Newest: true}))
+		w.must(w.rebuildLog(&said, rebuild.Options{Close: true, Newest: true}))
 		w.start(4)
 		w.restartFor(15 * time.Second)
 		w.crash(3, true)
@@ -324,7 +325,7 @@ func (w *world) interruptRebuild(at string) {
 	defer stop()
 	tool, key := w.openTool(&hook{on: at, f: stop})
 	defer tool.Close()
-	if err := tool.RebuildLog(ctx, key, setup.Rebuilding{Close: true}); err == nil || ctx.Err() == nil {
+	if err := rebuild.Run(ctx, tool, key, rebuild.Options{Close: true}); err == nil || ctx.Err() == nil {
 		w.t.Fatalf("the rebuild was not interrupted: %v", err)
 	}
 }
@@ -337,7 +338,7 @@ func TestARestoreSetsTheTimeBack(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		w.restore(w.backUpAll(), func(*slot) {})
 		var said strings.Builder
-		w.must(w.rebuildLog(&said, setup.Rebuilding{}))
+		w.must(w.rebuildLog(&said, rebuild.Options{}))
 		w.restartFor(15 * time.Second)
 
 		token, err := os.ReadFile(w.lay.Token())
@@ -360,7 +361,7 @@ func TestALostLogIsRebuiltOnAWrongClock(t *testing.T) {
 			w.deleteFirstLog()
 			w.broker.Jump(by)
 			var said strings.Builder
-			w.must(w.rebuildLog(&said, setup.Rebuilding{}))
+			w.must(w.rebuildLog(&said, rebuild.Options{}))
 			w.restartFor(10 * time.Second)
 			if warns := strings.Contains(said.String(), "clock-skew.md"); warns != (by > 0) || strings.Contains(said.String(), "is set back") {
 				w.t.Errorf("with a clock that is %v ahead, it says:\n%s", by, &said)
@@ -427,7 +428,7 @@ func TestTheCureKeepsADateAndNamesDeletes(t *testing.T) {
 // cure rebuilds the log as the runbook says, and returns what the command has printed.
 func (w *world) cure() string {
 	var said strings.Builder
-	w.must(w.rebuildLog(&said, setup.Rebuilding{Close: true}))
+	w.must(w.rebuildLog(&said, rebuild.Options{Close: true}))
 	w.restartFor(10 * time.Second)
 	return said.String()
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/server/coordinator"
@@ -107,7 +108,7 @@ func unknownField(t *testing.T, dir string) {
 	}()
 
 	var said strings.Builder
-	_ = w.rebuildLog(&said, setup.Rebuilding{})
+	_ = w.rebuildLog(&said, rebuild.Options{})
 	l.Close() // the operator stops n5 for good
 	time.Sleep(time.Minute)
 	if err := put(); err != nil {

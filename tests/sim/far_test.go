@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -55,12 +56,12 @@ func TestFarApart(t *testing.T) {
 		works("the start")
 
 		tool, key := w.openTool(io.Discard)
-		w.must(tool.ReplaceKey(ctx, key, ""))
+		w.must(rekey.Replace(ctx, tool, key, ""))
 		w.must(tool.Close())
 		works("a new key of the operator")
 
 		var said strings.Builder
-		if w.rebuildLog(&said, setup.Rebuilding{Close: true}) != nil {
+		if w.rebuildLog(&said, rebuild.Options{Close: true}) != nil {
 			w.t.Fatal(&said)
 		}
 		works("a new log")

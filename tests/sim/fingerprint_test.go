@@ -8,7 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -21,7 +22,7 @@ func TestTheFingerprintOutlastsLogConfig(t *testing.T) {
 		var said strings.Builder
 		w.put(0, core.Path("app", "K"), "v")
 		tool, key := w.openTool(&said)
-		w.must(tool.ReplaceKey(context.Background(), key, ""))
+		w.must(rekey.Replace(context.Background(), tool, key, ""))
 		w.must(tool.Close())
 		before, err := people.ReadCluster(w.lay.PeopleCluster())
 		w.must(err)
@@ -31,7 +32,7 @@ func TestTheFingerprintOutlastsLogConfig(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		w.must(os.Remove(filepath.Join(w.lay.Dir, "log.config")))
 		said.Reset()
-		w.must(w.rebuildLog(&said, setup.Rebuilding{}))
+		w.must(w.rebuildLog(&said, rebuild.Options{}))
 		after, err := people.ReadCluster(w.lay.PeopleCluster())
 		w.must(err)
 		if after.Fingerprint != before.Fingerprint || after.Fingerprint == "" {

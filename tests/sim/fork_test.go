@@ -15,7 +15,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -159,7 +160,7 @@ func (f *forked) checkSeen() {
 
 // mend makes the log anew. It gives the operator's word only where the command asks for it.
 func (f *forked) mend() {
-	how := setup.Rebuilding{Close: true}
+	how := rebuild.Options{Close: true}
 	for range 5 {
 		err := f.rebuildLog(&f.told, how)
 		switch text := fmt.Sprint(err); {
@@ -229,7 +230,7 @@ func TestHoldersOnAFalseLogKeepTheirShards(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		spare := w.newSlot(5) // it reads their log too
-		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: spare.described()}))
+		w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{New: spare.described()}))
 		w.nodes = append(w.nodes, spare)
 		w.start(5)
 		w.ready(5)
@@ -246,7 +247,7 @@ func TestHoldersOnAFalseLogKeepTheirShards(t *testing.T) {
 		w.restartFor(time.Minute)
 		end()
 		w.restartFor(20 * time.Second)
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true, Trust: []string{"n1", "n4", "n5"}}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true, Newest: true, Trust: []string{"n1", "n4", "n5"}}))
 		w.restartFor(time.Minute)
 		c, s, _ := w.session(1)
 		if got, err := c.Get(context.Background(), s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "new" {

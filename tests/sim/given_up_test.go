@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -40,7 +40,7 @@ func TestNobodyWaitsForASettingThatWasGivenUp(t *testing.T) {
 		w.start(3)
 		w.start(4)
 		w.restartFor(30 * time.Second)
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Newest: true}))
 		w.restartFor(20 * time.Second)
 		for i := range 3 {
 			w.net.CutBoth(host(i), brokerHost) // they reach the others before they reach Kafka

@@ -17,6 +17,8 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/operator/logadmin"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/server/health"
@@ -81,7 +83,7 @@ func TestAHalfClosedLog(t *testing.T) {
 				w.t.Errorf("n%d: %v", i+1, err)
 			}
 		}
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 		w.restartFor(30 * time.Second)
 		if st := w.status(0); st.State != dsv.Healthy {
 			w.t.Errorf("afterwards: %q", st.Why)
@@ -106,14 +108,14 @@ func TestALogThatCannotBeClosed(t *testing.T) {
 		other := 1 - w.nodes[0].replica().PartitionOf(simPath("K1").NS)
 		defer w.block(other, nil)()
 		time.Sleep(10 * time.Second)
-		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "delete both topics") || w.nodes[0].replica().Health().Has(health.LogClosed) {
+		if err := w.rebuildLog(io.Discard, rebuild.Options{Close: true}); !strings.Contains(fmt.Sprint(err), "delete both topics") || w.nodes[0].replica().Health().Has(health.LogClosed) {
 			w.t.Fatalf("some partitions are closed: %v. It says: %v", w.nodes[0].replica().Health().Has(health.LogClosed), err)
 		}
 		w.must(w.broker.Fake().DeleteTopic("sim.log"))
 		w.must(w.broker.Fake().DeleteTopic("sim.control"))
 		time.Sleep(30 * time.Second)
 		var said strings.Builder
-		if err := w.rebuildLog(&said, setup.Rebuilding{}); err != nil || !strings.Contains(said.String(), "nothing is lost") {
+		if err := w.rebuildLog(&said, rebuild.Options{}); err != nil || !strings.Contains(said.String(), "nothing is lost") {
 			w.t.Fatal(&said)
 		}
 		w.restartFor(30 * time.Second)
@@ -127,7 +129,7 @@ func TestARefusedCloseLeavesNothing(t *testing.T) {
 	withPartitions(t, 2, func(w *world) {
 		other := 1 - w.nodes[0].replica().PartitionOf(simPath("K1").NS)
 		fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sim.log", Partitions: []int32{int32(other)}, Err: kerr.NotEnoughReplicas, Count: -1})
-		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "has closed nothing") {
+		if err := w.rebuildLog(io.Discard, rebuild.Options{Close: true}); !strings.Contains(fmt.Sprint(err), "has closed nothing") {
 			w.t.Errorf("it says: %v", err)
 		}
 		fault.Remove()
@@ -135,7 +137,7 @@ func TestARefusedCloseLeavesNothing(t *testing.T) {
 		w.put(0, simPath("K1"), "v")
 		tool, key := w.openTool(io.Discard)
 		defer tool.Close()
-		w.must(tool.UpgradeLog(context.Background(), key))
+		w.must(logadmin.Upgrade(context.Background(), tool, key))
 	})
 }
 
@@ -148,6 +150,6 @@ func TestAClosedPartitionHoldsNothingUp(t *testing.T) {
 		time.Sleep(time.Second)
 		w.closeOnly(1)
 		time.Sleep(15 * time.Second)
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 	})
 }

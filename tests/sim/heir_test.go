@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -26,9 +27,9 @@ func heirOnAFalseLog(t *testing.T, gone bool) {
 	withTLS(t, func(w *world) {
 		ctx, n6, n7 := context.Background(), w.newSlot(5), w.newSlot(6)
 		if !gone { // without --gone the other side must seem whole, too
-			w.must(w.changeMembers(ctx, io.Discard, setup.MemberChange{New: n7.described()}))
+			w.must(w.changeMembers(ctx, io.Discard, membership.Change{New: n7.described()}))
 		}
-		ch := setup.MemberChange{Old: "n2", New: n6.described()}
+		ch := membership.Change{Old: "n2", New: n6.described()}
 		_ = w.changeMembers(ctx, io.Discard, ch)
 		w.nodes = append(w.nodes, n6)
 		if w.start(5); !gone {
@@ -79,10 +80,10 @@ type heirCase struct {
 
 func (c heirCase) play(w *world) {
 	ctx, q := context.Background(), c.q
-	change := func(ch setup.MemberChange) error { return w.changeMembers(ctx, io.Discard, ch) }
-	inherit := func(old dsv.NodeID) setup.MemberChange {
+	change := func(ch membership.Change) error { return w.changeMembers(ctx, io.Discard, ch) }
+	inherit := func(old dsv.NodeID) membership.Change {
 		fresh := w.newSlot(len(w.nodes))
-		ch := setup.MemberChange{Old: old, New: fresh.described()}
+		ch := membership.Change{Old: old, New: fresh.described()}
 		_ = change(ch)
 		w.nodes = append(w.nodes, fresh)
 		return ch
@@ -113,13 +114,13 @@ func (c heirCase) play(w *world) {
 	}
 	time.Sleep(30 * time.Second)
 	for _, gone := range []bool{false, true} {
-		if err := change(setup.MemberChange{Old: ch.New.ID, Gone: gone}); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "keep it") {
+		if err := change(membership.Change{Old: ch.New.ID, Gone: gone}); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "keep it") {
 			w.t.Errorf("the heir is removed, gone %v: %v", gone, err)
 		}
 	}
 	for i := first; i <= last; i++ {
 		tool, key := w.openTool(io.Discard)
-		w.must(tool.ReplaceKey(ctx, key, w.nodes[i].id))
+		w.must(rekey.Replace(ctx, tool, key, w.nodes[i].id))
 		w.must(tool.Close())
 		_ = w.nodes[i].take().Close()
 		w.start(i)

@@ -8,17 +8,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // changeMembers runs dsvctl member for at most a minute.
-func (w *world) changeMembers(ctx context.Context, out io.Writer, ch setup.MemberChange) error {
+func (w *world) changeMembers(ctx context.Context, out io.Writer, ch membership.Change) error {
 	tool, key := w.openTool(out)
 	defer func() { _ = tool.Close() }()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	return tool.ChangeMembers(ctx, key, ch)
+	return membership.Apply(ctx, tool, key, ch)
 }
 
 // --stolen is stopped just when its CONFIG is in the log, and run again, as it says.
@@ -30,7 +30,7 @@ func TestAnInterruptedChangeSaysWhatIsLeftToDo(t *testing.T) {
 		w.crash(1, false)
 		w.net.DelayBoth("operator", brokerHost, 20*time.Millisecond)
 		fresh := w.newSlot(5)
-		ch := setup.MemberChange{Old: "n2", New: fresh.described(), Stolen: true}
+		ch := membership.Change{Old: "n2", New: fresh.described(), Stolen: true}
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		go func() {
@@ -61,8 +61,8 @@ func TestAnInterruptedChangeSaysWhatIsLeftToDo(t *testing.T) {
 func TestAMemberDoesNotReplaceItself(t *testing.T) {
 	withTLS(t, func(w *world) {
 		n6 := w.newSlot(5).described()
-		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: n6}))
-		err := w.changeMembers(context.Background(), io.Discard, setup.MemberChange{Old: "n6", New: n6, Gone: true})
+		w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{New: n6}))
+		err := w.changeMembers(context.Background(), io.Discard, membership.Change{Old: "n6", New: n6, Gone: true})
 		if err == nil || !strings.Contains(err.Error(), "another name") {
 			w.t.Error(err)
 		}
@@ -75,7 +75,7 @@ func TestAChangeOfMembersKeepsEdits(t *testing.T) {
 		w.must(os.Remove(w.lay.LogKey()))
 		fresh, done := w.newSlot(5), make(chan error, 1)
 		go func() {
-			done <- w.changeMembers(context.Background(), io.Discard, setup.MemberChange{Old: "n2", New: fresh.described()})
+			done <- w.changeMembers(context.Background(), io.Discard, membership.Change{Old: "n2", New: fresh.described()})
 		}()
 		time.Sleep(10 * time.Second)
 		text, err := os.ReadFile(w.lay.Topology())
@@ -95,7 +95,7 @@ func TestAChangeOfMembersNamesWhoDoesNotCount(t *testing.T) {
 		w.net.CutBoth(host(3), brokerHost)
 		time.Sleep(20 * time.Second)
 		var out strings.Builder
-		w.must(w.changeMembers(context.Background(), &out, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Dry: true}))
+		w.must(w.changeMembers(context.Background(), &out, membership.Change{Old: "n2", New: w.newSlot(5).described(), Dry: true}))
 		if strings.Count(out.String(), "does not count") != 1 || !strings.Contains(out.String(), "n4  does not count") {
 			w.t.Errorf("it says:\n%s", &out)
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/tests/kit/faults"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -50,8 +50,8 @@ func TestNodesThatAreCutOffTogetherDoNotCountAsWhole(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		n6, n7 := w.newSlot(5), w.newSlot(6)
-		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: n7.described()}))
-		ch := setup.MemberChange{Old: "n2", New: n6.described()}
+		w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{New: n7.described()}))
+		ch := membership.Change{Old: "n2", New: n6.described()}
 		_ = w.changeMembers(context.Background(), io.Discard, ch) // it waits for n6 in vain
 		w.nodes = append(w.nodes, n6, n7)
 		w.boot(n6, false)
@@ -80,7 +80,7 @@ func goneBesideAnIsland(t *testing.T, log string) {
 	withTLS(t, func(w *world) {
 		for i := 5; i < 8; i++ {
 			s := w.newSlot(i)
-			w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: s.described()}))
+			w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{New: s.described()}))
 			w.nodes = append(w.nodes, s)
 			w.boot(s, false)
 		}
@@ -101,7 +101,7 @@ func goneBesideAnIsland(t *testing.T, log string) {
 		w.crash(2, true)
 		w.stopNode(1)
 		time.Sleep(10 * time.Second)
-		err := w.changeMembers(context.Background(), io.Discard, setup.MemberChange{Old: "n2", New: w.nodes[7].described(), Gone: true})
+		err := w.changeMembers(context.Background(), io.Discard, membership.Change{Old: "n2", New: w.nodes[7].described(), Gone: true})
 		if removed := w.nodes[0].replica().Config().Removed; len(removed) > 0 {
 			w.t.Errorf("%v is removed, and two shards of K1 are left: %v", removed, err)
 		}
@@ -117,7 +117,7 @@ func TestMembersChangeFarFromKafka(t *testing.T) {
 			w.net.DelayBoth(host(i), brokerHost, 100*time.Millisecond)
 		}
 		time.Sleep(3 * time.Second)
-		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Stolen: true, Dry: true}))
+		w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{Old: "n2", New: w.newSlot(5).described(), Stolen: true, Dry: true}))
 		if h, err := w.backup(0); err != nil || h.Gap() != "" {
 			w.t.Errorf("the backup: %q, %v", h.Gap(), err)
 		}

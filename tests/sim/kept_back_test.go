@@ -18,7 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -116,7 +117,7 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 						return nil
 					})
 				case "rebuilt":
-					w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+					w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 					w.restartFor(20 * time.Second)
 				}
 				w.put(1, path, "later")
@@ -205,7 +206,7 @@ func TestANewLogLeavesNoSecretFrozen(t *testing.T) {
 		w.healLog()
 		w.start(3)
 		w.restartFor(30 * time.Second)
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Newest: true}))
 		for i := range 3 {
 			w.start(i)
 		}
@@ -219,7 +220,7 @@ func TestSpareMembersThatAreOffFreezeNoSecret(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		for i := 5; i < 7; i++ {
-			w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: w.newSlot(i).described()}))
+			w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{New: w.newSlot(i).described()}))
 		}
 		p := simPath("DB")
 		w.put(0, p, "v")

@@ -20,7 +20,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -72,7 +74,7 @@ type life struct {
 	ids    int            // names of nodes that are used up
 	hosts  int            // and addresses
 	off    *slot
-	begun  *setup.MemberChange // a replacement that was interrupted
+	begun  *membership.Change // a replacement that was interrupted
 }
 
 func (l *life) note(format string, a ...any) {
@@ -154,10 +156,10 @@ func (l *life) check() {
 }
 
 func (l *life) step() {
-	spare, again := l.quorum.N > l.quorum.W, setup.Rebuilding{Newest: l.off != nil}
+	spare, again := l.quorum.N > l.quorum.W, rebuild.Options{Newest: l.off != nil}
 	switch x := l.rnd.IntN(18); {
 	case x == 0 && len(l.nodes) < l.quorum.N+2:
-		l.join(setup.MemberChange{})
+		l.join(membership.Change{})
 	case x <= 3 && l.begun != nil:
 		l.allOn()
 		l.note("go on with %s", l.begun.Old)
@@ -168,7 +170,7 @@ func (l *life) step() {
 		if x == 1 || l.quorum.K < 3 { // with k = 2 the command waits for all owners
 			l.allOn()
 		}
-		ch := setup.MemberChange{Old: l.running().id, Stolen: x == 1}
+		ch := membership.Change{Old: l.running().id, Stolen: x == 1}
 		if ch.Stolen {
 			l.drop(ch.Old)
 		}
@@ -179,7 +181,7 @@ func (l *life) step() {
 		}
 	case x == 4 && len(l.nodes) > l.quorum.N && l.begun == nil:
 		l.allOn()
-		l.finish(setup.MemberChange{Old: l.running().id})
+		l.finish(membership.Change{Old: l.running().id})
 	case x <= 6:
 		l.note("trim")
 		for i := range 101 * l.partitions {
@@ -247,14 +249,14 @@ func (l *life) newMachine(s *slot) {
 }
 
 // change runs dsvctl member, and interrupts it if it takes long.
-func (l *life) change(ch setup.MemberChange) error {
+func (l *life) change(ch membership.Change) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
 	return l.changeMembers(ctx, l.said, ch)
 }
 
 // join makes a new node a member, as the heir of ch.Old if that is set, and starts it.
-func (l *life) join(ch setup.MemberChange) setup.MemberChange {
+func (l *life) join(ch membership.Change) membership.Change {
 	s := l.newSlot(l.ids)
 	l.ids++
 	l.newMachine(s)
@@ -271,7 +273,7 @@ func (l *life) join(ch setup.MemberChange) setup.MemberChange {
 	return ch
 }
 
-func (l *life) finish(ch setup.MemberChange) {
+func (l *life) finish(ch membership.Change) {
 	l.note("%s leaves", ch.Old)
 	if l.until(func() error { return l.change(ch) }); !ch.Stolen {
 		l.drop(ch.Old)
@@ -287,7 +289,7 @@ func (l *life) drop(id dsv.NodeID) {
 
 func (l *life) replaceKey(id dsv.NodeID) {
 	tool, key := l.openTool(l.said)
-	l.must(errors.Join(tool.ReplaceKey(context.Background(), key, id), tool.Close()))
+	l.must(errors.Join(rekey.Replace(context.Background(), tool, key, id), tool.Close()))
 }
 
 func (l *life) newKey() {
@@ -328,9 +330,9 @@ func (l *life) backUpAndRestore() {
 		l.note("%s is late", l.off.id)
 		l.must(l.off.take().Close())
 	}
-	err := l.rebuildLog(l.said, setup.Rebuilding{})
+	err := l.rebuildLog(l.said, rebuild.Options{})
 	if strings.Contains(fmt.Sprint(err), "--trust") {
-		err = l.rebuildLog(l.said, setup.Rebuilding{Trust: trust})
+		err = l.rebuildLog(l.said, rebuild.Options{Trust: trust})
 	}
 	text, err2 := os.ReadFile(l.lay.Token())
 	l.must(errors.Join(err, err2))

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -42,7 +44,7 @@ func TestKafkaLosesNewKeys(t *testing.T) {
 			return dial(ctx, network, strings.Replace(addr, brokerHost+":9092", deposedHost+":9092", 1))
 		}
 		for _, s := range w.nodes[1:] {
-			w.must(tool.ReplaceKey(ctx, key, s.id))
+			w.must(rekey.Replace(ctx, tool, key, s.id))
 		}
 		tool.Close()
 		lose()
@@ -57,7 +59,7 @@ func TestKafkaLosesNewKeys(t *testing.T) {
 			t.Errorf("n2 would serve if Kafka went away, or gives another reason: %s", why)
 		}
 		var said strings.Builder
-		if err := w.rebuildLog(&said, setup.Rebuilding{Close: true}); err != nil || !strings.Contains(said.String(), "nothing is lost") {
+		if err := w.rebuildLog(&said, rebuild.Options{Close: true}); err != nil || !strings.Contains(said.String(), "nothing is lost") {
 			t.Fatalf("%v\n%s", err, &said)
 		}
 		w.restartFor(30 * time.Second)
@@ -89,7 +91,7 @@ func TestAnOlderCopySignsNoSecondConfig(t *testing.T) {
 			tool.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
 				return dial(ctx, network, strings.Replace(addr, brokerHost+":9092", deposedHost+":9092", 1))
 			}
-			w.must(tool.ReplaceKey(context.Background(), key, lost)) // without a node it replaces the second key of the operator
+			w.must(rekey.Replace(context.Background(), tool, key, lost)) // without a node it replaces the second key of the operator
 			tool.Close()
 			time.Sleep(5 * time.Second)
 			lose()
@@ -101,7 +103,7 @@ func TestAnOlderCopySignsNoSecondConfig(t *testing.T) {
 			defer tool.Close()
 			second, err := setup.OperatorKey(w.lay.OperatorKey(2))
 			w.must(err)
-			if err := tool.ReplaceKey(context.Background(), second, "n4"); !strings.Contains(fmt.Sprint(err), want) {
+			if err := rekey.Replace(context.Background(), tool, second, "n4"); !strings.Contains(fmt.Sprint(err), want) {
 				w.t.Errorf("it should say %q: %v", want, err)
 			}
 		})
@@ -123,7 +125,7 @@ func TestAnOverwrittenKeyForbidsARestart(t *testing.T) {
 				if why := w.status(1).Members[0].MustRun; (len(why) == 0) != bytes.Equal(key, right) {
 					w.t.Errorf("%s is right: %t, and n2 must run: %q", name, bytes.Equal(key, right), why)
 				}
-				if !bytes.Equal(key, right) && w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}) == nil {
+				if !bytes.Equal(key, right) && w.rebuildLog(io.Discard, rebuild.Options{Close: true}) == nil {
 					w.t.Fatalf("the log was closed, and n2 had to start with a wrong %s", name)
 				}
 			}
@@ -142,7 +144,7 @@ func TestAnOverwrittenKeyForbidsARestart(t *testing.T) {
 		w.must(errors.Join(err1, err2, os.WriteFile(path, wrong, 0o600), w.broker.Fake().DeleteTopic("sim.log"), w.broker.Fake().DeleteTopic("sim.control")))
 		time.Sleep(15 * time.Second)
 		before := w.nodes[1].get()
-		if err := w.rebuildLog(io.Discard, setup.Rebuilding{}); err == nil || w.nodes[1].get() != before {
+		if err := w.rebuildLog(io.Discard, rebuild.Options{}); err == nil || w.nodes[1].get() != before {
 			w.t.Fatalf("n2 has started again with a wrong key: %v", err)
 		}
 		w.must(os.WriteFile(path, right, 0o600))

@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/memnet"
@@ -31,7 +33,7 @@ func TestMoveGoesOnWithoutANode(t *testing.T) {
 			tool, key := r.openTool(out)
 			defer tool.Close()
 			done := make(chan error, 1)
-			go func() { done <- tool.MoveLog(ctx, key, r.broker.Addrs(), setup.Rebuilding{Newest: true}) }()
+			go func() { done <- rebuild.Move(ctx, tool, key, r.broker.Addrs(), rebuild.Options{Newest: true}) }()
 			for len(done) == 0 {
 				time.Sleep(100 * time.Millisecond)
 				r.supervise()
@@ -53,11 +55,11 @@ func TestMoveGoesOnWithoutANode(t *testing.T) {
 }
 
 // moveTo is dsvctl log move to the newest broker. Meanwhile a node that ends for the new log starts again.
-func (w *world) moveTo(ctx context.Context, said io.Writer, how setup.Rebuilding) error {
+func (w *world) moveTo(ctx context.Context, said io.Writer, how rebuild.Options) error {
 	tool, key := w.openTool(said)
 	defer tool.Close()
 	done := make(chan error, 1)
-	go func() { done <- tool.MoveLog(ctx, key, w.broker.Addrs(), how) }()
+	go func() { done <- rebuild.Move(ctx, tool, key, w.broker.Addrs(), how) }()
 	for len(done) == 0 {
 		w.restartFor(time.Second)
 	}
@@ -81,12 +83,12 @@ func TestMoveClosesNothingThatNodesCannotFollow(t *testing.T) {
 		defer w.anotherBroker().Close()
 		const right, wrong = "\nlog:\n", "\nlog:\n    kafka: {topic_prefix: a.}\n"
 		w.edit(w.lay.NodeConfig("n2"), right, wrong)
-		if err := w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}); !strings.Contains(fmt.Sprint(err), "n2 would look for topics") {
+		if err := w.moveTo(context.Background(), io.Discard, rebuild.Options{}); !strings.Contains(fmt.Sprint(err), "n2 would look for topics") {
 			w.t.Fatal(err)
 		}
 		w.put(1, simPath("K1"), "v")
 		w.edit(w.lay.NodeConfig("n2"), wrong, right)
-		w.must(w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}))
+		w.must(w.moveTo(context.Background(), io.Discard, rebuild.Options{}))
 		w.restartFor(30 * time.Second)
 		w.put(1, simPath("K2"), "v")
 	})
@@ -106,17 +108,17 @@ func TestMoveGoesOnWhileANodeLags(t *testing.T) {
 		}
 		w.start(4)
 		tool, key := w.openTool(io.Discard)
-		w.must(tool.ReplaceKey(context.Background(), key, ""))
+		w.must(rekey.Replace(context.Background(), tool, key, ""))
 		tool.Close()
 		time.Sleep(10 * time.Second)
 		defer w.anotherBroker().Close()
 		ctx, stop := context.WithCancel(context.Background())
 		defer stop()
-		if err := w.moveTo(ctx, &hook{on: "has closed the log", f: stop}, setup.Rebuilding{}); ctx.Err() == nil || err == nil {
+		if err := w.moveTo(ctx, &hook{on: "has closed the log", f: stop}, rebuild.Options{}); ctx.Err() == nil || err == nil {
 			w.t.Fatalf("the move was not interrupted: %v", err)
 		}
 		time.Sleep(10 * time.Second)
-		w.must(w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}))
+		w.must(w.moveTo(context.Background(), io.Discard, rebuild.Options{}))
 		w.restartFor(30 * time.Second)
 		w.put(4, simPath("K1"), "v")
 	})
@@ -128,11 +130,11 @@ func TestMoveBeginsWithoutANode(t *testing.T) {
 	withPartitions(t, 2, func(w *world) {
 		defer w.anotherBroker().Close()
 		w.stopNode(1)
-		if err := w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}); !strings.Contains(fmt.Sprint(err), "add --newest") {
+		if err := w.moveTo(context.Background(), io.Discard, rebuild.Options{}); !strings.Contains(fmt.Sprint(err), "add --newest") {
 			w.t.Fatal(err)
 		}
 		w.put(0, simPath("K1"), "v")
-		w.must(w.moveTo(context.Background(), io.Discard, setup.Rebuilding{Newest: true}))
+		w.must(w.moveTo(context.Background(), io.Discard, rebuild.Options{Newest: true}))
 		w.start(1)
 		w.restartFor(time.Minute)
 		w.put(1, simPath("K2"), "v")
@@ -164,7 +166,7 @@ func TestAPowerCutBeforeAMove(t *testing.T) {
 			w.start(i)
 		}
 		w.restartFor(15 * time.Second)
-		if err := w.moveTo(context.Background(), io.Discard, setup.Rebuilding{Newest: true}); !strings.Contains(fmt.Sprint(err), "Name the old brokers") {
+		if err := w.moveTo(context.Background(), io.Discard, rebuild.Options{Newest: true}); !strings.Contains(fmt.Sprint(err), "Name the old brokers") {
 			w.t.Fatalf("the move says: %v", err)
 		}
 		from, to := old.Addrs()[0], w.broker.Addrs()[0]
@@ -180,7 +182,7 @@ func TestAPowerCutBeforeAMove(t *testing.T) {
 		for _, s := range w.nodes {
 			w.edit(w.lay.NodeConfig(s.id), from, to)
 		}
-		w.must(w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}))
+		w.must(w.moveTo(context.Background(), io.Discard, rebuild.Options{}))
 		w.restartFor(20 * time.Second)
 		w.mustRead(0, "K1", "new")
 	})
@@ -196,7 +198,7 @@ func TestANodeThatMissedAMoveRefuses(t *testing.T) {
 			defer old.Close()
 			to := w.broker.Addrs()[0]
 			w.edit(w.lay.NodeConfig("n5"), to, from)
-			w.must(w.moveTo(w.t.Context(), io.Discard, setup.Rebuilding{Newest: true}))
+			w.must(w.moveTo(w.t.Context(), io.Discard, rebuild.Options{Newest: true}))
 			w.restartFor(5 * time.Second)
 			w.put(0, simPath("K1"), "new")
 			if !oldRuns {

@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -39,7 +40,7 @@ func TestAnAddedPartitionDoesNoHarm(t *testing.T) {
 		}
 		w.restartFor(20 * time.Second)
 		w.put(0, simPath("K1"), "v")
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 	})
 }
 
@@ -61,7 +62,7 @@ func TestTopicsComeBackWithDefaults(t *testing.T) {
 			w.stopNode(0)
 			w.start(0)
 			w.restartFor(6 * time.Second)
-			w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+			w.must(w.rebuildLog(io.Discard, rebuild.Options{}))
 			w.restartFor(10 * time.Second)
 			w.put(0, simPath("K1"), "w")
 		})
@@ -73,12 +74,12 @@ func TestTooFewPartitionsInAFile(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 3, func(w *world) {
 		w.edit(w.lay.Topology(), "partitions: 3", "partitions: 2")
-		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "cluster.yaml") {
+		if err := w.rebuildLog(io.Discard, rebuild.Options{Close: true}); !strings.Contains(fmt.Sprint(err), "cluster.yaml") {
 			w.t.Errorf("it says: %v", err)
 		}
 		w.put(0, simPath("K1"), "v")
 		w.edit(w.lay.Topology(), "partitions: 2", "partitions: 3")
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 		cfg := w.logConfig("n5", 0)
 		cfg.Partitions = 2
 		empty := badger.OpenMemory()
@@ -94,7 +95,7 @@ func TestNoCloseWithoutKOwners(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		spare := w.newSlot(5) // owns nothing, so it does not count
-		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: spare.described()}))
+		w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{New: spare.described()}))
 		w.nodes = append(w.nodes, spare)
 		w.start(5)
 		w.ready(5)
@@ -109,7 +110,7 @@ func TestNoCloseWithoutKOwners(t *testing.T) {
 			w.start(i)
 		}
 		w.restartFor(20 * time.Second)
-		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "has closed nothing") {
+		if err := w.rebuildLog(io.Discard, rebuild.Options{Close: true}); !strings.Contains(fmt.Sprint(err), "has closed nothing") {
 			w.t.Errorf("it says: %v", err)
 		}
 		w.put(4, simPath("K1"), "v")
@@ -128,7 +129,7 @@ func TestUnusedTopicsKeepNoNodeOut(t *testing.T) {
 		w.crash(1, true)
 		w.start(1)
 		w.ready(1)
-		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "corrected or deleted") {
+		if err := w.rebuildLog(io.Discard, rebuild.Options{Close: true}); !strings.Contains(fmt.Sprint(err), "corrected or deleted") {
 			t.Errorf("a rebuild says: %v", err)
 		}
 		w.put(0, simPath("K1"), "the log is still open")

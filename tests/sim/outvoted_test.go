@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -63,7 +63,7 @@ func TestWhatKOutvotedNodesHaveIsKept(t *testing.T) {
 				w.healLog()
 				w.restartFor(20 * time.Second)
 
-				how, said := setup.Rebuilding{Close: true}, new(strings.Builder)
+				how, said := rebuild.Options{Close: true}, new(strings.Builder)
 				err = w.rebuildLog(said, how)
 				how.Trust = []string{"n1", "n2", "n3"}[:q.K]
 				for tries := 0; err != nil && tries < 2; tries++ {

@@ -17,7 +17,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -49,7 +50,7 @@ func TestOldDisksDoNotStopANewLog(t *testing.T) {
 				w.net.DelayBoth(host(i), brokerHost, 100*time.Millisecond)
 			}
 		}}
-		if err := w.rebuildLog(stop, setup.Rebuilding{}); stop.f != nil || !strings.Contains(fmt.Sprint(err), "n1 does not follow") {
+		if err := w.rebuildLog(stop, rebuild.Options{}); stop.f != nil || !strings.Contains(fmt.Sprint(err), "n1 does not follow") {
 			w.t.Fatalf("this shows nothing: %v", err)
 		}
 		w.restartFor(time.Minute)
@@ -63,7 +64,7 @@ func TestASpareThatLagsIsNotWhole(t *testing.T) {
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "v")
 		n6 := w.newSlot(5)
-		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: n6.described()}))
+		w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{New: n6.described()}))
 		w.nodes = append(w.nodes, n6)
 		w.start(5)
 		time.Sleep(20 * time.Second)
@@ -75,7 +76,7 @@ func TestASpareThatLagsIsNotWhole(t *testing.T) {
 				w.net.CutBoth(host(5), source)
 			}
 		}}
-		go func() { done <- w.changeMembers(context.Background(), cut, setup.MemberChange{Old: "n2", Gone: true}) }()
+		go func() { done <- w.changeMembers(context.Background(), cut, membership.Change{Old: "n2", Gone: true}) }()
 		for range 60 {
 			time.Sleep(200 * time.Millisecond)
 			if st := w.status(0); st.Margin > 1 || len(st.Members[0].MustRun) == 0 {

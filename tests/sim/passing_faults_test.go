@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/tests/kit/faults"
 	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/memnet"
@@ -70,7 +70,7 @@ func TestARebuildBearsAPassingFault(t *testing.T) {
 				}
 				done := make(chan error, 1)
 				go func() {
-					done <- tool.RebuildLog(context.Background(), key, setup.Rebuilding{Newest: true, Trust: c.trust})
+					done <- rebuild.Run(context.Background(), tool, key, rebuild.Options{Newest: true, Trust: c.trust})
 				}()
 				w.restartFor(50 * time.Second)
 				if err := <-done; c.trust == nil {
@@ -137,7 +137,7 @@ func TestHiddenTopicsAfterARebuildThatFailed(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		end := w.hideTopics()
-		if w.rebuildLog(io.Discard, setup.Rebuilding{}) == nil {
+		if w.rebuildLog(io.Discard, rebuild.Options{}) == nil {
 			w.t.Fatal("a log was made in a Kafka that shows no topics")
 		}
 		end()
@@ -154,7 +154,7 @@ func TestKafkaGoesWhileNodesRestartForANewLog(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		tool, key := w.openTool(io.Discard)
 		defer func() { _ = tool.Close() }()
-		_ = tool.RebuildLog(context.Background(), key, setup.Rebuilding{Close: true}) // it waits in vain: nobody restarts them yet
+		_ = rebuild.Run(context.Background(), tool, key, rebuild.Options{Close: true}) // it waits in vain: nobody restarts them yet
 		w.cutLog()
 		w.restartFor(time.Minute)
 		w.mustRead(0, "K1", "v")
@@ -168,7 +168,7 @@ func TestKafkaGoesWhileNodesRestartForANewLog(t *testing.T) {
 func TestASilentTrustedNodeKeepsTheLogOpen(t *testing.T) {
 	withTLS(t, func(w *world) {
 		w.stopNode(4)
-		if w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true, Trust: []string{"n5"}}) == nil {
+		if w.rebuildLog(io.Discard, rebuild.Options{Close: true, Newest: true, Trust: []string{"n5"}}) == nil {
 			w.t.Fatal("it goes on without n5")
 		}
 		w.put(0, simPath("K1"), "v")

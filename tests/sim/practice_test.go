@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -70,11 +71,11 @@ func TestARivalOfTheFirstConfigSpoilsOnlyOneRebuild(t *testing.T) {
 							w.must(recovery.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: c}}, p))
 						}
 					}}
-					if w.rebuildLog(said, setup.Rebuilding{Close: true}) == nil {
+					if w.rebuildLog(said, rebuild.Options{Close: true}) == nil {
 						w.t.Fatalf("the spoiled log counts:\n%s", said)
 					}
 					w.restartFor(10 * time.Second)
-					w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+					w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 					w.restartFor(10 * time.Second)
 					w.put(0, simPath("K1"), "later")
 				})

@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/protect"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -21,7 +22,7 @@ func (w *world) protect(prefix string) string {
 	var said strings.Builder
 	tool, key := w.openTool(&said)
 	defer tool.Close()
-	_, err := tool.Protect(context.Background(), key, dsv.Protected{prefix}, func(dsv.Protected) error { return nil })
+	_, err := protect.Add(context.Background(), tool, key, dsv.Protected{prefix}, func(dsv.Protected) error { return nil })
 	w.must(err)
 	time.Sleep(5 * time.Second)
 	return said.String()
@@ -69,7 +70,7 @@ func TestAStaleDirectoryKeepsTheProtection(t *testing.T) {
 		w.protect("bank")
 		goBack()
 		w.deleteFirstLog()
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{}))
 		w.restartFor(10 * time.Second)
 		w.wantProtected("after the rebuild", "pay", "bank")
 	})
@@ -89,7 +90,7 @@ func TestARebuildKeepsAProtectionThatNoNodeHasRead(t *testing.T) {
 			w.start(i)
 		}
 		w.restartFor(30 * time.Second)
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{}))
 		w.restartFor(10 * time.Second)
 		w.wantProtected("after the rebuild", "pay")
 	})
@@ -111,7 +112,7 @@ func TestARestoreProtectsWhatBackupsOrTopologyKnow(t *testing.T) {
 
 		w.restore(files, func(*slot) {})
 		var said strings.Builder
-		w.must(w.rebuildLog(&said, setup.Rebuilding{}))
+		w.must(w.rebuildLog(&said, rebuild.Options{}))
 		w.restartFor(10 * time.Second)
 		w.wantProtected("after the restore", "pay", "bank")
 		if !strings.Contains(said.String(), "clients of bank, pay the new fingerprint") {
@@ -134,7 +135,7 @@ func TestAnOlderStateOpensNoProtectedShard(t *testing.T) {
 		w.start(3)
 		w.start(4)
 		w.restartFor(30 * time.Second)
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Newest: true}))
 
 		w.net.DelayBoth(host(0), brokerHost, 20*time.Millisecond)
 		w.start(0)

@@ -8,29 +8,31 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv/internal/operator/logadmin"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // prune is dsvctl log prune. It returns the topics that the command has asked about.
-func (w *world) prune(how setup.Pruning, answer error) (topics []string, _ error) {
+func (w *world) prune(how logadmin.PruneOptions, answer error) (topics []string, _ error) {
 	tool, key := w.openTool(io.Discard)
 	defer tool.Close()
 	how.Confirm = func(asked []string) error {
 		topics = asked
 		return answer
 	}
-	err := tool.PruneLog(w.t.Context(), key, how)
+	err := logadmin.Prune(w.t.Context(), tool, key, how)
 	return topics, err
 }
 
-func (w *world) mustPrune(how setup.Pruning, want ...string) {
+func (w *world) mustPrune(how logadmin.PruneOptions, want ...string) {
 	w.t.Helper()
 	if got, err := w.prune(how, nil); err != nil || !slices.Equal(got, want) {
 		w.t.Fatalf("%+v has deleted %q, want %q: %v", how, got, want, err)
 	}
 }
 
-func (w *world) mustNotPrune(how setup.Pruning, words string) {
+func (w *world) mustNotPrune(how logadmin.PruneOptions, words string) {
 	w.t.Helper()
 	if got, err := w.prune(how, nil); got != nil || err == nil || !strings.Contains(err.Error(), words) {
 		w.t.Fatalf("%+v has deleted %q, and says %v", how, got, err)
@@ -40,12 +42,12 @@ func (w *world) mustNotPrune(how setup.Pruning, words string) {
 // Once the first topics are gone, their names are free for another cluster.
 func TestPruneKeepsTheLogOfANamesake(t *testing.T) {
 	withTLS(t, func(w *world) {
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
-		w.mustPrune(setup.Pruning{}, "sim.control", "sim.log")
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
+		w.mustPrune(logadmin.PruneOptions{}, "sim.control", "sim.log")
 		namesake := setup.Options{Dir: w.lay.Dir + "-namesake", Topology: w.topo, Dial: w.net.DialFrom("init"), Logger: w.log}
 		w.must(setup.Run(w.t.Context(), namesake, io.Discard))
-		w.mustPrune(setup.Pruning{})
-		w.mustPrune(setup.Pruning{All: true}, "sim.control.1", "sim.log.1")
+		w.mustPrune(logadmin.PruneOptions{})
+		w.mustPrune(logadmin.PruneOptions{All: true}, "sim.control.1", "sim.log.1")
 	})
 }
 
@@ -65,10 +67,10 @@ func TestPruneLooksAgainAfterItsQuestion(t *testing.T) {
 		}
 		w.must(w.rebuildLog(onLine(func(line string) {
 			if strings.Contains(line, "writing into the new topics") {
-				go func() { done <- tool.PruneLog(w.t.Context(), key, setup.Pruning{Confirm: confirm}) }()
+				go func() { done <- logadmin.Prune(w.t.Context(), tool, key, logadmin.PruneOptions{Confirm: confirm}) }()
 				<-asked
 			}
-		}), setup.Rebuilding{Close: true}))
+		}), rebuild.Options{Close: true}))
 		close(answered)
 		if err := <-done; err == nil || !strings.Contains(err.Error(), "has changed meanwhile") {
 			t.Errorf("got %v", err)
@@ -81,38 +83,38 @@ func TestPruneLooksAgainAfterItsQuestion(t *testing.T) {
 func TestPruneKeepsEachLogThatANodeFollows(t *testing.T) {
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "old")
-		w.mustPrune(setup.Pruning{})
+		w.mustPrune(logadmin.PruneOptions{})
 
 		// n5 misses the new log, and cannot read it afterwards.
 		w.net.CutBoth(host(4), brokerHost)
 		w.net.CutBoth(host(4), "operator")
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true}))
-		w.mustNotPrune(setup.Pruning{}, "follow: n5. Start them, or add --newest")
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true, Newest: true}))
+		w.mustNotPrune(logadmin.PruneOptions{}, "follow: n5. Start them, or add --newest")
 		w.net.HealBoth(host(4), "operator")
 		w.must(w.broker.Fake().CreateTopic("sim.log.7", 1, nil))
 		w.must(w.broker.Fake().CreateTopic("simple.log", 1, nil))
-		w.mustPrune(setup.Pruning{Newest: true}, "sim.log.7")
+		w.mustPrune(logadmin.PruneOptions{Newest: true}, "sim.log.7")
 
 		w.healLog()
 		w.restartFor(90 * time.Second)
 		declined := errors.New("declined")
-		if _, err := w.prune(setup.Pruning{}, declined); !errors.Is(err, declined) {
+		if _, err := w.prune(logadmin.PruneOptions{}, declined); !errors.Is(err, declined) {
 			t.Fatal(err)
 		}
-		w.mustPrune(setup.Pruning{}, "sim.control", "sim.log")
-		w.mustPrune(setup.Pruning{})
+		w.mustPrune(logadmin.PruneOptions{}, "sim.control", "sim.log")
+		w.mustPrune(logadmin.PruneOptions{})
 		w.put(4, simPath("K1"), "new")
 
 		// The log in use goes only on request, and only while k nodes can write a new one.
 		for i := range 3 {
 			w.net.CutBoth(host(i), "operator")
 		}
-		w.mustNotPrune(setup.Pruning{All: true, Newest: true}, "at least 3 nodes")
+		w.mustNotPrune(logadmin.PruneOptions{All: true, Newest: true}, "at least 3 nodes")
 		for i := range 3 {
 			w.net.HealBoth(host(i), "operator")
 		}
-		w.mustPrune(setup.Pruning{All: true}, "sim.control.1", "sim.log.1")
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.mustPrune(logadmin.PruneOptions{All: true}, "sim.control.1", "sim.log.1")
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{}))
 		if got := w.nodes[0].replica().Log().Generation(); got != 8 {
 			t.Errorf("the new log has the number %d, though 7 was in use", got)
 		}

@@ -10,7 +10,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -286,7 +287,7 @@ func TestPullsOutlastChangesOfTheVoters(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 3, func(w *world) {
 		spare := w.newSlot(5)
-		w.must(w.changeMembers(w.t.Context(), io.Discard, setup.MemberChange{New: spare.described()}))
+		w.must(w.changeMembers(w.t.Context(), io.Discard, membership.Change{New: spare.described()}))
 		w.nodes = append(w.nodes, spare)
 		w.start(5)
 		w.ready(5)
@@ -300,7 +301,7 @@ func TestPullsOutlastChangesOfTheVoters(t *testing.T) {
 			w.awaitSameState(4, time.Second)
 			w.awaitSameState(5, time.Second)
 		}
-		w.must(w.changeMembers(w.t.Context(), io.Discard, setup.MemberChange{New: w.newSlot(6).described()}))
+		w.must(w.changeMembers(w.t.Context(), io.Discard, membership.Change{New: w.newSlot(6).described()}))
 		w.awaitSameState(4, time.Second)
 		w.healLog()
 		w.awaitKafka(4)
@@ -385,7 +386,7 @@ func TestPulledRecordsReachARebuiltLog(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		w.healLog()
 		time.Sleep(10 * time.Second)
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{}))
 		w.restartFor(20 * time.Second)
 		w.mustRead(4, "K1", "pulled")
 
@@ -452,7 +453,7 @@ func TestPullsOutlastTheTheftOfAVoter(t *testing.T) {
 		w.net.CutBoth(host(1), "operator")
 		fresh := w.newSlot(5)
 		boot := &hook{on: "waiting: n6", f: func() { w.boot(fresh, false) }}
-		w.must(w.changeMembers(w.t.Context(), boot, setup.MemberChange{Old: "n2", New: fresh.described(), Stolen: true}))
+		w.must(w.changeMembers(w.t.Context(), boot, membership.Change{Old: "n2", New: fresh.described(), Stolen: true}))
 		w.nodes = append(w.nodes, fresh)
 		time.Sleep(10 * time.Second)
 
@@ -471,7 +472,7 @@ func TestAPullingNodeThatMissedARebuildRefuses(t *testing.T) {
 		w.cutAndPull(4)
 		w.put(0, simPath("K1"), "pulled")
 		w.net.CutBoth(host(4), "operator")
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true, Newest: true}))
 		w.awaitFinding(4, health.ReadsOldLog, 15*time.Second)
 		w.put(0, simPath("K1"), "new")
 		w.healLog()

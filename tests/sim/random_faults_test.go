@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
@@ -367,7 +367,7 @@ func (r *run) stepClock(rnd *rand.Rand) string {
 	if d > time.Minute {
 		r.after(aWhile(rnd), func() {
 			if !r.command && !r.mending {
-				r.rebuild(rnd, setup.Rebuilding{Close: true}, func() { r.done.add("(time is set back)") })
+				r.rebuild(rnd, rebuild.Options{Close: true}, func() { r.done.add("(time is set back)") })
 			}
 		})
 	}

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
@@ -188,7 +188,7 @@ func (r *run) hideTopicsAWhile(rnd *rand.Rand) string {
 		}, show)
 	}
 	r.calm = true
-	r.rebuild(rnd, setup.Rebuilding{}, func() { r.calm = false })
+	r.rebuild(rnd, rebuild.Options{}, func() { r.calm = false })
 	r.done.add("(rebuild of hidden topics)")
 	return fmt.Sprint("for at most ", d, ", and the operator makes the log anew")
 }

@@ -16,13 +16,15 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/operator/membership"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
 // operate runs a command of dsvctl beside all else, again and again until it succeeds. The first
 // time it may be interrupted. Then it calls ended.
-func (r *run) operate(rnd *rand.Rand, command func(context.Context, *setup.Runner, ed25519.PrivateKey) error, ended func()) {
+func (r *run) operate(rnd *rand.Rand, command func(context.Context, *setup.Directory, ed25519.PrivateKey) error, ended func()) {
 	key, err := setup.OperatorKey(r.lay.OperatorKey(1))
 	r.must(err)
 	limit := time.Minute
@@ -64,7 +66,7 @@ func (r *run) operate(rnd *rand.Rand, command func(context.Context, *setup.Runne
 // change runs dsvctl member. One of old and fresh may be nil. The new node starts when it has its files,
 // and the old one goes on for a while after its removal.
 func (r *run) change(rnd *rand.Rand, old, fresh *slot, gone bool) {
-	ch := setup.MemberChange{Gone: gone}
+	ch := membership.Change{Gone: gone}
 	if old != nil {
 		ch.Old, ch.Stolen, old.leaving = old.id, gone && r.enemy.is(old), true
 		r.publish()
@@ -81,8 +83,8 @@ func (r *run) change(rnd *rand.Rand, old, fresh *slot, gone bool) {
 			}
 		})
 	}
-	r.operate(rnd, func(ctx context.Context, tool *setup.Runner, key ed25519.PrivateKey) error {
-		return tool.ChangeMembers(ctx, key, ch)
+	r.operate(rnd, func(ctx context.Context, tool *setup.Directory, key ed25519.PrivateKey) error {
+		return membership.Apply(ctx, tool, key, ch)
 	}, func() {
 		if old != nil && !gone {
 			r.dismiss(old, aWhile(rnd))
@@ -149,10 +151,10 @@ func (r *run) addOrRemove(rnd *rand.Rand) string {
 }
 
 // rebuild runs dsvctl log rebuild. The operator adds --close and --trust when it advises them, but never --newest, which may lose writes.
-func (r *run) rebuild(rnd *rand.Rand, how setup.Rebuilding, ended func()) {
+func (r *run) rebuild(rnd *rand.Rand, how rebuild.Options, ended func()) {
 	honest := lists.Pick(r.nodes, func(s *slot) (string, bool) { return string(s.id), !r.enemy.is(s) })
-	r.operate(rnd, func(ctx context.Context, tool *setup.Runner, key ed25519.PrivateKey) error {
-		err := tool.RebuildLog(ctx, key, how)
+	r.operate(rnd, func(ctx context.Context, tool *setup.Directory, key ed25519.PrivateKey) error {
+		err := rebuild.Run(ctx, tool, key, how)
 		how.Close = how.Close || strings.Contains(fmt.Sprint(err), "add --close")
 		if strings.Contains(fmt.Sprint(err), "--trust NODE,NODE") {
 			how.Trust = honest
@@ -165,7 +167,7 @@ func (r *run) rebuild(rnd *rand.Rand, how setup.Rebuilding, ended func()) {
 // setTimeBack cures a log that is still ahead when all faults have ended, since that alone would not end its refusals.
 func (r *run) setTimeBack() {
 	r.broker.CorrectClock()
-	r.rebuild(r.random(98), setup.Rebuilding{Close: true}, func() { r.done.add("(time is set back)") })
+	r.rebuild(r.random(98), rebuild.Options{Close: true}, func() { r.done.add("(time is set back)") })
 	r.until(10*time.Minute, "the time is not set back", func() error {
 		if r.command {
 			return errors.New("dsvctl log rebuild has not ended")
@@ -183,7 +185,7 @@ func (r *run) closeLog(rnd *rand.Rand) string {
 	if r.allWell() && rnd.IntN(3) > 0 {
 		return r.moveLog(rnd)
 	}
-	r.rebuild(rnd, setup.Rebuilding{Close: true}, func() {})
+	r.rebuild(rnd, rebuild.Options{Close: true}, func() {})
 	return "begins"
 }
 
@@ -210,8 +212,8 @@ func (r *run) moveLog(rnd *rand.Rand) string {
 	r.calm = true
 	end := sync.OnceFunc(func() { _ = old.Close() })
 	r.wg.Go(func() { <-r.ctx.Done(); end() })
-	r.operate(rnd, func(ctx context.Context, tool *setup.Runner, key ed25519.PrivateKey) error {
-		return tool.MoveLog(ctx, key, to, setup.Rebuilding{})
+	r.operate(rnd, func(ctx context.Context, tool *setup.Directory, key ed25519.PrivateKey) error {
+		return rebuild.Move(ctx, tool, key, to, rebuild.Options{})
 	}, func() { end(); r.calm = false })
 	r.done.add("(log moves)")
 	return "on " + to[0]
@@ -233,7 +235,7 @@ func (r *run) deleteLog(rnd *rand.Rand) string {
 		r.must(r.broker.Fake().DeleteTopic(topic))
 	}
 	r.calm = true
-	r.rebuild(rnd, setup.Rebuilding{}, func() { r.calm = false })
+	r.rebuild(rnd, rebuild.Options{}, func() { r.calm = false })
 	return topics[0]
 }
 

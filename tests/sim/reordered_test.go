@@ -15,7 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -79,7 +80,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 				w.restartFor(30 * time.Second)
 				end()
 				w.restartFor(20 * time.Second)
-				w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true}))
+				w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true, Newest: true}))
 				w.restartFor(20 * time.Second)
 				c, s, _ = w.session(4)
 				if got, err := c.Get(ctx, s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "precious" {
@@ -123,7 +124,7 @@ func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 				var spares []*slot
 				for i := range c.spares {
 					spares = append(spares, w.newSlot(4+i))
-					w.must(w.changeMembers(ctx, io.Discard, setup.MemberChange{New: spares[i].described()}))
+					w.must(w.changeMembers(ctx, io.Discard, membership.Change{New: spares[i].described()}))
 				}
 				for _, s := range spares {
 					w.deposed.Store(&spares)
@@ -131,18 +132,18 @@ func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 					w.boot(s, false)
 				}
 				w.restartFor(30 * time.Second)
-				how := setup.Rebuilding{Close: true}
+				how := rebuild.Options{Close: true}
 				if c.spares == 0 {
 					leave()
 					w.must(w.broker.Fake().DeleteTopic("sim.log"))
 					w.must(w.broker.Fake().DeleteTopic("sim.control"))
 					w.restartFor(time.Minute)
-					how = setup.Rebuilding{Trust: []string{"n1", "n2", "n3", "n4"}, Newest: true}
+					how = rebuild.Options{Trust: []string{"n1", "n2", "n3", "n4"}, Newest: true}
 				}
 				said := &hook{on: "new topics have", f: leave}
 				err := w.rebuildLog(said, how)
 				if c.spares > 0 && strings.Contains(fmt.Sprint(err), "--newest") {
-					err = w.rebuildLog(said, setup.Rebuilding{Newest: true})
+					err = w.rebuildLog(said, rebuild.Options{Newest: true})
 				}
 				w.must(err)
 				w.restartFor(30 * time.Second)
@@ -161,7 +162,7 @@ func TestASpareMemberGivesNoMajority(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		ctx, p, spare := context.Background(), simPath("DB"), w.newSlot(5)
-		w.must(w.changeMembers(ctx, io.Discard, setup.MemberChange{New: spare.described()}))
+		w.must(w.changeMembers(ctx, io.Discard, membership.Change{New: spare.described()}))
 		w.nodes = append(w.nodes, spare)
 		w.start(5)
 		w.ready(5)
@@ -185,7 +186,7 @@ func TestASpareMemberGivesNoMajority(t *testing.T) {
 		if w.restartFor(15 * time.Second); w.nodes[0].replica().StopOf(0).Reason == state.Outvoted {
 			w.t.Error("n1 is outvoted")
 		}
-		w.must(w.rebuildLog(&hook{on: "new topics have", f: leave}, setup.Rebuilding{Close: true, Newest: true}))
+		w.must(w.rebuildLog(&hook{on: "new topics have", f: leave}, rebuild.Options{Close: true, Newest: true}))
 		w.restartFor(30 * time.Second)
 		c, s, _ = w.session(0)
 		if got, err := c.Get(ctx, s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "precious" {

@@ -14,6 +14,8 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -45,7 +47,7 @@ func replacedThief(w *world) func(generation int, makeTopics bool, level uint32)
 	stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))
 	w.must(err)
 	tool, key := w.openTool(io.Discard)
-	w.must(tool.ReplaceKey(ctx, key, ""))
+	w.must(rekey.Replace(ctx, tool, key, ""))
 	tool.Close()
 	time.Sleep(3 * time.Second)
 	top, err := setup.LoadTopology(w.lay.Topology())
@@ -80,10 +82,10 @@ func TestAReplacedKeyBlocksNoLaterRebuild(t *testing.T) {
 				w.put(0, core.Path("app", "K"), "v")
 				thief := replacedThief(w)
 				said := &hook{on: "has closed the log", f: func() { thief(1, false, level) }}
-				w.t.Log("first run:", w.rebuildLog(said, setup.Rebuilding{Close: true}))
+				w.t.Log("first run:", w.rebuildLog(said, rebuild.Options{Close: true}))
 				// The thief does nothing more. docs/design/threats-keys.md: run it again with --close.
 				var err error
-				for _, how := range []setup.Rebuilding{{Close: true}, {Close: true, Newest: true}} {
+				for _, how := range []rebuild.Options{{Close: true}, {Close: true, Newest: true}} {
 					time.Sleep(time.Minute)
 					if err = w.rebuildLog(said, how); err == nil {
 						break
@@ -137,14 +139,14 @@ func TestARebuildAfterASplicedHistory(t *testing.T) {
 			time.Sleep(20 * time.Millisecond)
 			return dial(c, n, a)
 		}
-		w.t.Log("first:", tool.RebuildLog(ctx, key, setup.Rebuilding{Close: true}))
+		w.t.Log("first:", rebuild.Run(ctx, tool, key, rebuild.Options{Close: true}))
 		tool.Close()
 		<-done
 		w.t.Log(said.String())
-		if err := w.rebuildLog(said, setup.Rebuilding{Close: true}); err != nil {
+		if err := w.rebuildLog(said, rebuild.Options{Close: true}); err != nil {
 			w.t.Error("again:", err)
 			w.must(os.Remove(w.lay.Dir + "/log.config"))
-			w.t.Log("without log.config:", w.rebuildLog(said, setup.Rebuilding{Close: true}))
+			w.t.Log("without log.config:", w.rebuildLog(said, rebuild.Options{Close: true}))
 		}
 	})
 }
@@ -168,7 +170,7 @@ func TestAThiefsConfigInOnePartition(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		tool, key := w.openTool(io.Discard)
 		defer tool.Close()
-		if err := tool.ReplaceKey(ctx, key, ""); err == nil || !strings.Contains(err.Error(), "somebody has used an operator key") {
+		if err := rekey.Replace(ctx, tool, key, ""); err == nil || !strings.Contains(err.Error(), "somebody has used an operator key") {
 			w.t.Error(err)
 		}
 		time.Sleep(5 * time.Second)

@@ -12,6 +12,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/operator/backup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/operator/rekey"
+	"github.com/dsvault/dsv/internal/operator/restore"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -50,16 +53,16 @@ func TestAPracticeKeepsAwayFromTheLiveCluster(t *testing.T) {
 		s.restore(s.files, func(*slot) {})
 		top, err := setup.LoadTopology(s.lay.Topology())
 		s.must(err)
-		again := setup.Options{Dir: s.lay.Dir, Topology: top, Practice: true}
+		again := restore.Options{Options: setup.Options{Dir: s.lay.Dir, Topology: top}, Practice: true}
 		for _, file := range s.files {
 			b, err := backup.Verify(ctx, file, top.Cluster.ID)
 			s.must(err)
 			if b.Zones == nil {
 				s.t.Errorf("%s does not tell that there are no zones", file)
 			}
-			again.Restore = append(again.Restore, b)
+			again.Backups = append(again.Backups, b)
 		}
-		s.must(setup.Run(ctx, again, io.Discard))
+		s.must(restore.ByHand(again, io.Discard))
 
 		namesake := setup.Options{Dir: filepath.Join(s.dir, "namesake"), Topology: s.topo, Dial: s.net.DialFrom("init")}
 		namesake.Topology.Log.Brokers = s.broker.Addrs()
@@ -80,10 +83,10 @@ func TestAPracticeKeepsAwayFromTheLiveCluster(t *testing.T) {
 		const practice = "restored for practice"
 		_, err = s.backup(0)
 		refused("a backup", practice, err)
-		refused("another log", practice, s.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		refused("another log", practice, s.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 		tool, key := s.openTool(io.Discard)
 		defer tool.Close()
-		refused("a new operator key", practice, tool.ReplaceKey(ctx, key, ""))
+		refused("a new operator key", practice, rekey.Replace(ctx, tool, key, ""))
 	})
 }
 
@@ -99,7 +102,7 @@ func TestTheRebuildOfARestoreCanBreakOff(t *testing.T) {
 			ctx, interrupt := context.WithCancel(s.t.Context())
 			defer interrupt()
 			tool, key := s.openTool(&hook{on: at, f: interrupt})
-			if err := tool.RebuildLog(ctx, key, how); err == nil {
+			if err := rebuild.Run(ctx, tool, key, how); err == nil {
 				s.t.Fatalf("the rebuild has not broken off at %q", at)
 			}
 			s.must(tool.Close())

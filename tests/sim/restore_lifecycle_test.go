@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
@@ -82,7 +82,7 @@ func TestLifecycleStatesOutlastRepairAndRestore(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		w.checkQuiet()
 		w.restore(w.backUpAll()[:3], func(*slot) {})
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Keep: []string{kept.ID}}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Keep: []string{kept.ID}}))
 		w.restartFor(30 * time.Second)
 		w.checkQuiet()
 

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -54,7 +55,7 @@ func TestAPrefixAdminKeepsItsBoundsThroughARestore(t *testing.T) {
 		}
 		try("before", 2)
 		w.restore(w.backUpAll(), func(*slot) {})
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Keep: []string{lead.ID}}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Keep: []string{lead.ID}}))
 		w.restartFor(30 * time.Second)
 		try("after", 3)
 	})

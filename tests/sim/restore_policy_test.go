@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/tests/kit/issuer"
@@ -36,7 +36,7 @@ func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		w.restore(w.backUpAll(), func(*slot) {})
 		var said strings.Builder
-		w.must(w.rebuildLog(&said, setup.Rebuilding{Keep: []string{kept.ID}}))
+		w.must(w.rebuildLog(&said, rebuild.Options{Keep: []string{kept.ID}}))
 		w.restartFor(30 * time.Second)
 
 		if !strings.Contains(said.String(), "dsvctl access apply") {
@@ -61,7 +61,7 @@ func TestARestoreKeepsTheModeOfAnIssuer(t *testing.T) {
 		})))
 		time.Sleep(15 * time.Second)
 		w.restore(w.backUpAll(), func(*slot) {})
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{}))
 		w.restartFor(30 * time.Second)
 
 		jwt := dsv.SecretOf([]byte(key.Sign(issuer.Claims{"iss": "a", "aud": "x", "sub": "a"})))
@@ -105,7 +105,7 @@ func TestLogoutsAndSeveralRolesOutlastARestore(t *testing.T) {
 		}
 		w.restore(files, func(*slot) {})
 		var said strings.Builder
-		w.must(w.rebuildLog(&said, setup.Rebuilding{Keep: []string{kept.ID}}))
+		w.must(w.rebuildLog(&said, rebuild.Options{Keep: []string{kept.ID}}))
 		w.restartFor(30 * time.Second)
 
 		if !strings.Contains(said.String(), ": the logout of late of the issuer sso") || strings.Contains(said.String(), "lost: a change of the logout") {
@@ -148,12 +148,12 @@ func TestARestoreEndsTheChildrenOfKeptTokens(t *testing.T) {
 		w.must(w.nodes[0].get().Coordinator().RevokeSelf(ctx, session))
 		time.Sleep(15 * time.Second)
 		w.restore(w.backUpAll(), func(*slot) {})
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Keep: []string{parent.ID}}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Keep: []string{parent.ID}}))
 		w.restartFor(30 * time.Second)
 		later := child()
 
 		// Later CONFIGs must neither end the new child nor revive the old one.
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 		w.restartFor(30 * time.Second)
 		for i := range w.nodes {
 			_, err := as(i, later)

@@ -15,6 +15,9 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/backup"
+	"github.com/dsvault/dsv/internal/operator/backupset"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/operator/restore"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -39,7 +42,7 @@ func (w *world) restore(files []string, move func(*slot)) {
 		move(s)
 		t.Nodes = append(t.Nodes, s.described())
 	}
-	var all []setup.Backup
+	var all []backupset.Backup
 	for _, f := range files {
 		b, err := backup.Verify(context.Background(), f, top.Cluster.ID)
 		w.must(err)
@@ -47,7 +50,7 @@ func (w *world) restore(files []string, move func(*slot)) {
 	}
 	old := w.lay
 	w.lay = setup.Layout{Dir: filepath.Join(w.dir, fmt.Sprint("new", w.moves))}
-	w.must(setup.Run(context.Background(), setup.Options{Dir: w.lay.Dir, Topology: t, Restore: all}, new(strings.Builder)))
+	w.must(restore.ByHand(restore.Options{Options: setup.Options{Dir: w.lay.Dir, Topology: t}, Backups: all}, new(strings.Builder)))
 	key, err := os.ReadFile(old.OperatorKey(1))
 	w.must(err)
 	w.must(os.WriteFile(w.lay.OperatorKey(1), key, 0o600))
@@ -117,7 +120,7 @@ func (w *world) restoreAndLose(lose func()) (dsv.Secret, error) {
 	for i := range w.nodes {
 		w.net.DelayBoth(host(i), brokerHost, 20*time.Millisecond)
 	}
-	err = w.rebuildLog(&hook{on: "the new topics have all of it", f: func() { go hold() }}, setup.Rebuilding{})
+	err = w.rebuildLog(&hook{on: "the new topics have all of it", f: func() { go hold() }}, rebuild.Options{})
 	<-done
 	w.restartFor(30 * time.Second)
 	return old.Text(), err
@@ -141,13 +144,13 @@ func TestARestoreWhoseLogIsLostRevivesNoToken(t *testing.T) {
 		other, err := os.ReadFile(firstKey)
 		w.must(err)
 		for _, how := range []string{"without a member's key", "with another one"} {
-			if err := w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}); err == nil || !strings.Contains(err.Error(), "member.key") {
+			if err := w.rebuildLog(io.Discard, rebuild.Options{Newest: true}); err == nil || !strings.Contains(err.Error(), "member.key") {
 				w.t.Fatalf("%s: %v", how, err)
 			}
 			w.must(os.WriteFile(key, other, 0o600))
 		}
 		w.must(os.Rename(key+".away", key))
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{}))
 		w.restartFor(30 * time.Second)
 		fresh, err := os.ReadFile(w.lay.Token())
 		w.must(err)
@@ -174,7 +177,7 @@ func TestOldNotesOfARestoreAdviseNoOther(t *testing.T) {
 		for i := range w.nodes {
 			w.stopNode(i)
 		}
-		if err := w.rebuildLog(io.Discard, setup.Rebuilding{}); err == nil || !strings.Contains(err.Error(), "start the nodes") {
+		if err := w.rebuildLog(io.Discard, rebuild.Options{}); err == nil || !strings.Contains(err.Error(), "start the nodes") {
 			w.t.Errorf("while no node answers: %v", err)
 		}
 	})

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -70,8 +70,8 @@ func (s *trimStory) backUpNextWhile(during func()) {
 	time.Sleep(time.Second)
 }
 
-func (s *trimStory) trustingAll() setup.Rebuilding {
-	how := setup.Rebuilding{Keep: []string{s.kept.ID}}
+func (s *trimStory) trustingAll() rebuild.Options {
+	how := rebuild.Options{Keep: []string{s.kept.ID}}
 	for _, n := range s.nodes[:len(s.files)] {
 		how.Trust = append(how.Trust, string(n.id))
 	}

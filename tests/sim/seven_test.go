@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -38,10 +38,10 @@ func TestFourOldStatesDoNotOutvoteThreeNewOnes(t *testing.T) {
 		for i := 3; i < 7; i++ {
 			w.net.HealBoth(host(i), host(2))
 		}
-		if w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}) == nil {
+		if w.rebuildLog(io.Discard, rebuild.Options{Newest: true}) == nil {
 			w.t.Fatal("the older state was taken on nobody's word")
 		}
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Trust: []string{"n1"}}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Trust: []string{"n1"}}))
 		w.restartFor(20 * time.Second)
 		w.put(6, simPath("DB"), "later")
 		if _, err := w.nodes[6].get().Coordinator().Authenticate(context.Background(), token.Text()); err == nil {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -62,7 +62,7 @@ func TestANodeThatIsCutOffDoesNotCountAsWhole(t *testing.T) {
 		w.crash(2, true)
 		w.stopNode(1) // it has one of the three shards that are left
 		var said strings.Builder
-		err := w.changeMembers(t.Context(), &said, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Gone: true})
+		err := w.changeMembers(t.Context(), &said, membership.Change{Old: "n2", New: w.newSlot(5).described(), Gone: true})
 		if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "fewer than the 3 shards") {
 			t.Errorf("removed: %v; %v\n%s", w.nodes[0].replica().Config().Removed, err, &said)
 		}

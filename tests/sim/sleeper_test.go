@@ -15,7 +15,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -131,7 +132,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 		defer tool.Close()
 		c, cancel := context.WithTimeout(ctx, 2*time.Minute)
 		defer cancel()
-		w.must(tool.ReplaceKey(c, key, id))
+		w.must(rekey.Replace(c, tool, key, id))
 	}
 	for range 6 {
 		op := pick(rnd, []string{"trim", "trim", "close", "delete", "operator", "newkey", "newkey5", "wipe", "revoke", "destroy", "crashall"})
@@ -152,7 +153,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 				return nil
 			})
 		case "close":
-			w.must(w.rebuildLog(out, setup.Rebuilding{Close: true, Newest: true}))
+			w.must(w.rebuildLog(out, rebuild.Options{Close: true, Newest: true}))
 		case "delete":
 			suffix := ""
 			if g := w.nodes[0].replica().Log().Generation(); g > 0 {
@@ -161,7 +162,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 			w.must(w.broker.Fake().DeleteTopic("sim.log" + suffix))
 			w.must(w.broker.Fake().DeleteTopic("sim.control" + suffix))
 			w.restartFor(15 * time.Second)
-			w.must(w.rebuildLog(out, setup.Rebuilding{Newest: true}))
+			w.must(w.rebuildLog(out, rebuild.Options{Newest: true}))
 		case "operator":
 			newKey("")
 		case "newkey":

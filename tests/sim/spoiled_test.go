@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // openTool is dsvctl on the operator's machine, with the first of his keys. The caller closes it.
-func (w *world) openTool(said io.Writer) (*setup.Runner, ed25519.PrivateKey) {
+func (w *world) openTool(said io.Writer) (*setup.Directory, ed25519.PrivateKey) {
 	key, err := setup.OperatorKey(w.lay.OperatorKey(1))
 	w.must(err)
 	tool, err := setup.Open(w.lay.Dir, said)
@@ -27,11 +28,11 @@ func (w *world) openTool(said io.Writer) (*setup.Runner, ed25519.PrivateKey) {
 }
 
 // rebuildLog is dsvctl log rebuild. Meanwhile a node that ends for a new log starts again, as dsvnode does.
-func (w *world) rebuildLog(said io.Writer, how setup.Rebuilding) error {
+func (w *world) rebuildLog(said io.Writer, how rebuild.Options) error {
 	tool, key := w.openTool(said)
 	defer tool.Close()
 	done := make(chan error, 1)
-	go func() { done <- tool.RebuildLog(context.Background(), key, how) }()
+	go func() { done <- rebuild.Run(context.Background(), tool, key, how) }()
 	for {
 		select {
 		case err := <-done:
@@ -77,7 +78,7 @@ func spoiled(w *world, follow int) {
 	for i := follow; i < 5; i++ {
 		w.net.CutBoth(host(i), brokerHost)
 	}
-	if w.rebuildLog(&said, setup.Rebuilding{}) == nil {
+	if w.rebuildLog(&said, rebuild.Options{}) == nil {
 		t.Fatal("all nodes follow a log that some do not reach")
 	}
 	w.must(w.broker.Fake().DeleteRecords("sim.log.1", 0, -1))
@@ -89,7 +90,7 @@ func spoiled(w *world, follow int) {
 	for i := range follow {
 		w.stopNode(i)
 	}
-	w.must(w.rebuildLog(&said, setup.Rebuilding{Newest: follow > 0}))
+	w.must(w.rebuildLog(&said, rebuild.Options{Newest: follow > 0}))
 	for i := range follow {
 		w.must(os.RemoveAll(w.nodes[i].data))
 		w.start(i)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -111,7 +111,7 @@ func TestANewDiskReadsTheTokensFirst(t *testing.T) {
 		s, err := auth.Issue(thief, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
 		w.must(err)
 		w.administer(s)
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 		w.restartFor(20 * time.Second)
 		w.administer(auth.Revocation(thief.ID))
 		w.net.DelayBoth(host(4), brokerHost, 20*time.Millisecond)
@@ -130,7 +130,7 @@ func TestANewDiskReadsTheTokensFirst(t *testing.T) {
 func TestANewDiskWaitsForTheControlTopic(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 		w.restartFor(20 * time.Second)
 		for i := range w.nodes {
 			w.net.DelayBoth(host(i), brokerHost, 20*time.Millisecond)

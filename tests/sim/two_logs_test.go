@@ -12,7 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/tests/kit/faults"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -80,7 +80,7 @@ func TestNoWriteIsLostBetweenTwoLogs(t *testing.T) {
 					}
 				}))
 				defer func() { _ = tool.Close() }()
-				go func() { done <- tool.RebuildLog(context.Background(), key, setup.Rebuilding{Newest: c.newest}) }()
+				go func() { done <- rebuild.Run(context.Background(), tool, key, rebuild.Options{Newest: c.newest}) }()
 				for i := 0; w.nodes[0].replica() == nil || w.nodes[0].replica().Log().Generation() == 0; i++ {
 					select {
 					case <-filled:
@@ -125,11 +125,11 @@ func TestARebuildNoticesThatTheNodesHaveGoneOn(t *testing.T) {
 			show()
 			time.Sleep(10 * time.Second)
 			w.put(0, simPath("K1"), "new")
-		}}, setup.Rebuilding{})
+		}}, rebuild.Options{})
 		if err == nil || !strings.Contains(err.Error(), "run this again") {
 			w.t.Fatal(err)
 		}
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{}))
 		w.restartFor(10 * time.Second)
 		w.mustRead(1, "K1", "new")
 	})
@@ -152,9 +152,9 @@ func TestALateRequestToLeave(t *testing.T) {
 			}
 			return dial(ctx, network, addr)
 		}
-		go func() { done <- tool.RebuildLog(context.Background(), key, setup.Rebuilding{}) }()
+		go func() { done <- rebuild.Run(context.Background(), tool, key, rebuild.Options{}) }()
 		<-held
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{}))
 		if <-done == nil {
 			w.t.Error("both runs have made a log")
 		}
@@ -170,7 +170,7 @@ func TestARequestToLeaveBetweenTwoLogs(t *testing.T) {
 		w.must(w.broker.Fake().DeleteTopic("sim.log"))
 		time.Sleep(10 * time.Second)
 		tool, key := w.openTool(io.Discard)
-		_ = tool.RebuildLog(context.Background(), key, setup.Rebuilding{}) // it waits in vain: nobody restarts the nodes yet
+		_ = rebuild.Run(context.Background(), tool, key, rebuild.Options{}) // it waits in vain: nobody restarts the nodes yet
 		w.must(tool.Close())
 		w.net.DelayBoth(host(0), brokerHost, 50*time.Millisecond)
 		go w.restartEnded()
@@ -209,7 +209,7 @@ func TestASlowNodeLeavesTheLog(t *testing.T) {
 			return c, err
 		}
 		began := time.Now()
-		go func() { done <- tool.RebuildLog(context.Background(), key, setup.Rebuilding{Newest: true}) }()
+		go func() { done <- rebuild.Run(context.Background(), tool, key, rebuild.Options{Newest: true}) }()
 		for len(done) == 0 {
 			w.restartFor(time.Second)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -24,7 +25,7 @@ func TestTwoRebuildsWithDifferentNumbers(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		key, err := setup.OperatorKey(w.lay.OperatorKey(1))
 		w.must(err)
-		rebuild := func(ctx context.Context, dir string, beforeWriting func()) error {
+		rebuildIn := func(ctx context.Context, dir string, beforeWriting func()) error {
 			tool, err := setup.Open(dir, onLine(func(line string) {
 				if strings.Contains(line, "writing into") {
 					beforeWriting()
@@ -35,21 +36,21 @@ func TestTwoRebuildsWithDifferentNumbers(t *testing.T) {
 			}
 			defer tool.Close()
 			tool.Dial = w.net.DialFrom("operator")
-			return tool.RebuildLog(ctx, key, setup.Rebuilding{})
+			return rebuild.Run(ctx, tool, key, rebuild.Options{})
 		}
 		ctx, interrupt := context.WithCancel(context.Background())
-		_ = rebuild(ctx, other, interrupt)
+		_ = rebuildIn(ctx, other, interrupt)
 		w.must(errors.Join(kafka.DeleteTopic("sim.log.1"), kafka.DeleteTopic("sim.control.1")))
 
 		w.net.DelayBoth("operator", brokerHost, 10*time.Millisecond)
 		ended := make(chan error, 2)
-		go func() { ended <- rebuild(context.Background(), w.lay.Dir, func() {}) }()
-		go func() { ended <- rebuild(context.Background(), other, func() { time.Sleep(3 * time.Second) }) }()
+		go func() { ended <- rebuildIn(context.Background(), w.lay.Dir, func() {}) }()
+		go func() { ended <- rebuildIn(context.Background(), other, func() { time.Sleep(3 * time.Second) }) }()
 		for len(ended) < 2 {
 			w.restartFor(time.Second)
 		}
 		if a, b := <-ended, <-ended; a != nil && b != nil { // each has given up the other's log
-			w.must(w.rebuildLog(new(strings.Builder), setup.Rebuilding{}))
+			w.must(w.rebuildLog(new(strings.Builder), rebuild.Options{}))
 		}
 		w.restartFor(30 * time.Second)
 		for i, s := range w.nodes {

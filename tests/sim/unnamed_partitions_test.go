@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 )
 
 func TestAFileWithoutPartitionsTakesThoseOfTheCluster(t *testing.T) {
@@ -26,7 +26,7 @@ func TestAFileWithoutPartitionsTakesThoseOfTheCluster(t *testing.T) {
 		restart(1, true)
 
 		w.deleteFirstLog()
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.must(w.rebuildLog(io.Discard, rebuild.Options{}))
 		w.restartFor(15 * time.Second)
 		restart(1, true)
 		w.put(0, simPath("K2"), "v")

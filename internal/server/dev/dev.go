@@ -29,6 +29,7 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/contexts"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/node"
 )
@@ -56,7 +57,7 @@ type Cluster struct {
 	broker *commitlog.Broker
 	mem    *memory // nil with a directory
 
-	protection    setup.Protection
+	protection    protect.Status
 	endToEndToken dsv.Secret
 
 	nodes       map[dsv.NodeID]*node.Node

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/dev"
@@ -177,7 +178,7 @@ func TestAStartAfterARebuild(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	go func() { <-c.Node("n1").Failed(); cancel() }()
-	err1 = tool.RebuildLog(ctx, key, setup.Rebuilding{})
+	err1 = rebuild.Run(ctx, tool, key, rebuild.Options{})
 	if err := errors.Join(tool.Close(), c.Close()); err != nil || !errors.Is(ctx.Err(), context.Canceled) {
 		t.Fatal(err, err1)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/contexts"
+	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -19,7 +20,7 @@ func (c *Cluster) endToEndTokenFile() string { return filepath.Join(c.opt.Dir, "
 func (c *Cluster) protect(ctx context.Context, prefixes dsv.Protected) (err error) {
 	request := auth.Request{Name: "end-to-end", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names(), EndToEnd: true}
 	if c.mem != nil { // Its first CONFIG has the prefixes.
-		c.protection = setup.Protection{Prefixes: prefixes, Fingerprint: c.topo.Cluster.ID}
+		c.protection = protect.Status{Prefixes: prefixes, Fingerprint: c.topo.Cluster.ID}
 		c.endToEndToken, err = c.makeToken(ctx, request)
 		return err
 	}
@@ -48,7 +49,7 @@ func (c *Cluster) protectInDir(ctx context.Context, prefixes dsv.Protected) erro
 		return err
 	}
 	defer r.Close()
-	c.protection, err = r.Protect(ctx, key, prefixes, func(dsv.Protected) error { return nil })
+	c.protection, err = protect.Add(ctx, r, key, prefixes, func(dsv.Protected) error { return nil })
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -22,6 +23,6 @@ func (c *Cluster) Fingerprint() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	p, err := dir.KnownProtection()
+	p, err := protect.Known(dir)
 	return p.Fingerprint, err
 }

@@ -160,5 +160,5 @@ var Variants = []Variant{
 		{"internal/store/badger/sync.go", "err := s.wal.sync()", "_, err := s.wal.sync(), error(nil)"}}},
 	// The nodes go on in hidden topics that show again, while the operator makes a new log of what they had.
 	{Name: "rebuild-without-leaving", Seed: 1, Fault: "topics hidden", Exact: true, Edits: []Edit{
-		{"internal/operator/setup/rebuild_close.go", "lists.AtOnce(nodes, func(i int, n *reported) {\n\t\tvar now", "lists.AtOnce(nodes[:0], func(i int, n *reported) {\n\t\tvar now"}}},
+		{"internal/operator/rebuild/close.go", "lists.AtOnce(nodes, func(i int, n *reported) {\n\t\tvar now", "lists.AtOnce(nodes[:0], func(i int, n *reported) {\n\t\tvar now"}}},
 }
