@@ -79,8 +79,8 @@ func (ch Change) command() string {
 
 // Apply changes who the members of a cluster are.
 //
-// A node that replaces another first becomes its heir: it gets the shards of new versions, and
-// rebuilds the shards of old versions. The old node keeps working until the heir has them all, so no
+// A node that replaces another first becomes a learner: it gets the shards of new versions, and
+// repairs the shards of old versions. The old node keeps working until the learner has them all, so no
 // secret ever has fewer shards than before. The call can be stopped and run again at any time.
 func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch Change) error {
 	ch.Gone = ch.Gone || ch.Stolen
@@ -101,7 +101,7 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 	if slices.Contains(l.Found.Config.Removed, ch.Old) {
 		return finishRemoval(ctx, d, l, ch, key)
 	}
-	next, heirs, err := plan(l.Found.Config, ch, d.Topology.Zones)
+	next, learners, err := plan(l.Found.Config, ch, d.Topology.Zones)
 	if err != nil {
 		return err
 	}
@@ -109,26 +109,26 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 	if err != nil {
 		return err
 	}
-	whole := wholeOf(reports.Ask(ctx, nodes, l.Found.Config.Epoch, (*recovery.Node).FreshReport))
+	inSync := inSyncOf(reports.Ask(ctx, nodes, l.Found.Config.Epoch, (*recovery.Node).FreshReport))
 	for _, n := range reports.Filter(nodes, func(n *reports.Node) bool { return n.Err != nil || !n.Whole }) {
 		d.Printf("%s  %v", n.ID, cmp.Or(n.Err, errors.New("does not count: it lacks shards, cannot read and write the log, or hears too few others")))
 	}
-	now, way := l.Found.Config.Fewest(whole)-next.Q.K, next.Fewest(whole)-next.Q.K
+	now, way := l.Found.Config.Fewest(inSync)-next.Q.K, next.Fewest(inSync)-next.Q.K
 	if ch.Gone {
-		way = next.Retire(ch.Old).FewestOf(l.Found.Config, whole) - next.Q.K
+		way = next.Retire(ch.Old).FewestOf(l.Found.Config, inSync) - next.Q.K
 	}
-	for _, h := range slices.Sorted(maps.Keys(heirs)) {
-		d.Printf("%s takes over %d of %d partitions from %s", h, heirs[h], next.Partitions, ch.Old)
+	for _, learner := range slices.Sorted(maps.Keys(learners)) {
+		d.Printf("%s takes over %d of %d partitions from %s", learner, learners[learner], next.Partitions, ch.Old)
 	}
-	if len(heirs) > 0 {
+	if len(learners) > 0 {
 		d.Printf("margin now %d, and %d until they have all shards. So many nodes may be lost; below 0, too few are known to have all their shards", now, way)
 	}
 	if ch.Old == "" && ch.New.ID != "" {
 		d.Printf("%s will serve requests, and hold no shards until another member is removed", ch.New.ID)
 	}
 	d.PrintDomainChange(l.Found.Config, next, ch.Old)
-	switch _, inherits := l.Found.Config.Work(ch.Old); {
-	case inherits > 0 && now < 0:
+	switch _, learns := l.Found.Config.Work(ch.Old); {
+	case learns > 0 && now < 0:
 		return failure.Conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: "+
 			"keep it and its disk. Start the nodes that are off, and see docs/runbooks/member-change-stuck.md")
 	case ch.Gone && slices.ContainsFunc(nodes, func(n *reports.Node) bool { return n.ID == ch.Old && !errors.Is(n.Err, recovery.ErrSilent) }):
@@ -146,7 +146,7 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 		}
 	}
 	if ch.Dry {
-		d.Printf("nothing was changed: %d members take over shards", len(heirs))
+		d.Printf("nothing was changed: %d members take over shards", len(learners))
 		return addToTopology(d, ch.New)
 	}
 	if err := addMember(d, &next, ch.New); err != nil {
@@ -166,7 +166,7 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 	if nodes, err = announce(d, key, ch); err != nil {
 		return err
 	}
-	if err := awaitHeirs(ctx, d, nodes, l.Found.Config, heirs, ch); err != nil {
+	if err := awaitLearners(ctx, d, nodes, l.Found.Config, learners, ch); err != nil {
 		return err
 	}
 	if ch.Old == "" {
@@ -234,22 +234,22 @@ func finishRemoval(ctx context.Context, d *setup.Directory, l *configlog.Log, ch
 	}
 	nodes, err := announce(d, key, ch)
 	if err == nil && ch.New.ID != "" {
-		err = awaitHeirs(ctx, d, nodes, l.Found.Config, map[dsv.NodeID]int{ch.New.ID: 1}, ch)
+		err = awaitLearners(ctx, d, nodes, l.Found.Config, map[dsv.NodeID]int{ch.New.ID: 1}, ch)
 	}
 	if err != nil {
 		return err
 	}
 	protect.PrintFingerprint(d)
 	err = dropMember(d, ch.Old)
-	if c := l.Found.Config; c.Fewest(wholeOf(reports.Ask(ctx, nodes, c.Epoch, (*recovery.Node).FreshReport))) < c.Q.N { // nobody knows any more who its heirs were
+	if c := l.Found.Config; c.Fewest(inSyncOf(reports.Ask(ctx, nodes, c.Epoch, (*recovery.Node).FreshReport))) < c.Q.N { // nobody knows any more who its learners were
 		d.Printf("WARNING: not all nodes have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)
 	}
 	return err
 }
 
-// plan returns the CONFIG in which the new node is a member and the leaving node has heirs. heirs says
+// plan returns the CONFIG in which the new node is a member and the leaving node has learners. learners says
 // how many partitions each of them takes over.
-func plan(now meta.Config, ch Change, zones placement.Zones) (next meta.Config, heirs map[dsv.NodeID]int, err error) {
+func plan(now meta.Config, ch Change, zones placement.Zones) (next meta.Config, learners map[dsv.NodeID]int, err error) {
 	next = now
 	switch id := ch.New.ID; {
 	case id != "" && id == ch.Old, slices.Contains(now.Removed, id):
@@ -302,7 +302,7 @@ func addMember(d *setup.Directory, c *meta.Config, n setup.Node) error {
 	}
 	if was != addr {
 		undo := "remove " + string(n.ID)
-		if owns, _ := c.Work(n.ID); owns > 0 {
+		if holds, _ := c.Work(n.ID); holds > 0 {
 			undo = "replace " + string(n.ID) + " NEW=HOST --gone"
 		}
 		return failure.Conflict(string(n.ID), fmt.Sprintf("is a member at %s already: give the new node another name. Only if that address was a mistake, and %s never ran there, run dsvctl member %s", was.API, n.ID, undo))
@@ -340,15 +340,15 @@ func dropMember(d *setup.Directory, old dsv.NodeID) (err error) {
 	return nil
 }
 
-// awaitHeirs returns when all heirs have their shards, and writes go on without the leaving node.
-func awaitHeirs(ctx context.Context, d *setup.Directory, nodes []*reports.Node, c meta.Config, heirs map[dsv.NodeID]int, ch Change) error {
+// awaitLearners returns when all learners have their shards, and writes go on without the leaving node.
+func awaitLearners(ctx context.Context, d *setup.Directory, nodes []*reports.Node, c meta.Config, learners map[dsv.NodeID]int, ch Change) error {
 	defer ch.progress(0)
 	old := ch.Old
 	ready := func(ask func(*recovery.Node, context.Context) (recovery.Report, error)) bool {
-		whole := wholeOf(reports.Ask(ctx, nodes, c.Epoch, ask))
-		return writesGoOn(c, old, whole) && !slices.ContainsFunc(slices.Collect(maps.Keys(heirs)), func(h dsv.NodeID) bool { return !slices.Contains(whole, h) })
+		inSync := inSyncOf(reports.Ask(ctx, nodes, c.Epoch, ask))
+		return writesGoOn(c, old, inSync) && !slices.ContainsFunc(slices.Collect(maps.Keys(learners)), func(learner dsv.NodeID) bool { return !slices.Contains(inSync, learner) })
 	}
-	for said := ""; len(heirs) > 0 && !(ready((*recovery.Node).Report) && ready((*recovery.Node).FreshReport)); { // only the second writes to the log
+	for said := ""; len(learners) > 0 && !(ready((*recovery.Node).Report) && ready((*recovery.Node).FreshReport)); { // only the second writes to the log
 		var wait []string
 		lacking := 0
 		for _, n := range nodes {
@@ -378,17 +378,17 @@ func awaitHeirs(ctx context.Context, d *setup.Directory, nodes []*reports.Node, 
 	return nil
 }
 
-// writesGoOn reports whether the cluster takes writes without old, if only the nodes in whole run.
-// After an owner is removed, all writes wait while k-1 other nodes have not read the removal.
-func writesGoOn(c meta.Config, old dsv.NodeID, whole []dsv.NodeID) bool {
+// writesGoOn reports whether the cluster takes writes without old, if only the nodes in inSync run.
+// After a holder is removed, all writes wait while k-1 other nodes have not read the removal.
+func writesGoOn(c meta.Config, old dsv.NodeID, inSync []dsv.NodeID) bool {
 	if !slices.Contains(c.Members, old) {
-		return c.Fewest(whole) >= c.Q.W
+		return c.Fewest(inSync) >= c.Q.W
 	}
-	return c.Retire(old).Fewest(whole) >= max(c.Q.W, c.Q.N-c.Q.K+2)
+	return c.Retire(old).Fewest(inSync) >= max(c.Q.W, c.Q.N-c.Q.K+2)
 }
 
-// wholeOf returns the nodes that have reported that they have all their shards.
-func wholeOf(nodes []*reports.Node) []dsv.NodeID {
+// inSyncOf returns the nodes that have reported that they have all their shards.
+func inSyncOf(nodes []*reports.Node) []dsv.NodeID {
 	return lists.Pick(nodes, func(n *reports.Node) (dsv.NodeID, bool) { return n.ID, n.Err == nil && n.Whole })
 }
 

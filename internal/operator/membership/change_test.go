@@ -142,9 +142,9 @@ func lastStep(t *testing.T, l setup.Layout) {
 	}
 }
 
-// Behind the removal of an owner, k-1 others that have not read it keep everybody from writing. So the tool
+// After the removal of a holder, k-1 others that have not read it block all writes. So the command
 // does not remove one before enough are there.
-func TestAnOwnerLeavesOnlyIfWritesGoOn(t *testing.T) {
+func TestAHolderLeavesOnlyIfWritesGoOn(t *testing.T) {
 	for _, q := range []dsv.Quorum{{K: 2, N: 4, W: 3}, {K: 3, N: 5, W: 4}, {K: 3, N: 7, W: 5}, {K: 3, N: 5, W: 5}} {
 		c := meta.Config{Cluster: "test", Q: q, Partitions: 1}
 		for i := range q.N {
@@ -174,13 +174,13 @@ func TestAnOwnerLeavesOnlyIfWritesGoOn(t *testing.T) {
 }
 
 // A second successor is refused while the first one is appointed: it would get nothing.
-func TestSecondHeir(t *testing.T) {
+func TestSecondLearner(t *testing.T) {
 	top, first, _ := setuptest.SignedConfigs(t)
 	_, now, _ := meta.ReadChain([][]byte{first}, top.Cluster.ID)
 	now, _, _ = plan(now, Change{Old: "n2", New: setup.Node{ID: "n6"}}, nil)
 	for _, ch := range []Change{{Old: "n2", New: setup.Node{ID: "n7"}}, {Old: "n6", New: setup.Node{ID: "n7"}}} {
-		if _, heirs, err := plan(now, ch, nil); err == nil {
-			t.Errorf("replace %s n7: heirs %v", ch.Old, heirs)
+		if _, learners, err := plan(now, ch, nil); err == nil {
+			t.Errorf("replace %s n7: heirs %v", ch.Old, learners)
 		}
 	}
 }
@@ -208,7 +208,7 @@ func changeMembers(ctx context.Context, dir, with string, ch Change, out io.Writ
 	return setuptest.RunWithKey(dir, with, out, func(r *setup.Directory, key ed25519.PrivateKey) error { return Apply(ctx, r, key, ch) })
 }
 
-func TestWhoLeavesInheritsNothing(t *testing.T) {
+func TestALeavingNodeIsNoLearner(t *testing.T) {
 	c := meta.Config{Cluster: "test", Q: dsv.Quorum{K: 3, N: 5, W: 4}, Partitions: 12}
 	for _, id := range []dsv.NodeID{"n1", "n2", "n3", "n4", "n5", "n6", "n7"} {
 		c = c.Add(id, nil)
@@ -217,8 +217,8 @@ func TestWhoLeavesInheritsNothing(t *testing.T) {
 	setuptest.Must(t, err)
 	c, _, err = plan(c, Change{Old: "n1", New: setup.Node{ID: "n8"}}, nil)
 	setuptest.Must(t, err)
-	if _, heirs, err := plan(c, Change{Old: "n2", Gone: true}, nil); err != nil || heirs["n1"] > 0 {
-		t.Errorf("n1 is being replaced, and the heirs of n2 are %v, %v", heirs, err)
+	if _, learners, err := plan(c, Change{Old: "n2", Gone: true}, nil); err != nil || learners["n1"] > 0 {
+		t.Errorf("n1 is being replaced, and the heirs of n2 are %v, %v", learners, err)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/placement"
 )
 
-func TestHeirsStayApart(t *testing.T) {
+func TestLearnersStayApart(t *testing.T) {
 	top := setuptest.Zoned("3+3+3")
 	setuptest.Must(t, top.Check())
 	now := meta.Config{Q: top.Quorum, Partitions: 12, Owners: top.Zones.Spread(top.Members(), top.Quorum.N, 12)}

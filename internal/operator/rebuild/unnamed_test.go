@@ -124,7 +124,7 @@ func TestThreeForksHaveAWayOut(t *testing.T) {
 	})
 }
 
-// Backups of n1, n2, n3 at one state; n3 has a hole. n4's is older.
+// Backups of n1, n2, n3 at one state; n3 misses a shard. n4's is older.
 func TestARestoreNamesAHole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApart(t), core.Path("app", "K")

@@ -111,8 +111,8 @@ func TestRestoreRefusesADirectoryThatHadALog(t *testing.T) {
 	}
 }
 
-// Only owners count, whatever other members there are. The time that restore names is one that k whole backups reach.
-func TestRestoreBesideAnHeir(t *testing.T) {
+// Only holders count, whatever other members there are. The time that restore names is one that k complete backups reach.
+func TestRestoreBesideALearner(t *testing.T) {
 	top, first, sign := setuptest.SignedConfigs(t)
 	second := sign(func(c *meta.Config) { *c, _, _ = c.Add("n6", setuptest.Public(identity.NewKey())).Appoint("n2", "n6") })
 	top.Nodes = append(top.Nodes, setup.Node{ID: "n6", Host: "127.0.0.6"})
@@ -124,11 +124,11 @@ func TestRestoreBesideAnHeir(t *testing.T) {
 		asOf  time.Time
 		good  bool
 	}{
-		"three owners":       {[]backupset.Backup{of("n1", 3, 0), of("n3", 2, 0), of("n4", 1, 0)}, time.Unix(1, 0), true},
-		"two and the heir":   {[]backupset.Backup{of("n1", 3, 0), of("n3", 2, 0), of("n6", 1, 0)}, time.Time{}, false},
-		"three and the heir": {[]backupset.Backup{of("n1", 3, 0), of("n3", 2, 0), of("n4", 1, 0), of("n6", 4, 0)}, time.Unix(1, 0), true},
-		"one has gaps":       {[]backupset.Backup{of("n1", 3, 9), of("n3", 2, 0), of("n4", 1, 0)}, time.Time{}, true},
-		"and one more":       {[]backupset.Backup{of("n1", 3, 9), of("n3", 2, 0), of("n4", 1, 0), of("n5", 4, 0)}, time.Unix(1, 0), true},
+		"three holders":         {[]backupset.Backup{of("n1", 3, 0), of("n3", 2, 0), of("n4", 1, 0)}, time.Unix(1, 0), true},
+		"two and the learner":   {[]backupset.Backup{of("n1", 3, 0), of("n3", 2, 0), of("n6", 1, 0)}, time.Time{}, false},
+		"three and the learner": {[]backupset.Backup{of("n1", 3, 0), of("n3", 2, 0), of("n4", 1, 0), of("n6", 4, 0)}, time.Unix(1, 0), true},
+		"one has gaps":          {[]backupset.Backup{of("n1", 3, 9), of("n3", 2, 0), of("n4", 1, 0)}, time.Time{}, true},
+		"and one more":          {[]backupset.Backup{of("n1", 3, 9), of("n3", 2, 0), of("n4", 1, 0), of("n5", 4, 0)}, time.Unix(1, 0), true},
 	} {
 		r := requestFor(top, c.files, io.Discard)
 		if err := r.checkBackups(); (err == nil) != c.good || !r.asOf.Equal(c.asOf) {
