@@ -246,7 +246,7 @@ func TestBrokenStreamLeavesNothing(t *testing.T) {
 	})
 }
 
-// After a new root key or other people the earlier backups are to be deleted, so nothing builds on them.
+// After a new root key or other custodians the earlier backups are to be deleted, so nothing builds on them.
 func TestWholeAfterNewShares(t *testing.T) {
 	everywhere(t, func(s *site) {
 		old := s.Out + "/prod-n1-2001-01-01T000000.000Z.dsvbackup"

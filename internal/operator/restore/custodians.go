@@ -42,7 +42,7 @@ func (s nodeStates) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// awaitCustodians waits until the nodes have read their backups. It has no time limit, since people have to travel.
+// awaitCustodians waits until the nodes have read their backups. It has no time limit, since custodians have to travel.
 func (r *Restore) awaitCustodians(ctx context.Context) error {
 	began := time.Now()
 	var invited bool

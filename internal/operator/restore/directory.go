@@ -176,12 +176,12 @@ const (
 
 // NodeStates asks the nodes that have a backup. It fails if one gives an answer that no waiting would change.
 func (d *ClusterDirectory) NodeStates(ctx context.Context) (map[dsv.NodeID]NodeState, error) {
-	looks, err := d.lookAt(ctx, d.Layout().RestoredNodes())
+	statuses, err := d.sealStatus(ctx, d.Layout().RestoredNodes())
 	if err != nil {
 		return nil, err
 	}
 	states := map[dsv.NodeID]NodeState{}
-	for _, l := range looks {
+	for _, l := range statuses {
 		switch {
 		case !l.Reached:
 			states[l.Node] = NodeSilent
@@ -210,21 +210,21 @@ func (d *ClusterDirectory) NodeStates(ctx context.Context) (map[dsv.NodeID]NodeS
 
 // SealedNodes returns the nodes that wait for their root keys, with or without a backup.
 func (d *ClusterDirectory) SealedNodes(ctx context.Context) ([]string, error) {
-	looks, err := d.lookAt(ctx, d.Layout().PeopleCluster())
-	return lists.Pick(looks, func(l people.Look) (string, bool) { return string(l.Node), l.Sealed }), err
+	statuses, err := d.sealStatus(ctx, d.Layout().PeopleCluster())
+	return lists.Pick(statuses, func(l people.Look) (string, bool) { return string(l.Node), l.Sealed }), err
 }
 
-// lookAt asks the nodes of a custodians' cluster file whether they are sealed, which a node tells anybody.
-func (d *ClusterDirectory) lookAt(ctx context.Context, clusterFile string) ([]people.Look, error) {
-	stranger, err := people.NewKey("operator")
+// sealStatus asks the nodes of a custodians' cluster file whether they are sealed, which a node tells anybody.
+func (d *ClusterDirectory) sealStatus(ctx context.Context, clusterFile string) ([]people.Look, error) {
+	unauthenticated, err := people.NewKey("operator")
 	if err != nil {
 		return nil, err
 	}
-	stranger.Dial = d.Dial
-	if stranger.Cluster, err = people.ReadCluster(clusterFile); err != nil {
+	unauthenticated.Dial = d.Dial
+	if unauthenticated.Cluster, err = people.ReadCluster(clusterFile); err != nil {
 		return nil, err
 	}
-	return stranger.Look(ctx, false), nil
+	return unauthenticated.Look(ctx, false), nil
 }
 
 // Rebuild is rebuild.Run with the key that Open was given.

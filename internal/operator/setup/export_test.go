@@ -3,7 +3,7 @@ package setup
 // The tests that use setuptest are outside this package, since setuptest imports it. They need these names.
 
 const (
-	CustodiansFile = peopleFile
+	CustodiansFile = custodiansFile
 	KeystoreFile   = keystoreFile
 	LockFile       = lockFile
 
@@ -17,6 +17,6 @@ var (
 	Either         = either
 	FirstConfig    = (*Topology).config
 	ProgressFile   = Layout.progress
-	ReadCustodians = readPeople
+	ReadCustodians = readCustodians
 	ReadToken      = readToken
 )

@@ -73,7 +73,7 @@ func (d *Directory) WriteNodeFolder(n Node) error {
 	if !Exists(d.Layout().MemberKey(n.ID)) {
 		d.Printf("%s has no %s, which is on its machine or in a copy of this directory: without it, %s cannot take part", dir, memberKeyFile, n.ID)
 	}
-	if err := errors.Join(d.copyFile(d.Layout().People(), filepath.Join(dir, peopleFile)), d.copyKafka(dir)); err != nil {
+	if err := errors.Join(d.copyFile(d.Layout().People(), filepath.Join(dir, custodiansFile)), d.copyKafka(dir)); err != nil {
 		return err
 	}
 	path := d.Layout().NodeConfig(n.ID)

@@ -12,23 +12,23 @@ import (
 
 // Names of files inside the folders of a cluster's directory.
 const (
-	TopologyFile  = "cluster.yaml"
-	caFile        = "ca.crt"
-	certFile      = "tls.crt"
-	keyFile       = "tls.key"
-	logKeyFile    = "log.key"
-	gossipKeyFile = "gossip.key"
-	ConfigFile    = "dsv.yaml"
-	keystoreFile  = "keystore.pem"
-	peopleFile    = "people.pub"
-	memberKeyFile = "member.key"
+	TopologyFile   = "cluster.yaml"
+	caFile         = "ca.crt"
+	certFile       = "tls.crt"
+	keyFile        = "tls.key"
+	logKeyFile     = "log.key"
+	gossipKeyFile  = "gossip.key"
+	ConfigFile     = "dsv.yaml"
+	keystoreFile   = "keystore.pem"
+	custodiansFile = "people.pub"
+	memberKeyFile  = "member.key"
 )
 
 // Layout returns the paths in the directory of a cluster.
 type Layout struct{ Dir string }
 
 // Paths of the whole cluster. CACert is the certificate that clients trust, People has the
-// people's public keys, PeopleCluster what a person has to know of the cluster.
+// custodians' public keys, and PeopleCluster has what a custodian must know of the cluster.
 func (l Layout) Topology() string  { return filepath.Join(l.Dir, TopologyFile) }
 func (l Layout) CA() string        { return filepath.Join(l.Dir, "ca") }
 func (l Layout) CACert() string    { return filepath.Join(l.Dir, "ca", caFile) }
@@ -39,7 +39,7 @@ func (l Layout) OperatorKey(i int) string {
 }
 func (l Layout) AdminToken() string     { return filepath.Join(l.Dir, "admin.token") }
 func (l Layout) Token() string          { return filepath.Join(l.Dir, "token") }
-func (l Layout) People() string         { return filepath.Join(l.Dir, "people", peopleFile) }
+func (l Layout) People() string         { return filepath.Join(l.Dir, "people", custodiansFile) }
 func (l Layout) PeopleCluster() string  { return filepath.Join(l.Dir, "people", "cluster.yaml") }
 func (l Layout) KnownConfigs() string   { return filepath.Join(l.Dir, "log.config") }
 func (l Layout) UsedGeneration() string { return filepath.Join(l.Dir, "log.number") }
@@ -47,7 +47,7 @@ func (l Layout) RestoreNotes() string   { return filepath.Join(l.Dir, "restored"
 func (l Layout) progress() string       { return filepath.Join(l.Dir, "log.progress") }
 
 // Folders of the processes and of the operator, a node's configuration file and own key, and a
-// person's private key.
+// custodian's private key.
 func (l Layout) Node(id dsv.NodeID) string       { return filepath.Join(l.Dir, "nodes", string(id)) }
 func (l Layout) NodeConfig(id dsv.NodeID) string { return filepath.Join(l.Node(id), ConfigFile) }
 func (l Layout) MemberKey(id dsv.NodeID) string  { return filepath.Join(l.Node(id), memberKeyFile) }

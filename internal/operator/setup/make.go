@@ -144,7 +144,7 @@ func (m *maker) files() error {
 	if err := m.found(); err != nil {
 		return err
 	}
-	if err := m.people(); err != nil {
+	if err := m.ensureCustodians(); err != nil {
 		return err
 	}
 	for _, o := range m.dir.owners() {
@@ -222,7 +222,7 @@ func (m *maker) found() (err error) {
 	return m.rememberFirst()
 }
 
-// rememberFirst lets a new directory know the nodes when their folders have left. It is new until it has the people's keys.
+// rememberFirst lets a new directory know the nodes when their folders have left. It is new until it has the custodians' keys.
 func (m *maker) rememberFirst() error {
 	if first, _, err := m.dir.Topology.config(); err == nil && Exists(m.dir.Layout().OperatorKey(1)) && !slices.ContainsFunc([]string{m.dir.Layout().KnownConfigs(), m.dir.Layout().People(), m.dir.Layout().progress()}, Exists) {
 		return m.dir.RememberConfigs([]*metapb.Config{first})
@@ -230,12 +230,12 @@ func (m *maker) rememberFirst() error {
 	return nil
 }
 
-// people makes the keys of the people, or checks that the existing keys match what was asked for.
-func (m *maker) people() error {
+// ensureCustodians makes the keys of the custodians, or checks that the existing keys match what was asked for.
+func (m *maker) ensureCustodians() error {
 	if err := m.dir.takeBack(m.dir.Layout().People()); err != nil {
 		return err
 	}
-	old, err := readPeople(m.dir.Layout())
+	old, err := readCustodians(m.dir.Layout())
 	if err != nil {
 		return err
 	}
@@ -243,12 +243,12 @@ func (m *maker) people() error {
 		return err
 	}
 	asked := cmp.Or(m.o.People, DefaultPeople)
-	g, fresh, err := m.dir.choose(asked, old)
+	g, fresh, err := m.dir.chooseCustodians(asked, old)
 	if err != nil {
 		return err
 	}
 	if old.Need == 0 {
-		return m.dir.writePeople(g, fresh)
+		return m.dir.writeCustodians(g, fresh)
 	}
 	if !reflect.DeepEqual(g, old) {
 		return failure.Conflict(m.dir.Layout().People(), "has other key custodians than --people "+asked+": change them with dsvctl people set")

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// ParseProtected reads prefixes as people write them, with / for all namespaces. The error is KindInvalid.
+// ParseProtected reads prefixes as operators write them, with / for all namespaces. The error is KindInvalid.
 func ParseProtected(given []string) (dsv.Protected, error) {
 	var prefixes dsv.Protected
 	for _, text := range given {

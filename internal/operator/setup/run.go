@@ -18,8 +18,8 @@ type Options struct {
 	Dir string
 	// Topology may be zero if Dir has one already.
 	Topology Topology
-	// People who can open the nodes after everything was off, as SetPeople reads them. "" is
-	// DefaultPeople, or those that Dir has.
+	// People names the key custodians, who unseal the nodes after everything was off, in the form that SetPeople
+	// reads. "" is DefaultPeople, or those that Dir has.
 	People string
 	// CertificateLife is for how long certificates are valid; 0 is DefaultCertificateLife.
 	CertificateLife time.Duration

@@ -233,7 +233,7 @@ func TestInitOnRealKafka(t *testing.T) {
 	setuptest.Refuse(t, setup.Options{Dir: other.Dir, Topology: top}, dsv.KindConflict, "the topics are another cluster's")
 }
 
-// A node has another address in the topology: its certificate and the people's list follow.
+// A node has another address in the topology: its certificate and the custodians' list follow.
 func TestNodeMoves(t *testing.T) {
 	l := setup.Layout{Dir: filepath.Join(t.TempDir(), "cluster")}
 	setuptest.Init(t, setup.Options{Dir: l.Dir, Topology: setuptest.Topology("127.0.0.1:9094"), Offline: true})

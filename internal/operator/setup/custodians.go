@@ -20,28 +20,27 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 )
 
-// DefaultPeople is who can open the nodes of a new cluster after everything was off.
+// DefaultPeople is two of three custodians, who unseal a new cluster after everything was off.
 const DefaultPeople = "2/3"
 
-// SetPeople changes who can open the nodes, and says
-// what is to be carried where. asked is N/M, N people of M that are needed, or N/NAME,NAME,…:
-// a name keeps its key, a new one gets one, and FILE.pub is the public key of somebody who
-// made it alone.
+// SetPeople changes the key custodians, and prints which files to carry where. asked is N/M, for any N of M
+// custodians, or N/NAME,NAME,…. A known name keeps its key, and a new name gets one. FILE.pub in place of a name is the
+// public key of a custodian who has made the key alone.
 func (d *Directory) SetPeople(asked string) error {
 	back := d.takeBack(d.Layout().People())
-	old, err := readPeople(d.Layout())
+	old, err := readCustodians(d.Layout())
 	if err := cmp.Or(back, err); err != nil {
 		return err
 	}
-	g, fresh, err := d.choose(asked, old)
+	g, fresh, err := d.chooseCustodians(asked, old)
 	if err != nil {
 		return err
 	}
-	if err := d.writePeople(g, fresh); err != nil {
+	if err := d.writeCustodians(g, fresh); err != nil {
 		return err
 	}
 	for _, n := range d.Topology.Nodes {
-		if err := d.copyFile(d.Layout().People(), filepath.Join(d.Layout().Node(n.ID), peopleFile)); err != nil {
+		if err := d.copyFile(d.Layout().People(), filepath.Join(d.Layout().Node(n.ID), custodiansFile)); err != nil {
 			return err
 		}
 	}
@@ -66,15 +65,15 @@ func (d *Directory) SetPeople(asked string) error {
 			"later disks and backups too, until you run dsvctl keys rotate for each node: see docs/operate/keys.md.")
 	}
 	d.Printf("\nNow carry nodes/ID/%s to each node, beside its %s. Until then the earlier key custodians unseal that node.",
-		peopleFile, ConfigFile)
-	d.Printf("Through SSH, this does it: dsvctl install --dir %s --replace %s", ShellWord(d.Dir), peopleFile)
+		custodiansFile, ConfigFile)
+	d.Printf("Through SSH, this does it: dsvctl install --dir %s --replace %s", ShellWord(d.Dir), custodiansFile)
 	d.Printf("It is done when dsvctl status says HEALTHY and names these key custodians: %s.", g)
 	d.Printf("Then let each key custodian run dsvctl unseal FILE --check. Backups made before still open with the earlier keys.")
 	return nil
 }
 
-// readPeople returns the people of a cluster, the zero Group if it has none yet.
-func readPeople(l Layout) (people.Group, error) {
+// readCustodians returns the custodians of a cluster, or the zero Group if it has none yet.
+func readCustodians(l Layout) (people.Group, error) {
 	g, err := people.ReadGroup(l.People())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return g, failure.Conflict(l.People(), err.Error())
@@ -82,8 +81,8 @@ func readPeople(l Layout) (people.Group, error) {
 	return g, nil
 }
 
-// choose finds or makes the key of everybody who is asked for. Nothing is written.
-func (d *Directory) choose(asked string, old people.Group) (g people.Group, fresh []*people.Key, err error) {
+// chooseCustodians finds or makes the key of each custodian in asked. Nothing is written.
+func (d *Directory) chooseCustodians(asked string, old people.Group) (g people.Group, fresh []*people.Key, err error) {
 	need, who, ok := strings.Cut(asked, "/")
 	needed, err := parse.Int(need, math.MinInt, math.MaxInt)
 	g.Need = int(needed)
@@ -98,7 +97,7 @@ func (d *Directory) choose(asked string, old people.Group) (g people.Group, fres
 		}
 	}
 	for _, name := range names {
-		p, key, err := d.person(name, old)
+		p, key, err := d.custodianNamed(name, old)
 		if err != nil {
 			return g, nil, err
 		}
@@ -110,9 +109,9 @@ func (d *Directory) choose(asked string, old people.Group) (g people.Group, fres
 	return g, fresh, g.Check()
 }
 
-// person finds a public key in a file, among those of old, or in the folder of a first run
+// custodianNamed finds a public key in a file, among those of old, or in the folder of a first run
 // that stopped; else it makes a key.
-func (d *Directory) person(name string, old people.Group) (people.Person, *people.Key, error) {
+func (d *Directory) custodianNamed(name string, old people.Group) (people.Person, *people.Key, error) {
 	if strings.HasSuffix(name, ".pub") {
 		one, err := people.ReadGroup(name)
 		if err == nil && len(one.People) > 1 {
@@ -140,7 +139,7 @@ func (d *Directory) person(name string, old people.Group) (people.Person, *peopl
 	return key.Person(), key, nil
 }
 
-// WriteCustodianCluster writes what people have to know of the cluster. It changes with the
+// WriteCustodianCluster writes what the custodians must know of the cluster. It changes with the
 // authority and the nodes.
 func (d *Directory) WriteCustodianCluster() (*people.Cluster, error) {
 	authority, err := textfile.Read(d.Layout().CACert())
@@ -152,8 +151,8 @@ func (d *Directory) WriteCustodianCluster() (*people.Cluster, error) {
 	return c, d.WriteYAML(d.Layout().PeopleCluster(), "", map[string]any{"cluster": c})
 }
 
-// writePeople writes the private keys before the public ones, which bring them into use.
-func (d *Directory) writePeople(g people.Group, fresh []*people.Key) error {
+// writeCustodians writes the private keys before the public ones, which bring them into use.
+func (d *Directory) writeCustodians(g people.Group, fresh []*people.Key) error {
 	c, err := d.WriteCustodianCluster()
 	if err != nil {
 		return err
@@ -172,7 +171,7 @@ func (d *Directory) writePeople(g people.Group, fresh []*people.Key) error {
 
 // PrintCustodians says where each private key belongs that still lies here.
 func (d *Directory) PrintCustodians() error {
-	g, err := readPeople(d.Layout())
+	g, err := readCustodians(d.Layout())
 	if err != nil {
 		return err
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 )
 
-// TestPeople: each of the people gets a file that is enough to open every node, or keeps a
+// TestCustodians: each custodian gets a file that is enough to unseal every node, or keeps a
 // key that nobody else ever had. Running init again changes no key.
-func TestPeople(t *testing.T) {
+func TestCustodians(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := people.MakeFiles("carol"); err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestPeople(t *testing.T) {
 	out = ""
 	for _, asked := range []string{"2/alice,dana,erin", "2/alice,dana,erin"} {
 		var said strings.Builder
-		if err := setPeople(l.Dir, asked, &said); err != nil {
+		if err := setCustodians(l.Dir, asked, &said); err != nil {
 			t.Fatal(err)
 		}
 		out += said.String()
@@ -75,22 +75,22 @@ func TestPeople(t *testing.T) {
 	if strings.Count(out, "made  people/dana.key\n") != 1 || !strings.Contains(out, "bob is no longer one of them") {
 		t.Errorf("what is to be done:\n%s", out)
 	}
-	if err := setPeople(l.Dir, "2/alice,dana,bob", io.Discard); dsv.KindOf(err) != dsv.KindConflict {
+	if err := setCustodians(l.Dir, "2/alice,dana,bob", io.Discard); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("the key of bob, who was dismissed, counts again: %v", err)
 	}
 	var said strings.Builder
-	err = errors.Join(people.MakeFiles("alice"), setPeople(l.Dir, "2/alice.pub,dana,erin", &said))
+	err = errors.Join(people.MakeFiles("alice"), setCustodians(l.Dir, "2/alice.pub,dana,erin", &said))
 	if out := said.String(); err != nil || !strings.Contains(out, "alice has a NEW KEY") || strings.Contains(out, "\n  "+l.PersonKey("alice")) {
 		t.Errorf("a file of public keys replaces the key of alice: %v\n%s", err, out)
 	}
 	if strings.Contains(said.String(), "keys rotate") {
 		t.Errorf("one former key opens nothing:\n%s", &said)
 	}
-	err = setPeople(l.Dir, "2/dana,fay,gus", &said)
+	err = setCustodians(l.Dir, "2/dana,fay,gus", &said)
 	if err != nil || !strings.Contains(said.String(), "until you run dsvctl keys rotate") {
 		t.Errorf("two former keys open the nodes: %v\n%s", err, &said)
 	}
-	if err := setPeople(t.TempDir(), "2/3", io.Discard); dsv.KindOf(err) != dsv.KindConflict {
+	if err := setCustodians(t.TempDir(), "2/3", io.Discard); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("people of no cluster: %v", err)
 	}
 }
@@ -111,7 +111,7 @@ func TestPrivateKeysAreNowhereElse(t *testing.T) {
 }
 
 // The operator has handed out the keys, and emptied the folder. A name that stays must keep its key all the same.
-func TestPeopleKeepTheirKeysWithoutTheFolder(t *testing.T) {
+func TestCustodiansKeepTheirKeysWithoutTheFolder(t *testing.T) {
 	l := setuptest.Begin(t)
 	setuptest.Init(t, setup.Options{Dir: l.Dir})
 	before, _ := setup.ReadCustodians(l)
@@ -119,12 +119,12 @@ func TestPeopleKeepTheirKeysWithoutTheFolder(t *testing.T) {
 	for _, f := range files {
 		_ = os.Remove(f)
 	}
-	err := setPeople(l.Dir, "2/person-1,person-2,dana", new(strings.Builder))
+	err := setCustodians(l.Dir, "2/person-1,person-2,dana", new(strings.Builder))
 	if after, _ := setup.ReadCustodians(l); err != nil || !before.People[0].SameKey(after.People[0]) {
 		t.Error("person-1 has another key:", err)
 	}
 }
 
-func setPeople(dir, asked string, out io.Writer) error {
+func setCustodians(dir, asked string, out io.Writer) error {
 	return setuptest.RunIn(dir, out, func(r *setup.Directory) error { return r.SetPeople(asked) })
 }
