@@ -74,15 +74,15 @@ func everywhere(t *testing.T, test func(*site)) {
 	}
 }
 
-// stream is what a node sends. Each letter stands for a piece of size bytes.
-func (s *site) stream(node dsv.NodeID, pieces string, size int) (out []byte) {
+// stream is what a node sends. Each letter stands for a chunk of size bytes.
+func (s *site) stream(node dsv.NodeID, chunks string, size int) (out []byte) {
 	add := func(b []byte) { out = append(binary.BigEndian.AppendUint32(out, uint32(len(b))), b...) }
 	config, err := base64.StdEncoding.DecodeString(s.top.Config)
 	s.must(err)
 	head, err := json.Marshal(recovery.Header{Format: "dsv-backup/3", Cluster: "prod", ClusterID: s.top.Cluster.ID, Node: node, Configs: [][]byte{config}, Shares: s.shares})
 	s.must(err)
 	add(head)
-	for _, c := range []byte(pieces) {
+	for _, c := range []byte(chunks) {
 		add(bytes.Repeat([]byte{c}, size))
 	}
 	sum := sha256.Sum256(out)
@@ -99,11 +99,11 @@ func (s *site) take(node dsv.NodeID, stream []byte, meanwhile func()) (string, e
 	})
 }
 
-const piece = 10000
+const chunk = 10000
 
-func (s *site) backUp(node dsv.NodeID, pieces string) string {
+func (s *site) backUp(node dsv.NodeID, chunks string) string {
 	s.Helper()
-	file, err := s.take(node, s.stream(node, pieces, piece), func() {})
+	file, err := s.take(node, s.stream(node, chunks, chunk), func() {})
 	s.must(err)
 	return file
 }
@@ -146,7 +146,7 @@ func (s *site) has(want ...string) {
 func TestIncrementalNeedsOnlyTheNewestWholeOne(t *testing.T) {
 	everywhere(t, func(s *site) {
 		old := s.Out + "/prod-n1-2001-01-01T000000.000Z.dsvbackup"
-		s.replace(old, s.stream("n1", "abc", piece))
+		s.replace(old, s.stream("n1", "abc", chunk))
 		s.backUp("n1", "abcdef")
 		s.Incremental = true
 		other := s.backUp("n2", "abcdef")
@@ -156,10 +156,10 @@ func TestIncrementalNeedsOnlyTheNewestWholeOne(t *testing.T) {
 		for _, f := range []string{old, other, between} {
 			s.must(s.remove(f))
 		}
-		if n := len(s.content(last)); n > 2*piece {
+		if n := len(s.content(last)); n > 2*chunk {
 			s.Errorf("one new piece takes %d bytes", n)
 		}
-		s.gives(last, s.stream("n1", "aXcef", piece))
+		s.gives(last, s.stream("n1", "aXcef", chunk))
 	})
 }
 
@@ -169,7 +169,7 @@ func TestNothingBuildsOnABackupOlderThanAWeek(t *testing.T) {
 		s.Incremental = true
 		for _, hours := range []time.Duration{-1, 7*24 + 1, 7*24 - 1} {
 			old := s.Out + "/prod-n1-" + time.Now().Add(-hours*time.Hour).UTC().Format(stamp) + suffix
-			s.replace(old, s.stream("n1", "abc", piece))
+			s.replace(old, s.stream("n1", "abc", chunk))
 			next := s.backUp("n1", "abc")
 			if strings.Contains(next, ".until-") != (hours == 7*24-1) {
 				s.Errorf("after %s comes %s", old, next)
@@ -204,10 +204,10 @@ func TestVerifyFindsDamageInEitherFile(t *testing.T) {
 			_, err := Verify(s.Context(), next, s.top.Cluster.ID)
 			s.must(err)
 		}
-		s.replace(whole, s.stream("n1", "a", piece))
+		s.replace(whole, s.stream("n1", "a", chunk))
 		found("another one", whole)
-		s.replace(whole, s.content(whole)[:piece])
-		s.gives(s.backUp("n1", "ab"), s.stream("n1", "ab", piece)) // nothing builds on damage
+		s.replace(whole, s.content(whole)[:chunk])
+		s.gives(s.backUp("n1", "ab"), s.stream("n1", "ab", chunk)) // nothing builds on damage
 	})
 }
 
@@ -215,7 +215,7 @@ func TestTogether(t *testing.T) {
 	everywhere(t, func(s *site) {
 		files := []string{s.backUp("n1", "a")}
 		refused := func(meanwhile func()) {
-			if _, err := s.take("n3", s.stream("n3", "a", piece), meanwhile); dsv.KindOf(err) != dsv.KindConflict {
+			if _, err := s.take("n3", s.stream("n3", "a", chunk), meanwhile); dsv.KindOf(err) != dsv.KindConflict {
 				s.Errorf("the third node: %v", err)
 			}
 			s.has(files...)
@@ -234,7 +234,7 @@ func TestTogether(t *testing.T) {
 func TestBrokenStreamLeavesNothing(t *testing.T) {
 	everywhere(t, func(s *site) {
 		large := s.stream("n1", strings.Repeat("a", 17), uploadPart/16)
-		for _, bad := range [][]byte{large[:len(large)-36], large[:piece], s.stream("n2", "a", piece)} {
+		for _, bad := range [][]byte{large[:len(large)-36], large[:chunk], s.stream("n2", "a", chunk)} {
 			if _, err := s.take("n1", bad, func() {}); err == nil {
 				s.Error("it counts as a backup")
 			}
@@ -250,11 +250,11 @@ func TestBrokenStreamLeavesNothing(t *testing.T) {
 func TestWholeAfterNewShares(t *testing.T) {
 	everywhere(t, func(s *site) {
 		old := s.Out + "/prod-n1-2001-01-01T000000.000Z.dsvbackup"
-		s.replace(old, s.stream("n1", "abc", piece))
+		s.replace(old, s.stream("n1", "abc", chunk))
 		s.Incremental, s.shares = true, []byte("new")
 		file := s.backUp("n1", "abc")
 		s.must(s.remove(old))
-		s.gives(file, s.stream("n1", "abc", piece))
+		s.gives(file, s.stream("n1", "abc", chunk))
 	})
 }
 

@@ -102,7 +102,7 @@ func TestASwappedBackupIsNotFetched(t *testing.T) {
 		file, dir := s.backUp("n1", "abc"), s.TempDir()
 		b, err := Verify(s.Context(), file, s.top.Cluster.ID)
 		s.must(err)
-		s.replace(file, s.stream("n1", "ab", piece))
+		s.replace(file, s.stream("n1", "ab", chunk))
 		err = Get(s.Context(), file, b.SHA256, dir)
 		if left, _ := os.ReadDir(dir); err == nil || len(left) > 0 {
 			s.Errorf("the data directory has %v: %v", left, err)
@@ -114,7 +114,7 @@ func TestASwappedBackupIsNotFetched(t *testing.T) {
 func TestANameThatATerminalObeys(t *testing.T) {
 	everywhere(t, func(s *site) {
 		name := func(text string) string {
-			s.replace(s.Out+"/"+text, s.stream("n1", "a", piece))
+			s.replace(s.Out+"/"+text, s.stream("n1", "a", chunk))
 			return s.Out + "/" + text
 		}
 		for _, bad := range []string{"a\u202eb", "a\x9bb", `a\'b`} { // in fish, the last one ends the quotes
@@ -125,7 +125,7 @@ func TestANameThatATerminalObeys(t *testing.T) {
 		var all []backupset.Backup
 		for _, node := range []dsv.NodeID{"n1", "n2", "n3"} {
 			file := name(string(node) + "$(id)'")
-			s.replace(file, s.stream(node, "a", piece))
+			s.replace(file, s.stream(node, "a", chunk))
 			b, err := Verify(s.Context(), file, s.top.Cluster.ID)
 			s.must(err)
 			all = append(all, b)

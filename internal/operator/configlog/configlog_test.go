@@ -195,17 +195,17 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	setuptest.Must(t, err)
 	defer his.Close()
 	first, _ := meta.Accept(meta.Config{}, log.Found.Configs[0])
-	piece, fork := &metapb.State{}, first
+	chunk, fork := &metapb.State{}, first
 	fork.Generation = 1
 	for range his.Partitions() {
-		fork.Places = append(fork.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(piece), nil))})
+		fork.Places = append(fork.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))})
 	}
 	pb, err := fork.Sign(stolen, first)
 	setuptest.Must(t, err)
 	setuptest.Must(t, setuptest.AppendConfig(ctx, his, log.Found.Configs[0], commitlog.Control))
 	setuptest.Must(t, setuptest.AppendConfig(ctx, his, pb, commitlog.Control))
 	setuptest.Must(t, logio.AppendSetting(ctx, his, recovery.Filled(fork, stolen, ours.Key, false)))
-	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: piece}})
+	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: chunk}})
 	setuptest.Must(t, err)
 	setuptest.Must(t, setuptest.AppendRaw(ctx, his, body, commitlog.Control))
 	if g, err := recovery.Newer(ctx, ours, was); g != 0 || err != nil {

@@ -224,11 +224,11 @@ func TestALeavingNodeIsNoLearner(t *testing.T) {
 
 // A command that was interrupted before it sent its CONFIG can be run again, also in a later log.
 func TestRunAgain(t *testing.T) {
-	for _, anew := range []bool{false, true} {
-		t.Run(fmt.Sprint("anew=", anew), func(t *testing.T) {
+	for _, rebuilt := range []bool{false, true} {
+		t.Run(fmt.Sprint("anew=", rebuilt), func(t *testing.T) {
 			l := setuptest.Begin(t)
 			setuptest.Init(t, setup.Options{Dir: l.Dir})
-			if anew {
+			if rebuilt {
 				setuptest.RebuildLog(t, l)
 			}
 			setuptest.Must(t, setuptest.ReplaceMember(t.Context(), l.Dir, "n3", l.OperatorKey(1), io.Discard)) // the log works

@@ -28,7 +28,7 @@ func (f taking) Write(b []byte) (int, error) {
 }
 
 // Each node is behind in some partition, so all of them replace a state. The new log is lost meanwhile.
-func TestNewLogLostWhileAllTakeItsState(t *testing.T) {
+func TestNewLogLostWhileAllLoadItsSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k, ctx := newApart(t), core.Path("app", "K"), t.Context()
 		var settings []*metapb.State

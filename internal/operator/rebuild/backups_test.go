@@ -31,13 +31,13 @@ func TestBackupOfALearnerChoosesNoSnapshot(t *testing.T) {
 		b := rebuildIn(&setup.Directory{Out: io.Discard, Topology: top})
 		var nodes []*reported
 		for _, id := range slices.Sorted(maps.Keys(c.offsets)) {
-			places := slices.Repeat([]meta.Place{{Next: c.offsets[id], Sum: blankSum}}, top.Log.Partitions+1)
-			report := recovery.Report{Configs: [][]byte{first, second}, Places: places}
+			snapshotIDs := slices.Repeat([]meta.Place{{Next: c.offsets[id], Sum: blankSum}}, top.Log.Partitions+1)
+			report := recovery.Report{Configs: [][]byte{first, second}, Places: snapshotIDs}
 			b.trust = append(b.trust, string(id))
 			nodes = append(nodes, &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: report})
 		}
-		if places, _, err := b.backupSnapshots(t.Context(), nodes, false); (err == nil) != (c.want > 0) || err == nil && places[0].Next != c.want {
-			t.Errorf("%s: the snapshot is %v, %v", name, places, err)
+		if snapshotIDs, _, err := b.backupSnapshots(t.Context(), nodes, false); (err == nil) != (c.want > 0) || err == nil && snapshotIDs[0].Next != c.want {
+			t.Errorf("%s: the snapshot is %v, %v", name, snapshotIDs, err)
 		}
 	}
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// chooseSnapshots returns what the new log begins with: the place of each partition's snapshot, and the nodes that have
+// chooseSnapshots returns what the new log begins with: the offset and checksum of each partition's snapshot, and the nodes that have
 // that snapshot. restored says that the snapshots come from backups. newest is Rebuilding.Newest.
 func (b *rebuild) chooseSnapshots(
 	ctx context.Context, nodes []*reported, newest bool,
-) (places []meta.Place, from [][]*reported, restored bool, err error) {
+) (snapshotIDs []meta.Place, from [][]*reported, restored bool, err error) {
 	answered := b.answered(nodes)
 	if len(answered) == 0 {
 		return nil, nil, false, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
@@ -29,8 +29,8 @@ func (b *rebuild) chooseSnapshots(
 		}
 	}
 	if b.readToEnd(answered) {
-		places, from, err = b.newestSnapshots(ctx, nodes, answered, newest)
-		return places, from, false, err
+		snapshotIDs, from, err = b.newestSnapshots(ctx, nodes, answered, newest)
+		return snapshotIDs, from, false, err
 	}
 	followers := b.following(nodes)
 	if len(followers) > 0 {
@@ -42,8 +42,8 @@ func (b *rebuild) chooseSnapshots(
 		if err := b.checkAllBackups(answered); err != nil && !newest {
 			return nil, nil, false, err
 		}
-		places, from, err = b.backupSnapshots(ctx, answered, newest)
-		return places, from, true, err
+		snapshotIDs, from, err = b.backupSnapshots(ctx, answered, newest)
+		return snapshotIDs, from, true, err
 	}
 	if 2*len(live) <= len(answered) { // Without a majority of live stores, a node that lies could outvote the backups.
 		return nil, nil, false, b.errNoRestore()
@@ -54,8 +54,8 @@ func (b *rebuild) chooseSnapshots(
 				"What is newer there would be lost", n.ID)
 		}
 	}
-	places, from, err = b.newestSnapshots(ctx, nodes, live, newest)
-	return places, from, false, err
+	snapshotIDs, from, err = b.newestSnapshots(ctx, nodes, live, newest)
+	return snapshotIDs, from, false, err
 }
 
 // errLogInUse refuses a rebuild while followers may still write to the old log, since those writes would be lost.
@@ -195,14 +195,14 @@ func (b *rebuild) vouchedFor(n *reported, answered []*reported, p int) bool {
 		return false
 	}
 	sharers := lists.Count(answered, func(other *reported) bool {
-		// Nodes that were outvoted together may have stopped a TICK apart.
+		// Nodes that were outvoted together may have stopped a barrier apart.
 		outvotedTogether := b.trusts(n) && other.outvoted(p) && n.outvoted(p)
 		return b.trusts(other) && (other.Places[p] == n.Places[p] || outvotedTogether)
 	})
 	return sharers >= b.quorum().K
 }
 
-// chooseTrusted picks the snapshot of the trusted node that has read furthest. After Kafka has lost records, mere TICKs
+// chooseTrusted picks the snapshot of the trusted node that has read furthest. After Kafka has lost records, mere barriers
 // can make a node the furthest; then an earlier snapshot is picked if it has the changes of all trusted nodes. trusted
 // is grouped by bySnapshot, and choiceOf evaluates the snapshot of a node.
 func (b *rebuild) chooseTrusted(trusted [][]*reported, choiceOf func(*reported) choice) choice {

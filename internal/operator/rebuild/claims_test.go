@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// Kafka loses a rotation (write, destroy version 1). n5 is hostile and has no token: it reports the state with the
+// Kafka loses a rotation (write, destroy version 1). n5 is hostile and has no token: it reports the snapshot with the
 // rotation, and lists a shard that it lacks. No run has --newest.
 func TestAClaimedShardIsNamed(t *testing.T) {
 	long.Only(t)
@@ -44,7 +44,7 @@ func TestAClaimedShardIsNamed(t *testing.T) {
 					})
 					a.goOn(2, 3, 4)
 					nodes := afterRestart(a, -1)
-					if who == "liar" { // who reads the log can compute n1's state, and the ids of its share sets
+					if who == "liar" { // who reads the log can compute n1's snapshot, and the ids of its share sets
 						nodes[4].Report, nodes[4].source = nodes[0].Report, nodes[0].source
 					}
 					a.tool.trust = c.trust
@@ -57,7 +57,7 @@ func TestAClaimedShardIsNamed(t *testing.T) {
 	}
 }
 
-// shy fails the questions for its state while refuse is above 0.
+// shy fails the questions for its snapshot while refuse is above 0.
 type shy struct {
 	*recovery.Source
 	refuse *int
@@ -71,8 +71,8 @@ func (s shy) Rows(ctx context.Context, what string, p dsv.Partition, each func(*
 	return s.Source.Rows(ctx, what, p, each)
 }
 
-// TestARestoreNamesAHole with three equal backups, whose states cannot be read while countShards asks for them.
-func TestAnUnreadStateHidesNoHole(t *testing.T) {
+// TestARestoreNamesAMissingShard with three equal backups, whose snapshots cannot be read while countShards asks for them.
+func TestAnUnreadSnapshotHidesNoMissingShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApart(t), core.Path("app", "K")
 		for _, i := range []int{0, 1, 3, 4} {

@@ -40,7 +40,7 @@ func (c clocks) describeBrokers() string {
 	return fmt.Sprintf("a broker's clock is %v ahead of the nodes and this machine", (c.brokers - c.nodes).Round(time.Second))
 }
 
-// readClocks compares the clocks, once for each run. It appends a TICK to each partition of the new log, since Kafka
+// readClocks compares the clocks, once for each run. It appends a barrier to each partition of the new log, since Kafka
 // tells its time in no other way. The control topic has the claim of this run.
 func (l *newLog) readClocks(ctx context.Context, answered []*reported) error {
 	if l.clocks != nil {
@@ -84,10 +84,10 @@ func (b *rebuild) checkClocks(ctx context.Context, l *newLog, nodes []*reported)
 		"Correct the clock that is wrong, and run this again: see docs/runbooks/clock-skew.md")
 }
 
-// setTimeBack corrects each snapshot whose time is ahead. It makes a copy in st, and puts that into places and from
+// setTimeBack corrects each snapshot whose time is ahead. It makes a copy in st, and puts that into snapshotIDs and from
 // instead of the nodes. A log that is lost is rebuilt even on a broker with a wrong clock, since writes wait for it.
 func (b *rebuild) setTimeBack(
-	ctx context.Context, l *newLog, nodes []*reported, st store.Store, places []meta.Place, from [][]*reported,
+	ctx context.Context, l *newLog, nodes []*reported, st store.Store, snapshotIDs []meta.Place, from [][]*reported,
 ) error {
 	if err := l.readClocks(ctx, b.answered(nodes)); err != nil {
 		return err
@@ -102,8 +102,8 @@ func (b *rebuild) setTimeBack(
 		p := recovery.PartitionAt(i, b.partitions())
 		changed, err := b.redate(ctx, st, p, same, now)
 		if err == nil && changed {
-			places[i], err = placeIn(ctx, st, p)
-			from[i] = copyIn(st, same[0], places)
+			snapshotIDs[i], err = snapshotIDIn(ctx, st, p)
+			from[i] = copyIn(st, same[0], snapshotIDs)
 		}
 		if err != nil {
 			return fmt.Errorf("the dates in %s: %w", state.PartitionName(p), err)

@@ -35,7 +35,7 @@ func reportsOf(c *core.Cluster) (out []*reported) {
 	return out
 }
 
-func eachPiece(n *core.Node, each func(*metapb.State) error) {
+func eachChunk(n *core.Node, each func(*metapb.State) error) {
 	n.View(func(tx store.Txn) error {
 		sums, err := state.SnapshotSums(tx, 0, state.NoPause)
 		if err != nil {
@@ -99,15 +99,15 @@ func TestRebuildNamesWhatTheLogLost(t *testing.T) {
 		}
 		var diff meta.Diff
 		var got []string
-		eachPiece(c.Nodes[4], func(p *metapb.State) error { diff.Base(p); return nil })
-		eachPiece(c.Nodes[0], func(p *metapb.State) error { got = append(got, diff.Lacks(p)...); return nil })
+		eachChunk(c.Nodes[4], func(p *metapb.State) error { diff.Base(p); return nil })
+		eachChunk(c.Nodes[0], func(p *metapb.State) error { got = append(got, diff.Lacks(p)...); return nil })
 		if got = slices.Compact(got); len(got) != 1 || got[0] != k.String() {
 			t.Errorf("it names %q", got)
 		}
 	})
 }
 
-// A CONFIG counts in the partitions while the nodes read the control topic no more. The log can still be made anew.
+// A CONFIG counts in the partitions while the nodes read the control topic no more. The log can still be rebuilt.
 func TestConfigBesideDamagedControl(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true})
@@ -122,7 +122,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 			t.Errorf("rebuild --close --newest: %v", err)
 		}
 		configs, now, _ := r.closedChain(reportsOf(c), c.Operator)
-		eachPiece(c.Nodes[0], func(p *metapb.State) error {
+		eachChunk(c.Nodes[0], func(p *metapb.State) error {
 			_, err := state.ValidateChunk(0, p, configs, now, now.Generation+1)
 			return err
 		})
@@ -140,7 +140,7 @@ func loseASetting(c *core.Cluster) {
 	time.Sleep(30 * time.Second)
 }
 
-// Three new members read a spoiled log. They neither stop the others nor give the state for a new log.
+// Three new members read a spoiled log. They neither stop the others nor give the snapshot for a new log.
 func TestOutvotedNodesDoNotWin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true, Nodes: 8, Strangers: 3})
@@ -241,8 +241,8 @@ func TestRestoreWaitsForAllBackups(t *testing.T) {
 		if _, _, _, err := r.chooseSnapshots(t.Context(), nodes, false); err == nil || !strings.Contains(err.Error(), "n3 has not told") {
 			t.Errorf("%v: %v", late, err)
 		}
-		if places, _, _, err := r.chooseSnapshots(t.Context(), nodes, true); err != nil || places[0].Next != 5 {
-			t.Errorf("%v, with --newest: %v, %v", late, places, err)
+		if snapshotIDs, _, _, err := r.chooseSnapshots(t.Context(), nodes, true); err != nil || snapshotIDs[0].Next != 5 {
+			t.Errorf("%v, with --newest: %v, %v", late, snapshotIDs, err)
 		}
 	}
 }

@@ -133,8 +133,8 @@ func (b *rebuild) tellDestroyed(destroyed []meta.Ended) {
 }
 
 // markDestroyed destroys b.destroyed in a copy of each snapshot that has some. It makes the copy in st, and puts it
-// into places and from instead of the nodes.
-func (b *rebuild) markDestroyed(ctx context.Context, st store.Store, places []meta.Place, from [][]*reported) error {
+// into snapshotIDs and from instead of the nodes.
+func (b *rebuild) markDestroyed(ctx context.Context, st store.Store, snapshotIDs []meta.Place, from [][]*reported) error {
 	for i, destroyed := range b.destroyed {
 		if len(destroyed) == 0 {
 			continue
@@ -150,17 +150,17 @@ func (b *rebuild) markDestroyed(ctx context.Context, st store.Store, places []me
 			})
 		}
 		if err == nil {
-			places[i], err = placeIn(ctx, st, p)
+			snapshotIDs[i], err = snapshotIDIn(ctx, st, p)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", state.PartitionName(p), err)
 		}
-		from[i] = copyIn(st, from[i][0], places)
+		from[i] = copyIn(st, from[i][0], snapshotIDs)
 	}
 	return nil
 }
 
 // copyIn returns what stands for a node whose snapshot was copied into st, and has changed there.
-func copyIn(st store.Store, of *reported, places []meta.Place) []*reported {
-	return []*reported{{Node: of.Node, Report: recovery.Report{Places: places}, source: &recovery.Source{Store: st}}}
+func copyIn(st store.Store, of *reported, snapshotIDs []meta.Place) []*reported {
+	return []*reported{{Node: of.Node, Report: recovery.Report{Places: snapshotIDs}, source: &recovery.Source{Store: st}}}
 }

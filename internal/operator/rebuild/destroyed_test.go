@@ -22,9 +22,9 @@ func restoredFrom(t *testing.T, c *core.Cluster, n *core.Node) *reported {
 	n.View(func(tx store.Txn) error {
 		return state.EachBackupChunk(tx, func(chunk *metapb.State) error { return state.AddBackupChunk(t.Context(), st, chunk) })
 	})
-	place, err := placeIn(t.Context(), st, 0)
+	snapshotID, err := snapshotIDIn(t.Context(), st, 0)
 	c.Must(err)
-	report := recovery.Report{Restored: true, Places: []meta.Place{place, {}}}
+	report := recovery.Report{Restored: true, Places: []meta.Place{snapshotID, {}}}
 	return &reported{Node: recovery.Node{ID: n.ID}, Report: report, source: &recovery.Source{Store: st}}
 }
 
@@ -67,8 +67,8 @@ func TestRestoreMarksOnlyWhatLaterBackupsHaveDestroyed(t *testing.T) {
 		// What the new log gets must be a snapshot that nodes accept.
 		copies, installed := badger.OpenMemory(), badger.OpenMemory()
 		defer func() { _, _ = copies.Close(), installed.Close() }()
-		places, from := []meta.Place{same[0].Places[0], {}}, [][]*reported{same, nil}
-		c.Must(b.markDestroyed(t.Context(), copies, places, from))
+		snapshotIDs, from := []meta.Place{same[0].Places[0], {}}, [][]*reported{same, nil}
+		c.Must(b.markDestroyed(t.Context(), copies, snapshotIDs, from))
 		c.Must(copySnapshot(t.Context(), installed, 0, from[0]...))
 		c.Must(store.View(t.Context(), installed, func(tx store.Txn) error {
 			for key, destroyed := range map[string]bool{"KEPT": false, "MISSED": true, "DESTROYED": true} {

@@ -39,8 +39,8 @@ func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.Pr
 }
 
 // catchUp fixes the snapshots of partitions in which the last log was lost before the nodes had read its first CONFIG.
-// It applies the missed CONFIGs to a copy in st, and puts that copy into places and from instead of the nodes.
-func (l *newLog) catchUp(ctx context.Context, st store.Store, places []meta.Place, from [][]*reported) error {
+// It applies the missed CONFIGs to a copy in st, and puts that copy into snapshotIDs and from instead of the nodes.
+func (l *newLog) catchUp(ctx context.Context, st store.Store, snapshotIDs []meta.Place, from [][]*reported) error {
 	for i, same := range from {
 		missedConfig := slices.ContainsFunc(same, func(n *reported) bool {
 			return n.Generation < l.now.Generation || slices.Contains(n.Unopened, i)
@@ -54,12 +54,12 @@ func (l *newLog) catchUp(ctx context.Context, st store.Store, places []meta.Plac
 			err = state.CatchUp(ctx, st, p, l.configs)
 		}
 		if err == nil {
-			places[i], err = placeIn(ctx, st, p)
+			snapshotIDs[i], err = snapshotIDIn(ctx, st, p)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", state.PartitionName(p), err)
 		}
-		from[i] = copyIn(st, same[0], places)
+		from[i] = copyIn(st, same[0], snapshotIDs)
 	}
 	return nil
 }

@@ -111,7 +111,7 @@ func TestALiarHidesFromTheComparison(t *testing.T) {
 			a.Must(err)
 			time.Sleep(200 * time.Millisecond)
 			nodes := a.stopAll()
-			nodes[4] = a.node(4, a.ticks(50, time.Now()))
+			nodes[4] = a.node(4, a.barriers(50, time.Now()))
 			nodes[4].source = &coy{nodes[4].source.(*recovery.Source), refuse}
 			if got := a.taken(nodes, true); !strings.Contains(got, "--trust") {
 				t.Errorf("it hangs up %d times: the tool takes %s", refuse, got)
@@ -125,7 +125,7 @@ func TestALiarHidesFromTheComparison(t *testing.T) {
 	}
 }
 
-// n4 and n5 write junk to the control topic while the log goes, so the three honest nodes stop at three places with the same tokens.
+// n4 and n5 write junk to the control topic while the log goes, so the three honest nodes stop at three offsets with the same tokens.
 func TestTwoLiarsMakeNoToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApart(t), core.Path("app", "K")
@@ -155,7 +155,7 @@ func TestTwoLiarsMakeNoToken(t *testing.T) {
 	})
 }
 
-// n5 appends STATE records of 256 KiB. They are not void, and in no tail. Then it claims the state of the node that is most behind.
+// n5 appends STATE records of 256 KiB. They are not void, and in no tail. Then it claims the snapshot of the node that is most behind.
 func TestALiarBreaksTheTails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newApart(t)
@@ -181,7 +181,7 @@ func TestALiarBreaksTheTails(t *testing.T) {
 	})
 }
 
-// The false backup has all version rows of the true one, a head that says offset 0, and one secret's row changed.
+// The forged backup has all version rows of the true one, a head that says offset 0, and one secret's row changed.
 func TestAFalseBackupClaimsToBeOld(t *testing.T) {
 	long.Only(t)
 	for _, how := range []string{"control: true head", "roll back", "delete"} {
@@ -237,7 +237,7 @@ func TestAFalseBackupClaimsToBeOld(t *testing.T) {
 	}
 }
 
-// n5 goes on from the newest state with ticks whose times go to and fro: the clock E gains 25 hours.
+// n5 goes on from the newest snapshot with barriers whose times go to and fro: the clock E gains 25 hours.
 func TestALiarWindsNoClock(t *testing.T) {
 	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -257,11 +257,11 @@ func TestALiarWindsNoClock(t *testing.T) {
 			for j := range 36 {
 				a.edit(func(tx store.Txn) error {
 					head, _ := meta.ReadHead(tx, 0)
-					run, tick := meta.NewRun(tx), &metapb.Record{Version: 1, Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
-					body, _ := meta.Encode(tick)
+					run, barrier := meta.NewRun(tx), &metapb.Record{Version: 1, Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
+					body, _ := meta.Encode(barrier)
 					for i := range int64(1000) {
 						at := time.Now().UnixMicro() - (1-i%2)*5e6
-						_, err := run.Apply(meta.Input{Offset: head.Offset + 1 + i, AppendTime: at, Record: tick})
+						_, err := run.Apply(meta.Input{Offset: head.Offset + 1 + i, AppendTime: at, Record: barrier})
 						a.Must(err)
 						row := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(head.Offset+1+i)), uint64(at))
 						a.Must(tx.Put(fmt.Appendf(nil, "ry\x00\x00own %d %d", j, i), append(row, body...)))
@@ -278,7 +278,7 @@ func TestALiarWindsNoClock(t *testing.T) {
 	})
 }
 
-// Whatever one node reports, the log is made anew with all secrets.
+// Whatever one node reports, the log is rebuilt with all secrets.
 func TestFalseReports(t *testing.T) {
 	long.Only(t)
 	for name, lie := range map[string]func(*reported){

@@ -72,7 +72,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 			nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: rep, err: err, source: &s})
 		}
 		nodes[2].err, nodes[3].err, nodes[4].Restored, r.restoring = recovery.ErrNotOpen, recovery.ErrNotOpen, true, true
-		places, from, _, err := r.chooseSnapshots(t.Context(), nodes, false)
+		snapshotIDs, from, _, err := r.chooseSnapshots(t.Context(), nodes, false)
 		c.Must(err)
 		// The steps of rebuild, without TLS.
 		var l newLog
@@ -91,7 +91,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 			c.Must(logio.AppendSetting(ctx, l.Log, s))
 		}
 		next := l.now
-		next.Generation, next.Places = l.cfg.Generation, places
+		next.Generation, next.Places = l.cfg.Generation, snapshotIDs
 		pb, err := next.Sign(c.Operator, l.now)
 		c.Must(err)
 		for i, p := range l.Partitions() {
@@ -108,9 +108,9 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 			c.Must(err)
 			sums, err := state.SnapshotSums(tx, p, state.NoPause)
 			c.Must(err)
-			c.Must(state.EachChunk(tx, p, sums, func(piece *metapb.State) error {
-				_, err := state.ValidateChunk(p, piece, l.configs, l.now, l.now.Generation+1)
-				c.AppendAs(l.Log, p, &metapb.Record{Body: &metapb.Record_State{State: piece}})
+			c.Must(state.EachChunk(tx, p, sums, func(chunk *metapb.State) error {
+				_, err := state.ValidateChunk(p, chunk, l.configs, l.now, l.now.Generation+1)
+				c.AppendAs(l.Log, p, &metapb.Record{Body: &metapb.Record_State{State: chunk}})
 				return err
 			}))
 			_ = tx.Abort()

@@ -175,7 +175,7 @@ func (b *rebuild) listShards(
 type settingsDiff struct {
 	keys      map[string]bool   // of the base's rows
 	revisions map[string]uint64 // of the base's roles, issuers and bindings, by type and id
-	// live has the base's tokens, roles, issuers and bindings, and for each whether another state has ended it.
+	// live has the base's tokens, roles, issuers and bindings, and for each whether another snapshot has revoked it.
 	live    map[settingID]bool
 	logouts logoutsDiff
 }
@@ -200,7 +200,7 @@ func settingOf(row *metapb.Row) (_ settingID, ended bool) {
 	return settingID{}, false
 }
 
-// revocations returns the settings that end what counts in the base, and what a compared state has ended.
+// revocations returns the settings that end what counts in the base, and what a compared snapshot has revoked.
 func (d settingsDiff) revocations() (list []*auth.Setting) {
 	for s, ended := range d.live {
 		if ended {

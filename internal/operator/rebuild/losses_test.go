@@ -57,7 +57,7 @@ func restarted(t *testing.T, as recovery.Node, rows []*metapb.State) *reported {
 	return &reported{Node: as, Report: r, err: err, source: &as}
 }
 
-// Kafka loses a write and a token, one node reads on far beyond their places, and all restart without a log.
+// Kafka loses a write and a token, one node reads on far beyond their offsets, and all restart without a log.
 func TestRebuildComparesRows(t *testing.T) {
 	long.Only(t)
 	var as recovery.Node
@@ -147,7 +147,7 @@ func TestRefusedMoveKeepsTheTopology(t *testing.T) {
 	}
 }
 
-// One node has read a write that the others have only staged. Its state is taken, so that write is no loss.
+// One node has read a write that the others have only staged. Its snapshot is taken, so that write is no loss.
 func TestAKeptWriteIsNotNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApart(t), core.Path("app", "KEPT")

@@ -111,7 +111,7 @@ func TestTrustCounts(t *testing.T) {
 			time.Sleep(200 * time.Millisecond)
 			nodes, log := a.stopAll(), a.Records(0)[from:]
 			var own []commitlog.Record
-			if shift { // the first write, at another place
+			if shift { // the first write, at another offset
 				own = append(own, log[slices.IndexFunc(log, isCommit)])
 			}
 			nodes[4] = a.node(4, a.play(own))
@@ -126,20 +126,20 @@ func TestTrustCounts(t *testing.T) {
 	}
 }
 
-// sends gives one piece for partition 0.
+// sends gives one chunk for partition 0.
 type sends struct {
 	*recovery.Source
-	piece *metapb.State
+	chunk *metapb.State
 }
 
 func (s sends) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
 	if what == recovery.State && p == 0 {
-		return each(s.piece)
+		return each(s.chunk)
 	}
 	return s.Source.Rows(ctx, what, p, each)
 }
 
-// A restored node sends true rows that nobody would store, beside its false ones.
+// A restored node sends true rows that nobody would store, beside its forged ones.
 func TestDecoysInABackup(t *testing.T) {
 	long.Only(t)
 	for _, how := range []string{"control: plain lie", "twice", "other prefix"} {
@@ -194,10 +194,10 @@ func TestDecoysInABackup(t *testing.T) {
 				return tx.Put(hk, b)
 			}))
 			if !strings.HasPrefix(how, "control") {
-				piece := &metapb.State{Rows: decoys}
-				a.Must(liar.source.Rows(t.Context(), recovery.State, 0, func(p *metapb.State) error { piece.Rows = append(piece.Rows, p.Rows...); return nil }))
-				liar.Places[0].Sum = [32]byte(meta.ChainSum(meta.RowsSum(piece), nil))
-				liar.source = sends{liar.source.(*recovery.Source), piece}
+				chunk := &metapb.State{Rows: decoys}
+				a.Must(liar.source.Rows(t.Context(), recovery.State, 0, func(p *metapb.State) error { chunk.Rows = append(chunk.Rows, p.Rows...); return nil }))
+				liar.Places[0].Sum = [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))
+				liar.source = sends{liar.source.(*recovery.Source), chunk}
 			}
 			nodes[1], nodes[0].err, nodes[4].err, a.tool.restoring = liar, recovery.ErrNew, recovery.ErrNew, true
 			for _, n := range nodes {

@@ -83,7 +83,7 @@ type phases struct {
 	memberKeys [][]byte         // the members' new keys in a restore; set by detectRestore
 
 	// selectSnapshots sets these.
-	places      []meta.Place  // by partition, the offset and checksum of the chosen snapshot
+	snapshotIDs []meta.Place  // by partition, the offset and checksum of the chosen snapshot
 	from        [][]*reported // by partition, the nodes that have that snapshot
 	fromBackups bool          // the nodes have loaded those snapshots from backups
 
@@ -238,7 +238,7 @@ func (p *phases) closeOldLog(ctx context.Context) error {
 // selectSnapshots chooses the snapshot with which each partition of the new log begins, and checks the tokens to keep.
 // Both can refuse, so they come before a generation is used up.
 func (p *phases) selectSnapshots(ctx context.Context) (err error) {
-	p.places, p.from, p.fromBackups, err = p.b.chooseSnapshots(ctx, p.nodes, p.how.Newest)
+	p.snapshotIDs, p.from, p.fromBackups, err = p.b.chooseSnapshots(ctx, p.nodes, p.how.Newest)
 	if err != nil {
 		return err
 	}
@@ -273,13 +273,13 @@ func (p *phases) commitToNewLog(ctx context.Context) (err error) {
 // correctSnapshots replaces the snapshots that cannot be used as they are by corrected ones in copies: those that lack a
 // CONFIG, that have versions which a later backup has destroyed, or whose time is ahead.
 func (p *phases) correctSnapshots(ctx context.Context, copies store.Store) error {
-	if err := p.log.catchUp(ctx, copies, p.places, p.from); err != nil {
+	if err := p.log.catchUp(ctx, copies, p.snapshotIDs, p.from); err != nil {
 		return err
 	}
-	if err := p.b.markDestroyed(ctx, copies, p.places, p.from); err != nil {
+	if err := p.b.markDestroyed(ctx, copies, p.snapshotIDs, p.from); err != nil {
 		return err
 	}
-	return p.b.setTimeBack(ctx, &p.log, p.nodes, copies, p.places, p.from)
+	return p.b.setTimeBack(ctx, &p.log, p.nodes, copies, p.snapshotIDs, p.from)
 }
 
 // writeNewLog signs the first CONFIG of the new log, and writes it and the snapshots into the new topics. In a restore it
@@ -288,7 +288,7 @@ func (p *phases) writeNewLog(ctx context.Context) (err error) {
 	b := p.b
 	p.next = p.log.now
 	p.next.Generation = p.log.cfg.Generation
-	p.next.Places = p.places
+	p.next.Places = p.snapshotIDs
 	// Restored nodes may have loaded the snapshots of a first log that was lost before they had read it.
 	restored := p.fromBackups || b.restoring
 	if restored {

@@ -20,7 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// One node claims newer settings, in which it could be an administrator, and another state at the place
+// One node claims newer settings, in which it could be an administrator, and another snapshot at the offset
 // of all others. Neither counts, also with --newest.
 func TestRebuildBesideALiar(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -32,9 +32,9 @@ func TestRebuildBesideALiar(t *testing.T) {
 		if _, _, _, err := r.chooseSnapshots(t.Context(), nodes, false); err == nil {
 			t.Error("nobody is told")
 		}
-		places, from, _, err := r.chooseSnapshots(t.Context(), nodes, true)
-		if err != nil || places[0].Sum != [32]byte{} || places[1].Next != 5 || slices.Contains(from[0], nodes[0]) || slices.Contains(from[1], nodes[0]) {
-			t.Errorf("%v, %v", places, err)
+		snapshotIDs, from, _, err := r.chooseSnapshots(t.Context(), nodes, true)
+		if err != nil || snapshotIDs[0].Sum != [32]byte{} || snapshotIDs[1].Next != 5 || slices.Contains(from[0], nodes[0]) || slices.Contains(from[1], nodes[0]) {
+			t.Errorf("%v, %v", snapshotIDs, err)
 		}
 	})
 }
@@ -65,12 +65,12 @@ func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
 			if _, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, false); err == nil {
 				t.Errorf("%s: nobody is told", name)
 			}
-			if places, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, true); (err == nil) != c.agree {
-				t.Errorf("%s: %v, %v", name, places, err)
+			if snapshotIDs, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, true); (err == nil) != c.agree {
+				t.Errorf("%s: %v, %v", name, snapshotIDs, err)
 			}
 			c.nodes[0].ID, r.trust = "n1", []string{"n1"}
-			if places, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, true); err != nil || places[1] != (meta.Place{Next: 5, Sum: blankSum}) {
-				t.Errorf("%s, with --trust: %v, %v", name, places, err)
+			if snapshotIDs, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, true); err != nil || snapshotIDs[1] != (meta.Place{Next: 5, Sum: blankSum}) {
+				t.Errorf("%s, with --trust: %v, %v", name, snapshotIDs, err)
 			}
 		}
 	})
@@ -104,11 +104,11 @@ func TestRebuildKnowsTheNewestConfig(t *testing.T) {
 	}
 }
 
-// What the new log begins with: never a state that is older than one that somebody was told of,
+// What the new log begins with: never a snapshot that is older than one that somebody was told of,
 // unless the operator says so, and nothing at all while a node may go on with the old log.
-func TestRebuildTakesTheNewestState(t *testing.T) { synctest.Test(t, rebuildTakesTheNewestState) }
+func TestRebuildTakesTheNewestSnapshot(t *testing.T) { synctest.Test(t, rebuildTakesTheNewestSnapshot) }
 
-func rebuildTakesTheNewestState(t *testing.T) {
+func rebuildTakesTheNewestSnapshot(t *testing.T) {
 	said := func(next int64, change ...func(*recovery.Report)) *reported {
 		n := &reported{source: blank{}, Report: recovery.Report{Places: []meta.Place{{Next: next}, {Next: 1}}, Configs: make([][]byte, 1)}}
 		for _, c := range change {
@@ -164,9 +164,9 @@ func rebuildTakesTheNewestState(t *testing.T) {
 			}
 		}
 		for newest, want := range map[bool]int64{false: c.want, true: c.trust} {
-			places, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, newest)
-			if err == nil != (want > 0) || err == nil && (places[0].Next != want || places[0].Sum[0] == 1) {
-				t.Errorf("%s (--newest %v): %v, %v; want %d", name, newest, places, err, want)
+			snapshotIDs, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, newest)
+			if err == nil != (want > 0) || err == nil && (snapshotIDs[0].Next != want || snapshotIDs[0].Sum[0] == 1) {
+				t.Errorf("%s (--newest %v): %v, %v; want %d", name, newest, snapshotIDs, err, want)
 			}
 			if err != nil && dsv.KindOf(err) == dsv.KindInternal {
 				t.Errorf("%s: %v", name, err)
@@ -210,7 +210,7 @@ func TestRebuildSaysWhatIsLost(t *testing.T) {
 }
 
 // The control topic is damaged when the log is closed. So the other partitions have the CONFIG that closes it, and no
-// node tells of it. Their states count all the same.
+// node tells of it. Their snapshots count all the same.
 func TestRebuildClosesDamagedSettings(t *testing.T) {
 	top, first, sign := setuptest.SignedConfigs(t)
 	last := new(metapb.Config)

@@ -42,7 +42,7 @@ func nodesOf(d *setup.Directory, key ed25519.PrivateKey) ([]*reported, error) {
 	return lists.Map(nodes, func(n *reports.Node) *reported { return &reported{Node: n.Node, source: &n.Node} }), err
 }
 
-// outvoted reports whether k others have contradicted the node's state of a partition, or it has reported none.
+// outvoted reports whether k others have contradicted the node's snapshot of a partition, or it has reported none.
 func (n *reported) outvoted(p int) bool { return n.Places[p].Next <= 0 || n.Outvoted[p].Next > 0 }
 
 // holds reports whether the node is a holder of a partition. Every node holds the control topic.

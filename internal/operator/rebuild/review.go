@@ -15,7 +15,7 @@ import (
 // what may be lost. Only the word of counted counts, which is a part of nodes. In doubt it refuses, unless newest is set.
 func (b *rebuild) newestSnapshots(
 	ctx context.Context, nodes, counted []*reported, newest bool,
-) (places []meta.Place, from [][]*reported, err error) {
+) (snapshotIDs []meta.Place, from [][]*reported, err error) {
 	counted = filter(counted, func(n *reported) bool { return !n.Follows })
 	unheard := without(nodes, counted)
 	trustedUnheard := filter(unheard, b.trusts)
@@ -35,13 +35,13 @@ func (b *rebuild) newestSnapshots(
 		if err := v.add(ctx, c, p); err != nil {
 			return nil, nil, err
 		}
-		places = append(places, c.same[0].Places[p])
+		snapshotIDs = append(snapshotIDs, c.same[0].Places[p])
 		from = append(from, c.same)
 	}
 	if err := v.conclude(unheard, newest); err != nil {
 		return nil, nil, err
 	}
-	return places, from, nil
+	return snapshotIDs, from, nil
 }
 
 // review tells the operator what the chosen snapshots lose, and collects the doubts that only --newest overrides.

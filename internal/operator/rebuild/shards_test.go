@@ -13,7 +13,7 @@ import (
 )
 
 // Kafka loses a write that n1, n2 and n5 have read. n5 never got its shard (w = 4). n3 and n4 go on and drop theirs.
-func TestAHoleAtANodeThatWentNoFurther(t *testing.T) {
+func TestAMissingShardAtANodeThatWentNoFurther(t *testing.T) {
 	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")

@@ -108,7 +108,7 @@ func TestABrokenConnectionRestoresNothingOlder(t *testing.T) {
 }
 
 // goOn has some nodes read a log again that was cut short meanwhile, until they have dropped what they had staged.
-// For that two others confirm their states, as a liar can beside an honest node.
+// For that two others confirm their snapshots, as a liar can beside an honest node.
 func (a *apart) goOn(nodes ...int) {
 	time.Sleep(10 * time.Second)
 	for _, i := range nodes {

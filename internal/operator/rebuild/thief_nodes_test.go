@@ -106,10 +106,10 @@ func (r *robbed) higherLog() {
 	his, err := commitlog.Open(ctx, cfg)
 	r.Must(err)
 	defer his.Close()
-	piece, fork := &metapb.State{}, r.old
+	chunk, fork := &metapb.State{}, r.old
 	fork.Generation = cfg.Generation
 	for range his.Partitions() {
-		fork.Places = append(fork.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(piece), nil))})
+		fork.Places = append(fork.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))})
 	}
 	pb, err := fork.Sign(r.stolen, r.old)
 	r.Must(err)
@@ -117,10 +117,10 @@ func (r *robbed) higherLog() {
 		r.Must(setuptest.AppendConfig(ctx, his, c, his.Partitions()...))
 	}
 	r.Must(logio.AppendSetting(ctx, his, recovery.Filled(fork, r.stolen, r.tool().Key, false)))
-	r.Must(recovery.Append(ctx, his, &metapb.Record{Body: &metapb.Record_State{State: piece}}, his.Partitions()...))
+	r.Must(recovery.Append(ctx, his, &metapb.Record{Body: &metapb.Record_State{State: chunk}}, his.Partitions()...))
 }
 
-// rewrite deletes all records of the present log. In their place it puts a history with members' keys of the thief, and a state that these confirm.
+// rewrite deletes all records of the present log. In their place it puts a history with members' keys of the thief, and a snapshot that these confirm.
 func (r *robbed) rewrite(state func(end int64) *metapb.State) {
 	ctx, his := r.t.Context(), r.OpenLog("thief", dsv.NewIncarnation())
 	defer his.Close()
@@ -143,24 +143,24 @@ func (r *robbed) rewrite(state func(end int64) *metapb.State) {
 	})
 	r.Must(setuptest.AppendConfig(ctx, his, r.chain[0], 0)) // a void record, so that each node lacks one
 	instead(0, func(end int64) {
-		piece := state(end)
+		chunk := state(end)
 		for _, id := range r.old.Members[:3] {
-			c := meta.NewConfirm(r.old.ClusterID, 0, id, end, meta.ChainSum(meta.RowsSum(piece), nil), member)
+			c := meta.NewConfirm(r.old.ClusterID, 0, id, end, meta.ChainSum(meta.RowsSum(chunk), nil), member)
 			r.Must(recovery.Append(ctx, his, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: c}}, 0))
 		}
-		r.Must(recovery.Append(ctx, his, &metapb.Record{Body: &metapb.Record_State{State: piece}}, 0))
+		r.Must(recovery.Append(ctx, his, &metapb.Record{Body: &metapb.Record_State{State: chunk}}, 0))
 	})
 }
 
-func emptyState(int64) *metapb.State { return new(metapb.State) }
+func emptySnapshot(int64) *metapb.State { return new(metapb.State) }
 
-// seizedState is the true state without its secret, and with the thief as the only operator. He can compute these rows from the log.
-func (r *robbed) seizedState(end int64) *metapb.State {
+// forgedSnapshot is the true snapshot without its secret, and with the thief as the only operator. He can compute these rows from the log.
+func (r *robbed) forgedSnapshot(end int64) *metapb.State {
 	mine := r.Config()
 	mine.Operators = [][]byte{r.stolen.Public().(ed25519.PublicKey)}
 	doc, err := mine.Sign(r.stolen, r.Config())
 	r.Must(err)
-	piece, digest := new(metapb.State), make([]byte, sha256.Size)
+	chunk, digest := new(metapb.State), make([]byte, sha256.Size)
 	var head *metapb.HeadRow
 	var headRow *metapb.Row
 	r.Nodes[0].View(func(tx store.Txn) error {
@@ -172,12 +172,12 @@ func (r *robbed) seizedState(end int64) *metapb.State {
 				conf.Document = doc.GetDocument()
 				row.Value, _ = proto.Marshal(conf)
 			case proto.Unmarshal(s.Value, asHead) == nil && asHead.GetOffset() == h.Offset && asHead.GetConfigured():
-				head, headRow, piece.Rows = asHead, row, append(piece.Rows, row)
+				head, headRow, chunk.Rows = asHead, row, append(chunk.Rows, row)
 				return nil
 			case bytes.Contains(s.Key, []byte("app")):
 				return nil
 			}
-			piece.Rows = append(piece.Rows, row)
+			chunk.Rows = append(chunk.Rows, row)
 			one, carry := sha256.Sum256(append(append([]byte{0, byte(len(row.Key))}, row.Key...), row.Value...)), 0
 			for i := range digest {
 				carry += int(digest[i]) + int(one[i])
@@ -188,7 +188,7 @@ func (r *robbed) seizedState(end int64) *metapb.State {
 	})
 	head.Offset, head.Digest = end, digest
 	headRow.Value, _ = proto.Marshal(head)
-	return piece
+	return chunk
 }
 
 // The ways in which all nodes come to know of a replacement.
@@ -199,7 +199,7 @@ var replacements = map[string]func(*robbed){
 	"in a state, and only": func(r *robbed) { loseASetting(r.Cluster); r.replaceBehind(r.Nodes[4]) },
 }
 
-// The operator makes the log anew, while a log of the replaced key lies there.
+// The operator rebuilds the log, while a log of the replaced key lies there.
 func TestNodesThatKnowOfTheReplacementFollowTheOperator(t *testing.T) {
 	long.Only(t)
 	for name, replace := range replacements {
@@ -223,7 +223,7 @@ func TestNodesThatKnowOfTheReplacementFollowTheOperator(t *testing.T) {
 }
 
 // A node that starts has only its rows to judge by.
-func TestAReplacedKeyGetsNoState(t *testing.T) {
+func TestAReplacedKeyGetsNoSnapshot(t *testing.T) {
 	long.Only(t)
 	for name, replace := range replacements {
 		t.Run(name, func(t *testing.T) {
@@ -256,7 +256,7 @@ func TestABackupHasEveryConfig(t *testing.T) {
 }
 
 // All nodes have read the replacement, and are cut off while the thief writes a shorter history.
-func TestNoNodeTakesAStateOfAShorterHistory(t *testing.T) {
+func TestNoNodeTakesASnapshotOfAShorterHistory(t *testing.T) {
 	for _, name := range []string{"empty", "seized"} {
 		t.Run(name, func(t *testing.T) {
 			rob(t, func(r *robbed) {
@@ -266,7 +266,7 @@ func TestNoNodeTakesAStateOfAShorterHistory(t *testing.T) {
 				for i := range r.Nodes {
 					r.CutLog(i)
 				}
-				r.rewrite(map[string]func(int64) *metapb.State{"empty": emptyState, "seized": r.seizedState}[name])
+				r.rewrite(map[string]func(int64) *metapb.State{"empty": emptySnapshot, "seized": r.forgedSnapshot}[name])
 				for i := range r.Nodes {
 					r.HealLog(i)
 				}
@@ -279,12 +279,12 @@ func TestNoNodeTakesAStateOfAShorterHistory(t *testing.T) {
 	}
 }
 
-func TestANodeThatWasOffTakesNoStateOfATrimmedHistory(t *testing.T) {
+func TestANodeThatWasOffTakesNoSnapshotOfATrimmedHistory(t *testing.T) {
 	rob(t, func(r *robbed) {
 		off := r.Nodes[4]
 		off.Stop()
 		r.replaceKey()
-		r.rewrite(emptyState)
+		r.rewrite(emptySnapshot)
 		off.Start()
 		time.Sleep(10 * time.Second)
 		_, _ = r.follow(off)

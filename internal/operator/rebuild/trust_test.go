@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// n2 and n3 lag. n1 is hostile: it reports their true state, and a log number that no CONFIG bears out.
+// n2 and n3 lag. n1 is hostile: it reports their true snapshot, and a log number that no CONFIG bears out.
 func TestAFalseLogNumberDoesNotDefeatTrust(t *testing.T) {
 	for _, lie := range []int{0, 1} {
 		synctest.Test(t, func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestAFalseLogNumberDoesNotDefeatTrust(t *testing.T) {
 	}
 }
 
-// n2, n3 and n4 have applied K2. n5 only makes the state unproven. docs/runbooks/log-rebuild-refused.md: --trust refuses if k others would lose their changes.
+// n2, n3 and n4 have applied K2. n5 only makes the snapshot unproven. docs/runbooks/log-rebuild-refused.md: --trust refuses if k others would lose their changes.
 func TestTrustDropsNoWritesOfKNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
@@ -82,9 +82,9 @@ func TestAFalseLogNumberRevivesNoToken(t *testing.T) {
 	}
 }
 
-// Kafka loses a write that n1 and n2 have read. n5 reads on through some ticks, and n3 and n4 still have the shards.
+// Kafka loses a write that n1 and n2 have read. n5 reads on through some barriers, and n3 and n4 still have the shards.
 // The operator names all nodes, as he is told to. n5 is the furthest, but has no change that the others lack.
-func TestTrustInAllKeepsAWriteBesideTicks(t *testing.T) {
+func TestTrustInAllKeepsAWriteBesideBarriers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")
 		_, err := a.Nodes[0].Put(k, "old")

@@ -124,8 +124,8 @@ func TestThreeForksHaveAWayOut(t *testing.T) {
 	})
 }
 
-// Backups of n1, n2, n3 at one state; n3 misses a shard. n4's is older.
-func TestARestoreNamesAHole(t *testing.T) {
+// Backups of n1, n2, n3 at one snapshot; n3 misses a shard. n4's is older.
+func TestARestoreNamesAMissingShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApart(t), core.Path("app", "K")
 		_, err := a.Nodes[0].Put(k, "old")

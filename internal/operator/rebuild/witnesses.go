@@ -86,7 +86,7 @@ func (n *reported) reaches(ctx context.Context, p dsv.Partition, tail *state.Tai
 	if copySnapshot(ctx, st, p, n) != nil || state.Replay(ctx, st, records) != nil {
 		return false
 	}
-	reached, err := placeIn(ctx, st, p)
+	reached, err := snapshotIDIn(ctx, st, p)
 	return err == nil && reached == goal
 }
 
@@ -95,13 +95,13 @@ func copySnapshot(ctx context.Context, st store.Store, p dsv.Partition, same ...
 	return readSnapshot(ctx, same, p, func(chunk *metapb.State) error { return state.AddChunk(ctx, st, p, chunk) })
 }
 
-// placeIn returns the offset and the checksum of a partition in st.
-func placeIn(ctx context.Context, st store.Store, p dsv.Partition) (place meta.Place, err error) {
+// snapshotIDIn returns the offset and the checksum of a partition in st.
+func snapshotIDIn(ctx context.Context, st store.Store, p dsv.Partition) (snapshotID meta.Place, err error) {
 	err = store.View(ctx, st, func(tx store.Txn) (err error) {
-		place, err = state.Place(tx, p)
+		snapshotID, err = state.Place(tx, p)
 		return err
 	})
-	return place, err
+	return snapshotID, err
 }
 
 // proven returns the best of all candidates, and whether it is proven without anybody's word. Only holders count as

@@ -25,7 +25,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// blank sends a state without rows, and no tail. A node that has reported another sum cannot be compared.
+// blank sends a snapshot without rows, and no tail. A node that has reported another sum cannot be compared.
 type blank struct{}
 
 var blankSum = [32]byte(meta.ChainSum(meta.RowsSum(nil), nil))
@@ -85,7 +85,7 @@ func (a *apart) honest(some ...int) (nodes []*reported) {
 	return nodes
 }
 
-// taken names the nodes whose state of the partition the tool takes, or says why it refuses.
+// taken names the nodes whose snapshot of the partition the tool takes, or says why it refuses.
 func (a *apart) taken(nodes []*reported, newest bool) string {
 	a.said.Reset()
 	_, from, _, err := a.tool.chooseSnapshots(a.T.Context(), nodes, newest)
@@ -114,15 +114,15 @@ func (a *apart) forge(change func(*metapb.VersionRow)) func(store.Store) {
 	})
 }
 
-// ticks has a node apply records that the log never had, and keep them in its tail.
-func (a *apart) ticks(n int, at time.Time) func(store.Store) {
+// barriers has a node apply records that the log never had, and keep them in its tail.
+func (a *apart) barriers(n int, at time.Time) func(store.Store) {
 	return a.edit(func(tx store.Txn) error {
 		head, err := meta.ReadHead(tx, 0)
 		a.Must(err)
-		run, tick := meta.NewRun(tx), &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
-		body, _ := meta.Encode(tick)
+		run, barrier := meta.NewRun(tx), &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
+		body, _ := meta.Encode(barrier)
 		for i := range int64(n) {
-			_, err := run.Apply(meta.Input{Offset: head.Offset + 1 + i, AppendTime: at.UnixMicro(), Record: tick})
+			_, err := run.Apply(meta.Input{Offset: head.Offset + 1 + i, AppendTime: at.UnixMicro(), Record: barrier})
 			a.Must(err)
 			row := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(head.Offset+1+i)), uint64(at.UnixMicro()))
 			a.Must(tx.Put(fmt.Appendf(nil, "ry\x00\x00own %d", i), append(row, body...)))
@@ -136,7 +136,7 @@ func (a *apart) dropTail() func(store.Store) {
 }
 
 // No two nodes have the same state. The newest is proven all the same, so the operator need not give his word.
-func TestTailsProveTheNewestState(t *testing.T) {
+func TestTailsProveTheNewestSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
 		if got := a.taken(a.honest(0, 1, 2, 3, 4), false); got != "n5" || !strings.HasSuffix(a.said.String(), "nothing is lost of what the answering nodes have\n") {
@@ -151,8 +151,8 @@ func TestTailsProveTheNewestState(t *testing.T) {
 	})
 }
 
-// n5 is the furthest, and lies. Whatever it changes, its state is not taken, also with --newest and beside one honest node.
-func TestAFalseStateIsNeverTaken(t *testing.T) {
+// n5 is the furthest, and lies. Whatever it changes, its snapshot is not taken, also with --newest and beside one honest node.
+func TestAForgedSnapshotIsNeverTaken(t *testing.T) {
 	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
@@ -161,7 +161,7 @@ func TestAFalseStateIsNeverTaken(t *testing.T) {
 			"a destroyed version": a.forge(func(v *metapb.VersionRow) { v.Destroyed = true }),
 			"a secret less":       a.edit(func(tx store.Txn) error { _, err := tx.Delete(append(meta.Prefix(0), "sapp\x00OLD"...)); return err }),
 			"a row more":          a.edit(func(tx store.Txn) error { return tx.Put(append(meta.Prefix(0), 'z'), nil) }),
-			"a time in a year":    a.ticks(1, time.Now().AddDate(1, 0, 0)),
+			"a time in a year":    a.barriers(1, time.Now().AddDate(1, 0, 0)),
 			"no tail":             a.dropTail(),
 		} {
 			nodes := a.honest(0, 1, 2, 3)
@@ -206,13 +206,13 @@ func (w withShardsOf) Rows(ctx context.Context, what string, p dsv.Partition, ea
 	return (&recovery.Source{Store: w.later}).Rows(ctx, what, p, each)
 }
 
-// n4 goes on from its true state with records of its own, to be further than n5 and leave out the last write.
+// n4 goes on from its true snapshot with records of its own, to be further than n5 and leave out the last write.
 func TestOtherRecordsDropNoWrite(t *testing.T) {
 	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
 		nodes := a.honest(0, 1, 2, 4)
-		nodes[3] = a.node(3, a.ticks(50, time.Now()))
+		nodes[3] = a.node(3, a.barriers(50, time.Now()))
 		for i, n := range nodes { // their rows were copied before they staged the later writes
 			n.source = withShardsOf{n.source.(*recovery.Source), a.Nodes[i].Store}
 		}
@@ -312,7 +312,7 @@ func (a *apart) follow(n *core.Node, log slog.Handler) error {
 // fillLog is makeLog without the nodes.
 func (a *apart) fillLog(nodes []*reported, after int) *newLog {
 	c, r, ctx, l := a.Cluster, a.tool, a.T.Context(), new(newLog)
-	places, from, _, err := r.chooseSnapshots(ctx, nodes, true)
+	snapshotIDs, from, _, err := r.chooseSnapshots(ctx, nodes, true)
 	c.Must(err)
 	l.configs, l.now, err = r.closedChain(r.answered(nodes), c.Operator)
 	c.Must(err)
@@ -321,9 +321,9 @@ func (a *apart) fillLog(nodes []*reported, after int) *newLog {
 	c.Must(l.begin(ctx, cfg, c.Operator))
 	copies := badger.OpenMemory()
 	c.T.Cleanup(func() { _, _ = copies.Close(), l.Close() })
-	c.Must(l.catchUp(ctx, copies, places, from))
+	c.Must(l.catchUp(ctx, copies, snapshotIDs, from))
 	next := l.now
-	next.Generation, next.Places = l.cfg.Generation, places
+	next.Generation, next.Places = l.cfg.Generation, snapshotIDs
 	pb, err := next.Sign(c.Operator, l.now)
 	c.Must(err)
 	filled := recovery.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false)

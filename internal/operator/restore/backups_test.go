@@ -97,7 +97,7 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 	}
 }
 
-// With the keys of an earlier restore, nodes would take the state of its log in place of their backups.
+// With the keys of an earlier restore, nodes would take the snapshot of its log in place of their backups.
 func TestRestoreRefusesADirectoryThatHadALog(t *testing.T) {
 	for _, file := range []func(setup.Layout) string{setup.Layout.KnownConfigs, setup.Layout.Token} {
 		dir := t.TempDir()

@@ -33,7 +33,7 @@ super.users=User:broker;User:operator
 security.protocol=SSL
 `
 
-// brokerSettings returns the server.properties of the broker at place i of log.brokers. Each broker is a controller
+// brokerSettings returns the server.properties of the broker at index i of log.brokers. Each broker is a controller
 // too, on the port below its own.
 func (t *Topology) brokerSettings(i int) []byte {
 	var voters []string

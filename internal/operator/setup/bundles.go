@@ -30,7 +30,7 @@ type process struct {
 	folder  string
 	port    uint16 // of a keeper
 	dataDir string // of a node
-	broker  int    // the place in log.brokers
+	broker  int    // the index in log.brokers
 }
 
 // String lists the processes, like "node n1, keeper k1".

@@ -20,10 +20,10 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// TestLostLogIsNotFilledAnew: a cluster has lived, and its log is deleted, made
-// anew by somebody, or half gone. init must not write one record into what is
+// TestLostLogIsNotFilledAgain: a cluster has lived, and its log is deleted, made
+// again by somebody, or half gone. init must not write one record into what is
 // there, nor make a topic: nodes would take it for their log.
-func TestLostLogIsNotFilledAnew(t *testing.T) {
+func TestLostLogIsNotFilledAgain(t *testing.T) {
 	long.Only(t)
 	const control = commitlog.Control
 	for name, lose := range map[string]func(t *testing.T, l setup.Layout, b *faults.Broker){
@@ -156,7 +156,7 @@ func topics(t *testing.T, l setup.Layout) map[string]int64 {
 	return ends
 }
 
-// TestTrimmedLog: the members have deleted the first records, since the state stands behind them. All
+// TestTrimmedLog: the members have deleted the first records, since the snapshot stands behind them. All
 // is well then.
 func TestTrimmedLog(t *testing.T) {
 	l, b := setuptest.BeginWithBroker(t)

@@ -68,13 +68,13 @@ func (p *partition) findSnapshots(all sources, conf meta.Config) error {
 
 // findEnded sets the ended versions of each snapshot. Only secrets in which the backups differ can have any.
 func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, fates *meta.Fates) error {
-	pieces := map[*source]*metapb.State{}
+	chunks := map[*source]*metapb.State{}
 	for _, src := range all {
-		piece := new(metapb.State)
-		pieces[src] = piece
+		chunk := new(metapb.State)
+		chunks[src] = chunk
 		err := store.Scan(&src.metadata, meta.Prefix(p.id), func(row store.Row) error {
 			if path, _ := meta.SecretOfRow(row.Key); differs[path] {
-				piece.Rows = append(piece.Rows, &metapb.Row{Key: row.Key, Value: row.Value})
+				chunk.Rows = append(chunk.Rows, &metapb.Row{Key: row.Key, Value: row.Value})
 			}
 			return nil
 		})
@@ -84,12 +84,12 @@ func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, fates *met
 	}
 	for _, snap := range p.snapshots {
 		var survivors meta.Survivors
-		if err := survivors.Add(pieces[snap.base]); err != nil {
+		if err := survivors.Add(chunks[snap.base]); err != nil {
 			return err
 		}
 		snap.ended = map[string]meta.Ended{}
 		for _, src := range snap.newer {
-			ended, err := survivors.EndedIn(func(each func(*metapb.State) error) error { return each(pieces[src]) })
+			ended, err := survivors.EndedIn(func(each func(*metapb.State) error) error { return each(chunks[src]) })
 			if err != nil {
 				return err
 			}

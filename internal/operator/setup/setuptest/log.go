@@ -22,7 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// ReadLog is every record of the log by its place.
+// ReadLog returns every record of the log, by partition and offset.
 func ReadLog(t *testing.T, l setup.Layout) map[string]*metapb.Record {
 	t.Helper()
 	r := &setup.Directory{Dir: l.Dir, Topology: Stored(t, l)}
