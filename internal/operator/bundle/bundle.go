@@ -39,7 +39,7 @@ const (
 	BrokerDataDir = "/var/lib/kafka"
 )
 
-// IsCertificate reports whether a file changes when certificates are renewed or get another authority.
+// IsCertificate reports whether a file changes when certificates are renewed or get another CA.
 func IsCertificate(name string) bool {
 	return name == CAFile || name == CertFile || name == KeyFile || name == KeystoreFile
 }

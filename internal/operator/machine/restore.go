@@ -25,7 +25,7 @@ const pendingBackup = "." + recovery.RestoreFile
 
 // Inspection is what a restore finds on a machine.
 //
-// Each restore makes a new certificate authority, so a folder with the bundle's ca.crt is its own work. It enables a
+// Each restore makes a new CA, so a folder with the bundle's ca.crt is its own work. It enables a
 // node only after it has found the data directory empty, so the data of such an enabled node is its own, too.
 type Inspection struct {
 	// Obstacles say why the restore must leave the machine alone, and what to do about that.

@@ -18,7 +18,7 @@ import (
 
 // How long certificates are valid.
 const (
-	authorityLife = 10 * 365 * 24 * time.Hour
+	caLife = 10 * 365 * 24 * time.Hour
 
 	// DefaultCertificateLife is for those of processes and of the operator.
 	DefaultCertificateLife = 365 * 24 * time.Hour
@@ -29,10 +29,10 @@ type Certificate struct {
 	Who   string   `json:"who"` // "node n1", "the authority"
 	Path  string   `json:"path"`
 	Ends  dsv.Time `json:"ends"`
-	State string   `json:"state"` // good, soon (it ends), ended, missing (its folder is not here)
+	State string   `json:"state"` // "good", "soon" (it expires soon), "ended" (it has expired) or "missing" (its folder is not here)
 }
 
-// Certificates lists the authorities of a cluster, the one in force first, and then the
+// Certificates lists the CAs of a cluster, the one in force first, and then the
 // certificates of all processes and of the operator.
 func (d *Directory) Certificates() ([]Certificate, error) {
 	var list []Certificate
@@ -47,7 +47,7 @@ func (d *Directory) Certificates() ([]Certificate, error) {
 		return nil
 	}
 	err := add(d.Layout().CACert())
-	for _, o := range d.owners() {
+	for _, o := range d.subjects() {
 		if path := Identity(o.dir).Cert; Exists(path) {
 			err = errors.Join(err, add(path))
 		} else {
@@ -58,14 +58,14 @@ func (d *Directory) Certificates() ([]Certificate, error) {
 }
 
 // Renew gives every process and the operator a new key and certificate, signed by the
-// newest authority and valid for life. Processes that run notice.
+// newest CA and valid for life. Processes that run notice.
 func (d *Directory) Renew(life time.Duration) error {
 	d.certificateLife = life
-	ca, err := d.authority()
+	ca, err := d.loadCA()
 	if err != nil {
 		return err
 	}
-	for _, o := range d.owners() {
+	for _, o := range d.subjects() {
 		if err := d.issue(ca, o); err != nil {
 			return err
 		}
@@ -73,26 +73,26 @@ func (d *Directory) Renew(life time.Duration) error {
 	return d.keystore()
 }
 
-// AddAuthority makes a second authority. Everybody trusts both from then on, and the next
+// AddAuthority makes a second CA. Everybody trusts both from then on, and the next
 // Renew signs with the new one.
 func (d *Directory) AddAuthority() error {
 	const done = "has two authorities already: end that change with dsvctl certs renew and certs authority remove. " +
 		"If a key was seen since it began, change the authority again: see docs/operate/certificates.md"
-	return d.changeAuthority(done, func(ca *identity.CA) (*identity.CA, error) {
+	return d.changeCA(done, func(ca *identity.CA) (*identity.CA, error) {
 		if !ca.Alone() {
 			return ca, nil
 		}
-		return ca.Successor(authorityLife)
+		return ca.Successor(caLife)
 	})
 }
 
-// DropAuthority takes the older authority out, so that nobody trusts it any more. It refuses
+// DropAuthority takes the older CA out, so that nobody trusts it any more. It refuses
 // while a certificate in the directory is signed by that one.
 func (d *Directory) DropAuthority() error {
 	const done = "has one authority: to change it, run dsvctl certs authority add first"
-	return d.changeAuthority(done, func(ca *identity.CA) (*identity.CA, error) {
+	return d.changeCA(done, func(ca *identity.CA) (*identity.CA, error) {
 		next := ca.WithoutOthers()
-		for _, o := range d.owners() {
+		for _, o := range d.subjects() {
 			f := Identity(o.dir)
 			cert, _ := textfile.Read(f.Cert)
 			key, _ := textfile.Read(f.Key)
@@ -106,10 +106,10 @@ func (d *Directory) DropAuthority() error {
 	})
 }
 
-// changeAuthority replaces the authorities and gives everybody the new ca.crt. Run again, it
+// changeCA replaces the CAs and gives everybody the new ca.crt. Run again, it
 // completes what was cut short. If there is nothing to do, it refuses with done.
-func (d *Directory) changeAuthority(done string, change func(*identity.CA) (*identity.CA, error)) error {
-	old, err := d.authority()
+func (d *Directory) changeCA(done string, change func(*identity.CA) (*identity.CA, error)) error {
+	old, err := d.loadCA()
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (d *Directory) changeAuthority(done string, change func(*identity.CA) (*ide
 	if !bytes.Equal(ca.PEM(), old.PEM()) {
 		d.note(d.Layout().CACert())
 	}
-	for _, o := range d.owners() {
+	for _, o := range d.subjects() {
 		if err := d.write(Identity(o.dir).CA, ca.PEM(), 0o644); err != nil {
 			return err
 		}
@@ -137,28 +137,28 @@ func (d *Directory) changeAuthority(done string, change func(*identity.CA) (*ide
 	return nil
 }
 
-// owner is a process, or the operator, that has a certificate.
-type owner struct {
+// subject is a process, or the operator, that has a certificate.
+type subject struct {
 	dir   string
 	role  identity.Role
 	name  string
 	hosts []string
 }
 
-func (d *Directory) owners() []owner {
-	list := lists.Map(d.Topology.Nodes, func(n Node) owner {
-		return owner{d.Layout().Node(n.ID), identity.RoleNode, string(n.ID), slices.Concat([]string{n.Host}, n.Names, d.Topology.Names)}
+func (d *Directory) subjects() []subject {
+	list := lists.Map(d.Topology.Nodes, func(n Node) subject {
+		return subject{d.Layout().Node(n.ID), identity.RoleNode, string(n.ID), slices.Concat([]string{n.Host}, n.Names, d.Topology.Names)}
 	})
 	for _, k := range d.Topology.Keepers.Keepers {
-		list = append(list, owner{d.Layout().Keeper(k.Keeper), identity.RoleKeeper, string(k.Keeper), nil}) // no host name: with it, a keeper could pass for a node of its machine
+		list = append(list, subject{d.Layout().Keeper(k.Keeper), identity.RoleKeeper, string(k.Keeper), nil}) // no host name: with it, a keeper could pass for a node of its machine
 	}
 	brokerHosts := slices.Compact(slices.Sorted(slices.Values(lists.Map(d.Topology.Log.Brokers, hostOf))))
-	return append(list, owner{d.Layout().Broker(), identity.RoleBroker, "broker", brokerHosts},
-		owner{d.Layout().Operator(), identity.RoleOperator, "operator", nil})
+	return append(list, subject{d.Layout().Broker(), identity.RoleBroker, "broker", brokerHosts},
+		subject{d.Layout().Operator(), identity.RoleOperator, "operator", nil})
 }
 
-// authority loads the certificate authority.
-func (d *Directory) authority() (*identity.CA, error) {
+// loadCA loads the CA.
+func (d *Directory) loadCA() (*identity.CA, error) {
 	dir := d.Layout().CA()
 	ca, err := identity.LoadCA(dir)
 	if err != nil {
@@ -170,8 +170,8 @@ func (d *Directory) authority() (*identity.CA, error) {
 	return ca, nil
 }
 
-// issue gives an owner a new key and certificate.
-func (d *Directory) issue(ca *identity.CA, o owner) error {
+// issue gives a subject a new key and certificate.
+func (d *Directory) issue(ca *identity.CA, o subject) error {
 	life := cmp.Or(d.certificateLife, DefaultCertificateLife)
 	if life < time.Second {
 		return dsv.Invalid("certificate life", "must be at least 1s")

@@ -140,13 +140,13 @@ func (d *Directory) custodianNamed(name string, old people.Group) (people.Person
 }
 
 // WriteCustodianCluster writes what the custodians must know of the cluster. It changes with the
-// authority and the nodes.
+// CA and the nodes.
 func (d *Directory) WriteCustodianCluster() (*people.Cluster, error) {
-	authority, err := textfile.Read(d.Layout().CACert())
+	caCert, err := textfile.Read(d.Layout().CACert())
 	if err != nil {
 		return nil, failure.File(d.Layout().CACert(), err)
 	}
-	c := &people.Cluster{Name: d.Topology.Cluster.Name, ID: d.Topology.Cluster.ID, Fingerprint: d.Topology.Fingerprint, Authority: string(authority)}
+	c := &people.Cluster{Name: d.Topology.Cluster.Name, ID: d.Topology.Cluster.ID, Fingerprint: d.Topology.Fingerprint, Authority: string(caCert)}
 	c.Nodes = lists.Map(d.Topology.Nodes, func(n Node) people.Node { return people.Node{ID: n.ID, API: join(n.Host, n.Ports.API)} })
 	return c, d.WriteYAML(d.Layout().PeopleCluster(), "", map[string]any{"cluster": c})
 }

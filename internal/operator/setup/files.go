@@ -101,8 +101,8 @@ func (d *Directory) copyKey(from, to string) error {
 	return failure.Conflict(to, "is not the key in "+from+": delete the one that is wrong")
 }
 
-// identity makes the certificate and the key of an owner, if they are missing or it has a new address.
-func (d *Directory) identity(ca *identity.CA, o owner) error {
+// identity makes the certificate and the key of a subject, if they are missing or it has a new address.
+func (d *Directory) identity(ca *identity.CA, o subject) error {
 	f := Identity(o.dir)
 	switch {
 	case !Exists(f.Cert):
@@ -175,12 +175,12 @@ func (d *Directory) EnsureKey(path string) ([]byte, error) {
 // PrepareNode makes the certificate and the member key of a node that joins, and returns the public member key. The
 // topology must have the node. WriteNodeFolder makes its other files.
 func (d *Directory) PrepareNode(id dsv.NodeID) (memberKey []byte, _ error) {
-	ca, err := d.authority()
+	ca, err := d.loadCA()
 	if err != nil {
 		return nil, err
 	}
 	files := d.Layout()
-	for _, o := range d.owners() {
+	for _, o := range d.subjects() {
 		if o.dir == files.Node(id) {
 			err = d.identity(ca, o)
 		}

@@ -131,7 +131,7 @@ func (m *maker) adoptManaged(settings []string) error {
 
 // files makes all files that are missing.
 func (m *maker) files() error {
-	ca, err := m.ca()
+	ca, err := m.ensureCA()
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (m *maker) files() error {
 	if err := m.ensureCustodians(); err != nil {
 		return err
 	}
-	for _, o := range m.dir.owners() {
+	for _, o := range m.dir.subjects() {
 		if err := m.dir.identity(ca, o); err != nil {
 			return err
 		}
@@ -160,19 +160,19 @@ func (m *maker) files() error {
 	return errors.Join(m.dir.keystore(), m.dir.copyKafka(m.dir.Layout().Operator()))
 }
 
-// ca loads the certificate authority or makes it. Its folder is complete as soon as it is
+// ensureCA loads the CA or makes it. Its folder is complete as soon as it is
 // there.
-func (m *maker) ca() (*identity.CA, error) {
+func (m *maker) ensureCA() (*identity.CA, error) {
 	dir := m.dir.Layout().CA()
 	if Exists(dir) {
-		return m.dir.authority()
+		return m.dir.loadCA()
 	}
-	for _, o := range m.dir.owners() {
+	for _, o := range m.dir.subjects() {
 		if cert := Identity(o.dir).Cert; Exists(cert) {
 			return nil, failure.Conflict(dir, "is missing, and it signed "+cert+": bring it back from where you keep it. What a new authority signs is refused by everything that runs")
 		}
 	}
-	ca, err := identity.NewCA(m.dir.Topology.Cluster.Name, authorityLife)
+	ca, err := identity.NewCA(m.dir.Topology.Cluster.Name, caLife)
 	if err != nil {
 		return nil, err
 	}
