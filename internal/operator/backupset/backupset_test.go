@@ -17,7 +17,7 @@ import (
 func TestRestoreSeesSplicedHistories(t *testing.T) {
 	l, ctx := setuptest.Begin(t), t.Context()
 	setuptest.Init(t, setup.Options{Dir: l.Dir})
-	stolen, err := setup.OperatorKey(l.OperatorKey(2))
+	compromised, err := setup.OperatorKey(l.OperatorKey(2))
 	setuptest.Must(t, err)
 	setuptest.Must(t, setuptest.ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard))
 	setuptest.Must(t, setuptest.ReplaceMember(ctx, l.Dir, "n2", l.OperatorKey(1), io.Discard))
@@ -27,12 +27,12 @@ func TestRestoreSeesSplicedHistories(t *testing.T) {
 	first, _ := meta.Accept(meta.Config{}, ours[0])
 	fork, own := first, identity.NewKey()
 	fork.Operators = [][]byte{first.Operators[0], setuptest.Public(own)}
-	pb, err := fork.Sign(stolen, first)
+	pb, err := fork.Sign(compromised, first)
 	setuptest.Must(t, err)
 	doc := ours[2].GetDocument()
-	his := []*metapb.Config{ours[0], pb, {Document: doc, Signature: proof.Sign(setuptest.Signer(own), proof.Config, fork.ClusterID, fork.Sum[:], doc)}}
+	forged := []*metapb.Config{ours[0], pb, {Document: doc, Signature: proof.Sign(setuptest.Signer(own), proof.Config, fork.ClusterID, fork.Sum[:], doc)}}
 	var backups []Backup
-	for _, all := range [][]*metapb.Config{his, ours, ours} {
+	for _, all := range [][]*metapb.Config{forged, ours, ours} {
 		var b Backup
 		b.ClusterID, b.Node = first.ClusterID, "n1"
 		b.Configs = meta.WriteChain(all)

@@ -60,7 +60,7 @@ func maySign(ctx context.Context, d *setup.Directory, now meta.Config, key ed255
 	if now.IsPractice() {
 		return failure.Practice()
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a stolen node must not delay its own removal
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a compromised node must not delay its own removal
 	defer cancel()
 	nodes, err := reports.Nodes(d, key)
 	reports.Ask(ctx, nodes, 0, (*recovery.Node).Report)

@@ -24,15 +24,15 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// A key of the operator was replaced, and log.config knows it. Its thief, with the log key and Kafka, empties the
-// control topic, writes a history of his own, and "claims" the true newest CONFIG. The operator runs one command.
+// A key of the operator was replaced, and log.config knows it. An attacker with that key, the log key and Kafka, empties the
+// control topic, writes a forged history, and "claims" the true newest CONFIG. The operator runs one command.
 func TestAReplacedKeyChoosesNoFingerprint(t *testing.T) {
 	for _, how := range []string{"delete-topics", "delete-records", "delete-topics-no-claim"} {
 		t.Run(how, func(t *testing.T) {
 			l, b := setuptest.BeginWithBroker(t)
 			ctx := t.Context()
 			setuptest.Init(t, setup.Options{Dir: l.Dir})
-			stolen, err := setup.OperatorKey(l.OperatorKey(2))
+			compromised, err := setup.OperatorKey(l.OperatorKey(2))
 			setuptest.Must(t, err)
 			setuptest.Must(t, setuptest.ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard))
 			before, err := people.ReadCluster(l.PeopleCluster())
@@ -51,35 +51,35 @@ func TestAReplacedKeyChoosesNoFingerprint(t *testing.T) {
 				setuptest.Must(t, errors.Join(b.Fake().DeleteTopic("prod.log"), b.Fake().DeleteTopic("prod.control")))
 				setuptest.Must(t, commitlog.Init(ctx, cfg))
 			}
-			his, err := commitlog.Open(ctx, cfg)
+			forged, err := commitlog.Open(ctx, cfg)
 			setuptest.Must(t, err)
-			defer his.Close()
+			defer forged.Close()
 			first, _ := meta.Accept(meta.Config{}, log.Found.Configs[0])
 			fork := first
 			fork.Operators = [][]byte{first.Operators[0], setuptest.Public(identity.NewKey())}
 			if how != "delete-topics-no-claim" {
 				own := identity.NewKey()
 				fork.Operators[1] = setuptest.Public(own)
-				pb, err := fork.Sign(stolen, first)
+				pb, err := fork.Sign(compromised, first)
 				setuptest.Must(t, err)
-				setuptest.Must(t, setuptest.AppendConfig(ctx, his, log.Found.Configs[0], commitlog.Control))
-				setuptest.Must(t, setuptest.AppendConfig(ctx, his, pb, commitlog.Control))
+				setuptest.Must(t, setuptest.AppendConfig(ctx, forged, log.Found.Configs[0], commitlog.Control))
+				setuptest.Must(t, setuptest.AppendConfig(ctx, forged, pb, commitlog.Control))
 				claim := &auth.Setting{Type: logio.ClaimType, Id: "dsvctl operator replace", Value: log.Found.Config.Sum[:]}
 				auth.SignAs(auth.Operator, setuptest.Signer(own), fork.ID(), claim)
-				setuptest.Must(t, logio.AppendSetting(ctx, his, claim))
-				judge(t, l, before, log.Found.Configs, []*metapb.Config{log.Found.Configs[0], pb})
+				setuptest.Must(t, logio.AppendSetting(ctx, forged, claim))
+				checkFingerprint(t, l, before, log.Found.Configs, []*metapb.Config{log.Found.Configs[0], pb})
 				return
 			}
-			pb, err := fork.Sign(stolen, first)
+			pb, err := fork.Sign(compromised, first)
 			setuptest.Must(t, err)
-			setuptest.Must(t, setuptest.AppendConfig(ctx, his, log.Found.Configs[0], commitlog.Control))
-			setuptest.Must(t, setuptest.AppendConfig(ctx, his, pb, commitlog.Control))
-			judge(t, l, before, log.Found.Configs, []*metapb.Config{log.Found.Configs[0], pb})
+			setuptest.Must(t, setuptest.AppendConfig(ctx, forged, log.Found.Configs[0], commitlog.Control))
+			setuptest.Must(t, setuptest.AppendConfig(ctx, forged, pb, commitlog.Control))
+			checkFingerprint(t, l, before, log.Found.Configs, []*metapb.Config{log.Found.Configs[0], pb})
 		})
 	}
 }
 
-func judge(t *testing.T, l setup.Layout, before *people.Cluster, ours, his []*metapb.Config) {
+func checkFingerprint(t *testing.T, l setup.Layout, before *people.Cluster, ours, forged []*metapb.Config) {
 	out := new(strings.Builder)
 	err := setuptest.ReplaceMember(t.Context(), l.Dir, "n2", l.OperatorKey(1), out)
 	t.Logf("nodes new-key n2: %v\n%s", err, out)
@@ -93,7 +93,7 @@ func judge(t *testing.T, l setup.Layout, before *people.Cluster, ours, his []*me
 	}
 	if after.Fingerprint != before.Fingerprint {
 		t.Errorf("people/cluster.yaml: %.8s became %.8s (topology %.8s). True backups fit: %v. The thief's fit: %v",
-			before.Fingerprint, after.Fingerprint, setuptest.Stored(t, l).Fingerprint, proves(ours), proves(his))
+			before.Fingerprint, after.Fingerprint, setuptest.Stored(t, l).Fingerprint, proves(ours), proves(forged))
 	}
 }
 
@@ -114,10 +114,10 @@ func TestJunkStopsNoCommand(t *testing.T) {
 	cfg, err := log.Access.Config(ctx)
 	setuptest.Must(t, err)
 	cfg.Key = key
-	stranger, err := commitlog.Open(ctx, cfg)
+	outsider, err := commitlog.Open(ctx, cfg)
 	setuptest.Must(t, err)
-	defer stranger.Close()
-	setuptest.Must(t, setuptest.AppendRaw(ctx, stranger, []byte("junk"), commitlog.Control))
+	defer outsider.Close()
+	setuptest.Must(t, setuptest.AppendRaw(ctx, outsider, []byte("junk"), commitlog.Control))
 	setuptest.Must(t, setuptest.ReplaceMember(ctx, l.Dir, "n1", l.OperatorKey(1), io.Discard))
 }
 
@@ -152,7 +152,7 @@ func TestOneConfigOfAnEpochIsSeen(t *testing.T) {
 	next.Salt = configlog.Salt(key, a.Found.Config)
 	_, err = next.Sign(key, a.Found.Config)
 	setuptest.Must(t, err)
-	for _, c := range []struct { // a stranger's claim is none
+	for _, c := range []struct { // a claim without an operator key does not count
 		key ed25519.PrivateKey
 		sum []byte
 	}{{setuptest.Signer(identity.NewKey()), []byte("other")}, {key, next.Sum[:]}} {
@@ -173,12 +173,12 @@ func TestOneConfigOfAnEpochIsSeen(t *testing.T) {
 	}
 }
 
-// A key of the operator was replaced long ago. Its thief makes a log of his own, which the nodes pass over.
+// A key of the operator was replaced long ago. An attacker makes a log with it, which the nodes pass over.
 // So do the commands.
 func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	l, ctx := setuptest.Begin(t), t.Context()
 	setuptest.Init(t, setup.Options{Dir: l.Dir})
-	stolen, err := setup.OperatorKey(l.OperatorKey(2))
+	compromised, err := setup.OperatorKey(l.OperatorKey(2))
 	setuptest.Must(t, err)
 	setuptest.Must(t, setuptest.ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard))
 	log, err := configlog.Open(ctx, setuptest.View(t, l, io.Discard), "test", nil)
@@ -188,26 +188,26 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	setuptest.Must(t, err)
 	was := log.Found.Config
 
-	cfg := ours // the thief: the replaced key, the log key, Kafka
+	cfg := ours // the attacker: the replaced key, the log key, Kafka
 	cfg.Generation = 1
 	setuptest.Must(t, commitlog.Init(ctx, cfg))
-	his, err := commitlog.Open(ctx, cfg)
+	forged, err := commitlog.Open(ctx, cfg)
 	setuptest.Must(t, err)
-	defer his.Close()
+	defer forged.Close()
 	first, _ := meta.Accept(meta.Config{}, log.Found.Configs[0])
 	chunk, fork := &metapb.State{}, first
 	fork.Generation = 1
-	for range his.Partitions() {
+	for range forged.Partitions() {
 		fork.Places = append(fork.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))})
 	}
-	pb, err := fork.Sign(stolen, first)
+	pb, err := fork.Sign(compromised, first)
 	setuptest.Must(t, err)
-	setuptest.Must(t, setuptest.AppendConfig(ctx, his, log.Found.Configs[0], commitlog.Control))
-	setuptest.Must(t, setuptest.AppendConfig(ctx, his, pb, commitlog.Control))
-	setuptest.Must(t, logio.AppendSetting(ctx, his, recovery.Filled(fork, stolen, ours.Key, false)))
+	setuptest.Must(t, setuptest.AppendConfig(ctx, forged, log.Found.Configs[0], commitlog.Control))
+	setuptest.Must(t, setuptest.AppendConfig(ctx, forged, pb, commitlog.Control))
+	setuptest.Must(t, logio.AppendSetting(ctx, forged, recovery.Filled(fork, compromised, ours.Key, false)))
 	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: chunk}})
 	setuptest.Must(t, err)
-	setuptest.Must(t, setuptest.AppendRaw(ctx, his, body, commitlog.Control))
+	setuptest.Must(t, setuptest.AppendRaw(ctx, forged, body, commitlog.Control))
 	if g, err := recovery.Newer(ctx, ours, was); g != 0 || err != nil {
 		t.Fatalf("nodes would follow log %d, %v", g, err)
 	}

@@ -15,11 +15,11 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
 )
 
-// The same log of the thief. log upgrade must not report success on it.
-func TestNoUpgradeOnTheThiefsLog(t *testing.T) {
+// The same log of the attacker. log upgrade must not report success on it.
+func TestNoUpgradeOnTheAttackersLog(t *testing.T) {
 	l, ctx := setuptest.Begin(t), t.Context()
 	setuptest.Init(t, setup.Options{Dir: l.Dir})
-	stolen, err := setup.OperatorKey(l.OperatorKey(2))
+	compromised, err := setup.OperatorKey(l.OperatorKey(2))
 	setuptest.Must(t, err)
 	key, err := setup.OperatorKey(l.OperatorKey(1))
 	setuptest.Must(t, err)
@@ -33,7 +33,7 @@ func TestNoUpgradeOnTheThiefsLog(t *testing.T) {
 	first, _ := meta.Accept(meta.Config{}, log.Found.Configs[0])
 	fork, own := first, identity.NewKey()
 	fork.Operators, fork.Level = [][]byte{first.Operators[0], setuptest.Public(own)}, meta.Level
-	pb, err := fork.Sign(stolen, first)
+	pb, err := fork.Sign(compromised, first)
 	setuptest.Must(t, err)
 	setuptest.Must(t, setuptest.AppendConfig(ctx, log.Log, log.Found.Configs[0], commitlog.Control))
 	setuptest.Must(t, setuptest.AppendConfig(ctx, log.Log, pb, commitlog.Control))

@@ -35,7 +35,7 @@ type Change struct {
 	Gone bool       // Old never comes back, so nobody waits for what it has
 	Dry  bool       // only say what would move
 
-	Stolen bool // Old was stolen, so it is Gone, and CONFIG says that thieves have its shards
+	Stolen bool // Old is compromised, so it is Gone, and CONFIG records that an attacker has its shards
 
 	// Progress, unless it is nil, gets the number of shards that are still awaited, which the account then leaves out.
 	// It gets 0 before the account goes on.
@@ -92,7 +92,7 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 	if err := d.CheckMembers(l.Found.Config, ch.unasked()...); err != nil {
 		return err
 	}
-	if err := markTheft(d, ch); err != nil { // The machine is stolen even if the change is refused.
+	if err := markCompromised(d, ch); err != nil { // The machine is compromised even if the change is refused.
 		return err
 	}
 	if err := placeNewNode(d, ch); err != nil {
@@ -212,7 +212,7 @@ func announce(d *setup.Directory, key ed25519.PrivateKey, ch Change) ([]*reports
 	return trustedNodes(d, key, ch)
 }
 
-// trustedNodes returns the nodes to ask. It leaves out a stolen node, which must not delay its own removal.
+// trustedNodes returns the nodes to ask. It leaves out a compromised node, which must not delay its own removal.
 func trustedNodes(d *setup.Directory, key ed25519.PrivateKey, ch Change) ([]*reports.Node, error) {
 	nodes, err := reports.Nodes(d, key)
 	return slices.DeleteFunc(nodes, func(n *reports.Node) bool { return ch.Stolen && n.ID == ch.Old }), err
@@ -392,15 +392,15 @@ func inSyncOf(nodes []*reports.Node) []dsv.NodeID {
 	return lists.Pick(nodes, func(n *reports.Node) (dsv.NodeID, bool) { return n.ID, n.Err == nil && n.Whole })
 }
 
-// markTheft remembers the host of a stolen node, unless its successor takes that address. The topology may go on
-// naming the host for a keeper or a broker, whose next keys the thief must not get.
-func markTheft(d *setup.Directory, ch Change) error {
+// markCompromised remembers the host of a compromised node, unless its successor takes that address. The topology may go on
+// naming the host for a keeper or a broker, whose next keys the attacker must not get.
+func markCompromised(d *setup.Directory, ch Change) error {
 	if !ch.Stolen || ch.Dry {
 		return nil
 	}
 	for _, n := range d.Topology.Nodes {
 		if n.ID == ch.Old && !strings.EqualFold(n.Host, ch.New.Host) {
-			return d.MarkStolen(n)
+			return d.MarkCompromised(n)
 		}
 	}
 	return nil

@@ -101,7 +101,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			t.Errorf("%+v: %v", ch, err)
 		}
 	}
-	mark := l.StolenMark(setuptest.Stored(t, l).Nodes[0].Host)
+	mark := l.CompromiseMark(setuptest.Stored(t, l).Nodes[0].Host)
 	if out, err := change(Change{Old: "n1", Stolen: true}); err != nil || !strings.Contains(out, "WARNING: not all nodes") || len(setuptest.Stored(t, l).Nodes) != 5 {
 		t.Errorf("run again after the last CONFIG: %v, %d nodes", err, len(setuptest.Stored(t, l).Nodes))
 	}

@@ -197,7 +197,7 @@ func TestRevocationBesideLoss(t *testing.T) {
 func TestRestartNoticesDamagedSettings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true})
-		pub, stolen, _ := ed25519.GenerateKey(nil)
+		pub, compromised, _ := ed25519.GenerateKey(nil)
 		fresh, _, _ := ed25519.GenerateKey(nil)
 		next := c.Config()
 		next.Operators = [][]byte{next.Operators[0], pub}
@@ -216,7 +216,7 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 		s, err := auth.Issue(tok, auth.Request{Name: "thief", Prefixes: []string{""}, Verbs: auth.Admin.Names()})
 		c.Must(err)
 		scope, _ := c.Nodes[0].Rep.SettingScope()
-		auth.SignAs(auth.Operator, stolen, scope.Config, s)
+		auth.SignAs(auth.Operator, compromised, scope.Config, s)
 		_, _, err = c.Nodes[0].Rep.PutSetting(t.Context(), s)
 		time.Sleep(time.Second)
 		if err == nil {

@@ -154,21 +154,21 @@ func TestANewLogHasWhatOnlyTheDirectoryKnows(t *testing.T) {
 	l := setuptest.Begin(t)
 	setuptest.Init(t, setup.Options{Dir: l.Dir})
 	key, err := setup.OperatorKey(l.OperatorKey(1))
-	stolen, err2 := setup.OperatorKey(l.OperatorKey(2))
+	compromised, err2 := setup.OperatorKey(l.OperatorKey(2))
 	if err := errors.Join(err, err2, setuptest.ReplaceOperator(t.Context(), l.Dir, l.OperatorKey(1), io.Discard)); err != nil {
 		t.Fatal(err)
 	}
 	r := setuptest.View(t, l, io.Discard)
 	first, _ := base64.StdEncoding.DecodeString(r.Topology.Config)
 	node := &reported{Report: recovery.Report{Configs: [][]byte{first}}}
-	if all, now, err := rebuildIn(r).closedChain([]*reported{node}, key); err != nil || len(all) != 3 || !now.Closed || now.HasOperator(stolen) {
-		t.Errorf("%d CONFIGs, the replaced key counts: %v, %v", len(all), now.HasOperator(stolen), err)
+	if all, now, err := rebuildIn(r).closedChain([]*reported{node}, key); err != nil || len(all) != 3 || !now.Closed || now.HasOperator(compromised) {
+		t.Errorf("%d CONFIGs, the replaced key counts: %v, %v", len(all), now.HasOperator(compromised), err)
 	}
-	if _, _, err := rebuildIn(r).closedChain([]*reported{node}, stolen); dsv.KindOf(err) != dsv.KindInvalid {
+	if _, _, err := rebuildIn(r).closedChain([]*reported{node}, compromised); dsv.KindOf(err) != dsv.KindInvalid {
 		t.Errorf("with the replaced key: %v", err)
 	}
-	all, his, _ := meta.ReadChain(node.Configs, r.Topology.Cluster.ID)
-	pb, _ := his.Sign(stolen, his)
+	all, forged, _ := meta.ReadChain(node.Configs, r.Topology.Cluster.ID)
+	pb, _ := forged.Sign(compromised, forged)
 	node.Configs = meta.WriteChain(append(all, pb))
 	if _, _, err := rebuildIn(r).closedChain([]*reported{node}, key); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("with a CONFIG of the replaced key: %v", err)

@@ -107,10 +107,11 @@ func tellUnaware(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey
 	}
 }
 
-// warnOfUnmarkedHost follows a new member key, which locks a thief out only as long as it stays away from his machine.
+// warnOfUnmarkedHost reminds the operator that a new member key locks an attacker out only if it is never sent to
+// the compromised machine.
 func warnOfUnmarkedHost(d *setup.Directory, node dsv.NodeID) {
 	for _, n := range d.Topology.Nodes {
-		if mark := d.Layout().StolenMark(n.Host); n.ID == node && !setup.Exists(mark) {
+		if mark := d.Layout().CompromiseMark(n.Host); n.ID == node && !setup.Exists(mark) {
 			d.Printf("IF ITS MACHINE WAS STOLEN: create the file %s now, or dsvctl install and dsvctl certs push send new keys there.", mark)
 		}
 	}

@@ -92,9 +92,9 @@ func TestReplaceOperator(t *testing.T) {
 	setuptest.Init(t, setup.Options{Dir: l.Dir}) // init still knows its log
 }
 
-// A thief has put a CONFIG of his own into a partition before his key was replaced. It counts there, and the operator
+// An attacker has put a forged CONFIG into a partition before the compromised key was replaced. It counts there, and the operator
 // learns of it.
-func TestThiefBeforeReplaceOperator(t *testing.T) {
+func TestAttackerBeforeReplaceOperator(t *testing.T) {
 	l := setuptest.Begin(t)
 	setuptest.Init(t, setup.Options{Dir: l.Dir})
 	r := setuptest.View(t, l, io.Discard)
@@ -103,13 +103,13 @@ func TestThiefBeforeReplaceOperator(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	stolen, err := setup.OperatorKey(l.OperatorKey(2))
+	compromised, err := setup.OperatorKey(l.OperatorKey(2))
 	if err != nil {
 		t.Fatal(err)
 	}
-	his := log.Found.Config
-	his.Operators = his.Operators[1:]
-	pb, err := his.Sign(stolen, log.Found.Config)
+	forged := log.Found.Config
+	forged.Operators = forged.Operators[1:]
+	pb, err := forged.Sign(compromised, log.Found.Config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,10 +131,10 @@ func TestALeftOverKeyNeverCountsAgain(t *testing.T) {
 	setuptest.Must(t, err)
 	for node, file := range map[dsv.NodeID]string{"": l.OperatorKey(2), "n1": l.MemberKey("n1")} {
 		setuptest.Must(t, rekey.Replace(t.Context(), r, key, node))
-		stolen, err := os.ReadFile(file)
+		compromised, err := os.ReadFile(file)
 		setuptest.Must(t, err)
 		setuptest.Must(t, rekey.Replace(t.Context(), r, key, node))
-		setuptest.Must(t, os.WriteFile(file+".new", stolen, 0o600))
+		setuptest.Must(t, os.WriteFile(file+".new", compromised, 0o600))
 		if err := rekey.Replace(t.Context(), r, key, node); err == nil || !strings.Contains(err.Error(), "counted before") {
 			t.Errorf("%s: %v", file, err)
 		}

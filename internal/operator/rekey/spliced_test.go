@@ -18,12 +18,12 @@ import (
 )
 
 // operator replace is interrupted, log rebuild --close carries it into a new log, and the operator runs it again,
-// as he is told. Before that the thief of the old key has rewritten the control topic: his CONFIG at epoch 2,
-// the true document of epoch 3 signed by him, the true rest.
+// as told. Before that, an attacker with the old key has rewritten the control topic: a forged CONFIG at epoch 2,
+// the true document of epoch 3 signed by the attacker, and the true rest.
 func TestASplicedHistoryChoosesNoFingerprint(t *testing.T) {
 	l, ctx := setuptest.Begin(t), t.Context()
 	setuptest.Init(t, setup.Options{Dir: l.Dir})
-	stolen, err := setup.OperatorKey(l.OperatorKey(2))
+	compromised, err := setup.OperatorKey(l.OperatorKey(2))
 	setuptest.Must(t, err)
 	setuptest.Interrupt(t, l, "dsvctl operator replace", func(r *setup.Directory, c meta.Config) meta.Config {
 		fresh, err := r.EnsureKey(l.OperatorKey(2) + ".new")
@@ -49,12 +49,12 @@ func TestASplicedHistoryChoosesNoFingerprint(t *testing.T) {
 	first, _ := meta.Accept(meta.Config{}, ours[0])
 	fork, own := first, identity.NewKey()
 	fork.Operators = [][]byte{first.Operators[0], setuptest.Public(own)}
-	pb, err := fork.Sign(stolen, first)
+	pb, err := fork.Sign(compromised, first)
 	setuptest.Must(t, err)
 	doc := ours[2].GetDocument()
 	again := &metapb.Config{Document: doc, Signature: proof.Sign(ed25519.PrivateKey(setuptest.Signer(own)), proof.Config, fork.ClusterID, fork.Sum[:], doc)}
-	his := append([]*metapb.Config{ours[0], pb, again}, ours[3:]...)
-	for _, c := range his {
+	forged := append([]*metapb.Config{ours[0], pb, again}, ours[3:]...)
+	for _, c := range forged {
 		setuptest.Must(t, setuptest.AppendConfig(ctx, log, c, commitlog.Control))
 	}
 	out := new(strings.Builder)
@@ -62,9 +62,9 @@ func TestASplicedHistoryChoosesNoFingerprint(t *testing.T) {
 	t.Logf("%v\n%s", err, out)
 	known, _, _ := setuptest.View(t, l, io.Discard).KnownConfigs()
 	if f := setuptest.Stored(t, l).Fingerprint; f != "" && !slices.Contains(meta.Fingerprints(known), f) {
-		t.Errorf("fingerprint %.8s fits neither log.config nor any true backup; the thief's history: %v", f, slices.Contains(meta.Fingerprints(his), f))
+		t.Errorf("fingerprint %.8s fits neither log.config nor any true backup; the thief's history: %v", f, slices.Contains(meta.Fingerprints(forged), f))
 	}
-	// The thief is shut out, and the log has the true history again.
+	// The attacker is shut out, and the log has the true history again.
 	end, err = log.EndOffset(ctx, commitlog.Control)
 	setuptest.Must(t, err)
 	setuptest.Must(t, log.Trim(ctx, commitlog.Control, end))

@@ -89,10 +89,10 @@ func TestARestoreLastsUntilItsLogIsComplete(t *testing.T) {
 	expect("at the end", setup.InService, LogDone)
 }
 
-func TestOpenRestoreRefusesTheOldDirectoryAndAStrangersKey(t *testing.T) {
+func TestOpenRefusesTheOldDirectoryAndAnotherClustersKey(t *testing.T) {
 	old, o, key := newRestore(t)
-	_, _, stranger := newRestore(t)
-	if _, err := Open(o, stranger, io.Discard); dsv.KindOf(err) != dsv.KindInvalid || setup.Exists(o.Dir) {
+	_, _, otherKey := newRestore(t)
+	if _, err := Open(o, otherKey, io.Discard); dsv.KindOf(err) != dsv.KindInvalid || setup.Exists(o.Dir) {
 		t.Errorf("with another key: %v", err)
 	}
 	o.Dir = old.Dir

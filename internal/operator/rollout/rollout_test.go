@@ -207,7 +207,7 @@ func TestRestartWaitsBeforeEachBroker(t *testing.T) {
 	}
 }
 
-func TestStolenBrokerGetsNothing(t *testing.T) {
+func TestCompromisedBrokerGetsNothing(t *testing.T) {
 	s := newSite(setup.InService, "used used used")
 	r := s.rollout()
 	r.Brokers[1].Stolen = true

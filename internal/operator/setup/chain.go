@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// ChainContinues reports whether all begins with the CONFIGs of first. It compares each: the thief of a replaced key can
-// sign a later one behind his own.
+// ChainContinues reports whether all begins with the CONFIGs of first. It compares each: an attacker with a
+// replaced key can sign a true later CONFIG after a forged one.
 func ChainContinues(all, first []*metapb.Config) bool {
 	return len(all) >= len(first) && slices.Equal(meta.Fingerprints(all[:len(first)]), meta.Fingerprints(first))
 }

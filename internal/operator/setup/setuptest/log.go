@@ -69,7 +69,7 @@ func ReadLog(t *testing.T, l setup.Layout) map[string]*metapb.Record {
 	return out
 }
 
-// AppendRaw appends any bytes, as a stranger would.
+// AppendRaw appends any bytes, as anybody with access to Kafka could.
 func AppendRaw(ctx context.Context, l *commitlog.Log, body []byte, p dsv.Partition) error {
 	done := make(chan error, 1)
 	if err := l.Append(p, body, func(_ int64, err error) { done <- err }); err != nil {

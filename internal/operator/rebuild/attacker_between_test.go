@@ -20,22 +20,22 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// The replacement is in force in the control topic. Before the same command reads it back, the thief of the
-// replaced key empties the topic and writes his own history.
-func TestThiefBetweenAppendAndRead(t *testing.T) {
+// The replacement is in force in the control topic. Before the same command reads it back, an attacker with the
+// replaced key empties the topic and writes a forged history.
+func TestAttackerBetweenAppendAndRead(t *testing.T) {
 	l, ctx := setuptest.Begin(t), t.Context()
 	setuptest.Init(t, setup.Options{Dir: l.Dir})
-	stolen, err := setup.OperatorKey(l.OperatorKey(2))
+	compromised, err := setup.OperatorKey(l.OperatorKey(2))
 	setuptest.Must(t, err)
 	key, err := setup.OperatorKey(l.OperatorKey(1))
 	setuptest.Must(t, err)
-	his, err := configlog.Open(ctx, setuptest.View(t, l, io.Discard), "thief", nil)
+	forged, err := configlog.Open(ctx, setuptest.View(t, l, io.Discard), "thief", nil)
 	setuptest.Must(t, err)
-	defer his.Close()
-	first := his.Found.Config
+	defer forged.Close()
+	first := forged.Found.Config
 	fork := first
 	fork.Operators = [][]byte{first.Operators[0], setuptest.Public(identity.NewKey())}
-	pb, err := fork.Sign(stolen, first)
+	pb, err := fork.Sign(compromised, first)
 	setuptest.Must(t, err)
 	var mu sync.Mutex
 	var ours []*metapb.Config
@@ -44,7 +44,7 @@ func TestThiefBetweenAppendAndRead(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		if all, _, _ := r.KnownConfigs(); len(all) == 2 && ours == nil {
-			log, found, err := his.Access.Open(ctx, commitlog.Control)
+			log, found, err := forged.Access.Open(ctx, commitlog.Control)
 			setuptest.Must(t, err)
 			defer log.Close()
 			if len(found.Configs) == 2 {

@@ -12,34 +12,34 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 )
 
-// StolenMark is the file that marks a host as stolen.
-func (l Layout) StolenMark(host string) string {
+// CompromiseMark is the file that marks a host as compromised.
+func (l Layout) CompromiseMark(host string) string {
 	return filepath.Join(l.Dir, "stolen", url.PathEscape(strings.ToLower(host)))
 }
 
-// TheftMark returns the file that marks a machine as stolen, or "" if there is none.
+// TheftMark returns the file that marks a machine as compromised, or "" if there is none.
 func (d *Directory) TheftMark(m Machine) string {
-	if path := d.Layout().StolenMark(m.Host); Exists(path) {
+	if path := d.Layout().CompromiseMark(m.Host); Exists(path) {
 		return path
 	}
 	return ""
 }
 
-// UncompromisedMembers returns the members whose machines are not marked as stolen.
+// UncompromisedMembers returns the members whose machines are not marked as compromised.
 func (d *Directory) UncompromisedMembers() []config.Member {
 	return slices.DeleteFunc(d.OperatorConfig().Members, func(m config.Member) bool {
 		host, _, _ := net.SplitHostPort(m.API) // The topology has made that address.
-		return Exists(d.Layout().StolenMark(host))
+		return Exists(d.Layout().CompromiseMark(host))
 	})
 }
 
-// MarkStolen marks the host of a node as compromised.
-func (d *Directory) MarkStolen(n Node) error {
+// MarkCompromised marks the host of a node as compromised.
+func (d *Directory) MarkCompromised(n Node) error {
 	text := fmt.Appendf(nil, "Node %s was stolen here. Delete this file once a machine that you trust has this address.\n", n.ID)
-	return d.write(d.Layout().StolenMark(n.Host), text, 0o600)
+	return d.write(d.Layout().CompromiseMark(n.Host), text, 0o600)
 }
 
-// Endpoints returns the address of each member's API, except on machines that are marked as stolen.
+// Endpoints returns the address of each member's API, except on machines that are marked as compromised.
 func (d *Directory) Endpoints() []string {
 	return lists.Map(d.UncompromisedMembers(), func(m config.Member) string { return "https://" + m.API })
 }

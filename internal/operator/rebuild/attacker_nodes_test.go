@@ -27,28 +27,28 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// robbed is a cluster with one secret. A thief has its second key of the operator, its log key, and all rights in Kafka.
-type robbed struct {
+// attacked is a cluster with one secret. An attacker has its second key of the operator, its log key, and all rights in Kafka.
+type attacked struct {
 	*apart
-	t      *testing.T
-	stolen ed25519.PrivateKey
-	old    meta.Config      // the last CONFIG that names the stolen key
-	chain  []*metapb.Config // all up to old
+	t           *testing.T
+	compromised ed25519.PrivateKey
+	old         meta.Config      // the last CONFIG that names the compromised key
+	chain       []*metapb.Config // all up to old
 }
 
-func rob(t *testing.T, f func(*robbed)) {
+func attack(t *testing.T, f func(*attacked)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &robbed{apart: newApartWith(t, core.Options{Disk: true, KeepLog: 10 * time.Second}), t: t}
+		r := &attacked{apart: newApartWith(t, core.Options{Disk: true, KeepLog: 10 * time.Second}), t: t}
 		_, err := r.Nodes[0].Put(core.Path("app", "K"), "v")
 		r.Must(err)
-		r.stolen, r.old = r.replaceKey(), r.Config()
+		r.compromised, r.old = r.replaceKey(), r.Config()
 		r.chain, _, err = meta.ReadChain(reportsOf(r.Cluster)[0].Configs, r.old.ClusterID)
 		r.Must(err)
 		f(r)
 	})
 }
 
-func (r *robbed) replaceKey() ed25519.PrivateKey {
+func (r *attacked) replaceKey() ed25519.PrivateKey {
 	pub, key, _ := ed25519.GenerateKey(nil)
 	next := r.Config()
 	next.Operators = [][]byte{next.Operators[0], pub}
@@ -57,10 +57,10 @@ func (r *robbed) replaceKey() ed25519.PrivateKey {
 	return key
 }
 
-func (r *robbed) tool() commitlog.Config { return r.LogConfig("tool", dsv.NewIncarnation()) }
+func (r *attacked) tool() commitlog.Config { return r.LogConfig("tool", dsv.NewIncarnation()) }
 
 // follow stops a node and has it choose its log, as its next start would. It must not lose rows.
-func (r *robbed) follow(n *core.Node) (state.Generation, error) {
+func (r *attacked) follow(n *core.Node) (state.Generation, error) {
 	if n.Stop(); n.Store == nil {
 		n.Reopen()
 	}
@@ -77,7 +77,7 @@ func (r *robbed) follow(n *core.Node) (state.Generation, error) {
 }
 
 // replaceBehind replaces the key while a node is off, and starts the node when the log no longer has that record.
-func (r *robbed) replaceBehind(n *core.Node) {
+func (r *attacked) replaceBehind(n *core.Node) {
 	n.Stop()
 	r.replaceKey()
 	l := r.OpenLog("tool", dsv.NewIncarnation())
@@ -99,66 +99,66 @@ func (r *robbed) replaceBehind(n *core.Node) {
 }
 
 // higherLog writes a whole log with a higher number and an empty state.
-func (r *robbed) higherLog() {
+func (r *attacked) higherLog() {
 	ctx, cfg := r.t.Context(), r.tool()
 	cfg.Generation = 5
 	r.Must(commitlog.Init(ctx, cfg))
-	his, err := commitlog.Open(ctx, cfg)
+	forged, err := commitlog.Open(ctx, cfg)
 	r.Must(err)
-	defer his.Close()
+	defer forged.Close()
 	chunk, fork := &metapb.State{}, r.old
 	fork.Generation = cfg.Generation
-	for range his.Partitions() {
+	for range forged.Partitions() {
 		fork.Places = append(fork.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))})
 	}
-	pb, err := fork.Sign(r.stolen, r.old)
+	pb, err := fork.Sign(r.compromised, r.old)
 	r.Must(err)
 	for _, c := range append(r.chain, pb) {
-		r.Must(setuptest.AppendConfig(ctx, his, c, his.Partitions()...))
+		r.Must(setuptest.AppendConfig(ctx, forged, c, forged.Partitions()...))
 	}
-	r.Must(logio.AppendSetting(ctx, his, recovery.Filled(fork, r.stolen, r.tool().Key, false)))
-	r.Must(recovery.Append(ctx, his, &metapb.Record{Body: &metapb.Record_State{State: chunk}}, his.Partitions()...))
+	r.Must(logio.AppendSetting(ctx, forged, recovery.Filled(fork, r.compromised, r.tool().Key, false)))
+	r.Must(recovery.Append(ctx, forged, &metapb.Record{Body: &metapb.Record_State{State: chunk}}, forged.Partitions()...))
 }
 
-// rewrite deletes all records of the present log. In their place it puts a history with members' keys of the thief, and a snapshot that these confirm.
-func (r *robbed) rewrite(state func(end int64) *metapb.State) {
-	ctx, his := r.t.Context(), r.OpenLog("thief", dsv.NewIncarnation())
-	defer his.Close()
+// rewrite deletes all records of the present log. In their place it puts a history with members' keys of the attacker, and a snapshot that these confirm.
+func (r *attacked) rewrite(state func(end int64) *metapb.State) {
+	ctx, forged := r.t.Context(), r.OpenLog("thief", dsv.NewIncarnation())
+	defer forged.Close()
 	instead := func(p dsv.Partition, write func(end int64)) {
-		end, err := his.EndOffset(ctx, p)
+		end, err := forged.EndOffset(ctx, p)
 		r.Must(err)
 		write(end)
 		time.Sleep(3 * time.Second) // nodes that reach the log read on
-		r.Must(his.Trim(ctx, p, end))
+		r.Must(forged.Trim(ctx, p, end))
 	}
 	pub, member, _ := ed25519.GenerateKey(nil)
 	fork := r.old
 	fork.MemberKeys = [][]byte{pub, pub, pub, pub, pub}
-	pb, err := fork.Sign(r.stolen, r.old)
+	pb, err := fork.Sign(r.compromised, r.old)
 	r.Must(err)
 	instead(commitlog.Control, func(int64) {
 		for _, c := range append(r.chain, pb) {
-			r.Must(setuptest.AppendConfig(ctx, his, c, commitlog.Control))
+			r.Must(setuptest.AppendConfig(ctx, forged, c, commitlog.Control))
 		}
 	})
-	r.Must(setuptest.AppendConfig(ctx, his, r.chain[0], 0)) // a void record, so that each node lacks one
+	r.Must(setuptest.AppendConfig(ctx, forged, r.chain[0], 0)) // a void record, so that each node lacks one
 	instead(0, func(end int64) {
 		chunk := state(end)
 		for _, id := range r.old.Members[:3] {
 			c := meta.NewConfirm(r.old.ClusterID, 0, id, end, meta.ChainSum(meta.RowsSum(chunk), nil), member)
-			r.Must(recovery.Append(ctx, his, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: c}}, 0))
+			r.Must(recovery.Append(ctx, forged, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: c}}, 0))
 		}
-		r.Must(recovery.Append(ctx, his, &metapb.Record{Body: &metapb.Record_State{State: chunk}}, 0))
+		r.Must(recovery.Append(ctx, forged, &metapb.Record{Body: &metapb.Record_State{State: chunk}}, 0))
 	})
 }
 
 func emptySnapshot(int64) *metapb.State { return new(metapb.State) }
 
-// forgedSnapshot is the true snapshot without its secret, and with the thief as the only operator. He can compute these rows from the log.
-func (r *robbed) forgedSnapshot(end int64) *metapb.State {
+// forgedSnapshot is the true snapshot without its secret, and with the attacker as the only operator. The attacker can compute these rows from the log.
+func (r *attacked) forgedSnapshot(end int64) *metapb.State {
 	mine := r.Config()
-	mine.Operators = [][]byte{r.stolen.Public().(ed25519.PublicKey)}
-	doc, err := mine.Sign(r.stolen, r.Config())
+	mine.Operators = [][]byte{r.compromised.Public().(ed25519.PublicKey)}
+	doc, err := mine.Sign(r.compromised, r.Config())
 	r.Must(err)
 	chunk, digest := new(metapb.State), make([]byte, sha256.Size)
 	var head *metapb.HeadRow
@@ -192,11 +192,11 @@ func (r *robbed) forgedSnapshot(end int64) *metapb.State {
 }
 
 // The ways in which all nodes come to know of a replacement.
-var replacements = map[string]func(*robbed){
-	"all read it":          func(r *robbed) { r.replaceKey() },
-	"not in control":       func(r *robbed) { loseASetting(r.Cluster); r.replaceKey() },
-	"in a state":           func(r *robbed) { r.replaceBehind(r.Nodes[4]) },
-	"in a state, and only": func(r *robbed) { loseASetting(r.Cluster); r.replaceBehind(r.Nodes[4]) },
+var replacements = map[string]func(*attacked){
+	"all read it":          func(r *attacked) { r.replaceKey() },
+	"not in control":       func(r *attacked) { loseASetting(r.Cluster); r.replaceKey() },
+	"in a state":           func(r *attacked) { r.replaceBehind(r.Nodes[4]) },
+	"in a state, and only": func(r *attacked) { loseASetting(r.Cluster); r.replaceBehind(r.Nodes[4]) },
 }
 
 // The operator rebuilds the log, while a log of the replaced key lies there.
@@ -204,7 +204,7 @@ func TestNodesThatKnowOfTheReplacementFollowTheOperator(t *testing.T) {
 	long.Only(t)
 	for name, replace := range replacements {
 		t.Run(name, func(t *testing.T) {
-			rob(t, func(r *robbed) {
+			attack(t, func(r *attacked) {
 				replace(r)
 				r.higherLog()
 				closeCore(r.Cluster)
@@ -229,9 +229,9 @@ func TestAReplacedKeyGetsNoSnapshot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var rows []*metapb.State
 			thief := recovery.Node{Author: auth.Operator}
-			rob(t, func(r *robbed) {
+			attack(t, func(r *attacked) {
 				replace(r)
-				rows, thief.Cluster, thief.Key = rowsOf(r.Nodes[4]), r.old.ClusterID, r.stolen
+				rows, thief.Cluster, thief.Key = rowsOf(r.Nodes[4]), r.old.ClusterID, r.compromised
 			})
 			if err := restarted(t, thief, rows).Node.Rows(t.Context(), recovery.State, 0, func(*metapb.State) error { return nil }); err == nil || errors.Is(err, recovery.ErrUnproven) {
 				t.Errorf("the replaced key is not refused: %v", err)
@@ -245,7 +245,7 @@ func TestAReplacedKeyGetsNoSnapshot(t *testing.T) {
 func TestABackupHasEveryConfig(t *testing.T) {
 	var rows []*metapb.State
 	as := recovery.Node{Author: auth.Operator}
-	rob(t, func(r *robbed) {
+	attack(t, func(r *attacked) {
 		loseASetting(r.Cluster)
 		as.Key = r.replaceKey()
 		rows, as.Cluster = rowsOf(r.Nodes[0]), r.old.ClusterID
@@ -255,11 +255,11 @@ func TestABackupHasEveryConfig(t *testing.T) {
 	}
 }
 
-// All nodes have read the replacement, and are cut off while the thief writes a shorter history.
+// All nodes have read the replacement, and are cut off while the attacker writes a shorter history.
 func TestNoNodeTakesASnapshotOfAShorterHistory(t *testing.T) {
 	for _, name := range []string{"empty", "seized"} {
 		t.Run(name, func(t *testing.T) {
-			rob(t, func(r *robbed) {
+			attack(t, func(r *attacked) {
 				r.replaceKey()
 				r.Enforce(r.Config(), commitlog.Control, 0)
 				time.Sleep(5 * time.Second)
@@ -280,7 +280,7 @@ func TestNoNodeTakesASnapshotOfAShorterHistory(t *testing.T) {
 }
 
 func TestANodeThatWasOffTakesNoSnapshotOfATrimmedHistory(t *testing.T) {
-	rob(t, func(r *robbed) {
+	attack(t, func(r *attacked) {
 		off := r.Nodes[4]
 		off.Stop()
 		r.replaceKey()
