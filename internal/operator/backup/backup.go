@@ -26,7 +26,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// A whole backup is named CLUSTER-NODE-TIME.dsvbackup, and one that builds on it
+// A full backup is named CLUSTER-NODE-TIME.dsvbackup, and one that builds on it
 // CLUSTER-NODE-TIME.until-TIME.dsvbackup.
 const (
 	suffix = ".dsvbackup"
@@ -39,7 +39,7 @@ var named = regexp.MustCompile(`^(.+?)(-\d{4}-\d\d-\d\dT[\d.]+Z)(\.until-[\dT.-]
 type Options struct {
 	Out         string               // a directory, or s3://BUCKET[/PREFIX]
 	Together    bool                 // backups of k nodes may lie there
-	Incremental bool                 // leave out what the newest whole backup there has
+	Incremental bool                 // leave out what the newest full backup there has
 	Note, Warn  func(string, ...any) // Warn is told if the backup may lack something
 }
 
@@ -59,7 +59,7 @@ func Make(ctx context.Context, c *people.Cluster, node dsv.NodeID, author string
 
 func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, ask func(context.Context, func(*recovery.Reader) error) error) (string, error) {
 	dir := strings.TrimRight(o.Out, "/") + "/"
-	p, err := placeOf(o.Out)
+	p, err := storageOf(o.Out)
 	if err != nil {
 		return "", err
 	}
@@ -75,7 +75,7 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 		if r.Node != node || !r.Proves(cmp.Or(c.Fingerprint, c.ID)) || r.Cluster != c.Name {
 			return fmt.Errorf("it gave one of %q of cluster %q, which does not fit its name or the fingerprint in the file of --cluster", r.Node, r.Cluster)
 		}
-		if err := o.apart(files, r.Header); err != nil {
+		if err := o.checkSeparation(files, r.Header); err != nil {
 			return err
 		}
 		if gap := r.Gap(); gap != "" {
@@ -96,7 +96,7 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 			if err != nil {
 				return err
 			}
-			return o.apart(files, r.Header)
+			return o.checkSeparation(files, r.Header)
 		})
 	}); err != nil {
 		return "", fmt.Errorf("no backup of %s was made in %s: %w", node, o.Out, err)
@@ -128,9 +128,9 @@ func (o Options) plan(ctx context.Context, files []string, stem string, h recove
 	return stem + "-" + now + suffix, nil
 }
 
-// apart refuses a place that would have backups of k nodes. It goes by their names, since who may
+// checkSeparation refuses a folder or bucket that would have backups of k nodes. It goes by their names, since who may
 // write backups need not be allowed to read them.
-func (o Options) apart(files []string, h recovery.Header) error {
+func (o Options) checkSeparation(files []string, h recovery.Header) error {
 	nodes := map[string]bool{string(h.Node): true}
 	for _, f := range files {
 		if name, ok := strings.CutPrefix(path.Base(f), h.Cluster+"-"); ok && named.MatchString(name) {
@@ -144,14 +144,14 @@ func (o Options) apart(files []string, h recovery.Header) error {
 		o.Out, strings.Join(slices.Sorted(maps.Keys(nodes)), ", ")))
 }
 
-// read opens a backup, and the whole one that it builds on.
+// read opens a backup, and the full one that it builds on.
 func read(ctx context.Context, file string, use func(*recovery.Reader) error) (err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("%s: %w", file, err)
 		}
 	}()
-	p, err := placeOf(file)
+	p, err := storageOf(file)
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func Read(ctx context.Context, file, fingerprint string, use func(*recovery.Read
 func Verify(ctx context.Context, file, fingerprint string) (b backupset.Backup, err error) {
 	err = Read(ctx, file, fingerprint, func(r *recovery.Reader) (err error) {
 		b = backupset.Backup{File: file, Header: r.Header}
-		b.SHA256, err = copyWhole(io.Discard, r)
+		b.SHA256, err = copyFull(io.Discard, r)
 		return err
 	})
 	return b, err
@@ -214,8 +214,8 @@ func Copy(ctx context.Context, b backupset.Backup, w io.Writer) error {
 	})
 }
 
-// copyWhole writes a backup as one whole file, and returns the SHA-256 of that in hex.
-func copyWhole(w io.Writer, r *recovery.Reader) (string, error) {
+// copyFull writes a backup as one whole file, and returns the SHA-256 of that in hex.
+func copyFull(w io.Writer, r *recovery.Reader) (string, error) {
 	h := sha256.New()
 	err := r.Copy(io.MultiWriter(w, h), nil)
 	return fmt.Sprintf("%x", h.Sum(nil)), err
@@ -228,7 +228,7 @@ func Get(ctx context.Context, file, sum, dir string) error {
 	}
 	return read(ctx, file, func(r *recovery.Reader) error {
 		return directory{}.put(ctx, filepath.Join(dir, recovery.RestoreFile), func(w io.Writer) error {
-			got, err := copyWhole(w, r)
+			got, err := copyFull(w, r)
 			if err == nil && !strings.EqualFold(got, sum) {
 				return dsv.Invalid("--sha256", "is not that of this backup, so it is not the one that dsvctl restore has checked. If you have typed its line as it stands, somebody has put another one in its place")
 			}

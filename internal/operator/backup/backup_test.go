@@ -30,7 +30,7 @@ import (
 type site struct {
 	*testing.T
 	Options
-	place
+	storage
 	top    setup.Topology
 	keys   setup.Keys
 	shares []byte
@@ -48,16 +48,16 @@ func (s *site) must(err error) {
 func everywhere(t *testing.T, test func(*site)) {
 	for _, kind := range []string{"directory", "s3"} {
 		t.Run(kind, func(t *testing.T) {
-			s := &site{T: t, Options: Options{Out: t.TempDir() + "/new", Note: t.Logf, Warn: t.Logf}, place: directory{}, remove: os.Remove}
+			s := &site{T: t, Options: Options{Out: t.TempDir() + "/new", Note: t.Logf, Warn: t.Logf}, storage: directory{}, remove: os.Remove}
 			var err error
 			if kind == "s3" {
 				if os.Getenv("DSV_TEST_S3") == "" {
 					t.Skip("make test-s3 runs this")
 				}
 				s.Out = "s3://" + strings.ToLower(rand.Text()) + "/a prefix"
-				s.place, err = placeOf(s.Out)
+				s.storage, err = storageOf(s.Out)
 				s.must(err)
-				b := s.place.(bucket)
+				b := s.storage.(bucket)
 				s.must(b.MakeBucket(t.Context(), b.name, minio.MakeBucketOptions{}))
 				s.remove = func(f string) error {
 					return b.RemoveObject(t.Context(), b.name, b.key(f), minio.RemoveObjectOptions{})
@@ -221,7 +221,7 @@ func TestTogether(t *testing.T) {
 			s.has(files...)
 		}
 		refused(func() { files = append(files, s.backUp("n2", "a")) })
-		if _, ok := s.place.(bucket); ok {
+		if _, ok := s.storage.(bucket); ok {
 			s.Out += "-other" // a bucket is one place
 		}
 		refused(func() {})
@@ -261,7 +261,7 @@ func TestWholeAfterNewShares(t *testing.T) {
 // The backup would lie on this machine, while the operator believes that it is in a bucket.
 func TestAMistypedBucketIsNoDirectory(t *testing.T) {
 	for _, path := range []string{"s3:/bucket/x", "S3:bucket", "gs://bucket"} {
-		if _, err := placeOf(path); dsv.KindOf(err) != dsv.KindInvalid {
+		if _, err := storageOf(path); dsv.KindOf(err) != dsv.KindInvalid {
 			t.Errorf("%s: %v", path, err)
 		}
 	}

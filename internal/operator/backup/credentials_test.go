@@ -58,7 +58,7 @@ func TestWebIdentityWithAPrivateCA(t *testing.T) {
 	t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", "jwt")
 	for bundle, want := range map[string]string{"ca.pem": "<nil>", "": "unknown authority", "jwt": "AWS_CA_BUNDLE: jwt has no certificate"} {
 		t.Setenv("AWS_CA_BUNDLE", bundle)
-		p, err := placeOf("s3://bucket")
+		p, err := storageOf("s3://bucket")
 		if err == nil {
 			_, err = p.list(t.Context(), "s3://bucket/")
 		}
@@ -82,7 +82,7 @@ func TestNoRequestGoesOutUnsigned(t *testing.T) {
 	t.Setenv("AWS_ENDPOINT_URL", s3.URL)
 	t.Setenv("AWS_REGION", "test")
 	t.Setenv("AWS_PROFILE", "mistyped")
-	p, err := placeOf("s3://bucket")
+	p, err := storageOf("s3://bucket")
 	if err != nil {
 		t.Fatal(err)
 	}

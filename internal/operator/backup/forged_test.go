@@ -23,7 +23,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// Each backup brings the CONFIGs that it is judged by. Only the fingerprint tells whose they are.
+// Each backup brings the CONFIGs that it is verified by. Only the fingerprint tells whose they are.
 func TestTheFingerprintRefusesForgedBackups(t *testing.T) {
 	everywhere(t, func(s *site) {
 		chain := func(top setup.Topology) [][]byte {
@@ -96,7 +96,7 @@ func TestTheFingerprintRefusesForgedBackups(t *testing.T) {
 	})
 }
 
-// The node must begin with the very file that dsvctl restore has judged.
+// The node must begin with the very file that dsvctl restore has verified.
 func TestASwappedBackupIsNotFetched(t *testing.T) {
 	everywhere(t, func(s *site) {
 		file, dir := s.backUp("n1", "abc"), s.TempDir()

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// configWait is how long a node that answers has to read a CONFIG.
-	configWait = 10 * time.Second
-	// configPause is the time between two questions to such a node.
-	configPause = 50 * time.Millisecond
+	// configTimeout is how long a node that answers may take to read a CONFIG.
+	configTimeout = 10 * time.Second
+	// pollInterval is the time between two requests to such a node.
+	pollInterval = 50 * time.Millisecond
 )
 
 // ErrNotActive means that a change is in the log, and nodes may still go by what was before it.
@@ -49,7 +49,7 @@ func AwaitActive(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey
 	return nil
 }
 
-// AwaitConfig asks members until they have read a CONFIG, or configWait is over. One that gives no report is not asked
+// AwaitConfig asks members until they have read a CONFIG, or configTimeout is over. One that gives no report is not asked
 // again. lagging are those that have answered from before the CONFIG.
 func AwaitConfig(
 	ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, conf meta.Config, members []dsv.NodeID,
@@ -59,7 +59,7 @@ func AwaitConfig(
 		return nil, nil, err
 	}
 	nodes = reports.Filter(nodes, func(n *reports.Node) bool { return slices.Contains(members, n.ID) })
-	ctx, cancel := context.WithTimeout(ctx, configWait)
+	ctx, cancel := context.WithTimeout(ctx, configTimeout)
 	defer cancel()
 	lagged := make([]bool, len(nodes))
 	lists.AtOnce(nodes, func(i int, n *reports.Node) {
@@ -67,7 +67,7 @@ func AwaitConfig(
 			n.Report, n.Err = n.Node.Report(ctx)
 			lags := n.Err == nil && n.Epoch < conf.Epoch || errors.Is(n.Err, recovery.ErrKey)
 			lagged[i] = lagged[i] || lags
-			if !lags || !sleep.For(ctx, configPause) {
+			if !lags || !sleep.For(ctx, pollInterval) {
 				return
 			}
 		}

@@ -38,7 +38,8 @@ type Log struct {
 	command string // the command line that has opened the log, which its claims name
 }
 
-// Open opens the log and looks what it has. With a key it refuses unless that may sign the next CONFIG there. The caller closes it.
+// Open opens the newest log and reads its CONFIGs. If key is not nil, it refuses unless that key may sign the next
+// CONFIG there. command is the command line, for the claims of Activate. The caller closes the log.
 func Open(ctx context.Context, d *setup.Directory, command string, key ed25519.PrivateKey) (*Log, error) {
 	w, err := d.LogAccess()
 	if err != nil {
@@ -56,6 +57,7 @@ func Open(ctx context.Context, d *setup.Directory, command string, key ed25519.P
 	return l, nil
 }
 
+// maySign refuses if key is no operator key of the CONFIG now, or if k nodes know of a later CONFIG or a later log.
 func maySign(ctx context.Context, d *setup.Directory, now meta.Config, key ed25519.PrivateKey) error {
 	if now.IsPractice() {
 		return failure.Practice()
@@ -76,7 +78,7 @@ func maySign(ctx context.Context, d *setup.Directory, now meta.Config, key ed255
 	return err
 }
 
-// read opens the newest log and looks what its control topic has now. It refuses a log in which no CONFIG may
+// read opens the newest log and reads its control topic. It refuses a log in which no CONFIG may
 // follow.
 func (l *Log) read(ctx context.Context) error {
 	log, found, err := l.Access.Open(ctx, commitlog.Control)
@@ -113,10 +115,10 @@ func (l *Log) Close() {
 	l.Access.Key.Wipe()
 }
 
-// Activate puts next in force after the newest CONFIG.
+// Activate signs next and makes it the active CONFIG, after the newest one.
 //
 // Anybody with the log key could copy a signed CONFIG into a partition, so no two of one epoch must ever
-// be seen. Therefore the tool first claims the epoch in the control topic, with the SHA-256 of its CONFIG.
+// be seen. Therefore a command first claims the epoch in the control topic, with the SHA-256 of its CONFIG.
 // The first claim wins, and only that CONFIG is sent. Once the control topic has it, the nodes complete the change.
 func (l *Log) Activate(ctx context.Context, next meta.Config, key ed25519.PrivateKey) error {
 	before := l.Found.Config
@@ -180,7 +182,7 @@ func (l *Log) CheckPartitions(ctx context.Context) error {
 		return failure.Log("topics", err)
 	}
 	defer func() { _ = again.Close() }()
-	var before meta.Config // only the newest change is judged: the records of earlier ones may be trimmed
+	var before meta.Config // only the newest change is checked: the records of earlier ones may be trimmed
 	for _, pb := range l.Found.Configs[:len(l.Found.Configs)-1] {
 		before, _ = meta.Accept(before, pb)
 	}

@@ -27,8 +27,8 @@ func leastSkew(sent, first, last, received time.Time) time.Duration {
 	return max(last.Sub(received), 0)
 }
 
-// judgeSkew judges a machine's clock, which is skew ahead of that of other.
-func judgeSkew(skew time.Duration, other string) Result {
+// evaluateSkew evaluates a machine's clock, which is skew ahead of that of other.
+func evaluateSkew(skew time.Duration, other string) Result {
 	if skew.Abs() < warnSkew {
 		return Clock.ok("agrees with %s", other)
 	}
@@ -53,7 +53,7 @@ func (n *node) checkClocks(ctx context.Context) []Result {
 	others := n.others()
 	skews := make([]time.Duration, len(others))
 	errs := make([]error, len(others))
-	lists.AtOnce(others, func(i int, m config.Member) { skews[i], errs[i] = askClock(ctx, transport, m.API) })
+	lists.AtOnce(others, func(i int, m config.Member) { skews[i], errs[i] = queryClock(ctx, transport, m.API) })
 	worst := -1
 	for i := range others {
 		if errs[i] == nil && (worst < 0 || skews[i].Abs() > skews[worst].Abs()) {
@@ -66,11 +66,11 @@ func (n *node) checkClocks(ctx context.Context) []Result {
 	case skews[worst].Abs() < warnSkew:
 		return []Result{Clock.ok("agrees with the nodes that answer")}
 	}
-	return []Result{judgeSkew(-skews[worst], "node "+string(others[worst].ID))}
+	return []Result{evaluateSkew(-skews[worst], "node "+string(others[worst].ID))}
 }
 
-// askClock returns the leastSkew of a node.
-func askClock(ctx context.Context, transport http.RoundTripper, api string) (time.Duration, error) {
+// queryClock returns the leastSkew of a node.
+func queryClock(ctx context.Context, transport http.RoundTripper, api string) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, machine.ProbeTime)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+api+"/livez", nil)

@@ -55,7 +55,7 @@ func remote(ctx context.Context, ssh machine.SSH, host string) Report {
 	}
 	report := reports[0]
 	report.Machine = host
-	report.Results = append(report.Results, judgeSkew(leastSkew(sent, report.Began, report.Ended, received), "the workstation"))
+	report.Results = append(report.Results, evaluateSkew(leastSkew(sent, report.Began, report.Ended, received), "the workstation"))
 	return report
 }
 

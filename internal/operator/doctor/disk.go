@@ -21,7 +21,7 @@ func (n *node) checkDisk(context.Context) []Result {
 	if err != nil {
 		return []Result{Disk.fail("%v", err)}
 	}
-	results := []Result{n.judgeSpace(dir, free)}
+	results := []Result{n.evaluateSpace(dir, free)}
 	if inMemory(dir) {
 		results = append(results, Disk.warn("%s is in memory, so a reboot empties it", dir).advise("Mount a disk there."))
 	}
@@ -35,7 +35,7 @@ func (n *node) checkDisk(context.Context) []Result {
 	return append(results, Disk.ok("a sync takes %s", took))
 }
 
-func (n *node) judgeSpace(dir string, free int64) Result {
+func (n *node) evaluateSpace(dir string, free int64) Result {
 	const advice = "Make room, or enlarge the disk: see docs/runbooks/disk-full.md"
 	floor := int64(n.cfg.Limits.FreeFloorBytes)
 	auditGrowth := max(int64(n.cfg.Audit.MaxBytes)-disk.Used(n.dataFile("audit")), 0)

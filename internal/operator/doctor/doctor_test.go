@@ -30,10 +30,10 @@ func expect(t *testing.T, state State, text string, results ...Result) {
 func TestNames(t *testing.T) {
 	ip := func(s string) []net.IP { return []net.IP{net.ParseIP(s)} }
 	here, other := ip("192.0.2.1"), ip("192.0.2.2")
-	expect(t, OK, "this machine", judgeName("m1", here, other, here))
-	expect(t, OK, "this machine", judgeName("m1", ip("127.0.0.1"), ip("127.0.0.2"), here))
-	expect(t, Failed, "127.0.1.1", judgeName("m1", ip("127.0.1.1"), other, here))
-	expect(t, Warning, "not this machine", judgeName("m1", other, other, here))
+	expect(t, OK, "this machine", evaluateName("m1", here, other, here))
+	expect(t, OK, "this machine", evaluateName("m1", ip("127.0.0.1"), ip("127.0.0.2"), here))
+	expect(t, Failed, "127.0.1.1", evaluateName("m1", ip("127.0.1.1"), other, here))
+	expect(t, Warning, "not this machine", evaluateName("m1", other, other, here))
 	unknown := &net.OpError{Op: "dial", Err: &net.DNSError{Name: "m2", Err: "no such host"}}
 	expect(t, Failed, "m2, the host of node n2, does not resolve", target{name: "node n2"}.explain(unknown))
 	expect(t, Failed, "cannot be reached", target{}.explain(&net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}))
@@ -103,8 +103,8 @@ func TestDisk(t *testing.T) {
 	dir := t.TempDir()
 	n := &node{cfg: config.Default()}
 	n.cfg.Node.DataDir = filepath.Join(dir, "not/yet")
-	expect(t, Warning, "audit log", n.judgeSpace(dir, 1<<30))
-	expect(t, OK, "free", n.judgeSpace(dir, 8<<30))
+	expect(t, Warning, "audit log", n.evaluateSpace(dir, 1<<30))
+	expect(t, OK, "free", n.evaluateSpace(dir, 8<<30))
 	n.cfg.Limits.FreeFloorBytes = 1 << 60
 	expect(t, Failed, "takes no writes", n.checkDisk(t.Context())...)
 	if left := crypt.Must(os.ReadDir(dir)); len(left) > 0 {

@@ -23,7 +23,7 @@ func JudgeDomains(domains []dsv.Domain, err error) []Result {
 	return results
 }
 
-// checkDomains judges the zones in the node's file.
+// checkDomains evaluates the zones in the node's file.
 func (n *node) checkDomains(context.Context) []Result {
 	if len(n.cfg.Zones) == 0 {
 		return nil

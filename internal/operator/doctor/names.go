@@ -27,11 +27,11 @@ func (n *node) checkName(ctx context.Context) []Result {
 		ip, _, err := net.ParseCIDR(a.String())
 		return ip, err == nil
 	})
-	return []Result{judgeName(hostOf(n.cfg.Self().Gossip), own, others, local)}
+	return []Result{evaluateName(hostOf(n.cfg.Self().Gossip), own, others, local)}
 }
 
-// judgeName takes the addresses of this node's host, those of the other nodes, and those of this machine.
-func judgeName(host string, own, others, local []net.IP) Result {
+// evaluateName takes the addresses of this node's host, those of the other nodes, and those of this machine.
+func evaluateName(host string, own, others, local []net.IP) Result {
 	loopback := slices.ContainsFunc(own, net.IP.IsLoopback)
 	severalMachines := lists.Count(others, net.IP.IsLoopback) < len(others)
 	here := slices.ContainsFunc(own, func(ip net.IP) bool { return slices.ContainsFunc(local, ip.Equal) })

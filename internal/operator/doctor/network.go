@@ -24,10 +24,10 @@ type target struct {
 	mayBeOff bool       // a refused connection shows that the way is open
 }
 
-// verifyFunc judges the certificate that a server shows.
+// verifyFunc evaluates the certificate that a server shows.
 type verifyFunc func(tls.ConnectionState) error
 
-// verifier judges as the process with the identity own would. It returns nil for nil. The doctor never shows that
+// verifier evaluates as the process with the identity own would. It returns nil for nil. The doctor never shows that
 // identity to a node or a keeper, which could take it for the process itself.
 func verifier(own *identity.Identity, role identity.Role, name dsv.NodeID) verifyFunc {
 	if own == nil {

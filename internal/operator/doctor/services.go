@@ -89,7 +89,7 @@ func keeperProbe(m *machine.Machine) probe {
 	}
 }
 
-// checkExpiry judges the first certificate in a file.
+// checkExpiry evaluates the first certificate in a file.
 func checkExpiry(path string) Result {
 	const advice = "Run dsvctl certs renew --dir DIR --push: see docs/operate/certificates.md"
 	ends, err := identity.ReadEnds(path)

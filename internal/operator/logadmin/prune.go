@@ -96,9 +96,9 @@ func (t logTopics) names() (names []string) {
 // choose returns the topics to delete, and a note for each log that stays although it is not the newest.
 func (p pruner) choose(ctx context.Context) (topics logTopics, notes []string, _ error) {
 	// The topics are listed first, so that none of a rebuild that begins meanwhile is among them.
-	asking, cancel := context.WithTimeout(ctx, logio.Timeout)
+	listCtx, cancel := context.WithTimeout(ctx, logio.Timeout)
 	defer cancel()
-	topics, err := p.admin.Topics(asking)
+	topics, err := p.admin.Topics(listCtx)
 	if err != nil {
 		return nil, nil, failure.Log("topics", err)
 	}

@@ -42,9 +42,9 @@ func AppendSetting(ctx context.Context, l *commitlog.Log, s *metapb.Setting) err
 // Scan calls take with the records of some partitions, up to the end that each has now, or until take has seen
 // enough of it.
 func Scan(ctx context.Context, l *commitlog.Log, ps []dsv.Partition, take func(commitlog.Record, *metapb.Record) (enough bool, err error)) error {
-	asking, cancel := context.WithTimeout(ctx, Timeout)
+	spansCtx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	spans, err := l.AwaitSpans(asking, ps...)
+	spans, err := l.AwaitSpans(spansCtx, ps...)
 	if err != nil {
 		return failure.Log("read", err)
 	}
@@ -69,9 +69,9 @@ func Scan(ctx context.Context, l *commitlog.Log, ps []dsv.Partition, take func(c
 	return cmp.Or(refused, failure.Log("read", err))
 }
 
-// PrintReliances says which promises rest on the Kafka service of l.
-func PrintReliances(say func(string, ...any), l *commitlog.Log) {
+// PrintReliances prints which promises rest on the Kafka service of l.
+func PrintReliances(printf func(string, ...any), l *commitlog.Log) {
 	for _, reliance := range l.Reliances() {
-		say("log   %s", reliance)
+		printf("log   %s", reliance)
 	}
 }

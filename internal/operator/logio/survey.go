@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/failure"
 )
 
-// ClaimType is the type of the settings with which a tool says which CONFIG it is about to sign. Nodes
+// ClaimType is the type of the settings with which a command announces which CONFIG it is about to sign. Nodes
 // have no such settings.
 const ClaimType = "claim"
 
@@ -32,8 +32,8 @@ type Survey struct {
 	chain meta.Chain
 }
 
-// Read reads each partition up to its CONFIG, and the control partition to its end. It
-// refuses the log of another cluster.
+// Read reads each of the partitions ps up to its first CONFIG, and the control topic to its end. It refuses the log of
+// another cluster, whose first CONFIG is not want.
 func Read(ctx context.Context, l *commitlog.Log, want *metapb.Config, ps []dsv.Partition) (*Survey, error) {
 	first, _ := meta.Accept(meta.Config{}, want)
 	s := &Survey{First: want, Configured: map[dsv.Partition]bool{}, Made: map[string]bool{},
@@ -45,7 +45,7 @@ func Read(ctx context.Context, l *commitlog.Log, want *metapb.Config, ps []dsv.P
 	return s, cmp.Or(err, s.chain.TooOld)
 }
 
-// take judges one record on the way.
+// take adds one log record to the survey.
 func (s *Survey) take(rec commitlog.Record, m *metapb.Record) error {
 	ours := s.Configured[rec.Partition] || rec.Offset >= dsv.LogPlaces // then what others write there is void
 	if rec.Body == nil && !ours {
@@ -94,7 +94,7 @@ func (s *Survey) takeSetting(m *metapb.Setting) {
 	s.Made[m.GetId()] = true
 }
 
-// byOperator reports whether a key of the operator has signed a setting for the CONFIG in force.
+// byOperator reports whether a key of the operator has signed a setting for the active CONFIG.
 func (s *Survey) byOperator(m *metapb.Setting) bool {
 	return auth.SignedByAny(s.Config.Operators, s.Config.ID(), m)
 }

@@ -66,8 +66,8 @@ func (m *Machine) startBroker(ctx context.Context, manifest bundle.Manifest) err
 		"run dsvctl install --dir DIR --format-broker %s: see docs/operate/brokers.md", bundle.BrokerDataDir, manifest.Host)
 }
 
-// tellOfBroker says how to format a broker that the operator runs.
-func (m *Machine) tellOfBroker(kafkaID string) {
+// printBrokerAdvice prints how to format a broker that the operator runs.
+func (m *Machine) printBrokerAdvice(kafkaID string) {
 	if exists(m.Path(bundle.BrokerDataDir, "meta.properties")) {
 		return
 	}

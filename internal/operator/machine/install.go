@@ -78,7 +78,7 @@ func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) erro
 		unit := Services[c.role].Unit
 		switch {
 		case c.role == bundle.Broker && !m.HasBrokerPackage():
-			m.tellOfBroker(b.KafkaID)
+			m.printBrokerAdvice(b.KafkaID)
 		case o.NoStart:
 			m.Say("%s is not started, as asked", unit)
 		case c.role == bundle.Broker:

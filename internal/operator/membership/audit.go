@@ -11,8 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// auditPatience is how many seconds the audit records of a leaving node may make no progress.
-const auditPatience = 20
+// auditStallSeconds is how many seconds the audit records of a leaving node may make no progress.
+const auditStallSeconds = 20
 
 // awaitAuditCopies returns when other members have the audit records of a node that is about to be removed. A node
 // that does not answer does not hold up its removal: queries then say what is missing.
@@ -21,7 +21,7 @@ func awaitAuditCopies(ctx context.Context, d *setup.Directory, nodes []*reports.
 	if i < 0 {
 		return nil
 	}
-	for least, stalled := 0, 0; stalled < auditPatience; stalled++ {
+	for least, stalled := 0, 0; stalled < auditStallSeconds; stalled++ {
 		waiting, err := nodes[i].HandOverAudit(ctx)
 		switch {
 		case ctx.Err() != nil:

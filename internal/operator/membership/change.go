@@ -113,27 +113,27 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 	for _, n := range reports.Filter(nodes, func(n *reports.Node) bool { return n.Err != nil || !n.Whole }) {
 		d.Printf("%s  %v", n.ID, cmp.Or(n.Err, errors.New("does not count: it lacks shards, cannot read and write the log, or hears too few others")))
 	}
-	now, way := l.Found.Config.Fewest(inSync)-next.Q.K, next.Fewest(inSync)-next.Q.K
+	marginNow, marginMeanwhile := l.Found.Config.Fewest(inSync)-next.Q.K, next.Fewest(inSync)-next.Q.K
 	if ch.Gone {
-		way = next.Retire(ch.Old).FewestOf(l.Found.Config, inSync) - next.Q.K
+		marginMeanwhile = next.Retire(ch.Old).FewestOf(l.Found.Config, inSync) - next.Q.K
 	}
 	for _, learner := range slices.Sorted(maps.Keys(learners)) {
 		d.Printf("%s takes over %d of %d partitions from %s", learner, learners[learner], next.Partitions, ch.Old)
 	}
 	if len(learners) > 0 {
-		d.Printf("margin now %d, and %d until they have all shards. So many nodes may be lost; below 0, too few are known to have all their shards", now, way)
+		d.Printf("margin now %d, and %d until they have all shards. So many nodes may be lost; below 0, too few are known to have all their shards", marginNow, marginMeanwhile)
 	}
 	if ch.Old == "" && ch.New.ID != "" {
 		d.Printf("%s will serve requests, and hold no shards until another member is removed", ch.New.ID)
 	}
 	d.PrintDomainChange(l.Found.Config, next, ch.Old)
 	switch _, learns := l.Found.Config.Work(ch.Old); {
-	case learns > 0 && now < 0:
+	case learns > 0 && marginNow < 0:
 		return failure.Conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: "+
 			"keep it and its disk. Start the nodes that are off, and see docs/runbooks/member-change-stuck.md")
 	case ch.Gone && slices.ContainsFunc(nodes, func(n *reports.Node) bool { return n.ID == ch.Old && !errors.Is(n.Err, recovery.ErrSilent) }):
 		return failure.Conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
-	case ch.Gone && way < 0:
+	case ch.Gone && marginMeanwhile < 0:
 		return failure.Conflict(string(ch.Old), fmt.Sprintf("of some secrets the others may have fewer than the %d shards that it takes. "+
 			"Keep the disk of %s, start the nodes that are off and wait for their repair: "+
 			"see docs/runbooks/member-change-stuck.md", next.Q.K, ch.Old))
@@ -348,7 +348,7 @@ func awaitLearners(ctx context.Context, d *setup.Directory, nodes []*reports.Nod
 		inSync := inSyncOf(reports.Ask(ctx, nodes, c.Epoch, ask))
 		return writesGoOn(c, old, inSync) && !slices.ContainsFunc(slices.Collect(maps.Keys(learners)), func(learner dsv.NodeID) bool { return !slices.Contains(inSync, learner) })
 	}
-	for said := ""; len(learners) > 0 && !(ready((*recovery.Node).Report) && ready((*recovery.Node).FreshReport)); { // only the second writes to the log
+	for printed := ""; len(learners) > 0 && !(ready((*recovery.Node).Report) && ready((*recovery.Node).FreshReport)); { // only the second writes to the log
 		var wait []string
 		lacking := 0
 		for _, n := range nodes {
@@ -365,8 +365,8 @@ func awaitLearners(ctx context.Context, d *setup.Directory, nodes []*reports.Nod
 				wait = append(wait, fmt.Sprintf("%s lacks %d shards", n.ID, n.Lacks))
 			}
 		}
-		if now := strings.Join(wait, "; "); now != said && ctx.Err() == nil {
-			said = now
+		if now := strings.Join(wait, "; "); now != printed && ctx.Err() == nil {
+			printed = now
 			ch.progress(0)
 			d.Printf("waiting: %s (dsvctl status says more)", now)
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
 )
 
-// inForce is the CONFIG in force in a partition, as a node reads it.
-func inForce(t *testing.T, l setup.Layout, p string) (conf meta.Config) {
+// activeConfig is the CONFIG active in a partition, as a node reads it.
+func activeConfig(t *testing.T, l setup.Layout, p string) (conf meta.Config) {
 	t.Helper()
 	log := setuptest.ReadLog(t, l)
 	for offset := 0; ; offset++ {
@@ -53,7 +53,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		if (err == nil) != ch.Dry || ch.Dry && !strings.Contains(out, "n6 takes over 3 of 3 partitions from n1") {
 			t.Errorf("%s: %v\n%s", name, err, out)
 		}
-		if c := inForce(t, l, "65535"); c.Epoch != 1 || len(setuptest.Stored(t, l).Nodes) != 5 {
+		if c := activeConfig(t, l, "65535"); c.Epoch != 1 || len(setuptest.Stored(t, l).Nodes) != 5 {
 			t.Fatalf("%s: epoch %d", name, c.Epoch)
 		}
 	}
@@ -66,14 +66,14 @@ func TestMembersComeAndGo(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, p := range []string{"0", "1", "2", "65535"} {
-		if c := inForce(t, l, p); c.Epoch != 2 || !slices.Contains(c.Members, "n6") || c.Addresses[0].Peer != "127.0.0.1:7601" {
+		if c := activeConfig(t, l, p); c.Epoch != 2 || !slices.Contains(c.Members, "n6") || c.Addresses[0].Peer != "127.0.0.1:7601" {
 			t.Errorf("partition %s: %+v", p, c)
 		}
 	}
 	if !setup.Exists(l.NodeConfig("n6")) || !setup.Exists(l.MemberKey("n6")) || !setup.Exists(setup.Identity(l.Node("n6")).Cert) {
 		t.Error("the folder is not complete")
 	}
-	if _, err := change(Change{New: n6}); err != nil || inForce(t, l, "0").Epoch != 2 {
+	if _, err := change(Change{New: n6}); err != nil || activeConfig(t, l, "0").Epoch != 2 {
 		t.Errorf("run again: %v", err)
 	}
 	if err := changeMembers(t.Context(), older, l.OperatorKey(1), Change{Old: "n1", Dry: true}, io.Discard); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "lacks n6") {
@@ -108,7 +108,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	if !setup.Exists(mark) {
 		t.Error("the stolen machine is not marked")
 	}
-	if c := inForce(t, l, "0"); c.Epoch != 3 || !slices.Equal(c.Stolen, []dsv.NodeID{"n1"}) {
+	if c := activeConfig(t, l, "0"); c.Epoch != 3 || !slices.Equal(c.Stolen, []dsv.NodeID{"n1"}) {
 		t.Errorf("%+v", c)
 	}
 	if _, err := change(Change{New: setup.Node{ID: "N7", Host: "x"}}); dsv.KindOf(err) != dsv.KindInvalid {
@@ -195,7 +195,7 @@ func TestATopologyThatLacksAFirstMember(t *testing.T) {
 	}
 	defer r.Close()
 	removeFromTopology(r, "n2")
-	conf := inForce(t, l, "0")
+	conf := activeConfig(t, l, "0")
 	if err := r.CheckMembers(conf, Change{}.unasked()...); err == nil || !strings.Contains(err.Error(), "lacks n2") {
 		t.Error(err)
 	}

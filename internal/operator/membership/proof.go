@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// proofTime bounds the question to one address.
-	proofTime = 5 * time.Second
+	// proofTimeout bounds the request to one address.
+	proofTimeout = 5 * time.Second
 	// maxChainBytes bounds the answer.
 	maxChainBytes = 64 << 20
 )
@@ -29,12 +29,12 @@ const (
 // ProveMember returns nil if the peer at host:port has the key that a CONFIG names for a member. scope identifies that
 // CONFIG, and must come from a node that the caller trusts.
 func ProveMember(ctx context.Context, scope dsv.SettingScope, member dsv.NodeID, address string) error {
-	key, told, err := askPeer(ctx, address)
+	key, cluster, err := queryPeer(ctx, address)
 	if err != nil {
 		detail := fmt.Sprintf("no token was sent to %s, since it has not proved to be %s", address, member)
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: client.CodeUnreachable, Detail: detail, Err: err}
 	}
-	conf, err := meta.ReadChainAsClient(told.Configs, scope.Cluster)
+	conf, err := meta.ReadChainAsClient(cluster.Configs, scope.Cluster)
 	if err != nil || conf.ID() != scope.Config || !bytes.Equal(key, conf.KeyOf(member)) {
 		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("no token was sent to %s, since it does not prove "+
 			"the present member key of %s. Unless a node lags, see docs/runbooks/member-key-mismatch.md", address, member))
@@ -52,7 +52,7 @@ func FirstClient(ctx context.Context, d *setup.Directory) (*client.Client, error
 	members := d.UncompromisedMembers()
 	proven := make([]bool, len(members))
 	lists.AtOnce(members, func(i int, m config.Member) {
-		key, _, _ := askPeer(ctx, m.API) // A sealed node proves its key too, and then tells nothing.
+		key, _, _ := queryPeer(ctx, m.API) // A sealed node proves its key too, and then tells nothing.
 		proven[i] = key != nil && bytes.Equal(key, d.KeyOfMember(m.ID, configs, known))
 	})
 	var endpoints []string
@@ -67,33 +67,33 @@ func FirstClient(ctx context.Context, d *setup.Directory) (*client.Client, error
 	return client.New(client.Config{Endpoints: endpoints, CAFile: d.Layout().CACert(), TokenFile: d.Layout().Token(), Once: true})
 }
 
-// askPeer returns the key that the peer at an address has proved, and what it tells anybody. The key may come with an
+// queryPeer returns the key that the peer at an address has proved, and what it tells anybody. The key may come with an
 // error.
-func askPeer(ctx context.Context, address string) (key []byte, told direct.Cluster, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, proofTime)
+func queryPeer(ctx context.Context, address string) (key []byte, cluster direct.Cluster, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+direct.PathConfig, nil)
 	if err != nil {
-		return nil, told, err
+		return nil, cluster, err
 	}
 	nobody := ed25519.NewKeyFromSeed(identity.NewKey().Reveal())
 	transport := &http.Transport{TLSClientConfig: direct.ClientTLS(nobody), DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
-		return nil, told, err
+		return nil, cluster, err
 	}
 	defer resp.Body.Close()
 	key = direct.PeerKey(resp.TLS)
 	if resp.StatusCode != http.StatusOK {
-		return key, told, fmt.Errorf("it answers %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
+		return key, cluster, fmt.Errorf("it answers %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxChainBytes))
 	if err != nil {
-		return key, told, err
+		return key, cluster, err
 	}
 	parts, err := direct.Split(body)
 	if err == nil {
-		err = direct.Decode(parts[0], &told)
+		err = direct.Decode(parts[0], &cluster)
 	}
-	return key, told, err
+	return key, cluster, err
 }

@@ -118,7 +118,8 @@ func protectionOf(configs []*metapb.Config, newest meta.Config) Status {
 	}
 }
 
-// PrintFingerprint follows a change of the members or their keys, which end-to-end clients have pinned.
+// PrintFingerprint prints the fingerprint that end-to-end clients must pin after a change of the members or their keys.
+// It prints nothing if no prefix is protected.
 func PrintFingerprint(d *setup.Directory) {
 	if p, _ := Known(d); len(p.Prefixes) > 0 { // The command has just read that file.
 		d.Printf("Give the end-to-end clients of %v the new fingerprint %s: see docs/operate/protect.md", p.Prefixes, p.Fingerprint)

@@ -73,7 +73,7 @@ func TestNewLogLostWhileAllLoadItsSnapshots(t *testing.T) {
 }
 
 // Kafka has lost a write that only n5 had read, and the others have read another write in its place.
-// The operator is told to add --trust if he wants the changes of n5. Then they must not be dropped.
+// The operator is told to add --trust to keep the changes of n5. Then they must not be dropped.
 func TestTrustIsNeverIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newApart(t)
@@ -115,7 +115,7 @@ func TestTrustOutlastsABrokenConnection(t *testing.T) {
 		a := stopApart(t)
 		nodes := a.honest(0, 1, 2, 3)
 		nodes[4] = a.node(4, a.dropTail())
-		nodes[4].source, a.tool.trust = &coy{nodes[4].source.(*recovery.Source), 1}, []string{"n5"}
+		nodes[4].source, a.tool.trust = &lateSource{nodes[4].source.(*recovery.Source), 1}, []string{"n5"}
 		if got := a.taken(nodes, true); got != "n5" && !strings.HasPrefix(got, "refused") {
 			t.Errorf("with --trust n5 it takes %s, and says:\n%s", got, a.said)
 		}

@@ -20,7 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// The replacement is in force in the control topic. Before the same command reads it back, an attacker with the
+// The replacement is active in the control topic. Before the same command reads it back, an attacker with the
 // replaced key empties the topic and writes a forged history.
 func TestAttackerBetweenAppendAndRead(t *testing.T) {
 	l, ctx := setuptest.Begin(t), t.Context()
@@ -75,7 +75,7 @@ func TestAttackerBetweenAppendAndRead(t *testing.T) {
 	t.Log("run again, as told:", rekey.Replace(ctx, setuptest.View(t, l, out), key, ""), out)
 	after, _ = people.ReadCluster(l.PeopleCluster())
 	t.Log("true backups fit:", proves(ours...))
-	nodes := nodeOfTheFirstDay(r)
+	nodes := nodeAtFirstConfig(r)
 	nodes[0].Configs = meta.WriteChain(ours)
 	_, _, err = rebuildIn(setuptest.View(t, l, out)).closedChain(nodes, key)
 	t.Log("log rebuild with nodes that read the true one:", err)

@@ -222,7 +222,7 @@ func TestNodesThatKnowOfTheReplacementFollowTheOperator(t *testing.T) {
 	}
 }
 
-// A node that starts has only its rows to judge by.
+// A node that starts has only its rows to go by.
 func TestAReplacedKeyGetsNoSnapshot(t *testing.T) {
 	long.Only(t)
 	for name, replace := range replacements {

@@ -17,7 +17,7 @@ import (
 )
 
 // restoredKeys returns the public keys of all members in the directory, if dsvctl restore has made them and none of
-// configs has one of them; otherwise nil. Only this identifies a restore: a node's word that it comes from a backup
+// configs has one of them; otherwise nil. Only this identifies a restore: a node's claim that it comes from a backup
 // proves nothing.
 func (b *rebuild) restoredKeys(configs []*metapb.Config) (keys [][]byte) {
 	for _, id := range b.dir.Topology.Members() {
@@ -46,7 +46,7 @@ func (b *rebuild) prepareKafka(ctx context.Context, cfg commitlog.Config) error 
 	if err := CheckOwnKafka(ctx, cfg); err != nil {
 		return err
 	}
-	return b.dir.Topology.AllowNodes(ctx, cfg, b.say)
+	return b.dir.Topology.AllowNodes(ctx, cfg, b.printf)
 }
 
 func (b *rebuild) errNoRestore() error {
@@ -76,7 +76,7 @@ func (b *rebuild) backupSnapshots(
 	_, conf, _ := newestChain(nodes, b.clusterID()) // run has checked the error.
 	b.revocations = nil
 	b.destroyed = make([][]meta.Ended, b.partitions()+1)
-	if err := b.readFates(ctx, nodes, conf); err != nil {
+	if err := b.indexDestroys(ctx, nodes, conf); err != nil {
 		return nil, nil, err
 	}
 	for p := range b.partitions() + 1 {
@@ -87,7 +87,7 @@ func (b *rebuild) backupSnapshots(
 		snapshotIDs = append(snapshotIDs, same[0].Places[p])
 		from = append(from, same)
 	}
-	b.tellDoubts(ctx, nodes, from)
+	b.printDoubts(ctx, nodes, from)
 	return snapshotIDs, from, b.checkMoves(ctx, from, conf, newest)
 }
 
@@ -128,24 +128,24 @@ func (b *rebuild) backupSnapshot(
 			ids(newer), name, ids(same)))
 	}
 
-	b.say("%s: as in the backup of %s", name, ids(c.same))
+	b.printf("%s: as in the backup of %s", name, ids(c.same))
 	b.destroyed[p] = c.destroyed
 	for _, what := range b.repeatLogouts(c.losses) {
-		b.say("only in other backups, and so lost: %s", what)
+		b.printf("only in other backups, and so lost: %s", what)
 	}
-	b.tellDestroyed(c.destroyed)
+	b.printDestroyed(c.destroyed)
 	for _, move := range c.undone {
-		b.say("moved between the backups, and restored under its old name: %s", move)
+		b.printf("moved between the backups, and restored under its old name: %s", move)
 	}
 	for _, path := range c.shardless {
-		b.say("lost, since too few of these backups have its shards: a version of %s", path)
+		b.printf("lost, since too few of these backups have its shards: a version of %s", path)
 	}
 	if len(c.shardless) > 0 {
-		b.say("WARNING: if such a version is the newest, reads of its secret fail. " +
+		b.printf("WARNING: if such a version is the newest, reads of its secret fail. " +
 			"A backup of one more node may save it: see docs/operate/restore.md")
 	}
 	for _, what := range c.unsure {
-		b.say("may be lost: %s", what)
+		b.printf("may be lost: %s", what)
 	}
 	return c.same, nil
 }

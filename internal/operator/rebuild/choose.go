@@ -14,7 +14,7 @@ import (
 )
 
 // chooseSnapshots returns what the new log begins with: the offset and checksum of each partition's snapshot, and the nodes that have
-// that snapshot. restored says that the snapshots come from backups. newest is Rebuilding.Newest.
+// that snapshot. restored says that the snapshots come from backups. newest is Options.Newest.
 func (b *rebuild) chooseSnapshots(
 	ctx context.Context, nodes []*reported, newest bool,
 ) (snapshotIDs []meta.Place, from [][]*reported, restored bool, err error) {
@@ -50,7 +50,7 @@ func (b *rebuild) chooseSnapshots(
 	}
 	for _, n := range nodes {
 		if errors.Is(n.err, recovery.ErrNew) {
-			b.say("%s  has an empty disk. Unless dsvctl keys rotate has done that: is its disk only not mounted? "+
+			b.printf("%s  has an empty disk. Unless dsvctl keys rotate has done that: is its disk only not mounted? "+
 				"What is newer there would be lost", n.ID)
 		}
 	}

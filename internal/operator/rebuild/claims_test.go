@@ -57,13 +57,13 @@ func TestAClaimedShardIsNamed(t *testing.T) {
 	}
 }
 
-// shy fails the questions for its snapshot while refuse is above 0.
-type shy struct {
+// failingSource fails the requests for its snapshot while refuse is above 0.
+type failingSource struct {
 	*recovery.Source
 	refuse *int
 }
 
-func (s shy) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+func (s failingSource) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
 	if what == recovery.State && p == 0 && *s.refuse > 0 {
 		*s.refuse--
 		return context.DeadlineExceeded
@@ -86,7 +86,7 @@ func TestAnUnreadSnapshotHidesNoMissingShard(t *testing.T) {
 		for _, refuse := range []int{0, 9} {
 			nodes, left := a.honest(0, 1, 2)[:3], refuse
 			for _, n := range nodes {
-				n.Restored, n.source = true, shy{n.source.(*recovery.Source), &left}
+				n.Restored, n.source = true, failingSource{n.source.(*recovery.Source), &left}
 			}
 			a.said.Reset()
 			_, _, err := a.tool.backupSnapshots(t.Context(), nodes, false)

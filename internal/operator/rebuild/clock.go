@@ -93,7 +93,7 @@ func (b *rebuild) setTimeBack(
 		return err
 	}
 	if l.clocks.brokersAhead() {
-		b.say("WARNING: %s, so the new log is dated in the future. Correct that clock, then run dsvctl log rebuild --close: "+
+		b.printf("WARNING: %s, so the new log is dated in the future. Correct that clock, then run dsvctl log rebuild --close: "+
 			"see docs/runbooks/clock-skew.md", l.clocks.describeBrokers())
 		return nil
 	}
@@ -124,7 +124,7 @@ func (b *rebuild) redate(
 		return false, err
 	}
 	lead := time.UnixMicro(latest).Sub(time.UnixMicro(now)).Round(time.Second)
-	b.say("%s: its time is %v ahead, and is set back", state.PartitionName(p), lead)
+	b.printf("%s: its time is %v ahead, and is set back", state.PartitionName(p), lead)
 	if p == commitlog.Control {
 		return true, b.redateSettings(ctx, st, now)
 	}
@@ -178,22 +178,22 @@ func (b *rebuild) redateSecrets(ctx context.Context, st store.Store, p dsv.Parti
 		return err
 	}
 
-	b.say("%s: secrets whose changes get new dates: %d", state.PartitionName(p), plan.Secrets)
+	b.printf("%s: secrets whose changes get new dates: %d", state.PartitionName(p), plan.Secrets)
 	for _, d := range plan.Deletes {
-		b.say("WARNING: %s was deleted at %s or earlier. A rollback to a time before that brings it back", d.Path, dsv.TimeOf(d.At))
+		b.printf("WARNING: %s was deleted at %s or earlier. A rollback to a time before that brings it back", d.Path, dsv.TimeOf(d.At))
 	}
 	if plan.Secrets > 0 {
-		b.say("If dsvctl secret import has copied one of them since the jump, it needs --prune once that secret changes again")
+		b.printf("If dsvctl secret import has copied one of them since the jump, it needs --prune once that secret changes again")
 	}
 	for _, e := range plan.Expiries {
 		switch at := dsv.TimeOf(e.Expires); {
 		case e.Doubtful:
-			b.say("WARNING: %s expires at %s, which may be later than was asked for. To set that anew: "+
+			b.printf("WARNING: %s expires at %s, which may be later than was asked for. To set that anew: "+
 				"dsvctl secret undelete %[1]s --versions %[3]d --expires TIME", e.Path, at, e.Version)
 		case meta.Expired(e.Expires, now):
-			b.say("%s has expired at %s, since its time to live counts from its new date", e.Path, at)
+			b.printf("%s has expired at %s, since its time to live counts from its new date", e.Path, at)
 		default:
-			b.say("%s expires at %s, since its time to live counts from its new date", e.Path, at)
+			b.printf("%s expires at %s, since its time to live counts from its new date", e.Path, at)
 		}
 	}
 	return nil
@@ -223,20 +223,20 @@ func (b *rebuild) redateSettings(ctx context.Context, st store.Store, now int64)
 		if err != nil {
 			return err
 		}
-		b.tellRedated(setting)
+		b.printRedated(setting)
 	}
 	return nil
 }
 
-// tellRedated names a setting whose new date changes who gets in.
-func (b *rebuild) tellRedated(setting proto.Message) {
+// printRedated names a setting whose new date changes who gets in.
+func (b *rebuild) printRedated(setting proto.Message) {
 	switch s := setting.(type) {
 	case *metapb.Token:
 		if s.GetExpiresUs() != 0 {
-			b.say("the token %.40q, named %.64q, expires at %s, since its life counts from now",
+			b.printf("the token %.40q, named %.64q, expires at %s, since its life counts from now",
 				s.GetId(), s.GetName(), dsv.TimeOf(s.GetExpiresUs()))
 		}
 	case *metapb.Logout:
-		b.say("the logout of %q counts as of now", auth.TargetOf(s))
+		b.printf("the logout of %q counts as of now", auth.TargetOf(s))
 	}
 }

@@ -58,7 +58,7 @@ func (b *rebuild) closeLog(ctx context.Context, nodes []*reported, configs []*me
 	upToDate := slices.ContainsFunc(followers, func(n *reported) bool { return len(n.Configs) >= len(configs)-1 })
 	_, conf, _ := newestChain(followers, b.clusterID())
 
-	// Nodes append no CONFIG that changes anything. If they all lack one, this tool must write to Kafka itself.
+	// Nodes append no CONFIG that changes anything. If they all lack one, this command must write to Kafka itself.
 	var old *commitlog.Log
 	switch {
 	case open && !upToDate:
@@ -91,9 +91,9 @@ func (b *rebuild) closeLog(ctx context.Context, nodes []*reported, configs []*me
 	lists.AtOnce(followers, func(i int, n *reported) { errs[i] = n.Node.Close(ctx, configs[len(configs)-1]) })
 	for i, n := range followers {
 		if errs[i] != nil {
-			b.say("%s  has closed only a part of the log, or none: %v", n.ID, errs[i])
+			b.printf("%s  has closed only a part of the log, or none: %v", n.ID, errs[i])
 		} else {
-			b.say("%s  has closed the log: writes wait for the new one", n.ID)
+			b.printf("%s  has closed the log: writes wait for the new one", n.ID)
 		}
 	}
 	return nil
@@ -138,7 +138,7 @@ func (b *rebuild) closedChain(nodes []*reported, key ed25519.PrivateKey) ([]*met
 				"If both were replaced, see docs/runbooks/log-rebuild-refused.md")
 		}
 		if !sameKeys(knownConf, conf) {
-			b.say("the new log has a new key that no node has read yet: " +
+			b.printf("the new log has a new key that no node has read yet: " +
 				"if the command that made it did not end, run it again afterwards")
 		}
 		configs, conf = known, knownConf

@@ -25,7 +25,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// reportsOf are the answers of all nodes to the tool.
+// reportsOf are the answers of all nodes to the command.
 func reportsOf(c *core.Cluster) (out []*reported) {
 	for _, n := range c.Nodes {
 		s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotWhole: true, Stops: n.Rep.StopOf}, Host: n.AsHost()}
@@ -45,9 +45,9 @@ func eachChunk(n *core.Node, each func(*metapb.State) error) {
 	})
 }
 
-// closeCore closes the log, and returns the tool and what it says.
+// closeCore closes the log, and returns the command and what it says.
 func closeCore(c *core.Cluster) (*rebuild, *strings.Builder) {
-	configs, _, err := rebuildIn(toolOf(c.Config().ClusterID)).closedChain(reportsOf(c), c.Operator)
+	configs, _, err := rebuildIn(directoryOf(c.Config().ClusterID)).closedChain(reportsOf(c), c.Operator)
 	c.Must(err)
 	for _, p := range []dsv.Partition{0, commitlog.Control} {
 		c.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: configs[len(configs)-1]}})

@@ -44,7 +44,7 @@ func (b *rebuild) bestRestorable(ctx context.Context, same, nodes []*reported, c
 		}
 		r := b.restorableOf(ctx, earlier, nodes, conf, p)
 		if r.lostValues() == 0 && len(r.shardless) <= len(wanted.shardless) && r.unsure == nil {
-			b.say("%s: max_versions or a move has left too few shards of %d values in the backup of %s, so an older one counts",
+			b.printf("%s: max_versions or a move has left too few shards of %d values in the backup of %s, so an older one counts",
 				b.partitionName(p), wanted.lostValues(), ids(same))
 			return r
 		}
@@ -53,7 +53,7 @@ func (b *rebuild) bestRestorable(ctx context.Context, same, nodes []*reported, c
 }
 
 // restorableOf finds the versions in the snapshot of same that later backups have destroyed. One comes back as
-// destroyed if fewer than k backups have its shards, or if a trusted backup has destroyed it on purpose. So the word
+// destroyed if fewer than k backups have its shards, or if a trusted backup has explicitly destroyed it. So the claim
 // of an untrusted backup destroys nothing that could be read.
 func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, conf meta.Config, index int) restorable {
 	r := restorable{choice: b.evaluate(ctx, candidate{same: same, witnesses: same}, nodes, conf, index)}
@@ -84,8 +84,8 @@ func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, con
 			if e.Moved() {
 				moved = append(moved, e)
 			}
-			copyDestroyed := e.Moved() && b.fates.OnPurpose(e.Path, e.Number)
-			if few && r.allTold || e.OnPurpose && trusted || copyDestroyed {
+			copyDestroyed := e.Moved() && b.destroys.OnPurpose(e.Path, e.Number)
+			if few && r.allListed || e.OnPurpose && trusted || copyDestroyed {
 				e.OnPurpose = e.OnPurpose || copyDestroyed || bySet[e.Set].OnPurpose
 				bySet[e.Set] = e
 			}
@@ -110,8 +110,8 @@ func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, con
 	return r
 }
 
-// tellDestroyed names the versions that come back as destroyed, and warns if other backups might have saved some.
-func (b *rebuild) tellDestroyed(destroyed []meta.Ended) {
+// printDestroyed names the versions that come back as destroyed, and warns if other backups might have saved some.
+func (b *rebuild) printDestroyed(destroyed []meta.Ended) {
 	for _, e := range destroyed {
 		what := fmt.Sprintf("version %d of %s", e.Public, e.Path)
 		if e.Live {
@@ -119,15 +119,15 @@ func (b *rebuild) tellDestroyed(destroyed []meta.Ended) {
 		}
 		switch {
 		case e.OnPurpose:
-			b.say("destroyed between the backups, and so restored as destroyed: %s", what)
+			b.printf("destroyed between the backups, and so restored as destroyed: %s", what)
 		case e.Moved():
-			b.say("lost, since its move to %s has left too few shards in these backups, and restored as destroyed: %s", e.MovedTo, what)
+			b.printf("lost, since its move to %s has left too few shards in these backups, and restored as destroyed: %s", e.MovedTo, what)
 		default:
-			b.say("lost, since max_versions has left too few shards in these backups, and restored as destroyed: %s", what)
+			b.printf("lost, since max_versions has left too few shards in these backups, and restored as destroyed: %s", what)
 		}
 	}
 	if slices.ContainsFunc(destroyed, func(e meta.Ended) bool { return !e.OnPurpose }) {
-		b.say("WARNING: backups of other nodes from the same time may still have these shards. " +
+		b.printf("WARNING: backups of other nodes from the same time may still have these shards. " +
 			"Keep all backups, and see docs/runbooks/restore-refused.md#versions-come-back-as-destroyed")
 	}
 }

@@ -81,13 +81,13 @@ func (a *apart) read(i int, p dsv.Path) string {
 	return string(f.Value.Reveal())
 }
 
-// coy refuses the first questions for its state.
-type coy struct {
+// lateSource refuses the first requests for its state.
+type lateSource struct {
 	*recovery.Source
 	refuse int
 }
 
-func (c *coy) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+func (c *lateSource) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
 	if what == recovery.State && p == 0 && c.refuse > 0 {
 		c.refuse--
 		return errors.New("connection reset by peer")
@@ -112,7 +112,7 @@ func TestALiarHidesFromTheComparison(t *testing.T) {
 			time.Sleep(200 * time.Millisecond)
 			nodes := a.stopAll()
 			nodes[4] = a.node(4, a.barriers(50, time.Now()))
-			nodes[4].source = &coy{nodes[4].source.(*recovery.Source), refuse}
+			nodes[4].source = &lateSource{nodes[4].source.(*recovery.Source), refuse}
 			if got := a.taken(nodes, true); !strings.Contains(got, "--trust") {
 				t.Errorf("it hangs up %d times: the tool takes %s", refuse, got)
 			}

@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// toolOf is a command for a cluster, in a directory that remembers nothing.
-func toolOf(cluster string) *setup.Directory {
+// directoryOf is a command for a cluster, in a directory that remembers nothing.
+func directoryOf(cluster string) *setup.Directory {
 	r := new(setup.Directory)
 	r.Topology.Cluster.ID, r.Topology.Quorum.K = cluster, 3
 	return r
@@ -28,7 +28,7 @@ func moveLog(ctx context.Context, dir, with string, brokers []string, out io.Wri
 // rebuildIn returns a plain rebuild in the directory of r.
 func rebuildIn(r *setup.Directory) *rebuild { return &rebuild{dir: r} }
 
-func nodeOfTheFirstDay(r *setup.Directory) []*reported {
+func nodeAtFirstConfig(r *setup.Directory) []*reported {
 	first, _ := base64.StdEncoding.DecodeString(r.Topology.Config)
 	return []*reported{{Report: recovery.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.Topology.Log.Partitions+1)}}}
 }

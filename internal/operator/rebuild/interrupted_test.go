@@ -31,23 +31,23 @@ func TestANewLogRemovesNobodyUnasked(t *testing.T) {
 	r := setuptest.View(t, l, io.Discard)
 	key, err := setup.OperatorKey(l.OperatorKey(1))
 	setuptest.Must(t, err)
-	if _, _, err := rebuildIn(r).closedChain(nodeOfTheFirstDay(r), key); dsv.KindOf(err) != dsv.KindConflict {
+	if _, _, err := rebuildIn(r).closedChain(nodeAtFirstConfig(r), key); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("got %v", err)
 	}
 	setuptest.Must(t, os.Remove(l.KnownConfigs()))
-	if _, now, err := rebuildIn(r).closedChain(nodeOfTheFirstDay(r), key); err != nil || now.Removed != nil {
+	if _, now, err := rebuildIn(r).closedChain(nodeAtFirstConfig(r), key); err != nil || now.Removed != nil {
 		t.Errorf("once the change is given up: %v are removed, %v", now.Removed, err)
 	}
 }
 
-// A run that broke off has left the CONFIG of its log behind. If a node tells of it, the tool takes neither side, unless
+// A run that broke off has left the CONFIG of its log behind. If a node tells of it, the command takes neither side, unless
 // the others or the directory know that log, too.
 func TestOneNodeBringsNoLog(t *testing.T) {
 	l := setuptest.Begin(t)
 	r := setuptest.View(t, l, io.Discard)
 	key, err := setup.OperatorKey(l.OperatorKey(1))
 	setuptest.Must(t, err)
-	all, closed, err := rebuildIn(r).closedChain(nodeOfTheFirstDay(r), key)
+	all, closed, err := rebuildIn(r).closedChain(nodeAtFirstConfig(r), key)
 	setuptest.Must(t, err)
 	next := closed
 	next.Generation, next.Places = 1, slices.Repeat([]meta.Place{{Next: 1}}, next.Partitions+1)
@@ -57,7 +57,7 @@ func TestOneNodeBringsNoLog(t *testing.T) {
 	goesOn := func(honest, telling int) bool {
 		var nodes []*reported
 		for i := range honest + telling {
-			if nodes = append(nodes, nodeOfTheFirstDay(r)...); i >= honest {
+			if nodes = append(nodes, nodeAtFirstConfig(r)...); i >= honest {
 				nodes[i].Configs = later
 			}
 		}
@@ -96,7 +96,7 @@ func TestANumberIsTakenOnce(t *testing.T) {
 }
 
 // A change that no node has read was given up. Somebody has read its CONFIG in the old log, and copies it into
-// the new one before the tool writes there. That partition would take no write any more, and no later log its state.
+// the new one before the command writes there. That partition would take no write any more, and no later log its state.
 func TestAChangeThatWasGivenUpInANewLog(t *testing.T) {
 	l := setuptest.Begin(t)
 	setuptest.Init(t, setup.Options{Dir: l.Dir})
@@ -113,7 +113,7 @@ func TestAChangeThatWasGivenUpInANewLog(t *testing.T) {
 	setuptest.Must(t, err)
 	for _, into := range [][]dsv.Partition{{0}, {commitlog.Control}, nil} {
 		var n newLog
-		n.configs, n.now, err = rebuildIn(r).closedChain(nodeOfTheFirstDay(r), key)
+		n.configs, n.now, err = rebuildIn(r).closedChain(nodeAtFirstConfig(r), key)
 		setuptest.Must(t, err)
 		setuptest.Must(t, n.begin(ctx, cfg, key))
 		setuptest.Must(t, setuptest.AppendConfig(ctx, n.Log, givenUp, into...))

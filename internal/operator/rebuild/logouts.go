@@ -53,11 +53,11 @@ func (d logoutsDiff) repetitions() (list []repetition) {
 func logoutName(target auth.LogoutTarget) string { return "the logout of " + target.String() }
 
 // repeatLogouts has the new log repeat the logouts that only rivals know, and returns the changes that are still lost.
-// A false one costs its target no more than a login.
+// A forged one costs its target no more than a login.
 func (b *rebuild) repeatLogouts(l losses) []string {
 	repeated := map[string]bool{}
 	for _, r := range l.logouts {
-		b.say("kept on the word of %s: %s", ids(l.rivals), r.name)
+		b.printf("kept on the word of %s: %s", ids(l.rivals), r.name)
 		b.revocations = append(b.revocations, r.setting)
 		repeated[changeOf(r.name)] = true
 	}

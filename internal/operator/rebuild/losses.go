@@ -25,7 +25,7 @@ const maxLosses = 100_000
 type losses struct {
 	rivals  []*reported // the nodes that have changes which the snapshot lacks, or that could not be compared
 	changes []string    // those changes, and what could not be compared
-	// revocations end the tokens, roles, issuers and bindings that count in the snapshot, and that a rival has ended.
+	// revocations revoke the tokens, roles, issuers and bindings that count in the snapshot, and that a rival has revoked.
 	revocations []*auth.Setting
 	logouts     []repetition // that a rival has, and the snapshot lacks
 }
@@ -106,7 +106,7 @@ func limitsName(namespace string) string { return "the limits of the namespace "
 type shortage struct {
 	shardless []string            // secrets with a version of which fewer than k holders have a shard
 	fewShards map[string]dsv.Path // those versions, by share set
-	allTold   bool                // all nodes have told their shards
+	allListed bool                // all nodes have listed their shards
 	unsure    []string            // what is lost if one holder lies, and what could not be counted
 }
 
@@ -128,30 +128,30 @@ func (b *rebuild) countShards(ctx context.Context, c candidate, nodes []*reporte
 		s.unsure = append(s.unsure,
 			fmt.Sprintf("versions in %s, whose shards could not be counted: %v", state.PartitionName(p), err))
 	}
-	haveShard, allTold := b.listShards(ctx, nodes, p, &kept)
+	haveShard, allListed := b.listShards(ctx, nodes, p, &kept)
 	anySpare := countHolders(nodes, conf, index) > k
 	for set, path := range kept.Sets {
 		shards := countHolders(haveShard[set], conf, index)
 		trustedShards := countHolders(filter(haveShard[set], b.trusts), conf, index)
-		needsEveryWord := shards == k && anySpare && trustedShards < k
+		needsEveryClaim := shards == k && anySpare && trustedShards < k
 		switch {
 		case shards < k:
 			s.shardless = append(s.shardless, path.String())
 			s.fewShards[set] = path
-		case needsEveryWord && !restored: // A restore can be repeated.
+		case needsEveryClaim && !restored: // A restore can be repeated.
 			s.unsure = append(s.unsure, fmt.Sprintf("a version of %s, if one of %s lies: no other node has a shard of it",
 				path, ids(haveShard[set])))
 		}
 	}
-	s.shardless, s.unsure, s.allTold = sortedSet(s.shardless), sortedSet(s.unsure), allTold
+	s.shardless, s.unsure, s.allListed = sortedSet(s.shardless), sortedSet(s.unsure), allListed
 	return s
 }
 
 // listShards returns, for each share set in kept, the nodes that claim to have a shard of it.
 func (b *rebuild) listShards(
 	ctx context.Context, nodes []*reported, p dsv.Partition, kept *meta.Kept,
-) (haveShard map[string][]*reported, allTold bool) {
-	haveShard, allTold = map[string][]*reported{}, true
+) (haveShard map[string][]*reported, allListed bool) {
+	haveShard, allListed = map[string][]*reported{}, true
 	for _, n := range nodes {
 		add := func(chunk *metapb.State) error {
 			for _, row := range chunk.GetRows() {
@@ -164,11 +164,11 @@ func (b *rebuild) listShards(
 		}
 		err := n.withinBudget(ctx, func(ctx context.Context) error { return n.source.Rows(ctx, recovery.Shards, p, add) })
 		if err != nil {
-			allTold = false
-			b.say("%s  has not told its shards of %s: %v", n.ID, state.PartitionName(p), err)
+			allListed = false
+			b.printf("%s  has not told its shards of %s: %v", n.ID, state.PartitionName(p), err)
 		}
 	}
-	return haveShard, allTold
+	return haveShard, allListed
 }
 
 // settingsDiff is the snapshotDiff of the control topic.
@@ -187,7 +187,7 @@ func newSettingsDiff() settingsDiff {
 }
 
 // settingOf returns the setting in a row, and whether the row is its tombstone. Other rows have the zero id.
-func settingOf(row *metapb.Row) (_ settingID, ended bool) {
+func settingOf(row *metapb.Row) (_ settingID, revoked bool) {
 	if item, ok := control.ReadPolicyRow(row); ok {
 		return settingID{item.Type, item.ID}, item.Deleted
 	}
@@ -200,10 +200,10 @@ func settingOf(row *metapb.Row) (_ settingID, ended bool) {
 	return settingID{}, false
 }
 
-// revocations returns the settings that end what counts in the base, and what a compared snapshot has revoked.
+// revocations returns the settings that revoke what is valid in the base, and what a compared snapshot has revoked.
 func (d settingsDiff) revocations() (list []*auth.Setting) {
-	for s, ended := range d.live {
-		if ended {
+	for s, revoked := range d.live {
+		if revoked {
 			list = append(list, auth.Deletion(s.kind, s.id))
 		}
 	}
@@ -223,7 +223,7 @@ func (d settingsDiff) Base(chunk *metapb.State) {
 	for _, row := range chunk.GetRows() {
 		d.keys[string(row.GetKey())] = true
 		d.logouts.base(row)
-		if s, ended := settingOf(row); !ended && auth.IsID(s.id) {
+		if s, revoked := settingOf(row); !revoked && auth.IsID(s.id) {
 			d.live[s] = false
 		}
 		if item, ok := control.ReadPolicyRow(row); ok {
@@ -235,8 +235,8 @@ func (d settingsDiff) Base(chunk *metapb.State) {
 // Lacks names the settings whose last change the base lacks. What the base has revoked or deleted is no loss.
 func (d settingsDiff) Lacks(chunk *metapb.State) (names []string) {
 	for _, row := range chunk.GetRows() {
-		s, ended := settingOf(row)
-		if _, live := d.live[s]; live && ended {
+		s, revoked := settingOf(row)
+		if _, live := d.live[s]; live && revoked {
 			d.live[s] = true
 		}
 		if item, ok := control.ReadPolicyRow(row); ok && revisionOf(item) > d.revisions[item.Type+item.ID] {

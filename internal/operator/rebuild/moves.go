@@ -12,15 +12,15 @@ import (
 	"github.com/dsvault/dsv/internal/operator/failure"
 )
 
-// readFates sets b.fates from the newest trusted snapshot of each partition.
-func (b *rebuild) readFates(ctx context.Context, nodes []*reported, conf meta.Config) error {
-	b.fates = meta.Fates{}
+// indexDestroys sets b.fates from the newest trusted snapshot of each partition.
+func (b *rebuild) indexDestroys(ctx context.Context, nodes []*reported, conf meta.Config) error {
+	b.destroys = meta.Fates{}
 	trusted := filter(nodes, b.trusts)
 	if conf.Level < meta.IfUnchangedLevel || len(trusted) == 0 {
 		return nil
 	}
 	for p := range b.partitions() {
-		if err := b.addFates(ctx, b.newestReadable(ctx, trusted, p), p); err != nil {
+		if err := b.addToDestroyIndex(ctx, b.newestReadable(ctx, trusted, p), p); err != nil {
 			return err
 		}
 	}
@@ -36,13 +36,13 @@ func (b *rebuild) newestReadable(ctx context.Context, nodes []*reported, p int) 
 		if err == nil {
 			return same
 		}
-		b.say("WARNING: %s in the backup of %s could not be read, so its moves and destroys are not known: %v", b.partitionName(p), ids(same), err)
+		b.printf("WARNING: %s in the backup of %s could not be read, so its moves and destroys are not known: %v", b.partitionName(p), ids(same), err)
 	}
 	return groups[0]
 }
 
-func (b *rebuild) addFates(ctx context.Context, same []*reported, p int) error {
-	if err := readSnapshot(ctx, same, dsv.Partition(p), b.fates.Add); err != nil {
+func (b *rebuild) addToDestroyIndex(ctx context.Context, same []*reported, p int) error {
+	if err := readSnapshot(ctx, same, dsv.Partition(p), b.destroys.Add); err != nil {
 		return fmt.Errorf("%s in the backup of %s: %w", b.partitionName(p), ids(same), err)
 	}
 	return nil
@@ -58,15 +58,15 @@ func (b *rebuild) checkMoves(ctx context.Context, from [][]*reported, conf meta.
 	for p := range offsets {
 		offsets[p] = from[p][0].Places[p].Next - 1
 		if slices.ContainsFunc(from[p], b.trusts) {
-			continue // readFates has read this snapshot, or a later one.
+			continue // indexDestroys has read this snapshot, or a later one.
 		}
-		if err := b.addFates(ctx, from[p], p); err != nil {
+		if err := b.addToDestroyIndex(ctx, from[p], p); err != nil {
 			return err
 		}
 	}
-	torn := b.fates.Torn(offsets)
+	torn := b.destroys.Torn(offsets)
 	for _, move := range torn {
-		b.say("lost, since these backups have its old name after a move and its new name before it: %s, moved to %s", move.From, move.To)
+		b.printf("lost, since these backups have its old name after a move and its new name before it: %s, moved to %s", move.From, move.To)
 	}
 	shardless := lists.Count(slices.Concat(b.destroyed...), func(e meta.Ended) bool { return e.Moved() && !e.OnPurpose })
 	if len(torn)+shardless == 0 || acceptsLosses {
@@ -76,9 +76,9 @@ func (b *rebuild) checkMoves(ctx context.Context, from [][]*reported, conf meta.
 		"or accept the loss with --newest: see docs/runbooks/restore-refused.md#a-moved-secret-is-lost")
 }
 
-// tellDoubts names the versions that come back although they may have been destroyed after a move. It takes the word
-// of any backup, since it changes nothing.
-func (b *rebuild) tellDoubts(ctx context.Context, nodes []*reported, from [][]*reported) {
+// printDoubts names the versions that come back although they may have been destroyed after a move. It believes
+// any backup, since it changes nothing.
+func (b *rebuild) printDoubts(ctx context.Context, nodes []*reported, from [][]*reported) {
 	var doubts meta.Doubts
 	destroyed := map[meta.Location]bool{}
 	for p := range b.partitions() {
@@ -96,12 +96,12 @@ func (b *rebuild) tellDoubts(ctx context.Context, nodes []*reported, from [][]*r
 	}
 	for p := range b.partitions() {
 		if err := readSnapshot(ctx, from[p], dsv.Partition(p), doubts.AddRestored); err != nil {
-			b.say("WARNING: %s could not be searched for versions that were destroyed after a move: %v", b.partitionName(p), err)
+			b.printf("WARNING: %s could not be searched for versions that were destroyed after a move: %v", b.partitionName(p), err)
 		}
 	}
 	for _, d := range doubts.List() {
 		if !destroyed[d.Location] {
-			b.say("WARNING: version %d of %s comes back, and may have been destroyed under the name %s. If so, destroy it again",
+			b.printf("WARNING: version %d of %s comes back, and may have been destroyed under the name %s. If so, destroy it again",
 				d.Public, d.Path, d.NewName)
 		}
 	}

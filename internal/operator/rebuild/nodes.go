@@ -19,17 +19,17 @@ import (
 )
 
 const (
-	// openTime is how long a rebuild waits for a node that is starting.
-	openTime = 20 * time.Second
-	// followTime is how long a rebuild waits for the nodes to follow the new log.
-	followTime = 2 * time.Minute
+	// startTimeout is how long a rebuild waits for a node that is starting.
+	startTimeout = 20 * time.Second
+	// followTimeout is how long a rebuild waits for the nodes to follow the new log.
+	followTimeout = 2 * time.Minute
 )
 
-// ask gets a report from each node. If patient, it waits for nodes that are starting, or that have not noticed yet that
+// requestReports gets a report from each node. If patient, it waits for nodes that are starting, or that have not noticed yet that
 // the log has ended.
-func (b *rebuild) ask(ctx context.Context, nodes []*reported, patient bool) {
+func (b *rebuild) requestReports(ctx context.Context, nodes []*reported, wait bool) {
 	lists.AtOnce(nodes, func(_ int, n *reported) {
-		deadline := time.Now().Add(openTime)
+		deadline := time.Now().Add(startTimeout)
 		for {
 			n.err = n.withinBudget(ctx, func(ctx context.Context) (err error) {
 				n.Report, err = n.Node.Report(ctx)
@@ -37,7 +37,7 @@ func (b *rebuild) ask(ctx context.Context, nodes []*reported, patient bool) {
 			})
 			mayChange := errors.Is(n.err, recovery.ErrNotOpen) || n.err == nil && n.Follows
 			timeLeft := !time.Now().After(deadline) && ctx.Err() == nil
-			if !mayChange || !patient || !timeLeft {
+			if !mayChange || !wait || !timeLeft {
 				return
 			}
 			time.Sleep(time.Second)
@@ -45,14 +45,14 @@ func (b *rebuild) ask(ctx context.Context, nodes []*reported, patient bool) {
 	})
 	for _, n := range nodes {
 		if n.err != nil {
-			b.say("%s  %v", n.ID, n.err)
+			b.printf("%s  %v", n.ID, n.err)
 			continue
 		}
 		if !n.Follows {
-			b.say("%s  has its state ready", n.ID)
+			b.printf("%s  has its state ready", n.ID)
 		}
 		if n.LacksKeepers > 0 {
-			b.say("%s  restarts for the new log only when enough keepers hold its root key: start the keepers (%d more)",
+			b.printf("%s  restarts for the new log only when enough keepers hold its root key: start the keepers (%d more)",
 				n.ID, n.LacksKeepers)
 		}
 	}
@@ -113,11 +113,11 @@ func (b *rebuild) checkSameLog(answered []*reported) error {
 // be closed, it refuses instead, since writes wait until the nodes follow. generation is that of the new topics, and 0
 // before they exist.
 func (b *rebuild) checkNodes(ctx context.Context, nodes []*reported, generation int, closing bool) error {
-	ctx, cancel := context.WithTimeout(ctx, openTime)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	silent := filter(nodes, func(n *reported) bool { return n.err != nil })
 	if len(silent) > 0 && generation == 0 && !setup.Exists(b.dir.Layout().RestoreNotes()) { // A restore has just written their files.
-		b.say("%s  cannot be checked: see to it yourself that log.brokers in %s is %s there. "+
+		b.printf("%s  cannot be checked: see to it yourself that log.brokers in %s is %s there. "+
 			"Writes wait until %d nodes follow the new log",
 			ids(silent), setup.ConfigFile, strings.Join(b.dir.Topology.Log.Brokers, ","), b.quorum().W)
 	}
@@ -133,7 +133,7 @@ func (b *rebuild) checkNodes(ctx context.Context, nodes []*reported, generation 
 		return nil
 	}
 	if !closing {
-		b.say("WARNING: not all nodes could follow the new log as they are now:%s", faults)
+		b.printf("WARNING: not all nodes could follow the new log as they are now:%s", faults)
 		return nil
 	}
 	if generation > 0 {
@@ -171,13 +171,13 @@ func (b *rebuild) checkNode(ctx context.Context, n *reported, generation int) er
 // awaitNodes waits until all nodes that have answered follow a generation of the log. That ends a restore.
 func (b *rebuild) awaitNodes(ctx context.Context, nodes []*reported, generation int) error {
 	if !b.dir.Layout().RestoreNoted(setup.PracticeNote) {
-		b.say("Make new backups of k nodes when this command has ended: those from before cannot be mixed with later ones")
+		b.printf("Make new backups of k nodes when this command has ended: those from before cannot be mixed with later ones")
 	}
 	if b.restoring {
 		protect.PrintFingerprint(b.dir)
 	}
-	b.say("log   waiting up to %v for the nodes to follow it. One with a full disk needs room first", followTime)
-	ctx, cancel := context.WithTimeout(ctx, followTime)
+	b.printf("log   waiting up to %v for the nodes to follow it. One with a full disk needs room first", followTimeout)
+	ctx, cancel := context.WithTimeout(ctx, followTimeout)
 	defer cancel()
 	for _, n := range filter(nodes, func(n *reported) bool { return n.err == nil }) {
 		for !b.followsGeneration(n, generation) {
@@ -190,10 +190,10 @@ func (b *rebuild) awaitNodes(ctx context.Context, nodes []*reported, generation 
 				n.Report = report
 			}
 		}
-		b.say("%s  follows the new log", n.ID)
+		b.printf("%s  follows the new log", n.ID)
 	}
 	if !b.restoring && !b.moving {
-		b.say("If Kafka still has the old log, delete it with dsvctl log prune --dir %s --with OPERATOR_KEY", setup.ShellWord(b.dir.Dir))
+		b.printf("If Kafka still has the old log, delete it with dsvctl log prune --dir %s --with OPERATOR_KEY", setup.ShellWord(b.dir.Dir))
 	}
 	return os.RemoveAll(b.dir.Layout().RestoreNotes()) // No later run may be taken for a restore.
 }

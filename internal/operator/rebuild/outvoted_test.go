@@ -39,7 +39,7 @@ func TestWhatAnOutvotedNodeHasIsNamed(t *testing.T) {
 	})
 }
 
-// After a fork of the log, one liar can have all others outvoted. His snapshot must not be the only one that is left.
+// After a fork of the log, one liar can have all others outvoted. Its snapshot must not be the only one that is left.
 func TestTheLastNodeThatIsNotOutvotedDoesNotDecide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true})

@@ -109,7 +109,7 @@ func (p *phases) collectReports(ctx context.Context) error {
 	if len(filter(nodes, b.trusts)) != len(b.trust) {
 		return dsv.Invalid("--trust", "must name some of these nodes, each once: "+ids(nodes))
 	}
-	b.ask(ctx, nodes, !p.how.Close)
+	b.requestReports(ctx, nodes, !p.how.Close)
 	if b.moving && len(b.answered(nodes)) == 0 {
 		return failure.Conflict("the log", "cannot move, since no node tells what it has: start the nodes, and run this again")
 	}
@@ -159,7 +159,7 @@ func (p *phases) detectRestore(ctx context.Context) (done bool, _ error) {
 			"each node in this directory. Copy them back or leave it out: see docs/runbooks/restore-refused.md")
 	}
 	if p.how.Lists() {
-		_, err := b.tellTokens(ctx, p.nodes, p.how.Newest)
+		_, err := b.listTokens(ctx, p.nodes, p.how.Newest)
 		return true, err
 	}
 	if !b.restoring {
@@ -231,7 +231,7 @@ func (p *phases) closeOldLog(ctx context.Context) error {
 	if err := b.closeLog(ctx, p.nodes, configs, p.cfg); err != nil {
 		return err
 	}
-	b.ask(ctx, p.nodes, true)
+	b.requestReports(ctx, p.nodes, true)
 	return nil
 }
 
@@ -296,8 +296,8 @@ func (p *phases) writeNewLog(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	logio.PrintReliances(b.say, p.log.Log)
-	b.say("log   writing into the new topics. If that does not end, look at the brokers %v and their disks", p.cfg.Brokers)
+	logio.PrintReliances(b.printf, p.log.Log)
+	b.printf("log   writing into the new topics. If that does not end, look at the brokers %v and their disks", p.cfg.Brokers)
 	p.signed, err = p.next.Sign(p.key, p.log.now)
 	if err != nil {
 		return err
@@ -325,14 +325,14 @@ func (p *phases) resetCredentials(ctx context.Context) (err error) {
 	}
 	protect.PrintAfterRestore(b.dir, p.next.Protected)
 	// The salt makes sure that no earlier run has signed this CONFIG. Ahead of the revocations it would void them.
-	p.next.Salt = b.endChildren(p.cfg.Incarnation[:], p.answered(), p.how.Keep)
+	p.next.Salt = b.revokeChildTokens(p.cfg.Incarnation[:], p.answered(), p.how.Keep)
 	if b.dir.Layout().RestoreNoted(setup.PracticeNote) {
 		p.next.Salt = append(p.next.Salt, meta.PracticeMark...)
 	}
-	b.say("What was deleted, destroyed or purged after the backups is back: do that again. An export of the audit log names it")
-	b.say("The operator's keys, and which nodes were stolen, are as in the backups. " +
+	b.printf("What was deleted, destroyed or purged after the backups is back: do that again. An export of the audit log names it")
+	b.printf("The operator's keys, and which nodes were stolen, are as in the backups. " +
 		"If a key was replaced since, run dsvctl operator replace again before others can reach the nodes.")
-	b.say("The numbers of lost versions are given again: look at dsvctl secret history before you name a version")
+	b.printf("The numbers of lost versions are given again: look at dsvctl secret history before you name a version")
 	deletions, err := b.policyDeletions(ctx, p.answered(), p.settingsSource())
 	if err != nil {
 		return err
@@ -360,6 +360,6 @@ func (p *phases) verifyNewLog(ctx context.Context) error {
 	if err := p.b.dir.RememberConfigs(append(p.log.configs, p.signed)); err != nil {
 		return err
 	}
-	p.b.say("log   the new topics have all of it")
+	p.b.printf("log   the new topics have all of it")
 	return nil
 }

@@ -60,7 +60,7 @@ func (b *rebuild) countPolicyWitnesses(ctx context.Context, nodes []*reported) p
 			return nil
 		})
 		if err != nil {
-			b.say("%s  has not told its roles and issuers: %v", n.ID, err)
+			b.printf("%s  has not told its roles and issuers: %v", n.ID, err)
 			continue
 		}
 		for row, item := range has {
@@ -102,31 +102,31 @@ func (b *rebuild) policyDeletions(ctx context.Context, nodes []*reported, taken 
 			same := witnesses.same[rowText{string(row.GetKey()), string(row.GetValue())}]
 			switch name := item.Item.GetName(); {
 			case same < b.quorum().K:
-				b.say("The %s %.70q is deleted: only %d backups have it as %s has it", item.Type, name, same, taken.ID)
+				b.printf("The %s %.70q is deleted: only %d backups have it as %s has it", item.Type, name, same, taken.ID)
 			case witnesses.withdrawn(item):
-				b.say("The %s %.70q is deleted: a newer backup has it deleted or restricted", item.Type, name)
+				b.printf("The %s %.70q is deleted: a newer backup has it deleted or restricted", item.Type, name)
 			default:
 				continue
 			}
 		}
 		deletions = append(deletions, auth.Deletion(item.Type, item.ID))
 	}
-	b.say("All bindings are deleted, so nobody can log in. Create them again with dsvctl access apply")
+	b.printf("All bindings are deleted, so nobody can log in. Create them again with dsvctl access apply")
 	return deletions, nil
 }
 
-// endsChildrenLevel is the level of the first release whose nodes know that a restore ends all children.
-const endsChildrenLevel = 6
+// revokesChildrenLevel is the level of the first release whose nodes know that a restore revokes all child tokens.
+const revokesChildrenLevel = 6
 
-// endChildren returns the salt of the first CONFIG after a restore, which ends all earlier children of the tokens to
+// revokeChildTokens returns the salt of the first CONFIG after a restore, which revokes all earlier children of the tokens to
 // keep. No backup knows which of them were revoked.
-func (b *rebuild) endChildren(restoreID []byte, nodes []*reported, keep []string) []byte {
+func (b *rebuild) revokeChildTokens(restoreID []byte, nodes []*reported, keep []string) []byte {
 	if len(keep) > 0 {
-		b.say("All child tokens and AppRole logins have ended, also those of kept tokens. Their programs must log in again")
+		b.printf("All child tokens and AppRole logins have ended, also those of kept tokens. Their programs must log in again")
 	}
-	older := filter(nodes, func(n *reported) bool { return n.Level < endsChildrenLevel })
+	older := filter(nodes, func(n *reported) bool { return n.Level < revokesChildrenLevel })
 	if len(keep) > 0 && len(older) > 0 {
-		b.say("WARNING: %s runs an older version, which may still accept them, even revoked ones. Upgrade it now", ids(older))
+		b.printf("WARNING: %s runs an older version, which may still accept them, even revoked ones. Upgrade it now", ids(older))
 	}
 	return control.RestoreSalt(restoreID)
 }

@@ -36,7 +36,7 @@ type acked struct {
 type forking struct {
 	*apart
 	*rand.Rand
-	deaf      []int // they hear nothing from the log
+	deaf      []int // they get nothing from the log
 	off       int   // -1 if all nodes run
 	acked     []acked
 	destroyed map[string]bool // versions that somebody has tried to destroy
@@ -44,7 +44,7 @@ type forking struct {
 	closed    bool // then k nodes decide, and no flag is needed to drop what is named
 }
 
-// Kafka loses records up to twice, and the operator does what the command tells him. It must come to an end, and
+// Kafka loses records up to twice, and the operator does what the command advises. It must come to an end, and
 // the cluster must take writes again. Each acknowledged change is there afterwards, unless the command has named it.
 func TestRandomForks(t *testing.T) {
 	for seed := *firstFork; seed < *firstFork+*forks; seed++ {
@@ -168,7 +168,7 @@ var leaveOut = regexp.MustCompile(`leave (.*) out of --trust`)
 func (f *forking) obey(nodes []*reported) (newest bool) {
 	sure := strings.Split(ids(f.tool.answered(nodes)), ", ")
 	f.Shuffle(len(sure), func(i, j int) { sure[i], sure[j] = sure[j], sure[i] })
-	some := sure[:1+f.IntN(len(sure))] // at first he names only these
+	some := sure[:1+f.IntN(len(sure))] // at first the operator names only these
 	for range 12 {
 		got := f.taken(nodes, newest)
 		f.T.Logf("--trust %v, --newest %v: %s\n%s", f.tool.trust, newest, got, f.said)

@@ -21,7 +21,7 @@ import (
 // Options has the operator's choices for a rebuild of the log.
 type Options struct {
 	Newest bool     // go on although nodes are silent, changes are lost, or a snapshot has fewer than k witnesses
-	Trust  []string // the nodes whose word counts where nothing proves a snapshot
+	Trust  []string // the nodes whose reports are believed where nothing proves a snapshot
 	Close  bool     // first close a log that nodes still read; without it, such a log is an error
 	Keep   []string // the ids of the tokens in backups that are not revoked, or KeepNone or KeepList
 
@@ -52,19 +52,19 @@ func Move(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, broke
 // into new topics. Its methods name a partition by its index in recovery.Report.Places, so the control topic is last.
 type rebuild struct {
 	dir       *setup.Directory // the cluster's directory, and the operator's terminal
-	trust     []string         // see Rebuilding.Trust
+	trust     []string         // see Options.Trust
 	moving    bool             // dir's topology has new brokers, which its file may not have yet
 	restoring bool             // dir was made by dsvctl restore, and has had no log yet
 
 	destroyed [][]meta.Ended // by partition, the versions that a restore brings back as destroyed
-	fates     meta.Fates     // of the versions in the backups of a restore
+	destroys  meta.Fates     // of the versions in the backups of a restore
 
 	revocations []*auth.Setting // that the chosen settings lack, and that the new log repeats
 }
 
-func (b *rebuild) say(format string, a ...any) { b.dir.Printf(format, a...) }
-func (b *rebuild) clusterID() string           { return b.dir.Topology.Cluster.ID }
-func (b *rebuild) quorum() dsv.Quorum          { return b.dir.Topology.Quorum }
+func (b *rebuild) printf(format string, a ...any) { b.dir.Printf(format, a...) }
+func (b *rebuild) clusterID() string              { return b.dir.Topology.Cluster.ID }
+func (b *rebuild) quorum() dsv.Quorum             { return b.dir.Topology.Quorum }
 
 // partitions returns the number of data partitions, which is also the index of the control topic.
 func (b *rebuild) partitions() int { return b.dir.Topology.Log.Partitions }
@@ -77,9 +77,9 @@ func (b *rebuild) trusts(n *reported) bool { return slices.Contains(b.trust, str
 
 // finishEarlierRun does what is left when an earlier run has completed a generation of the log.
 func (b *rebuild) finishEarlierRun(ctx context.Context, nodes []*reported, generation int, how Options) error {
-	b.say("log   it is rebuilt already")
+	b.printf("log   it is rebuilt already")
 	if len(how.Keep) > 0 {
-		b.say("--keep-token changes nothing now: the run that made this log has chosen the tokens. " +
+		b.printf("--keep-token changes nothing now: the run that made this log has chosen the tokens. " +
 			"Look through dsvctl token list")
 	}
 	// Opening the log makes the directory remember its CONFIGs.
@@ -110,7 +110,7 @@ func (b *rebuild) forgetIfUnusable(ctx context.Context, cfg commitlog.Config, ge
 	if !errors.Is(err, recovery.ErrNoState) {
 		return false, err
 	}
-	b.say("log   no node can follow the log that was made last, so it is given up: %v", err)
+	b.printf("log   no node can follow the log that was made last, so it is given up: %v", err)
 	configs, last, err := b.dir.KnownConfigs()
 	if err == nil && last.Generation == generation && last.Places != nil {
 		err = b.dir.RememberConfigs(configs[:len(configs)-1])

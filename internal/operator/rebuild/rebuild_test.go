@@ -104,8 +104,8 @@ func TestRebuildKnowsTheNewestConfig(t *testing.T) {
 	}
 }
 
-// What the new log begins with: never a snapshot that is older than one that somebody was told of,
-// unless the operator says so, and nothing at all while a node may go on with the old log.
+// The new log never begins with a snapshot that lacks an acknowledged write, unless the operator accepts that. It is
+// not made at all while a node may go on with the old log.
 func TestRebuildTakesTheNewestSnapshot(t *testing.T) { synctest.Test(t, rebuildTakesTheNewestSnapshot) }
 
 func rebuildTakesTheNewestSnapshot(t *testing.T) {
@@ -174,7 +174,7 @@ func rebuildTakesTheNewestSnapshot(t *testing.T) {
 		}
 	}
 
-	// Who has closed a log is not told to add the flag that he has given.
+	// An operator who has closed the log is not told to add --close again.
 	r := &rebuild{dir: &setup.Directory{Out: io.Discard, Topology: setup.Topology{Cluster: top.Cluster, Nodes: make([]setup.Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}}
 	if _, _, _, err := r.chooseSnapshots(t.Context(), []*reported{said(9, ended), said(8, ended), said(7, ended, follows), silent}, true); err == nil || strings.Contains(err.Error(), "add --close") {
 		t.Errorf("a closed log that one reads: %v", err)
@@ -222,7 +222,7 @@ func TestRebuildClosesDamagedSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)) // it may be closed again with another key
-	configs, now, err := rebuildIn(toolOf(top.Cluster.ID)).closedChain([]*reported{{Report: recovery.Report{Configs: [][]byte{first}}}}, other)
+	configs, now, err := rebuildIn(directoryOf(top.Cluster.ID)).closedChain([]*reported{{Report: recovery.Report{Configs: [][]byte{first}}}}, other)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,8 +27,8 @@ type reported struct {
 	recovery.Node
 	recovery.Report
 	err    error         // why there is no report
-	source rowSource     // the node itself, or a copy that this tool has made
-	spent  time.Duration // of readTime
+	source rowSource     // the node itself, or a copy that this command has made
+	spent  time.Duration // of readBudget
 }
 
 // rowSource delivers the rows of a partition, as recovery.Node and recovery.Source do.
@@ -51,17 +51,17 @@ func (n *reported) holds(conf meta.Config, p int) bool {
 }
 
 const (
-	// readTime is how long one node has in total to send what is compared. Writes may be waiting meanwhile.
-	readTime = 5 * time.Minute
+	// readBudget is how long one node has in total to send what is compared. Writes may be waiting meanwhile.
+	readBudget = 5 * time.Minute
 	// readAttempts is how often a transfer is tried. Changes that cannot be read are given up, and one broken
 	// connection must not decide that.
 	readAttempts = 3
 )
 
-// withinBudget runs a transfer from the node, with retries, in what is left of its readTime. So a node that stalls
+// withinBudget runs a transfer from the node, with retries, in what is left of its readBudget. So a node that stalls
 // takes no time from the others.
 func (n *reported) withinBudget(ctx context.Context, transfer func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, readTime-n.spent)
+	ctx, cancel := context.WithTimeout(ctx, readBudget-n.spent)
 	defer cancel()
 	began := time.Now()
 	defer func() { n.spent += time.Since(began) }()
@@ -86,7 +86,7 @@ func (n *reported) snapshot(ctx context.Context, p dsv.Partition, each func(*met
 			return errors.New("it is not the state that the node has reported")
 		}
 		want = rest
-		// With a foreign or repeated key, nodes would store other rows than the ones that are validated here.
+		// With a repeated key, or one of another partition, nodes would store other rows than the ones that are validated here.
 		for _, row := range chunk.GetRows() {
 			if !state.InSnapshot(p, row.GetKey()) || bytes.Compare(row.GetKey(), lastKey) <= 0 {
 				return errors.New("it has a row twice, or one of another partition")

@@ -12,15 +12,15 @@ import (
 )
 
 // newestSnapshots chooses the newest snapshot of each partition, as chooseSnapshots returns them, and tells the operator
-// what may be lost. Only the word of counted counts, which is a part of nodes. In doubt it refuses, unless newest is set.
+// what may be lost. counted are those of nodes whose reports count. In doubt it refuses, unless newest is set.
 func (b *rebuild) newestSnapshots(
 	ctx context.Context, nodes, counted []*reported, newest bool,
 ) (snapshotIDs []meta.Place, from [][]*reported, err error) {
 	counted = filter(counted, func(n *reported) bool { return !n.Follows })
-	unheard := without(nodes, counted)
-	trustedUnheard := filter(unheard, b.trusts)
-	if len(trustedUnheard) > 0 {
-		return nil, nil, failure.Conflict("--trust", ids(trustedUnheard)+" has not told its state, or still reads the old log, "+
+	uncounted := without(nodes, counted)
+	trustedUncounted := filter(uncounted, b.trusts)
+	if len(trustedUncounted) > 0 {
+		return nil, nil, failure.Conflict("--trust", ids(trustedUncounted)+" has not told its state, or still reads the old log, "+
 			"so no new log was made. Run this again once that node is ready, or leave it out to give up what only it has")
 	}
 	_, conf, _ := newestChain(counted, b.clusterID())
@@ -38,7 +38,7 @@ func (b *rebuild) newestSnapshots(
 		snapshotIDs = append(snapshotIDs, c.same[0].Places[p])
 		from = append(from, c.same)
 	}
-	if err := v.conclude(unheard, newest); err != nil {
+	if err := v.conclude(uncounted, newest); err != nil {
 		return nil, nil, err
 	}
 	return snapshotIDs, from, nil
@@ -48,7 +48,7 @@ func (b *rebuild) newestSnapshots(
 type review struct {
 	b       *rebuild
 	conf    meta.Config
-	counted []*reported // the nodes whose word counts
+	counted []*reported // the nodes whose reports count
 
 	doubts     []string // the reasons why the rebuild needs --newest
 	unproven   []string // what is said if it goes on in spite of them
@@ -59,7 +59,7 @@ type review struct {
 
 func (v *review) mayBeLost(format string, a ...any) {
 	v.anyLost = true
-	v.b.say("may be lost: "+format, a...)
+	v.b.printf("may be lost: "+format, a...)
 }
 
 func (v *review) doubt(format string, a ...any) {
@@ -79,7 +79,7 @@ func (v *review) add(ctx context.Context, c choice, p int) error {
 	v.anyOpen = v.anyOpen || !c.closed
 	others := without(v.counted, c.same)
 	if c.closed && len(others) > 0 {
-		v.b.say("%s  has not read %s to the end of the closed log, or tells something else of it: "+
+		v.b.printf("%s  has not read %s to the end of the closed log, or tells something else of it: "+
 			"what it has does not count", ids(others), name)
 	}
 	v.reviewProof(c, p)
@@ -147,11 +147,11 @@ func (v *review) reviewRivals(c choice, p int) {
 }
 
 // reviewRevocations keeps the revocations that only rivals have applied, where the operator has to confirm the choice
-// with --newest. Otherwise it only names them, or a single node that lies could end every token during any move.
+// with --newest. Otherwise it only names them, or a single node that lies could revoke every token during any move.
 func (v *review) reviewRevocations(c choice, doubtful bool) {
 	for _, s := range c.revocations {
 		if doubtful {
-			v.b.say("kept on the word of %s: the end of the %s %s", ids(c.rivals), s.GetType(), s.GetId())
+			v.b.printf("kept on the word of %s: the end of the %s %s", ids(c.rivals), s.GetType(), s.GetId())
 			v.b.revocations = append(v.b.revocations, s)
 		} else {
 			v.mayBeLost("the end of the %s %s. If you have revoked or deleted it, do that again", s.GetType(), s.GetId())
@@ -174,7 +174,7 @@ func (v *review) reviewUndecided(ctx context.Context, c choice, p int) error {
 	for _, path := range v.b.undecided(stagedAt, p, kept.Committed) {
 		switch {
 		case hasAllChanges:
-			v.b.say("took no effect: a change of %s that was under way when the log was closed", path)
+			v.b.printf("took no effect: a change of %s that was under way when the log was closed", path)
 		case v.b.moving && !c.closed: // This holds with --newest too, which the operator gives for a dead node.
 			return failure.Conflict("the old log", "was not read to its end, and may have a change of "+path+", so no new log "+
 				"was made. Name the old brokers in each dsv.yaml and restart the nodes: see docs/operate/move-kafka.md")
@@ -186,8 +186,8 @@ func (v *review) reviewUndecided(ctx context.Context, c choice, p int) error {
 }
 
 // conclude refuses if there are doubts and newest is not set. Otherwise it sums up what is lost. unheard are the nodes
-// whose word has not counted.
-func (v *review) conclude(unheard []*reported, newest bool) error {
+// whose reports were not counted.
+func (v *review) conclude(uncounted []*reported, newest bool) error {
 	for _, n := range v.counted {
 		if n.Unlisted > 0 {
 			v.mayBeLost("%d more changes that were under way at %s: they are too many to name", n.Unlisted, n.ID)
@@ -199,10 +199,10 @@ func (v *review) conclude(unheard []*reported, newest bool) error {
 	}
 
 	advice := "All nodes have answered. To give up what is named here, add --newest: then " + summary
-	mayKnowMore := v.anyOpen && len(unheard) > 0
+	mayKnowMore := v.anyOpen && len(uncounted) > 0
 	if mayKnowMore {
 		v.doubt("%d of %d nodes have not told their state, or have only a backup: they may know of newer changes, "+
-			"and of tokens that were revoked", len(unheard), len(unheard)+len(v.counted))
+			"and of tokens that were revoked", len(uncounted), len(uncounted)+len(v.counted))
 		advice = "Start all nodes and run this again. If some never can, or have an empty disk, add --newest, " +
 			"and what only they know is lost: see docs/runbooks/log-rebuild-refused.md"
 	}
@@ -216,16 +216,16 @@ func (v *review) conclude(unheard []*reported, newest bool) error {
 	}
 
 	if v.unproven != nil {
-		v.b.say("%s", strings.Join(v.unproven, "\n"))
+		v.b.printf("%s", strings.Join(v.unproven, "\n"))
 		summary = "if that word is true, " + summary
 	}
 	switch {
 	case mayKnowMore:
-		v.b.say("more may be lost: %d nodes have not told their state", len(unheard))
-	case len(unheard) > 0:
-		v.b.say("all that the log had is kept. Only if Kafka has lost records, %s may know more", ids(unheard))
+		v.b.printf("more may be lost: %d nodes have not told their state", len(uncounted))
+	case len(uncounted) > 0:
+		v.b.printf("all that the log had is kept. Only if Kafka has lost records, %s may know more", ids(uncounted))
 	default:
-		v.b.say("%s of what the answering nodes have", summary)
+		v.b.printf("%s of what the answering nodes have", summary)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// The words that Rebuilding.Keep can have in place of ids.
+// The words that Options.Keep can have in place of ids.
 const (
 	KeepNone = "none" // All tokens are revoked.
 	KeepList = "list" // The tokens are shown, and nothing is changed.
@@ -83,8 +83,8 @@ func (all backupTokens) keepable(k int) (tokens []BackupToken, others int) {
 	return tokens, len(seen) - len(agreed)
 }
 
-// tellTokens shows and returns the tokens that can be kept. They do not depend on which backups are trusted.
-func (b *rebuild) tellTokens(ctx context.Context, nodes []*reported, newest bool) ([]BackupToken, error) {
+// listTokens shows and returns the tokens that can be kept. They do not depend on which backups are trusted.
+func (b *rebuild) listTokens(ctx context.Context, nodes []*reported, newest bool) ([]BackupToken, error) {
 	waiting := without(b.answered(nodes), b.following(nodes))
 	if len(waiting) < b.quorum().K {
 		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf(
@@ -99,12 +99,12 @@ func (b *rebuild) tellTokens(ctx context.Context, nodes []*reported, newest bool
 		return nil, err
 	}
 	tokens, others := all.keepable(b.quorum().K)
-	b.say("Tokens of the backups that can be kept: %d", len(tokens))
+	b.printf("Tokens of the backups that can be kept: %d", len(tokens))
 	for _, token := range tokens {
-		b.say("  %s", token.Text)
+		b.printf("  %s", token.Text)
 	}
 	if others > 0 {
-		b.say("Tokens that cannot be kept, because they were made or revoked between the backups: %d", others)
+		b.printf("Tokens that cannot be kept, because they were made or revoked between the backups: %d", others)
 	}
 	return tokens, nil
 }
@@ -112,7 +112,7 @@ func (b *rebuild) tellTokens(ctx context.Context, nodes []*reported, newest bool
 // settleChoices returns how with the ids of the tokens to keep, and sets b.trust. It asks if how has a question.
 func (b *rebuild) settleChoices(ctx context.Context, nodes []*reported, how Options) (_ Options, err error) {
 	if how.AskKeep != nil {
-		tokens, err := b.tellTokens(ctx, nodes, how.Newest)
+		tokens, err := b.listTokens(ctx, nodes, how.Newest)
 		if err != nil {
 			return how, err
 		}

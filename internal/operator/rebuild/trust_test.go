@@ -83,7 +83,7 @@ func TestAFalseLogNumberRevivesNoToken(t *testing.T) {
 }
 
 // Kafka loses a write that n1 and n2 have read. n5 reads on through some barriers, and n3 and n4 still have the shards.
-// The operator names all nodes, as he is told to. n5 is the furthest, but has no change that the others lack.
+// The operator names all nodes, as advised. n5 is the furthest, but has no change that the others lack.
 func TestTrustInAllKeepsAWriteBesideBarriers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")

@@ -104,7 +104,7 @@ func snapshotIDIn(ctx context.Context, st store.Store, p dsv.Partition) (snapsho
 	return snapshotID, err
 }
 
-// proven returns the best of all candidates, and whether it is proven without anybody's word. Only holders count as
+// proven returns the best of all candidates, and whether it is proven without trusting any node. Only holders count as
 // witnesses, since they have the shards and writes need them. A candidate is proven in one of these ways:
 //
 //   - k holders have it, and no k holders share a later snapshot, as they can among seven.

@@ -85,7 +85,7 @@ func (a *apart) honest(some ...int) (nodes []*reported) {
 	return nodes
 }
 
-// taken names the nodes whose snapshot of the partition the tool takes, or says why it refuses.
+// taken names the nodes whose snapshot of the partition the command takes, or says why it refuses.
 func (a *apart) taken(nodes []*reported, newest bool) string {
 	a.said.Reset()
 	_, from, _, err := a.tool.chooseSnapshots(a.T.Context(), nodes, newest)
@@ -135,7 +135,7 @@ func (a *apart) dropTail() func(store.Store) {
 	return a.edit(func(tx store.Txn) error { return core.DeletePrefix(tx, "ry") })
 }
 
-// No two nodes have the same state. The newest is proven all the same, so the operator need not give his word.
+// No two nodes have the same state. The newest is proven all the same, so the operator need not use --trust.
 func TestTailsProveTheNewestSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)

@@ -21,8 +21,8 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// Replace makes a new key for a node, whose old one somebody has seen, and puts it in force. Without a node it
-// does so for the operator's other key. After an error it can be run again and goes on.
+// Replace makes a new key for a node, whose old one is lost or compromised, and activates it. If node is "", it
+// replaces the operator's other key. After an error it can be run again and goes on.
 func Replace(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, node dsv.NodeID) error {
 	command := "dsvctl operator replace"
 	if node != "" {
@@ -79,7 +79,7 @@ func Replace(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, no
 			"Revoke all tokens in dsvctl token list that you do not know, and see docs/runbooks/operator-key-stolen.md.")
 		d.Printf("The fingerprint is now %s. Put it into both safes, and renew all copies of this directory and of %s: "+
 			"see docs/operate/keys.md.", d.Topology.Fingerprint, d.Layout().PeopleCluster())
-		tellUnaware(ctx, d, key, l.Found.Config)
+		warnOfUnawareMembers(ctx, d, key, l.Found.Config)
 	} else {
 		d.Printf("The key of %s is now %s. Carry it to the node, beside its %s, and start the node again: "+
 			"until then the node takes no part.", node, path, setup.ConfigFile)
@@ -91,8 +91,8 @@ func Replace(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, no
 	return nil
 }
 
-// tellUnaware names the members that do not say that they have read the CONFIGs of the fingerprint.
-func tellUnaware(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, now meta.Config) {
+// warnOfUnawareMembers names the members that do not confirm that they have read the new operator key.
+func warnOfUnawareMembers(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, now meta.Config) {
 	nodes, _ := reports.Nodes(d, key) // after an error all are named
 	reports.Ask(ctx, nodes, 0, (*recovery.Node).Report)
 	for _, id := range now.Members {

@@ -150,8 +150,8 @@ func (r *request) checkBackupTopology(b backupset.Backup) error {
 	return nil
 }
 
-// tellAsOf says which writes the backups have.
-func (r *request) tellAsOf() {
+// printAsOf prints which writes the backups have.
+func (r *request) printAsOf() {
 	if r.asOf.IsZero() {
 		r.printf("\nWARNING: too few backups are known to be complete, or secrets were moved or trimmed between them. " +
 			"Where they lack shards, versions of any age may be lost; else the last writes. " +

@@ -67,7 +67,7 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 		}
 	}
 
-	// Each file brings the keys that it is judged by. The others may know better.
+	// Each file brings the keys that it is verified by. The others may know better.
 	rekeyed := func(b backupset.Backup, member int) backupset.Backup {
 		before, _ := b.Config()
 		next := before

@@ -23,16 +23,16 @@ func ByHand(o Options, out io.Writer) error {
 		return err
 	}
 	d.PrintMachines(o.Bundles)
-	r.tellAsOf()
+	r.printAsOf()
 	protected, _ := setup.ParseProtected(d.Topology.Protected) // The topology was checked.
 	protect.PrintAfterRestore(d.Directory, protected)
-	r.tellSteps(d.Topology.Nodes)
-	r.tellPractice()
+	r.printSteps(d.Topology.Nodes)
+	r.printPracticeAdvice()
 	return d.PrintCustodians()
 }
 
-// tellSteps prints the steps that bring the secrets back by hand.
-func (r *request) tellSteps(nodes []setup.Node) {
+// printSteps prints the steps that bring the secrets back by hand.
+func (r *request) printSteps(nodes []setup.Node) {
 	r.printf("\nTo bring the secrets back, repeat this command with --install --with OPERATOR_KEY, which does all through SSH. " +
 		"Or take these steps (docs/operate/restore.md):")
 	r.printf("1. Give each machine its files, by hand or with dsvctl install --dir %s, which starts the keepers and the brokers "+

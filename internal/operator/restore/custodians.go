@@ -46,8 +46,8 @@ func (s nodeStates) String() string {
 func (r *Restore) awaitCustodians(ctx context.Context) error {
 	began := time.Now()
 	var invited bool
-	var told string
-	var toldAt time.Time
+	var printed string
+	var printedAt time.Time
 	for {
 		var states nodeStates
 		states, err := r.Directory.NodeStates(ctx)
@@ -64,11 +64,11 @@ func (r *Restore) awaitCustodians(ctx context.Context) error {
 				"A node that was unsealed once, and has lost its power since, needs their new keys instead.", r.Files.UnsealLine())
 			invited = true
 		}
-		isNews := states.String() != told || time.Since(toldAt) >= reminderInterval
+		isNews := states.String() != printed || time.Since(printedAt) >= reminderInterval
 		if !starting && isNews {
-			told = states.String()
-			toldAt = time.Now()
-			r.Say("%s", told)
+			printed = states.String()
+			printedAt = time.Now()
+			r.Say("%s", printed)
 		}
 		if !sleep.For(ctx, pollInterval) {
 			return ctx.Err()

@@ -44,7 +44,7 @@ func Open(o Options, key ed25519.PrivateKey, out io.Writer) (*ClusterDirectory, 
 		return nil, err
 	}
 	d.key = key
-	r.tellAsOf()
+	r.printAsOf()
 	if setup.Exists(d.Layout().RestoreNotes()) { // The notes of the earlier run are needed until the machines are checked.
 		return d, nil
 	}
@@ -86,7 +86,7 @@ func (d *ClusterDirectory) noteRestore() error {
 	return d.WriteBundles() // The notes give them their hold.
 }
 
-// checkSameRestore tells the directory of a restore from that of the cluster that made the backups, which has the same
+// checkSameRestore distinguishes the directory of a restore from that of the cluster that made the backups, which has the same
 // id: a restore has member keys that no backup knows.
 func (d *ClusterDirectory) checkSameRestore() error {
 	for _, b := range d.request.Backups {
@@ -214,7 +214,7 @@ func (d *ClusterDirectory) SealedNodes(ctx context.Context) ([]string, error) {
 	return lists.Pick(statuses, func(l people.Look) (string, bool) { return string(l.Node), l.Sealed }), err
 }
 
-// sealStatus asks the nodes of a custodians' cluster file whether they are sealed, which a node tells anybody.
+// sealStatus asks the nodes of a custodians' cluster file whether they are sealed, which needs no credentials.
 func (d *ClusterDirectory) sealStatus(ctx context.Context, clusterFile string) ([]people.Look, error) {
 	unauthenticated, err := people.NewKey("operator")
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// tellWhatIsLeft lists what only the operator can do, the most urgent first.
-func (r *Restore) tellWhatIsLeft(protection protect.Status) {
+// printRemainingSteps lists what only the operator can do, the most urgent first.
+func (r *Restore) printRemainingSteps(protection protect.Status) {
 	if r.Practice {
 		r.Say("\nThis was a practice. The cluster has all secrets, so give its keys to nobody, and wipe its disks, its Kafka and %s afterwards.",
 			r.Files.Dir)

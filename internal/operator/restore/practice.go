@@ -17,7 +17,7 @@ func (r *request) errPractice() error {
 	return failure.Conflict(r.Dir, "was made for practice: add --practice, or restore into a new directory")
 }
 
-func (r *request) tellPractice() {
+func (r *request) printPracticeAdvice() {
 	if r.Practice {
 		r.printf("THIS IS A PRACTICE. After step 3, dsvctl signs no change for this cluster, and it gives no backups. " +
 			"Leave out step 4, and give the keys below to nobody.")

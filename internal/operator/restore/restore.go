@@ -173,7 +173,7 @@ func (r *Restore) finish(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Rollout.Timeout)
 	defer cancel()
 	err = r.Rollout.AwaitHealthy(ctx)
-	r.tellWhatIsLeft(protection)
+	r.printRemainingSteps(protection)
 	if err != nil {
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("%v. A large cluster may only need longer: watch dsvctl status", err))
 	}

@@ -18,12 +18,12 @@ import (
 func (r *request) restoreZones() {
 	t := &r.Topology
 	was := zonesOf(r.Backups)
-	untold := !slices.ContainsFunc(r.Backups, func(b backupset.Backup) bool { return b.Zones != nil })
+	unrecorded := !slices.ContainsFunc(r.Backups, func(b backupset.Backup) bool { return b.Zones != nil })
 	switch {
-	case untold && len(t.Zones) == 0:
+	case unrecorded && len(t.Zones) == 0:
 		r.printf("The topology has no zones, and backups up to release 0.4 do not record them. " +
 			"If the cluster had zones, name them again: see docs/install/zones.md")
-	case untold:
+	case unrecorded:
 	case len(t.Zones) > 0:
 		for _, id := range processes(t) {
 			if t.Zones.Of(id) != was.Of(id) {
@@ -46,11 +46,11 @@ func (r *request) keepZones(was placement.Zones) {
 	}
 	if unplaced := kept[""]; len(unplaced) > 0 {
 		r.printf("WARNING: the zones of the backups (%s) are dropped, since they lack %s. Name them again: see docs/install/zones.md",
-			spellZones(was), placement.Join(unplaced))
+			formatZones(was), placement.Join(unplaced))
 		return
 	}
 	t.Zones = kept
-	r.printf("The topology has no zones, so those of the backups are kept: %s", spellZones(kept))
+	r.printf("The topology has no zones, so those of the backups are kept: %s", formatZones(kept))
 }
 
 // zonesOf returns the zones of the newest backup that has some. It leaves out what no configuration can have.
@@ -94,7 +94,7 @@ func nodeBeside(t *setup.Topology, keeper dsv.NodeID) dsv.NodeID {
 	return ""
 }
 
-func spellZones(zones placement.Zones) string {
-	spell := func(name string) string { return name + ": " + placement.Join(zones[name]) }
-	return strings.Join(lists.Map(zones.Names(), spell), "; ")
+func formatZones(zones placement.Zones) string {
+	format := func(name string) string { return name + ": " + placement.Join(zones[name]) }
+	return strings.Join(lists.Map(zones.Names(), format), "; ")
 }

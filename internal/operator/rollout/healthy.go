@@ -13,7 +13,7 @@ import (
 )
 
 // AwaitHealthy asks the nodes with the directory's first token until the cluster is healthy, and says how to reach it.
-func AwaitHealthy(ctx context.Context, r *setup.Directory, say func(format string, a ...any)) error {
+func AwaitHealthy(ctx context.Context, r *setup.Directory, printf func(format string, a ...any)) error {
 	files := setup.Layout{Dir: r.Dir}
 	var reason error
 	for {
@@ -27,7 +27,7 @@ func AwaitHealthy(ctx context.Context, r *setup.Directory, say func(format strin
 		case dsv.KindOf(err) == dsv.KindInvalid:
 			return err
 		case err == nil && status.State == dsv.Healthy:
-			say("The cluster is HEALTHY. To use it:\n  export DSV_ADDR=%s DSV_CA=%s DSV_TOKEN_FILE=%s",
+			printf("The cluster is HEALTHY. To use it:\n  export DSV_ADDR=%s DSV_CA=%s DSV_TOKEN_FILE=%s",
 				setup.ShellWord(strings.Join(r.Endpoints(), ",")), setup.ShellWord(files.CACert()), setup.ShellWord(files.Token()))
 			return nil
 		case err == nil:

@@ -32,7 +32,7 @@ type Certificate struct {
 	State string   `json:"state"` // "good", "soon" (it expires soon), "ended" (it has expired) or "missing" (its folder is not here)
 }
 
-// Certificates lists the CAs of a cluster, the one in force first, and then the
+// Certificates lists the CAs of a cluster, the active one first, and then the
 // certificates of all processes and of the operator.
 func (d *Directory) Certificates() ([]Certificate, error) {
 	var list []Certificate
@@ -70,7 +70,7 @@ func (d *Directory) Renew(life time.Duration) error {
 			return err
 		}
 	}
-	return d.keystore()
+	return d.writeKeystore()
 }
 
 // AddAuthority makes a second CA. Everybody trusts both from then on, and the next
@@ -121,7 +121,7 @@ func (d *Directory) changeCA(done string, change func(*identity.CA) (*identity.C
 		return err
 	}
 	if !bytes.Equal(ca.PEM(), old.PEM()) {
-		d.note(d.Layout().CACert())
+		d.noteMade(d.Layout().CACert())
 	}
 	for _, o := range d.subjects() {
 		if err := d.write(Identity(o.dir).CA, ca.PEM(), 0o644); err != nil {
@@ -188,12 +188,12 @@ func (d *Directory) issue(ca *identity.CA, o subject) error {
 	if err := identity.WriteFiles(f, ca.PEM(), cert, key); err != nil {
 		return err
 	}
-	d.note(f.Cert)
+	d.noteMade(f.Cert)
 	return nil
 }
 
-// keystore writes the brokers' key and certificate in the form that Apache Kafka reads.
-func (d *Directory) keystore() error {
+// writeKeystore writes the brokers' key and certificate in the form that Apache Kafka reads.
+func (d *Directory) writeKeystore() error {
 	f := Identity(d.Layout().Broker())
 	key, err1 := textfile.Read(f.Key)
 	cert, err2 := textfile.Read(f.Cert)

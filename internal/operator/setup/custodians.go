@@ -27,7 +27,7 @@ const DefaultPeople = "2/3"
 // custodians, or N/NAME,NAME,…. A known name keeps its key, and a new name gets one. FILE.pub in place of a name is the
 // public key of a custodian who has made the key alone.
 func (d *Directory) SetPeople(asked string) error {
-	back := d.takeBack(d.Layout().People())
+	back := d.recoverSharedFile(d.Layout().People())
 	old, err := readCustodians(d.Layout())
 	if err := cmp.Or(back, err); err != nil {
 		return err
@@ -169,7 +169,7 @@ func (d *Directory) writeCustodians(g people.Group, fresh []*people.Key) error {
 	return d.WriteYAML(d.Layout().People(), head, g)
 }
 
-// PrintCustodians says where each private key belongs that still lies here.
+// PrintCustodians prints where each private key belongs that still lies here.
 func (d *Directory) PrintCustodians() error {
 	g, err := readCustodians(d.Layout())
 	if err != nil {

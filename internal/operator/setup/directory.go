@@ -43,8 +43,8 @@ type Directory struct {
 	backupConfig    *meta.Config  // the CONFIG of a backup, if this command has made the directory for a restore
 }
 
-// Open locks the directory of a cluster that Run has made, for one command. That writes to out what it
-// does. The caller closes it.
+// Open locks the directory of a cluster that Run has made, for one command. The command writes what it does to out.
+// The caller closes the directory.
 func Open(dir string, out io.Writer) (*Directory, error) {
 	d, err := View(dir)
 	if err != nil {
@@ -80,8 +80,8 @@ func (d *Directory) Close() error { return d.unlock() }
 // Printf writes one line to Out.
 func (d *Directory) Printf(format string, a ...any) { _, _ = fmt.Fprintf(d.Out, format+"\n", a...) }
 
-// note reports a file or folder that was made.
-func (d *Directory) note(path string) {
+// noteMade reports a file or folder that was made.
+func (d *Directory) noteMade(path string) {
 	if rel, err := filepath.Rel(d.Dir, path); err == nil {
 		path = rel
 	}
@@ -101,7 +101,7 @@ func (d *Directory) write(path string, text []byte, mode fs.FileMode) error {
 		err = identity.WriteWhole(path, text, mode)
 	}
 	if err == nil {
-		d.note(path)
+		d.noteMade(path)
 	}
 	return err
 }

@@ -15,7 +15,7 @@ type Progress = progress
 
 var (
 	Either         = either
-	FirstConfig    = (*Topology).config
+	FirstConfig    = (*Topology).firstConfig
 	ProgressFile   = Layout.progress
 	ReadCustodians = readCustodians
 	ReadToken      = readToken

@@ -16,9 +16,9 @@ import (
 	"github.com/dsvault/dsv/internal/operator/failure"
 )
 
-// takeBack restores a deleted file that all nodes share from the folder of a node. If no folder has it
+// recoverSharedFile restores a deleted file that all nodes share from the folder of a node. If no folder has it
 // and the log has had its first records, it fails: the nodes would not know a new file.
-func (d *Directory) takeBack(path string) error {
+func (d *Directory) recoverSharedFile(path string) error {
 	if Exists(path) {
 		return nil
 	}
@@ -35,18 +35,18 @@ func (d *Directory) takeBack(path string) error {
 	return failure.Conflict(path, "is missing, and the nodes do not know a new one: copy "+filepath.Base(path)+" of a node here, which has it beside its "+ConfigFile)
 }
 
-// key makes sure that a key which all nodes share is there.
-func (d *Directory) key(path string) error {
-	if err := d.takeBack(path); err != nil {
+// ensureSharedKey makes sure that a key which all nodes share is there.
+func (d *Directory) ensureSharedKey(path string) error {
+	if err := d.recoverSharedFile(path); err != nil {
 		return err
 	}
-	key, err := d.ownKey(path)
+	key, err := d.readOrMakeKey(path)
 	key.Wipe()
 	return err
 }
 
-// ownKey reads a key, and makes it first if it is missing.
-func (d *Directory) ownKey(path string) (dsv.Secret, error) {
+// readOrMakeKey reads a key, and makes it first if it is missing.
+func (d *Directory) readOrMakeKey(path string) (dsv.Secret, error) {
 	if !Exists(path) {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			return dsv.Secret{}, failure.File(path, err)
@@ -56,7 +56,7 @@ func (d *Directory) ownKey(path string) (dsv.Secret, error) {
 		if err := identity.WriteKeyFile(path, key); err != nil {
 			return dsv.Secret{}, err
 		}
-		d.note(path)
+		d.noteMade(path)
 	}
 	return identity.ReadKeyFile(path)
 }
@@ -78,7 +78,7 @@ func (d *Directory) WriteNodeFolder(n Node) error {
 	}
 	path := d.Layout().NodeConfig(n.ID)
 	if Exists(path) {
-		return d.passManaged(path) // the operator may have changed the rest
+		return d.copyManaged(path) // the operator may have changed the rest
 	}
 	var c config.Config // without defaults, so that the file has only what the topology says
 	d.Topology.configure(&c, n)
@@ -101,8 +101,8 @@ func (d *Directory) copyKey(from, to string) error {
 	return failure.Conflict(to, "is not the key in "+from+": delete the one that is wrong")
 }
 
-// identity makes the certificate and the key of a subject, if they are missing or it has a new address.
-func (d *Directory) identity(ca *identity.CA, o subject) error {
+// ensureCertificate makes the certificate and the key of a subject, if they are missing or it has a new address.
+func (d *Directory) ensureCertificate(ca *identity.CA, o subject) error {
 	f := Identity(o.dir)
 	switch {
 	case !Exists(f.Cert):
@@ -164,7 +164,7 @@ func (d *Directory) copyKafka(dir string) (err error) {
 
 // EnsureKey makes a key file unless it exists, and returns the public key.
 func (d *Directory) EnsureKey(path string) ([]byte, error) {
-	seed, err := d.ownKey(path)
+	seed, err := d.readOrMakeKey(path)
 	if err != nil {
 		return nil, err
 	}
@@ -182,10 +182,10 @@ func (d *Directory) PrepareNode(id dsv.NodeID) (memberKey []byte, _ error) {
 	files := d.Layout()
 	for _, o := range d.subjects() {
 		if o.dir == files.Node(id) {
-			err = d.identity(ca, o)
+			err = d.ensureCertificate(ca, o)
 		}
 	}
-	err = errors.Join(err, d.key(files.LogKey()), d.key(files.GossipKey()), d.takeBack(files.People()))
+	err = errors.Join(err, d.ensureSharedKey(files.LogKey()), d.ensureSharedKey(files.GossipKey()), d.recoverSharedFile(files.People()))
 	if err != nil {
 		return nil, err
 	}

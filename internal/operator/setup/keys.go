@@ -30,7 +30,7 @@ func NewKeys(t *Topology) Keys {
 	return k
 }
 
-// Wipe ends the keys.
+// Wipe overwrites the keys in memory.
 func (k Keys) Wipe() {
 	for _, m := range k.Members {
 		m.Wipe()
@@ -65,8 +65,8 @@ func (t *Topology) Found(k Keys) error {
 	return err
 }
 
-// config returns the first CONFIG, as a record and as what it says.
-func (t *Topology) config() (*metapb.Config, meta.Config, error) {
+// firstConfig returns the first CONFIG, as a log record and decoded.
+func (t *Topology) firstConfig() (*metapb.Config, meta.Config, error) {
 	pb := new(metapb.Config)
 	b, err := base64.StdEncoding.DecodeString(t.Config)
 	if err == nil {

@@ -18,9 +18,9 @@ import (
 	"github.com/dsvault/dsv/internal/operator/failure"
 )
 
-// KnownConfigs returns the CONFIGs that commands in this directory have seen in force or have sent, and the newest of them;
-// none after a restore, or if the file was deleted. With the first CONFIG alone, a command would take the log of somebody who has a key
-// that was replaced, and sign a second CONFIG for an epoch that the log has lost.
+// KnownConfigs returns the CONFIGs that commands in this directory have seen active or have sent, and the newest of
+// them. There are none after a restore, or if the file was deleted. If a command knew only the first CONFIG, it would
+// accept the log of an attacker with a replaced key, and sign a second CONFIG for an epoch that the log has lost.
 func (d *Directory) KnownConfigs() (all []*metapb.Config, now meta.Config, err error) {
 	text, err := textfile.ReadBytes(d.Layout().KnownConfigs(), textfile.MaxSize)
 	if errors.Is(err, fs.ErrNotExist) {

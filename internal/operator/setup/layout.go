@@ -37,10 +37,12 @@ func (l Layout) GossipKey() string { return filepath.Join(l.Dir, "keys", gossipK
 func (l Layout) OperatorKey(i int) string {
 	return filepath.Join(l.Dir, fmt.Sprintf("operator-%d.key", i))
 }
-func (l Layout) AdminToken() string     { return filepath.Join(l.Dir, "admin.token") }
-func (l Layout) Token() string          { return filepath.Join(l.Dir, "token") }
-func (l Layout) People() string         { return filepath.Join(l.Dir, "people", custodiansFile) }
-func (l Layout) PeopleCluster() string  { return filepath.Join(l.Dir, "people", "cluster.yaml") }
+func (l Layout) AdminToken() string    { return filepath.Join(l.Dir, "admin.token") }
+func (l Layout) Token() string         { return filepath.Join(l.Dir, "token") }
+func (l Layout) People() string        { return filepath.Join(l.Dir, "people", custodiansFile) }
+func (l Layout) PeopleCluster() string { return filepath.Join(l.Dir, "people", "cluster.yaml") }
+
+// The files in which the directory keeps its own state: see the package's comment.
 func (l Layout) KnownConfigs() string   { return filepath.Join(l.Dir, "log.config") }
 func (l Layout) UsedGeneration() string { return filepath.Join(l.Dir, "log.number") }
 func (l Layout) RestoreNotes() string   { return filepath.Join(l.Dir, "restored") }

@@ -26,14 +26,14 @@ type LogOptions struct {
 }
 
 // InitLog makes the topics and the first records of a new cluster, without any file. It
-// returns the texts of the everyday token and of the administrator's, which are stored nowhere;
+// returns the texts of the everyday token and of the admin token, which are stored nowhere;
 // the caller wipes them. A log that has
 // a first token already is KindConflict. Other errors are as in Run.
 func InitLog(ctx context.Context, o LogOptions) (text, admin dsv.Secret, _ error) {
 	if err := o.Topology.Check(); err != nil {
 		return dsv.Secret{}, dsv.Secret{}, err
 	}
-	w := logInit{access: &LogAccess{LogOptions: o}, say: func(string, ...any) {}, first: func(founder string) (firstTokens, bool, error) {
+	w := logInit{access: &LogAccess{LogOptions: o}, printf: func(string, ...any) {}, first: func(founder string) (firstTokens, bool, error) {
 		if founder != "" {
 			return firstTokens{}, false, failure.Conflict("the log", "already has its first token, "+founder)
 		}
@@ -41,7 +41,7 @@ func InitLog(ctx context.Context, o LogOptions) (text, admin dsv.Secret, _ error
 		text, admin = f.everyday.Text(), f.admin.AdminText()
 		return f, true, nil
 	}}
-	if err := w.do(ctx); err != nil {
+	if err := w.run(ctx); err != nil {
 		text.Wipe()
 		admin.Wipe()
 		return dsv.Secret{}, dsv.Secret{}, err
@@ -49,8 +49,8 @@ func InitLog(ctx context.Context, o LogOptions) (text, admin dsv.Secret, _ error
 	return text, admin, nil
 }
 
-// log does the same with the files of a directory.
-func (d *Directory) log(ctx context.Context) error {
+// initLog is InitLog with the files of a directory, where it also keeps the tokens.
+func (d *Directory) initLog(ctx context.Context) error {
 	access, err := d.LogAccess()
 	if err != nil {
 		return err
@@ -58,17 +58,17 @@ func (d *Directory) log(ctx context.Context) error {
 	defer access.Key.Wipe()
 	access.Operator = d.firstOperator()
 	defer clear(access.Operator)
-	w := logInit{access: access, say: d.Printf, first: d.firstTokens, progressAt: d.Layout().progress()}
+	w := logInit{access: access, printf: d.Printf, first: d.firstTokens, progressAt: d.Layout().progress()}
 	if w.before, err = d.progress(); err != nil {
 		return err
 	}
-	return w.do(ctx)
+	return w.run(ctx)
 }
 
 // firstOperator returns a key of the operator that lies in the directory and that the first CONFIG names, nil if
 // there is none. Once the log has its tokens, these keys belong into safes.
 func (d *Directory) firstOperator() ed25519.PrivateKey {
-	_, first, _ := d.Topology.config() // the caller finds any fault
+	_, first, _ := d.Topology.firstConfig() // the caller finds any fault
 	for i := range (Keys{}).Operators {
 		if key, err := OperatorKey(d.Layout().OperatorKey(i + 1)); err == nil && first.HasOperator(key) {
 			return key
@@ -80,8 +80,8 @@ func (d *Directory) firstOperator() ed25519.PrivateKey {
 // logInit makes the topics and appends those of the first records that are missing.
 type logInit struct {
 	access *LogAccess
-	say    func(format string, a ...any)
-	// first returns the first tokens. founder is the id of the administrator's that is in the
+	printf func(format string, a ...any)
+	// first returns the first tokens. founder is the id of the admin token that is in the
 	// log, "" if there is none. If ok is false, no token is needed. The caller wipes them.
 	first func(founder string) (f firstTokens, ok bool, err error)
 
@@ -89,7 +89,7 @@ type logInit struct {
 	before     progress // what that file said when this run began
 }
 
-func (w *logInit) do(ctx context.Context) error {
+func (w *logInit) run(ctx context.Context) error {
 	t := &w.access.Topology
 	cfg, err := w.access.Config(ctx)
 	if err != nil {
@@ -101,8 +101,8 @@ func (w *logInit) do(ctx context.Context) error {
 	if err := commitlog.Init(ctx, cfg); err != nil {
 		return failure.Log("topics", err)
 	}
-	w.say("log   topics %s (%d partitions) and %s have the right settings", cfg.Topics()[0], t.Log.Partitions, cfg.Topics()[1])
-	if err := t.AllowNodes(ctx, cfg, w.say); err != nil {
+	w.printf("log   topics %s (%d partitions) and %s have the right settings", cfg.Topics()[0], t.Log.Partitions, cfg.Topics()[1])
+	if err := t.AllowNodes(ctx, cfg, w.printf); err != nil {
 		return err
 	}
 	if cfg.Generation > 0 {
@@ -110,11 +110,11 @@ func (w *logInit) do(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		logio.PrintReliances(w.say, l)
+		logio.PrintReliances(w.printf, l)
 		if _ = l.Close(); found.Config.Generation != cfg.Generation {
 			return failure.LogGone("its newest control topic is empty or lacks its first records")
 		}
-		w.say("log   it was rebuilt, so its records are not checked here: dsvctl status tells whether it is sound")
+		w.printf("log   it was rebuilt, so its records are not checked here: dsvctl status tells whether it is sound")
 		return nil
 	}
 	l, found, err := w.access.Open(ctx)
@@ -122,7 +122,7 @@ func (w *logInit) do(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = l.Close() }()
-	logio.PrintReliances(w.say, l)
+	logio.PrintReliances(w.printf, l)
 	if err := w.checkRecords(found); err != nil {
 		return err
 	}
@@ -132,18 +132,18 @@ func (w *logInit) do(ctx context.Context) error {
 	if err := w.reached(configured); err != nil {
 		return err
 	}
-	_, first, err := t.config()
+	_, first, err := t.firstConfig()
 	if err != nil {
 		return err
 	}
-	if err := w.tokens(ctx, l, found, first); err != nil {
+	if err := w.appendTokens(ctx, l, found, first); err != nil {
 		return err
 	}
 	return w.reached(complete)
 }
 
 // configure appends CONFIG where it is missing: first of all in the control topic, whose
-// settings are judged by it.
+// settings are authorized by it.
 func (w *logInit) configure(ctx context.Context, l *commitlog.Log, found *logio.Survey) error {
 	made := 0
 	for _, ps := range [][]dsv.Partition{{commitlog.Control}, logio.DataPartitions(l)} {
@@ -155,7 +155,7 @@ func (w *logInit) configure(ctx context.Context, l *commitlog.Log, found *logio.
 	}
 	if made > 0 {
 		t, q := &w.access.Topology, w.access.Topology.Quorum
-		w.say("log   CONFIG of cluster %s (n %d, k %d, w %d, %d members) in %d partitions", t.Cluster.ID, q.N, q.K, q.W, len(t.Nodes), made)
+		w.printf("log   CONFIG of cluster %s (n %d, k %d, w %d, %d members) in %d partitions", t.Cluster.ID, q.N, q.K, q.W, len(t.Nodes), made)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ type LogAccess struct {
 func (d *Directory) LogAccess() (a *LogAccess, err error) {
 	a = &LogAccess{LogOptions: LogOptions{Topology: d.Topology, Dial: d.Dial, Logger: d.Logger}}
 	a.Topology.Log.Kafka = kafkaIn(d.Layout().Operator(), d.Topology.Log.Kafka)
-	_, _, edited := d.Topology.config()
+	_, _, edited := d.Topology.firstConfig()
 	if _, a.Known, err = d.KnownConfigs(); err != nil || edited != nil {
 		return nil, cmp.Or(edited, err)
 	}
@@ -34,7 +34,7 @@ func (d *Directory) LogAccess() (a *LogAccess, err error) {
 			return nil, err
 		}
 	}
-	if err = d.takeBack(d.Layout().LogKey()); err == nil {
+	if err = d.recoverSharedFile(d.Layout().LogKey()); err == nil {
 		a.Key, err = identity.ReadKeyFile(d.Layout().LogKey())
 	}
 	return a, err
@@ -56,13 +56,13 @@ func (a *LogAccess) Config(ctx context.Context) (commitlog.Config, error) {
 	return cfg, nil
 }
 
-// Open opens the log and looks what some partitions have, or all if it names none. The caller closes it.
+// Open opens the log and surveys the partitions ps, or all if there are none. The caller closes it.
 func (a *LogAccess) Open(ctx context.Context, ps ...dsv.Partition) (*commitlog.Log, *logio.Survey, error) {
 	cfg, err := a.Config(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	first, _, err := a.Topology.config()
+	first, _, err := a.Topology.firstConfig()
 	if err != nil {
 		return nil, nil, err
 	}

@@ -44,7 +44,7 @@ func makeDirectory(o Options, backup *meta.Config, out io.Writer) (*Directory, e
 	for _, warning := range o.Topology.Warnings {
 		d.Printf("WARNING: in the topology, %s", warning)
 	}
-	if err := m.files(); err != nil {
+	if err := m.ensureFiles(); err != nil {
 		_ = d.Close()
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func (m *maker) begin() error {
 		}
 	}
 	if old == nil && !m.restoring() {
-		m.dir.tellChoices(&m.o.Topology)
+		m.dir.printChoices(&m.o.Topology)
 		if err := m.o.Topology.checkProposal(); err != nil {
 			return err
 		}
@@ -129,26 +129,26 @@ func (m *maker) adoptManaged(settings []string) error {
 	return m.dir.WriteTopology()
 }
 
-// files makes all files that are missing.
-func (m *maker) files() error {
+// ensureFiles makes all files that are missing.
+func (m *maker) ensureFiles() error {
 	ca, err := m.ensureCA()
 	if err != nil {
 		return err
 	}
-	if err := m.dir.key(m.dir.Layout().LogKey()); err != nil {
+	if err := m.dir.ensureSharedKey(m.dir.Layout().LogKey()); err != nil {
 		return err
 	}
-	if err := m.dir.key(m.dir.Layout().GossipKey()); err != nil {
+	if err := m.dir.ensureSharedKey(m.dir.Layout().GossipKey()); err != nil {
 		return err
 	}
-	if err := m.found(); err != nil {
+	if err := m.ensureFirstConfig(); err != nil {
 		return err
 	}
 	if err := m.ensureCustodians(); err != nil {
 		return err
 	}
 	for _, o := range m.dir.subjects() {
-		if err := m.dir.identity(ca, o); err != nil {
+		if err := m.dir.ensureCertificate(ca, o); err != nil {
 			return err
 		}
 	}
@@ -157,7 +157,7 @@ func (m *maker) files() error {
 			return err
 		}
 	}
-	return errors.Join(m.dir.keystore(), m.dir.copyKafka(m.dir.Layout().Operator()))
+	return errors.Join(m.dir.writeKeystore(), m.dir.copyKafka(m.dir.Layout().Operator()))
 }
 
 // ensureCA loads the CA or makes it. Its folder is complete as soon as it is
@@ -186,13 +186,13 @@ func (m *maker) ensureCA() (*identity.CA, error) {
 	if err := os.Rename(half, dir); err != nil {
 		return nil, failure.File(dir, err)
 	}
-	m.dir.note(dir)
+	m.dir.noteMade(dir)
 	return ca, nil
 }
 
-// found makes the first CONFIG and the keys that it names, once for ever. A cluster from backups
+// ensureFirstConfig makes the first CONFIG and the keys that it names, unless they exist. A cluster from backups
 // has that CONFIG, and gets only new keys for its nodes.
-func (m *maker) found() (err error) {
+func (m *maker) ensureFirstConfig() (err error) {
 	restoring := m.restoring()
 	if m.dir.Topology.Cluster.ID != "" && !restoring {
 		return m.rememberFirst() // the run before may not have come so far
@@ -202,7 +202,7 @@ func (m *maker) found() (err error) {
 	k := Keys{Members: map[dsv.NodeID]dsv.Secret{}}
 	defer func() { k.Wipe() }()
 	for _, n := range m.dir.Topology.Nodes {
-		if k.Members[n.ID], err = m.dir.ownKey(m.dir.Layout().MemberKey(n.ID)); err != nil {
+		if k.Members[n.ID], err = m.dir.readOrMakeKey(m.dir.Layout().MemberKey(n.ID)); err != nil {
 			return err
 		}
 	}
@@ -210,7 +210,7 @@ func (m *maker) found() (err error) {
 		return nil
 	}
 	for i := range k.Operators {
-		if k.Operators[i], err = m.dir.ownKey(m.dir.Layout().OperatorKey(i + 1)); err != nil {
+		if k.Operators[i], err = m.dir.readOrMakeKey(m.dir.Layout().OperatorKey(i + 1)); err != nil {
 			return err
 		}
 	}
@@ -222,9 +222,10 @@ func (m *maker) found() (err error) {
 	return m.rememberFirst()
 }
 
-// rememberFirst lets a new directory know the nodes when their folders have left. It is new until it has the custodians' keys.
+// rememberFirst saves the first CONFIG in a new directory, so that it knows the member keys after the nodes'
+// folders were carried away. It is new until it has the custodians' keys.
 func (m *maker) rememberFirst() error {
-	if first, _, err := m.dir.Topology.config(); err == nil && Exists(m.dir.Layout().OperatorKey(1)) && !slices.ContainsFunc([]string{m.dir.Layout().KnownConfigs(), m.dir.Layout().People(), m.dir.Layout().progress()}, Exists) {
+	if first, _, err := m.dir.Topology.firstConfig(); err == nil && Exists(m.dir.Layout().OperatorKey(1)) && !slices.ContainsFunc([]string{m.dir.Layout().KnownConfigs(), m.dir.Layout().People(), m.dir.Layout().progress()}, Exists) {
 		return m.dir.RememberConfigs([]*metapb.Config{first})
 	}
 	return nil
@@ -232,7 +233,7 @@ func (m *maker) rememberFirst() error {
 
 // ensureCustodians makes the keys of the custodians, or checks that the existing keys match what was asked for.
 func (m *maker) ensureCustodians() error {
-	if err := m.dir.takeBack(m.dir.Layout().People()); err != nil {
+	if err := m.dir.recoverSharedFile(m.dir.Layout().People()); err != nil {
 		return err
 	}
 	old, err := readCustodians(m.dir.Layout())

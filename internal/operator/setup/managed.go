@@ -10,9 +10,9 @@ import (
 	"github.com/dsvault/dsv/internal/operator/failure"
 )
 
-// passManaged adds the topology's managed settings to the configuration file of a node. It keeps all other keys and
+// copyManaged adds the topology's managed settings to the configuration file of a node. It keeps all other keys and
 // the comments, which may be the operator's.
-func (d *Directory) passManaged(path string) error {
+func (d *Directory) copyManaged(path string) error {
 	if len(d.Topology.Log.Kafka.ManagedSettings) == 0 {
 		return nil
 	}

@@ -141,14 +141,14 @@ func (k OwnKafka) CreateLog(ctx context.Context) error {
 		return err
 	}
 	defer k.dir.unlock()
-	if err := k.dir.log(ctx); err != nil {
+	if err := k.dir.initLog(ctx); err != nil {
 		return err
 	}
 	return k.dir.RefreshBundles()
 }
 
 // AllowNodes repairs the ACLs of a Kafka that was formatted for this cluster. It leaves any other Kafka alone.
-func (t *Topology) AllowNodes(ctx context.Context, cfg commitlog.Config, say func(string, ...any)) error {
+func (t *Topology) AllowNodes(ctx context.Context, cfg commitlog.Config, printf func(string, ...any)) error {
 	if !t.bundlesBrokers() {
 		return nil
 	}
@@ -163,10 +163,10 @@ func (t *Topology) AllowNodes(ctx context.Context, cfg commitlog.Config, say fun
 	}
 	created, deleted, err := admin.RepairACLs(ctx, nodePrincipal, keeperPrincipal, anyPrincipal)
 	if len(created) > 0 {
-		say("log   ACLs let the nodes read and write the topics %s.*, and delete old records", t.TopicPrefix())
+		printf("log   ACLs let the nodes read and write the topics %s.*, and delete old records", t.TopicPrefix())
 	}
 	for _, acl := range deleted {
-		say("log   deleted the ACL %s", acl)
+		printf("log   deleted the ACL %s", acl)
 	}
 	return failure.Log("ACLs", err)
 }

@@ -58,7 +58,7 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 		if o.Bundles && d.Topology.bundlesBrokers() && !Exists(d.Layout().Bundles()) {
 			d.Printf("log   if dsvctl install is to start these brokers, press Ctrl-C and add --offline")
 		}
-		if err := d.log(ctx); err != nil {
+		if err := d.initLog(ctx); err != nil {
 			return err
 		}
 	}
@@ -68,7 +68,7 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 		}
 	}
 	d.PrintMachines(o.Bundles)
-	d.tellOperators()
+	d.printOperatorKeys()
 	err = d.PrintCustodians()
 	if err == nil && o.Offline && !Exists(d.Layout().Token()) { // with a token, the log was made before
 		d.Printf("offline: nothing was written to the log; run init again without --offline when the brokers are up, before any node starts")

@@ -9,14 +9,14 @@ import (
 	"text/tabwriter"
 )
 
-// PrintMachines says what the cluster survives, and which bundle or folder belongs to which machine.
+// PrintMachines prints what the cluster survives, and which bundle or folder belongs to which machine.
 func (d *Directory) PrintMachines(bundles bool) {
-	d.tellTolerance()
-	d.tellZones()
+	d.printTolerance()
+	d.printZones()
 	if bundles && d.allBundled() {
-		d.tellBundles()
+		d.printBundles()
 	} else {
-		d.tellFolders()
+		d.printFolders()
 	}
 	nodes := map[string]int{}
 	for _, n := range d.Topology.Nodes {
@@ -41,16 +41,16 @@ func (d *Directory) PrintMachines(bundles bool) {
 		filepath.Join(d.Layout().CA(), "ca.key"), d.Layout().Node(""), memberKeyFile)
 }
 
-// tellTolerance says how many nodes may fail.
-func (d *Directory) tellTolerance() {
+// printTolerance prints how many nodes may fail.
+func (d *Directory) printTolerance() {
 	q := d.Topology.Quorum
 	d.Printf("\nOf %d nodes, %d may be off and every secret can be read; %d may be off and every secret can be written.\n"+
 		"%d may be lost for good at any moment; %d if `dsvctl status` said HEALTHY before.\n",
 		len(d.Topology.Nodes), q.N-q.K, q.N-q.W, q.W-q.K, q.N-q.K)
 }
 
-// tellFolders says where each folder belongs in an installation by hand.
-func (d *Directory) tellFolders() {
+// printFolders prints where each folder belongs in an installation by hand.
+func (d *Directory) printFolders() {
 	d.Printf("Give each machine its folder:")
 	w := tabwriter.NewWriter(d.Out, 0, 0, 2, ' ', 0)
 	for _, n := range d.Topology.Nodes {
@@ -88,8 +88,8 @@ func (d *Directory) allBundled() bool {
 	return !slices.ContainsFunc(d.Machines(), func(m Machine) bool { return m.RunsDSV() && !Exists(d.Layout().Bundle(m.Host)) })
 }
 
-// tellBundles says which bundle belongs to which machine, and how to install them.
-func (d *Directory) tellBundles() {
+// printBundles prints which bundle belongs to which machine, and how to install them.
+func (d *Directory) printBundles() {
 	d.Printf("Each machine has a bundle:")
 	w := tabwriter.NewWriter(d.Out, 0, 0, 2, ' ', 0)
 	for _, m := range d.Machines() {
@@ -101,7 +101,7 @@ func (d *Directory) tellBundles() {
 	d.Printf("Install them through SSH: dsvctl install --dir %s\nOr on each machine, as root: dsvctl install BUNDLE\n", ShellWord(d.Dir))
 }
 
-// PrintNewNode says how to start a node that joins.
+// PrintNewNode prints how to start a node that joins.
 func (d *Directory) PrintNewNode(n Node) {
 	if Exists(d.Layout().Bundle(n.Host)) {
 		d.Printf("Install and start %s now, in another terminal: dsvctl install --dir %s %s\nWithout SSH, its bundle is %s, and its folder %s.",
@@ -111,8 +111,8 @@ func (d *Directory) PrintNewNode(n Node) {
 	d.Printf("Carry %s to %s as /etc/dsv, and start it there, unless it runs already: %s", d.Layout().Node(n.ID), n.Host, n.command())
 }
 
-// tellOperators says where the operator's keys belong that still lie here.
-func (d *Directory) tellOperators() {
+// printOperatorKeys prints where the operator's keys belong that still lie here.
+func (d *Directory) printOperatorKeys() {
 	here := slices.DeleteFunc([]string{d.Layout().OperatorKey(1), d.Layout().OperatorKey(2)}, func(path string) bool { return !Exists(path) })
 	if len(here) > 0 {
 		d.Printf("\nThe operator's keys sign which keys count in this cluster. " +

@@ -24,8 +24,8 @@ func (f firstTokens) wipe() {
 	f.everyday.Secret.Wipe()
 }
 
-// tokens appends the first tokens that the log has not had yet, for a CONFIG.
-func (w *logInit) tokens(ctx context.Context, l *commitlog.Log, found *logio.Survey, config meta.Config) error {
+// appendTokens appends the first tokens that the log has not had yet, for a CONFIG.
+func (w *logInit) appendTokens(ctx context.Context, l *commitlog.Log, found *logio.Survey, config meta.Config) error {
 	f, ok, err := w.first(found.Founder)
 	defer f.wipe()
 	if err != nil || !ok {
@@ -111,5 +111,5 @@ func readToken(path string) (auth.Token, error) {
 // the CONFIG conf.
 func (d *Directory) AppendFirstTokens(ctx context.Context, l *commitlog.Log, key ed25519.PrivateKey, conf meta.Config) error {
 	w := logInit{access: &LogAccess{LogOptions: LogOptions{Operator: key}}, first: d.firstTokens}
-	return w.tokens(ctx, l, &logio.Survey{}, conf)
+	return w.appendTokens(ctx, l, &logio.Survey{}, conf)
 }

@@ -54,7 +54,7 @@ func (d *Directory) Domains() ([]dsv.Domain, error) {
 	case d.backupConfig != nil:
 		conf = *d.backupConfig
 	default:
-		_, conf, err = d.Topology.config()
+		_, conf, err = d.Topology.firstConfig()
 	}
 	if err != nil {
 		return nil, err
@@ -96,16 +96,16 @@ func (d *Directory) databases() map[string][]dsv.NodeID {
 	return servers
 }
 
-// tellZones says what the loss of each domain costs in the cluster of the directory.
-func (d *Directory) tellZones() {
+// printZones prints what the loss of each domain costs in the cluster of the directory.
+func (d *Directory) printZones() {
 	domains, err := d.Domains()
 	if err != nil {
 		d.Printf("WARNING: the failure domains are not known: %v", err)
 	}
-	d.tellDomains("Failure domains", domains)
+	d.printDomains("Failure domains", domains)
 }
 
-func (d *Directory) tellDomains(title string, domains []dsv.Domain) {
+func (d *Directory) printDomains(title string, domains []dsv.Domain) {
 	if len(domains) == 0 {
 		return
 	}
@@ -125,6 +125,6 @@ func (d *Directory) PrintDomainChange(now, next meta.Config, leaving dsv.NodeID)
 	if leaving != "" {
 		next = next.Retire(leaving)
 	}
-	d.tellDomains("Failure domains now", d.domains(now))
-	d.tellDomains("Failure domains after this change", d.domains(next))
+	d.printDomains("Failure domains now", d.domains(now))
+	d.printDomains("Failure domains after this change", d.domains(next))
 }

@@ -45,8 +45,8 @@ func (t *Topology) checkProposal() error {
 		"Accept it with --quorum %d,%d,%d or the topology's key quorum, take another, or add nodes", price, q.N, q.K, q.W))
 }
 
-// tellChoices shows the quorums that a new cluster could have on its zones, with the price of each.
-func (d *Directory) tellChoices(t *Topology) {
+// printChoices shows the quorums that a new cluster could have on its zones, with the price of each.
+func (d *Directory) printChoices(t *Topology) {
 	nodes := t.Members()
 	zones := t.Zones.Count(nodes)
 	if zones < 2 {
@@ -96,10 +96,10 @@ func Preview(t Topology, out io.Writer) error {
 		return err
 	}
 	d := &Directory{Topology: t, Out: out}
-	d.tellChoices(&t)
-	d.tellTolerance()
+	d.printChoices(&t)
+	d.printTolerance()
 	conf := meta.Config{Q: t.Quorum, Members: t.Members(), Owners: t.firstHolders()}
-	d.tellDomains("Failure domains", t.layout(conf).Assess(placement.Faults{}))
+	d.printDomains("Failure domains", t.layout(conf).Assess(placement.Faults{}))
 	d.Printf("nothing was made")
 	return t.checkProposal()
 }

@@ -23,7 +23,7 @@ type catalog struct {
 	partitions []partition
 	contents   map[dsv.ShareSet]*content
 	secrets    []*secret   // the selected ones, in the order of their names; set by choose
-	fates      meta.Fates  // of all secrets, since a selected one may have moved anywhere
+	destroys   meta.Fates  // of all secrets, since a selected one may have moved anywhere
 	torn       []meta.Move // from or to the selection, whose secrets the set has under no name; set by choose
 	hasBelow   bool        // the selection leaves out a namespace below its own
 }
@@ -80,7 +80,7 @@ func (c *catalog) readMetadata(m *merger) error {
 		if err := p.findSnapshots(c.sources, c.conf); err != nil {
 			return err
 		}
-		if err := p.findEnded(c.sources, differs, &c.fates); err != nil {
+		if err := p.findEnded(c.sources, differs, &c.destroys); err != nil {
 			return err
 		}
 	}
@@ -128,7 +128,7 @@ func (c *catalog) choose() {
 		}
 	}
 	offsets := lists.Map(c.partitions, func(p partition) int64 { return p.taken().offset })
-	c.torn = slices.DeleteFunc(c.fates.Torn(offsets), func(m meta.Move) bool {
+	c.torn = slices.DeleteFunc(c.destroys.Torn(offsets), func(m meta.Move) bool {
 		return !c.selection.has(m.From) && !c.selection.has(m.To)
 	})
 	slices.SortFunc(c.secrets, func(a, b *secret) int {
@@ -168,7 +168,7 @@ func (c *catalog) loadTables(m *merger) (differs map[dsv.Path]bool, err error) {
 		err := m.take(key, func(src *source, value []byte) {
 			isNew := equal == 0 || !bytes.Equal(value, first)
 			if ofSecret && isNew {
-				c.fates.AddRow(&metapb.Row{Key: key, Value: value})
+				c.destroys.AddRow(&metapb.Row{Key: key, Value: value})
 			}
 			if equal == 0 {
 				first = value

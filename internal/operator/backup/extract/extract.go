@@ -1,7 +1,7 @@
 // Package extract rebuilds secrets from the backups of k nodes and the keys of enough custodians, without a cluster.
 //
 // It takes each partition as a restore does that trusts all the backups: as a rule from the newest backup that k holders
-// have reached. A version that a newer backup has destroyed on purpose is no longer current. Whatever else the newer
+// have reached. A version that a newer backup has explicitly destroyed is no longer current. Whatever else the newer
 // backups know is reported, and never mixed in.
 //
 // All backups are read once, side by side, in the order of their keys. The metadata come first, and those of the
@@ -184,7 +184,7 @@ func (s Set) run(ctx context.Context, sel Selection, useOf func(*secret, *versio
 	if err := c.checkHolders(); err != nil {
 		return nil, err
 	}
-	m := &merger{sources: sources, tell: s.Progress}
+	m := &merger{sources: sources, report: s.Progress}
 	if err := c.readMetadata(m); err != nil {
 		return nil, err
 	}

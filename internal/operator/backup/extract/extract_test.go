@@ -167,7 +167,7 @@ func TestBackupsOfDifferentMoments(t *testing.T) {
 	})
 }
 
-// One newer backup beside k old ones must be heard, and must not keep back what the old ones have.
+// One newer backup beside k old ones must be reported, and must not keep back what the old ones have.
 func TestOneNewerBackup(t *testing.T) {
 	onSite(t, core.Options{}, func(s *site) {
 		s.put("app:DB", "old")

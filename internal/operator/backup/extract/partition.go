@@ -67,7 +67,7 @@ func (p *partition) findSnapshots(all sources, conf meta.Config) error {
 }
 
 // findEnded sets the ended versions of each snapshot. Only secrets in which the backups differ can have any.
-func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, fates *meta.Fates) error {
+func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, destroys *meta.Fates) error {
 	chunks := map[*source]*metapb.State{}
 	for _, src := range all {
 		chunk := new(metapb.State)
@@ -94,7 +94,7 @@ func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, fates *met
 				return err
 			}
 			for _, e := range ended {
-				e.OnPurpose = fates.OnPurpose(e.Path, e.Number)
+				e.OnPurpose = destroys.OnPurpose(e.Path, e.Number)
 				e.MovedTo = cmp.Or(e.MovedTo, snap.ended[e.Set].MovedTo)
 				snap.ended[e.Set] = e
 			}
@@ -124,7 +124,7 @@ func (s *snapshot) losses() (trimmed, shardless int) {
 	count := func(lost func(*version) bool) int {
 		return lists.Count(s.secrets, func(sec *secret) bool { return sec.differs && slices.ContainsFunc(sec.versions, lost) })
 	}
-	trimmed = count(func(v *version) bool { return !v.rebuilt && v.fate == trimmedLater && v.live })
-	shardless = count(func(v *version) bool { return !v.rebuilt && v.fate == unchanged && v.state != dsv.VersionDestroyed })
+	trimmed = count(func(v *version) bool { return !v.rebuilt && v.outcome == trimmedLater && v.live })
+	shardless = count(func(v *version) bool { return !v.rebuilt && v.outcome == unchanged && v.state != dsv.VersionDestroyed })
 	return trimmed, shardless
 }

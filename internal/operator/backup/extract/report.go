@@ -131,7 +131,7 @@ func (r *Report) addLeftOut(sec *secret) {
 	}
 	last := sec.versions[len(sec.versions)-1]
 	f := Finding{Kind: LeftOut, Secret: sec.path.String(), Version: last.number, Detail: "is " + last.state}
-	if last.fate == destroyedLater {
+	if last.outcome == destroyedLater {
 		f.Detail = "was destroyed between the backups"
 	}
 	r.add(f)
@@ -145,13 +145,13 @@ func (r *Report) addVersion(c *catalog, sec *secret, v *version) {
 		return
 	case v.rebuilt:
 		r.Rebuilt++
-		if v.fate != destroyedLater {
+		if v.outcome != destroyedLater {
 			return
 		}
 		f.Detail = "was destroyed between the backups, and a restore leaves it out. Enough of them still have its shards"
 	default:
 		f.Detail = c.whyNot(sec, v)
-		if v.fate != destroyedLater {
+		if v.outcome != destroyedLater {
 			f.Kind = Lost
 			r.Lost++
 		}
@@ -165,16 +165,16 @@ func (c *catalog) whyNot(sec *secret, v *version) string {
 	switch {
 	case v.state == dsv.VersionDestroyed:
 		return "was destroyed before the backups"
-	case v.fate == contradicted:
+	case v.outcome == contradicted:
 		return fmt.Sprintf("is not the same in %s and %s: one of them may be forged",
 			c.partitions[sec.partition].taken().base.File, v.witness.File)
-	case v.fate == destroyedLater:
+	case v.outcome == destroyedLater:
 		return "was destroyed between the backups"
 	case v.err != nil:
 		return "cannot be rebuilt from its shards: " + v.err.Error()
 	case v.moved():
 		return fmt.Sprintf("was moved to %s between the backups. It %s", v.movedTo, shards)
-	case v.fate == trimmedLater:
+	case v.outcome == trimmedLater:
 		return "fell to max_versions between the backups. It " + shards
 	}
 	return shards
@@ -224,11 +224,11 @@ func (c *catalog) errNoValue(sec *secret, number uint64) error {
 		f.Version = v.number
 		f.Detail = c.whyNot(sec, v)
 		switch {
-		case v.rebuilt && v.fate == destroyedLater:
+		case v.rebuilt && v.outcome == destroyedLater:
 			kind, code = dsv.KindGone, dsv.CodeDestroyed
 		case v.rebuilt:
 			f.Detail = "is " + v.state + ", so the secret has no current version"
-		case v.state == dsv.VersionDestroyed || v.fate == destroyedLater:
+		case v.state == dsv.VersionDestroyed || v.outcome == destroyedLater:
 			kind, code = dsv.KindGone, dsv.CodeDestroyed
 			f.Detail += ": take older backups"
 		default:

@@ -29,14 +29,14 @@ const (
 	stateExpired = "expired"
 )
 
-// fate is what the newer backups say of a version.
-type fate uint8
+// outcome is what the newer backups say of a version.
+type outcome uint8
 
 const (
-	unchanged      fate = iota
-	trimmedLater        // by max_versions, or by a move
-	destroyedLater      // on purpose
-	contradicted        // another value has its number
+	unchanged      outcome = iota
+	trimmedLater           // by max_versions, or by a move
+	destroyedLater         // explicitly, and not by max_versions
+	contradicted           // another value has its number
 )
 
 // version is one version of a secret.
@@ -47,7 +47,7 @@ type version struct {
 	live       bool // even if it has expired
 	validFrom  int64
 	properties carried.Properties
-	fate       fate
+	outcome    outcome
 	movedTo    dsv.Path // between the backups
 	witness    *source  // whose backup contradicts it
 }
@@ -72,7 +72,7 @@ func (c *catalog) read(sec *secret, snap *snapshot) error {
 			return fmt.Errorf("%s: %w", src.File, err)
 		}
 	}
-	if move, arrived := c.fates.ArrivalAfter(sec.path, snap.offset); arrived {
+	if move, arrived := c.destroys.ArrivalAfter(sec.path, snap.offset); arrived {
 		sec.change = fmt.Sprintf("was moved here between the backups, so ask for %s", move.From)
 	}
 	for i, v := range sec.versions {
@@ -80,10 +80,10 @@ func (c *catalog) read(sec *secret, snap *snapshot) error {
 			sec.change = fmt.Sprintf("was moved to %s between the backups", v.movedTo)
 		}
 		v.content = new(content)
-		if v.state != dsv.VersionDestroyed && v.fate != contradicted {
+		if v.state != dsv.VersionDestroyed && v.outcome != contradicted {
 			v.content = c.contentOf(history[i])
 		}
-		if v.state == dsv.VersionCurrent && v.fate != destroyedLater {
+		if v.state == dsv.VersionCurrent && v.outcome != destroyedLater {
 			sec.current = v
 		}
 	}
@@ -105,9 +105,9 @@ func (s *snapshot) versionOf(stored meta.Version) *version {
 	v.movedTo = e.MovedTo
 	switch {
 	case ended && e.OnPurpose:
-		v.fate = destroyedLater
+		v.outcome = destroyedLater
 	case ended:
-		v.fate = trimmedLater
+		v.outcome = trimmedLater
 	}
 	return v
 }
@@ -139,7 +139,7 @@ func (sec *secret) compare(history []meta.Version, newer *source) error {
 			return err
 		}
 		if !v.Destroyed && (!found || later.ShareSet != v.ShareSet) {
-			sec.versions[i].fate = contradicted
+			sec.versions[i].outcome = contradicted
 			sec.versions[i].witness = newer
 		}
 		sec.purged = sec.purged || found && later.Public() != v.Public()

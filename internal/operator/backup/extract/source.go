@@ -104,7 +104,7 @@ func (all sources) close() {
 type merger struct {
 	sources  sources
 	progress Progress
-	tell     func(Progress)
+	report   func(Progress)
 }
 
 // peek returns the smallest key that any source has next, or false if all have ended.
@@ -131,7 +131,7 @@ func (m *merger) take(key []byte, each func(src *source, value []byte)) error {
 		m.progress.Bytes += int64(len(key) + len(value))
 		src.rows = src.rows[1:]
 		if len(src.rows) == 0 {
-			m.tell(m.progress)
+			m.report(m.progress)
 		}
 		if err := src.fill(); err != nil {
 			return err

@@ -33,7 +33,7 @@ func cutShort(t *testing.T) *apart {
 	return a
 }
 
-// No word of the operator brings such a write back. The command must not promise that, for he would give up
+// No flag brings such a write back. The command must not promise that, for the operator would give up
 // the older value, and the changes of the others, for nothing.
 func TestTrustBringsNoShardsBack(t *testing.T) {
 	long.Only(t)
@@ -64,7 +64,7 @@ func trustAfterCut(t *testing.T, closed, stopped bool) {
 	}
 }
 
-// breaks fails the first question for its tail.
+// breaks fails the first request for its tail.
 type breaks struct {
 	*recovery.Source
 	broken bool
@@ -100,7 +100,7 @@ func TestABrokenConnectionRestoresNothingOlder(t *testing.T) {
 		for _, n := range nodes {
 			n.Restored = true
 		}
-		nodes[0].source = &coy{nodes[0].source.(*recovery.Source), 1}
+		nodes[0].source = &lateSource{nodes[0].source.(*recovery.Source), 1}
 		if got := a.taken(nodes, false); got != "n2" {
 			t.Errorf("it takes %s, and says:\n%s", got, a.said)
 		}

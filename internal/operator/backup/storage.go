@@ -21,16 +21,16 @@ import (
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
-// place is where backups lie. Files are named as a user would: by their path, or as s3://BUCKET/KEY.
-type place interface {
-	// list returns the files that lie in one place with those in dir, in order. dir ends with a slash.
+// storage is where backups lie. Files are named as a user would: by their path, or as s3://BUCKET/KEY.
+type storage interface {
+	// list returns the files that lie in the same storage as those in dir, in order. dir ends with a slash.
 	list(ctx context.Context, dir string) ([]string, error)
 	open(ctx context.Context, file string) (io.ReadCloser, error)
 	// put makes a file. It appears only if write returns no error.
 	put(ctx context.Context, file string, write func(io.Writer) error) error
 }
 
-func placeOf(path string) (place, error) {
+func storageOf(path string) (storage, error) {
 	rest, ok := strings.CutPrefix(path, "s3://")
 	if !ok && (strings.Contains(path, "://") || strings.HasPrefix(strings.ToLower(path), "s3:")) {
 		return nil, dsv.Invalid(path, "is neither a path nor s3://BUCKET/…")
