@@ -157,7 +157,8 @@ func (l *Log) Activate(ctx context.Context, next meta.Config, key ed25519.Privat
 	return l.Spread(ctx)
 }
 
-// Salt returns the salt of the CONFIG after before. If a node knew it, it could have a token signed for the CONFIG that removes it.
+// Salt returns the salt of the CONFIG after before. If a node knew it, it could have a token signed for the CONFIG that
+// removes it.
 func Salt(key ed25519.PrivateKey, before meta.Config) []byte {
 	h := hmac.New(sha256.New, key)
 	h.Write(before.Sum[:])

@@ -24,8 +24,9 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// A key of the operator was replaced, and log.config knows it. An attacker with that key, the log key and Kafka, empties the
-// control topic, writes a forged history, and "claims" the true newest CONFIG. The operator runs one command.
+// A key of the operator was replaced, and log.config knows it. An attacker with that key, the log key and Kafka,
+// empties the control topic, writes a forged history, and "claims" the true newest CONFIG. The operator runs one
+// command.
 func TestAReplacedKeyChoosesNoFingerprint(t *testing.T) {
 	for _, how := range []string{"delete-topics", "delete-records", "delete-topics-no-claim"} {
 		t.Run(how, func(t *testing.T) {

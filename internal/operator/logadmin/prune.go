@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// PruneOptions has the operator's choices for PruneLog.
+// PruneOptions has the operator's choices for Prune.
 type PruneOptions struct {
 	Newest bool // go on although nodes are silent
 	All    bool // also delete the logs that are in use
@@ -73,7 +73,7 @@ func Prune(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, how 
 	return p.delete(ctx, topics.names())
 }
 
-// pruner is one run of PruneLog.
+// pruner is one run of Prune.
 type pruner struct {
 	dir    *setup.Directory
 	how    PruneOptions

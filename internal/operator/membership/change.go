@@ -392,8 +392,8 @@ func inSyncOf(nodes []*reports.Node) []dsv.NodeID {
 	return lists.Pick(nodes, func(n *reports.Node) (dsv.NodeID, bool) { return n.ID, n.Err == nil && n.Whole })
 }
 
-// markCompromised remembers the host of a compromised node, unless its successor takes that address. The topology may go on
-// naming the host for a keeper or a broker, whose next keys the attacker must not get.
+// markCompromised remembers the host of a compromised node, unless its successor takes that address. The topology may
+// go on naming the host for a keeper or a broker, whose next keys the attacker must not get.
 func markCompromised(d *setup.Directory, ch Change) error {
 	if !ch.Stolen || ch.Dry {
 		return nil

@@ -1,4 +1,5 @@
-// Package protect makes prefixes readable only by end-to-end clients, for `dsvctl protect`, and keeps them so in a restore.
+// Package protect makes prefixes readable only by end-to-end clients, for `dsvctl protect`, and keeps them so in a
+// restore.
 package protect
 
 import (
@@ -67,7 +68,7 @@ func newlyProtected(conf meta.Config, prefixes dsv.Protected) (dsv.Protected, er
 	return added, meta.CheckProtected(conf.Protected.With(added...))
 }
 
-// Plan returns the prefixes that Protect would add, and changes nothing in the cluster.
+// Plan returns the prefixes that Add would add, and changes nothing in the cluster.
 func Plan(ctx context.Context, d *setup.Directory, prefixes dsv.Protected) (dsv.Protected, error) {
 	l, err := configlog.Open(ctx, d, "dsvctl protect", nil)
 	if err != nil {
@@ -102,7 +103,7 @@ func Current(ctx context.Context, d *setup.Directory) (Status, error) {
 	return protectionOf(l.Found.Configs, l.Found.Config), nil
 }
 
-// Known is Protection as the last command in this directory has seen it.
+// Known is Current as the last command in this directory has seen it.
 func Known(d *setup.Directory) (Status, error) {
 	configs, conf, err := d.KnownConfigs()
 	if err != nil || len(configs) == 0 {

@@ -27,7 +27,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// attacked is a cluster with one secret. An attacker has its second key of the operator, its log key, and all rights in Kafka.
+// attacked is a cluster with one secret. An attacker has its second key of the operator, its log key, and all rights in
+// Kafka.
 type attacked struct {
 	*apart
 	t           *testing.T
@@ -120,7 +121,8 @@ func (r *attacked) higherLog() {
 	r.Must(recovery.Append(ctx, forged, &metapb.Record{Body: &metapb.Record_State{State: chunk}}, forged.Partitions()...))
 }
 
-// rewrite deletes all records of the present log. In their place it puts a history with members' keys of the attacker, and a snapshot that these confirm.
+// rewrite deletes all records of the present log. In their place it puts a history with members' keys of the attacker,
+// and a snapshot that these confirm.
 func (r *attacked) rewrite(state func(end int64) *metapb.State) {
 	ctx, forged := r.t.Context(), r.OpenLog("thief", dsv.NewIncarnation())
 	defer forged.Close()
@@ -154,7 +156,8 @@ func (r *attacked) rewrite(state func(end int64) *metapb.State) {
 
 func emptySnapshot(int64) *metapb.State { return new(metapb.State) }
 
-// forgedSnapshot is the true snapshot without its secret, and with the attacker as the only operator. The attacker can compute these rows from the log.
+// forgedSnapshot is the true snapshot without its secret, and with the attacker as the only operator. These rows can be
+// computed from the log.
 func (r *attacked) forgedSnapshot(end int64) *metapb.State {
 	mine := r.Config()
 	mine.Operators = [][]byte{r.compromised.Public().(ed25519.PublicKey)}

@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// chooseSnapshots returns what the new log begins with: the offset and checksum of each partition's snapshot, and the nodes that have
-// that snapshot. restored says that the snapshots come from backups. newest is Options.Newest.
+// chooseSnapshots returns what the new log begins with: the offset and checksum of each partition's snapshot, and the
+// nodes that have that snapshot. restored says that the snapshots come from backups. newest is Options.Newest.
 func (b *rebuild) chooseSnapshots(
 	ctx context.Context, nodes []*reported, newest bool,
 ) (snapshotIDs []meta.Place, from [][]*reported, restored bool, err error) {
@@ -202,9 +202,9 @@ func (b *rebuild) vouchedFor(n *reported, answered []*reported, p int) bool {
 	return sharers >= b.quorum().K
 }
 
-// chooseTrusted picks the snapshot of the trusted node that has read furthest. After Kafka has lost records, mere barriers
-// can make a node the furthest; then an earlier snapshot is picked if it has the changes of all trusted nodes. trusted
-// is grouped by bySnapshot, and choiceOf evaluates the snapshot of a node.
+// chooseTrusted picks the snapshot of the trusted node that has read furthest. After Kafka has lost records, mere
+// barriers can make a node the furthest; then an earlier snapshot is picked if it has the changes of all trusted nodes.
+// trusted is grouped by bySnapshot, and choiceOf evaluates the snapshot of a node.
 func (b *rebuild) chooseTrusted(trusted [][]*reported, choiceOf func(*reported) choice) choice {
 	losesTrusted := func(c choice) bool { return slices.ContainsFunc(c.rivals, b.trusts) }
 	furthest := trusted[len(trusted)-1][0]

@@ -71,7 +71,8 @@ func (s failingSource) Rows(ctx context.Context, what string, p dsv.Partition, e
 	return s.Source.Rows(ctx, what, p, each)
 }
 
-// TestARestoreNamesAMissingShard with three equal backups, whose snapshots cannot be read while countShards asks for them.
+// TestARestoreNamesAMissingShard with three equal backups, whose snapshots cannot be read while countShards asks for
+// them.
 func TestAnUnreadSnapshotHidesNoMissingShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApart(t), core.Path("app", "K")

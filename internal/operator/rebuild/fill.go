@@ -25,7 +25,7 @@ import (
 type newLog struct {
 	*commitlog.Log                  // nil before begin
 	cfg            commitlog.Config // of the new generation
-	used           int              // see Runner.UsedGeneration
+	used           int              // see setup.Directory.UsedGeneration
 	configs        []*metapb.Config // those of the old log
 	now            meta.Config      // the newest of them
 	clocks         *clocks          // nil before readClocks

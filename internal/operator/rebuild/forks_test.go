@@ -125,7 +125,8 @@ func TestALiarHidesFromTheComparison(t *testing.T) {
 	}
 }
 
-// n4 and n5 write junk to the control topic while the log goes, so the three honest nodes stop at three offsets with the same tokens.
+// n4 and n5 write junk to the control topic while the log goes, so the three honest nodes stop at three offsets with
+// the same tokens.
 func TestTwoLiarsMakeNoToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApart(t), core.Path("app", "K")
@@ -155,7 +156,8 @@ func TestTwoLiarsMakeNoToken(t *testing.T) {
 	})
 }
 
-// n5 appends STATE records of 256 KiB. They are not void, and in no tail. Then it claims the snapshot of the node that is most behind.
+// n5 appends STATE records of 256 KiB. They are not void, and in no tail. Then it claims the snapshot of the node that
+// is most behind.
 func TestALiarBreaksTheTails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newApart(t)

@@ -40,8 +40,8 @@ func TestANewLogRemovesNobodyUnasked(t *testing.T) {
 	}
 }
 
-// A run that broke off has left the CONFIG of its log behind. If a node tells of it, the command takes neither side, unless
-// the others or the directory know that log, too.
+// A run that broke off has left the CONFIG of its log behind. If a node tells of it, the command takes neither side,
+// unless the others or the directory know that log, too.
 func TestOneNodeBringsNoLog(t *testing.T) {
 	l := setuptest.Begin(t)
 	r := setuptest.View(t, l, io.Discard)

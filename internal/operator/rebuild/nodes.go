@@ -25,8 +25,8 @@ const (
 	followTimeout = 2 * time.Minute
 )
 
-// requestReports gets a report from each node. If patient, it waits for nodes that are starting, or that have not noticed yet that
-// the log has ended.
+// requestReports gets a report from each node. If wait is set, it waits for nodes that are starting, or that have not
+// noticed yet that the log has ended.
 func (b *rebuild) requestReports(ctx context.Context, nodes []*reported, wait bool) {
 	lists.AtOnce(nodes, func(_ int, n *reported) {
 		deadline := time.Now().Add(startTimeout)

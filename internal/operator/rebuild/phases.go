@@ -314,8 +314,9 @@ func (p *phases) writeNewLog(ctx context.Context) (err error) {
 	return p.log.fill(ctx, p.signed, settings, p.from)
 }
 
-// resetCredentials is the part of writeNewLog for a restore. It puts the members' new keys and the protected prefixes into
-// the next CONFIG. It also revokes the tokens and bindings of the backups, since any of them may have been revoked later.
+// resetCredentials is the part of writeNewLog for a restore. It puts the members' new keys and the protected prefixes
+// into the next CONFIG. It also revokes the tokens and bindings of the backups, since any of them may have been revoked
+// later.
 func (p *phases) resetCredentials(ctx context.Context) (err error) {
 	b := p.b
 	p.next.MemberKeys = p.memberKeys

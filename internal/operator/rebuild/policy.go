@@ -118,8 +118,8 @@ func (b *rebuild) policyDeletions(ctx context.Context, nodes []*reported, taken 
 // revokesChildrenLevel is the level of the first release whose nodes know that a restore revokes all child tokens.
 const revokesChildrenLevel = 6
 
-// revokeChildTokens returns the salt of the first CONFIG after a restore, which revokes all earlier children of the tokens to
-// keep. No backup knows which of them were revoked.
+// revokeChildTokens returns the salt of the first CONFIG after a restore, which revokes all earlier children of the
+// tokens to keep. No backup knows which of them were revoked.
 func (b *rebuild) revokeChildTokens(restoreID []byte, nodes []*reported, keep []string) []byte {
 	if len(keep) > 0 {
 		b.printf("All child tokens and AppRole logins have ended, also those of kept tokens. Their programs must log in again")

@@ -22,7 +22,8 @@ func writeOp(n *core.Node, t *testing.T, k dsv.Path, kind dsv.OpKind, v ...uint6
 	return err
 }
 
-// afterRestart stops the nodes but for one that is off (-1: none), and returns their reports with the damage that they had noticed.
+// afterRestart stops the nodes but for one that is off (-1: none), and returns their reports with the damage that they
+// had noticed.
 func afterRestart(a *apart, off int) []*reported {
 	var dam [5]bool
 	for i, n := range a.Nodes {

@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// n3 is off. A secret is written again and its old version destroyed, and Kafka loses both when only n1 and n2 have read them.
-// n4 and n5 go on, and drop the new shards. n3 is a witness of both snapshots, but it never had a new shard.
+// n3 is off. A secret is written again and its old version destroyed, and Kafka loses both when only n1 and n2 have
+// read them. n4 and n5 go on, and drop the new shards. n3 is a witness of both snapshots, but it never had a new shard.
 func TestAWitnessIsNoShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")

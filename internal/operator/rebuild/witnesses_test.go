@@ -151,7 +151,8 @@ func TestTailsProveTheNewestSnapshot(t *testing.T) {
 	})
 }
 
-// n5 is the furthest, and lies. Whatever it changes, its snapshot is not taken, also with --newest and beside one honest node.
+// n5 is the furthest, and lies. Whatever it changes, its snapshot is not taken, also with --newest and beside one
+// honest node.
 func TestAForgedSnapshotIsNeverTaken(t *testing.T) {
 	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -22,7 +22,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// A copy of the directory still names brokers whose log the nodes have left. A key that is replaced there would go on counting.
+// A copy of the directory still names brokers whose log the nodes have left. A key that is replaced there would go on
+// counting.
 func TestNoKeyIsReplacedOnAnOldLog(t *testing.T) {
 	l, ctx := setuptest.Begin(t), t.Context()
 	setuptest.Init(t, setup.Options{Dir: l.Dir})

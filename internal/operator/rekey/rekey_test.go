@@ -92,8 +92,8 @@ func TestReplaceOperator(t *testing.T) {
 	setuptest.Init(t, setup.Options{Dir: l.Dir}) // init still knows its log
 }
 
-// An attacker has put a forged CONFIG into a partition before the compromised key was replaced. It counts there, and the operator
-// learns of it.
+// An attacker has put a forged CONFIG into a partition before the compromised key was replaced. It counts there, and
+// the operator learns of it.
 func TestAttackerBeforeReplaceOperator(t *testing.T) {
 	l := setuptest.Begin(t)
 	setuptest.Init(t, setup.Options{Dir: l.Dir})

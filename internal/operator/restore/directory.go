@@ -86,8 +86,8 @@ func (d *ClusterDirectory) noteRestore() error {
 	return d.WriteBundles() // The notes give them their hold.
 }
 
-// checkSameRestore distinguishes the directory of a restore from that of the cluster that made the backups, which has the same
-// id: a restore has member keys that no backup knows.
+// checkSameRestore distinguishes the directory of a restore from that of the cluster that made the backups, which has
+// the same id: a restore has member keys that no backup knows.
 func (d *ClusterDirectory) checkSameRestore() error {
 	for _, b := range d.request.Backups {
 		conf, _ := b.Config() // A faulty chain has no id.

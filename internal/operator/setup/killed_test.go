@@ -11,7 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
 )
 
-// While a certificate is replaced, its key file has two keys. A run is killed then, before or after the new certificate is there.
+// While a certificate is replaced, its key file has two keys. A run is killed then, before or after the new certificate
+// is there.
 func TestInitAfterAKillBetweenTwoKeys(t *testing.T) {
 	l := setup.Layout{Dir: t.TempDir()}
 	setuptest.Init(t, setup.Options{Dir: l.Dir, Topology: setuptest.Topology("127.0.0.1:1"), Offline: true})

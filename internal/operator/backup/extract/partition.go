@@ -35,7 +35,8 @@ type snapshot struct {
 
 func (p *partition) taken() *snapshot { return p.snapshots[0] }
 
-// findSnapshots sets p.snapshots. With fewer than k holders it takes the oldest backup, which can still name what is lost.
+// findSnapshots sets p.snapshots. With fewer than k holders it takes the oldest backup, which can still name what is
+// lost.
 func (p *partition) findSnapshots(all sources, conf meta.Config) error {
 	offsets := map[*source]int64{}
 	for _, src := range all {
