@@ -7,10 +7,12 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // An import marks versions as compromised, for which the script would otherwise need compromised nodes.
 func TestListOfCompromisedSecrets(t *testing.T) {
+	long.Slow(t)
 	cluster, params := scriptCluster(t)
 	given := cluster.Context()
 	c, err := client.New(client.Config{Endpoints: given.Addr, CAFile: given.CA, TokenFile: given.TokenFile})

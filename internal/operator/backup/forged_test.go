@@ -16,12 +16,14 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/operator/backupset"
+	"github.com/dsvault/dsv/internal/operator/restore"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// Each backup brings the CONFIGs that it is judged by. Only the fingerprint tells whose they are.
+// Each backup brings the CONFIGs that it is verified by. Only the fingerprint tells whose they are.
 func TestTheFingerprintRefusesForgedBackups(t *testing.T) {
 	everywhere(t, func(s *site) {
 		chain := func(top setup.Topology) [][]byte {
@@ -94,13 +96,13 @@ func TestTheFingerprintRefusesForgedBackups(t *testing.T) {
 	})
 }
 
-// The node must begin with the very file that dsvctl restore has judged.
+// The node must begin with the very file that dsvctl restore has verified.
 func TestASwappedBackupIsNotFetched(t *testing.T) {
 	everywhere(t, func(s *site) {
 		file, dir := s.backUp("n1", "abc"), s.TempDir()
 		b, err := Verify(s.Context(), file, s.top.Cluster.ID)
 		s.must(err)
-		s.replace(file, s.stream("n1", "ab", piece))
+		s.replace(file, s.stream("n1", "ab", chunk))
 		err = Get(s.Context(), file, b.SHA256, dir)
 		if left, _ := os.ReadDir(dir); err == nil || len(left) > 0 {
 			s.Errorf("the data directory has %v: %v", left, err)
@@ -112,7 +114,7 @@ func TestASwappedBackupIsNotFetched(t *testing.T) {
 func TestANameThatATerminalObeys(t *testing.T) {
 	everywhere(t, func(s *site) {
 		name := func(text string) string {
-			s.replace(s.Out+"/"+text, s.stream("n1", "a", piece))
+			s.replace(s.Out+"/"+text, s.stream("n1", "a", chunk))
 			return s.Out + "/" + text
 		}
 		for _, bad := range []string{"a\u202eb", "a\x9bb", `a\'b`} { // in fish, the last one ends the quotes
@@ -120,16 +122,16 @@ func TestANameThatATerminalObeys(t *testing.T) {
 				s.Errorf("the name %q: %v", bad, err)
 			}
 		}
-		var all []setup.Backup
+		var all []backupset.Backup
 		for _, node := range []dsv.NodeID{"n1", "n2", "n3"} {
 			file := name(string(node) + "$(id)'")
-			s.replace(file, s.stream(node, "a", piece))
+			s.replace(file, s.stream(node, "a", chunk))
 			b, err := Verify(s.Context(), file, s.top.Cluster.ID)
 			s.must(err)
 			all = append(all, b)
 		}
 		said := new(strings.Builder)
-		s.must(setup.Run(s.Context(), setup.Options{Dir: s.TempDir(), Topology: s.top, Restore: all}, said))
+		s.must(restore.ByHand(restore.Options{Options: setup.Options{Dir: s.TempDir(), Topology: s.top}, Backups: all}, said))
 		if !strings.Contains(said.String(), `get '`+s.Out+`/n1$(id)'\'`+`'' --sha256`) {
 			s.Error(said)
 		}

@@ -27,7 +27,7 @@ does. Running processes load the new files without a restart.`,
 	clusterdir.CertificateLifeFlag(c.Flags(), &life)
 	push := c.Flags().Bool("push", false, "send the certificates to the machines through SSH")
 	ssh := deploy.SSHFlag(a, c)
-	return clusterdir.Command(a, c, func(r *setup.Runner, _ []string) error {
+	return clusterdir.Command(a, c, func(r *setup.Directory, _ []string) error {
 		if err := r.Renew(life); err != nil {
 			return err
 		}
@@ -52,12 +52,12 @@ Exit codes: 0 every running node and keeper shows its new certificate; 6 some
 machines have failed; 7 all have.`,
 	}
 	ssh := deploy.SSHFlag(a, c)
-	return clusterdir.Command(a, c, func(r *setup.Runner, hosts []string) error {
+	return clusterdir.Command(a, c, func(r *setup.Directory, hosts []string) error {
 		return pushCertificates(c.Context(), a, r, hosts, ssh())
 	})
 }
 
-func pushCertificates(ctx context.Context, a *cmdutil.App, r *setup.Runner, hosts []string, ssh machine.SSH) error {
+func pushCertificates(ctx context.Context, a *cmdutil.App, r *setup.Directory, hosts []string, ssh machine.SSH) error {
 	machines, err := deploy.ChooseMachines(a, r, hosts)
 	if err != nil {
 		return err

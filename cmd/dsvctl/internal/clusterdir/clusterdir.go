@@ -14,11 +14,12 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/internal/operator/configlog"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // Command adds --dir to c, and sets run as its body. The directory is open while run runs.
-func Command(a *cmdutil.App, c *cobra.Command, run func(r *setup.Runner, list []string) error) *cobra.Command {
+func Command(a *cmdutil.App, c *cobra.Command, run func(r *setup.Directory, list []string) error) *cobra.Command {
 	dir := c.Flags().String("dir", "", "cluster directory, made by dsvctl init")
 	c.RunE = func(_ *cobra.Command, list []string) error {
 		if *dir == "" {
@@ -38,10 +39,10 @@ func Command(a *cmdutil.App, c *cobra.Command, run func(r *setup.Runner, list []
 
 // SignedCommand is like Command, for a change that an operator key signs. It adds --with.
 func SignedCommand(
-	a *cmdutil.App, c *cobra.Command, run func(context.Context, *setup.Runner, ed25519.PrivateKey, []string) error,
+	a *cmdutil.App, c *cobra.Command, run func(context.Context, *setup.Directory, ed25519.PrivateKey, []string) error,
 ) *cobra.Command {
 	with := c.Flags().String("with", "", "file with the operator key that signs the change")
-	Command(a, c, func(r *setup.Runner, list []string) error {
+	Command(a, c, func(r *setup.Directory, list []string) error {
 		key, err := OperatorKey(*with)
 		if err != nil {
 			return err
@@ -54,9 +55,9 @@ func SignedCommand(
 
 // AwaitActive waits until a change that takes a right away is active. It returns exit code 6 if nodes may still grant
 // the right.
-func AwaitActive(ctx context.Context, a *cmdutil.App, r *setup.Runner, key ed25519.PrivateKey, lockedOut dsv.NodeID) error {
-	err := r.AwaitInForce(ctx, key, lockedOut)
-	if !errors.Is(err, setup.ErrNotInForce) {
+func AwaitActive(ctx context.Context, a *cmdutil.App, r *setup.Directory, key ed25519.PrivateKey, lockedOut dsv.NodeID) error {
+	err := configlog.AwaitActive(ctx, r, key, lockedOut)
+	if !errors.Is(err, configlog.ErrNotActive) {
 		return err
 	}
 	a.Note("WARNING: %v.\nEach node applies it when it catches up, so you need not repeat the command: see docs/runbooks/node-lagging.md", err)

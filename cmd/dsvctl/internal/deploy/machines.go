@@ -38,7 +38,7 @@ func ThisMachine(a *cmdutil.App, root string) (*machine.Machine, error) {
 
 // ChooseMachines returns the named machines, or else all that run a node or a keeper. It never returns a compromised
 // one.
-func ChooseMachines(a *cmdutil.App, r *setup.Runner, hosts []string) ([]setup.Machine, error) {
+func ChooseMachines(a *cmdutil.App, r *setup.Directory, hosts []string) ([]setup.Machine, error) {
 	all := r.Machines()
 	hosts = lists.Map(hosts, strings.ToLower)
 	for _, host := range hosts {
@@ -133,7 +133,7 @@ func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.M
 }
 
 // MachinesAt returns the cluster's machines that have one of the host names.
-func MachinesAt(r *setup.Runner, hosts []string) []setup.Machine {
+func MachinesAt(r *setup.Directory, hosts []string) []setup.Machine {
 	return slices.DeleteFunc(r.Machines(), func(m setup.Machine) bool { return !slices.Contains(hosts, m.Host) })
 }
 

@@ -14,12 +14,17 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/operator/backup"
+	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // InitFlags are the flags of dsvctl init, which dsvctl restore takes too.
 type InitFlags struct {
 	setup.Options
+	// Restore and Practice are for dsvctl restore.
+	Restore  []backupset.Backup
+	Practice bool
+
 	file, nodes, keepers, quorum, Fingerprint string
 	zones                                     []string
 	plaintext, dryRun                         bool
@@ -61,7 +66,7 @@ func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *
 		if err == nil && f.dryRun {
 			return withoutFaultList(setup.Preview(f.Topology, a.Steps()))
 		}
-		f.Restore = make([]setup.Backup, len(backups))
+		f.Restore = make([]backupset.Backup, len(backups))
 		for i := 0; i < len(backups) && err == nil; i++ {
 			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i], f.Fingerprint)
 		}

@@ -79,7 +79,7 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	return cmp.Or(repairErr, err)
 }
 
-func (in *remoteInstall) delivery(r *setup.Runner, start bool) deploy.Delivery {
+func (in *remoteInstall) delivery(r *setup.Directory, start bool) deploy.Delivery {
 	d := deploy.Delivery{SSH: in.ssh, Archive: r.Bundle}
 	if !start {
 		d.Flags = append(d.Flags, "--no-start")
@@ -91,12 +91,12 @@ func (in *remoteInstall) delivery(r *setup.Runner, start bool) deploy.Delivery {
 }
 
 // NewRollout returns the steps of dsvctl install --dir without further flags, for a restore to build on.
-func NewRollout(a *cmdutil.App, ssh machine.SSH, r *setup.Runner) (*rollout.Rollout, error) {
+func NewRollout(a *cmdutil.App, ssh machine.SSH, r *setup.Directory) (*rollout.Rollout, error) {
 	in := remoteInstall{app: a, ssh: ssh}
 	return in.rollout(r)
 }
 
-func (in *remoteInstall) rollout(r *setup.Runner) (*rollout.Rollout, error) {
+func (in *remoteInstall) rollout(r *setup.Directory) (*rollout.Rollout, error) {
 	kafka := r.OwnKafka(in.app.Steps())
 	stage, err := kafka.Stage()
 	if err != nil {

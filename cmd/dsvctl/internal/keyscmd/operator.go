@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -26,11 +27,11 @@ Tokens that the replaced key created stay valid. If the key was stolen, check
 dsvctl token list and revoke the tokens that you do not know.`,
 		Example: "  dsvctl operator replace --dir prod --with /media/safe/operator-1.key",
 		Args:    cmdutil.Args(0, 0),
-	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, _ []string) error {
 		if err := q.Ask(r.Dir, "the cluster of %s will refuse the operator key that --with does not name, for good", r.Dir); err != nil {
 			return err
 		}
-		if err := r.ReplaceKey(ctx, key, ""); err != nil {
+		if err := rekey.Replace(ctx, r, key, ""); err != nil {
 			return err
 		}
 		return clusterdir.AwaitActive(ctx, a, r, key, "")

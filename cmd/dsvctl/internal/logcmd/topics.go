@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/operator/logadmin"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -32,17 +33,17 @@ brokers run.`,
 		Args:    cmdutil.Args(0, 0),
 	}
 	newest := c.Flags().Bool("newest", false, "if nothing proves which broker is right, take the one that has followed the later leader")
-	clusterdir.Command(a, c, func(r *setup.Runner, _ []string) error {
+	clusterdir.Command(a, c, func(r *setup.Directory, _ []string) error {
 		a.Waiting.End()
-		ctx, cancel := context.WithTimeout(c.Context(), cmp.Or(a.Flags.Timeout, setup.ElectionTimeout))
+		ctx, cancel := context.WithTimeout(c.Context(), cmp.Or(a.Flags.Timeout, logadmin.ElectionTimeout))
 		defer cancel()
-		return r.ElectLeaders(ctx, *newest)
+		return logadmin.Elect(ctx, r, *newest)
 	})
 	return cmdutil.ReportsSteps(a, c)
 }
 
 func logPruneCommand(a *cmdutil.App) *cobra.Command {
-	var how setup.Pruning
+	var how logadmin.PruneOptions
 	var deleting prompt.Question
 	c := clusterdir.SignedCommand(a, &cobra.Command{
 		Use:   "prune --dir DIR --with FILE",
@@ -55,11 +56,11 @@ Give --all only where a runbook says so. It also deletes the log in use, with
 the records that no node has read yet, and writes stop until you rebuild it.`,
 		Example: "  dsvctl log prune --dir prod --with /media/safe/operator-1.key",
 		Args:    cmdutil.Args(0, 0),
-	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, _ []string) error {
 		how.Confirm = func(topics []string) error {
 			return deleting.Ask(r.Dir, "this deletes the topics %s of the cluster of %s for good", strings.Join(topics, ", "), r.Dir)
 		}
-		return r.PruneLog(ctx, key, how)
+		return logadmin.Prune(ctx, r, key, how)
 	})
 	c.Flags().BoolVar(&how.Newest, "newest", false, "continue although some nodes do not answer; they must then follow the newest log")
 	c.Flags().BoolVar(&how.All, "all", false, "also delete the log that the nodes follow, before dsvctl log rebuild")

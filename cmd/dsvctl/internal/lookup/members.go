@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/contexts"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
 )
 
 // MemberStatus returns the entry of one member in the cluster's status.
@@ -31,7 +31,7 @@ func MemberClient(ctx context.Context, a *cmdutil.App, given *client.Client, m d
 	if !a.Settings.Addr.Covers(contexts.Addrs{m.Addr}) {
 		scope, err := given.SettingScope(ctx)
 		if err == nil {
-			err = setup.ProveMember(ctx, scope, m.Node, m.Addr)
+			err = membership.ProveMember(ctx, scope, m.Node, m.Addr)
 		}
 		if err != nil {
 			return nil, dsv.Status{}, err

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/terminal"
+	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -58,9 +59,9 @@ add one first, or use dsvctl member replace.`,
 // memberChange completes a command that changes the members. Its arguments are the node that leaves and the node that
 // joins, as far as there are such.
 func memberChange(a *cmdutil.App, c *cobra.Command, leaves, joins bool) *cobra.Command {
-	var ch setup.MemberChange
+	var ch membership.Change
 	var q prompt.Question
-	clusterdir.SignedCommand(a, c, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
+	clusterdir.SignedCommand(a, c, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, list []string) error {
 		if leaves {
 			ch.Old, list = dsv.NodeID(list[0]), list[1:]
 		}
@@ -79,7 +80,7 @@ func memberChange(a *cmdutil.App, c *cobra.Command, leaves, joins bool) *cobra.C
 		if a.DrawsBars() && terminal.Is(a.Steps()) { // A script gets the counts among the steps.
 			ch.Progress = output.NoteFunc(a.Note).Countdown("handed over")
 		}
-		if err := r.ChangeMembers(ctx, key, ch); err != nil || !leaves || ch.Dry {
+		if err := membership.Apply(ctx, r, key, ch); err != nil || !leaves || ch.Dry {
 			return err
 		}
 		return clusterdir.AwaitActive(ctx, a, r, key, "")

@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/placement"
 )
@@ -93,7 +94,7 @@ func nodesNewKey(a *cmdutil.App) *cobra.Command {
 node stops until you copy the new key to it, so do this for one node at a time.`,
 		Example: "  dsvctl nodes new-key n2 --dir prod --with /media/safe/operator-1.key",
 		Args:    cmdutil.Args(1, 1),
-	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
+	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, list []string) error {
 		if list[0] == "" { // An empty id would replace an operator key.
 			return dsv.Invalid("ID", "is empty")
 		}
@@ -101,7 +102,7 @@ node stops until you copy the new key to it, so do this for one node at a time.`
 			return err
 		}
 		node := dsv.NodeID(list[0])
-		if err := r.ReplaceKey(ctx, key, node); err != nil {
+		if err := rekey.Replace(ctx, r, key, node); err != nil {
 			return err
 		}
 		return clusterdir.AwaitActive(ctx, a, r, key, node)

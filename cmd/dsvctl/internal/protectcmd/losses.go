@@ -13,11 +13,12 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/protection"
+	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 // listAccessOf lists the access to the cluster of a directory.
-func listAccessOf(ctx context.Context, a *cmdutil.App, r *setup.Runner) (listing auth.Listing, err error) {
+func listAccessOf(ctx context.Context, a *cmdutil.App, r *setup.Directory) (listing auth.Listing, err error) {
 	err = queryClusterOf(ctx, a, r, func(c *client.Client) (err error) {
 		listing, err = lookup.Access(ctx, c)
 		return err
@@ -26,8 +27,8 @@ func listAccessOf(ctx context.Context, a *cmdutil.App, r *setup.Runner) (listing
 }
 
 // queryClusterOf queries the cluster of a directory with its first token, and if that fails with the user's own.
-func queryClusterOf(ctx context.Context, a *cmdutil.App, r *setup.Runner, query func(*client.Client) error) error {
-	first, err := r.FirstClient(ctx)
+func queryClusterOf(ctx context.Context, a *cmdutil.App, r *setup.Directory, query func(*client.Client) error) error {
+	first, err := membership.FirstClient(ctx, r)
 	if err == nil {
 		defer first.Close()
 		if query(first) == nil {

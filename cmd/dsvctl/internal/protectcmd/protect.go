@@ -21,6 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/contexts"
+	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -63,8 +64,8 @@ protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
 	cmd.Flags().StringVar(&o.with, "with", "", "file with the operator key that signs the change")
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "list who would lose access, and change nothing; it needs no key")
-	return clusterdir.Command(a, cmd, func(r *setup.Runner, list []string) error {
-		r.SayTo(a.Stderr)
+	return clusterdir.Command(a, cmd, func(r *setup.Directory, list []string) error {
+		r.Out = a.Stderr
 		if o.dryRun {
 			return o.plan(cmd.Context(), r, list)
 		}
@@ -82,12 +83,12 @@ protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
 
 // run protects the prefixes, and returns all that the log protects. It also returns an error if the change is not
 // active yet.
-func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string) (none setup.Protection, _ error) {
+func (o *protectOptions) run(ctx context.Context, r *setup.Directory, list []string) (none protect.Status, _ error) {
 	if len(list) == 0 && (o.yes || o.with != "") {
 		return none, cmdutil.Usage("PREFIX is missing. To only show what is protected, leave out --with and --yes")
 	}
 	if len(list) == 0 {
-		return r.Protection(ctx)
+		return protect.Current(ctx, r)
 	}
 	prefixes, err := setup.ParseProtected(lists.Map(list, cmdutil.BareNamespace))
 	if err != nil {
@@ -98,7 +99,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 		return none, err
 	}
 	defer clear(key)
-	p, err := r.Protect(ctx, key, prefixes, func(added dsv.Protected) error {
+	p, err := protect.Add(ctx, r, key, prefixes, func(added dsv.Protected) error {
 		losses, err := o.losses(ctx, r, added)
 		o.app.Waiting.End()
 		if err := o.checkRotationRecords(ctx, r, added); err != nil {
@@ -125,7 +126,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Runner, list []string
 }
 
 // plan prints what run would do.
-func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []string) error {
+func (o *protectOptions) plan(ctx context.Context, r *setup.Directory, list []string) error {
 	if len(list) == 0 {
 		return cmdutil.Usage("PREFIX is missing. To only show what is protected, leave out --dry-run")
 	}
@@ -133,7 +134,7 @@ func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []strin
 	if err != nil {
 		return err
 	}
-	added, err := r.PlanProtection(ctx, prefixes)
+	added, err := protect.Plan(ctx, r, prefixes)
 	if err != nil {
 		return err
 	}
@@ -153,7 +154,7 @@ func (o *protectOptions) plan(ctx context.Context, r *setup.Runner, list []strin
 	})
 }
 
-func (o *protectOptions) losses(ctx context.Context, r *setup.Runner, added dsv.Protected) ([]protection.Loss, error) {
+func (o *protectOptions) losses(ctx context.Context, r *setup.Directory, added dsv.Protected) ([]protection.Loss, error) {
 	listing, err := listAccessOf(ctx, o.app, r)
 	if err != nil {
 		return nil, fmt.Errorf("it is not known who loses access, which takes a token of this cluster with the observe right: %v", err)

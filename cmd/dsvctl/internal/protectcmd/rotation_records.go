@@ -19,7 +19,7 @@ const rotationRecordsTimeout = time.Minute
 
 // checkRotationRecords refuses to protect rotated secrets without their rotation records, which have the same
 // passwords. An operator key cannot list secrets, so without a token that can, it only warns where such records may be.
-func (o *protectOptions) checkRotationRecords(ctx context.Context, r *setup.Runner, added dsv.Protected) error {
+func (o *protectOptions) checkRotationRecords(ctx context.Context, r *setup.Directory, added dsv.Protected) error {
 	if added.Covers("") {
 		return nil
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/installcmd"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/operator/restore"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -24,7 +26,7 @@ type restoreOptions struct {
 	app      *cmdutil.App
 	install  bool
 	with     string
-	how      setup.Rebuilding
+	how      rebuild.Options
 	ssh      func() machine.SSH
 	question prompt.Question
 }
@@ -93,7 +95,7 @@ func (o *restoreOptions) checkFlags(cmd *cobra.Command) error {
 
 func (o *restoreOptions) run(ctx context.Context) error {
 	if !o.install {
-		return setup.Run(ctx, o.Options, o.app.Steps())
+		return restore.ByHand(restore.Options{Options: o.Options, Backups: o.Restore, Practice: o.Practice}, o.app.Steps())
 	}
 	err := o.runInstall(ctx)
 	return cmp.Or(ctx.Err(), err)

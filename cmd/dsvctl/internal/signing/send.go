@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/failure"
 )
 
 // Send signs a setting, sends it, and names the nodes that have not applied it.
@@ -32,7 +32,7 @@ func signAndSend(ctx context.Context, a *cmdutil.App, c *client.Client, s *auth.
 	}
 	for again := true; ; again = false {
 		if scope.Practice {
-			return none, setup.RefusePractice()
+			return none, failure.Practice()
 		}
 		sign(auth.Scope(s, scope), s)
 		done, err := putSetting(ctx, c.PutSetting, auth.ToSend(s), a.Settings.Timeout)

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/contexts"
-	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/operator/membership"
 )
 
 const (
@@ -121,7 +121,7 @@ func prover(ctx context.Context, a *cmdutil.App, c *client.Client, shown dsv.Sta
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		return setup.ProveMember(ctx, scope, m.node, m.addr)
+		return membership.ProveMember(ctx, scope, m.node, m.addr)
 	}
 }
 

@@ -1,6 +1,6 @@
 package extract
 
-// This file chooses the snapshot of a partition by the rules of a restore: see backupSnapshot in package setup.
+// This file chooses the snapshot of a partition by the rules of a restore: see backupSnapshot in package rebuild.
 
 import (
 	"cmp"
@@ -35,7 +35,8 @@ type snapshot struct {
 
 func (p *partition) taken() *snapshot { return p.snapshots[0] }
 
-// findSnapshots sets p.snapshots. With fewer than k holders it takes the oldest backup, which can still name what is lost.
+// findSnapshots sets p.snapshots. With fewer than k holders it takes the oldest backup, which can still name what is
+// lost.
 func (p *partition) findSnapshots(all sources, conf meta.Config) error {
 	offsets := map[*source]int64{}
 	for _, src := range all {
@@ -67,14 +68,14 @@ func (p *partition) findSnapshots(all sources, conf meta.Config) error {
 }
 
 // findEnded sets the ended versions of each snapshot. Only secrets in which the backups differ can have any.
-func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, fates *meta.Fates) error {
-	pieces := map[*source]*metapb.State{}
+func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, destroys *meta.Fates) error {
+	chunks := map[*source]*metapb.State{}
 	for _, src := range all {
-		piece := new(metapb.State)
-		pieces[src] = piece
+		chunk := new(metapb.State)
+		chunks[src] = chunk
 		err := store.Scan(&src.metadata, meta.Prefix(p.id), func(row store.Row) error {
 			if path, _ := meta.SecretOfRow(row.Key); differs[path] {
-				piece.Rows = append(piece.Rows, &metapb.Row{Key: row.Key, Value: row.Value})
+				chunk.Rows = append(chunk.Rows, &metapb.Row{Key: row.Key, Value: row.Value})
 			}
 			return nil
 		})
@@ -84,17 +85,17 @@ func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, fates *met
 	}
 	for _, snap := range p.snapshots {
 		var survivors meta.Survivors
-		if err := survivors.Add(pieces[snap.base]); err != nil {
+		if err := survivors.Add(chunks[snap.base]); err != nil {
 			return err
 		}
 		snap.ended = map[string]meta.Ended{}
 		for _, src := range snap.newer {
-			ended, err := survivors.EndedIn(func(each func(*metapb.State) error) error { return each(pieces[src]) })
+			ended, err := survivors.EndedIn(func(each func(*metapb.State) error) error { return each(chunks[src]) })
 			if err != nil {
 				return err
 			}
 			for _, e := range ended {
-				e.OnPurpose = fates.OnPurpose(e.Path, e.Number)
+				e.OnPurpose = destroys.OnPurpose(e.Path, e.Number)
 				e.MovedTo = cmp.Or(e.MovedTo, snap.ended[e.Set].MovedTo)
 				snap.ended[e.Set] = e
 			}
@@ -124,7 +125,7 @@ func (s *snapshot) losses() (trimmed, shardless int) {
 	count := func(lost func(*version) bool) int {
 		return lists.Count(s.secrets, func(sec *secret) bool { return sec.differs && slices.ContainsFunc(sec.versions, lost) })
 	}
-	trimmed = count(func(v *version) bool { return !v.rebuilt && v.fate == trimmedLater && v.live })
-	shardless = count(func(v *version) bool { return !v.rebuilt && v.fate == unchanged && v.state != dsv.VersionDestroyed })
+	trimmed = count(func(v *version) bool { return !v.rebuilt && v.outcome == trimmedLater && v.live })
+	shardless = count(func(v *version) bool { return !v.rebuilt && v.outcome == unchanged && v.state != dsv.VersionDestroyed })
 	return trimmed, shardless
 }
