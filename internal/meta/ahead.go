@@ -1,7 +1,7 @@
 package meta
 
-// This file tells which requests would get a wrong result while T is ahead of the true time. Nodes ask before they
-// serve a request, so the answers decide no record.
+// This file finds the requests that would get a wrong result while the log's clock T is ahead of the true time. Nodes
+// run these checks before they serve a request, so the effect of a record never depends on them.
 
 import (
 	"slices"
@@ -11,15 +11,15 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// MaxLead is how far a date in the log may lie in the future, in microseconds. Beyond that, nodes refuse what depends
-// on it, and a log rebuild sets it back.
+// MaxClockLead is how far a date in the log may lie in the future, in microseconds. Beyond that, nodes refuse requests
+// that depend on the date, and a log rebuild sets it back.
 const MaxLead = 60 * dsv.MicrosPerSecond
 
 // IsAhead reports whether a date lies more than MaxLead after now.
 func IsAhead(date, now int64) bool { return date-now > MaxLead }
 
-// MisjudgedKey returns the first key for which a transaction would have another effect at the log time t than at the
-// true time now. It returns the zero Key if there is none.
+// KeyAffectedByClockLead returns the first key on which a transaction would have a different effect at the log time t
+// than at the true time now. It returns the zero Key if there is none.
 func (p *Prepare) MisjudgedKey(tx store.Txn, now, t int64) (dsv.Key, error) {
 	m := &machine{tx: tx, p: p.Tx.Partition}
 	skipped := span{now, t}
@@ -46,12 +46,13 @@ func (p *Prepare) MisjudgedKey(tx store.Txn, now, t int64) (dsv.Key, error) {
 	return dsv.Key{}, nil
 }
 
-// span is the time that has passed for the log, and not in truth.
+// timeRange is the time that has passed on the log's clock, but not in reality.
 type span struct{ after, through int64 }
 
 func (s span) has(t int64) bool { return s.after < t && t <= s.through }
 
-// misjudges reports whether an operation would take a live secret for expired, or give a version a wrong expiry.
+// affectedByClockLead reports whether an operation would treat a live secret as expired, or give a version a wrong
+// expiry.
 func (m *machine) misjudges(s *opState, skipped span) (bool, error) {
 	kind, o := s.op.GetKind(), s.op.GetOptions()
 	undeletes := kind == metapb.OpKind_UNDELETE || kind == metapb.OpKind_UNDELETE_VERSIONS

@@ -9,19 +9,19 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Errors of Apply besides those of the store, and ErrTooOld. Each stops the partition.
+// These are errors of Apply, which also returns ErrTooOld and the errors of the store. Each stops the partition.
 var (
 	ErrGap    = errors.New("meta: a record is missing")
 	ErrBroken = errors.New("meta: the metadata contradict themselves")
 )
 
-// MaxStep is the most that one record moves E, in microseconds. It is shorter than
-// the life of a transaction (MaxSkew), so one record after a quiet hour, or after a jump
-// of the broker's clock, ends nothing that is new.
+// MaxStep is the most that one record advances the clock E, in microseconds. It is shorter than the life of a
+// transaction (MaxSkew), so a single record after a quiet hour, or after a jump of the broker's clock, cannot make a
+// new transaction expire.
 const MaxStep = 5 * dsv.MicrosPerSecond
 
-// MaxSkew is how long after its T0 a transaction can commit, in microseconds of E. Holders
-// also refuse a T0 that is further ahead.
+// MaxSkew is how long after its start time T0 a transaction can commit, in microseconds of E. Holders also refuse a T0
+// that is further ahead than this.
 const MaxSkew = 10 * dsv.MicrosPerSecond
 
 const (
@@ -32,45 +32,44 @@ const (
 // AppendTime clamps a record's append time to the valid range, because a broker can report any time.
 func AppendTime(said int64) int64 { return min(max(said, 0), maxAppend) }
 
-// Input is one record as it lies in the log.
+// Input is one record as it was read from the log.
 type Input struct {
 	Partition  dsv.Partition
 	Offset     int64
-	AppendTime int64          // the broker's, µs
-	Record     *metapb.Record // nil: it cannot be read, and is void
+	AppendTime int64          // set by the broker, µs
+	Record     *metapb.Record // nil if the record cannot be decoded, which makes it void
 	Commits    []*Commit      // what ReadCommits returns, if it was called already
 }
 
-// Effects are what a record did. Slices are the caller's.
+// Effects describes what applying a record did. The caller owns the slices.
 type Effects struct {
 	Head    Head      // after the record
 	Void    string    // why the record had no effect; "" if it had one
 	Decided *Decision // a transaction committed or was rejected
-	Grouped []Verdict // of each COMMIT in a GROUP
-	Join    *Join     // a store id came into force
+	Grouped []Verdict // the result of each COMMIT in a GROUP
+	Join    *Join     // a store became active
 	Config  *Config   // the partition was configured
-	Before  Config    // the CONFIG that was in force before, the zero Config if nothing was
+	Before  Config    // the CONFIG that was active before, or the zero Config
 }
 
-// Join says that a node's store is now StoreID. Replaces is the id before, zero for
-// the node's first store.
+// Join says that a node's active store is now StoreID. Replaces is the previous id, or zero for the node's first store.
 type Join struct {
 	Node              dsv.NodeID
 	StoreID, Replaces dsv.StoreID
 }
 
-// Head is a partition's position, clocks and counters.
+// Head has a partition's applied offset, clocks and counters.
 type Head struct {
 	Partition  dsv.Partition
 	Offset     int64    // of the newest applied record, -1 before the first
 	T, E       int64    // log clocks, µs
 	Void       uint64   // how many records had no effect
-	Digest     [32]byte // state digest, all rows and this head; zero before the first record
+	Digest     [32]byte // over all rows and this head; zero before the first record
 	Configured bool
-	// OwnersChangedAt is the offset of the newest change of owners, 0 before one: a CONFIG after the first,
-	// or a JOIN that replaces a store whose directory is lost.
+	// HoldersChangedAt is the offset of the newest change of holders, or 0 if there was none. Such a change is a CONFIG
+	// after the first, or a JOIN that replaces a store whose data directory is lost.
 	OwnersChangedAt int64
-	At              int64 // append time of the newest applied record, µs; 0 if it has none that could be true
+	At              int64 // of the newest applied record, µs; 0 if it has no plausible one
 }
 
 // ReadHead returns the head of a partition.
@@ -82,7 +81,7 @@ func ReadHead(tx store.Txn, p dsv.Partition) (Head, error) {
 	return m.headNow(), nil
 }
 
-// ReadOffset returns the Offset of ReadHead, without the work for the digest.
+// ReadOffset returns the Offset that ReadHead would, without computing the digest.
 func ReadOffset(tx store.Txn, p dsv.Partition) (int64, error) {
 	m := machine{tx: tx, p: p}
 	if found, err := m.loadHead(); err != nil || !found {
@@ -102,21 +101,19 @@ func (m *machine) headNow() Head {
 	}
 }
 
-// Run applies records in one transaction. What nearly every record needs of a
-// partition (head, CONFIG, store ids) it reads there once, and it writes the
-// head once, at Flush.
+// Applier applies records within one store transaction. It caches what nearly every record needs of a partition (the
+// head, the CONFIG and the store ids), and writes the head only once, in Flush.
 type Run struct {
 	tx    store.Txn
 	parts []*machine
 }
 
-// NewRun begins a run; nobody else may write rows of this package in tx.
+// NewApplier returns an Applier for tx. Nothing else may write rows of this package in tx.
 func NewRun(tx store.Txn) *Run { return &Run{tx: tx} }
 
-// Apply applies the next record of a partition. A record with wrong content is void,
-// not an error. After an error (ErrGap, ErrBroken, ErrCorrupt or one of the store)
-// the transaction must be aborted, and the partition stops. The result does not
-// depend on how records are split into runs.
+// Apply applies the next record of a partition. A record with invalid content is void, not an error. After an error
+// (ErrGap, ErrBroken, ErrCorrupt or one of the store) the caller must abort the store transaction, and the partition
+// stops. The result does not depend on how the records are divided among Appliers.
 func (r *Run) Apply(in Input) (Effects, error) {
 	m, err := r.machine(in.Partition)
 	if err != nil {
@@ -139,12 +136,11 @@ func (r *Run) Apply(in Input) (Effects, error) {
 	return m.eff, nil
 }
 
-// Follows reports whether a record at a place can be the next one after another place: nothing is
-// between them, or it begins a log that was made anew.
+// IsNextOffset reports whether offset may come directly after previous: it is the next one, or the first of a rebuilt
+// log.
 func Follows(before, at int64) bool { return at == before+1 || at > before && at%dsv.LogPlaces == 0 }
 
-// machine returns the state of a partition in this run, and reads its head when
-// it is first needed.
+// machine returns the state machine of a partition, and reads its head on first use.
 func (r *Run) machine(p dsv.Partition) (*machine, error) {
 	for _, m := range r.parts {
 		if m.p == p {
@@ -159,8 +155,7 @@ func (r *Run) machine(p dsv.Partition) (*machine, error) {
 	return m, nil
 }
 
-// Flush writes the heads. Only after it do reads in the transaction see the
-// clocks and positions of what was applied.
+// Flush writes the heads. Until then, reads in the transaction do not see the new clocks and offsets.
 func (r *Run) Flush() error {
 	for _, m := range r.parts {
 		if err := m.storeHead(); err != nil {
@@ -170,7 +165,7 @@ func (r *Run) Flush() error {
 	return nil
 }
 
-// advance moves position and clocks.
+// advance moves the offset and the clocks to the current record.
 func (m *machine) advance() {
 	h, at := m.head, AppendTime(m.in.AppendTime)
 	if h.GetOffset() >= 0 {
@@ -220,25 +215,24 @@ func (m *machine) applyBody() error {
 	return m.void(VoidKind)
 }
 
-// Why a record is void, in Effects.Void. The writer reacts to some of them: after
-// VoidLate and VoidEpoch it tries the transaction again under a new txid, after VoidAcks it appends
-// COMMIT again with other acknowledgements, and after VoidNumber it appends the JOIN
-// again with the next number.
+// These are the reasons why a record is void, as in Effects.Void. The writer reacts to some of them. After VoidLate and
+// VoidEpoch it retries the transaction under a new txid. After VoidAcks it appends the COMMIT again with other
+// acknowledgements. After VoidNumber it appends the JOIN again with the next number.
 const (
 	VoidUnreadable   = "unreadable"               // not a record, altered, or of another version
-	VoidVersion      = "version"                  // of a level that is not in force
+	VoidVersion      = "version"                  // of a level above that of the active CONFIG
 	VoidTooOld       = "too old to tell"          // CONFIG: of a higher level than Level, so it is not void, but stops this node
 	VoidKind         = "kind"                     // a kind of record that belongs to the other topic
 	VoidUnconfigured = "before CONFIG"            // nothing counts before CONFIG
-	VoidEpoch        = "another epoch"            // COMMIT: not the one in force; CONFIG: not the next
+	VoidEpoch        = "another epoch"            // COMMIT: not the active epoch; CONFIG: not the next one
 	VoidConfigured   = "changes what must stay"   // CONFIG: name, k, n, w and partitions
 	VoidRank         = "another rank"             // CONFIG: a member would hold two shards of a version
 	VoidMalformed    = "malformed"                // a name, id, count or combination out of range
-	VoidPartition    = "another partition"        // the txid's or namespace's
+	VoidPartition    = "another partition"        // the txid or the namespace belongs to another partition
 	VoidPreimage     = "not of its coordinator"   // COMMIT: the preimage does not give the txid
 	VoidLate         = "too late"                 // COMMIT: E is more than 10 s above T0
-	VoidSeen         = "txid seen"                // COMMIT of a transaction that is decided
-	VoidAcks         = "too few acknowledgements" // COMMIT: fewer than w of stores in force
+	VoidSeen         = "txid seen"                // COMMIT of a transaction that is already decided
+	VoidAcks         = "too few acknowledgements" // COMMIT: fewer than w are from active stores
 	VoidMember       = "not a member"             // JOIN of a node that CONFIG does not name
 	VoidNumber       = "not the next number"      // JOIN: not one above the last; MARK: not after the last; CONFIRM: of another MARK, or again
 	VoidSignature    = "signature"                // not signed by the required key

@@ -29,7 +29,8 @@ func (m *machine) detaches(s *opState) (bool, error) {
 // LabelsPrefix is the common prefix of the rows with the labels of a partition.
 func LabelsPrefix(p dsv.Partition) []byte { return rowKey(p, kindLabels, 0) }
 
-// MayAttach returns the secret that a row of the store may attach to another, and false if it certainly attaches none.
+// MayAttach returns the secret to which a row belongs, if the row may hold the label that attaches it to another
+// secret. It returns false if the row certainly does not.
 func MayAttach(row store.Row) (dsv.Path, bool) {
 	hasLabels := len(row.Key) > prefixLen && row.Key[0] == 'm' && row.Key[prefixLen-1] == kindLabels
 	if !hasLabels || !bytes.Contains(row.Value, []byte(attachment.Label)) {

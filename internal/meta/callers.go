@@ -6,8 +6,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// nameCaller keeps the name of a caller who has logged in, which no setting has. The caller's id is a hash of that
-// name, so the first one stays.
+// putCallerName stores the name of a caller who has logged in, because no setting has that name. The caller's id is a
+// hash of the name, so a stored name is never replaced.
 func (m *machine) nameCaller(p *metapb.Prepare) error {
 	if p.GetCallerName() == "" {
 		return nil

@@ -11,25 +11,26 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Chain finds the CONFIGs that count in the control topic of one log. A log that was made anew begins with
-// the CONFIGs of the earlier logs. Somebody may have mixed in CONFIGs that the operator signed but that
-// never counted. So Chain keeps every valid sequence, until one reaches the CONFIG that starts this log.
+// Chain finds the valid sequence of CONFIGs in the control topic of one log. A rebuilt log begins with the CONFIGs of
+// the earlier logs, and an attacker may have mixed in CONFIGs that the operator signed but that never took effect. So
+// Chain tracks every valid sequence, until one of them reaches the CONFIG that starts this log.
 type Chain struct {
 	ClusterID  string
 	Generation int    // of the log
-	Known      Config // the newest that the reader knows, if any
-	// TooOld is set at the end of the topic if it goes on with a CONFIG that only a later version understands. One that
-	// leaves out Known, or the beginning of this log, does not count: a key that was replaced can sign such a one.
+	Known      Config // the newest CONFIG that the reader knows, if any
+	// TooOld is set at the end of the topic if the chain continues with a CONFIG that only a later version understands.
+	// Such a CONFIG is ignored if its sequence leaves out Known or the beginning of this log, because a replaced
+	// operator key could have signed it.
 	TooOld error
 	ends   []chainEnd
 }
 
 type chainEnd struct {
 	now Config
-	all []*metapb.Config // up to now, the first one first
+	all []*metapb.Config // the sequence up to newest, oldest first
 }
 
-// Add takes the next CONFIG of the topic, and reports whether it can count.
+// Add processes the next CONFIG of the topic, and reports whether it extends a valid sequence.
 func (c *Chain) Add(pb *metapb.Config) bool {
 	if c.ends == nil {
 		c.ends = []chainEnd{{}}
@@ -54,7 +55,7 @@ func (c *Chain) Add(pb *metapb.Config) bool {
 	return false
 }
 
-// Now returns the newest CONFIG, the zero Config before one, and all up to it.
+// Newest returns the newest CONFIG and the sequence that leads to it. Before the first, it returns the zero Config.
 func (c *Chain) Now() (Config, []*metapb.Config) {
 	if c.ends == nil {
 		return Config{}, nil
@@ -63,8 +64,8 @@ func (c *Chain) Now() (Config, []*metapb.Config) {
 	return e.now, e.all
 }
 
-// ReadChain reads all CONFIGs of a cluster, the first one first, and returns the newest as now. It drops fields that no
-// signature covers: no node would read a record with them.
+// ReadChain decodes and verifies all CONFIGs of a cluster, oldest first, and also returns the newest. It drops fields
+// that no signature covers, because nodes would refuse a record that has them.
 func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, now Config, err error) {
 	return readChainUpTo(Level, all, cluster)
 }
@@ -98,14 +99,16 @@ func readChainUpTo(maxLevel uint32, all [][]byte, cluster string) (out []*metapb
 	return out, now, nil
 }
 
-// Includes reports whether c, of which only Epoch and Sum count, is among all CONFIGs of a cluster. The zero Config is.
-// What comes after it is then signed by its keys. It proves nothing of what comes before: see Fingerprints.
+// Includes reports whether c is among all CONFIGs of a cluster. Only Epoch and Sum are compared, and the zero Config is
+// always included. If c is included, the later CONFIGs descend from its operator keys. That proves nothing about the
+// earlier ones: see Fingerprints.
 func Includes(all []*metapb.Config, c Config) bool {
 	return c.Epoch == 0 || uint64(len(all)) >= c.Epoch && sha256.Sum256(all[c.Epoch-1].GetDocument()) == c.Sum
 }
 
-// Fingerprints returns for each CONFIG a SHA-256 over it and all before it, in hex. The first is the cluster's id. The sum
-// of one CONFIG would not do: anybody can sign its document into a cluster of his own.
+// Fingerprints returns for each CONFIG a SHA-256 over it and all earlier ones, in hex. The first is the cluster's id.
+// The hash of a single CONFIG would not be enough, because anybody can sign the same document into a cluster of their
+// own.
 func Fingerprints(all []*metapb.Config) (out []string) {
 	var before []byte
 	for _, c := range all {
@@ -115,7 +118,7 @@ func Fingerprints(all []*metapb.Config) (out []string) {
 	return out
 }
 
-// WriteChain returns what ReadChain reads.
+// WriteChain encodes CONFIGs for ReadChain.
 func WriteChain(all []*metapb.Config) (out [][]byte) {
 	for _, c := range all {
 		b, _ := proto.Marshal(c) // it has only bytes

@@ -43,7 +43,7 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 	return m.nameCaller(t.Msg)
 }
 
-// changeVersions does to the versions of a secret what operation i asks for.
+// changeVersions applies operation i to the versions of a secret.
 func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.OpResult) error {
 	switch s.op.GetKind() {
 	case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT:
@@ -81,7 +81,7 @@ func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.
 	return fmt.Errorf("%w: operation kind %d", ErrBroken, s.op.GetKind())
 }
 
-// boundary returns the time at which an interval of the secret begins or ends now.
+// boundary returns the time at which the current record opens or closes an interval of the secret.
 func (m *machine) boundary(s *opState) int64 {
 	return max(s.secret.row.GetBoundaryUs()+1, m.head.GetTUs())
 }
@@ -114,7 +114,7 @@ func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpRe
 	return m.put(versionKey(m.p, s.path, row.GetLastVersion()), nil, v)
 }
 
-// replaced returns what a new version does not inherit from v, or nil if that is nothing.
+// replacedOptions returns the options of v that a new version does not carry over, or nil if v has none.
 func replaced(v *metapb.VersionRow) *metapb.Replaced {
 	if !v.GetJson() && v.GetExpiresUs() == 0 && v.GetDueUs() == 0 {
 		return nil
@@ -139,7 +139,7 @@ func (m *machine) newVersion(t *transaction, i int) *metapb.VersionRow {
 	}
 }
 
-// open makes a secret live. v is its last version, whose newest interval is open.
+// makeLive marks a secret as live. v is its last version, whose newest interval is open.
 func (s *opState) open(v *metapb.VersionRow, res *metapb.OpResult) {
 	row, from := s.secret.row, v.GetInterval().GetFromUs()
 	row.Live, row.BoundaryUs, row.ExpiresUs = true, from, v.GetExpiresUs()
@@ -148,7 +148,7 @@ func (s *opState) open(v *metapb.VersionRow, res *metapb.OpResult) {
 	res.DueUs = v.GetDueUs()
 }
 
-// retire stores a version that was deleted or destroyed. If it is the live one, its interval ends.
+// putRemovedVersion stores a version that was deleted or destroyed. If it is the live one, its interval is closed.
 func (m *machine) retire(s *opState, v *versionState, res *metapb.OpResult) error {
 	if v.n == s.secret.row.GetLastVersion() && s.secret.row.GetLive() {
 		return m.closeLive(s, v, res)
@@ -196,8 +196,7 @@ func (m *machine) closeAt(s *opState, v *versionState, to int64, deletedBy strin
 	return m.put(v.key, v.old, v.row)
 }
 
-// reopen gives the last version another interval, and moves the one before to a row
-// of its own.
+// reopen gives the last version a new interval, and moves its previous interval to a separate row.
 func (m *machine) reopen(s *opState, v *versionState, res *metapb.OpResult) error {
 	from := m.boundary(s)
 	if s.secret.row.GetLive() { // It has expired.
@@ -214,9 +213,9 @@ func (m *machine) reopen(s *opState, v *versionState, res *metapb.OpResult) erro
 	return m.put(v.key, v.old, v.row)
 }
 
-// destroy marks versions as destroyed: one number in the secret's row for all of them, or a mark
-// in the row of each that is named. These lose their digests, acknowledgements and due dates. If the live
-// version is one of them, its interval ends.
+// destroy marks versions as destroyed. A destroy of all versions sets one number in the secret's row. Versions that are
+// named individually get a mark in their own rows, and lose their digests, acknowledgements and due dates. If the live
+// version is destroyed, its interval is closed.
 func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 	row := s.secret.row
 	var by *metapb.Destruction
@@ -249,8 +248,8 @@ func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 	return nil
 }
 
-// markTrimmed notes in their rows that a DESTROY has named trimmed versions. Holders then remove the shards that they
-// keep for backups, so a restore must know that this was meant.
+// markTrimmed marks the trimmed versions that a DESTROY names. Holders then remove the shards that they keep for
+// backups, so a restore must know that the removal was intended.
 func (m *machine) markTrimmed(s *opState) error {
 	for _, v := range s.trimmed {
 		v.row.Destroyed, v.row.Digests, v.row.Holders = true, nil, nil

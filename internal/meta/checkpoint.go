@@ -14,12 +14,13 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// A checkpoint is the state of a partition as of a MARK, written into the log after it. Members
-// that have this state on their disks confirm its sum. When enough of them agree, one writes the
-// pieces. Once all are there, nobody needs the records before the MARK.
+// A checkpoint lets the nodes delete old records. It is made in three steps. A member appends a MARK. Each member that
+// has the partition's snapshot as of that MARK on its disk appends a CONFIRM with the snapshot's checksum. When enough
+// of them agree, one writes the snapshot into the log in chunks. After the last chunk, nobody needs the records before
+// the MARK.
 
-// RowsSum is the SHA-256 of the rows in a piece of a state: each row's key and value, each
-// preceded by its length in 4 bytes.
+// RowsSum is the SHA-256 of the rows in a chunk of a snapshot: each row's key and value, each preceded by its length in
+// 4 bytes.
 func RowsSum(piece *metapb.State) []byte {
 	h := sha256.New()
 	var size [4]byte
@@ -33,15 +34,16 @@ func RowsSum(piece *metapb.State) []byte {
 	return h.Sum(nil)
 }
 
-// ChainSum is the sum of a piece with such rows, and of all pieces after it: rest is the sum of the next
-// one, nil for the last. So whoever knows the sum of the first piece can judge each piece as it comes.
+// ChainSum returns the checksum of a chunk and of all chunks after it. rows is the chunk's RowsSum, and rest is the
+// ChainSum of the next chunk, or nil for the last. So a reader who knows the first checksum can verify each chunk as it
+// arrives.
 func ChainSum(rows, rest []byte) []byte {
 	sum := sha256.Sum256(append(bytes.Clone(rows), rest...))
 	return sum[:]
 }
 
-// NextPiece returns the sum of the piece after this one, nil if it is the last. ok is false if this is
-// not the piece with the sum want.
+// VerifyChunk reports whether a chunk has the checksum want. If so, it returns the checksum of the next chunk, or nil
+// if this is the last.
 func NextPiece(piece *metapb.State, want []byte) (rest []byte, ok bool) {
 	if len(want) == 0 || !bytes.Equal(ChainSum(RowsSum(piece), piece.GetRest()), want) {
 		return want, false
@@ -49,12 +51,12 @@ func NextPiece(piece *metapb.State, want []byte) (rest []byte, ok bool) {
 	return piece.GetRest(), true
 }
 
-// NewMark returns the MARK of a member that follows the one at a place, -1 if it is the first.
+// NewMark returns a member's MARK. after is the offset of the previous MARK, or -1 if there is none.
 func NewMark(cluster string, p dsv.Partition, node dsv.NodeID, after int64, member ed25519.PrivateKey) *metapb.Mark {
 	return &metapb.Mark{Node: string(node), After: after, Signature: proof.Sign(member, proof.Mark, cluster, placeFields(p, after)...)}
 }
 
-// NewConfirm returns the CONFIRM of a member for its state as of the MARK at a place.
+// NewConfirm returns a member's CONFIRM of its snapshot as of the MARK at an offset.
 func NewConfirm(cluster string, p dsv.Partition, node dsv.NodeID, place int64, sum []byte, member ed25519.PrivateKey) *metapb.Confirm {
 	return &metapb.Confirm{Node: string(node), Place: place, Sum: sum, Signature: proof.Sign(member, proof.Confirm, cluster, append(placeFields(p, place), sum)...)}
 }
@@ -82,7 +84,7 @@ func ReadCheckpoint(tx store.Txn, p dsv.Partition) (*metapb.CheckpointRow, error
 	return row, nil
 }
 
-// mark applies a MARK. It names the one before, so of two nodes that ask at the same time one succeeds.
+// mark applies a MARK. A MARK names the previous one, so if two nodes append one at the same time, only one succeeds.
 func (m *machine) mark(c Config, r *metapb.Mark) error {
 	row, old, err := get[metapb.CheckpointRow](m.tx, checkpointKey(m.p))
 	if err != nil {
@@ -102,8 +104,8 @@ func (m *machine) mark(c Config, r *metapb.Mark) error {
 	return m.put(checkpointKey(m.p), old, row)
 }
 
-// confirm applies a CONFIRM. At least k owners of the partition must agree, so that one is honest,
-// and at least n-k+1, so that any k owners include one with the state on its disk. For a stopgap k are enough.
+// confirm applies a CONFIRM. At least k holders of the partition must agree, so that one of them is honest. At least
+// n-k+1 must agree, so that any k holders include one with the snapshot on its disk. For a stopgap, k are enough.
 func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 	row, old, err := get[metapb.CheckpointRow](m.tx, checkpointKey(m.p))
 	if err != nil {
@@ -116,9 +118,9 @@ func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 	case !c.Confirmed(m.p, r):
 		return m.void(VoidSignature)
 	case len(row.GetWant()) > 0 || row.GetWholeEnd() > row.GetMark():
-		return nil // it comes late
+		return nil // enough holders have agreed already
 	case !c.Owns(int(m.p), dsv.NodeID(r.GetNode())):
-		return nil // not an owner: it counts only for a node that starts from this state
+		return nil // not a holder: its CONFIRM counts only for a node that starts from this snapshot
 	}
 	row.Confirmed = append(row.Confirmed, &metapb.Confirmation{Node: r.GetNode(), Sum: r.GetSum()})
 	row.Moved = m.in.Offset
@@ -129,14 +131,14 @@ func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 	return m.put(checkpointKey(m.p), old, row)
 }
 
-// stopgap reports whether a checkpoint is made only because the members have changed. New members may need it
-// to begin, while no more than k owners are left. It lets nobody delete more records than the one before it.
+// stopgap reports whether a checkpoint is made only because the members have changed. New members may need it to start
+// from, while only k holders are left. It allows no more records to be deleted than the previous checkpoint did.
 func (c Config) stopgap(row *metapb.CheckpointRow) bool {
 	return c.Level >= stopgapLevel && row.GetDue()
 }
 
-// state applies a piece of a state. Only the next piece of the checkpoint has an effect; the
-// pieces at the start of a log made anew have none here.
+// applyChunk applies a chunk of a snapshot. Only the next chunk of the pending checkpoint has an effect. The chunks at
+// the start of a rebuilt log have none here.
 func (m *machine) state(c Config, piece *metapb.State) error {
 	row, old, err := get[metapb.CheckpointRow](m.tx, checkpointKey(m.p))
 	if err != nil || len(row.GetWant()) == 0 {

@@ -16,25 +16,26 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// CodeDuplicate rejects a transaction whose idempotency key already has an outcome,
-// of the same request. TxStatus.DuplicateOf names the transaction that answers it.
+// CodeDuplicate rejects a transaction whose idempotency key already has an outcome for the same request.
+// TxStatus.DuplicateOf names the transaction with that outcome.
 const CodeDuplicate dsv.Code = "duplicate"
 
-// CodeOvertaken rejects a DESTROY that would take a version which its coordinator did not know of. Else brokers could
-// put any DESTROY behind later writes. It is no answer: the coordinator tries again, and no idempotency key keeps it.
+// CodeOvertaken rejects a DESTROY that would destroy a version which its gateway did not know of. Otherwise brokers
+// could delay any DESTROY until after later writes. The rejection is not the request's outcome: the gateway retries,
+// and it is not stored under the idempotency key.
 const CodeOvertaken dsv.Code = "overtaken"
 
 // preimageSize is the length of Commit.Preimage in bytes.
 const preimageSize = 32
 
-// Commit is a COMMIT as it was read, without the acknowledgements that are not well signed.
+// Commit is a decoded COMMIT. Acknowledgements with an invalid signature are left out.
 type Commit struct {
 	*Prepare
 	preimage []byte
 	acks     []*metapb.Ack // by rank
 }
 
-// Root is the root of a tree of acknowledgements that a store has signed.
+// Root is the signed root of a Merkle tree of the PREPAREs that a store acknowledges.
 type Root struct {
 	Store     dsv.StoreID
 	Size      uint32
@@ -42,13 +43,13 @@ type Root struct {
 	Signature [ed25519.SignatureSize]byte
 }
 
-// Signed reports whether the store signed it.
+// Signed reports whether the store's signature is valid.
 func (r Root) Signed(cluster string) bool {
 	return proof.Verify(r.Store[:], r.Signature[:], proof.Stage, cluster, binary.BigEndian.AppendUint64(nil, uint64(r.Size)), r.Hash[:])
 }
 
-// Acknowledge returns what a store acknowledges PREPAREs with, by their SHA-256: one signature
-// for all. The ranks are left to the coordinator.
+// Acknowledge returns a store's acknowledgements of PREPAREs, which are given by their SHA-256. One signature covers
+// them all. The gateway fills in the ranks.
 func Acknowledge(cluster string, s proof.Store, prepares ...[32]byte) []*metapb.Ack {
 	size := uint32(len(prepares))
 	root, paths := proof.Tree(prepares)
@@ -76,8 +77,8 @@ func RootOf(a *metapb.Ack, prepare [32]byte) (r Root, ok bool) {
 	return r, ok
 }
 
-// ReadCommit reads a COMMIT. signed must be Root.Signed, or a cache of it: many acknowledgements
-// share one root. It is called for no more than the n ranks that there are.
+// ReadCommit decodes and verifies a COMMIT. signed must be Root.Signed, or a cache of it, which helps because many
+// acknowledgements share one root. It is called at most n times, once for each rank.
 func ReadCommit(c *metapb.Commit, n int, signed func(Root) bool) *Commit {
 	out := &Commit{Prepare: ReadPrepare(c.GetPrepare()), preimage: c.GetPreimage()}
 	for i, a := range c.GetAcks() {
@@ -98,7 +99,7 @@ func ReadCommit(c *metapb.Commit, n int, signed func(Root) bool) *Commit {
 // transaction is a transaction that is about to be decided.
 type transaction struct {
 	*Prepare
-	config *Config  // in force
+	config *Config  // the active one
 	acked  []uint32 // ranks whose acknowledgements count
 }
 
@@ -138,9 +139,9 @@ func (m *machine) decide(t *transaction, out *metapb.TxRow) ([]*opState, error) 
 	return states, m.change(t, states, out)
 }
 
-// admit returns the transaction of a COMMIT, or the reason why it is void. E and
-// the epoch only rise, so a COMMIT that came too late for them is void for ever. One with too
-// few acknowledgements can become good when others are added.
+// admit returns the transaction of a COMMIT, or the reason why the COMMIT is void. E and the epoch only rise, so a
+// transaction that is too late for either can never commit. One with too few acknowledgements can still commit, in a
+// later COMMIT that has more.
 func (m *machine) admit(conf *Config, p *Commit) (_ *transaction, void string, err error) {
 	switch void = p.Void(*conf); {
 	case void != "":
@@ -149,7 +150,7 @@ func (m *machine) admit(conf *Config, p *Commit) (_ *transaction, void string, e
 		return nil, VoidPartition, nil
 	case len(p.preimage) != preimageSize || dsv.TxIDOf(m.p, p.Tx.T0, dsv.NodeID(p.Msg.GetCoordinator()), p.preimage) != p.Tx:
 		return nil, VoidPreimage, nil
-	case p.Msg.GetEpoch() != conf.Epoch, conf.Level >= earlyCommitLevel && m.in.Offset/dsv.LogPlaces > int64(conf.Generation): // or it precedes the CONFIG of a new log
+	case p.Msg.GetEpoch() != conf.Epoch, conf.Level >= earlyCommitLevel && m.in.Offset/dsv.LogPlaces > int64(conf.Generation): // or it precedes the CONFIG of a rebuilt log
 		return nil, VoidEpoch, nil
 	case m.head.GetEUs() > p.Tx.T0+MaxSkew:
 		return nil, VoidLate, nil
@@ -169,8 +170,8 @@ func reject(out *metapb.TxRow, code dsv.Code, failed int) {
 	out.State, out.Code, out.FailedOp = metapb.TxState_REJECTED, string(code), uint32(failed)
 }
 
-// answered reports whether the transaction's idempotency key has a kept outcome, and
-// then writes the rejection to out.
+// rejectIfDuplicate reports whether the transaction's idempotency key already has an outcome. If so, it writes the
+// rejection to out.
 func (m *machine) answered(t *transaction, out *metapb.TxRow) (bool, error) {
 	p := t.Msg
 	if p.GetIdempotencyKey() == "" {
@@ -188,7 +189,8 @@ func (m *machine) answered(t *transaction, out *metapb.TxRow) (bool, error) {
 	return true, nil
 }
 
-// shapesOf returns what the caller asked for. Only a KEEP has Asked: see validShape.
+// shapesOf returns what the caller requested, so that a repeated request can be compared with it. Only a KEEP has
+// RequestedKind: see validShape.
 func shapesOf(ops []*metapb.Op) []*metapb.OpShape {
 	return lists.Map(ops, func(op *metapb.Op) *metapb.OpShape {
 		return &metapb.OpShape{
@@ -200,8 +202,8 @@ func shapesOf(ops []*metapb.Op) []*metapb.OpShape {
 
 func sameShape(a, b *metapb.OpShape) bool { return proto.Equal(a, b) }
 
-// countAcks returns the ranks of the holders that have acknowledged under their current store.
-// A store that has ended has no id, and ReadCommit keeps no acknowledgement without one.
+// countAcks returns the ranks of the holders that have acknowledged with their active store. A retired store has no id,
+// and so matches nothing: ReadCommit drops acknowledgements without an id.
 func (m *machine) countAcks(holders []dsv.NodeID, acks []*metapb.Ack) ([]uint32, error) {
 	if m.stores == nil {
 		row, _, err := get[metapb.StoresRow](m.tx, storesKey(m.p))
@@ -229,7 +231,7 @@ type Decision struct {
 	*Prepare
 	Status TxStatus // committed or rejected
 	Ops    []DecidedOp
-	Config *Config // in force
+	Config *Config // the active one
 }
 
 // DecidedOp is one operation of a decided transaction.
@@ -239,12 +241,12 @@ type DecidedOp struct {
 	Version     uint64 // committed: the version assigned or affected; else 0
 	ShareSet    dsv.ShareSet
 	Gone        []dsv.ShareSet // of the versions that were destroyed by name
-	AllGone     bool           // all versions above GoneAfter up to GoneThrough were destroyed; Gone is empty then
+	AllGone     bool           // all versions above DestroyedAfter up to DestroyedThrough were destroyed; DestroyedSets is empty then
 	GoneAfter   uint64
 	GoneThrough uint64
 	HasTrimmed  bool   // max_versions has destroyed a version of the secret, now or earlier
 	MovedOffset int64  // of the last purge that has moved the secret, now or earlier; 0 if none has
-	PurgedTo    uint64 // the last version that an earlier purge has taken
+	PurgedTo    uint64 // the last version that an earlier purge has removed
 }
 
 // finish writes out as the outcome of the transaction and reports the decision.
@@ -252,7 +254,7 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 	p, key := t.Msg, txKey(t.Tx)
 	out.DecidedOffset = m.in.Offset
 	out.Namespace, out.Caller = p.GetNamespace(), p.GetCaller()
-	if p.GetIdempotencyKey() != "" && len(out.GetDuplicateOf()) == 0 && out.GetCode() != string(CodeOvertaken) { // a refusal too: an earlier try may still be on its way
+	if p.GetIdempotencyKey() != "" && len(out.GetDuplicateOf()) == 0 && out.GetCode() != string(CodeOvertaken) { // a rejection is stored too, since an earlier attempt may still be in flight
 		out.IdempotencyKey, out.Shapes = p.GetIdempotencyKey(), shapesOf(p.GetOps())
 		if err := m.keepAnswer(t.Tx, out); err != nil {
 			return err
@@ -282,8 +284,8 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 	return nil
 }
 
-// keepAnswer stores the transaction under its idempotency key. A row that is already
-// there is of a forgotten transaction.
+// putIdempotencyKey stores the txid under its idempotency key. An existing row can only belong to a forgotten
+// transaction, and is replaced.
 func (m *machine) keepAnswer(id dsv.TxID, out *metapb.TxRow) error {
 	key := idemKey(m.p, out.GetNamespace(), out.GetCaller(), out.GetIdempotencyKey())
 	old, err := store.Value(m.tx, key)

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Config is what a CONFIG says. All partitions have the same.
+// Config is a decoded CONFIG record: the cluster configuration. Every partition gets the same CONFIGs.
 type Config struct {
 	Cluster    string       // its name
 	Epoch      uint64       // 1 for the first CONFIG, then one more each time
@@ -29,28 +29,28 @@ type Config struct {
 	Q          dsv.Quorum
 	Partitions int
 	Generation int     // of the log: 0 is the first
-	Places     []Place // where a later generation goes on: of each partition, and after them of the control topic; else nil
+	Places     []Place // of a rebuilt log: one for each partition, then the control topic's; nil unless this CONFIG begins that log
 	Closed     bool    // this generation ends with this CONFIG
-	Level      uint32  // of records that may stand after it
-	Software   string  // the version of DSV that raised the level, for people
+	Level      uint32  // the highest level of the records that may follow
+	Software   string  // the version of DSV that raised the level, for messages
 	Salt       []byte  // see meta.proto
 
-	Protected dsv.Protected // What one CONFIG protects, all later ones do.
+	Protected dsv.Protected // A prefix that one CONFIG protects is protected by all later ones.
 
 	Owners    [][]dsv.NodeID // of each partition: the n members that hold its shards, in rank order (rank = shard index)
-	Next      [][]dsv.NodeID // the owners once all heirs have taken over; nil if there are no heirs
+	Next      [][]dsv.NodeID // the holders once all learners have taken over; nil if there are no learners
 	Removed   []dsv.NodeID   // former members; sorted, distinct
-	Stolen    []dsv.NodeID   // those of Removed whose machine was stolen; sorted, distinct
+	Stolen    []dsv.NodeID   // those of Removed that were removed as compromised; sorted, distinct
 	Addresses []Address      // of members that came after the first CONFIG, sorted
 
 	ClusterID string            // SHA-256 of the first CONFIG, in hex
 	Sum       [sha256.Size]byte // SHA-256 of this one
 }
 
-// Place is the state of a partition at which a log made anew goes on.
+// LogStart says where a partition of a rebuilt log starts: at which offset, and from which snapshot.
 type Place struct {
 	Next int64             // offset of the log's first record
-	Sum  [sha256.Size]byte // of the state before it, see package replica
+	Sum  [sha256.Size]byte // checksum of the snapshot: see state.SnapshotSums
 }
 
 // Address is where a member is reached, as host:port.
@@ -59,7 +59,7 @@ type Address struct {
 	Peer, Gossip, API string
 }
 
-// Limits of a CONFIG. With them the row of the members' stores fits the store.
+// These are the limits of a CONFIG. They ensure that the StoresRow is small enough for the store.
 const (
 	maxCluster   = 128 // bytes
 	maxMembers   = 255
@@ -67,9 +67,9 @@ const (
 	maxOperators = 8
 )
 
-// Sign returns the record of c, which is to follow before, the zero Config for the first. It
-// sets what follows from that: Epoch, ClusterID and Sum, and the Owners of the first. A new cluster
-// begins with the highest level. What before protects stays protected.
+// Sign returns the signed record of c as the successor of before, which is the zero Config for the first CONFIG. It
+// fills in Epoch, ClusterID and Sum, and the Holders of the first CONFIG. A new cluster begins with the highest level.
+// Prefixes that before protects stay protected.
 func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Config, error) {
 	c.Epoch = before.Epoch + 1
 	if before.Epoch == 0 {
@@ -111,7 +111,7 @@ func (c *Config) identify(doc []byte, before Config) {
 // ID is Sum in hex. That of the first CONFIG is the cluster's id.
 func (c Config) ID() string { return fmt.Sprintf("%x", c.Sum) }
 
-// Scope is what settings are signed for while c is in force.
+// Scope returns what settings are signed for while c is active.
 func (c Config) Scope() dsv.SettingScope {
 	return dsv.SettingScope{Cluster: c.ClusterID, Config: c.ID(), Practice: c.IsPractice()}
 }
@@ -123,7 +123,7 @@ const PracticeMark = " for practice"
 // IsPractice reports whether the cluster was restored for practice. No command signs a CONFIG after such a one.
 func (c Config) IsPractice() bool { return bytes.HasSuffix(c.Salt, []byte(PracticeMark)) }
 
-// sum is what a CONFIG signs of the one before it.
+// sum returns the hash of c that the signature of the next CONFIG covers.
 func (c Config) sum() []byte {
 	if c.Epoch == 0 {
 		return nil
@@ -131,15 +131,15 @@ func (c Config) sum() []byte {
 	return c.Sum[:]
 }
 
-// Accept reads a CONFIG that follows before, the zero Config if it is the first. void says why it
-// has no effect, "" if it has one. The name, k, n, w and the number of partitions stay, and a
-// member never changes its rank. The level never falls, and no prefix loses its protection. For a CONFIG that
-// only a later version understands, void is VoidTooOld, and c.TooOld says which.
+// Accept decodes a CONFIG and checks that it may follow before, which is the zero Config for the first. void is the
+// reason why it has no effect, or "" if it is valid. The name, k, n, w and the number of partitions never change, and
+// neither does a member's rank. The level never falls, and no prefix loses its protection. For a CONFIG that only a
+// later version understands, void is VoidTooOld, and c.TooOld names that version.
 func Accept(before Config, pb *metapb.Config) (c Config, void string) {
 	return acceptUpTo(Level, before, pb)
 }
 
-// acceptUpTo is Accept for a reader that is too old only above maxLevel.
+// acceptUpTo is Accept for a reader that understands the levels up to maxLevel.
 func acceptUpTo(maxLevel uint32, before Config, pb *metapb.Config) (c Config, void string) {
 	c, err := configUpTo(maxLevel, pb.GetDocument(), before)
 	tooOld := errors.Is(err, ErrTooOld)
@@ -153,7 +153,7 @@ func acceptUpTo(maxLevel uint32, before Config, pb *metapb.Config) (c Config, vo
 	switch {
 	case c.Epoch != before.Epoch+1:
 		return c, VoidEpoch
-	case tooOld: // the operator's signature is all that can be judged
+	case tooOld: // only the operator's signature can be checked
 	case c.Level < before.Level, !c.keepsProtected(before):
 		return c, VoidConfigured
 	case before.Epoch > 0 && (c.Cluster != before.Cluster || c.Q != before.Q || c.Partitions != before.Partitions):
@@ -175,7 +175,7 @@ func acceptUpTo(maxLevel uint32, before Config, pb *metapb.Config) (c Config, vo
 	return c, ""
 }
 
-// TooOld says which version understands a CONFIG that this one does not.
+// TooOld returns the error that names the version of DSV which understands c.
 func (c Config) TooOld() error {
 	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Err: ErrTooOld,
 		Detail: fmt.Sprintf("the log goes on with records of level %d, which only %s and later versions understand", c.Level, c.Software)}
@@ -204,12 +204,12 @@ func (c Config) valid() bool {
 	return c.validOwners() && c.validProtected()
 }
 
-// Holders returns the n members that hold shards of a namespace, in rank order.
+// HoldersOf returns the n members that hold shards of a namespace, in rank order.
 func (c Config) Holders(ns dsv.Namespace) []dsv.NodeID {
 	return c.Owners[PartitionOf(ns, c.Partitions)]
 }
 
-// ReadConfig returns the CONFIG in force in a partition; false before one.
+// ReadConfig returns the active CONFIG of a partition, or false if it has none yet.
 func ReadConfig(tx store.Txn, p dsv.Partition) (Config, bool, error) {
 	row, b, err := get[metapb.ConfigRow](tx, configKey(p))
 	if err != nil || b == nil {
@@ -261,8 +261,9 @@ func convert[To, From ~string](list []From) []To {
 	return lists.Map(list, func(s From) To { return To(s) })
 }
 
-// JudgeRow returns an error for a row of a state that gives a CONFIG or a member that the cluster does not
-// have. Nodes take a state as it is, and judge everybody by the keys in it. newLog is the log that is to begin with it.
+// ValidateRow returns an error for a row of an untrusted snapshot that is implausible, such as one with a CONFIG or a
+// member that the cluster never had. Nodes install a snapshot unchecked, and then authenticate everybody by the keys in
+// it. newLog is the generation of the log that is to begin with the snapshot.
 func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Config, newLog int) error {
 	switch {
 	case bytes.Equal(r.GetKey(), configKey(p)):
@@ -273,7 +274,7 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 		if n := len(row.GetStolen()); n != 0 && n != now.Q.N {
 			return errors.New("its marks of thefts are not one for each holder")
 		}
-		if c, _ := configOf(row.GetDocument(), now); c.Generation != now.Generation { // see applyConfig: it would take no later CONFIG
+		if c, _ := configOf(row.GetDocument(), now); c.Generation != now.Generation { // see applyConfig: the partition would accept no later CONFIG
 			return fmt.Errorf("it is of log %d, and another node tells of log %d: stop that node if it may be in foreign hands, else stop those that still follow the older log", c.Generation, now.Generation)
 		}
 	case bytes.Equal(r.GetKey(), headKey(p)):
@@ -314,8 +315,8 @@ func HasConfig(configs []*metapb.Config, document []byte) bool {
 	return slices.ContainsFunc(configs, func(c *metapb.Config) bool { return bytes.Equal(c.GetDocument(), document) })
 }
 
-// KeepConfig applies a CONFIG to the control topic, which has no rows of the machine but this one.
-// The Effects have no Config if it is void.
+// ApplyControlConfig applies a CONFIG to the control topic, for which this package stores only the CONFIG row.
+// Effects.Config is nil if the CONFIG is void.
 func KeepConfig(tx store.Txn, p dsv.Partition, offset int64, pb *metapb.Config) (Effects, error) {
 	m := machine{tx: tx, p: p, head: new(metapb.HeadRow), in: Input{Offset: offset}}
 	err := m.applyConfig(pb)
@@ -337,10 +338,9 @@ func (m *machine) config() (Config, error) {
 	return c, err
 }
 
-// applyConfig applies a CONFIG. It is void if Accept refuses it, or if it does not have this partition
-// (the control topic, number maxPartitions, is exempt). A CONFIG that starts a new log is also void in
-// any other log. Otherwise somebody could copy it from an abandoned log into some partitions of this
-// one, and the partitions would disagree.
+// applyConfig applies a CONFIG. It is void if Accept refuses it, or if it does not have this partition (the control
+// topic, number maxPartitions, is exempt). A CONFIG that starts a rebuilt log is also void in any other log. Otherwise
+// somebody could copy it from an abandoned log into some partitions of this one, and the partitions would disagree.
 func (m *machine) applyConfig(pb *metapb.Config) error {
 	before, _, err := ReadConfig(m.tx, m.p)
 	if err != nil {

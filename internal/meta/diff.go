@@ -12,19 +12,19 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// HasConfigRow reports whether a piece of a partition's state has the CONFIG in force.
+// HasConfigRow reports whether a chunk of a partition's snapshot has the row of the active CONFIG.
 func HasConfigRow(p dsv.Partition, piece *metapb.State) bool {
 	return slices.ContainsFunc(piece.GetRows(), func(r *metapb.Row) bool { return bytes.Equal(r.GetKey(), configKey(p)) })
 }
 
-// Kept finds the versions of a state that are not destroyed. Give it the pieces in order.
+// RetainedVersions collects the versions of a snapshot that are not destroyed. Add the chunks in order.
 type Kept struct {
 	Sets      map[string]dsv.Path // the secret of each, by its share set
-	Committed map[string]bool     // ids of the transactions that have taken effect lately
+	Committed map[string]bool     // ids of the transactions that have committed recently
 	destroyed map[dsv.Path]uint64 // SecretRow.DestroyedTo
 }
 
-// Add takes the next piece.
+// Add processes the next chunk.
 func (k *Kept) Add(piece *metapb.State) error {
 	if k.Sets == nil {
 		k.Sets, k.Committed, k.destroyed = map[string]dsv.Path{}, map[string]bool{}, map[dsv.Path]uint64{}
@@ -44,16 +44,16 @@ func (k *Kept) Add(piece *metapb.State) error {
 	return nil
 }
 
-// Diff finds the secrets with a change that one state of a partition has, and a base state lacks. A state that
-// is merely behind the base has none. Give it all pieces of the base first. The zero Diff is ready.
+// Diff finds the secrets with a change that one snapshot of a partition has and a base snapshot lacks. A snapshot that
+// is merely behind the base has no such change. Add all chunks of the base first. The zero Diff is ready to use.
 type Diff struct {
-	base      map[[sha256.Size]byte]bool // its facts
-	destroyed map[dsv.Path]uint64        // SecretRow.DestroyedTo there
-	lastSet   map[dsv.Path]int64         // SecretRow.LastSetUs there
+	base      map[[sha256.Size]byte]bool // hashes of the base's facts
+	destroyed map[dsv.Path]uint64        // SecretRow.DestroyedTo in the base
+	lastSet   map[dsv.Path]int64         // SecretRow.LastSetUs in the base
 	mounts    map[string]*metapb.Mount   // by path
 }
 
-// Base takes a piece of the base.
+// AddBase processes a chunk of the base.
 func (d *Diff) Base(piece *metapb.State) {
 	if d.base == nil {
 		d.base, d.destroyed = map[[sha256.Size]byte]bool{}, map[dsv.Path]uint64{}
@@ -77,7 +77,8 @@ func (d *Diff) Base(piece *metapb.State) {
 	}
 }
 
-// Lacks returns the secrets and mounts with a change in a piece of another state that the base lacks.
+// MissingFromBase returns the secrets and mounts for which a chunk of another snapshot has a change that the base
+// lacks.
 func (d *Diff) Lacks(piece *metapb.State) (paths []string) {
 	for _, r := range piece.GetRows() {
 		if mount := mountOfRow(r); mount != nil {
@@ -95,8 +96,9 @@ func (d *Diff) Lacks(piece *metapb.State) (paths []string) {
 	return paths
 }
 
-// facts returns what a row tells of a secret and stays true after any later record: which versions were
-// written, when they began and ended to be current, and which are destroyed. A secret's own row is returned whole.
+// facts returns the statements about a secret that follow from a row and that no later record can undo: which versions
+// were written, when each became current and stopped being so, and which are destroyed. For a secret's own row it
+// returns the decoded row instead.
 func facts(r *metapb.Row) (path dsv.Path, secret *metapb.SecretRow, all []string) {
 	key, v := r.GetKey(), &metapb.VersionRow{Interval: new(metapb.Interval)}
 	var row proto.Message = v

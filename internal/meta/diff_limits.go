@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// LimitRows has the limits of the namespaces in a state. They have no history, so only the outcomes of the last day
-// tell which of two states has the later ones. The zero LimitRows is ready.
+// LimitRows collects the limits of the namespaces in a snapshot. Limits have no history, so only the outcomes of the
+// last day show which of two snapshots has the later ones. The zero LimitRows is ready to use.
 type LimitRows struct {
 	encoded    map[string]string // by namespace
 	namespaces []string          // the keys of encoded
@@ -25,7 +25,7 @@ type limitsChange struct {
 	namespace string
 }
 
-// Add takes a piece of the state.
+// Add processes a chunk of the snapshot.
 func (l *LimitRows) Add(piece *metapb.State) {
 	if l.encoded == nil {
 		l.encoded = map[string]string{}
@@ -68,8 +68,8 @@ func (l *LimitRows) addOutcome(r *metapb.Row) {
 // Len returns how many rows are kept in memory.
 func (l *LimitRows) Len() int { return len(l.namespaces) + len(l.changes) }
 
-// Compare returns the namespaces whose limits differ in another state, in order. In those of lacked, that state has
-// applied a change which l has not. In those of differing, it may just be behind.
+// Compare returns the namespaces whose limits differ in another snapshot, in order. For those in lacked, the other
+// snapshot has a change that l lacks. For those in differing, it may just be behind.
 func (l *LimitRows) Compare(other *LimitRows) (lacked, differing []string) {
 	ahead := map[string]bool{}
 	for _, change := range other.changes {

@@ -1,70 +1,89 @@
-// Package meta decides what the records of the log mean: which transactions
-// commit, which versions a secret has and when each was current. Start with Run,
-// which applies records to the store; the Lookup functions, Newest, AsOf, History
-// and List read the result.
+// Package meta is the replicated state machine of secrets. It decides what the records of the log mean: which
+// transactions commit, which versions a secret has, and when each was current. It holds no values, only metadata.
+// Start with Applier, which applies records to the store. The Lookup functions, Newest, AsOf, History and List read
+// the result.
 //
-// What a record does depends only on the records before it in its partition, and
-// on the append times that the broker gave them. The package uses no clock, no
-// randomness, no network and no goroutine, so all nodes decide alike.
+// # How a write reaches this package
+//
+// Kafka orders the records, so the nodes need no consensus protocol of their own. Each node applies every partition
+// in order. The effect of a record depends only on the earlier records of its partition, and on the append times
+// that the broker gave them. The package uses no clock, randomness, network or goroutine, so all nodes decide alike.
+//
+// A write is a two-phase commit in which the log makes the decision. The gateway, which is the node that received
+// the request, describes the write in a PREPARE and sends that to the partition's n holders, each with its own
+// shards. A holder stores them and signs an acknowledgement. With w acknowledgements, the gateway appends a COMMIT
+// that carries them and the PREPARE. Applying the COMMIT commits or rejects the transaction, on every node.
+//
+// The other records are:
+//
+//   - GROUP has several COMMITs.
+//   - CONFIG is signed by the operator, and sets the members, the holders, the quorum and the level.
+//   - JOIN activates a node's store. Only the acknowledgements of active stores count.
+//   - TICK is a barrier, and only advances the clocks.
+//   - MARK, CONFIRM and the chunks of a snapshot make a checkpoint: see checkpoint.go.
+//
+// An invalid record is void: it keeps its offset, but has no effect.
 //
 // # Time
 //
-// All times are microseconds. docs/design/protocol.md tells how records move the two clocks, T and E.
-// E is never faster than real time, unless the broker's clock jumps ahead, and
-// slower while records come less often than every 5 s. Outcomes are kept for 24 h
-// of E, which is at least 24 hours for a client that repeats a request under its
-// idempotency key or asks for an operation. The outcomes of the last 17,000
-// records are always there.
+// All times are microseconds. A partition has two clocks, which follow the append times as docs/design/protocol.md
+// describes. T dates versions, and E decides deadlines. E never runs faster than real time, unless the broker's
+// clock jumps ahead, and runs slower while records come less often than every 5 s. Outcomes are kept for 24 h of E.
+// So a client has at least 24 hours to repeat a request under its idempotency key, or to look up an operation. The
+// outcomes of the last 17,000 records are always available.
 //
 // No record sets T back. After a broker's clock has jumped ahead, a log rebuild does that with a Redating,
 // which must know every field of a row that has a log time.
 //
 // # What a record does
 //
-// Each record first moves the clocks. Then outcomes older than 24 h are removed, 64 at most;
-// the records after it go on, and every reader ignores them already. Then the record itself
-// takes effect. A void record changes only clocks, position and counters.
+// Each record first advances the clocks. Then up to 64 outcomes that are older than 24 h are removed. Later records
+// remove the rest, which readers already ignore. Then the record itself takes effect. A void record changes only the
+// clocks, the offset and the counters.
 //
 // # Levels
 //
-// Nodes of two versions of DSV run side by side while a cluster is upgraded, and must decide alike. So
-// what is new about records (a kind, a field, a rule) has a level. CONFIG has the level in force, which an
-// operator raises once all members understand it (dsvctl log upgrade). Whoever adds something new
+// Nodes of two versions of DSV run side by side while a cluster is upgraded, and must decide alike. So every kind,
+// field and rule of records belongs to a level. The CONFIG has the active level, which an operator raises once all
+// members understand the next one (dsvctl log upgrade). To add something new:
 //
-//   - raises Level by one, and names that level in levels.go,
-//   - has its record carry that level as its version, and counts it as void otherwise; a rule without a
-//     record asks for the level of the CONFIG in force,
-//   - writes it only where that level is in force,
-//   - gives a field to ConfigDocument where CONFIG has to say more, never to Config.
+//   - Raise Level by one, and name that level in levels.go.
+//   - Have a new kind of record carry that level as its version, and treat it as void otherwise. For a new rule,
+//     check the level of the active CONFIG.
+//   - Write it only where that level is active.
+//   - If the CONFIG needs another field, add it to metapb.ConfigDocument, never to metapb.Config.
 //
-// Level 2 brought the checks of a PREPARE, the authors (of 32 bytes at most) of deletes, undeletes and destroys, the names of
-// revoked tokens, and the rule that only the operator makes administrators. Level 3 brought CodeOvertaken.
-// Level 4 brought labels, limits, expiry, flags on versions, purges, imports and extended names: see
-// docs/design/protocol-lifecycle.md. In package control it brought roles, issuers, bindings and two verbs.
-// Level 5 brought GROUP, which has several COMMITs, and the verb backup.
-// Level 6 brought the public keys of revoked tokens, and the mark of a trimmed version that a DESTROY names.
-// It also brought the verb manage, names of roles and bindings with a prefix, and children with fewer rights.
-// It also brought rules with keys, wildcards, variables and exceptions.
-// Likewise several roles, the variables of bindings, logouts, and addresses whose domain has no letter case.
-// Likewise the max_ttl and period of bindings, their oldest valid revision, and nomad_namespace as an identity.
-// In this package it brought mounts, due dates, OpOptions.if_plain, OpOptions.if_unchanged_since, OpOptions.moved_to and OpResult.replaced too.
-// Likewise OpOptions.sync_mark and IMPORT_AMEND.
-// It also brought the protected prefixes of a CONFIG, and end-to-end tokens.
-// Level 7 brought lasting attachments, if_unchanged_since on every operation, no_destroy, the exposure of an imported version and Replaced.moved.
-// It also brought the sync mark of a SET_LIMITS, the check digits of accessors, and end-to-end issuers.
+// Each level has all that the lower ones have, and the following:
 //
-// A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
-// goes on from there once a later version runs. Only the operator can stop a node in this way.
+//   - Level 2: the checks of a PREPARE, and the authors (of 32 bytes at most) of deletes, undeletes and destroys.
+//     Revoked tokens keep their names, and only the operator creates admin tokens.
+//   - Level 3: CodeOvertaken.
+//   - Level 4: labels, limits, expiry, flags on versions, purges, imports and extended names (see
+//     docs/design/protocol-lifecycle.md). For access: roles, issuers, bindings, and the verbs audit and import.
+//   - Level 5: GROUP, and the verb backup.
+//   - Level 6, for secrets: mounts, due dates, IMPORT_AMEND, OpResult.replaced, the mark of a trimmed version that a
+//     DESTROY names, the protected prefixes of a CONFIG, and the OpOptions if_plain, if_unchanged_since, moved_to
+//     and sync_mark.
+//   - Level 6, for tokens and roles: the public keys of revoked tokens, end-to-end tokens, child tokens with fewer
+//     rights, several roles, the verb manage, names of roles and bindings with a prefix, and rules with keys,
+//     wildcards, variables and exceptions.
+//   - Level 6, for logins: logouts, addresses whose domain is case-insensitive, nomad_namespace as an identity, and
+//     the variables, max_ttl, period and oldest valid revision of bindings.
+//   - Level 7: attachments that only a purge ends, if_unchanged_since on every operation, no_destroy, the exposure
+//     of an imported version, Replaced.moved and the sync mark of a SET_LIMITS. For access: the check digits of
+//     accessors, and end-to-end issuers.
+//
+// A node stops before a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
+// continues from there once a later version runs. Only the operator can stop a node in this way.
 //
 // # How a COMMIT is decided
 //
-// docs/design/protocol.md tells when it is void; then it leaves no row. Otherwise it is final: the
-// transaction commits or is rejected. These are checked in turn:
+// docs/design/protocol.md says when a COMMIT is void. A void COMMIT leaves no row. Any other is final: the
+// transaction commits if it passes these checks in turn, and is rejected otherwise.
 //
-//  1. Its idempotency key has no kept outcome, which a refusal is too, but for CodeOvertaken. If it has, the code is CodeDuplicate,
-//     or idempotency_key_reused if the requests differ in keys, kinds, if_version,
+//  1. Its idempotency key has no stored outcome. A rejection is an outcome too, except for CodeOvertaken. If there is
+//     one, the code is CodeDuplicate, or idempotency_key_reused if the requests differ in keys, kinds, if_version,
 //     named versions or options.
-//  2. For each operation: the precondition of its kind, the version that it expects, and its change of metadata.
 //  3. Each secret that a check names has the version that the check says.
 //
 // Operations count from 0 in dsv.ShareSet, and from 1 in
@@ -77,15 +96,15 @@
 // endian, with the sign bit flipped, so that they sort. Values are messages of
 // metapb, marshalled deterministically, unless said otherwise.
 //
-//	h                           HeadRow: position, clocks, counters, digest
-//	c                           Config: the record in force
-//	j                           StoresRow: the store of each node that is in force
+//	h                           HeadRow: offset, clocks, counters, digest
+//	c                           Config: the active CONFIG
+//	j                           StoresRow: the active store of each node
 //	t T0 nonce                  TxRow: the outcome of a transaction
 //	i sha256(ns, caller, key)   idempotency key; value: the txid, 26 bytes
 //	s ns 00 key                 SecretRow
 //	v ns 00 key 00 number       VersionRow; number: 8 bytes, big endian
 //	u caller                    value: the name of a caller who has logged in, as text; from level 4 on
-//	k                           CheckpointRow: how far the state of the newest MARK is in the log
+//	k                           CheckpointRow: the progress of the newest checkpoint
 //	n ns 00 key 00 number i     Interval: the i-th (4 bytes) of a version that has a later one
 //	l ns 00 key                 LabelsRow, if the secret has labels
 //	a ns 00                     Limits of the namespace, if it has any
@@ -103,9 +122,8 @@
 //
 // # State digest
 //
-// The digest shows whether two nodes hold the same rows. It is the sum, modulo
-// 2^256, of SHA-256(key length (2 bytes), key, value) over all rows of the
-// partition but the head, plus the hash of the head's fields (digest.go). Each
-// write updates it. It finds faults, not attacks: whoever may choose rows can make
-// two states with one digest.
+// The digest shows whether two nodes hold the same rows. It is the sum, modulo 2^256, of SHA-256(key length (2 bytes),
+// key, value) over all rows of the partition but the head, plus the hash of the head's fields (digest.go). Each write
+// updates it. It detects faults, not attacks: somebody who can choose the rows can construct two snapshots with the
+// same digest.
 package meta

@@ -8,24 +8,24 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Doubt is a version that a state has, and that may have been destroyed after a move.
+// SuspectVersion is a version that a snapshot has, but that may have been destroyed after it moved to another name.
 type Doubt struct {
 	Location
-	Public  uint64 // the number by which callers know it in that state
+	Public  uint64 // the number by which callers know it in that snapshot
 	NewName dsv.Path
 }
 
-// Doubts finds the versions that a restore would bring back although they may have been destroyed under another name.
-// Give the newest state of each partition to AddNewest, and then the states that are restored to AddRestored, each in
-// order. The zero value is ready.
+// SuspectFinder finds the versions that a restore would bring back although they may have been destroyed under another
+// name. Pass the chunks of each partition's newest snapshot to AddNewest, and then those of the snapshots to restore to
+// AddRestored, each in order. The zero value is ready to use.
 type Doubts struct {
 	fates   Fates
 	imports []imported
 	ended   map[int64][]imported // see endedCopies
 
 	secrets   secretRows
-	moved     []Doubt    // of moves whose ends are known
-	originals []original // of the versions in ended
+	moved     []Doubt    // those whose move is known from the purge that completed it
+	originals []original // of the versions in destroyedByTime
 }
 
 // imported is a version that an import or a move has written.
@@ -44,7 +44,7 @@ type original struct {
 
 func (o original) hasKeyOfCopy() bool { return o.Path.Key == o.of.Path.Key }
 
-// AddNewest takes a piece of a newest state.
+// AddNewest processes a chunk of a partition's newest snapshot.
 func (d *Doubts) AddNewest(piece *metapb.State) error {
 	secretRows{}.read(piece, func(path dsv.Path, n uint64, v *metapb.VersionRow) {
 		if v.GetImported() != nil {
@@ -54,10 +54,11 @@ func (d *Doubts) AddNewest(piece *metapb.State) error {
 	return d.fates.Add(piece)
 }
 
-// Any reports whether the newest states give a reason to read the restored ones.
+// Any reports whether there can be suspect versions, given the newest snapshots. If not, AddRestored is not needed.
 func (d *Doubts) Any() bool { return len(d.fates.moves) > 0 || len(d.endedCopies()) > 0 }
 
-// endedCopies returns the destroyed versions that were imported, and to which no known move leads, by their requested times.
+// destroyedCopies returns the imported versions that are destroyed and to which no known move leads, by their requested
+// times.
 func (d *Doubts) endedCopies() map[int64][]imported {
 	if d.ended != nil {
 		return d.ended
@@ -76,7 +77,7 @@ func (d *Doubts) endedCopies() map[int64][]imported {
 	return d.ended
 }
 
-// AddRestored takes a piece of a state that is restored.
+// AddRestored processes a chunk of a snapshot that is restored.
 func (d *Doubts) AddRestored(piece *metapb.State) error {
 	if d.secrets == nil {
 		d.secrets = secretRows{}
@@ -100,8 +101,8 @@ func (d *Doubts) AddRestored(piece *metapb.State) error {
 	return nil
 }
 
-// newName returns where a version has moved, if it was destroyed there or has arrived as destroyed. A destroy of the
-// latter leaves no trace.
+// newName returns the name to which a version has moved. The version is suspect if it was destroyed there, or if it
+// arrived there as destroyed, because a later destroy of such a version leaves no trace.
 func (d *Doubts) newName(at Location) (_ dsv.Path, inDoubt bool) {
 	route := d.fates.route(at.Path, at.Number)
 	inDoubt = len(route) > 0 && d.fates.OnPurpose(at.Path, at.Number)
@@ -112,8 +113,9 @@ func (d *Doubts) newName(at Location) (_ dsv.Path, inDoubt bool) {
 	return at.Path, inDoubt
 }
 
-// List returns the versions in doubt, by name and number. Without the end of a move, only its requested time ties a
-// copy to its original. So all versions of that transaction are in doubt, unless one of them has the key of the copy.
+// List returns the suspect versions, sorted by name and number. If the purge that completes a move is not known, only
+// the requested time ties a copy to its original. All versions of that transaction are suspect then, unless one of them
+// has the same key as the copy.
 func (d *Doubts) List() []Doubt {
 	keptKey := map[Location]bool{}
 	for _, o := range d.originals {

@@ -8,16 +8,15 @@ import (
 
 const (
 	cleanupsPerRecord = 64                  // outcomes that one record removes
-	sweepEvery        = dsv.MicrosPerSecond // how long, on E, an old outcome can wait for others to be removed with it
+	sweepEvery        = dsv.MicrosPerSecond // how long, on E, the removal of an old outcome may be delayed, so that removals are batched
 )
 
-// sweep removes outcomes that are older than keepFor, cleanupsPerRecord at most. Readers
-// ignore such outcomes already, whether removed or not.
+// gcOutcomes removes up to cleanupsPerRecord outcomes that are older than outcomeRetention. Readers ignore such
+// outcomes whether or not they are removed.
 //
-// It starts at ClearedUs, since a scan over removed rows is slow until the store
-// compacts. No transaction with a T0 below that has a row: the sweeps have removed
-// them in the order of T0. And none gets one: ClearedUs is never above E - MaxSkew,
-// E never falls, and a COMMIT with a T0 below E - MaxSkew is void.
+// The scan starts at ClearedUs, since scanning over deleted rows is slow until the store compacts. No transaction with
+// a lower T0 has a row, because earlier calls have removed them in the order of T0. None can get a row either:
+// ClearedUs is never above E - MaxSkew, E never falls, and a COMMIT with a T0 below E - MaxSkew is void.
 func (m *machine) sweep() error {
 	h := m.head
 	if !forgotten(h.GetEUs()-sweepEvery, h.GetClearedUs()) {
@@ -45,8 +44,7 @@ func (m *machine) sweep() error {
 	return nil
 }
 
-// forgotten reports whether the outcome of a transaction with this T0 is no longer
-// kept at e.
+// forgotten reports whether the outcome of a transaction that started at t0 is no longer kept when the clock E shows e.
 func forgotten(e, t0 int64) bool { return t0 < e-keepFor }
 
 func (m *machine) removeOutcome(id dsv.TxID, it store.Row) error {

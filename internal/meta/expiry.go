@@ -6,8 +6,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// No record marks the moment at which a version expires. Its secret's row still says that it is live, and whoever
-// reads the row compares with a clock: a record with T, a coordinator with its own.
+// No record marks the moment at which a version expires. The secret's row still says that it is live, so every reader
+// compares the expiry with a clock: the state machine with T, and a gateway with its own.
 
 // Expired reports whether an expiry, which is 0 if there is none, has come at now.
 func Expired(expires, now int64) bool { return expires != 0 && expires <= now }
@@ -26,8 +26,8 @@ func (m *machine) live(s *opState) bool {
 	return s.secret.row.GetLive() && !Expired(s.secret.row.GetExpiresUs(), m.head.GetTUs())
 }
 
-// expiry returns when a version expires that the operation writes or undeletes at from. If neither the operation
-// nor a limit says so, the version keeps an old expiry that still lies ahead.
+// expiry returns the expiry of a version that the operation writes or undeletes at the time from. If neither the
+// operation nor a limit sets one, the version keeps its old expiry, provided that it still lies ahead.
 func (s *opState) expiry(from, old int64) int64 {
 	end := s.op.GetOptions().GetExpiresUs()
 	if ttl := minSet(s.op.GetOptions().GetTtlS(), s.limits().GetTtlS()); ttl > 0 {

@@ -9,20 +9,21 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Fates knows which versions were destroyed on purpose, and which have only moved. It takes the rows of any states of
-// one log, of all partitions and in any order, since no later record undoes what it notes. The zero value is ready.
+// DestroyIndex records which versions were destroyed explicitly, and which have only moved. It accepts rows from any
+// snapshots of one log, of all partitions and in any order, since no later record undoes what it indexes. The zero
+// value is ready to use.
 type Fates struct {
 	secrets map[dsv.Path]*fate
 	moves   []Move
 }
 
-// fate is what has ended the versions of one name.
+// destroyEntry records the destroys and moves of the versions of one name.
 type fate struct {
 	named     map[uint64]bool // destroyed by their numbers
-	lastOfAll []uint64        // for each destroy of all and each plain purge, the last version that it took
-	through   uint64          // these and moves have taken the versions up to this one
+	lastOfAll []uint64        // for each destroy of all versions and each purge that is no move, the last version that it destroyed
+	through   uint64          // those destroys and the moves cover the versions up to this one
 	moves     []Move          // away from this name
-	arrival   Move            // the last one to it
+	arrival   Move            // the last move to this name
 }
 
 func (f *Fates) of(path dsv.Path) *fate {
@@ -35,7 +36,7 @@ func (f *Fates) of(path dsv.Path) *fate {
 	return f.secrets[path]
 }
 
-// Add takes a piece of a state.
+// Add processes a chunk of a snapshot.
 func (f *Fates) Add(piece *metapb.State) error {
 	for _, r := range piece.GetRows() {
 		f.AddRow(r)
@@ -43,7 +44,7 @@ func (f *Fates) Add(piece *metapb.State) error {
 	return nil
 }
 
-// AddRow takes one row of a state.
+// AddRow processes one row of a snapshot.
 func (f *Fates) AddRow(r *metapb.Row) {
 	key := r.GetKey()
 	if len(key) < prefixLen {
@@ -90,7 +91,7 @@ func (f *Fates) addVersion(path dsv.Path, n uint64, v *metapb.VersionRow) {
 	}
 }
 
-// ArrivalAfter returns the last move to a name, if its copy was not complete at an offset.
+// IncompleteMoveTo returns the last move to a name, and reports whether its copy was still incomplete at an offset.
 func (f *Fates) ArrivalAfter(path dsv.Path, offset int64) (Move, bool) {
 	s := f.secrets[path]
 	if s == nil || s.arrival.row == nil {
@@ -111,7 +112,7 @@ func (f *Fates) moveOf(path dsv.Path, n uint64) (Move, bool) {
 	return Move{}, false
 }
 
-// route returns the moves of a version from name to name. It ends even if forged rows lead in a circle.
+// moveChain returns the moves of a version from name to name. It terminates even if forged rows form a cycle.
 func (f *Fates) route(path dsv.Path, n uint64) (moves []Move) {
 	for range f.moves {
 		move, moved := f.moveOf(path, n)
@@ -124,9 +125,10 @@ func (f *Fates) route(path dsv.Path, n uint64) (moves []Move) {
 	return moves
 }
 
-// OnPurpose reports whether a destroy or a plain purge has taken a version, under this name or one to which it has moved.
+// ExplicitlyDestroyed reports whether a destroy, or a purge that is no move, has destroyed a version, under this name
+// or one to which it has moved.
 func (f *Fates) OnPurpose(path dsv.Path, n uint64) bool {
-	trimmed := false // A trimmed version arrives as destroyed by its number, though nobody has asked for that.
+	trimmed := false // The copy of a trimmed version looks as if it was destroyed by its number, though nobody requested that.
 	for _, move := range f.route(path, n) {
 		s := f.secrets[path]
 		tookIt := func(last uint64) bool { return n <= last && last < move.Last }
@@ -140,8 +142,9 @@ func (f *Fates) OnPurpose(path dsv.Path, n uint64) bool {
 	return s != nil && (s.named[n] && !trimmed || n <= s.through)
 }
 
-// Torn returns the moves that leave a secret under no name, if each partition is taken at its offset: the old name is
-// purged there, and no copy is complete. A secret whose versions were all destroyed on purpose does not count.
+// TornMoves returns the moves that would leave a secret under neither name if each partition were restored to its
+// offset: the old name is purged by then, and no copy is complete. It skips secrets whose versions were all destroyed
+// explicitly.
 func (f *Fates) Torn(offsets []int64) (torn []Move) {
 	offsetOf := func(path dsv.Path) int64 { return offsets[PartitionOf(path.NS, len(offsets))] }
 	isCopied := func(m Move) bool { return m.Copied() <= offsetOf(m.To) }
@@ -157,8 +160,8 @@ func (f *Fates) Torn(offsets []int64) (torn []Move) {
 	return torn
 }
 
-// allOnPurpose reports whether no version of a move is wanted any more. It looks at a bounded number, since the row may
-// be forged, and says no if there are more.
+// allExplicitlyDestroyed reports whether every version of a move was destroyed explicitly. The row may be forged, so it
+// checks at most MaxDestroyed versions, and reports false if there are more.
 func (f *Fates) allOnPurpose(move Move) bool {
 	versions := move.Last - move.row.GetDestroyedTo()
 	for i := range min(versions, MaxDestroyed) {

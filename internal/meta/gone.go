@@ -9,13 +9,13 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Absence says why a name has no value. The zero Absence says nothing.
+// Absence says why a name has no value. The zero Absence gives no reason.
 type Absence struct {
 	Gone dsv.Gone
 	To   dsv.Path // the name that a moved secret has now; zero if it was purged there
 }
 
-// Absence tells why a name has no live version.
+// Absence returns why a name has no live version.
 func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
 	s, found, err := LookupSecret(tx, t.partitionOf(path), path)
 	switch {
@@ -31,8 +31,9 @@ func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
 	last, _, err := versionOf(s, tx, t.partitionOf(path), path, s.GetLastVersion())
 	destruction := cmp.Or(last.Destruction, last.ofAll)
 	destroyedAt := destruction.GetAtUs()
-	// An import repeats a destroy at its own time, and marks the version as deleted if a delete came first at the source.
-	// Below GoneLevel only the sync mark told of that, and a later label removes it. The safe answer then is an import.
+	// An import repeats a destroy at its own time, and marks the version as deleted if a delete came first at the
+	// source. Below GoneLevel, only the sync mark shows that an import did the destroy, and a later change of labels
+	// removes the mark. If the mark may have been removed, it is safe to assume an import.
 	mayHaveHadMark := s.GetSyncMark() != "" || last.Imported != nil && s.GetLastSetUs() > destroyedAt
 	byLaterImport := destruction.GetByImport() || mayHaveHadMark && destroyedAt > last.Imported.GetAtUs()
 	// An imported version that has expired ends at its expiry, and that is no delete either.
@@ -44,7 +45,7 @@ func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
 	return Absence{Gone: dsv.GoneDestroyed}, nil
 }
 
-// AbsenceAt tells what became of a secret that had a live version under a name at a time, and has left that name.
+// AbsenceAt returns what became of a secret that had a live version under a name at a time, and has left that name.
 func (t Tracker) AbsenceAt(tx store.Txn, path dsv.Path, at int64) (Absence, error) {
 	p := t.partitionOf(path)
 	s, _, err := LookupSecret(tx, p, path)
@@ -66,7 +67,7 @@ func (t Tracker) AbsenceAt(tx store.Txn, path dsv.Path, at int64) (Absence, erro
 	return t.absenceOf(tx, Location{path, live})
 }
 
-// absenceOf tells what became of a version that a purge has taken from its name.
+// absenceOf returns what became of a version that a purge has removed from its name.
 func (t Tracker) absenceOf(tx store.Txn, was Location) (Absence, error) {
 	now, purged, err := t.Follow(tx, was)
 	switch {
@@ -85,8 +86,9 @@ type Purge struct {
 	Moved bool
 }
 
-// LastPurge returns the last purge that has taken versions from a name, or the zero one. If all of those were destroyed
-// before, the rows lack its author. They also lack its time once the name is used again, and the destroy stands for it then.
+// LastPurge returns the last purge that removed versions from a name, or the zero Purge. If all of those versions were
+// already destroyed, the rows do not have the purge's author. Once the name is used again they do not have its time
+// either, and the time and author of the destroy are returned instead.
 func LastPurge(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow) (Purge, error) {
 	if s.GetPurgedTo() == 0 {
 		return Purge{}, nil

@@ -32,9 +32,9 @@ func needsOwnRecord(op *metapb.Op) bool {
 	return !plain || op.GetOptions().GetMetadata() != nil
 }
 
-// CommitRecord returns a record for as many of the first commits as can share one, and how many that are.
-// Several commits must be groupable, of one partition, and within GroupOps together. Their acknowledgements must be
-// validly signed.
+// CommitRecord returns a record with as many of the leading commits as can share one, and their number. If there are
+// several commits, they must be groupable, of one partition, and within GroupOps together. Their acknowledgements must
+// be validly signed.
 func CommitRecord(commits []*metapb.Commit) (_ *metapb.Record, taken int) {
 	first := commits[0]
 	for taken < len(commits) && sharesTree(commits[taken], first) {
@@ -55,7 +55,7 @@ func CommitRecord(commits []*metapb.Commit) (_ *metapb.Record, taken int) {
 	return &metapb.Record{Version: GroupLevel, Body: &metapb.Record_Group{Group: group}}, taken
 }
 
-// sharesTree reports whether all holders of c have signed the same tree, with the signatures that other has too.
+// sharesTree reports whether all holders of c have signed the same Merkle tree, and other has the same signatures.
 func sharesTree(c, other *metapb.Commit) bool {
 	return slices.EqualFunc(c.Acks, other.Acks, func(a, b *metapb.Ack) bool {
 		leaf := c.Acks[0]
@@ -149,13 +149,13 @@ func (m *machine) group(conf Config) error {
 	return nil
 }
 
-// Verdict is what one COMMIT did, alone or in a GROUP.
+// CommitResult is the effect of one COMMIT, alone or in a GROUP.
 type Verdict struct {
 	Void    string    // why it had no effect
 	Decided *Decision // nil if it had none
 }
 
-// VerdictOf returns what a COMMIT of the record did, by its index in ReadCommits.
+// ResultOf returns the effect of one of the record's COMMITs, by its index in ReadCommits.
 func (e *Effects) VerdictOf(i int) Verdict {
 	if i < len(e.Grouped) {
 		return e.Grouped[i]

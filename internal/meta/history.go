@@ -12,7 +12,7 @@ import (
 // Version is one version of a secret.
 type Version struct {
 	Path            dsv.Path
-	Number          uint64 // is never used again; see Public
+	Number          uint64 // is never used again; see PublicNumber
 	ShareSet        dsv.ShareSet
 	Intervals       []Interval // ordered, disjoint
 	RequestedAt     int64      // the request's own time, µs
@@ -21,31 +21,31 @@ type Version struct {
 	Digests         [][]byte // SHA-256 of each shard, rank order; nil once destroyed
 	Destroyed       bool     // its share set is gone for good
 	CommittedOffset int64    // of its own COMMIT
-	ShareSetE       int64    // E there
+	ShareSetE       int64    // the clock E at that COMMIT
 	Holders         []uint32 // ranks that had acknowledged at that COMMIT; nil once destroyed
 
 	Destruction *metapb.Destruction // nil if it is not known; only History knows it for all versions
 	ofAll       *metapb.Destruction
-	Stolen      int // how many different shards of it thieves have; only History knows it
-	WasStolen   int // the same at most for a destroyed version, whose Stolen is 0
+	Stolen      int // how many different shards of it an attacker has; only History sets it
+	WasStolen   int // for a destroyed version, whose CompromisedShards is 0, an upper bound of the same
 	exposure    metapb.Exposure
 
 	JSON     bool
-	Expires  int64          // µs; 0 = never. Intervals and Live do not heed it: see At
+	Expires  int64          // µs; 0 = never. Intervals and Live ignore it: see At
 	Due      int64          // µs; 0 = none
 	Deleted  *metapb.Stamp  // not nil if its value is hidden
 	Imported *metapb.Stamp  // not nil if it was written elsewhere
-	Trimmed  bool           // it fell to max_versions
+	Trimmed  bool           // max_versions has destroyed it
 	Last     bool           // its secret has no later version, and no import is about to bring one
 	Labeled  bool           // its secret has labels
 	Limits   *metapb.Limits // its secret's own
 	purgedTo uint64
 }
 
-// Public returns the number by which callers know the version. They count from 1 again after a purge.
+// PublicNumber returns the number by which callers know the version. Public numbers start from 1 again after a purge.
 func (v Version) Public() uint64 { return v.Number - min(v.purgedTo, v.Number) }
 
-// PublicOf is Version.Public for the version of a result.
+// PublicNumberOf is Version.PublicNumber for the version in a result.
 func PublicOf(r *metapb.OpResult) uint64 {
 	return r.GetVersion() - min(r.GetPurgedTo(), r.GetVersion())
 }
@@ -64,7 +64,7 @@ func (v Version) Live() bool {
 // Covers reports whether an instant lies in the interval.
 func (iv Interval) Covers(t int64) bool { return iv.From <= t && (iv.To == 0 || t < iv.To) }
 
-// LookupSecret returns the state of a secret as a whole; an empty one and false if it never existed.
+// LookupSecret returns the row of a secret, or an empty row and false if the secret never existed.
 func LookupSecret(tx store.Txn, p dsv.Partition, path dsv.Path) (*metapb.SecretRow, bool, error) {
 	s, old, err := get[metapb.SecretRow](tx, secretKey(p, path))
 	if err != nil {
@@ -83,8 +83,8 @@ func LookupVersion(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Vers
 	return versionOf(s, tx, p, path, n)
 }
 
-// LookupPublic is LookupVersion by the number that callers know. 0 stands for the last version, live or not,
-// which a secret lacks while it is imported.
+// LookupByPublicNumber is LookupVersion by the number that callers know. 0 stands for the last version, live or not. A
+// secret has no last version while it is being imported.
 func LookupPublic(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Version, bool, error) {
 	s, _, err := LookupSecret(tx, p, path)
 	if n == 0 && !s.GetImporting() {
@@ -227,8 +227,8 @@ func lastBegunBy(s *metapb.SecretRow, tx store.Txn, p dsv.Partition, path dsv.Pa
 	return found, nil
 }
 
-// History returns the versions of a secret that are not purged, oldest first. If count is not nil, it
-// is called with each, and its error ends the reading.
+// History returns the versions of a secret that are not purged, oldest first. If count is not nil, it is called with
+// each version, and an error from it stops the read.
 func History(tx store.Txn, p dsv.Partition, path dsv.Path, count func(Version) error) ([]Version, error) {
 	return HistoryAfter(tx, p, path, 0, count)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// noShards is the operation in the share set of a skipped version. No transaction has so many, so the holders
-// never take another version's shards for those of a skipped one.
+// noShards is the operation number in the share set of a version that an import skips. No transaction has that many
+// operations, so holders never mistake another version's shards for those of a skipped one.
 const noShards = 0xffff
 
 func validImport(op *metapb.Op) bool {
@@ -32,7 +32,7 @@ func validImport(op *metapb.Op) bool {
 	return knownExposure && len(in.GetIntervals()) > 0 && (destroyed || in.GetDestroyed() == nil)
 }
 
-// mayImport is the precondition of an import: it brings the next version, and all before it were imported.
+// mayImport is the precondition of an import: it must add the next version, and all earlier ones must be imported.
 func mayImport(s *opState) dsv.Code {
 	in, row := s.op.GetOptions().GetImported(), s.secret.row
 	switch {
@@ -44,11 +44,11 @@ func mayImport(s *opState) dsv.Code {
 	return ""
 }
 
-// past returns the time nearest to t that does not lie ahead. It is never 0, which stands for no time.
+// clampToPast limits t to the log's clock T. The result is never 0, which stands for no time.
 func (m *machine) past(t int64) int64 { return max(min(t, m.head.GetTUs()), 1) }
 
-// importIntervals puts the intervals of an imported version in order, behind those of the version before it.
-// An interval may become empty.
+// importIntervals adjusts the intervals of an imported version so that they are in order, and after those of the
+// previous version. An interval may become empty.
 func (m *machine) importIntervals(row *metapb.SecretRow, intervals []*metapb.Interval) (list []*metapb.Interval) {
 	if LastPublic(row) == 0 {
 		row.BoundaryUs = 0 // Purged versions do not count.

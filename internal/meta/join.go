@@ -13,21 +13,21 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Store is the store of a node that is in force in a partition.
+// Store describes the active store of a node in a partition.
 type Store struct {
 	ID     dsv.StoreID
 	Number uint64   // of its JOIN: 1 for the node's first store, then one more each time
 	Mask   [32]byte // public X25519 key
-	// Since is the place of the change of owners that brought the store's directory into force,
-	// 0 for the node's first. A store that goes on in the directory of the one before, after a
-	// crash, changes no owner: no other process can have that directory open.
+	// Since is the offset of the change of holders that activated the store's data directory, or 0 for the node's first
+	// directory. A store that continues in the directory of its predecessor after a crash is no change of holders,
+	// because no other process can have that directory open.
 	Since int64
-	// Ended tells that the node was removed or got a new key, at Since. Then there is no ID.
+	// Retired means that the node was removed or got a new member key, at the offset Since. ID is zero then.
 	Ended bool
 }
 
-// NewJoin returns the JOIN that brings a node's store into force, as its number-th in that
-// partition. member is the node's key in CONFIG.
+// NewJoin returns the JOIN that activates a node's store, as the node's number-th store in that partition. member is
+// the node's member key.
 func NewJoin(cluster string, p dsv.Partition, node dsv.NodeID, number uint64, s proof.Store, member ed25519.PrivateKey) *metapb.Join {
 	j := &metapb.Join{Node: string(node), Number: number, StoreId: s.ID[:], MaskKey: s.Mask.PublicKey().Bytes()}
 	j.Signature = proof.Sign(s.Sign, proof.Join, cluster, joinFields(p, j)...)
@@ -35,25 +35,26 @@ func NewJoin(cluster string, p dsv.Partition, node dsv.NodeID, number uint64, s 
 	return j
 }
 
-// GoOn says in a JOIN that the new store continues in the directory of the previous store, which signs this.
+// SignContinuation adds the previous store's signature to a JOIN, which states that the new store continues in the same
+// data directory.
 func GoOn(cluster string, p dsv.Partition, j *metapb.Join, before proof.Store) {
 	j.FormerSignature = proof.Sign(before.Sign, proof.Join, cluster, joinFields(p, j)...)
 }
 
-// joinFields are what is signed. With the partition among them, nobody can copy a JOIN to
+// joinFields returns the signed fields of a JOIN. They include the partition. Otherwise somebody could copy a JOIN to
 // another partition, where its number may still be free, and so replace the store there.
 func joinFields(p dsv.Partition, j *metapb.Join) [][]byte {
 	return [][]byte{binary.BigEndian.AppendUint16(nil, uint16(p)), []byte(j.GetNode()),
 		binary.BigEndian.AppendUint64(nil, j.GetNumber()), j.GetStoreId(), j.GetMaskKey()}
 }
 
-// join applies a JOIN. Its number is one above the last, so an old JOIN that lands again
-// brings no lost store back, and no number is ever used up. Only one that a new log has given up can count again.
+// join applies a JOIN. Its number must be one above the last, so a replayed JOIN cannot reactivate a lost store, and
+// nobody can exhaust the numbers. Only a JOIN that was lost in a log rebuild can take effect again.
 func (m *machine) join(c Config, j *metapb.Join) error {
 	if len(j.GetStoreId()) != len(dsv.StoreID{}) || len(j.GetMaskKey()) != len(Store{}.Mask) {
 		return m.void(VoidMalformed)
 	}
-	if c.Level >= storeIDLevel && dsv.StoreID(j.GetStoreId()) == (dsv.StoreID{}) { // it stands for no store, and anybody can sign for it
+	if c.Level >= storeIDLevel && dsv.StoreID(j.GetStoreId()) == (dsv.StoreID{}) { // the zero id stands for no store, and anybody can sign for it
 		return m.void(VoidMalformed)
 	}
 	member := slices.Index(c.Members, dsv.NodeID(j.GetNode()))
@@ -88,12 +89,12 @@ func (m *machine) join(c Config, j *metapb.Join) error {
 	return m.put(storesKey(m.p), old, stores)
 }
 
-// endStores ends the stores of members that are removed or get a new key. The rows stay without keys, since a
-// reader that lags may still take the answers of such a store. The row of a removed member that owned nothing
-// goes: no reader asks it.
+// retireStores retires the stores of members that are removed or get a new key. Their entries stay, without keys, since
+// a lagging reader may still accept the responses of such a store. The entry of a removed member that was no holder is
+// deleted, because no reader queries that member.
 //
-// A new log that gives the members new keys is a restore from backups. It forgets the old stores. They cannot
-// talk to the new nodes, so they answer no read, and nobody has to wait for them.
+// A rebuilt log that gives the members new keys is a restore from backups, and deletes the entries of the old stores.
+// Those cannot connect to the new nodes, so they serve no read, and nobody has to wait for them.
 func (m *machine) endStores(before, now Config) error {
 	stores, old, err := get[metapb.StoresRow](m.tx, storesKey(m.p))
 	if err != nil || old == nil {
@@ -107,7 +108,7 @@ func (m *machine) endStores(before, now Config) error {
 	stores.Stores = slices.DeleteFunc(stores.Stores, func(s *metapb.StoreEntry) bool {
 		node := dsv.NodeID(s.GetNode())
 		stays := slices.Contains(now.Members, node)
-		// The state of a new log may come from one node, which may know keys that were replaced.
+		// The snapshot of a rebuilt log may come from a single node, which may know member keys that were replaced.
 		forged := now.Generation > before.Generation && len(s.GetStoreId()) > 0 && !now.signedStore(m.p, s)
 		if !stays && slices.Contains(before.Members, node) || renewed(node) || forged {
 			s.StoreId, s.MaskKey, s.MemberSignature, s.Since = nil, nil, nil, m.in.Offset

@@ -36,7 +36,7 @@ const (
 // Prefix is the common prefix of all rows of a partition.
 func Prefix(p dsv.Partition) []byte { return []byte{'m', byte(p >> 8), byte(p)} }
 
-// rowKey returns a key with its first part, and capacity for extra more bytes.
+// rowKey returns the common beginning of the keys of one kind, with capacity for extra more bytes.
 func rowKey(p dsv.Partition, kind byte, extra int) []byte {
 	return append(make([]byte, 0, prefixLen+extra), 'm', byte(p>>8), byte(p), kind)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// LookupLabels returns the labels of a secret. Ask only if its row says that it has any, which saves a read.
+// LookupLabels returns the labels of a secret. To save a read, call it only if the secret's row says that it has any.
 func LookupLabels(tx store.Txn, p dsv.Partition, path dsv.Path) (dsv.Labels, error) {
 	key := labelsKey(p, path)
 	row, _, err := get[metapb.LabelsRow](tx, key)

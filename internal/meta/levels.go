@@ -1,6 +1,6 @@
 package meta
 
-// Each rule that depends on the level in force has a name for the level from which it holds. Package auth, which
+// Each rule that depends on the active level has a constant for the level from which it applies. Package auth, which
 // cannot import this one, has PolicyLevel and BackupLevel. See "Levels" in doc.go.
 const (
 	// FirstLevel is the level of the records that every version of DSV understands.
@@ -12,19 +12,21 @@ const (
 	AuthorsLevel = 2
 	// RevokedNamesLevel is the level from which a revoked token keeps its name.
 	RevokedNamesLevel = 2
-	// OperatorAdminsLevel is the level from which only the operator makes an administrator's token.
+	// OperatorAdminsLevel is the level from which only the operator creates admin tokens.
 	OperatorAdminsLevel = 2
-	// earlyCommitLevel is the level from which a COMMIT is void if it precedes the CONFIG of a new log.
+	// earlyCommitLevel is the level from which a COMMIT is void if it precedes the CONFIG of a rebuilt log.
 	earlyCommitLevel = 2
 	// storeIDLevel is the level from which a JOIN with the zero store ID is void.
 	storeIDLevel = 2
-	// stopgapLevel is the level from which k owners can confirm a checkpoint that a change of members made due.
+	// stopgapLevel is the level from which k holders can confirm a checkpoint that a change of members made due.
 	stopgapLevel = 2
 
-	// OvertakenLevel is the level that brought the known version of a DESTROY, and with it CodeOvertaken.
+	// OvertakenLevel is the level from which a DESTROY may name the last version that its gateway knew, and so be
+	// rejected with CodeOvertaken.
 	OvertakenLevel = 3
 
-	// OptionsLevel is the level that brought the options of an operation, the kinds above KEEP, and extended names.
+	// OptionsLevel is the level from which a PREPARE may have options of operations, the kinds above KEEP, and extended
+	// names.
 	OptionsLevel = 4
 
 	// GroupLevel is the level from which a GROUP counts.
@@ -34,19 +36,19 @@ const (
 	RevokedKeysLevel = 6
 	// TrimmedDestroysLevel is the level from which the row of a trimmed version shows that a DESTROY has named it.
 	TrimmedDestroysLevel = 6
-	// DueLevel is the level from which a version may have a due date, and a result tells what a write has replaced.
+	// DueLevel is the level from which a version may have a due date, and a result reports what a write has replaced.
 	DueLevel = 6
 	// IfPlainLevel is the level from which a write may depend on whether its secret is plain.
 	IfPlainLevel = 6
 	// IfUnchangedLevel is the level from which a DELETE or PURGE may require that its secret has not changed.
 	IfUnchangedLevel = 6
-	// MountLevel is the level that brought SET_MOUNT.
+	// MountLevel is the level from which a PREPARE may have a SET_MOUNT.
 	MountLevel = 6
-	// BatchFetchLevel is the level from which all holders can give several shards in one answer.
+	// BatchFetchLevel is the level from which all holders can return several shards in one response.
 	BatchFetchLevel = 6
 	// SyncLevel is the level from which an import can continue a secret.
 	SyncLevel = 6
-	// BLAKE3Level is the level from which holders take shards whose digests are made with BLAKE3.
+	// BLAKE3Level is the level from which holders accept shards whose digests are made with BLAKE3.
 	BLAKE3Level = 6
 	// ProtectedLevel is the level from which a CONFIG may have protected prefixes.
 	ProtectedLevel = 6
@@ -57,10 +59,10 @@ const (
 	LockLevel = 7
 	// LimitsSyncLevel is the level from which a SET_LIMITS may have a sync mark.
 	LimitsSyncLevel = 7
-	// ExposureLevel is the level from which an import may say that a theft has exposed its version.
+	// ExposureLevel is the level from which an import may say that a compromised node has exposed its version.
 	ExposureLevel = 7
-	// GoneLevel is the level from which results and answers tell what became of the secret that had a name.
+	// GoneLevel is the level from which results and responses report what became of the secret that had a name.
 	GoneLevel = 7
-	// AttachedLevel is the level from which only a purge ends the attachment of a record to its secret.
+	// AttachedLevel is the level from which only a purge ends the attachment of a rotation record to its secret.
 	AttachedLevel = 7
 )

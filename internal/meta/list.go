@@ -15,7 +15,7 @@ type Listed struct {
 	Version uint64 // the last one, as callers know it
 	Live    bool
 	Changed int64 // offset of the record that decided its newest change
-	Stolen  int   // how many different shards of that version thieves have
+	Stolen  int   // how many different shards of that version an attacker has
 	Expires int64
 	Due     int64
 	Labels  dsv.Labels // if the query asks for them
@@ -43,11 +43,11 @@ type ListQuery struct {
 	// Matches is nil, or reports whether a secret with these labels is listed. It needs WithLabels.
 	Matches func(dsv.Labels) bool
 
-	// Hides is nil, or reports whether a key is left out. Such a key counts for no limit.
+	// Hides is nil, or reports whether a key is left out. Such a key does not count towards Limit.
 	Hides func(dsv.Key) bool
 }
 
-// selects reports whether the query takes a secret, whatever its labels.
+// selects reports whether a secret matches the query, apart from its labels.
 func (q ListQuery) selects(row *metapb.SecretRow) bool {
 	expires := row.GetExpiresUs()
 	expired := Expired(expires, q.Now)
@@ -61,8 +61,8 @@ func (q ListQuery) selects(row *metapb.SecretRow) bool {
 	return q.Deleted || row.GetLive() && !expired
 }
 
-// List returns the secrets that q selects, in byte order of their keys. more
-// means that another page follows: ask again after the last key.
+// List returns the secrets that q selects, in byte order of their keys. more means that another page follows: call List
+// again with After set to the last key.
 func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool, err error) {
 	base := secretPrefix(p, q.NS, len(q.Prefix))
 	page := store.Page{Limit: store.PageRows}
@@ -132,9 +132,8 @@ func NextNamespace(tx store.Txn, p dsv.Partition, prefix, after string) (dsv.Nam
 	return path.NS, err
 }
 
-// Versions returns one page of the versions of a partition, limit at most, old and
-// destroyed ones too, in key order. after is nil for the first page, then the next of the page
-// before; next is nil on the last page.
+// Versions returns one page of at most limit versions of a partition, in key order, including old and destroyed ones.
+// after is nil for the first page, and then the next that the previous call returned. next is nil on the last page.
 func Versions(tx store.Txn, p dsv.Partition, after []byte, limit int) (vs []Version, next []byte, err error) {
 	items, more, err := tx.Scan(rowKey(p, kindVersion, 0), store.Page{Limit: limit, After: after})
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// A namespace with no_destroy is locked, with all below it. Those lie in other partitions, so no record's effect depends
-// on the lock: holders refuse to stage what it forbids.
+// A namespace with no_destroy is locked, and so are all namespaces below it. Those lie in other partitions, so the
+// effect of a record cannot depend on the lock. Instead, holders refuse to prepare what the lock forbids.
 
 // keepAll is the max_versions of a write under a lock. The greatest limit counts, so that write trims nothing.
 // End-to-end clients of release 0.4 copy it into their PREPAREs, which they would not do with a field of its own.

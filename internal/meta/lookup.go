@@ -6,8 +6,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// TxState is the state of a transaction, the same on all nodes that have
-// applied the same prefix.
+// TxState is the state of a transaction. It is the same on all nodes that have applied the same records.
 type TxState uint8
 
 // The states. Committed, Rejected and Expired are final. Up to TxRejected the numbers are
@@ -40,9 +39,8 @@ type TxStatus struct {
 	Shapes        []*metapb.OpShape  // a kept outcome under an idempotency key: the request's shape
 }
 
-// LookupTx returns the status of a transaction in the applied prefix of its partition. A
-// transaction that no record has decided is TxNone until E > T0 + 10 s, then TxExpired; every one
-// is TxForgotten once E > T0 + 24 h.
+// LookupTx returns the status of a transaction as of the applied records of its partition. A transaction that no record
+// has decided is TxNone until E > T0 + 10 s, and then TxExpired. Every transaction is TxForgotten once E > T0 + 24 h.
 func LookupTx(tx store.Txn, id dsv.TxID) (TxStatus, error) {
 	head, _, err := get[metapb.HeadRow](tx, headKey(id.Partition))
 	if err != nil {
@@ -87,8 +85,8 @@ func statusOf(key []byte, row *metapb.TxRow) (s TxStatus, err error) {
 	return s, nil
 }
 
-// LookupIdempotencyKey returns the transaction that answered the requests under
-// an idempotency key; false if no such outcome is kept.
+// LookupIdempotencyKey returns the transaction whose outcome is stored under an idempotency key, or false if there is
+// none.
 func LookupIdempotencyKey(tx store.Txn, p dsv.Partition, ns dsv.Namespace, caller, key string) (dsv.TxID, bool, error) {
 	h, err := ReadHead(tx, p)
 	if err != nil {
@@ -98,7 +96,7 @@ func LookupIdempotencyKey(tx store.Txn, p dsv.Partition, ns dsv.Namespace, calle
 	return id, row != nil && err == nil, err
 }
 
-// kept returns the outcome that is kept under an idempotency key at e, nil if none.
+// lookupOutcome returns the outcome that is stored under an idempotency key when the clock E shows e, or nil.
 func kept(tx store.Txn, p dsv.Partition, e int64, ns, caller, key string) (dsv.TxID, *metapb.TxRow, error) {
 	ik := idemKey(p, ns, caller, key)
 	b, err := store.Value(tx, ik)

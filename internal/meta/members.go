@@ -11,18 +11,19 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// An operator's tool changes the members in two steps. Appoint names heirs for the member that
-// leaves. Once they have their shards, Retire gives them its place.
+// An operator's tool removes a member in two steps. AssignLearners chooses the learners that will replace it. Once they
+// have their shards, RemoveMember makes them holders.
 
-// Add returns c with one more member, which owns nothing.
+// AddMember returns c with one more member, which holds no partition.
 func (c Config) Add(id dsv.NodeID, key []byte) Config {
 	i, _ := slices.BinarySearch(c.Members, id)
 	c.Members, c.MemberKeys = slices.Insert(slices.Clone(c.Members), i, id), slices.Insert(slices.Clone(c.MemberKeys), i, key)
 	return c
 }
 
-// Appoint returns c with heirs of a member, and how many partitions each inherits. If only is set,
-// that member inherits everything. Otherwise the members with the fewest partitions do.
+// AssignLearners returns c with a learner for each partition that the member old holds, and the number of partitions of
+// each learner. If only is set, that member is the learner for all of them. Otherwise the members with the fewest
+// partitions are chosen.
 func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID]int, err error) {
 	return c.AppointApart(old, only, func([]dsv.NodeID, dsv.NodeID) int { return 0 })
 }
@@ -30,7 +31,8 @@ func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID
 // Neighbours counts the holders that would fail together with a member.
 type Neighbours func(holders []dsv.NodeID, member dsv.NodeID) int
 
-// AppointApart is Appoint, but prefers in each partition the heir with the fewest neighbours among the other holders.
+// AssignLearnersApart is AssignLearners, but prefers in each partition the learner with the fewest neighbours among the
+// other holders.
 func (c Config) AppointApart(old, only dsv.NodeID, neighbours Neighbours) (next Config, heirs map[dsv.NodeID]int, err error) {
 	if !slices.Contains(c.Members, old) {
 		return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s is no member of the cluster", old))
@@ -44,7 +46,7 @@ func (c Config) AppointApart(old, only dsv.NodeID, neighbours Neighbours) (next 
 	for p, owners := range next.Next {
 		for rank, m := range owners {
 			if load[m]++; m != c.Owners[p][rank] {
-				leaving[c.Owners[p][rank]]++ // who is leaving comes last
+				leaving[c.Owners[p][rank]]++ // a member that is leaving is the last choice
 			}
 		}
 	}
@@ -84,7 +86,7 @@ func (c Config) AppointApart(old, only dsv.NodeID, neighbours Neighbours) (next 
 	return next, heirs, nil
 }
 
-// Retire returns c without a member. Its heirs take its ranks.
+// RemoveMember returns c without a member. Its learners become the holders of its ranks.
 func (c Config) Retire(old dsv.NodeID) Config {
 	c.Owners, c.Next = cloneTable(c.Owners), cloneTable(c.Next)
 	moves := false
@@ -95,7 +97,7 @@ func (c Config) Retire(old dsv.NodeID) Config {
 		if c.Next == nil {
 			continue
 		}
-		if r := slices.Index(c.Next[p], old); r >= 0 { // it was an heir itself
+		if r := slices.Index(c.Next[p], old); r >= 0 { // it was a learner itself
 			c.Next[p][r] = owners[r]
 		}
 		moves = moves || !slices.Equal(owners, c.Next[p])
@@ -111,7 +113,7 @@ func (c Config) Retire(old dsv.NodeID) Config {
 	return c
 }
 
-// Rob is Retire for a member whose machine was stolen.
+// RemoveCompromised is RemoveMember, and also marks the member as compromised.
 func (c Config) Rob(old dsv.NodeID) Config {
 	c = c.Retire(old)
 	c.Stolen = append(slices.Clone(c.Stolen), old)
@@ -119,7 +121,7 @@ func (c Config) Rob(old dsv.NodeID) Config {
 	return c
 }
 
-// SameMembers reports whether two CONFIGs have the same members, who own and inherit the same.
+// SameMembers reports whether two CONFIGs have the same members, holders and learners.
 func (c Config) SameMembers(d Config) bool {
 	equal := func(a, b [][]dsv.NodeID) bool { return slices.EqualFunc(a, b, slices.Equal[[]dsv.NodeID]) }
 	return slices.Equal(c.Members, d.Members) && equal(c.Owners, d.Owners) && equal(c.Next, d.Next)

@@ -45,7 +45,7 @@ func EffectiveLimits(tx store.Txn, partitions int, ns dsv.Namespace) (all *metap
 	return all, nil
 }
 
-// CombineLimits returns what counts where both limits apply, or nil if that is nothing.
+// CombineLimits returns the effective limits where both a and b apply, or nil if there are none.
 func CombineLimits(a, b *metapb.Limits) *metapb.Limits {
 	return newLimits(
 		max(a.GetMaxVersions(), b.GetMaxVersions()),
@@ -79,8 +79,8 @@ func limitsAfter(old *metapb.Limits, c *metapb.MetadataChange) *metapb.Limits {
 	)
 }
 
-// mayChangeLimits reports whether the caller has the right to a change. Even removing max_versions can destroy,
-// because a lower limit of a namespace counts then.
+// mayChangeLimits reports whether the caller has the right to make a change. Even removing max_versions can destroy
+// versions, because a lower limit of a namespace applies then.
 func mayChangeLimits(old *metapb.Limits, c *metapb.MetadataChange) bool {
 	after := limitsAfter(old, c)
 	return c.GetMayDestroy() || after.GetMaxVersions() == old.GetMaxVersions() && after.GetNoDestroy() == old.GetNoDestroy()
@@ -182,7 +182,8 @@ func (m *machine) setDue(s *opState, res *metapb.OpResult) error {
 	return m.put(v.key, v.old, v.row)
 }
 
-// touch notes a change of metadata or flags, or a purge. The time only rises, so a Diff can tell that a state lacks one.
+// touch records the time of a change of metadata or flags, or of a purge. The time only rises, so a Diff can detect
+// that a snapshot lacks such a change.
 func (m *machine) touch(s *opState) {
 	s.secret.row.LastSetUs = max(s.secret.row.GetLastSetUs()+1, m.head.GetTUs())
 }
@@ -205,7 +206,7 @@ func (s *opState) trim() {
 }
 
 // purge destroys all versions, hides them from callers, and removes the metadata. The rows of the versions stay and
-// their numbers are never used again, because holders, repairs and withheld records go by these.
+// their numbers are never used again, because holders, repairs and withheld records refer to versions by these numbers.
 func (m *machine) purge(s *opState, res *metapb.OpResult) error {
 	row := s.secret.row
 	if LastPublic(row) > 0 {

@@ -10,7 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// The second letter in the keys of kindMount. Enabled mounts lie apart, so that one row of a scan finds an overlap.
+// These bytes follow kindMount in a key. Enabled mounts have their own range of keys, so that a scan of one row finds
+// an overlap.
 const (
 	enabledMounts  = 'e'
 	disabledMounts = 'd'
@@ -40,7 +41,7 @@ func MountHome(ns dsv.Namespace) dsv.Namespace {
 	return home
 }
 
-// CheckMount returns a KindInvalid error unless the log can take the mount.
+// CheckMount returns a KindInvalid error unless the mount is valid.
 func CheckMount(mount *metapb.Mount) error {
 	if _, err := dsv.ParseNamespace(mount.GetPath()); err != nil {
 		return err
@@ -183,7 +184,7 @@ func (m *machine) maySetMount(op *metapb.Op, old *metapb.Mount) (dsv.Code, error
 	return "", err
 }
 
-// mountOfRow returns the mount in a row of a state, or nil if the row has none.
+// mountOfRow returns the mount in a row of a snapshot, or nil if the row has none.
 func mountOfRow(r *metapb.Row) *metapb.Mount {
 	key := r.GetKey()
 	if len(key) <= prefixLen+1 || key[prefixLen-1] != kindMount {

@@ -6,8 +6,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Move is a purge that has named a copy of its secret. For callers it is like any purge. But the versions were not
-// meant to end, so holders keep their shards like those of trimmed versions, and a restore brings them back.
+// Move is a purge that names a copy of its secret under another name. To callers it looks like any purge. But the
+// versions were not meant to be destroyed, so holders keep their shards like those of trimmed versions, and a restore
+// brings them back.
 type Move struct {
 	From, To dsv.Path
 	Last     uint64 // the Version.Number of the last version that has moved
@@ -30,7 +31,7 @@ func (m Move) Took(n uint64) bool { return m.row.GetPurgedTo() < n && n <= m.Las
 // InCopy returns the Version.Number that a version has under the new name.
 func (m Move) InCopy(n uint64) uint64 { return n - m.row.GetPurgedTo() + m.row.GetTo().GetPurgedTo() }
 
-// moveIn returns the move that the row of a version notes, if any.
+// moveIn returns the move that is recorded in the row of a version, if any.
 func moveIn(path dsv.Path, n uint64, v *metapb.VersionRow) (Move, bool) {
 	row := v.GetMoved()
 	if row == nil {
@@ -40,8 +41,9 @@ func moveIn(path dsv.Path, n uint64, v *metapb.VersionRow) (Move, bool) {
 	return Move{From: path, To: to, Last: n, At: max(row.GetAtUs(), v.GetDestructionOfAll().GetAtUs()), row: row}, err == nil
 }
 
-// validMove reports whether an operation may have the moved_to that it has. It must stand alone, because a full batch
-// has no room for a second name in each row. Its if_unchanged_since makes it void below IfUnchangedLevel.
+// validMove reports whether an operation's moved_to, if any, is valid. A move must be the only operation, because a
+// full batch has no room for a second name in each row. It must have if_unchanged_since, which makes it void below
+// IfUnchangedLevel.
 func (p *Prepare) validMove(op *metapb.Op) bool {
 	to := op.GetOptions().GetMovedTo()
 	if to == nil {
@@ -83,7 +85,7 @@ func justMoved(s *metapb.SecretRow) bool {
 	return s.GetMovedOffset() != 0 && s.GetMovedOffset() == s.GetChangedOffset()
 }
 
-// AsCopy returns how a purge names the copy of which v is the last imported version.
+// AsCopy returns the reference by which a purge names the copy whose last imported version is v.
 func (v Version) AsCopy() *metapb.Copy {
 	return &metapb.Copy{Namespace: v.Path.NS.String(), Key: v.Path.Key.String(), PurgedTo: v.purgedTo, Offset: v.CommittedOffset}
 }
@@ -108,7 +110,7 @@ func EachMove(tx store.Txn, p dsv.Partition, visit func(Move)) error {
 	})
 }
 
-// Departures are the moves away from one name, the oldest first.
+// OutgoingMoves are the moves away from one name, oldest first.
 type Departures struct {
 	Moves   []Move
 	Numbers map[dsv.ShareSet]uint64 // the Version.Number of each version that has moved
@@ -122,7 +124,7 @@ func (d Departures) LastOffset() int64 {
 	return d.Moves[len(d.Moves)-1].Purged()
 }
 
-// ReadDepartures reads all versions of a name, also the purged ones.
+// ReadOutgoingMoves finds the moves away from a name. It reads all versions of the name, including purged ones.
 func ReadDepartures(tx store.Txn, p dsv.Partition, path dsv.Path) (Departures, error) {
 	d := Departures{Numbers: map[dsv.ShareSet]uint64{}}
 	type version struct {

@@ -11,8 +11,8 @@ import (
 // MaxLabeledOps is how many operations of one transaction may have labels. Each may write 41 KB.
 const MaxLabeledOps = dsv.MaxLabeledOps
 
-// MaxNamedInBatch takes the place of MaxDestroyed where there are several operations, and one has a kind, options or
-// a key of OptionsLevel. These write more, and all must fit one transaction of the store.
+// MaxNamedInBatch replaces MaxDestroyed for a transaction with several operations, of which one has a kind, options or
+// a key that needs OptionsLevel. Such operations write more, and everything must fit one transaction of the store.
 const MaxNamedInBatch = 256
 
 // maxFlaggedShards bounds the versions that one transaction deletes or undeletes by name, times n. Their rows are
@@ -68,7 +68,7 @@ func HasKey(k metapb.OpKind) bool {
 	return k != metapb.OpKind_SET_LIMITS && k != metapb.OpKind_SET_MOUNT
 }
 
-// Destroys reports whether operations of this kind name the last version that their coordinator knew of.
+// Destroys reports whether operations of this kind name the last version that their gateway knew of.
 func Destroys(k metapb.OpKind) bool { return k == metapb.OpKind_DESTROY || k == metapb.OpKind_PURGE }
 
 // ObeysLimits reports whether the effect of an operation depends on the limits of its namespace.
@@ -113,7 +113,7 @@ func validOptions(op *metapb.Op) bool {
 	return validLabels(o.GetMetadata().GetLabels())
 }
 
-// OptionsSum returns what the outcome under an idempotency key keeps of an operation's options.
+// OptionsSum returns the hash of an operation's options that is stored with the outcome under an idempotency key.
 func OptionsSum(o *metapb.OpOptions) []byte {
 	if o == nil {
 		return nil

@@ -8,11 +8,11 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Owners stand in a table that an operator signs. A member keeps its rank in a partition until it
-// leaves the cluster, and never comes back under that name. So no member ever has two ranks in a
-// partition, and with them two shards of one version.
+// The holders are listed in a table that an operator signs. A member keeps its rank in a partition until it leaves the
+// cluster, and never comes back under that name. So no member ever has two ranks in a partition, which would give it
+// two shards of one version.
 
-// spread returns the owners of a new cluster: each member has as many partitions as any other.
+// initialHolders returns the holders of a new cluster, with the partitions spread evenly over the members.
 func (c Config) spread() [][]dsv.NodeID {
 	out := make([][]dsv.NodeID, min(c.Partitions, maxPartitions))
 	for p := range out {
@@ -23,8 +23,7 @@ func (c Config) spread() [][]dsv.NodeID {
 	return out
 }
 
-// Rank returns the rank of a member in a partition, whether it owns it or is to take it over; -1 if
-// it has none.
+// Rank returns the rank that a member has in a partition as a holder or as a learner, or -1 if it has none.
 func (c Config) Rank(p dsv.Partition, m dsv.NodeID) int {
 	r := slices.Index(c.Owners[p], m)
 	if r < 0 && c.Next != nil {
@@ -33,13 +32,12 @@ func (c Config) Rank(p dsv.Partition, m dsv.NodeID) int {
 	return r
 }
 
-// Owns reports whether p is a partition, and m one of its owners. An heir is none yet.
+// Holds reports whether p is a partition and m is one of its holders. A learner is not a holder yet.
 func (c Config) Owns(p int, m dsv.NodeID) bool {
 	return p < len(c.Owners) && slices.Contains(c.Owners[p], m)
 }
 
-// Heirs returns who is to take over the ranks of a partition from their owners, by rank; "" where
-// nobody is.
+// Learners returns the learner that will replace each holder of a partition, by rank, or "" where there is none.
 func (c Config) Heirs(p dsv.Partition) []dsv.NodeID {
 	out := make([]dsv.NodeID, len(c.Owners[p]))
 	if c.Next != nil {
@@ -52,7 +50,7 @@ func (c Config) Heirs(p dsv.Partition) []dsv.NodeID {
 	return out
 }
 
-// Work returns of how many partitions a member holds the shards, and of how many it is an heir.
+// PartitionCounts returns for how many partitions a member is a holder, and for how many it is a learner.
 func (c Config) Work(m dsv.NodeID) (owns, inherits int) {
 	for p, owners := range c.Owners {
 		switch {
@@ -65,12 +63,11 @@ func (c Config) Work(m dsv.NodeID) (owns, inherits int) {
 	return owns, inherits
 }
 
-// Fewest returns how many owners of a partition are among these members, for the partition that has
-// the fewest.
+// MinHolders counts each partition's holders among the given members, and returns the lowest count.
 func (c Config) Fewest(of []dsv.NodeID) int { return c.FewestOf(c, of) }
 
-// FewestOf is Fewest for a CONFIG that is not in force yet. An owner counts only where it has a rank in now: a
-// member that has all its shards has none of other partitions.
+// MinHoldersWithShards is MinHolders for a CONFIG that is not active yet. A holder counts only in the partitions where
+// it has a rank in current, because even a member that is in sync has no shards of other partitions.
 func (c Config) FewestOf(now Config, of []dsv.NodeID) int {
 	least := c.Q.N
 	for p, owners := range c.Owners {
@@ -80,7 +77,8 @@ func (c Config) FewestOf(now Config, of []dsv.NodeID) int {
 	return least
 }
 
-// validOwners reports whether each partition has n owners with one rank each, and the lists of members fit each other.
+// validHolders reports whether each partition has n holders, no member has two ranks in it, and the lists of members
+// are consistent.
 func (c Config) validOwners() bool {
 	if len(c.Owners) != c.Partitions || c.Next != nil && len(c.Next) != c.Partitions {
 		return false
@@ -108,8 +106,8 @@ func (c Config) validOwners() bool {
 	return true
 }
 
-// keepsRanks reports whether every member keeps the ranks it has in before, or is removed for
-// good. Only the CONFIG that removes a member may mark it as stolen.
+// keepsRanks reports whether every member keeps the ranks it has in before, or is removed for good. Only the CONFIG
+// that removes a member may mark it as compromised.
 func (c Config) keepsRanks(before Config) bool {
 	leaving := slices.DeleteFunc(slices.Clone(before.Members), func(m dsv.NodeID) bool { return slices.Contains(c.Members, m) })
 	removed := slices.Sorted(slices.Values(append(leaving, before.Removed...)))
@@ -127,7 +125,7 @@ func (c Config) keepsRanks(before Config) bool {
 	return true
 }
 
-// encodeOwners writes a table with the place of each owner in Members.
+// encodeHolders encodes a table of holders, each as its index in Members.
 func (c Config) encodeOwners(table [][]dsv.NodeID) [][]byte {
 	place := func(m dsv.NodeID) byte { return byte(slices.Index(c.Members, m)) }
 	return lists.Map(table, func(owners []dsv.NodeID) []byte { return lists.Map(owners, place) })

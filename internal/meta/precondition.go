@@ -9,8 +9,8 @@ import (
 type opState struct {
 	op        *metapb.Op
 	path      dsv.Path
-	author    string // the caller, if the level in force keeps that
-	byImport  bool   // it has a sync mark, and the level in force keeps that with a destroy
+	author    string // the caller, if the active level records authors
+	byImport  bool   // the operation has a sync mark, and the active level records that with a destroy
 	secret    secretState
 	inherited *metapb.Limits  // of its namespace
 	named     []*versionState // the versions that it names, without those that are destroyed already
@@ -33,8 +33,8 @@ type versionState struct {
 	row      *metapb.VersionRow
 }
 
-// preconditions reads what the operations need and returns the code of the
-// first one whose precondition is false, with its 1-based number; that is 0 for a check.
+// preconditions reads the rows that the operations need, and checks their preconditions. If one fails, it returns the
+// code and the operation's 1-based number. The number is 0 if one of the PREPARE's checks fails.
 func (m *machine) preconditions(t *transaction) ([]*opState, dsv.Code, int, error) {
 	ops := t.Msg.GetOps()
 	states := make([]*opState, len(ops))
@@ -112,7 +112,7 @@ func (m *machine) precondition(s *opState) (dsv.Code, error) {
 	return "", nil
 }
 
-// expectation checks the version that an operation expects, and that it expects one where a limit asks for that.
+// checkExpectedVersion checks the version that an operation expects, and that it expects one if a limit requires that.
 func (m *machine) expectation(s *opState) (dsv.Code, error) {
 	o, kind := s.op.GetOptions(), s.op.GetKind()
 	expectsLast := o != nil && o.IfLastVersion != nil
@@ -126,7 +126,7 @@ func (m *machine) expectation(s *opState) (dsv.Code, error) {
 	return "", nil
 }
 
-// expectedForm checks if_plain.
+// checkIfPlain checks the option if_plain.
 func (m *machine) expectedForm(s *opState) (dsv.Code, error) {
 	if !hasIfPlain(s.op) {
 		return "", nil
@@ -154,10 +154,10 @@ func (m *machine) mayUndelete(s *opState) (dsv.Code, error) {
 	return "", nil
 }
 
-// full reports whether a version can get no other interval.
+// hasMaxIntervals reports whether a version has no room for another interval.
 func (v *versionState) full() bool { return v.row.GetEarlier()+1 >= MaxIntervals }
 
-// mayDestroy is the precondition of DESTROY and PURGE. Only a PURGE takes a secret that has no version.
+// mayDestroy is the precondition of DESTROY and PURGE. Only a PURGE accepts a secret that has no version.
 func (m *machine) mayDestroy(s *opState) (dsv.Code, error) {
 	if s.op.GetKind() == metapb.OpKind_DESTROY {
 		if code, err := m.loadNamed(s, s.op.GetVersions()); code != "" || err != nil {

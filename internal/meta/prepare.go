@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Limits of a PREPARE beside those of the root package. With them the largest
-// COMMIT fits one transaction of the store (limits_test.go).
+// These are the limits of a PREPARE, in addition to those of the root package. They ensure that the largest COMMIT fits
+// one transaction of the store (limits_test.go).
 const (
 	MaxCaller    = 128  // bytes of a caller's name
 	MaxRequestID = 256  // bytes of a request id
@@ -26,8 +26,8 @@ const (
 	MaxElements = 2*dsv.MaxBatchOps + MaxChecks + maxShards + 10*MaxDestroyed + MaxLabeledOps*dsv.MaxLabels
 )
 
-// Prepare is a PREPARE: what a transaction changes if it commits. The coordinator, the
-// holders and the log read it from the same bytes, with the same rules.
+// Prepare is a decoded PREPARE: what a transaction changes if it commits. The gateway, the holders and the state
+// machine all decode it from the same bytes, with the same rules.
 type Prepare struct {
 	Bytes  []byte
 	Digest [sha256.Size]byte // of Bytes
@@ -39,8 +39,7 @@ type Prepare struct {
 	void   string
 }
 
-// ReadPrepare reads a PREPARE. Ask Void whether it is one. The caller must not change b
-// afterwards.
+// ReadPrepare decodes a PREPARE. Call Void to learn whether it is valid. The caller must not change b afterwards.
 func ReadPrepare(b []byte) *Prepare {
 	p := &Prepare{Bytes: b, Msg: new(metapb.Prepare), void: VoidMalformed}
 	if !unmarshalKnown(b, p.Msg) {
@@ -56,7 +55,7 @@ func ReadPrepare(b []byte) *Prepare {
 	return p
 }
 
-// Void returns why no COMMIT of it can ever count under c, "" if one can.
+// Void returns why no COMMIT of this PREPARE can take effect under c, or "" if one can.
 func (p *Prepare) Void(c Config) string {
 	switch {
 	case p.void != "":
@@ -142,7 +141,7 @@ func (p *Prepare) readOps() (void string) {
 	return ""
 }
 
-// readKey reads the key of an operation. One that has none stands alone.
+// readKey parses the key of an operation. An operation without a key must be alone in its transaction.
 func (p *Prepare) readKey(i int) (ok bool) {
 	op := p.Msg.GetOps()[i]
 	if !HasKey(op.GetKind()) {

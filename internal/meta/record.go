@@ -16,7 +16,7 @@ import (
 // it is void on every node, whether or not the node understands it. See doc.go.
 const Level = 7
 
-// ErrTooOld stops a node in front of a CONFIG with a higher level.
+// ErrTooOld stops a node before it applies a CONFIG of a level above Level.
 var ErrTooOld = errors.New("this version of DSV is too old")
 
 // MaxRecord is the greatest length of an encoded record in bytes. Kafka's default limit is
@@ -95,8 +95,8 @@ func unmarshalKnown(b []byte, msg proto.Message) bool {
 	return proto.Unmarshal(b, msg) == nil && !unknown(msg)
 }
 
-// unknown reports whether a message, or one inside it, has fields that this version does not know. They
-// would reach rows, and nodes of a later version could decide otherwise. The messages have no maps.
+// hasUnknownFields reports whether a message, or one inside it, has fields that this version does not know. Such fields
+// would end up in rows, and nodes of a later version could decide differently. The messages have no maps.
 func unknown(msg proto.Message) bool {
 	m := msg.ProtoReflect()
 	fields := m.Descriptor().Fields()

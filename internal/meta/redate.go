@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// One step of a Redating writes about so much, which fits a transaction of the store.
+// One step of a Redating writes about this much, which fits a transaction of the store.
 const (
 	redateRows  = 500
 	redateBytes = 1 << 20
@@ -30,7 +30,8 @@ func TimeInRow(row *metapb.Row) (t int64, isHead bool) {
 }
 
 // Redating moves T, and the dates of all changes that lie in the future, into the past. The dates of one secret keep
-// their order. No record says so, so the result can only be the state with which a new log begins.
+// their order. No record describes this change, so the result can only serve as the snapshot with which a rebuilt log
+// begins.
 type Redating struct {
 	Secrets  int          // how many get new dates
 	Expiries []LiveExpiry // of those, in the order of their names
@@ -43,17 +44,17 @@ type Redating struct {
 	edits    []rowEdit // that Step has yet to write
 }
 
-// LiveExpiry is the expiry of a secret's last version, if the wrong time has or may have had a part in it.
+// LiveExpiry is the expiry of a secret's last version, where the wrong time has or may have affected it.
 type LiveExpiry struct {
 	Path    dsv.Path
-	Version uint64 // see Version.Public
-	Expires int64  // from now on
-	// Doubtful says that the expiry stays as it is, and may be too late: the rows do not tell what was asked for.
-	// Otherwise it was a time to live, which counts from the new date of its version.
+	Version uint64 // see Version.PublicNumber
+	Expires int64  // after the Redating
+	// Doubtful means that the expiry stays as it is and may be too late, because the rows do not show what was
+	// requested. Otherwise it came from a time to live, which now counts from the new date of its version.
 	Doubtful bool
 }
 
-// LateDelete is a delete that gets the latest date that it can have had, since no row tells its true time.
+// LateDelete is a delete whose true time no row shows, so it gets the latest date that it can have had.
 type LateDelete struct {
 	Path dsv.Path
 	At   int64
@@ -62,7 +63,7 @@ type LateDelete struct {
 // rowEdit replaces a row. old is nil for a new one, and value is nil for one that is removed.
 type rowEdit struct{ key, old, value []byte }
 
-// PlanRedating reads the copy of a partition's snapshot, and returns what sets its time back to now.
+// PlanRedating reads a copy of a partition's snapshot, and returns the Redating that sets its time back to now.
 func PlanRedating(tx store.Txn, p dsv.Partition, now int64) (*Redating, error) {
 	r := &Redating{p: p, now: now, dates: map[dsv.Path]*secretDates{}}
 	misdated, err := r.readVersions(tx)
@@ -82,8 +83,9 @@ func PlanRedating(tx store.Txn, p dsv.Partition, now int64) (*Redating, error) {
 	return r, store.Scan(tx, rowKey(p, kindTx, 0), r.planOutcome)
 }
 
-// Step writes some of the changes, and reports whether more are left. Each step needs a transaction of its own.
-// It takes an offset, as a record would: nodes that still have the old state at the same offset would outvote the new one.
+// Step writes some of the changes, and reports whether more are left. Each step needs a transaction of its own. It
+// advances the offset as a record would. Otherwise nodes that still have the old snapshot at the same offset would
+// outvote the new one.
 func (r *Redating) Step(tx store.Txn) (more bool, err error) {
 	m := &machine{tx: tx, p: r.p}
 	if _, err := m.loadHead(); err != nil {
@@ -203,7 +205,7 @@ func secretTimes(s *metapb.SecretRow) []*int64 {
 }
 
 // versionTimes returns the fields of a version's row that date a change. An interval that ends at the expiry does not
-// tell when it was closed.
+// show when it was closed.
 func versionTimes(v *metapb.VersionRow) []*int64 {
 	times := []*int64{&v.Interval.FromUs}
 	if !endsAtExpiry(v) {
@@ -308,7 +310,7 @@ func (r *Redating) planLiveExpiry(path dsv.Path, secret *metapb.SecretRow, last 
 	}
 }
 
-// planOutcome plans that a repeated request is answered with the new dates.
+// planOutcome plans the edit of an outcome, so that a repeated request is answered with the new dates.
 func (r *Redating) planOutcome(it store.Row) error {
 	row, err := unmarshal[metapb.TxRow](it)
 	if err != nil {

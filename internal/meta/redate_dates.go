@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// timeline estimates when the records of a partition were appended whose dates lie in the future. Its dates never
-// fall from one offset to the next, which Untouched relies on.
+// timeline estimates the true append times of those records of a partition whose dates lie in the future. Its dates
+// never fall from one offset to the next, which Untouched relies on.
 type timeline struct {
 	writes []datedWrite // by offset
 	now    int64
@@ -20,8 +20,8 @@ type timeline struct {
 // datedWrite is the COMMIT of a version, with the time of its request.
 type datedWrite struct{ offset, at int64 }
 
-// newTimeline raises each write to the one before it, and the first to lastTrue. A caller can name any time for its
-// request, and so cannot date a version back before what others have written.
+// newTimeline raises the time of each write to that of the previous write, and the first to lastTrue. A caller can
+// claim any time for its request, and must not be able to date a version before what others have written.
 func newTimeline(writes []datedWrite, lastTrue, now int64) timeline {
 	// The latest write of a record comes first, since dateOf takes that for all of them.
 	slices.SortFunc(writes, func(a, b datedWrite) int {
@@ -44,7 +44,7 @@ func (t timeline) dateOf(offset int64) int64 {
 }
 
 // secretDates maps the dates of one secret to new ones. Equal dates stay equal and all others keep their order, since
-// readers tell by that what has ended an interval.
+// readers infer from equality and order what has closed an interval.
 type secretDates struct {
 	now      int64
 	old, new []int64         // ascending; a date up to now maps to itself
@@ -96,7 +96,8 @@ func (d *secretDates) redate(times []*int64) {
 func isTimeToLive(micros int64) bool { return micros > 0 && micros%dsv.MicrosPerSecond == 0 }
 
 // expiryOf returns the new expiry of a version that still has its old dates. Only a time to live changes it. An expiry
-// on a whole second stays, because people give their dates so, and a secret must not end earlier than they have said.
+// on a whole second stays, because people give their dates so, and a secret must not expire earlier than they have
+// specified.
 func (d *secretDates) expiryOf(v *storedVersion) int64 {
 	expires := v.row.GetExpiresUs()
 	if expires%dsv.MicrosPerSecond == 0 {

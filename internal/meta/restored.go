@@ -10,31 +10,31 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Ended is a version that one state has, and that a later state has destroyed.
+// DestroyedVersion is a version that one snapshot has, and that is destroyed in a later snapshot.
 type Ended struct {
 	Path      dsv.Path
 	Number    uint64   // see Version.Number
-	Public    uint64   // the number by which callers know it in the earlier state
+	Public    uint64   // the number by which callers know it in the earlier snapshot
 	Set       string   // its share set
-	Live      bool     // it is the current version in the earlier state
-	OnPurpose bool     // a destroy or a purge has taken it; otherwise only max_versions or a move has
-	MovedTo   dsv.Path // its next name, if it has moved. OnPurpose then lacks what other partitions know: ask Fates
+	Live      bool     // it is the current version in the earlier snapshot
+	OnPurpose bool     // by a destroy or a purge; otherwise only by max_versions or a move
+	MovedTo   dsv.Path // its next name, if it has moved. ExplicitlyDestroyed then ignores other partitions: use a DestroyIndex
 }
 
 // Moved reports whether a move has taken the version from its name.
 func (e Ended) Moved() bool { return e.MovedTo != dsv.Path{} }
 
-// Survivors has the versions of a state that are not destroyed, to find those that a later state has destroyed.
-// Give it the pieces of the state in order. The zero value is ready.
+// Survivors collects the versions of a snapshot that are not destroyed, to find those that are destroyed in a later
+// snapshot. Add the chunks in order. The zero value is ready to use.
 type Survivors struct {
 	secrets secretRows
 	bySet   map[string]Ended
 }
 
-// secretRows has those rows of a state's secrets that were read so far. They come before all versions.
+// secretRows has the SecretRows of a snapshot that were read so far. They come before all rows of versions.
 type secretRows map[dsv.Path]*metapb.SecretRow
 
-// read notes the secrets in a piece, and calls visit with each version.
+// read stores the secrets of a chunk, and calls visit with each of its versions.
 func (s secretRows) read(piece *metapb.State, visit func(dsv.Path, uint64, *metapb.VersionRow)) {
 	for _, r := range piece.GetRows() {
 		key := r.GetKey()
@@ -55,7 +55,7 @@ func (s secretRows) read(piece *metapb.State, visit func(dsv.Path, uint64, *meta
 	}
 }
 
-// Add takes the next piece.
+// Add processes the next chunk.
 func (s *Survivors) Add(piece *metapb.State) error {
 	if s.bySet == nil {
 		s.secrets, s.bySet = secretRows{}, map[string]Ended{}
@@ -70,8 +70,8 @@ func (s *Survivors) Add(piece *metapb.State) error {
 	return nil
 }
 
-// EndedIn returns the survivors that a later state has destroyed. read must call its argument with the pieces of that
-// state in order, and may begin again.
+// DestroyedIn returns the survivors that are destroyed in a later snapshot. read must call its argument with the chunks
+// of that snapshot in order, and may restart from the first.
 func (s *Survivors) EndedIn(read func(each func(*metapb.State) error) error) ([]Ended, error) {
 	secrets := secretRows{}
 	var ended []Ended
@@ -99,8 +99,8 @@ func (s *Survivors) EndedIn(read func(each func(*metapb.State) error) error) ([]
 	return ended, err
 }
 
-// MarkDestroyed destroys a version in the copy of a snapshot, as a DESTROY that names it would. No record says so, so
-// the result can only be the state with which a new log begins.
+// MarkDestroyed destroys a version in a copy of a snapshot, as a DESTROY that names it would. No record describes this
+// change, so the result can only serve as the snapshot with which a rebuilt log begins.
 func MarkDestroyed(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) error {
 	m := &machine{tx: tx, p: p}
 	if _, err := m.loadHead(); err != nil {

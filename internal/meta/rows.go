@@ -41,8 +41,8 @@ func unmarshal[T any, P message[T]](it store.Row) (P, error) {
 	return row, nil
 }
 
-// machine is one partition of a Run: its head, the current record and the effects
-// of that record.
+// machine is the state machine of one partition within a store transaction. It has the head, the current record and
+// that record's effects.
 type machine struct {
 	tx     store.Txn
 	p      dsv.Partition

@@ -9,17 +9,17 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Whoever steals a member's machine has the shards of its rank, of all versions until then. The member that takes
-// over that rank has the same shards, so a second theft there tells nothing more about these versions.
+// An attacker who compromises a member has the shards of its rank, for all versions up to that time. The member that
+// takes over the rank has the same shards, so compromising it too reveals nothing more about those versions.
 
-// thefts has for each rank the place of the newest theft in a partition, 0 before one. It is nil before
-// the first.
+// compromiseOffsets has for each rank of a partition the offset at which it was last reported as compromised, or 0. It
+// is nil if no rank ever was.
 type thefts []int64
 
-// exposures is what tells how far the versions of a partition are exposed.
+// exposures has what is needed to compute how far the versions of a partition are exposed.
 type exposures struct {
 	thefts   thefts
-	imported int64 // the place of the newest import of an exposed version, or 0
+	imported int64 // the offset of the newest import of an exposed version, or 0
 	k        int   // is set with imported
 }
 
@@ -34,10 +34,10 @@ func exposuresOf(tx store.Txn, p dsv.Partition) (exposures, error) {
 	return t, err
 }
 
-// newest returns the place of the last record that can have exposed a version, or 0.
+// newest returns the offset of the last record that can have exposed a version, or 0.
 func (t exposures) newest() int64 { return slices.Max(append([]int64{t.imported}, t.thefts...)) }
 
-// LastExposedImport returns the place of a partition's newest import of an exposed version, or 0.
+// LastExposedImport returns the offset of a partition's newest import of an exposed version, or 0.
 func LastExposedImport(tx store.Txn, p dsv.Partition) (int64, error) {
 	t, err := exposuresOf(tx, p)
 	return t.imported, err
@@ -65,7 +65,8 @@ func (m *machine) importExposure(in *metapb.Imported, v *metapb.VersionRow) erro
 	return m.put(configKey(m.p), old, row)
 }
 
-// stolenBy returns t with the thefts that now tells of, which follows before.
+// addCompromised returns t updated with the members that the CONFIG current, which follows before, removes as
+// compromised.
 func (m *machine) stolenBy(t thefts, before, now Config) thefts {
 	if before.Epoch == 0 || int(m.p) >= now.Partitions {
 		return t
@@ -81,7 +82,7 @@ func (m *machine) stolenBy(t thefts, before, now Config) thefts {
 	return t
 }
 
-// of returns how many different shards of the last version of a secret thieves have, 0 if it is destroyed.
+// ofLastVersion returns how many different shards of a secret's last version an attacker has, or 0 if it is destroyed.
 func (t exposures) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow) (n int, err error) {
 	if t.newest() == 0 || s.GetLastVersion() <= s.GetDestroyedTo() {
 		return 0, nil
@@ -93,8 +94,8 @@ func (t exposures) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.Se
 	return t.shardsAt(v.GetCommittedOffset(), v.GetExposure()), nil
 }
 
-// shardsAt returns how many different shards thieves have of a version that was committed at an offset. An import
-// splits the value anew, so shards from before it and after it do not add up.
+// shardsAt returns how many different shards an attacker has of a version that was committed at an offset. An import
+// splits the value again, so shards from before and after the import do not add up.
 func (t exposures) shardsAt(committed int64, imported metapb.Exposure) int {
 	here := lists.Count(t.thefts, func(place int64) bool { return committed < place })
 	switch imported {
@@ -106,8 +107,8 @@ func (t exposures) shardsAt(committed int64, imported metapb.Exposure) int {
 	return here
 }
 
-// countOlder adds to e the versions of a secret before its last one that are not destroyed, and of which thieves
-// have k-1 shards or more.
+// countOlder adds to e the versions of a secret before its last one that are not destroyed, and of which an attacker
+// has k-1 shards or more.
 func (t exposures) countOlder(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow, k int, e *Exposed) error {
 	if s.GetLastVersion() <= s.GetDestroyedTo()+1 {
 		return nil
@@ -120,7 +121,7 @@ func (t exposures) countOlder(tx store.Txn, p dsv.Partition, path dsv.Path, s *m
 		switch {
 		case err != nil || number >= s.GetLastVersion():
 			return false, err
-		case n < k-1: // Only an import gives a later version more stolen shards.
+		case n < k-1: // Only an import gives a later version more compromised shards.
 			return v.GetImported() != nil, nil
 		case v.GetDestroyed():
 		case n < k:
@@ -132,20 +133,20 @@ func (t exposures) countOlder(tx store.Txn, p dsv.Partition, path dsv.Path, s *m
 	})
 }
 
-// Exposed counts the secrets of a namespace of which thieves have many shards.
+// Exposed counts the secrets of a namespace of which an attacker has many shards.
 type Exposed struct {
 	NS   dsv.Namespace
-	Near int // they have k-1 shards of the last version
-	Read int // they have k or more
+	Near int // the attacker has k-1 shards of the last version
+	Read int // the attacker has k or more, and can read it
 
 	// OlderNear and OlderRead count in the same way the earlier versions that are not destroyed.
 	OlderNear, OlderRead int
 }
 
-// ListExposed returns the namespaces of a partition that have such secrets, and the place of the
-// newest theft. clean is the place of a theft for which an earlier call found none. If that is still
-// the newest theft, it skips the scan, because only a new theft can expose a secret. The import of an exposed
-// version counts as one.
+// ListExposed returns the namespaces of a partition that have such secrets, and the offset of the newest compromise.
+// The import of an exposed version counts as a compromise. clean is the offset of a compromise for which an earlier
+// call found no exposed secret. If that is still the newest, the scan is skipped, because only a new compromise can
+// expose a secret.
 func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Exposed, theft int64, err error) {
 	t, err := exposuresOf(tx, p)
 	if err != nil || t.newest() == 0 {

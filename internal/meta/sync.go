@@ -7,8 +7,9 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// A secret has a sync mark for as long as every operation since its creation has had one. So it has nothing but what an
-// importer has brought, and the importer may go on without overwriting anybody. The same holds for the limits of a namespace.
+// A secret has a sync mark as long as every operation since its creation has had one. It then contains only what an
+// importer has written, so the importer may continue without overwriting anybody's change. The same holds for the
+// limits of a namespace.
 
 // NeedsSyncLevel reports whether the PREPARE is void below SyncLevel.
 func (p *Prepare) NeedsSyncLevel() bool { return slices.ContainsFunc(p.Msg.GetOps(), hasSyncMark) }
@@ -31,7 +32,7 @@ func validSync(op *metapb.Op) bool {
 	return !hasSyncMark(op) || isImport(k) || Destroys(k) || k == metapb.OpKind_SET_METADATA || k == metapb.OpKind_SET_LIMITS
 }
 
-// mayAmend is the precondition of IMPORT_AMEND, which only adds to the past. It also reads the version.
+// mayAmend is the precondition of IMPORT_AMEND, which may only extend a version's history. It also reads the version.
 func (m *machine) mayAmend(s *opState) (dsv.Code, error) {
 	in, row := s.op.GetOptions().GetImported(), s.secret.row
 	if row.GetImporting() {

@@ -17,11 +17,11 @@ type Location struct {
 // Destination returns where a move has put its last version.
 func (m Move) Destination() Location { return Location{m.To, m.InCopy(m.Last)} }
 
-// maxMoves bounds the way of one version, since forged rows could lead in a circle.
+// maxMoves bounds how many moves of one version are followed, since forged rows could form a cycle.
 const maxMoves = 1000
 
-// Tracker follows secrets from name to name, through all partitions. It remembers what it has read, and serves one
-// goroutine.
+// Tracker follows secrets from name to name, across all partitions. It caches what it has read, and is not safe for
+// concurrent use.
 type Tracker struct {
 	partitions int
 	known      map[dsv.Path]Departures
@@ -32,7 +32,8 @@ func NewTracker(partitions int) Tracker { return Tracker{partitions, map[dsv.Pat
 
 func (t Tracker) partitionOf(path dsv.Path) dsv.Partition { return PartitionOf(path.NS, t.partitions) }
 
-// Departures is ReadDepartures. It reads the versions of a name again only if a secret has left it since.
+// OutgoingMoves is ReadOutgoingMoves with a cache. It reads the versions of a name again only if a secret has moved
+// away from it since.
 func (t Tracker) Departures(tx store.Txn, path dsv.Path) (Departures, error) {
 	secret, _, err := LookupSecret(tx, t.partitionOf(path), path)
 	if err != nil || secret.GetMovedOffset() == t.known[path].LastOffset() {
@@ -43,7 +44,7 @@ func (t Tracker) Departures(tx store.Txn, path dsv.Path) (Departures, error) {
 }
 
 // Follow returns where a version is after all its moves, and whether it was purged there. It returns the zero Location
-// if the way has no end.
+// after maxMoves moves.
 func (t Tracker) Follow(tx store.Txn, at Location) (_ Location, purged bool, _ error) {
 	for range maxMoves {
 		left, err := t.Departures(tx, at.Path)

@@ -24,8 +24,9 @@ func hasIfUnchanged(op *metapb.Op) bool {
 	return op.GetOptions() != nil && op.GetOptions().IfUnchangedSince != nil
 }
 
-// ifUnchangedHolds checks if_unchanged_since. Every change of a secret sets the offset in its row, which outlives a purge.
-// A place in an earlier log never counts, because this log may have begun with another state than the caller has seen.
+// ifUnchangedHolds checks if_unchanged_since. Every change of a secret sets the offset in its row, which outlives a
+// purge. An offset in an earlier log always fails, because this log may have begun with a snapshot that differs from
+// what the caller has seen.
 func (m *machine) ifUnchangedHolds(s *opState) bool {
 	if !hasIfUnchanged(s.op) {
 		return true

@@ -6,9 +6,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Untouched finds the secrets of a partition to which nothing has happened since a time, without reading their histories.
-// A secret's row has the offset of its last change, but not the time. The log's clock never goes back, though, so one
-// version that was written before that time dates all records up to its own.
+// Untouched finds the secrets of a partition that have not changed since a time, without reading their histories. A
+// secret's row has the offset of its last change, but not the time. But the log's clock never goes back, so one version
+// that was written before that time proves the same for all records up to its offset.
 type Untouched struct {
 	Partition dsv.Partition
 
