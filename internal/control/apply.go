@@ -14,14 +14,14 @@ import (
 
 // Effect is what one record has changed. The caller publishes it once the transaction is committed.
 type Effect struct {
-	Head    meta.Head    // The position after the record.
+	Head    meta.Head    // The head after the record.
 	Changed bool         // The digest of the settings has changed.
 	Config  *meta.Config // The new CONFIG, or nil.
 }
 
-// Apply applies the next record of the control topic. m is its decoded body, and scope names the log that it was
-// read from. A record that is neither a valid CONFIG nor a valid setting only moves the position. After an error
-// the caller must abort tx.
+// Apply applies the next record of the control topic. m is its decoded body, and scope names the log that it was read
+// from. A record that is neither a valid CONFIG nor a valid setting only advances the offset. After an error the caller
+// must abort tx.
 func Apply(tx store.Txn, scope string, rec commitlog.Record, m *metapb.Record) (Effect, error) {
 	offset, revision, err := ReadPosition(tx)
 	if err != nil {
@@ -65,8 +65,8 @@ func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record
 		return nil
 	}
 	if rec.Offset/dsv.LogPlaces > int64(conf.Generation) {
-		// Ahead of the CONFIG that begins a new log, the operator removes the tokens and bindings of a backup.
-		// Nothing else counts there.
+		// Before the CONFIG that begins a rebuilt log, the operator removes the tokens and bindings of a backup. No
+		// other setting has an effect there.
 		if setting.GetAuthor() != auth.Operator || !IsRevocation(setting) {
 			return nil
 		}
@@ -103,7 +103,7 @@ func (s *step) revoke(id string, level uint32) error {
 	if level >= meta.RevokedNamesLevel {
 		tombstone.Name = active.GetName()
 	}
-	if level >= meta.RevokedKeysLevel { // It proves that a later request has come with this very token.
+	if level >= meta.RevokedKeysLevel { // The key proves that a later request was made with this very token.
 		tombstone.Key = auth.TokenKey(active)
 	}
 	if err := activeTokens.remove(s, id); err != nil {
@@ -112,7 +112,7 @@ func (s *step) revoke(id string, level uint32) error {
 	return revokedTokens.put(s, tombstone)
 }
 
-// finish stores the digest and the position after rec.
+// finish stores the digest and the offset after rec.
 func (s *step) finish(rec commitlog.Record) error {
 	if s.delta != (digest{}) {
 		s.effect.Changed = true

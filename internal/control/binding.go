@@ -24,7 +24,7 @@ func completeBinding(tx store.Txn, level uint32, b *metapb.Binding) (err error) 
 	return findRoles(tx, b.GetRole(), &b.RoleId, b.GetRoles(), &b.RoleIds)
 }
 
-// keepPasses records in a complete binding from which revision on its passes count. last is nil for a new binding.
+// keepPasses records in a complete binding the oldest revision whose passes stay valid. last is nil for a new binding.
 func keepPasses(tx store.Txn, item, last *metapb.PolicyItem) error {
 	b := item.GetBinding()
 	b.OldestRevision = 0
@@ -41,8 +41,8 @@ func keepPasses(tx store.Txn, item, last *metapb.PolicyItem) error {
 	return nil
 }
 
-// setOldestRevision also turns a single role into a list, since the revision counts only beside that. What had no effect
-// beside the single role is dropped.
+// setOldestRevision sets that field, and turns a single role into a list, because the field has an effect only with a
+// list. Fields that had no effect with the single role are cleared.
 func setOldestRevision(b *metapb.Binding, oldest uint64) {
 	b.OldestRevision = oldest
 	if b.GetRole() == "" {

@@ -14,8 +14,8 @@ import (
 var errManageLevel = dsv.Invalid("", "the manage right and names like shop:deploy need level 6: "+
 	"upgrade all nodes, then run dsvctl log upgrade")
 
-// checkBounds refuses a setting that the admin of a prefix may not sign. Both what the setting would store and what it
-// would replace must be the prefix's own. That such a role or binding grants nothing outside is up to [auth.ParseItem].
+// checkBounds refuses a setting that a prefix admin may not sign. Both what the setting would store and what it would
+// replace must belong to the prefix. [auth.ParseItem] ensures that such a role or binding grants nothing outside it.
 func checkBounds(tx store.Txn, prefix auth.Prefix, s *metapb.Setting) error {
 	switch s.GetType() {
 	case auth.TokenType:
@@ -32,7 +32,7 @@ func checkTokenBounds(tx store.Txn, prefix auth.Prefix, s *metapb.Setting) error
 		var active bool
 		var err error
 		token, active, err = activeTokens.Lookup(tx, s.GetId())
-		if err != nil || !active || s.GetId() == s.GetAuthor() { // Whoever has leaked the token can end it at once.
+		if err != nil || !active || s.GetId() == s.GetAuthor() { // A prefix admin's token may revoke itself, so a leak can be ended at once.
 			return err
 		}
 	} else if proto.Unmarshal(s.GetValue(), token) != nil {

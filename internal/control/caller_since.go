@@ -9,8 +9,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// CallerSince returns when the oldest token was created that has an id such as "token:0123456789abcdef", or a name.
-// It returns 0 if there is none, or if a login may have had that name, or a token that a restore has forgotten.
+// CallerSince returns the creation time of the oldest token that matches caller, which is an id such as
+// "token:0123456789abcdef" or a name. It returns 0 if there is none. It also returns 0 if the name may have been used
+// by a login, or by a token that was lost in a restore.
 func CallerSince(tx store.Txn, caller string) (micros int64, _ error) {
 	if id, isID := strings.CutPrefix(caller, "token:"); isID && auth.IsID(id) {
 		t, err := Token(tx, id)

@@ -27,14 +27,14 @@ func applyConfig(tx store.Txn, offset int64, c *metapb.Config, delta *digest) (*
 	return eff.Config, putMessage(tx, configKey(configsPrefix, eff.Config.Epoch), c)
 }
 
-// ConfigRun applies CONFIGs that do not come from the log, and leaves the position as it is. Call Flush before
-// the transaction is committed.
+// ConfigApplier applies CONFIGs that do not come from the log, and leaves the applied offset as it is. Call Flush
+// before the transaction is committed.
 type ConfigRun struct {
 	tx    store.Txn
 	delta digest
 }
 
-// NewConfigRun begins a run in tx.
+// NewConfigApplier returns a ConfigApplier for tx.
 func NewConfigRun(tx store.Txn) *ConfigRun { return &ConfigRun{tx: tx} }
 
 // Apply applies a CONFIG as if it were at offset. A void CONFIG changes nothing.
@@ -43,7 +43,7 @@ func (r *ConfigRun) Apply(offset int64, c *metapb.Config) error {
 	return err
 }
 
-// Flush brings the digest up to date, and ends the run.
+// Flush updates the stored digest. The ConfigApplier must not be used afterwards.
 func (r *ConfigRun) Flush() error { return r.delta.addToStored(r.tx) }
 
 // NoteConfig stores a CONFIG that has taken effect in a partition other than the control topic.
@@ -82,7 +82,7 @@ func Configs(tx store.Txn) ([]*metapb.Config, error) {
 }
 
 // SeenProtected returns the prefixes of all CONFIGs that NoteConfig has stored. Like shards, these rows stay when a
-// rebuilt log replaces a node's state by an older one.
+// rebuilt log replaces a node's snapshot with an older one.
 func SeenProtected(tx store.Txn) (protected dsv.Protected, _ error) {
 	seen, err := readConfigs(tx, seenConfigsPrefix)
 	for _, c := range seen {

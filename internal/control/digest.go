@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// digest is the XOR of the SHA-256 of each part of the settings, so a change needs no look at the other parts. It
-// reveals a damaged disk, and records that Kafka has altered. Whoever may sign settings could forge it.
+// digest is the XOR of the SHA-256 of each part of the settings, so it can be updated without reading the other parts.
+// It reveals a damaged disk, and records that Kafka has altered. Anybody who may sign settings could forge it.
 type digest [sha256.Size]byte
 
 // The kinds of parts in a digest.
@@ -80,7 +80,8 @@ func verifyDigest(tx store.Txn, ifAbsent []byte, visit func(auth.Change)) error 
 	return asDamage(err)
 }
 
-// asDamage turns the error of an unreadable row into ErrDigest. A store that does not answer is not damaged.
+// asDamage turns the error of an unreadable row into ErrDigest. Other errors, such as that of an unreachable store,
+// stay as they are.
 func asDamage(err error) error {
 	for _, unreadable := range []error{errRow, meta.ErrCorrupt, meta.ErrTooOld, store.ErrCorrupt} {
 		if errors.Is(err, unreadable) {

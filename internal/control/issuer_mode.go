@@ -8,7 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// checkIssuerMode refuses a well-formed issuer that changes its mode, or with which a stored binding would be refused.
+// checkIssuerMode refuses a well-formed issuer that changes its end-to-end mode, or that would make a stored binding
+// invalid.
 func checkIssuerMode(tx store.Txn, level uint32, item *metapb.PolicyItem) error {
 	parsed, err := issuers.parse(item)
 	if err != nil {
@@ -39,7 +40,7 @@ func checkIssuerMode(tx store.Txn, level uint32, item *metapb.PolicyItem) error 
 	return checkModes(all, stored...)
 }
 
-// checkBindingMode refuses a complete binding that does not go with the stored issuers.
+// checkBindingMode refuses a complete binding that is incompatible with the stored issuers.
 func checkBindingMode(tx store.Txn, level uint32, item *metapb.PolicyItem) error {
 	if level < auth.EndToEndLoginLevel {
 		return nil
@@ -55,7 +56,8 @@ func checkBindingMode(tx store.Txn, level uint32, item *metapb.PolicyItem) error
 	return checkModes(all, parsed.(*auth.Binding))
 }
 
-// checkModes skips the bindings of deleted issuers, which admit nobody.
+// checkModes checks the mode of each binding against the issuers. It skips the bindings of deleted issuers, which admit
+// nobody.
 func checkModes(all []*auth.Issuer, list ...*auth.Binding) error {
 	for _, b := range list {
 		if at := indexOfIssuer(all, b.IssuerID); at >= 0 {

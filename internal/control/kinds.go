@@ -18,7 +18,7 @@ var kinds = []anyKind{activeTokens, revokedTokens, roles, issuers, bindings, del
 type kind[M proto.Message] struct {
 	*datastore.Type[M]
 
-	// part tells the kind's rows from all other parts of the digest.
+	// part distinguishes the kind's rows from all other parts of the digest.
 	part byte
 	// validID reports whether a setting can name this id. If it is nil, a snapshot may have any row of the kind.
 	validID func(string) bool

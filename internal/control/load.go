@@ -30,7 +30,7 @@ func ReadSettings(tx store.Txn, visit func(auth.Change)) (revision uint64, err e
 func WatchPrefixes() [][]byte { return [][]byte{[]byte(settingsPrefix), []byte(positionKey)} }
 
 // ReadEvent returns what a commit changes in memory, and the revision after it. It returns false for a commit that
-// cannot come from Apply, which always moves the position.
+// cannot come from Apply, which always advances the offset.
 func ReadEvent(event store.Event) (revision uint64, changes []auth.Change, ok bool) {
 	add := func(c auth.Change) { changes = append(changes, c) }
 	for _, row := range event.Rows {

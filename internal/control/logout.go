@@ -10,7 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// logouts stay for ever. Without its row, a logout's tokens would count again, and so would a copy of its record.
+// logouts are never deleted. Without its row, a logout's tokens would be valid again, and so would a replay of its
+// record.
 var logouts = &kind[*metapb.Logout]{
 	Type:    newType(auth.LogoutType, (*metapb.Logout).GetId),
 	part:    'L',
@@ -29,7 +30,7 @@ func checkLogoutForm(s *metapb.Setting) error {
 }
 
 // decideLogout is decide for a logout whose signature is verified. The error for a wrong revision has the right one as
-// its Need, so that an administrator needs no second token to look it up.
+// its Need, so that an admin needs no second token to look it up.
 func decideLogout(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (write func(*step) error, _ error) {
 	if conf.Level < auth.LogoutLevel {
 		return nil, dsv.Invalid("", "a logout needs level 6: upgrade all nodes, then run dsvctl log upgrade. "+
@@ -49,7 +50,7 @@ func decideLogout(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 		conflict.Need = int(next)
 		return nil, conflict
 	}
-	// A mistyped issuer would end nothing. The operator repeats logouts after a restore, which may have deleted it.
+	// A mistyped issuer would log nobody out. The operator repeats logouts after a restore, which may have deleted it.
 	if logout.GetIssuer() != "" && s.GetAuthor() != auth.Operator {
 		if _, err := idOfName(tx, issuers, logout.GetIssuer()); err != nil {
 			return nil, err
@@ -62,7 +63,7 @@ func decideLogout(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 	}, nil
 }
 
-// logoutOf returns the logout in a setting, with those fields of the machine that follow from the setting alone.
+// logoutOf returns the logout in a setting, with the derived fields that depend only on the setting.
 func logoutOf(s *metapb.Setting) (*metapb.Logout, error) {
 	logout := new(metapb.Logout)
 	if proto.Unmarshal(s.GetValue(), logout) != nil {
@@ -75,7 +76,7 @@ func logoutOf(s *metapb.Setting) (*metapb.Logout, error) {
 	return logout, err
 }
 
-// logoutHolds is Holds for a logout.
+// logoutIsApplied is IsApplied for a logout.
 func logoutHolds(tx store.Txn, s *metapb.Setting) (bool, error) {
 	stored, err := logouts.Get(tx, s.GetId())
 	logout, malformed := logoutOf(s)

@@ -119,7 +119,7 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 	return item, nil
 }
 
-// itemOf returns the item in a setting, with those fields of the machine that follow from the setting alone.
+// itemOf returns the item in a setting, with the derived fields that depend only on the setting.
 func itemOf(k *itemKind, s *metapb.Setting) (*metapb.PolicyItem, error) {
 	item := new(metapb.PolicyItem)
 	if proto.Unmarshal(s.GetValue(), item) != nil {
@@ -177,7 +177,7 @@ func (s *step) deleteItem(k *itemKind, id string) error {
 	return deletedItems.put(s, &metapb.PolicyItem{Id: tombstoneID(k.Name(), id)})
 }
 
-// itemHolds is Holds for a role, an issuer or a binding.
+// itemIsApplied is IsApplied for a role, an issuer or a binding.
 func itemHolds(tx store.Txn, k *itemKind, s *metapb.Setting) (bool, error) {
 	stored, err := k.Get(tx, s.GetId())
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// DateInRow returns the append time that a row of a snapshot has kept. It is 0 if the row has none, or is damaged.
+// DateInRow returns the append time that a row of a snapshot contains. It is 0 if the row has none, or is damaged.
 func DateInRow(row *metapb.Row) int64 {
 	k, _ := kindOf(row.GetKey())
 	if k == nil {
@@ -16,12 +16,12 @@ func DateInRow(row *metapb.Row) int64 {
 	return k.dateInRow(row.GetValue())
 }
 
-// Redate gives the date now to a row of the copy of a snapshot, for which DateInRow is later than that. It returns what
-// the row has afterwards. The life of a token counts from now, so it ends earlier than it would have. No record says
-// so, so the result can only be the state with which a new log begins.
+// Redate sets the date of a row to now. The row belongs to a copy of a snapshot, and its DateInRow is later than now.
+// Redate returns the row's new content. The life of a token then counts from now, so it expires earlier than it would
+// have. No record describes this change, so the result can only serve as the snapshot with which a rebuilt log begins.
 //
-// The change takes an offset, as a record would: nodes that still have the old settings at the same offset would outvote
-// the new ones.
+// The change advances the offset as a record would. Otherwise nodes that still have the old settings at the same offset
+// would outvote the new ones.
 func Redate(tx store.Txn, row *metapb.Row, now int64) (proto.Message, error) {
 	k, id := kindOf(row.GetKey())
 	if k == nil {

@@ -25,7 +25,8 @@ type restore struct {
 	members []string // at that time
 }
 
-// readRestores returns all restores, the oldest first. Only a restore begins a new log in which members have new keys.
+// readRestores returns all restores, the oldest first. Only a restore begins a rebuilt log in which members have new
+// keys.
 func readRestores(tx store.Txn) (restores []restore, _ error) {
 	configs, err := readConfigs(tx, configsPrefix)
 	if err != nil {

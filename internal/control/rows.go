@@ -16,15 +16,15 @@ import (
 const (
 	settingsPrefix = datastore.ItemRows
 
-	// With all CONFIGs of the control topic, a node without a state can verify the newest one.
+	// All CONFIGs of the control topic are kept, so that a node with an empty store can verify the newest one.
 	configsPrefix = "rc"
 	// The control topic can lose a CONFIG that took effect in another partition, so those are kept too.
 	seenConfigsPrefix = "rn"
 
 	positionKey = "rp"
 	digestKey   = "rq"
-	// With the append time, the next start notices if another record has taken the offset. The key extends that
-	// of the topic's leader epoch, so that both rows are dropped together.
+	// With the append time, the next start notices if the log has a different record at that offset. The key extends
+	// that of the topic's leader epoch, so that both rows are dropped together.
 	appendTimeKey = "re\xff\xfft"
 )
 
@@ -75,8 +75,8 @@ func ResetPrefixes() [][]byte {
 	}
 }
 
-// ReadPosition returns the newest applied offset, which is -1 before the first record, and the revision of the
-// settings. The revision is the offset after the newest setting that had an effect.
+// ReadOffset returns the newest applied offset, which is -1 before the first record, and the revision of the settings.
+// The revision is the offset after the newest setting that had an effect.
 func ReadPosition(tx store.Txn) (offset int64, revision uint64, err error) {
 	row, err := store.Value(tx, []byte(positionKey))
 	if err != nil || row == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// ValidateRow returns an error for a row of an untrusted snapshot with which its author could gain lasting power.
+// ValidateRow returns an error for a row of an untrusted snapshot with which its author could gain permanent rights.
 // configs are the CONFIGs that have taken effect, and newLog is the generation of the log that is to begin with the
 // snapshot. Rows of other packages pass.
 func ValidateRow(row *metapb.Row, configs []*metapb.Config, newLog int) error {

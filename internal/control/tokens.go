@@ -22,7 +22,7 @@ var activeTokens = &kind[*metapb.Token]{
 	parse:   func(t *metapb.Token) (any, error) { return auth.FromProto(t) },
 }
 
-// indexedPrefixes writes the prefix for all namespaces as people do.
+// indexedPrefixes returns a token's prefixes for the index. The prefix for all namespaces is "/", as users write it.
 func indexedPrefixes(t *metapb.Token) []string {
 	var prefixes []string
 	for _, prefix := range t.GetPrefixes() {
@@ -34,7 +34,8 @@ func indexedPrefixes(t *metapb.Token) []string {
 	return prefixes
 }
 
-// indexedRoles has the empty name for a token without a role, so that a query can find those.
+// indexedRoles returns a token's roles for the index. A token without a role gets the empty name, so that a query can
+// find it.
 func indexedRoles(t *metapb.Token) []string {
 	if roles := auth.RolesOf(t); len(roles) > 0 {
 		return auth.RoleNames(roles)
@@ -45,7 +46,7 @@ func indexedRoles(t *metapb.Token) []string {
 // Tokens returns the type of the tokens that are not revoked, for queries. Only Apply may write them.
 func Tokens() *datastore.Type[*metapb.Token] { return activeTokens.Type }
 
-// revokedTokens stay for ever. Otherwise a copy of an old record, appended again, would bring a token back.
+// revokedTokens are never deleted. Otherwise a replay of an old record would bring a token back.
 var revokedTokens = &kind[*metapb.Token]{
 	Type: newType("removed-token", (*metapb.Token).GetId),
 	part: revokedPart,

@@ -36,9 +36,9 @@ func CreatesExpiringToken(s *metapb.Setting) bool {
 
 // Validate returns a *dsv.Error for a setting that has no effect at the log time at; any other error is the store's.
 //
-// A setting has an effect if an active key of the operator or of an administrator has signed it, and if its revision
-// follows the last one of its id. So a copy of an old record does nothing. A token can be revoked before it is
-// created, because a node may have withheld the record that creates it. A prefix admin signs within its prefix alone.
+// A setting has an effect if an active key of the operator or of an admin has signed it, and if its revision follows
+// the last one of its id. So a replay of an old record does nothing. A token can be revoked before it is created,
+// because a node may have withheld the record that creates it. A prefix admin signs within its prefix alone.
 func Validate(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) error {
 	_, err := decide(tx, conf, s, at)
 	return err
@@ -74,7 +74,7 @@ func decide(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (write 
 	return func(st *step) error { return activeTokens.put(st, token) }, err
 }
 
-// Holds reports whether the rows are as a setting would leave them. It does not verify the signature.
+// IsApplied reports whether the rows are as a setting would leave them. It does not verify the signature.
 func Holds(tx store.Txn, s *metapb.Setting) (bool, error) {
 	if s.GetType() == auth.LogoutType {
 		return logoutHolds(tx, s)
@@ -100,7 +100,7 @@ func validateToken(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) 
 	if conf.Level < meta.OptionsLevel && slices.ContainsFunc(created.GetPrefixes(), isExtended) {
 		return nil, dsv.Invalid("prefixes", "has a long name or one with %XX, which needs level 4: run dsvctl log upgrade")
 	}
-	// An administrator who could create administrators could outrun each revocation.
+	// An admin who could create admin tokens could always have a new one before the old one is revoked.
 	createsAdmin := slices.Contains(created.GetVerbs(), auth.Admin.String())
 	if conf.Level >= meta.OperatorAdminsLevel && createsAdmin && s.GetAuthor() != auth.Operator {
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration,
@@ -118,7 +118,7 @@ func validateToken(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) 
 	if err != nil {
 		return nil, err
 	}
-	// An active token can always be revoked, even if a state from a backup has a tombstone for it too.
+	// An active token can always be revoked, even if a snapshot from a backup has a tombstone for it too.
 	revokesActive := created == nil && active != nil
 	if revoked != nil && !revokesActive {
 		return nil, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no token has this id")
@@ -207,8 +207,8 @@ func authorOf(s *metapb.Setting) string {
 	return "token:" + s.GetAuthor()
 }
 
-// verifySigner fails unless the author of a setting has signed it, and is the operator, an administrator or a prefix
-// admin. It returns the prefix that the author may sign for.
+// verifySigner fails unless the author of a setting has signed it, and is the operator, an admin or a prefix admin. It
+// returns the prefix that the author may sign for.
 func verifySigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (none auth.Prefix, _ error) {
 	scope := auth.Scope(s, conf.Scope())
 	if s.GetAuthor() == auth.Operator {

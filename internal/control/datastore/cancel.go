@@ -6,7 +6,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Cancelable returns tx with scans that fail once ctx has ended, so that a pass over many rows can be stopped.
+// Cancelable returns tx with scans that fail once ctx has ended, so that a scan of many rows can be stopped.
 func Cancelable(ctx context.Context, tx store.Txn) store.Txn { return cancelable{tx, ctx} }
 
 type cancelable struct {

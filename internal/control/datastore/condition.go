@@ -47,7 +47,7 @@ func (t *Type[T]) field(name string) (Field[T], error) {
 	return t.fields[i], nil
 }
 
-// span is the index rows with a prefix. If from and to are set, it has only the keys from the first to before the second.
+// span is a range of the index rows with a prefix. If from and to are set, it has only the keys in [from, to).
 type span struct{ prefix, from, to string }
 
 func (s span) endsBefore(key string) bool { return s.to != "" && key >= s.to }
@@ -63,7 +63,7 @@ func (c clause) covers(key string) bool {
 	return slices.ContainsFunc(c, func(s span) bool { return s.covers(key) })
 }
 
-// compile returns clauses that all hold for an item just if all conditions do.
+// compile translates conditions into clauses. An item passes all clauses exactly if it passes all conditions.
 func (t *Type[T]) compile(where []Condition) ([]clause, error) {
 	if len(where) > MaxConditions {
 		return nil, invalid("has more than %d conditions", MaxConditions)

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Index is the index of a [Type], whatever its items.
+// Index is the index of a [Type], for any type of item.
 type Index interface {
 	Name() string
 	RepairIndex(ctx context.Context, st store.Store) (ids []string, err error)
@@ -47,10 +47,10 @@ func (t *Type[T]) RepairIndex(ctx context.Context, st store.Store) (ids []string
 	return slices.Compact(ids), err
 }
 
-// indexFault is an index row too many, or an item that lacks index rows.
+// indexFault is an orphaned index row, or an item that lacks index rows.
 type indexFault struct {
 	id     string
-	orphan []byte // the key of the row too many, or nil
+	orphan []byte // the key of the orphaned row, or nil
 }
 
 // findIndexFaults compares the index rows with the items. It reads both in key order, and remembers only a hash of
@@ -99,7 +99,8 @@ func (t *Type[T]) findIndexFaults(tx store.Txn) ([]indexFault, error) {
 	return faults, err
 }
 
-// mend goes by the item as it is now, which may have changed since the fault was found.
+// repairFault repairs the index rows of one item. It reads the item again, which may have changed since the fault was
+// found.
 func (t *Type[T]) mend(tx store.Txn, f indexFault) (written int, err error) {
 	due, err := t.dueIndexKeys(tx, f.id)
 	if err != nil {

@@ -19,8 +19,8 @@ var conditionSyntax = regexp.MustCompile(`(?s)^ *(\w+) *(\^=|<=|>=|<|>|==?| has 
 //	FIELD has all A,B
 //	FIELD<TIME, and likewise with <=, =, >= and >
 //
-// A time is "never", a date, which stands for that whole day in UTC, or what [parse.ZonedTime] takes, such as
-// "now+7d". It must not leave open whether it lies ahead.
+// A time is "never", a date, which stands for that whole day in UTC, or what [parse.ZonedTime] takes, such as "now+7d".
+// A time that could mean either the past or the future is refused.
 func (t *Type[T]) ParseCondition(text string, now time.Time) (Condition, error) {
 	parts := conditionSyntax.FindStringSubmatch(text)
 	if parts == nil {

@@ -11,7 +11,7 @@ import (
 type Query struct {
 	Where []Condition
 	After string // The page has only greater ids, unless After is empty.
-	Limit int    // The page has at most so many items, unless Limit is 0.
+	Limit int    // The page has at most this many items, unless Limit is 0.
 	Count bool   // Result.Total is wanted.
 	// Unindexed makes the query read the items alone. Set it while index rows may be missing.
 	Unindexed bool
@@ -27,9 +27,9 @@ type Result[T any] struct {
 const (
 	// indexPage is how many index rows are read at a time. They are small, and a read may be a round trip.
 	indexPage = 4096
-	// fewRows is up to how many items it is cheaper to read and test them than to read further index rows.
+	// fewRows is the number of items up to which reading and testing them is cheaper than reading further index rows.
 	fewRows = 64
-	// denseShare says when a page is filled from the items alone: if at least one in so many matches.
+	// denseShare decides when a page is filled from the items alone: if at least one item in denseShare matches.
 	denseShare = 16
 
 	unlimited = math.MaxInt
@@ -96,7 +96,7 @@ func (s *search[T]) run() error {
 	return s.readItems(ids)
 }
 
-// setTotal answers the question for the total, so that the rest of the search only fills the page.
+// setTotal records the total if the query wants it, so that the rest of the search only fills the page.
 func (s *search[T]) setTotal(total int) {
 	if s.q.Count {
 		s.result.Total = total

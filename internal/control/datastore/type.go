@@ -115,7 +115,7 @@ func (t *Type[T]) indexKeys(item T) []string {
 	return slices.Compact(keys)
 }
 
-// dueIndexKeys returns the indexKeys of the item that is stored under id, if there is one.
+// expectedIndexKeys returns the indexKeys of the item that is stored under id, if there is one.
 func (t *Type[T]) dueIndexKeys(tx store.Txn, id string) ([]string, error) {
 	if len(t.fields) == 0 {
 		return nil, nil
