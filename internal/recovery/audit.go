@@ -8,8 +8,9 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 )
 
-// record adds a request for a copy, or to close the log, to the audit log. refusal is why it was not authorized.
-// A recovery goes on without its record: it gives no shard that opens without the key custodians.
+// recordAudit writes an audit record for a request that copies data or closes the log. refusal is why the request was
+// not authorized. The request proceeds even if the audit record cannot be written, since no shard that it returns can
+// be decrypted without the key custodians.
 func (s *Source) record(conn net.Conn, q *request, refusal error) {
 	e := audit.Entry{Operation: dsv.AuditAdmin}
 	switch q.Want {
@@ -33,9 +34,9 @@ func (s *Source) record(conn net.Conn, q *request, refusal error) {
 	}
 }
 
-// HandOverAudit tells a node that it is about to be removed, so that it copies its last audit records to another member,
-// and serves no readers for a moment. It returns how many records still wait for a copy.
-// Earlier versions answer with an error.
+// HandOverAudit tells a node that it is about to be removed, so that it copies its last audit records to another
+// member, and serves no readers for a moment. It returns how many audit records still wait for a copy. Earlier versions
+// answer with an error.
 func (n *Node) HandOverAudit(ctx context.Context) (waiting int, err error) {
 	r, err := n.report(ctx, request{Want: wantAudit})
 	return r.Lacks, err

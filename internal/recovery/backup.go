@@ -34,11 +34,11 @@ const (
 	numberSize   = 4
 	trailerSize  = sha256.Size + ed25519.SignatureSize
 
-	// batchBytes are read or written at once. Only a chunk of a single row is larger.
+	// batchBytes is how many bytes are read or written at once. Only a chunk of a single row is larger.
 	batchBytes = 64 << 10
 
-	// A chunk that has minChunkBytes ends after one key in cutOneIn. Since the keys decide where, a new row does not
-	// move the ends of all later chunks.
+	// Once a chunk has minChunkBytes, one key in cutOneIn ends it. Since the keys decide where chunks end, a new row
+	// does not shift the ends of all later chunks.
 	minChunkBytes = 512
 	cutOneIn      = 4
 )
@@ -55,7 +55,8 @@ type Header struct {
 	Time       time.Time  `json:"time"`
 	Generation int        `json:"generation"` // of the log that the store followed
 	Lacks      int        `json:"lacks"`      // shards that the node knew to be missing
-	// Unsure means that more may have been missing: the node had not ended its check, or could not trust the log.
+	// Unsure means that more shards may have been missing: the node had not finished its check, or could not trust the
+	// log.
 	Unsure  bool     `json:"unsure,omitempty"`
 	Behind  bool     `json:"behind,omitempty"` // the node could not read the log to its end
 	Configs [][]byte `json:"configs"`          // see Report.Configs
@@ -66,7 +67,8 @@ type Header struct {
 	Zones placement.Zones `json:"zones,omitzero"`
 }
 
-// Gap tells what the backup may lack, in words that follow the node's name. It is empty for a complete backup.
+// Shortfall describes what the backup may lack, as a phrase that follows the node's name. It is empty for a complete
+// backup.
 func (h Header) Gap() string {
 	switch {
 	case h.Lacks > 0:
@@ -79,7 +81,7 @@ func (h Header) Gap() string {
 	return ""
 }
 
-// Owned returns of how many partitions the node was a holder, how many there are, and a sentence that says so.
+// HeldPartitions returns how many partitions the node held, how many there are, and a sentence that says so.
 func (h Header) Owned() (owned, of int, text string) {
 	conf, _ := h.Config() // Without a CONFIG the node held none.
 	owned, _ = conf.Work(h.Node)
@@ -94,8 +96,8 @@ func (h Header) Config() (meta.Config, error) {
 	return newest, err
 }
 
-// Proves reports whether the backup begins with the CONFIGs of a fingerprint. If so, no key that had been replaced by
-// then can have signed it.
+// MatchesFingerprint reports whether the backup begins with the CONFIGs of a fingerprint. If so, no key that had been
+// replaced by then can have signed it.
 func (h Header) Proves(fingerprint string) bool {
 	all, _, _ := meta.ReadChain(h.Configs, h.ClusterID)
 	return slices.Contains(meta.Fingerprints(all), fingerprint)

@@ -7,11 +7,12 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// storedHeader is a Header as a backup has it.
+// storedHeader is a Header in the form in which a backup stores it.
 //
-// A dsvctl refuses a backup whose Configs have a level that it does not know. So the newest CONFIGs stand apart if they
-// only raise the level: an older dsvctl ignores them, and still checks the backup against the present members and keys.
-// After any other change it could not, so Configs then has all, and it refuses.
+// A dsvctl refuses a backup whose Configs have a level that it does not know. So the newest CONFIGs are stored in
+// separate fields if they only raise the level. An older dsvctl ignores those fields, and still checks the backup
+// against the current members and keys. After any other change it could not do that, so Configs then has all CONFIGs,
+// and the older dsvctl refuses the backup.
 type storedHeader struct {
 	Header
 	Upgrades [][]byte `json:"upgrades,omitempty"` // the CONFIGs that follow Configs
@@ -42,7 +43,7 @@ func (h Header) stored() storedHeader {
 	return storedHeader{Header: h, Upgrades: all[len(h.Configs):firstLater], LaterUpgrades: all[firstLater:]}
 }
 
-// whole returns the Header with all its CONFIGs, which are not verified yet.
+// merged returns the Header with all its CONFIGs, which are not verified yet.
 func (s storedHeader) whole() Header {
 	s.Configs = slices.Concat(s.Configs, s.Upgrades, s.LaterUpgrades)
 	return s.Header

@@ -22,7 +22,7 @@ type Reader struct {
 	memberKey []byte    // the public key of the backup's node
 	rawHeader []byte    // as it was read
 	trailer   []byte    // nil until it is read
-	digest    hash.Hash // of all frames so far, as the node has sent them
+	digest    hash.Hash // of all frames so far, as the node sent them
 	frames    uint32    // how many were read after the header
 }
 

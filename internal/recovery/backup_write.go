@@ -32,8 +32,8 @@ type Backup struct {
 	Zones   func() placement.Zones // see Header.Zones; may be nil
 }
 
-// completePatience is how long a backup waits for a moment in which the node misses no shard. The shard of a recent
-// write may still be on its way.
+// completeTimeout is how long a backup waits for a moment in which the node misses no shard. The shard of a recent
+// write may still be in flight.
 const completePatience = 10 * time.Second
 
 var errNotCurrent = errors.New("this node cannot show that it has the present state, " +
@@ -45,7 +45,7 @@ var errPractice = errors.New("this cluster was restored for practice, and its ba
 // errMidMove says that a node has applied the purge of a moved secret before its copy, which is in another partition.
 var errMidMove = errors.New("the copy of a moved secret is not applied yet")
 
-// sendBackup writes a backup to w. If the node is still incomplete after completePatience, the header says so. If it
+// sendBackup writes a backup to w. If the node may still miss shards after completeTimeout, the header says so. If it
 // is not current then, sendBackup writes a refusal instead, and the header that it returns has no Shares.
 func (s *Source) sendBackup(w io.Writer) (Header, error) {
 	patience, cancel := context.WithTimeout(context.Background(), completePatience)
@@ -88,7 +88,8 @@ func (s *Source) sendBackup(w io.Writer) (Header, error) {
 }
 
 // writeBackup completes h, and writes it and the rows of tx to w. A store that fails its verification gets no seal, so
-// no reader accepts that backup. With mayWait, it returns errMidMove before it writes anything.
+// no reader accepts that backup. With mayWait, it writes nothing and returns errMidMove if the copy of a moved secret
+// is not applied yet.
 func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header, mayWait bool) error {
 	r, err := s.Report()
 	if err != nil {

@@ -15,18 +15,19 @@ import (
 var ErrOther = errors.New("somebody else is rebuilding the log at the same time: " +
 	"agree on who goes on, then run this again")
 
-// Ahead is how far a generation may be ahead of the newest one that the operator has signed. Generation numbers are
-// limited, so an invented number or topic name must not use them up.
+// MaxGenerationsAhead is how far a generation may be ahead of the newest one that the operator has signed. Generation
+// numbers are limited, so an invented number or topic name must not use them up.
 const Ahead = 100
 
 // createTimeout bounds the creation of topics, which would otherwise wait for brokers that are off.
 const createTimeout = time.Minute
 
-// Begin creates and claims a new generation of the log, above both cfg.Generation and used. It returns the open log,
-// which the caller must close, and its generation. conf is the newest CONFIG, and key is an operator key in it.
+// BeginGeneration creates and claims a new generation of the log, above both cfg.Generation and used. It returns the
+// open log, which the caller must close, and its generation. conf is the newest CONFIG, and key is an operator key in
+// it.
 //
-// Begin abandons all other incomplete generations for good. The tool that began one has stopped, or finds out at its
-// end (see Newer). So there are never two rebuilt logs that both have nodes following them.
+// BeginGeneration abandons all other incomplete generations for good. The tool that began one has either stopped, or
+// finds out when it finishes (see NewestGeneration). So nodes never follow two different rebuilt logs.
 func Begin(
 	ctx context.Context, cfg commitlog.Config, conf meta.Config, key ed25519.PrivateKey, used int,
 ) (*commitlog.Log, int, error) {
@@ -52,7 +53,7 @@ func Begin(
 	return l, generation, nil
 }
 
-// claimant is one tool's attempt to get a generation of the log for itself. It has the arguments of Begin.
+// claimant is one tool's attempt to get a generation of the log for itself. It has the arguments of BeginGeneration.
 type claimant struct {
 	current commitlog.Config
 	conf    meta.Config
@@ -81,8 +82,8 @@ func (c claimant) claimAlone(ctx context.Context, l *commitlog.Log, cfg commitlo
 	if topic.claimants(c.conf.Operators, cfg.ClusterID) > 1 {
 		return ErrOther
 	}
-	// Another tool may have taken another generation meanwhile. Each claims its own before it looks at the others, so
-	// at least one of the two sees the other.
+	// Another tool may have taken another generation meanwhile. Each claims its own before it checks the others, so at
+	// least one of the two sees the other.
 	_, err = c.abandonOthers(ctx, cfg.Generation)
 	return err
 }
@@ -127,8 +128,8 @@ func (c claimant) abandonOthers(ctx context.Context, own int) (free int, err err
 	return free, nil
 }
 
-// abandonIfUsed abandons a generation with a claim, unless this tool could use it. That is so if Kafka's administrator
-// has created its topics in advance, and nobody has written to them.
+// abandonIfUsed abandons a generation by appending a claim to it, unless this tool can use that generation. It can if
+// Kafka's administrator has created the topics in advance, and nobody has written to them.
 func (c claimant) abandonIfUsed(ctx context.Context, generation int, topic controlTopic) (unused bool, err error) {
 	cfg := c.clientFor(generation)
 	l, err := commitlog.Open(ctx, cfg)

@@ -12,11 +12,12 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// snapshotPatience is how long the search for a snapshot goes on without progress. Members may just be writing one.
+// snapshotTimeout is how long the search for a snapshot continues without progress. Members may be writing one just
+// now.
 const snapshotPatience = time.Minute
 
-// Behind reports whether the log was trimmed past what st has, and has a checkpoint in place of those records. It fails
-// with ErrNoState if st could not follow that log. It changes nothing.
+// NeedsCheckpoint reports whether the log was trimmed past what st has, and has a checkpoint in place of those records.
+// It fails with ErrNoSnapshot if st could not follow that log. It changes nothing.
 func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, error) {
 	trimmed, err := trimmedPartitions(ctx, st, cfg)
 	if err != nil || len(trimmed) == 0 {
@@ -79,8 +80,8 @@ func nextOffset(l *commitlog.Log, tx store.Txn, p dsv.Partition) (int64, error) 
 }
 
 // findCheckpoints finds a checkpoint for each trimmed partition, and records it in c.nextChunk and c.lastOffset. A
-// checkpoint is a snapshot that is whole in the log, that k members of conf have confirmed, and after which the log has
-// all records. So no single member can have invented it, or can bring an old one back.
+// checkpoint is a snapshot that is complete in the log, that k members of conf have confirmed, and after which the log
+// has all records. So no single member can have invented it, or can bring an old one back.
 func (c *catchUp) findCheckpoints(
 	ctx context.Context, cfg commitlog.Config, conf meta.Config, trimmed map[dsv.Partition]commitlog.Span,
 ) error {
@@ -103,7 +104,7 @@ func (c *catchUp) findCheckpoints(
 	}
 	defer func() { _ = l.Close() }()
 
-	// A new store has no changes to lose, and a rebuilt log may have given some up on purpose.
+	// A new store has no changes to lose, and a rebuilt log may have dropped some on purpose.
 	compare := c.known.Epoch > 0 && c.known.Generation == cfg.Generation
 	searches := map[dsv.Partition]*checkpointSearch{}
 	for p, span := range trimmed {
@@ -189,7 +190,7 @@ func (s *checkpointSearch) addConfirm(conf meta.Config, confirm *metapb.Confirm)
 	members[confirm.GetNode()] = true
 }
 
-// failure returns the error of a search that has run out of patience. k members must confirm a snapshot.
+// failure returns the error of a search that has timed out. k members must confirm a snapshot.
 func (s *checkpointSearch) failure(k int) error {
 	if s.nextChunk != nil {
 		return fmt.Errorf("%w: the state of partition %d at place %d, which %d members have confirmed, is not whole yet",

@@ -17,16 +17,16 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 )
 
-// Node is a client of one node's recovery protocol. Each call opens a connection of its own.
+// Client is a client of one node's recovery protocol. Each call opens a connection of its own.
 type Node struct {
 	ID      dsv.NodeID
 	API     string // host:port
 	TLS     *tls.Config
 	Cluster string // id
-	Author  string // auth.Operator, or the id of an administrator's token
+	Author  string // auth.Operator, or the id of a token that may take backups
 	Key     ed25519.PrivateKey
-	// Member is the public key that the node must prove, except for a backup. The certificate alone proves too
-	// little, since whoever has the CA's key can make one.
+	// Member is the member key whose possession the node must prove, except for a backup. The certificate alone is not
+	// enough, since anybody with the CA's key can issue one.
 	Member []byte
 	Dial   dial.Func
 }
@@ -34,7 +34,7 @@ type Node struct {
 // ErrSilent means that no TLS connection to the node could be made.
 var ErrSilent = errors.New("does not answer")
 
-// ErrUnproven means that the peer has the node's certificate, but not the key of Node.Member.
+// ErrUnproven means that the peer has the node's certificate, but not the key of Client.Member.
 var ErrUnproven = errors.New("does not prove the member key that this directory has for it, " +
 	"so its word does not count. Upgrade it or fix its member.key: see docs/runbooks/member-key-mismatch.md")
 
@@ -50,8 +50,8 @@ func (n *Node) Report(ctx context.Context) (Report, error) {
 	return n.report(ctx, request{Want: wantReport})
 }
 
-// FreshReport is Report, but the node is Whole only if it has just written to each partition and read that back.
-// Nothing less proves it: the peers that confirm its state may be isolated with it, and so may a deposed Kafka leader
+// FreshReport is Report, but InSync is set only if the node has just written to each partition and read that back.
+// Nothing less is proof: the peers that confirm its digests may be isolated together with it, and so may a stale leader
 // that tells it where the log ends.
 func (n *Node) FreshReport(ctx context.Context) (Report, error) {
 	return n.report(ctx, request{Want: wantReport, Fresh: true})
@@ -63,20 +63,21 @@ func (n *Node) Leave(ctx context.Context, generation int) (Report, error) {
 	return n.report(ctx, request{Want: wantReport, Leave: true, Generation: generation})
 }
 
-// NextLog asks which Brokers and Topics the node's configuration file names now. It fails if the node does not reach
-// those brokers, might not start again, or lacks rights on that generation of the log. Generation 0 tests no rights.
+// NextLog asks which Brokers and Topics the node's configuration file names now. It fails if the node cannot reach
+// those brokers, might not start again, or lacks rights on that generation of the log. With generation 0, no rights are
+// tested.
 func (n *Node) NextLog(ctx context.Context, generation int) (Report, error) {
 	return n.report(ctx, request{Want: wantBrokers, Generation: generation})
 }
 
-// MayClose fails unless each partition that is still open takes a record from the node, and the node can apply
+// MayClose fails unless each partition that is still open accepts a record from the node, and the node can apply
 // records. Earlier versions test nothing.
 func (n *Node) MayClose(ctx context.Context) error {
 	_, err := n.report(ctx, request{Want: wantReport, Closing: true})
 	return err
 }
 
-// Close makes a node that reads the log close it with the CONFIG last.
+// Close has the node close the log by appending the CONFIG last. The node must be reading that log.
 func (n *Node) Close(ctx context.Context, last *metapb.Config) error {
 	_, err := n.report(ctx, request{Want: wantClose}, crypt.Must(proto.Marshal(last)))
 	return err
@@ -108,7 +109,7 @@ func (n *Node) report(ctx context.Context, q request, body ...[]byte) (Report, e
 	return r, decodeError(r.Error)
 }
 
-// Rows calls each with every chunk of a partition's State, Tail or Shards, in order.
+// Rows calls each with every chunk of a partition's Snapshot, Tail or Shards, in order.
 func (n *Node) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
 	conn, err := n.connect(ctx, request{Want: what, Partition: p})
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// mayClose answers Node.MayClose.
+// mayClose answers Client.MayClose.
 func (s *Source) mayClose() error {
 	if err := s.appendEverywhere(10*time.Second, meta.TickRecord()); err != nil {
 		return err
@@ -25,7 +25,7 @@ func (s *Source) mayClose() error {
 	return s.Replica.CanApply()
 }
 
-// closeLog reads a CONFIG from conn, and appends it to every partition if all it does is close the log. All nodes
+// closeLog reads a CONFIG from conn, and appends it to every partition if it does nothing but close the log. All nodes
 // stop at that record, so what they have then is everything that was ever acknowledged.
 func (s *Source) closeLog(conn io.Reader) error {
 	last := new(metapb.Config)
@@ -70,7 +70,7 @@ func onlyCloses(configs []*metapb.Config, last *metapb.Config) bool {
 }
 
 // maxUnacknowledged is how many records appendEverywhere leaves waiting before it goes on to the next partition. The
-// log lets only 64 MiB wait, and a CONFIG grows with the number of partitions.
+// log buffers only 64 MiB, and a CONFIG grows with the number of partitions.
 const maxUnacknowledged = 256
 
 // appendEverywhere appends records to each partition that this node still reads, and waits for the acknowledgements.

@@ -112,7 +112,8 @@ type catchUp struct {
 
 	// replace are the partitions whose rows are replaced.
 	replace []dsv.Partition
-	// nextChunk has the checksum of the next chunk to copy. A partition that is read from its first record has none.
+	// nextChunk has the checksum of the next chunk to copy. A partition that is read from its first record has no
+	// entry.
 	nextChunk map[dsv.Partition][]byte
 	// lastOffset has the offset after which no chunk of the snapshot comes.
 	lastOffset map[dsv.Partition]int64

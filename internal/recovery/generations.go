@@ -12,9 +12,9 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Newer returns the newest complete generation of the log after cfg.Generation, or cfg.Generation if there is none. It
-// ignores a generation that does not continue from known, the newest CONFIG that the caller has. It takes as long as
-// reading the control topics takes, and fails if Kafka stops answering.
+// NewestGeneration returns the newest complete generation of the log after cfg.Generation, or cfg.Generation if there
+// is none. It ignores a generation that does not continue from known, the newest CONFIG that the caller has. It takes
+// as long as reading the control topics takes, and fails if Kafka stops answering.
 func Newer(ctx context.Context, cfg commitlog.Config, known meta.Config) (int, error) {
 	asking, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
@@ -64,13 +64,14 @@ func CountPartitions(ctx context.Context, cfg commitlog.Config) (int, error) {
 var errNoConfig = errors.New("the log has no CONFIG of this cluster: " +
 	"run dsvctl init for a new cluster, or check cluster.id and keys.log")
 
-// lacksTopic reports whether err is of a generation that has only one of its two topics. Nobody can follow that.
+// lacksTopic reports whether err is about a generation that has only one of its two topics. No node can follow such a
+// log.
 func lacksTopic(err error) bool {
 	settings, ok := errors.AsType[*commitlog.SettingsError](err)
 	return ok && settings.Missing() != ""
 }
 
-// isUnused reports whether err is of a generation whose topics have wrong settings, and no records.
+// isUnused reports whether err is about a generation whose topics have wrong settings, and no records.
 func isUnused(err error) bool {
 	settings, ok := errors.AsType[*commitlog.SettingsError](err)
 	return ok && settings.Unused
@@ -82,8 +83,8 @@ var errForeign = errors.New("the new log is signed by operator keys that do not 
 type controlTopic struct {
 	active meta.Config // the newest CONFIG; zero if the topic has lost its first records
 	first  meta.Config // the CONFIG with which the generation begins; zero for generation 0
-	// complete means that the topic has first, then the setting of Filled, and then its whole snapshot. A topic that
-	// was trimmed, or abandoned before the end of its snapshot, is not complete.
+	// complete means that the topic has first, then the FilledSetting, and then all chunks of its snapshot. A topic
+	// that was trimmed, or abandoned before the end of its snapshot, is not complete.
 	complete bool
 	claims   []*auth.Setting // not verified
 }
@@ -137,7 +138,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, known meta.Config) (
 		err = fmt.Errorf("log.partitions is %d, and the cluster has %d: correct the file, and start again",
 			cfg.Partitions, topic.active.Partitions)
 	}
-	if span.Begin > l.First() { // A replaced key can have written what is left, so it must confirm no snapshot.
+	if span.Begin > l.First() { // A replaced key may have written what is left, so that must not be used to verify a snapshot.
 		topic.active = meta.Config{}
 	}
 	return topic, cmp.Or(err, r.chain.TooOld)
@@ -150,7 +151,7 @@ type controlReader struct {
 	intact bool   // the topic still has its first record
 
 	topic     controlTopic
-	filled    bool   // the setting of Filled has been read
+	filled    bool   // the FilledSetting has been read
 	nextChunk []byte // the checksum that the next chunk of the snapshot must have
 }
 

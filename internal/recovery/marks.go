@@ -25,9 +25,10 @@ const (
 	// claimType is the type of a claim, with which a tool begins a generation. The claim of a second tool abandons
 	// that generation, unless it is complete by then.
 	claimType = "log"
-	// maxClaim bounds the bytes of a claim. Claims must be kept until the CONFIGs come that tell who may sign one.
+	// maxClaim bounds the bytes of a claim. Claims must be kept in memory until the CONFIGs are read that say who may
+	// sign one.
 	maxClaim = 256
-	// filledType begins the type of the setting that Filled returns.
+	// filledType begins the type of the setting that FilledSetting returns.
 	filledType = "log filled"
 )
 
@@ -37,8 +38,8 @@ func logKeyID(logKey dsv.Secret) []byte {
 	return sum[:]
 }
 
-// claim appends this tool's claim to the generation cfg.Generation, which l has open. The incarnation tells tools
-// apart.
+// claim appends this tool's claim to the generation cfg.Generation, which l has open. The incarnation distinguishes one
+// tool from another.
 func claim(ctx context.Context, l *commitlog.Log, cfg commitlog.Config, key ed25519.PrivateKey) error {
 	s := &auth.Setting{
 		Type:  claimType,
@@ -58,10 +59,10 @@ func isClaim(s *auth.Setting, generation int, keyID []byte) bool {
 	return proto.Size(s) <= maxClaim && (namesNoKey || bytes.HasSuffix(s.GetValue(), keyID))
 }
 
-// Filled returns the setting with which the operator states that all partitions of a rebuilt log have their snapshots.
-// first is the CONFIG with which that log begins. The setting belongs in the control topic, between first and that
-// topic's own snapshot. Without it, anybody with the log key could complete the control topic with copied records, and
-// nodes would wait for snapshots that never come. restored says that the log is rebuilt from backups.
+// FilledSetting returns the setting with which the operator states that all partitions of a rebuilt log have their
+// snapshots. first is the CONFIG with which that log begins. The setting belongs in the control topic, between first
+// and that topic's own snapshot. Without it, anybody with the log key could complete the control topic with copied
+// records, and nodes would wait for snapshots that never come. restored says that the log is rebuilt from backups.
 func Filled(first meta.Config, key ed25519.PrivateKey, logKey dsv.Secret, restored bool) *auth.Setting {
 	s := &auth.Setting{Type: filledType, Id: strconv.Itoa(first.Generation), Value: logKeyID(logKey)}
 	if restored { // Earlier versions would skip the revocations of such a log, so they must not recognize it.
@@ -71,7 +72,7 @@ func Filled(first meta.Config, key ed25519.PrivateKey, logKey dsv.Secret, restor
 	return s
 }
 
-// isFilled reports whether s is a setting of Filled for the log that begins with first and has this key.
+// isFilled reports whether s is the FilledSetting for the log that begins with first and has this key.
 func isFilled(s *auth.Setting, first meta.Config, keyID []byte) bool {
 	if !strings.HasPrefix(s.GetType(), filledType) || !bytes.HasPrefix(keyID, s.GetValue()) {
 		return false

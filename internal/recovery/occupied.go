@@ -7,9 +7,9 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Occupied returns the topics of all generations that were begun under another log key than cfg.Key. A restored cluster
-// has the name of its original and a new log key, so these are the topics of the original or of another restore.
-// Occupied writes nothing.
+// OccupiedTopics returns the topics of all generations that were begun under another log key than cfg.Key. A restored
+// cluster has the name of its original and a new log key, so these are the topics of the original or of another
+// restore. It writes nothing.
 func Occupied(ctx context.Context, cfg commitlog.Config) (topics []string, _ error) {
 	asking, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
@@ -30,7 +30,7 @@ func Occupied(ctx context.Context, cfg commitlog.Config) (topics []string, _ err
 	return topics, nil
 }
 
-// HasOtherKey reports whether the control topic begins with a record that cfg.Key does not open.
+// HasOtherKey reports whether the control topic begins with a record that cfg.Key does not decrypt.
 func HasOtherKey(ctx context.Context, cfg commitlog.Config) (other bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*kafkaTimeout)
 	defer cancel()

@@ -22,27 +22,27 @@ const transferTimeout = 10 * time.Minute
 
 // request is the first frame of a connection.
 type request struct {
-	Want      string        `json:"want"` // a want constant, or State, Tail or Shards
+	Want      string        `json:"want"` // a want constant, or Snapshot, Tail or Shards
 	Partition dsv.Partition `json:"partition"`
 	Author    string        `json:"author"`    // auth.Operator, or for a backup the id of a token
 	Signature []byte        `json:"signature"` // of signedFields
 	Prove     bool          `json:"prove"`     // asks for a proof.Answer, which is empty while the store is not open
-	Fresh     bool          `json:"fresh"`     // see Node.FreshReport
+	Fresh     bool          `json:"fresh"`     // see Client.FreshReport
 
-	Generation int  `json:"generation"` // see Node.NextLog and Node.Leave
-	Closing    bool `json:"closing"`    // see Node.MayClose
-	Leave      bool `json:"leave"`      // see Node.Leave
+	Generation int  `json:"generation"` // see Client.NextLog and Client.Leave
+	Closing    bool `json:"closing"`    // see Client.MayClose
+	Leave      bool `json:"leave"`      // see Client.Leave
 }
 
 const (
 	wantReport  = "report"
 	wantBackup  = "backup"
 	wantBrokers = "brokers" // the Kafka on which the node would look for a rebuilt log
-	wantAudit   = "audit"   // see Node.HandOverAudit
+	wantAudit   = "audit"   // see Client.HandOverAudit
 	wantClose   = "close"   // close the log with the CONFIG in the next frame
 )
 
-// The kinds of rows that Node.Rows and Source.Rows deliver of a partition.
+// The kinds of rows that Client.Rows and Source.Rows deliver of a partition.
 const (
 	State  = "state"  // its snapshot: the rows that are the same on every node
 	Tail   = "tail"   // its last records, see state.EachTailChunk

@@ -19,7 +19,7 @@ import (
 // ignore it.
 const receipt = "stored"
 
-// awaitReceipt ends the stream of a backup, and tells Source.Stored if the client confirms it.
+// awaitReceipt ends the stream of a backup, and calls Source.Stored if the client confirms it.
 func (s *Source) awaitReceipt(conn *tls.Conn, h Header) {
 	if s.Stored == nil || conn.CloseWrite() != nil {
 		return
@@ -31,31 +31,31 @@ func (s *Source) awaitReceipt(conn *tls.Conn, h Header) {
 	}
 }
 
-// Era is the same for the CONFIGs of backups that can be restored together: they have one log, and the same members
-// and holders.
+// MembershipHash is equal for the CONFIGs of backups that can be restored together: those with the same log generation,
+// members and holders.
 func Era(conf meta.Config) uint64 {
 	h := fnv.New64a()
 	fmt.Fprint(h, conf.Generation, conf.Members, conf.Owners)
 	return h.Sum64()
 }
 
-// Protection is the same for CONFIGs that protect the same prefixes.
+// ProtectionHash is equal for CONFIGs that protect the same prefixes.
 func Protection(conf meta.Config) uint64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%q", []string(conf.Protected))
 	return h.Sum64()
 }
 
-// Complete is what a set needs to know of one complete backup.
+// CompleteBackup is what RestorableUntil needs to know of one complete backup.
 type Complete struct {
 	Time     time.Time
 	Coverage []byte // see Header.Coverage
 }
 
-// RestorableUntil returns the latest time up to which k backups of each partition have all writes, and the shards of
-// one state. It is zero if there is no such set.
+// RestorableUntil returns the latest time up to which a set of backups can restore all writes. For each partition, the
+// set needs k backups that have the shards of the same snapshot. The time is zero if there is no such set.
 //
-// A backup of an earlier release does not tell which shards it has. It counts only in a set that is newer than
+// A backup of an earlier release does not record which shards it has. It counts only in a set that is newer than
 // lastTrim, the time after which max_versions has destroyed nothing.
 func RestorableUntil(complete map[dsv.NodeID]Complete, conf meta.Config, lastTrim time.Time) time.Time {
 	newestFirst := func(a, b dsv.NodeID) int { return complete[b].Time.Compare(complete[a].Time) }
@@ -81,10 +81,10 @@ func RestorableUntil(complete map[dsv.NodeID]Complete, conf meta.Config, lastTri
 // clockMargin allows for the difference between the clocks of two machines.
 const clockMargin = time.Duration(meta.MaxSkew) * time.Microsecond
 
-// coverAllPartitions reports whether in each partition k holders have the shards for the state of one of them, and
-// whether these states have the copy of each secret that one of them has purged as moved.
+// coverAllPartitions reports whether in each partition k holders have the shards for the snapshot of one of them, and
+// whether these snapshots have the copy of each secret that one of them has purged as moved.
 func coverAllPartitions(coverage map[dsv.NodeID][]state.Coverage, conf meta.Config) bool {
-	// A restore takes the newest state that k holders have reached, and goes back no further than to a covered one.
+	// A restore takes the newest snapshot that k holders have reached, and goes back no further than to a covered one.
 	reached := make([]int64, len(conf.Owners))
 	covered := make([]int64, len(conf.Owners))
 	for p, holders := range conf.Owners {
@@ -115,7 +115,7 @@ func coverAllPartitions(coverage map[dsv.NodeID][]state.Coverage, conf meta.Conf
 	return true
 }
 
-// hasCopies reports whether the states at some offsets have the copies of all secrets that a backup has as moved.
+// hasCopies reports whether the snapshots at some offsets have the copies of all secrets that a backup has as moved.
 func hasCopies(offsets []int64, backup []state.Coverage) bool {
 	for p, c := range backup {
 		if c.Needed > max(offsets[p], 0) {

@@ -29,7 +29,7 @@ var errStalled = errors.New("no more records come from the log")
 var ErrUnreadable = errors.New("cannot be read")
 
 // Read starts l at its oldest records, and calls each with every record until each is done or fails. Read fails if no
-// record has come for patience. The message of a record that cannot be decoded is nil.
+// record has come within timeout. The message of a record that cannot be decoded is nil.
 func Read(
 	ctx context.Context, l *commitlog.Log, patience time.Duration,
 	each func(commitlog.Record, *metapb.Record) (done bool, err error),

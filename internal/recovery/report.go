@@ -16,20 +16,21 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Report tells what a node has applied. It names a partition by its index in Places; see PartitionAt. Ended, Places,
-// the undecided changes, Damaged, Outvoted and Unopened are set only if Follows is false.
+// Report describes what a node has applied. It names a partition by its index in Starts; see PartitionAt. ReadToEnd,
+// Starts, the undecided changes, Damaged, Outvoted and NotStarted are set only if Follows is false.
 type Report struct {
 	Level      uint32 `json:"level"`      // of the records that the node understands
 	Generation int    `json:"generation"` // of the log that it follows
 	Epoch      uint64 `json:"epoch"`      // of the CONFIG that it has read in the control topic
 	Follows    bool   `json:"follows"`    // it reads that log, or may do so again
-	Whole      bool   `json:"whole"`      // it has all its shards, as far as it has read: see Node.FreshReport
+	Whole      bool   `json:"whole"`      // it has all its shards, as far as it has read: see Client.FreshReport
 	Lacks      int    `json:"lacks"`      // shards that it knows to be missing
 	Restored   bool   `json:"restored"`   // it was restored from a backup, and waits for a rebuilt log
 
-	// Ended are the partitions that the node has read to the end of a closed log.
+	// ReadToEnd lists the partitions that the node has read to the end of a closed log.
 	Ended []int `json:"ends"`
-	// Places has the offset and the snapshot's checksum of each partition, and last of the control topic.
+	// Starts has the next offset and the snapshot's checksum of each partition, and last those of the control topic. A
+	// rebuilt log can start from these.
 	Places []meta.Place `json:"places"`
 
 	Undecided   []string `json:"undecided"`    // secrets with a staged change whose outcome the node does not know
@@ -40,14 +41,14 @@ type Report struct {
 	Configs [][]byte `json:"configs"`
 	// Damaged are the partitions in which the log has lost records that the node has applied.
 	Damaged []int `json:"damaged"`
-	// Outvoted has the places that k other members have contradicted. Places has a zero value for these.
+	// Outvoted has the starts that k other members have contradicted. Starts has a zero value for these.
 	Outvoted map[int]meta.Place `json:"outvoted"`
-	// Unopened are the partitions in which the node has not read the first CONFIG of its log.
+	// NotStarted lists the partitions in which the node has not read the first CONFIG of its log.
 	Unopened []int `json:"unopened"`
-	// Error tells why the node has refused the request, or could not answer it.
+	// Error says why the node has refused the request, or could not answer it.
 	Error string `json:"error"`
 
-	Brokers []string `json:"brokers"`           // see Node.NextLog
+	Brokers []string `json:"brokers"`           // see Client.NextLog
 	Topics  string   `json:"topics"`            // the prefix of the topics on Brokers; earlier versions leave it empty
 	Managed []string `json:"managed,omitempty"` // the topic settings that the node leaves to Brokers
 	// LacksKeepers is how many more keepers must hold the node's root key before it restarts for a rebuilt log.
@@ -59,7 +60,7 @@ type Report struct {
 	ClockLead time.Duration `json:"-"`
 }
 
-// PartitionAt returns the partition at index i of Report.Places, in a log with so many partitions.
+// PartitionAt returns the partition at index i of Report.Starts, in a log with the given number of partitions.
 func PartitionAt(i, partitions int) dsv.Partition {
 	if i == partitions {
 		return commitlog.Control
@@ -88,7 +89,7 @@ func printableLine(s string) string {
 	}, fmt.Sprintf("%.1000s", s))
 }
 
-// Report tells what this node has applied.
+// Report returns what this node has applied.
 func (s *Source) Report() (Report, error) {
 	r := Report{Level: meta.Level, Follows: s.Host.Follows()}
 	if s.Replica != nil {
@@ -99,7 +100,7 @@ func (s *Source) Report() (Report, error) {
 		if err := s.reportSummary(tx, &r); err != nil {
 			return err
 		}
-		if r.Follows { // Nobody needs the places of a serving node, and they would take a scan of its whole state.
+		if r.Follows { // Nobody needs the starts of a serving node, and they would take a scan of all its metadata.
 			return nil
 		}
 		return s.reportPartitions(tx, &r)

@@ -139,7 +139,7 @@ func (s *Source) answer(conn *tls.Conn, q *request, authorize func() error) erro
 	return nil
 }
 
-// reportFor answers Node.Report, Node.FreshReport, Node.Leave and Node.MayClose.
+// reportFor answers Client.Report, Client.FreshReport, Client.Leave and Client.MayClose.
 func (s *Source) reportFor(q *request) (Report, error) {
 	if q.Closing {
 		return Report{}, s.mayClose()

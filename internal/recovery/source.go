@@ -22,7 +22,7 @@ type Source struct {
 	Audit      *audit.Log // may be nil
 	// Backups is a semaphore that bounds the backups under way, since each keeps a transaction of the store open.
 	Backups chan struct{}
-	// Stored is told of each backup that its client has stored. It may be nil.
+	// Stored is called for each backup that its client has stored. It may be nil.
 	Stored func(Header)
 
 	Host Host
@@ -34,11 +34,11 @@ type Source struct {
 type Host interface {
 	// Follows returns the value of Report.Follows.
 	Follows() bool
-	// NextLog answers Node.NextLog.
+	// NextLog answers Client.NextLog.
 	NextLog(generation int) (Report, error)
 }
 
-// Replica is what a Source asks of a node that has a replica. Methods without a comment are those of replica.Replica.
+// Replica is what a Source needs of a node that has a replica. Methods without a comment are those of replica.Replica.
 type Replica interface {
 	Config() meta.Config
 	StopOf(dsv.Partition) state.Stop
@@ -48,15 +48,15 @@ type Replica interface {
 	Append(dsv.Partition, *metapb.Record, func(int64, error)) error
 	Leave(generation int)
 
-	// Whole reports whether the node has all its shards.
+	// InSync reports whether the node has all its shards.
 	Whole() bool
 	// CanApply returns why the node would not read the log to its end now, or nil.
 	CanApply() error
-	// MissingKeepers returns the value of Report.LacksKeepers. A node without a replica need not restart.
+	// MissingKeepers returns the value of Report.MissingKeepers. A node without a replica need not restart.
 	MissingKeepers() int
 }
 
-// Rows calls each with every chunk of a partition's State, Tail or Shards. All chunks are from one transaction.
+// Rows calls each with every chunk of a partition's Snapshot, Tail or Shards. All chunks are from one transaction.
 func (s *Source) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
 	return store.View(ctx, s.Store, func(tx store.Txn) error {
 		switch what {
