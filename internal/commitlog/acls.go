@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// ACL is a rule of Kafka about topics.
+// ACL is a Kafka access rule for topics.
 type ACL kadm.DescribedACL
 
 func (a ACL) String() string {
@@ -54,7 +54,7 @@ func nodeACLs(node, prefix string) []ACL {
 
 // RepairACLs gives the principal node exactly the rights of a node on the cluster's topics, and the principals in
 // others none. It returns the ACLs that it has created and deleted. It leaves alone the ACLs of other principals and
-// topics, and brokers that check none.
+// topics, and does nothing if the brokers have no authorizer.
 func (a *Admin) RepairACLs(ctx context.Context, node string, others ...string) (created, deleted []ACL, _ error) {
 	found, err := a.topicACLs(ctx)
 	if errors.Is(err, kerr.SecurityDisabled) {
@@ -71,7 +71,7 @@ func (a *Admin) RepairACLs(ctx context.Context, node string, others ...string) (
 		return acl, managed && acl.covers(prefix) && !slices.Contains(wanted, acl)
 	})
 
-	// The nodes may be working by a rule that is too wide, so they get the right ones first.
+	// The nodes may depend on a rule that is too wide, so the right rules are created before it is deleted.
 	if err := a.createACLs(ctx, missing); err != nil {
 		return nil, nil, err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// Admin does an operator's work on the Kafka of a cluster, which takes more rights than a node has.
+// Admin runs an operator's commands on the Kafka of a cluster. They need more rights than a node has.
 type Admin struct {
 	client *kgo.Client
 	cfg    Config
@@ -112,7 +112,7 @@ func awaitInSync(ctx context.Context, ask func(context.Context) (replicationView
 	}
 }
 
-// replicationView is what Kafka says at one moment about its copies.
+// replicationView is what Kafka reports at one moment about its replicas.
 type replicationView struct {
 	live       []int32
 	partitions []kadm.PartitionDetail
@@ -179,8 +179,8 @@ func (v replicationView) checkBrokers(absent []int32) error {
 	return nil
 }
 
-// checkVoters requires that the voters have passed an earlier end of the controller's log, and not only reached it:
-// a deposed controller would go on reporting old offsets. An idle controller appends two records a second.
+// checkVoters requires that the voters have passed an earlier end of the controller's log, and not only reached it: a
+// stale controller would go on reporting old offsets. An idle controller appends two records a second.
 func (v replicationView) checkVoters(earlierEnd int64, absent []int32) error {
 	if 2*len(absent) >= len(v.ends) {
 		return errors.New("the other brokers are no majority")

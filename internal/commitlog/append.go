@@ -18,41 +18,38 @@ import (
 )
 
 const (
-	goodAck  = 250 * time.Millisecond // the log is good if an ack came within this
-	goodWait = 100 * time.Millisecond // and nothing waits longer than this
-	company  = 2                      // up to so many records on their way, none lingers
+	goodAck  = 250 * time.Millisecond // the log is healthy if an ack came within this time
+	goodWait = 100 * time.Millisecond // and no record has been waiting for longer than this
+	company  = 2                      // while fewer flushed records than this are in flight, a new one does not linger
 
-	blockedAfter = 5 * time.Second // the log is blocked if something waits longer than a request lasts
+	blockedAfter = 5 * time.Second // the log is blocked if a record waits for longer than a request can last
 )
 
-// producer counts what is on its way to the brokers and decides how long it may
-// linger.
+// producer tracks the records in flight to the brokers, and decides how long they linger.
 //
-// The client library lingers every record for up to maxLinger. A kick ends all
-// lingering at once: everything handed over goes out in one request to each
-// broker. Append kicks while hardly anything is on its way, and the last ack of what was kicked kicks
-// the rest. So a lone record never waits, and under load the records of one
-// round trip share a request and in
-// each partition one batch, which is one sync of the broker's disk.
+// The client library lingers every record for up to maxLinger. A flush ends all lingering at once: everything that is
+// buffered goes out in one request to each broker. Append flushes while few records are in flight, and the last ack of
+// the flushed records flushes the rest. So a lone record never waits. Under load, the records of one round trip share a
+// request, and one batch in each partition, which costs the broker one sync of its disk.
 type producer struct {
 	cl    *kgo.Client
-	first int64  // as Log.First
-	doubt func() // called when a record was not taken
+	first int64  // as Log.FirstOffset
+	doubt func() // called when producing a record has failed
 
 	mu      sync.Mutex
-	waiting list.List // of *waiting, in the order of Append
+	waiting list.List // of *pendingRecord, in the order of Append
 	size    int       // their bytes
-	sent    int       // of them, kicked
+	sent    int       // how many of them were flushed
 	lastAck time.Time
 
 	refused         int // records that the broker has refused since lastAck
 	lastRefusal     time.Time
 	appended, acked uint64
 	closed          bool
-	undone          sync.WaitGroup // records whose done has not returned
+	undone          sync.WaitGroup // counts the records whose done callback has not returned
 }
 
-// waiting is one record handed over and not settled.
+// pendingRecord is a record that was passed to the client library, and has neither been acknowledged nor failed.
 type waiting struct {
 	to     dsv.Partition
 	since  time.Time
@@ -61,17 +58,16 @@ type waiting struct {
 	done   func(int64, error)
 }
 
-// Append seals body and hands it to the client library for partition p. It
-// never blocks on a broker. Bodies of one partition reach the log in the order
-// of Append; after a timeout or an outage one may come late, twice, or after a later one.
+// Append encrypts body and passes it to the client library for partition p. It never blocks on a broker. The records of
+// one partition reach the log in the order of Append. After a timeout or an outage, a record may arrive late, twice, or
+// after a later one.
 //
-// done, if it is not nil, is called exactly once, from another goroutine, with the offset or why
-// it is not known to be in the log, which does not mean that it is not: only
-// the reader knows. It may be called late, at the latest by Close, so whoever
-// has a deadline needs a timer. It must not block nor call Append.
+// done, unless it is nil, is called exactly once, from another goroutine, with the offset or an error. An error does
+// not prove that the record is not in the log: only reading the log shows that. done may be called late, at the latest
+// by Close, so a caller with a deadline needs its own timer. done must neither block nor call Append.
 //
-// Errors at once, with done never called: ErrSilent (and ErrBusy, which is
-// one), ErrTooLarge, ErrClosed, ErrDiverged, ErrPartition.
+// Append returns these errors at once, and then never calls done: ErrUnresponsive (which includes ErrBusy),
+// ErrTooLarge, ErrClosed, ErrDiverged and ErrPartition.
 func (l *Log) Append(p dsv.Partition, body []byte, done func(offset int64, err error)) error {
 	topic, part, ok := l.cfg.topic(p)
 	switch {
@@ -116,21 +112,21 @@ func (p *producer) add(to dsv.Partition, r *kgo.Record, done func(int64, error))
 	return nil
 }
 
-// unlock releases p.mu, and with kick ends the lingering of all records that wait.
+// unlock releases p.mu. With flush, it also ends the lingering of all pending records.
 func (p *producer) unlock(kick bool) {
 	if !kick {
 		p.mu.Unlock()
 		return
 	}
-	for at := p.waiting.Back(); at != nil && !at.Value.(*waiting).kicked; at = at.Prev() { // those kicked before are at the front
+	for at := p.waiting.Back(); at != nil && !at.Value.(*waiting).kicked; at = at.Prev() { // records that were flushed earlier are at the front
 		at.Value.(*waiting).kicked = true
 		p.sent++
 	}
 	p.mu.Unlock()
-	_ = p.cl.Flush(sleep.Never) // so it only kicks, and does not wait
+	_ = p.cl.Flush(sleep.Never) // with a context that is done, Flush starts sending but does not wait
 }
 
-// settle takes one record off the list and tells its owner.
+// complete removes a record from the pending list, and calls its done callback.
 func (p *producer) settle(at *list.Element, offset int64, err error) {
 	p.mu.Lock()
 	w := p.waiting.Remove(at).(*waiting)
@@ -163,8 +159,8 @@ func appendError(err error) error {
 	return fmt.Errorf("commitlog: append: %w", err)
 }
 
-// close lets nothing more in and ends the client, which settles all that waits;
-// it returns when every done has.
+// close refuses further records and closes the client, which fails all pending ones. It returns when all their
+// callbacks have returned.
 func (p *producer) close() {
 	p.mu.Lock()
 	p.closed = true
@@ -184,14 +180,14 @@ func (p *producer) oldest() time.Duration {
 // Down reports whether writes to some partition cannot succeed now.
 func (l *Log) Down() bool {
 	l.producer.mu.Lock()
-	refuses := l.producer.refused > 1 && time.Since(l.producer.lastRefusal) < 10*time.Second // only the next record can tell more
+	refuses := l.producer.refused > 1 && time.Since(l.producer.lastRefusal) < 10*time.Second // only the next append can show whether that has changed
 	l.producer.mu.Unlock()
 	return refuses || slices.ContainsFunc(l.cfg.all(), func(p dsv.Partition) bool { return l.Silent(p) || l.Blocked(p) })
 }
 
-// Blocked reports whether the leader of p takes no records, though it may answer: too few brokers
-// are in sync, or their disks are full. It shows once a record has waited for blockedAfter, and
-// ends when that one is taken.
+// Blocked reports whether the leader of p accepts no records, though it may respond: too few brokers are in sync, or
+// their disks are full. It becomes true once a record has waited for blockedAfter, and false when that record is
+// acknowledged.
 func (l *Log) Blocked(p dsv.Partition) bool {
 	l.producer.mu.Lock()
 	defer l.producer.mu.Unlock()
@@ -206,9 +202,8 @@ func (l *Log) Blocked(p dsv.Partition) bool {
 	return false
 }
 
-// Good reports whether the log is known to be doing well: an append was
-// acknowledged within the last 250 ms and none has been waiting for more than
-// 100 ms. It is false before the first acknowledgement and after a quiet time.
+// Healthy reports whether the log is known to be doing well: an append was acknowledged within the last 250 ms, and
+// none has been waiting for more than 100 ms. It is false before the first acknowledgement, and after an idle period.
 func (l *Log) Good() bool {
 	p := &l.producer
 	p.mu.Lock()

@@ -14,7 +14,7 @@ type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error
 // the brokers for metadata in turn. So a broker that hangs would keep it from finding the next leader.
 //
 // A broker hangs if a dial times out and it has sent nothing for requestTimeout. Its connections are then closed, and
-// its dials fail at once, until one in the background ends in another way.
+// its dials fail at once, until a dial in the background ends without a timeout.
 type breaker struct {
 	life  context.Context
 	dial  dialFunc
@@ -37,12 +37,13 @@ type dialResult struct {
 	err  error
 }
 
-// newBreaker returns a breaker around dial, which must have a timeout. The caller ends life, and then calls wait.
+// newBreaker returns a breaker around dial, which must have a timeout. To stop it, cancel lifetime and then call wait.
 func newBreaker(life context.Context, dial dialFunc) *breaker {
 	return &breaker{life: life, dial: dial, circuits: map[string]*circuit{}}
 }
 
-// connect dials addr. The dial outlasts ctx, since only its own timeout tells a broker that hangs from a slow one.
+// connect dials addr. The dial outlasts ctx, since only its own timeout distinguishes a broker that hangs from a slow
+// one.
 func (b *breaker) connect(ctx context.Context, network, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -71,7 +72,7 @@ func (b *breaker) connect(ctx context.Context, network, addr string) (net.Conn, 
 	}
 }
 
-// check dials a broker that has missed an answer. The client library would do so only after its own timeout.
+// check dials a broker that has failed to respond in time. The client library would do so only after its own timeout.
 func (b *breaker) check(addr string) {
 	_, _ = b.start(addr, false, func(c *circuit) {
 		conn, err := b.dial(b.life, "tcp", addr)
@@ -105,7 +106,7 @@ func (b *breaker) start(addr string, awaited bool, dial func(*circuit)) (tripped
 
 func (c *circuit) reset() { c.tripped, c.trip = context.WithCancelCause(context.Background()) }
 
-// record updates a circuit with the result of a dial, and returns the connection to use.
+// noteResult updates a circuit with the result of a dial, and returns the connection to use.
 func (b *breaker) record(c *circuit, conn net.Conn, err error) net.Conn {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -129,13 +130,13 @@ func (b *breaker) record(c *circuit, conn net.Conn, err error) net.Conn {
 
 // wait returns when all dials have ended.
 func (b *breaker) wait() {
-	b.mu.Lock() // A start that has not seen the end of life adds its dial first.
+	b.mu.Lock() // A start that has not seen lifetime end adds its dial first.
 	clear(b.circuits)
 	b.mu.Unlock()
 	b.dials.Wait()
 }
 
-// watchedConn tells its circuit when bytes arrive.
+// watchedConn records in its circuit when bytes arrive.
 type watchedConn struct {
 	net.Conn
 	breaker *breaker

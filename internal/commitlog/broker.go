@@ -33,21 +33,19 @@ type BrokerConfig struct {
 	DataDir   string                                           // made if missing, locked while open
 	Memory    bool                                             // keep nothing
 	TLS       *tls.Config                                      // nil is plain text
-	Manages   func(*tls.ConnectionState) bool                  // who may make, change and delete topics; nil is everybody
-	Room      func() bool                                      // while it says no, no record and no topic is taken; nil is yes
+	Manages   func(*tls.ConnectionState) bool                  // who may create, change and delete topics; nil is everybody
+	Room      func() bool                                      // while it returns false, records and new topics are refused; nil means always room
 	Logger    *slog.Logger
 
 	Now        func() time.Time                           // gives the append times; nil is time.Now
 	NewCluster func(...kfake.Opt) (*kfake.Cluster, error) // nil is kfake.NewCluster
 }
 
-// Broker is an embedded Kafka broker, for one machine and for tests. What it
-// acknowledged it serves again after a kill or a power cut, unless a sync has failed: kfake ignores that. It has the same
-// offsets, append times and topic ids then. It forgets producers in a kill, so a
-// record that was under way may then appear twice.
+// Broker is an embedded Kafka broker, for one machine and for tests. After a kill or a power cut it still serves what
+// it has acknowledged, with the same offsets, append times and topic ids, unless a sync has failed: kfake ignores that.
+// A kill makes it forget its producers, so a record that was in flight may then appear twice.
 //
-// Whoever can connect, which with TLS is whoever its tls.Config lets in, can read and write all
-// topics.
+// Anybody who can connect can read and write all topics. With TLS, that is anybody whom its tls.Config admits.
 type Broker struct {
 	cfg     BrokerConfig
 	cluster *kfake.Cluster
@@ -61,8 +59,8 @@ type Broker struct {
 	strangers limit.Conns
 }
 
-// StartBroker starts an embedded broker and returns when it takes connections.
-// Errors: those of listening and of the directory, disk.ErrInUse.
+// StartBroker starts an embedded broker, and returns once it accepts connections. It fails if it cannot listen or use
+// the directory, with disk.ErrInUse if the directory is locked.
 func StartBroker(cfg BrokerConfig) (*Broker, error) {
 	if (cfg.DataDir == "") != cfg.Memory {
 		return nil, errors.New("commitlog: a broker needs either a data directory or to be told to keep nothing")
@@ -111,7 +109,7 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 // Addrs are the addresses to connect to, host:port.
 func (b *Broker) Addrs() []string { return b.addrs }
 
-// Close ends the broker. It can be repeated.
+// Close stops the broker. It is idempotent.
 func (b *Broker) Close() (err error) {
 	b.once.Do(func() {
 		b.cluster.Close()
@@ -121,13 +119,13 @@ func (b *Broker) Close() (err error) {
 	return err
 }
 
-// advertised is an address that clients are told.
+// advertised is the address that the broker advertises to clients.
 type advertised string
 
 func (advertised) Network() string  { return "tcp" }
 func (a advertised) String() string { return string(a) }
 
-// brokerLog hands what kfake says to slog.
+// brokerLog forwards kfake's log to slog.
 type brokerLog struct{ log *slog.Logger }
 
 func (l brokerLog) Logf(level kfake.LogLevel, format string, args ...any) {

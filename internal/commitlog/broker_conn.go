@@ -42,9 +42,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// stamp makes the broker set the timestamps of every batch it takes, in the
-// order in which it takes them: the fault never fails anything, it is kfake's
-// way to see a request on the goroutine that appends.
+// stamp makes the broker set the timestamps of every batch, in the order in which it appends them. The fault never
+// fails a request. It is just kfake's way to run a hook on the goroutine that appends.
 func (b *Broker) stamp() {
 	b.cluster.Fault(kfake.Fault{
 		Keys: []kmsg.Key{kmsg.Produce}, TopLevel: true, Count: -1,
@@ -63,7 +62,7 @@ func (b *Broker) stamp() {
 
 func stampBatch(r []byte, t time.Time) {
 	if len(r) < batchHeader || binary.BigEndian.Uint32(r[batchCRC:]) != crc32.Checksum(r[batchAttrs:], castagnoli) {
-		return // it is not as its producer made it: kfake refuses it, and must go on doing so
+		return // the batch is damaged: kfake refuses it, and a new CRC must not hide that
 	}
 	binary.BigEndian.PutUint64(r[batchFirstTS:], uint64(t.UnixMilli()))
 	binary.BigEndian.PutUint64(r[batchMaxTS:], uint64(t.UnixMilli()))
@@ -74,8 +73,8 @@ func stampBatch(r []byte, t time.Time) {
 	}
 }
 
-// readable reports whether a batch is not compressed and has the records that it announces. Apache Kafka
-// sees to that and kfake does not. Any other batch would stop the partition on all nodes.
+// readable reports whether a batch is not compressed and has the records that it announces. Apache Kafka checks that
+// and kfake does not. Any other batch would stop the partition on all nodes.
 func readable(r []byte) bool {
 	var batch kmsg.RecordBatch
 	if batch.ReadFrom(r) != nil || batch.Attributes&^transactional != 0 || batch.NumRecords < 1 || batch.LastOffsetDelta != batch.NumRecords-1 {
@@ -110,7 +109,7 @@ func markBatches(r []byte) {
 	}
 }
 
-// brokerListener hands connections to kfake.
+// brokerListener wraps the connections that kfake accepts.
 type brokerListener struct {
 	net.Listener
 	broker *Broker
@@ -138,7 +137,7 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// Addr is what clients are told.
+// Addr returns the address that is advertised to clients.
 func (l *brokerListener) Addr() net.Addr {
 	if addr := l.broker.cfg.Advertise; addr != "" {
 		return advertised(addr)
@@ -146,26 +145,26 @@ func (l *brokerListener) Addr() net.Addr {
 	return l.Listener.Addr()
 }
 
-// brokerConn stands between a client and kfake. On the way in it refuses what
-// would bring kfake down (a request of unknown kind, or of a size that nobody
-// needs) and what the other side may not do, and notes which requests are fetches; on the way out it marks the
-// batches in their answers.
+// brokerConn sits between a client and kfake. It refuses requests that would crash kfake (those of an unknown kind or
+// an excessive size) and those that the client may not make. It also remembers which requests are fetches, and marks
+// the batches in their responses as having append times.
 type brokerConn struct {
 	net.Conn
 	wire    *limit.Metered // below TLS
 	secure  *tls.Conn      // nil without TLS
-	known   sync.Once      // it leaves the strangers
+	known   sync.Once      // removes the connection from Broker.unauthenticated at its first request
 	broker  *Broker
 	number  uint64
 	in      *bufio.Reader
-	left    int      // of the request being read
-	fetches sync.Map // int16, the version of each that is not answered, by correlation id
+	left    int      // bytes of the request being read
+	fetches sync.Map // the version (int16) of each pending fetch, by correlation id
 	produce atomic.Pointer[pendingProduce]
 }
 
 var errRequest = errors.New("commitlog: not a Kafka request")
 
-// managing are the requests with which topics can be lost. Nodes delete old records themselves.
+// topicAdminRequests are the requests with which topics can be lost. DeleteRecords is not among them, because nodes
+// delete old records themselves.
 var managing = []kmsg.Key{kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs, kmsg.CreatePartitions}
 
 func (c *brokerConn) Read(b []byte) (int, error) {
@@ -180,7 +179,7 @@ func (c *brokerConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// next looks at the head of the next request.
+// next checks the header of the next request.
 func (c *brokerConn) next() error {
 	head, err := c.in.Peek(requestHeader)
 	if err != nil {
@@ -203,7 +202,7 @@ func (c *brokerConn) next() error {
 	return nil
 }
 
-// Write gets one whole answer; kfake writes no other way.
+// Write must get one complete response, which is how kfake writes.
 func (c *brokerConn) Write(b []byte) (int, error) {
 	if len(b) >= 8 {
 		c.countAnswer(binary.BigEndian.Uint32(b[4:]))
@@ -215,7 +214,7 @@ func (c *brokerConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// markFetch marks the batches in the answer to a fetch, in place.
+// markFetch marks the batches in the response to a fetch, in place.
 func markFetch(b []byte, version int16) {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.SetVersion(version)

@@ -36,7 +36,7 @@ func (b *Broker) Stats() BrokerStats {
 	return stats
 }
 
-// pendingProduce is the newest produce request of a connection. A Log has only one on its way at a time.
+// pendingProduce is the newest produce request of a connection. A Log has only one in flight at a time.
 type pendingProduce struct {
 	correlation uint32
 	since       time.Time

@@ -16,18 +16,18 @@ import (
 
 const (
 	dialTimeout    = time.Second            // of TCP
-	tlsTimeout     = 3 * time.Second        // of the handshake on top
+	tlsTimeout     = 3 * time.Second        // of the TLS handshake, in addition
 	fetchWait      = 250 * time.Millisecond // a fetch of an idle partition is answered after this
 	requestTimeout = 3 * time.Second        // a connection on which a request waits longer is dropped
-	produceTimeout = 2 * time.Second        // the leader's time for its followers, on top
-	maxLinger      = time.Millisecond       // of a record in company
-	maxWaiting     = 50_000                 // records handed over and not settled
+	produceTimeout = 2 * time.Second        // the time that the leader has for its followers, in addition
+	maxLinger      = time.Millisecond       // how long a record may wait to share a batch
+	maxWaiting     = 50_000                 // records that were appended, and have neither been acknowledged nor failed
 	maxWaitingSize = 64 << 20               // their bytes
 )
 
-// newClient makes the one client that produces, consumes and asks. Only an error of TLS or of a login gives up on
-// a record: there is no delivery timeout, no limit of retries and no cancelling. Whoever waits for a record answers from a timer
-// of its own. One request to each broker is on its way at a time, which keeps the order.
+// newClient returns the one client that produces, consumes and queries. It gives up on a record only after an error of
+// TLS or of a login: there is no delivery timeout, no limit of retries and no cancellation. A caller that waits for a
+// record needs its own timer. Only one produce request to each broker is in flight at a time, which keeps the order.
 func newClient(cfg Config, more ...kgo.Opt) (*kgo.Client, error) {
 	opts := []kgo.Opt{
 		kgo.ClientID("dsv"),
@@ -41,14 +41,14 @@ func newClient(cfg Config, more ...kgo.Opt) (*kgo.Client, error) {
 		kgo.DisableClientMetrics(),
 
 		kgo.RequiredAcks(kgo.AllISRAcks()),
-		kgo.DisableIdempotentWrite(), // whoever may write could fence all producer ids, also future ones; readers bear duplicates
+		kgo.DisableIdempotentWrite(), // anybody who may write could fence all producer ids, even future ones; readers tolerate duplicates
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ProducerBatchMaxBytes(maxBatchBytes),
-		kgo.BrokerMaxWriteBytes(1 << 20),                                                              // a request must cross a slow line within its time
-		kgo.ProduceRequestTimeout(produceTimeout + time.Duration(cfg.Partitions)*10*time.Millisecond), // a broker syncs those of a request in turn
+		kgo.BrokerMaxWriteBytes(1 << 20),                                                              // a request must cross a slow link within its timeout
+		kgo.ProduceRequestTimeout(produceTimeout + time.Duration(cfg.Partitions)*10*time.Millisecond), // a broker syncs the partitions of a request one by one
 		kgo.ProducerLinger(maxLinger),
-		kgo.MaxBufferedRecords(2 * maxWaiting), // never reached: Append counts
+		kgo.MaxBufferedRecords(2 * maxWaiting), // never reached: Append enforces maxWaiting
 		kgo.UnknownTopicRetries(-1),
 
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
@@ -57,7 +57,7 @@ func newClient(cfg Config, more ...kgo.Opt) (*kgo.Client, error) {
 		kgo.FetchMaxBytes(2 << 20), // the smallest records take fifty times their bytes in memory
 		kgo.FetchIsolationLevel(kgo.ReadUncommitted()),
 		kgo.KeepControlRecords(),
-		kgo.DisableFetchSessions(), // the embedded broker spoils them at a restart: a node would stop to read partitions, without an error
+		kgo.DisableFetchSessions(), // the embedded broker corrupts them at a restart, and a node would silently stop reading partitions
 	}
 	if cfg.Login.Mechanism != "" {
 		opts = append(opts, kgo.SASL(cfg.Login.mechanism()))
@@ -69,8 +69,7 @@ func newClient(cfg Config, more ...kgo.Opt) (*kgo.Client, error) {
 	return cl, nil
 }
 
-// backoff keeps the client probing: the log has to be noticed within a second
-// of its return.
+// backoff keeps the retries frequent, because the log's return must be noticed within a second.
 func backoff(fails int) time.Duration {
 	d := 250 * time.Millisecond
 	if fails < 3 {
@@ -79,8 +78,8 @@ func backoff(fails int) time.Duration {
 	return d*4/5 + rand.N(d/5)
 }
 
-// clientLog hands what the client library says to slog, one level down: an
-// outage is logged by the code that notices it, not by every retry.
+// clientLog forwards the client library's log to slog, one level lower. An outage is logged by the code that notices
+// it, not by every retry.
 type clientLog struct{ log *slog.Logger }
 
 func (l clientLog) Level() kgo.LogLevel {
@@ -125,8 +124,8 @@ func dialer(cfg Config) dialFunc {
 	}
 }
 
-// steady is a connection whose deadline moves on while bytes come. The client library sets one for a whole answer, so on
-// a slow line it would drop a large one each time.
+// idleTimeoutConn extends its read deadline while bytes arrive. The client library sets one deadline for a whole
+// response, so on a slow link it would never finish reading a large one.
 type steady struct {
 	net.Conn
 	mu    sync.Mutex
@@ -144,15 +143,15 @@ func (c *steady) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if left := time.Until(c.until); n > 0 && left > 0 && left < requestTimeout { // one that has passed cancels a request
+	if left := time.Until(c.until); n > 0 && left > 0 && left < requestTimeout { // a deadline that has passed cancels a request, and must stay
 		c.until = time.Now().Add(requestTimeout)
 		_ = c.Conn.SetReadDeadline(c.until)
 	}
 	return n, err
 }
 
-// checkEvery is how often a connection that is in use is checked again: certificates
-// end, and authorities are dropped, while it lives.
+// checkEvery is how often a connection in use is verified again, because certificates expire and CAs are dropped while
+// it is open.
 const checkEvery = 10 * time.Second
 
 // checkedConn is a connection that fails when the other side is not trusted any more.
@@ -162,7 +161,7 @@ type checkedConn struct {
 	last   time.Time
 }
 
-// checked checks conn as its handshake did, if c has VerifyConnection.
+// withRecheck wraps conn so that it repeats the handshake's verification, if c has VerifyConnection.
 func checked(conn *tls.Conn, c *tls.Config) net.Conn {
 	if c.VerifyConnection == nil {
 		return conn

@@ -18,7 +18,7 @@ const Control = dsv.Partition(0xFFFF)
 // MaxBody is the largest record body in bytes.
 const MaxBody = 512 << 10
 
-// Config is what a Log needs. The zero value opens nothing.
+// Config is what a Log needs. The zero value is invalid.
 type Config struct {
 	Brokers     []string                      // host:port of some brokers
 	TLS         func(host string) *tls.Config // settings for a connection to host; nil is plain text
@@ -34,8 +34,8 @@ type Config struct {
 	Logger      *slog.Logger                  // nil is silent
 }
 
-// validate tells what is wrong with c. What a user can get wrong, the node's
-// configuration has found before, with its line.
+// validate checks c. Mistakes that a user can make are caught earlier, by the node's configuration, which names their
+// line.
 func (c Config) validate() error {
 	if c.ClusterID == "" || len(c.ClusterID) > 256 || c.Key.Len() != 32 || c.Incarnation == (dsv.Incarnation{}) {
 		return errors.New("commitlog: a cluster id, a key of 32 bytes and an incarnation are needed")
@@ -43,7 +43,7 @@ func (c Config) validate() error {
 	return c.validateTopics()
 }
 
-// validateTopics tells the faults that concern Init too.
+// validateTopics checks the fields that Init needs too.
 func (c Config) validateTopics() error {
 	if len(c.Brokers) == 0 || c.Cluster == "" || c.Partitions < 1 {
 		return errors.New("commitlog: brokers, a cluster name and a number of partitions are needed")
@@ -96,7 +96,7 @@ func (c Config) partition(topic string, part int32) (dsv.Partition, bool) {
 	return 0, false
 }
 
-// all are the partitions of the cluster, Control last.
+// all returns the partitions of the cluster, Control last.
 func (c Config) all() []dsv.Partition {
 	ps := make([]dsv.Partition, 0, c.Partitions+1)
 	for p := range c.Partitions {

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Cursor is where to go on in one partition. The zero Cursor is the beginning.
+// Cursor says where to continue reading one partition. The zero Cursor is the beginning.
 type Cursor struct {
 	Next    int64    // offset of the next record, or Oldest
 	Epoch   int32    // leader epoch of the record before it; of no meaning if Next is 0
@@ -33,37 +33,38 @@ type Record struct {
 	Epoch       int32 // leader epoch, for Cursor
 	AppendTime  int64 // the broker's, in microseconds since 1970; its resolution is a millisecond
 	Incarnation dsv.Incarnation
-	Body        []byte // nil if void; the receiver's
+	Body        []byte // nil if void; the receiver owns it
 }
 
-// Divergence says that a partition is not the one that was read before, or does
-// not keep its promises, though its topic is there. Others may still follow it. The
-// partition has stopped and does not go on by itself, nor does it take appends.
+// Divergence says that a partition differs from the one that was read before, or violates Kafka's guarantees, though
+// its topic exists. Other nodes may still follow it. The partition has stopped: it does not resume by itself, and
+// refuses appends.
 type Divergence struct {
 	Partition dsv.Partition
 	Reason    string
 	Begin     int64 // the log's first offset now, 0 if unknown: a reader below it was only lagging
 }
 
-// Batch is what one fetch brought: records in order within each partition.
+// Batch is the result of one fetch. Its records are in order within each partition.
 type Batch struct {
 	Records  []Record
 	Diverged []Divergence
 }
 
 const (
-	// maxFailing is how long each fetch may fail before its partition counts as diverged. After a minute, status would advise a close that cannot end.
+	// maxFailing is how long every fetch may fail before the partition counts as diverged. It is under a minute,
+	// because status would then advise closing the log, which could not finish.
 	maxFailing = 45 * time.Second
-	failingGap = 10 * time.Second      // without an error ends such a run
+	failingGap = 10 * time.Second      // this long without an error resets that time
 	errorPause = 50 * time.Millisecond // between two polls when the first brought errors only
 )
 
 // consumer is the reading half of a Log.
 type consumer struct {
 	mu       sync.Mutex
-	suspects map[dsv.Partition]string // why each has stopped; guard judges whether it diverged or its topic is gone
+	suspects map[dsv.Partition]string // why each has stopped; watchTopics decides whether it diverged or its topic is gone
 	diverged map[dsv.Partition]bool
-	fresh    []Divergence // of them, not yet returned by Poll
+	fresh    []Divergence // those that Poll has not returned yet
 	wake     func()       // ends the wait of the Poll under way
 	woken    bool         // Poll is to return, also without a record
 
@@ -75,21 +76,20 @@ type consumer struct {
 	parts map[dsv.Partition]*reading
 }
 
-// reading is the place of Poll in one partition.
+// partitionReader is the progress of Poll in one partition.
 type reading struct {
 	next    int64
 	epoch   int32
 	stopped bool
 	last    int64     // append time of the record before next, which is read once more; 0: not known
 	failing time.Time // since when each fetch has failed
-	failed  time.Time // when the last one has; zero after a good one that was handed on
+	failed  time.Time // when the last one failed; zero after a successful one that the client library has delivered
 }
 
-// Start begins to read every partition, each from its place in from, or from
-// its beginning if it has none there. It does not block: the places are checked
-// against the brokers in the background, and a partition whose place is not in
-// the log any more comes out of Poll as diverged. If a place is in another topic,
-// the log is Gone. Start can be called once.
+// Start begins to read every partition from its cursor in from, or from its beginning if it has none. It does not
+// block: the cursors are verified against the brokers in the background, and Poll reports a partition as diverged if
+// its cursor is no longer in the log. If a cursor belongs to another topic, GoneTopics reports that topic. Start can be
+// called only once.
 func (l *Log) Start(from map[dsv.Partition]Cursor) error {
 	c := &l.consumer
 	c.mu.Lock()
@@ -113,7 +113,7 @@ func (l *Log) Start(from map[dsv.Partition]Cursor) error {
 		c.parts[p] = &reading{next: cur.Next, epoch: cur.Epoch, last: cur.Time}
 		if cur.TopicID != found[topic] && cur.TopicID != [16]byte{} {
 			l.ids[topic] = cur.TopicID
-			l.health.refused.Store(true) // until guard says so
+			l.health.refused.Store(true) // until watchTopics has checked
 			l.health.doubt()
 		}
 		check[p] = cur
@@ -122,7 +122,7 @@ func (l *Log) Start(from map[dsv.Partition]Cursor) error {
 	return nil
 }
 
-// suspect has guard judge why p cannot be read on.
+// suspect records why p cannot be read further, and has watchTopics decide whether it has diverged.
 func (l *Log) suspect(p dsv.Partition, reason string) {
 	l.consumer.mu.Lock()
 	l.consumer.suspects[p] = reason
@@ -172,11 +172,10 @@ func (c *consumer) stopped(p dsv.Partition) bool {
 	return c.diverged[p]
 }
 
-// Poll returns what the next fetch brings, and blocks until it brings anything.
-// A Batch has records of partitions in any order. It can be empty only after Wake or Skip.
-// Only one goroutine may be in Poll.
+// Poll blocks until a fetch brings something, and returns it. A Batch has the partitions in any order. It can be empty
+// only after Wake or Skip. Only one goroutine may call Poll at a time.
 //
-// Errors: ErrClosed, or that of ctx.
+// It returns ErrClosed, or the error of ctx.
 func (l *Log) Poll(ctx context.Context) (Batch, error) {
 	for l.life.Err() == nil {
 		l.seek()
@@ -235,7 +234,7 @@ func (c *consumer) endWait() (fresh []Divergence, woken bool) {
 	return fresh, woken
 }
 
-// digest turns fetches into records, partition by partition.
+// collect adds the records of fetches to b, and stops the partitions that cannot be read further.
 func (l *Log) digest(fetches kgo.Fetches, b *Batch) {
 	b.Records = make([]Record, 0, fetches.NumRecords())
 	for i := range fetches {
@@ -259,8 +258,7 @@ func (l *Log) digest(fetches kgo.Fetches, b *Batch) {
 	}
 }
 
-// partition digests what a fetch brought of one partition and returns why it
-// has to stop, if it has to.
+// collectPartition adds the fetched records of one partition to b. It returns why the partition must stop, or "".
 func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition, b *Batch) string {
 	suspended, reading := l.consumer.suspensionOf(p)
 	at := l.consumer.parts[p]
@@ -300,7 +298,7 @@ func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition
 	return at.fail(fp.Err, fp.HighWatermark == 0 && fp.LogStartOffset == 0) // both are 0 only if no fetch was answered
 }
 
-// admit moves on by one record, or tells why it cannot be the next one.
+// admit advances past one record, or returns why that record cannot be the next one.
 func (at *reading) admit(r *kgo.Record) string {
 	if at.next == Oldest {
 		at.next = r.Offset
@@ -319,20 +317,21 @@ func (at *reading) admit(r *kgo.Record) string {
 	return ""
 }
 
-// fail judges an error of a fetch. One that tells of loss stops the partition at once, any other when it persists.
-// A broker that is away, has a bad certificate, refuses this node or lacks the topic (guard judges
-// that) tells nothing of the log: that is mended from outside, and the partition is merely not read.
+// fail evaluates the error of a fetch, and returns a reason if the partition must stop. An error that indicates data
+// loss stops it at once, and any other when it persists. The exception is a broker that is unreachable, has a bad
+// certificate, refuses this node or lacks the topic (which watchTopics checks). That says nothing about the log's
+// content and is fixed from outside, so the partition is just not read meanwhile.
 func (at *reading) fail(err error, noFetch bool) string {
 	switch _, lost := errors.AsType[*kgo.ErrDataLoss](err); {
 	case lost:
 		return "records lost: " + err.Error()
 	case errors.Is(err, kgo.ErrMaxDecompress):
 		return fmt.Sprintf("the batch at offset %d is compressed, and damaged or larger than 1 MiB: no node has written it", at.next)
-	case errors.Is(err, kerr.OffsetOutOfRange): // a deposed leader says so too. But while a node waits to see, others could read and write behind the loss
+	case errors.Is(err, kerr.OffsetOutOfRange): // a stale leader says so too, but while a node waited to find out, others could read and write past the loss
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
 	case noFetch, errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.UnknownTopicID):
 		return ""
-	case time.Since(at.failed) > failingGap: // the client library hands on no fetch that brings nothing
+	case time.Since(at.failed) > failingGap: // the client library does not deliver empty fetches
 		at.failing = time.Now()
 	}
 	if at.failed = time.Now(); time.Since(at.failing) < maxFailing {
@@ -341,7 +340,7 @@ func (at *reading) fail(err error, noFetch bool) string {
 	return fmt.Sprintf("offset %d cannot be read: %s", at.next, err)
 }
 
-// record opens one record.
+// record decrypts one Kafka record.
 func (l *Log) record(p dsv.Partition, r *kgo.Record) Record {
 	rec := Record{Partition: p, Offset: l.First() + r.Offset, Epoch: r.LeaderEpoch, AppendTime: r.Timestamp.UnixMicro()}
 	if !r.Attrs.IsControl() && len(r.Key) == 0 && len(r.Headers) == 0 {

@@ -43,7 +43,7 @@ func TestFail(t *testing.T) {
 			{&kgo.ErrDataLoss{}, 0, true},
 			{kerr.OffsetOutOfRange, 0, true},
 			{kerr.UnknownTopicID, 0, false},
-			{kerr.UnknownTopicID, maxFailing, false}, // guard judges that
+			{kerr.UnknownTopicID, maxFailing, false}, // watchTopics checks that
 			{kerr.UnknownServerError, maxFailing, true},
 			{errors.New("crc"), maxFailing / 2, false},
 			{errors.New("crc"), maxFailing, true},

@@ -36,7 +36,7 @@ func (n *node) stands(w *world, p, other dsv.Partition) {
 	n.waitCount(other, before+1)
 }
 
-// A place that is not in the log any more stops its partition.
+// A cursor that is not in the log any more stops its partition.
 func TestDivergedAtStart(t *testing.T) {
 	w := newWorld(t)
 	a := w.start()
@@ -72,7 +72,7 @@ func TestDivergedGap(t *testing.T) {
 	w.start().append(0, "0")
 	w.start().append(0, "1")
 	a := w.open()
-	// A fetch under way is all that knows of the place: trim before it begins.
+	// A fetch under way is all that knows of the offset: trim before it begins.
 	lost := kadm.Offsets{}
 	lost.AddOffset(w.cfg.Cluster+".log", 0, 1, -1)
 	if _, err := w.admin().DeleteRecords(ctx(t), lost); err != nil {

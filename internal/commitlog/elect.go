@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// Errors of Elect that waiting does not end.
+// These errors of Elect are permanent: retrying does not help.
 var (
 	// ErrNotDurable means that a topic lacks a setting on which the proof rests.
 	ErrNotDurable = errors.New("the topic does not keep each record on two disks")
@@ -29,17 +29,18 @@ type Election struct {
 	Partition int32
 	Leader    int32
 	End       int64 // of the leader's log
-	Proven    bool  // It is false if only the later leader epoch speaks for the leader.
+	Proven    bool  // It is false if the leader was chosen only for its later leader epoch.
 }
 
-// Elect gives a leader to each of the cluster's partitions that has none, and returns when all of them take records.
-// It calls elected for each. A refusal for one partition holds up no other. When ctx ends, the error says what was lacking.
+// Elect gives a leader to each of the cluster's partitions that has none, and returns when all of them accept records.
+// It calls elected for each. A refusal for one partition does not delay the others. When ctx ends, the error says what
+// was lacking.
 //
 // After a crash Kafka distrusts a broker's disk, and waits for the last broker that it has not seen crash. But our
 // topics sync each record on two of their three disks before it is committed. So two brokers together have all
 // committed records, and one that covers the other can lead. See docs/design/protocol-log.md for the proof.
 //
-// With newest, a fork that nothing decides goes to the broker with the later leader epoch.
+// With newest, a fork in which no broker can be proven right goes to the broker with the later leader epoch.
 func (a *Admin) Elect(ctx context.Context, newest bool, elected func(Election)) error {
 	e := elector{Admin: a, newest: newest, elected: elected, unfit: map[topicPartition][]int32{}}
 	var reason error
@@ -107,7 +108,7 @@ func (e *elector) round(ctx context.Context) (pending, refused error) {
 
 var errElecting = errors.New("its election has not ended")
 
-// step brings a partition closer to taking records, and returns nil once it does.
+// step brings a partition closer to accepting records, and returns nil once it does.
 func (e *elector) step(ctx context.Context, id kadm.TopicID, p kadm.PartitionDetail, live []int32) error {
 	key := topicPartition{p.Topic, p.Partition}
 	if p.Leader >= 0 {
@@ -149,7 +150,7 @@ func (e *elector) step(ctx context.Context, id kadm.TopicID, p kadm.PartitionDet
 	return errElecting
 }
 
-// readReplicas returns the logs of so many brokers that each committed record is in one of them.
+// readReplicas returns the logs of enough brokers that each committed record is in at least one of them.
 func (e *elector) readReplicas(ctx context.Context, id kadm.TopicID, p kadm.PartitionDetail, live []int32) ([]replicaLog, error) {
 	var logs []replicaLog
 	for _, broker := range p.Replicas {

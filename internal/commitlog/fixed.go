@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// FixedError means that a Kafka service keeps Init from setting the topics as they must be. Its text tells for each
+// FixedError means that a Kafka service keeps Init from configuring the topics as required. Its text says for each
 // setting what depends on it, and whether Config.Managed would help.
 type FixedError struct {
 	managed  []string // as in Config

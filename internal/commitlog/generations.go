@@ -19,8 +19,8 @@ func (c Config) generationOf(topic string) (int, bool) {
 	return c.Generation, c.Generation >= 0 && slices.Contains(c.Topics(), topic)
 }
 
-// Generations returns the generations of the log after cfg.Generation that have a control topic, the newest
-// first. It asks once. A generation may not be complete, or be made by others.
+// Generations returns the generations of the log after cfg.Generation that have a control topic, the newest first. It
+// does not retry. A generation may be incomplete, or have been created by somebody else.
 func Generations(ctx context.Context, cfg Config) (found []int, err error) {
 	admin, err := NewAdmin(cfg)
 	if err != nil {
@@ -39,7 +39,7 @@ func Generations(ctx context.Context, cfg Config) (found []int, err error) {
 	return found, err
 }
 
-// Topics returns the cluster's topics that Kafka has, by generation. It asks once.
+// Topics returns the cluster's topics that Kafka has, by generation. It does not retry.
 func (a *Admin) Topics(ctx context.Context) (map[int][]string, error) {
 	metadata, err := kadm.NewClient(a.client).Metadata(ctx)
 	if err != nil {

@@ -22,37 +22,36 @@ import (
 )
 
 const (
-	silentAfter = time.Second            // without an answer a leader is silent
-	probeAfter  = 300 * time.Millisecond // without an answer a leader is asked
+	silentAfter = time.Second            // a leader that has not responded for this long is unresponsive
+	probeAfter  = 300 * time.Millisecond // a leader that has not responded for this long is pinged
 	probeEvery  = 200 * time.Millisecond
-	probePause  = 150 * time.Millisecond // between two probes of one broker
+	probePause  = 150 * time.Millisecond // between two pings of one broker
 	stoodStill  = 500 * time.Millisecond // a longer gap between probe runs means that this process was paused
-	goneAfter   = 5 * time.Second        // a topic is gone; a broker that has just started may not know it yet
+	goneAfter   = 5 * time.Second        // a topic that is missing for this long is gone; a broker that has just started may not know it yet
 )
 
-// health knows when each broker last answered anything, and who leads what. A
-// partition is silent when its leader has not answered for a second. While
-// somebody reads, a fetch is always under way and an idle leader answers it
-// every 250 ms; when nobody does, or the fetch waits for its reader, the probe
-// asks. The probe is also what notices a broker's return.
+// health tracks when each broker last responded, and which broker leads each partition. A partition is unresponsive
+// when its leader has not responded for a second. While the log is being read, a fetch is always in flight, and an idle
+// leader responds to it every 250 ms. When nobody reads, or a fetch waits for its reader, the probe pings the leader
+// instead. The probe also notices when a broker returns.
 //
-// A process that stood still has heard nobody, though the answers are there to
-// be read. So silence counts anew from when the probe looks again.
+// A process that was paused has received nothing, though responses may be waiting to be read. So after a pause, the
+// time without a response counts from when the probe runs again.
 type health struct {
 	mu      sync.Mutex
 	addrs   map[int32]string    // of the brokers, as host:port
-	heard   map[int32]time.Time // the last answer of each
-	asked   map[int32]time.Time // the last probe of each
+	heard   map[int32]time.Time // of each broker
+	asked   map[int32]time.Time // of each broker
 	leads   map[dsv.Partition]leadership
-	looked  time.Time // when the probe last did
-	resumed time.Time // when it last did after a standstill
+	looked  time.Time // when the probe last ran
+	resumed time.Time // when it last ran after a pause of this process
 
 	refused atomic.Bool            // an ACL or a topic is missing
 	noLogin atomic.Bool            // see OnBrokerConnect
-	gone    atomic.Pointer[string] // as Gone
+	gone    atomic.Pointer[string] // see GoneTopics
 	dialed  sync.Map               // by host:port: the Cause of the last connection, if that failed
 	begins  sync.Map               // by partition: int64, as LastBegin
-	doubts  chan struct{}          // for guard; it holds one
+	doubts  chan struct{}          // wakes watchTopics; it buffers one request
 }
 
 // leadership is the broker that leads a partition, -1 if none is known, and since
@@ -70,7 +69,7 @@ func (h *health) init() {
 	h.doubts = make(chan struct{}, 1)
 }
 
-// start notes the leaders that Connect has found; silence counts from here.
+// start records the leaders that Connect has found. Their time without a response counts from now.
 func (h *health) start(st *topicState) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -91,7 +90,8 @@ func (h *health) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net
 	}
 }
 
-// OnBrokerRead notes an answer, unless it is a step of a login while those are refused. It is called by the client library.
+// OnBrokerRead records a response, unless it is a step of a login while logins are refused. It is called by the client
+// library.
 func (h *health) OnBrokerRead(meta kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
 	if err != nil || meta.NodeID < 0 || h.noLogin.Load() && slices.Contains([]kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate}, kmsg.Key(key)) {
 		return
@@ -103,8 +103,8 @@ func (h *health) OnBrokerRead(meta kgo.BrokerMetadata, key int16, _ int, _, _ ti
 
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
 
-// silence is how long the leader of p has not answered; before Connect, long enough to be
-// silent. Called locked.
+// sinceResponse returns how long the leader of p has not responded. Before Connect, that is long enough to be
+// unresponsive. The caller must hold h.mu.
 func (h *health) silence(p dsv.Partition) time.Duration {
 	lead, ok := h.leads[p]
 	if !ok {
@@ -116,7 +116,7 @@ func (h *health) silence(p dsv.Partition) time.Duration {
 	return min(time.Since(lead.since), time.Since(h.resumed), time.Since(h.heard[lead.broker]))
 }
 
-// look notes that this process runs.
+// noteRunning records that this process is running, and detects whether it was paused.
 func (h *health) look() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -126,7 +126,7 @@ func (h *health) look() {
 	h.looked = time.Now()
 }
 
-// lead notes the leader of p as the client library now sees it.
+// setLeader records the leader of p as the client library now sees it.
 func (h *health) lead(p dsv.Partition, broker int32) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -135,7 +135,7 @@ func (h *health) lead(p dsv.Partition, broker int32) {
 	}
 }
 
-// quiet are the leaders that should be asked now; they are noted as being asked.
+// dueForPing returns the leaders that should be pinged now, and records them as pinged.
 func (h *health) quiet() []int32 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -149,7 +149,7 @@ func (h *health) quiet() []int32 {
 	return ask
 }
 
-// probe keeps the leaders known and asks those that are quiet, until Close.
+// probe tracks the leaders and pings those that have not responded lately, until Close.
 func (l *Log) probe() {
 	for down := false; sleep.Tick(l.life, probeEvery); {
 		l.health.look()
@@ -168,8 +168,8 @@ func (l *Log) probe() {
 	}
 }
 
-// learnLeaders takes over what the client library knows of leaders. Of a topic
-// that it neither reads nor writes it knows none; then what Connect found stays.
+// refreshLeaders copies what the client library knows about leaders. The library knows none for a topic that it neither
+// reads nor writes, and then those that Connect found stay.
 func (l *Log) learnLeaders() {
 	for _, p := range l.cfg.all() {
 		topic, part, _ := l.cfg.topic(p)
@@ -182,8 +182,7 @@ func (l *Log) learnLeaders() {
 	}
 }
 
-// ask sends one broker the cheapest request there is. The answer is noted by
-// OnBrokerRead, in time or late.
+// ping sends one broker the cheapest request there is. OnBrokerRead records the response, even a late one.
 func (l *Log) ask(id int32) {
 	ctx, cancel := context.WithTimeout(l.life, silentAfter/2)
 	defer cancel()
@@ -196,7 +195,7 @@ func (l *Log) ask(id int32) {
 	}
 }
 
-// silentAt returns the address of a broker that has not answered for silentAfter.
+// unresponsiveAddr returns the address of a broker, and whether it has not responded for unresponsiveAfter.
 func (h *health) silentAt(id int32) (addr string, silent bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -204,7 +203,7 @@ func (h *health) silentAt(id int32) (addr string, silent bool) {
 	return h.addrs[id], known && time.Since(heard) >= silentAfter
 }
 
-// doubt has guard look at the topics: Kafka does not take or give records as it should.
+// requestCheck has watchTopics check the topics, because Kafka does not accept or deliver records as it should.
 func (h *health) doubt() {
 	select {
 	case h.doubts <- struct{}{}:
@@ -212,9 +211,10 @@ func (h *health) doubt() {
 	}
 }
 
-// guard waits for a doubt, and asks Kafka about the topics until neither an ACL nor a topic is missing.
-// Meanwhile every partition is silent: writes that stop halfway, or that this process cannot read,
-// would keep others from reading. An outage begins the time for goneAfter anew. If nothing is missing, the partitions that could not be read on have diverged.
+// watchTopics waits for requestCheck, and then queries Kafka about the topics until neither an ACL nor a topic is
+// missing. While one is missing, every partition is unresponsive, because writes that stop halfway, or that this
+// process cannot read, would keep others from reading. An outage restarts the time for goneAfter. Once nothing is
+// missing, the partitions that could not be read further count as diverged.
 func (l *Log) guard() {
 	for {
 		select {
@@ -223,7 +223,7 @@ func (l *Log) guard() {
 		case <-l.health.doubts:
 		}
 		var suspects map[dsv.Partition]string
-		var gone *string // as guard has set it
+		var gone *string // as this goroutine has set it
 		for told, since := "", time.Now(); ; {
 			l.consumer.mu.Lock()
 			suspects = maps.Clone(l.consumer.suspects)
@@ -249,7 +249,7 @@ func (l *Log) guard() {
 				return
 			}
 		}
-		if !l.health.gone.CompareAndSwap(gone, nil) { // Leave came between
+		if !l.health.gone.CompareAndSwap(gone, nil) { // Leave was called meanwhile
 			return
 		}
 		l.cl.ResumeFetchTopics(l.cfg.Topics()...)
@@ -261,7 +261,8 @@ func (l *Log) guard() {
 	}
 }
 
-// lost asks Kafka which topics it lacks, and pauses their reading. anew tells that another topic has the name of one: the client library never writes there again.
+// missingTopics asks Kafka which topics it lacks, and pauses reading them. recreated means that another topic has the
+// name of one of them, and the client library will never write to it.
 func (l *Log) lost() (topics string, anew bool, err error) {
 	ctx, cancel := context.WithTimeout(l.life, requestTimeout)
 	defer cancel()
@@ -278,11 +279,11 @@ func (l *Log) lost() (topics string, anew bool, err error) {
 	}
 	l.consumer.mu.Unlock()
 	slices.Sort(names)
-	l.cl.PauseFetchTopics(names...) // else the client library asks for them without a pause
+	l.cl.PauseFetchTopics(names...) // otherwise the client library requests them in a tight loop
 	return strings.Join(names, ", "), anew, nil
 }
 
-// Leave has this process neither read nor write the log again: it is Gone for good.
+// Leave stops this process from ever reading or writing the log again. GoneTopics reports the topics from then on.
 func (l *Log) Leave() {
 	l.health.gone.Store(new(cmp.Or(l.Gone(), l.cfg.controlTopic()+", "+l.cfg.logTopic())))
 	l.cl.PauseFetchTopics(l.cfg.Topics()...)
@@ -291,17 +292,18 @@ func (l *Log) Leave() {
 // Generation returns the generation of the topics.
 func (l *Log) Generation() int { return l.cfg.Generation }
 
-// Gone names the topics that were closed, deleted or made anew since they were last read, by this process or by
-// the process that saved the cursors for Start; "" if there are none. Every partition is Silent then, and none diverges.
-// It changes back only if Kafka has merely hidden the topics, and Leave was not called.
+// GoneTopics names the topics that were closed, deleted or recreated since they were last read, by this process or by
+// the one that saved the cursors for Start. It returns "" if there are none. While there are, every partition is
+// Unresponsive, and none diverges. The result changes back to "" only if Kafka has merely hidden the topics, and Leave
+// was not called.
 func (l *Log) Gone() string {
 	return *cmp.Or(l.health.gone.Load(), new(""))
 }
 
-// Silent reports whether the leader of p has answered no request for a second, Kafka refuses
-// this process, or the log is Gone. It turns false by itself within a second of the first
-// answer. It counts from Connect, from a change of leader, and from the end of a standstill of
-// this process. Before Connect every partition is silent, and so is one that is Suspended.
+// Unresponsive reports whether the leader of p has responded to no request for a second, Kafka refuses this process, or
+// there are GoneTopics. It turns false by itself within a second of the first response. The second counts from Connect,
+// from a change of leader, and from the end of a pause of this process. Before Connect every partition is unresponsive,
+// and so is one that is Suspended.
 func (l *Log) Silent(p dsv.Partition) bool { return l.health.silent(p) || l.Suspended(p) }
 
 func (h *health) silent(p dsv.Partition) bool {

@@ -37,10 +37,9 @@ func pausable(t *testing.T) (w *world, pause, resume func()) {
 	return w, func() { each(c.Pause) }, func() { each(c.Resume) }
 }
 
-// When the brokers stop answering, Good ends after 100 ms of waiting, Silent
-// begins after a second, Append never blocks and hands over nothing more; when
-// they are back all of it mends by itself, and what was handed over arrives
-// once, in order.
+// When the brokers stop responding, Healthy ends after 100 ms of waiting, Unresponsive begins after a second, and
+// Append never blocks and buffers nothing more. When they are back, the log recovers by itself, and what was buffered
+// arrives once, in order.
 func TestPaused(t *testing.T) {
 	bubble(t, func(t *testing.T, _ *world, a *node, network *memnet.Net) {
 		testPaused(t, a, 0, func() { network.CutBoth("n", brokers) }, func() { network.HealBoth("n", brokers) })
@@ -113,10 +112,10 @@ func testPaused(t *testing.T, a *node, slack time.Duration, pause, resume func()
 	}
 }
 
-// An idle log is not silent, read or not, and not good.
+// An idle log is neither unresponsive nor healthy, whether it is read or not.
 func TestIdle(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, a *node, _ *memnet.Net) { testIdle(t, a, w.open()) })
-	if os.Getenv("DSV_TEST_KAFKA") != "" && long.Enabled() { // A real broker is silent whenever the machine stalls.
+	if os.Getenv("DSV_TEST_KAFKA") != "" && long.Enabled() { // A real broker is unresponsive whenever the machine stalls.
 		w := newWorld(t)
 		testIdle(t, w.start(), w.open())
 	}
@@ -141,7 +140,7 @@ func testIdle(t *testing.T, reading, resting *node) {
 	}
 }
 
-// All brokers gone: silent within the second, and back within another by itself.
+// All brokers gone: unresponsive within the second, and back within another by itself.
 func TestBrokerRestart(t *testing.T) { synctest.Test(t, testBrokerRestart) }
 
 func testBrokerRestart(t *testing.T) {
@@ -211,7 +210,7 @@ func TestProduceErrors(t *testing.T) {
 	}
 }
 
-// Leaders move; nothing is lost and nobody is silent for long.
+// Leaders move; nothing is lost and nobody is unresponsive for long.
 func TestLeaderMoves(t *testing.T) {
 	t.Parallel()
 	w := several(t, commitlog.BrokerConfig{Memory: true}, 3)

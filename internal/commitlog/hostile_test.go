@@ -69,8 +69,8 @@ func (l *crowded) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
-// Strangers hold a bounded number of connections open, and the broker goes on to take new ones
-// when it could not for a moment.
+// Unauthenticated clients hold a bounded number of connections open, and the broker goes on to take new ones when it
+// could not for a moment.
 func TestAFloodOfStrangers(t *testing.T) {
 	t.Parallel()
 	w := embedded(t, commitlog.BrokerConfig{Memory: true, NetListen: func(network, addr string) (net.Listener, error) {
@@ -165,7 +165,7 @@ func certificates(t *testing.T) *tls.Config {
 	}
 }
 
-// With TLS both sides show certificates; a stranger or plain text gets nowhere.
+// With TLS both sides show certificates; an unauthenticated client or plain text gets nowhere.
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	tc := certificates(t)

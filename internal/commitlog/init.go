@@ -17,19 +17,17 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Init makes the two topics of a cluster right: it creates what is missing, and
-// corrects the settings of what is there, except the number of partitions and
-// the replication factor, which no one may change. It can be repeated. It uses
-// Brokers, TLS, Dial, Login, Managed, Cluster, Partitions and Logger of cfg only, and tries until
-// ctx ends.
+// Init creates the two topics of a cluster if they are missing, and corrects the settings of those that exist. It never
+// changes the number of partitions or the replication factor. It is idempotent, and retries until ctx ends. Of cfg it
+// uses only Brokers, TLS, Dial, Login, Managed, Cluster, Generation, Partitions and Logger.
 //
-// With three brokers or more a topic gets replication 3, min.insync.replicas 2
-// and unclean elections off; with one it gets replication 1. With two brokers, or one where
-// cfg names more, Init refuses: they cannot hold a log that survives one.
+// With three brokers or more, a topic gets replication 3, min.insync.replicas 2 and no unclean elections. With one
+// broker it gets replication 1. Init refuses two brokers, or one where cfg names more, because they cannot hold a log
+// that survives the loss of a broker.
 //
-// Errors: an incomplete Config, ErrUnreachable, ErrRefused, a *FixedError for settings that the service
-// keeps, a *SettingsError for what else could not be made right, or what the brokers answered.
-// Topics that others have made right need no more rights than those of a Log.
+// It fails with an error for an incomplete Config, ErrUnreachable, ErrRefused, a *FixedError for settings that the
+// service does not let it change, a *SettingsError for anything else that it could not correct, or the brokers' error.
+// If the topics are already correct, it needs no more rights than a Log.
 func Init(ctx context.Context, cfg Config) error {
 	if err := cfg.validateTopics(); err != nil {
 		return err
@@ -89,7 +87,8 @@ func correctTopics(ctx context.Context, cl *kgo.Client, cfg Config, st *topicSta
 			settled = time.Now().Add(settleTime)
 		}
 	}
-	// Each broker has to report what was asked for: a Log may ask any. What Init cannot set is told at once.
+	// Every broker must report the requested settings, since a Log may query any of them. What Init cannot set is
+	// reported at once.
 	st, err := inspectUntil(ctx, adm, cfg, func(st *topicState) bool {
 		final := len(st.unmet) == 0 || !time.Now().Before(settled)
 		return len(st.missing) == 0 && final && knownToAll(ctx, cl, cfg, st)

@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
-// LegacyLog is the log of a cluster of release 0.1, which is only read. The formats in this file are that
-// release's, and stay as they are when today's change.
+// LegacyLog reads the log of a cluster of release 0.1. The formats in this file are that release's, and must stay as
+// they are when the current formats change.
 type LegacyLog struct {
 	Brokers            []string
 	TLS                *tls.Config // nil for plaintext
@@ -26,8 +26,8 @@ type LegacyLog struct {
 	Timeout            time.Duration // for each answer of the brokers
 }
 
-// Read calls visit with the body of each record that the log has now. Like the old nodes, it skips records that
-// do not open. It fails unless it has seen every partition from its first record on.
+// Read calls visit with the body of each record that the log has now. Like the old nodes, it skips records that do not
+// decrypt. It fails unless it has seen every partition from its first record on.
 func (l LegacyLog) Read(ctx context.Context, visit func(body []byte)) error {
 	topic := l.Cluster + ".log"
 	cl, err := kgo.NewClient(kgo.SeedBrokers(l.Brokers...), kgo.DialTLSConfig(l.TLS), kgo.DisableClientMetrics(),

@@ -80,7 +80,7 @@ func TestManyPartitionsAreAskedTogether(t *testing.T) {
 	})
 }
 
-// A broker that refuses the login answers its first steps. The log is silent all the same.
+// A broker that refuses the login answers its first steps. The log is unresponsive all the same.
 func TestARefusedLoginIsNoAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()

@@ -23,18 +23,18 @@ import (
 // Log is one process's view of the log. Its methods are safe for concurrent
 // use, except that only one goroutine may be in Poll.
 type Log struct {
-	Scope string // the SHA-256 of its key, in hex. What is signed for it counts in no cluster with another key, such as a restored one
+	Scope string // the SHA-256 of the log key, in hex. What is signed for it is invalid in a cluster with another key, such as a restored one
 
 	cfg  Config
 	cl   *kgo.Client
 	adm  *kadm.Client // of cl
 	seal *sealer
-	ids  map[string][16]byte // topic ids found by Connect, or those of the places of Start
+	ids  map[string][16]byte // topic ids found by Connect, or those in the cursors of Start
 	life context.Context     // ends with Close
 	end  context.CancelFunc
 	work sync.WaitGroup // goroutines of this Log
 
-	wrong     atomic.Value // see Wrong
+	wrong     atomic.Value // see ConfigProblem
 	replicas  atomic.Value // see Replicas
 	reliances atomic.Value // see Reliances
 	unpacker  unpacker
@@ -57,8 +57,8 @@ func Open(ctx context.Context, cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// New makes a Log that speaks to no broker yet. Until Connect has succeeded, every
-// partition is Silent. Two open Logs must not have the same Incarnation.
+// New returns a Log that is not connected to a broker yet. Until Connect has succeeded, every partition is
+// Unresponsive. Two open Logs must not have the same Incarnation.
 func New(cfg Config) (*Log, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -86,14 +86,14 @@ func New(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// Connect asks the brokers about the topics, refuses those that are not as they must be
-// and remembers their ids. While no broker can be asked, it tries again until ctx ends.
-// After an error it can be called again. It reads and writes nothing yet: see Start and
-// Append.
+// Connect queries the brokers about the topics, refuses topics with wrong settings, and remembers their ids. While no
+// broker is reachable, it retries until ctx ends. After an error it can be called again. It reads and writes nothing
+// yet: see Start and Append.
 //
-// Errors: a *SettingsError with every wrong setting, or ErrUnreachable.
+// It fails with a *SettingsError that lists every wrong setting, or with ErrUnreachable.
 //
-// from is what Start will get. If settings are wrong, a topic that was made anew since then counts as missing.
+// from has the cursors that Start will get. If settings are wrong, a topic that was recreated since those cursors were
+// saved is reported as missing.
 func (l *Log) Connect(ctx context.Context, from map[dsv.Partition]Cursor) error {
 	st, err := inspectUntil(ctx, l.adm, l.cfg, func(*topicState) bool { return true })
 	if err != nil {
@@ -124,27 +124,26 @@ func (l *Log) unused(ctx context.Context) bool {
 	return err == nil && ends[Control] == l.First()
 }
 
-// TopicID is the id of the Kafka topic that p is in, or was when it was read; zero for
-// a partition that does not exist. Store it beside a position, for Cursor.
+// TopicID returns the id of the Kafka topic that p is in, or was in when it was read. It is zero for a partition that
+// does not exist. Store it with an offset, for Cursor.
 func (l *Log) TopicID(p dsv.Partition) [16]byte {
 	topic, _, _ := l.cfg.topic(p)
 	return l.ids[topic]
 }
 
-// First is the offset that the first record of each partition has.
+// FirstOffset returns the offset of the first record of each partition in this generation.
 func (l *Log) First() int64 { return int64(l.cfg.Generation) * dsv.LogPlaces }
 
 // Partitions are all partitions of the log, Control last.
 func (l *Log) Partitions() []dsv.Partition { return l.cfg.all() }
 
-// Close ends Poll with ErrClosed, calls every outstanding done with ErrClosed
-// and waits for all goroutines. Records handed over may or may not have reached
-// the log. It can be repeated, and does nothing to a nil Log.
+// Close makes Poll return ErrClosed, calls every outstanding done with ErrClosed, and waits for all goroutines. Pending
+// records may or may not have reached the log. Close is idempotent, and does nothing on a nil Log.
 func (l *Log) Close() error {
 	if l == nil {
 		return nil
 	}
-	l.consumer.mu.Lock() // no Start halfway
+	l.consumer.mu.Lock() // so that no Start is halfway done
 	closed := l.life.Err() != nil
 	l.end()
 	l.consumer.mu.Unlock()
@@ -161,13 +160,13 @@ func (l *Log) Close() error {
 // Stats is what a Log knows of itself and of the brokers, at one moment.
 type Stats struct {
 	Brokers  []string      // host:port of each
-	Appended uint64        // records handed over since Open
+	Appended uint64        // records that Append has accepted since Open
 	Acked    uint64        // of them, acknowledged
-	Oldest   time.Duration // age of the oldest that is neither acknowledged nor given up
-	Good     bool          // as Good
+	Oldest   time.Duration // age of the oldest pending record
+	Good     bool          // see Log.Healthy
 }
 
-// Stats tells how the Log is doing.
+// Stats returns the current statistics of the Log.
 func (l *Log) Stats() Stats {
 	s := Stats{Good: l.Good()}
 	l.health.mu.Lock()
@@ -182,24 +181,23 @@ func (l *Log) Stats() Stats {
 
 // Errors of this package. They are compared with errors.Is.
 var (
-	// ErrSilent: the leader of the partition answered no request for a
-	// second. Nothing was handed to the client library.
+	// ErrUnresponsive means that the partition is Unresponsive. Nothing was passed to the client library.
 	ErrSilent = errors.New("commitlog: the log does not answer")
-	// ErrBusy: too much is waiting for the brokers already. It is an
-	// ErrSilent to errors.Is, since it asks for the same answer.
+	// ErrBusy means that too many records are already waiting for the brokers. It wraps ErrUnresponsive, since callers
+	// should react in the same way.
 	ErrBusy = fmt.Errorf("%w: too many records are waiting", ErrSilent)
-	// ErrTooLarge: the body is larger than MaxBody.
+	// ErrTooLarge means that the body is larger than MaxBody.
 	ErrTooLarge = errors.New("commitlog: the record is too large")
-	// ErrClosed: the Log is closed.
+	// ErrClosed means that the Log is closed.
 	ErrClosed = errors.New("commitlog: closed")
-	// ErrDiverged: the partition has diverged and stays stopped.
+	// ErrDiverged means that the partition has diverged, and stays stopped.
 	ErrDiverged = errors.New("commitlog: the partition has diverged")
-	// ErrPartition: there is no such partition.
+	// ErrPartition means that there is no such partition.
 	ErrPartition = errors.New("commitlog: no such partition")
-	// ErrUnreachable: no broker could be asked before the context ended.
+	// ErrUnreachable means that no broker could be reached before the context ended.
 	ErrUnreachable = errors.New("commitlog: no broker can be reached")
-	// ErrRefused: Kafka refuses the login, or a right that DSV needs: the text names
-	// it. Others can mend that at any time.
+	// ErrRefused means that Kafka refuses the login, or a right that DSV needs, which the text names. Kafka's
+	// administrator can fix that at any time.
 	ErrRefused = errors.New("commitlog: Kafka refuses")
 )
 
@@ -213,10 +211,10 @@ func (s Setting) String() string {
 	return fmt.Sprintf("topic %s: %s is %s, must be %s", s.Topic, s.Name, s.Found, s.Wanted)
 }
 
-// SettingsError tells every setting of the topics that is not as it must be.
+// SettingsError lists every setting of the topics that is wrong.
 type SettingsError struct {
 	Settings []Setting
-	Unused   bool // nobody has begun a log in them; only Connect tells that
+	Unused   bool // nobody has begun a log in the topics; only Connect sets this
 }
 
 // Missing returns the name of a topic that is not there, "" if both are.

@@ -32,8 +32,8 @@ const credentialsTimeout = 5 * time.Second
 // errNoCredentials means that a login has failed before anything was sent to the broker.
 var errNoCredentials = errors.New("no credentials for the login")
 
-// Login is who logs in to the brokers by SASL, and how. Use it with TLS only. Credentials are asked for at each
-// login, which is at each new connection and whenever a broker ends a session.
+// Login is who logs in to the brokers by SASL, and how. Use it with TLS only. Credentials are fetched at each login,
+// which is at each new connection and whenever a broker ends a session.
 type Login struct {
 	Mechanism string // "" is no login
 	From      string // where the password or the token comes from, for errors
@@ -97,7 +97,7 @@ func (l Login) awsAuth(ctx context.Context) (aws.Auth, error) {
 	return auth, err
 }
 
-// fetching is a mechanism whose credentials may come from another server. It bounds the wait for them.
+// remoteCredentials is a mechanism whose credentials may come from another server. It bounds the wait for them.
 type fetching struct{ sasl.Mechanism }
 
 func (m fetching) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {

@@ -20,7 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 )
 
-// loginWorld has a broker that knows one mechanism, and lets judge answer the client's first message.
+// loginWorld has a broker that knows one mechanism, and lets authenticate answer the client's first message.
 func loginWorld(t *testing.T, mechanism string, judge func(first []byte, resp *kmsg.SASLAuthenticateResponse)) *world {
 	w := embedded(t, commitlog.BrokerConfig{Memory: true})
 	w.broker.Fake().Control(func(req kmsg.Request) (kmsg.Response, error, bool) {

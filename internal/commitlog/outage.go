@@ -19,12 +19,12 @@ const (
 	TopicsRefused          // A topic or an ACL is missing.
 	LoginRefused           // Kafka does not accept this process's login.
 	NoLeader               // Some partition has no known leader.
-	TakesNoRecords         // The leaders answer, but acknowledge no records.
-	BrokerSilent           // It does not answer, or cannot be reached.
-	BrokerRefuses          // It refuses connections.
-	BrokerUnnamed          // Its host name does not resolve.
-	BrokerTLS              // The TLS handshake with it fails.
-	WithholdsRecords       // The leaders answer, but have not delivered records that other nodes have read.
+	TakesNoRecords         // The leaders respond, but acknowledge no records.
+	BrokerSilent           // The broker does not respond, or cannot be reached.
+	BrokerRefuses          // The broker refuses connections.
+	BrokerUnnamed          // The broker's host name does not resolve.
+	BrokerTLS              // The TLS handshake with the broker fails.
+	WithholdsRecords       // The leaders respond, but have not delivered records that other nodes have read.
 )
 
 // OfBroker reports whether a cause is about single brokers.
@@ -36,7 +36,7 @@ type Outage struct {
 	Brokers []string // the addresses of the leaders to which Cause applies, sorted
 }
 
-// Outage returns why the log is Down. If leaders fail in several ways, it returns the most telling one.
+// Outage returns why the log is Down. If leaders fail in several ways, it returns the most specific one.
 func (l *Log) Outage() Outage {
 	h := &l.health
 	switch {

@@ -132,7 +132,7 @@ func TestOtherTopicsForAMoment(t *testing.T) {
 	})
 }
 
-// Connect sees other topics of the same names, and guard's first look the right ones.
+// Connect sees other topics of the same names, and the first check of watchTopics sees the right ones.
 func TestOtherTopicsAtConnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, right := memBrokers(t, 1)

@@ -87,7 +87,7 @@ func (a *Admin) readReplica(ctx context.Context, broker int32, id kadm.TopicID, 
 	return l, nil
 }
 
-// debuggingReplica is the replica id for which a broker tells the offsets of its own log, even if it does not lead.
+// debuggingReplica is the replica id for which a broker reports the offsets of its own log, even if it does not lead.
 const debuggingReplica = -2
 
 func (a *Admin) replicaOffset(ctx context.Context, broker int32, p kadm.PartitionDetail, which int64) (int64, error) {

@@ -14,7 +14,7 @@ import (
 // ReplicaSet says which brokers have a partition.
 type ReplicaSet struct {
 	InSync    []Replica
-	OutOfSync []int32 // Kafka tells only the id of a broker that is off.
+	OutOfSync []int32 // Kafka reports only the id of a broker that is off.
 	Needed    int     // Writes stop with fewer replicas in sync.
 }
 
@@ -57,8 +57,8 @@ func (s ReplicaSet) Size() int { return len(s.InSync) + len(s.OutOfSync) }
 // leaderless reports whether the brokers that answer know none that could lead the partition.
 func (s ReplicaSet) leaderless() bool { return len(s.InSync) == 0 }
 
-// Replicas returns a set for each partition, as of the last answer to Inspect. While a replicated log is Down, it
-// returns what the brokers have lately said, or nothing if none answers. The caller must not change the result.
+// Replicas returns the replicas of each partition, as of the last successful Inspect. While a replicated log is Down,
+// it returns what the brokers have reported lately, or nothing if none responds. The caller must not change the result.
 func (l *Log) Replicas() []ReplicaSet {
 	sets, _ := l.replicas.Load().([]ReplicaSet)
 	return sets

@@ -19,17 +19,17 @@ const (
 	headerSize    = 1 + len(dsv.Incarnation{}) + nonceSize
 	overhead      = headerSize + tagSize
 	keyInfo       = "dsv commitlog record v1"
-	maxAEADs      = 256 // incarnations whose key is kept ready
+	maxAEADs      = 256 // incarnations whose keys are cached
 )
 
-// sealer seals and opens record values. It is safe for concurrent use.
+// sealer encrypts and decrypts the values of Kafka records. It is safe for concurrent use.
 type sealer struct {
 	cfg    Config
 	mine   cipher.AEAD
 	others *lru.Cache[dsv.Incarnation, cipher.AEAD]
 
 	hi uint32        // the first 32 bits of each nonce
-	lo atomic.Uint64 // the other 64, which count
+	lo atomic.Uint64 // the other 64, a counter
 }
 
 func newSealer(cfg Config) *sealer {
@@ -72,9 +72,8 @@ func (s *sealer) seal(topic string, part int32, body []byte) []byte {
 	return s.mine.Seal(v, nonce, body, s.aad(topic, part, inc))
 }
 
-// open returns the incarnation and the body in v, which stands in v's own
-// bytes. The body is nil if the value is void: of another form, foreign, altered
-// or moved.
+// open decrypts v in place, and returns its incarnation and body. The body is nil if the value is void: malformed, from
+// another cluster, altered or moved.
 func (s *sealer) open(topic string, part int32, v []byte) (inc dsv.Incarnation, body []byte) {
 	if len(v) < overhead || v[0] != formatVersion {
 		return inc, nil
@@ -86,7 +85,7 @@ func (s *sealer) open(topic string, part int32, v []byte) (inc dsv.Incarnation, 
 	if err != nil {
 		return inc, nil
 	}
-	if !known { // it has proven to be of this cluster, so garbage cannot push others out
+	if !known { // cached only after it has decrypted a record, so garbage cannot evict other keys
 		s.others.Add(inc, aead)
 	}
 	return inc, body

@@ -58,7 +58,7 @@ func TestKeysBounded(t *testing.T) {
 	}
 }
 
-// Opening never panics, and opens only what was sealed for the place.
+// Opening never panics, and opens only what was sealed for that topic and partition.
 func FuzzOpen(f *testing.F) {
 	s := testSealer(f, dsv.Incarnation{1})
 	s.hi = 0 // the fuzzer's processes have to make the same record

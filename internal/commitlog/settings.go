@@ -12,11 +12,11 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// wanted is how one setting of a topic must be.
+// requirement is the value that one setting of a topic must have.
 type wanted struct {
 	name     string
 	value    string
-	least    int64  // a number from this one on is right too; 0: only value is
+	least    int64  // any number from this one up is accepted too; if 0, only value is
 	promise  string // what the setting is for, as a clause
 	waivable bool   // any value is accepted if Config.Managed names the setting
 }
@@ -54,7 +54,7 @@ func SettingNames() []string {
 	return lists.Map(wantedSettings(true), func(w wanted) string { return w.name })
 }
 
-// accepts reports whether the value found keeps the promise.
+// accepts reports whether the value found meets the requirement.
 func (w wanted) accepts(found string) bool {
 	n, err := strconv.ParseInt(found, 10, 64)
 	switch {
@@ -66,7 +66,7 @@ func (w wanted) accepts(found string) bool {
 	return strings.EqualFold(found, w.value)
 }
 
-// demand tells in words how the setting must be.
+// describe says in words what the value must be.
 func (w wanted) demand() string {
 	if w.least > 0 {
 		return fmt.Sprint("at least ", w.least)
@@ -76,7 +76,7 @@ func (w wanted) demand() string {
 
 func (c Config) isManaged(w wanted) bool { return slices.Contains(c.Managed, w.name) }
 
-// Reliance is a promise of DSV that rests on the Kafka service, because no setting of the topics ensures it.
+// Reliance is a guarantee of DSV that depends on the Kafka service, because no setting of the topics ensures it.
 type Reliance struct {
 	Setting string
 	Found   string // "" if the brokers do not report the setting
@@ -91,13 +91,13 @@ func (r Reliance) String() string {
 	return fmt.Sprintf("it rests on the Kafka service that %s: %s is %s", r.Promise, r.Setting, found)
 }
 
-// Reliances returns what rests on the service, as of the last answer to Connect or Inspect.
+// Reliances returns the guarantees that depend on the service, as of the last successful Connect or Inspect.
 func (l *Log) Reliances() []Reliance {
 	all, _ := l.reliances.Load().([]Reliance)
 	return all
 }
 
-// judgeSettings judges the reported settings of one topic.
+// checkSettings checks the reported settings of one topic against the requirements.
 func (st *topicState) judgeSettings(cfg Config, topic string, have []kadm.Config, replicated bool) {
 	for _, w := range wantedSettings(replicated) {
 		i := slices.IndexFunc(have, func(c kadm.Config) bool { return c.Key == w.name })

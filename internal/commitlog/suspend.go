@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// resumeEvery is how often the suspended partitions are looked at.
+	// resumeEvery is how often the suspended partitions are checked.
 	resumeEvery = 100 * time.Millisecond
 	// recheckAfter is the pause after a failed attempt to resume.
 	recheckAfter = time.Second
@@ -33,10 +33,10 @@ type suspension struct {
 	lost    func() bool   // see Skip
 
 	checkAt   time.Time // when the next attempt is due
-	seekTo    *reading  // a place that has passed its check, and waits for Poll
+	seekTo    *reading  // a start that has passed its check, and waits for Poll
 	reading   bool      // an attempt has reached its third step; otherwise fetched records are dropped
 	delivered time.Time // when Kafka last delivered a skipped record
-	failing   time.Time // since when the attempts fail and lost holds, or zero
+	failing   time.Time // since when the attempts have failed while lost returned true, or zero
 }
 
 // fingerprint identifies the record at an offset.
@@ -51,11 +51,11 @@ func fingerprintOf(r Record) fingerprint {
 	return fingerprint{r.Epoch, r.AppendTime, r.Incarnation, sha256.Sum256(r.Body)}
 }
 
-// Skip tells the log that its reader has got the next record of a partition from elsewhere, so Poll will not return
-// it. It reports false if the log is Gone or the partition has stopped, and the reader must not use the record then.
+// Skip tells the log that its reader has got the next record of a partition from elsewhere, so Poll will not return it.
+// It reports false if there are GoneTopics or the partition has stopped, and the reader must not use the record then.
 // Only the goroutine that calls Poll may call Skip, which also works before Connect.
 //
-// The partition is suspended, and so Silent, until Kafka has shown that it has the same records: an append could
+// The partition is suspended, and so Unresponsive, until Kafka has shown that it has the same records: an append could
 // otherwise take the offset of a record that Kafka has lost. A broker that lacks them may merely be stale, so the
 // partition diverges only if lost reports that there is other evidence.
 func (l *Log) Skip(r Record, lost func() bool) bool {
@@ -74,7 +74,7 @@ func (l *Log) Skip(r Record, lost func() bool) bool {
 	}
 	s.cursor = Cursor{Next: r.Offset + 1 - l.First(), Epoch: r.Epoch, Time: r.AppendTime}
 	s.skipped = append(s.skipped[max(0, len(s.skipped)-comparedRecords+1):], fingerprintOf(r))
-	if silent { // By the time that Kafka answers, it may have trimmed the place of this attempt.
+	if silent { // By the time that Kafka responds, it may have trimmed the offset of this attempt.
 		s.reading = false
 		s.failing = time.Time{}
 	}
@@ -92,8 +92,8 @@ func (l *Log) Suspended(p dsv.Partition) bool {
 	return l.consumer.suspended[p] != nil
 }
 
-// Delivers reports whether Kafka can be expected to deliver the next records of p: the partition is not Silent, or
-// it is catching up with the skipped records.
+// Delivers reports whether Kafka can be expected to deliver the next records of p: the partition is not Unresponsive,
+// or it is catching up with the skipped records.
 func (l *Log) Delivers(p dsv.Partition) bool {
 	if l.health.silent(p) {
 		return false
@@ -154,8 +154,8 @@ func (l *Log) dueForCheck() (due map[dsv.Partition]cursorCheck, left bool) {
 	return due, c.resuming
 }
 
-// mayAnswer reports whether the leader of p is worth asking. The client library follows the leaders only of topics
-// that it reads, so for another topic the silence may be that of a former leader.
+// mayRespond reports whether the leader of p is worth querying. The client library tracks the leaders only of topics
+// that it reads, so for another topic the unresponsive broker may be a former leader.
 func (l *Log) mayAnswer(p dsv.Partition) bool {
 	if l.health.refused.Load() || l.Gone() != "" {
 		return false
@@ -165,7 +165,7 @@ func (l *Log) mayAnswer(p dsv.Partition) bool {
 	return broker < 0 && epoch < 0 || !l.health.silent(p)
 }
 
-// passCheck asks Poll to read a suspended partition from a place.
+// requestSeek asks Poll to read a suspended partition from an offset that has passed its check.
 func (c *consumer) passCheck(s *suspension, at *reading) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -174,8 +174,8 @@ func (c *consumer) passCheck(s *suspension, at *reading) {
 	c.wakeLocked()
 }
 
-// failResume ends an attempt to resume p. The partition stops once the attempts have failed for longer than a deposed
-// leader answers, with evidence of a loss all that time.
+// failResume ends an attempt to resume p. The partition stops once the attempts have failed for longer than a stale
+// leader can keep responding, with evidence of a loss all that time.
 func (l *Log) failResume(p dsv.Partition, s *suspension, reason string) {
 	lost := s.lost()
 	c := &l.consumer
@@ -193,8 +193,8 @@ func (l *Log) failResume(p dsv.Partition, s *suspension, reason string) {
 	l.health.doubt()
 }
 
-// seek moves the client library to the places that have passed their checks. Only Poll calls it, so that no fetch
-// from an earlier place is left to digest.
+// seek moves the client library to the offsets that have passed their checks. Only Poll calls it, so that no fetch from
+// an earlier offset is still being processed.
 func (l *Log) seek() {
 	places := l.consumer.takeSeeks()
 	if len(places) == 0 {
@@ -214,7 +214,7 @@ func (l *Log) seek() {
 	l.cl.AddConsumePartitions(add)
 }
 
-// takeSeeks makes the checked places those of Poll, and returns them.
+// takeSeeks installs the checked offsets as those from which Poll reads, and returns them.
 func (c *consumer) takeSeeks() map[dsv.Partition]*reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()

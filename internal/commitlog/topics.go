@@ -23,29 +23,29 @@ const (
 	retryPause    = 250 * time.Millisecond
 )
 
-// topicState is what the brokers say of the two topics.
+// topicState is what the brokers report about the two topics.
 type topicState struct {
 	brokers kadm.BrokerDetails
 	ids     map[string][16]byte
 	wrong   []Setting
 	unmet   map[string][]unmet // those of wrong that are settings in Kafka's sense, by topic
 	missing []string
-	leaders map[dsv.Partition]int32 // as metadata tells
+	leaders map[dsv.Partition]int32 // as the metadata reports them
 
 	replicas  []ReplicaSet
 	reliances []Reliance
 	embedded  bool // the broker is a Broker
 }
 
-// inspect asks the brokers about both topics and judges the answer. An error is
-// one of asking, or ErrRefused; what is wrong with the topics is in the state.
+// inspect queries the brokers about both topics, and checks the response. It returns an error only if the query fails,
+// or ErrRefused. What is wrong with the topics is in the result.
 func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, error) {
 	st := &topicState{ids: map[string][16]byte{}, unmet: map[string][]unmet{}, leaders: map[dsv.Partition]int32{}}
 	var found, denied []string
 	details := kadm.TopicDetails{}
 	for _, name := range cfg.Topics() {
 		md, err := adm.Metadata(kadm.WithAuthorizedOps(ctx), name)
-		if errors.Is(err, kerr.TopicAuthorizationFailed) { // neither, since each of them allows to ask
+		if errors.Is(err, kerr.TopicAuthorizationFailed) { // both rights are missing, since either would allow this query
 			denied = append(denied, "Read and Write on topic "+name)
 			continue
 		}
@@ -91,13 +91,13 @@ func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, er
 	return st, nil
 }
 
-// needed are the rights on both topics that every process of DSV needs.
+// neededRights are the rights on both topics that every process of DSV needs.
 var needed = []struct {
 	op   kadm.ACLOperation
 	name string
 }{{kadm.OpRead, "Read"}, {kadm.OpWrite, "Write"}, {kadm.OpDescribeConfigs, "DescribeConfigs"}}
 
-// lacking lists the needed rights that this process does not have. Brokers before Kafka 2.3 do not tell.
+// missingRights lists the needed rights that this process does not have. Brokers before Kafka 2.3 do not report rights.
 func lacking(have []kadm.ACLOperation) string {
 	var lacks []string
 	for _, n := range needed {
@@ -119,7 +119,7 @@ func replication(t kadm.TopicDetail) int {
 	return n
 }
 
-// judgeShape judges the number of partitions and replicas.
+// checkLayout checks the number of partitions and replicas.
 func (st *topicState) judgeShape(cfg Config, t kadm.TopicDetail) {
 	st.ids[t.Topic] = t.ID
 	for _, part := range t.Partitions {
@@ -145,8 +145,8 @@ func (st *topicState) err() error {
 	return &SettingsError{Settings: st.wrong}
 }
 
-// Inspect asks the brokers once whether the topics are still as they must be. If not, it returns a
-// *SettingsError. It also asks where the partitions begin, for LastBegin.
+// Inspect checks once whether the topics still have the right settings. If not, it returns a *SettingsError. It also
+// queries where the partitions begin, for LastBegin.
 func (l *Log) Inspect(ctx context.Context) error {
 	_, _ = l.listOffsets(ctx, earliest, l.cfg.all())
 	st, err := inspect(ctx, l.adm, l.cfg)
@@ -165,16 +165,16 @@ func (l *Log) Inspect(ctx context.Context) error {
 	return err
 }
 
-// Wrong tells why Connect would refuse topics that are there, as of the last answer to Inspect; "" if it would not.
+// ConfigProblem returns why Connect would refuse the existing topics, as of the last Inspect that got a response, or ""
+// if it would not.
 func (l *Log) Wrong() string {
 	why, _ := l.wrong.Load().(string)
 	return why
 }
 
-// inspectUntil repeats inspect until the brokers answer and done is true of the
-// answer, or until they refuse.
+// inspectUntil repeats inspect until done accepts the result, or the brokers refuse this process.
 func inspectUntil(ctx context.Context, adm *kadm.Client, cfg Config, done func(*topicState) bool) (*topicState, error) {
-	var last error // that is not merely the end of ctx
+	var last error // the last error other than the end of ctx
 	for {
 		st, err := inspect(ctx, adm, cfg)
 		switch {

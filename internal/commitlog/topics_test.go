@@ -50,8 +50,7 @@ func (w *world) alter(topic, name, value string) {
 	}
 }
 
-// Open names every wrong setting, Init mends what can be mended and can be
-// repeated.
+// Open names every wrong setting. Init corrects what can be corrected, and is idempotent.
 func TestSettings(t *testing.T) {
 	w := bareWorld(t)
 	if diff := cmp.Diff([]string{"control:the topic=missing", "log:the topic=missing"}, names(t, w.tryOpen())); diff != "" {
@@ -120,7 +119,7 @@ func (w *world) replicated() bool {
 	return len(bs) > 1
 }
 
-// Too few partitions are not mended. More do no harm.
+// Too few partitions are not corrected. More do no harm.
 func TestPartitionCount(t *testing.T) {
 	w := newWorld(t)
 	more := w.cfg

@@ -18,7 +18,7 @@ const (
 	// maxUnpacked is the size to which one batch may decompress. It decides where a partition stops, so it must be
 	// the same on all nodes, and no configuration changes it.
 	maxUnpacked = 1 << 20
-	// maxGrowth is how many bytes decompression may add to the fetches that wait for Poll. Sealed records do not
+	// maxGrowth is how many bytes decompression may add to the fetches that wait for Poll. Encrypted records do not
 	// compress, so only the batches of other writers use it up.
 	maxGrowth = 2 << 20
 )
@@ -26,8 +26,8 @@ const (
 // errUnpackLater leaves a batch to a later fetch.
 var errUnpackLater = errors.New("commitlog: too many decompressed records are waiting")
 
-// unpacker decompresses batches in bounded memory. No node compresses, but a service or another writer may.
-// Whether a batch can be read depends on its bytes alone, so all nodes read it, or all stop before it.
+// decompressor decompresses batches in bounded memory. No node compresses, but a service or another writer may. Whether
+// a batch can be read depends on its bytes alone, so all nodes read it, or all stop before it.
 type unpacker struct {
 	mu      sync.Mutex
 	growth  int    // since the last call of drained

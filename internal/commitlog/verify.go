@@ -21,19 +21,17 @@ import (
 )
 
 const (
-	latest     = -1               // ListOffsets asks for the high watermark with this time
-	earliest   = -2               // and for the first offset kept with this
-	deposedFor = 10 * time.Second // a broker may answer this long for a partition that it leads no more
+	latest     = -1               // the timestamp with which ListOffsets requests the high watermark
+	earliest   = -2               // and the one for the first offset that is kept
+	deposedFor = 10 * time.Second // a stale leader may respond for this long
 )
 
 var errNoAnswer = errors.New("commitlog: the broker does not answer for the partition")
 
-// assign checks the place in each partition against its leader and begins to
-// read there. The client library would check part of this by itself, but it
-// moves a place that is beyond the end, and takes an epoch that no broker knows
-// for a good sign.
+// assign verifies the cursor of each partition with its leader, and begins to read there. The client library would do
+// part of this itself, but it moves an offset that is beyond the end, and accepts a leader epoch that no broker knows.
 func (l *Log) assign(from map[dsv.Partition]Cursor) {
-	for began, silent := time.Now(), map[dsv.Partition]time.Time{}; ; { // silent: when the leader last gave no answer
+	for began, silent := time.Now(), map[dsv.Partition]time.Time{}; ; { // noResponseAt: when the leader last failed to respond
 		good := map[string]map[int32]kgo.Offset{l.cfg.logTopic(): {}, l.cfg.controlTopic(): {}}
 		verify := l.verifier(from)
 		for p, cur := range from {
@@ -46,7 +44,7 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 				silent[p] = time.Now()
 			}
 			if !sure && time.Since(cmp.Or(silent[p], began)) < deposedFor {
-				l.health.doubt() // asked again below, unless the topic is gone
+				l.health.doubt() // retried below, unless the topic is gone
 				continue
 			}
 			delete(from, p)
@@ -64,8 +62,10 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 	}
 }
 
-// verifier asks the leaders about some places. Its result returns why the place cur is not in p any more, "" if it is, and where
-// to begin to read: one record before, if that is known and still there. A log that lost its end may have grown beyond cur since.
+// verifier queries the leaders about some cursors, and returns a function that verifies one of them. The function's
+// reason says why cur is no longer in p, or is "". sure is false if the leader did not respond, or may be stale. at is
+// where to begin reading: one record before cur, if that record is known and still there. Reading it again reveals a
+// log that lost its end and has since grown beyond cur.
 func (l *Log) verifier(from map[dsv.Partition]Cursor) func(p dsv.Partition, cur Cursor) (at int64, reason string, sure bool) {
 	var ps []dsv.Partition
 	var ask kadm.OffsetForLeaderEpochRequest
@@ -94,14 +94,14 @@ func (l *Log) verifier(from map[dsv.Partition]Cursor) func(p dsv.Partition, cur 
 		case cur.Next == Oldest:
 		case asked && (!answered || epoch.Err != nil) || !hasStart || !hasEnd:
 			return 0, "", false
-		case asked && epoch.EndOffset < 0: // a leader that was deposed says so too
+		case asked && epoch.EndOffset < 0: // a stale leader says so too
 			return 0, fmt.Sprintf("records lost: the leader does not know leader epoch %d, in which offset %d was read", cur.Epoch, cur.Next-1), false
 		case asked && epoch.EndOffset < cur.Next:
 			return 0, fmt.Sprintf("records lost: leader epoch %d ends at offset %d, before %d, where to go on", cur.Epoch, epoch.EndOffset, cur.Next), true
 		case cur.Next < start-l.First():
 			return 0, fmt.Sprintf("records lost: the log begins at offset %d, behind %d, where to go on", start-l.First(), cur.Next), true
 		case cur.Next > end-l.First():
-			return 0, fmt.Sprintf("records lost: the log ends at offset %d, before %d, where to go on", end-l.First(), cur.Next), asked // else it may be deposed
+			return 0, fmt.Sprintf("records lost: the log ends at offset %d, before %d, where to go on", end-l.First(), cur.Next), asked // without that query, the leader may be stale
 		case cur.Next > start-l.First() && cur.Time > 0:
 			return cur.Next - 1, "", true
 		}
@@ -109,11 +109,12 @@ func (l *Log) verifier(from map[dsv.Partition]Cursor) func(p dsv.Partition, cur 
 	}
 }
 
-// listTimeout bounds a question about offsets, and perhaps its connection.
+// listTimeout bounds a request for offsets, including any connection that it needs.
 const listTimeout = 2 * requestTimeout
 
-// listOffsets asks for one place of each of ps. It leaves out those that are not told, and then returns why. Each leader gets one
-// request: there may be a thousand partitions, and before a request the client library may fetch the metadata of all.
+// listOffsets requests the earliest or latest offset of each of ps. It leaves out the partitions for which it gets
+// none, and then also returns an error. Each leader gets one request, because there may be a thousand partitions, and
+// before each request the client library may fetch the metadata of all.
 func (l *Log) listOffsets(ctx context.Context, what int64, ps []dsv.Partition) (_ map[dsv.Partition]int64, err error) {
 	places, parts := map[dsv.Partition]int64{}, map[string][]kmsg.ListOffsetsRequestTopicPartition{}
 	if len(ps) == 0 {
@@ -146,21 +147,20 @@ func (l *Log) listOffsets(ctx context.Context, what int64, ps []dsv.Partition) (
 	return places, err
 }
 
-// EndOffset asks the leader of p for its end: every record acknowledged before
-// the call has a lower offset, unless the leader has been deposed and does not
-// know yet. It tries until ctx ends.
+// EndOffset asks the leader of p for its end offset. Every record acknowledged before the call has a lower offset,
+// unless the leader is stale and does not know it yet. EndOffset retries until ctx ends.
 //
-// Errors: ErrSilent at once, ErrClosed, or that of ctx with the
-// last refusal.
+// It fails with ErrUnresponsive at once, with ErrClosed, or with the error of ctx and the last refusal.
 func (l *Log) EndOffset(ctx context.Context, p dsv.Partition) (int64, error) {
 	ends, err := l.offsets(ctx, latest, p)
 	return ends[p], err
 }
 
-// Span has the oldest record that is left in a partition, or its end if there is none, and its EndOffset.
+// Span is the range of offsets that a partition still has. Begin is that of its oldest record, or equals End if it has
+// none. End is its EndOffset.
 type Span struct{ Begin, End int64 }
 
-// Spans returns that of each of ps, in their order. It takes two round trips for all of them.
+// Spans returns the Span of each of ps, in their order. It takes two round trips for all of them.
 func (l *Log) Spans(ctx context.Context, ps ...dsv.Partition) ([]Span, error) {
 	begins, err := l.offsets(ctx, earliest, ps...)
 	if err != nil {
@@ -170,8 +170,8 @@ func (l *Log) Spans(ctx context.Context, ps ...dsv.Partition) ([]Span, error) {
 	return lists.Map(ps, func(p dsv.Partition) Span { return Span{begins[p], ends[p]} }), err
 }
 
-// AwaitSpans is Spans for a caller that would rather wait than fail: it outlasts a silent leader until ctx ends.
-// It still fails at once if Kafka refuses this process, or if the log is Gone.
+// AwaitSpans is Spans for a caller that would rather wait than fail: it retries while a leader is unresponsive, until
+// ctx ends. It still fails at once if Kafka refuses this process, or if there are GoneTopics.
 func (l *Log) AwaitSpans(ctx context.Context, ps ...dsv.Partition) ([]Span, error) {
 	for {
 		spans, err := l.Spans(ctx, ps...)
@@ -182,9 +182,10 @@ func (l *Log) AwaitSpans(ctx context.Context, ps ...dsv.Partition) ([]Span, erro
 	}
 }
 
-// Ends is EndOffset for all partitions, in one try. It skips those that are silent, or whose leaders do not answer before ctx ends.
+// Ends is EndOffset for all partitions, without retries. It skips those that are unresponsive, or whose leaders do not
+// respond before ctx ends.
 func (l *Log) Ends(ctx context.Context) map[dsv.Partition]int64 {
-	ends, _ := l.listOffsets(ctx, latest, slices.DeleteFunc(l.cfg.all(), l.Silent)) // the client would wait for a silent broker past any deadline
+	ends, _ := l.listOffsets(ctx, latest, slices.DeleteFunc(l.cfg.all(), l.Silent)) // the client would wait for an unresponsive broker past any deadline
 	return ends
 }
 
@@ -195,7 +196,7 @@ func (l *Log) offsets(ctx context.Context, what int64, ps ...dsv.Partition) (map
 		}
 		var places map[dsv.Partition]int64
 		var err error
-		asking, done := context.WithCancel(ctx) // the client would wait for a broker that falls silent past any deadline
+		asking, done := context.WithCancel(ctx) // the client would wait for a broker that becomes unresponsive past any deadline
 		go func() { places, err = l.listOffsets(ctx, what, ps); done() }()
 		if <-asking.Done(); ctx.Err() != nil {
 			return nil, fmt.Errorf("commitlog: offset: %w", ctx.Err())
@@ -218,7 +219,7 @@ func (l *Log) FromOldest() map[dsv.Partition]Cursor {
 	return from
 }
 
-// LastBegin is what this process has last heard of where p begins, First before that.
+// LastBegin returns the last Span.Begin of p that this process has learned, or FirstOffset if there is none yet.
 func (l *Log) LastBegin(p dsv.Partition) int64 {
 	if begin, ok := l.health.begins.Load(p); ok {
 		return begin.(int64)

@@ -42,8 +42,8 @@ func (w *world) values(p dsv.Partition, count int) (vs [][]byte) {
 	return vs
 }
 
-// Whatever somebody else writes into the topics is delivered as void, in its
-// place and with its time, and stops nothing.
+// Whatever somebody else writes into the topics is delivered as void, at its offset and with its time, and stops
+// nothing.
 func TestVoid(t *testing.T) {
 	const void = "void"
 	w := newWorld(t)
