@@ -28,7 +28,7 @@ func EachBackupChunk(tx store.Txn, each func(*metapb.State) error) error {
 	return cutUndamaged(tx, backupPrefixes(), each)
 }
 
-// AddBackupChunk writes one chunk of a backup. It skips the rows that no backup has.
+// AddBackupChunk writes one chunk of a backup. It skips rows that do not belong in a backup.
 func AddBackupChunk(ctx context.Context, st store.Store, chunk *metapb.State) error {
 	return addRows(ctx, st, chunk, backupPrefixes())
 }
@@ -55,7 +55,7 @@ func cutUndamaged(tx store.Txn, prefixes [][]byte, each func(*metapb.State) erro
 	damaged := map[string]bool{}
 	scanErr := store.Scan(tx, []byte(missingRows), func(row store.Row) error {
 		m, err := DecodeMissing(row.Key, row.Value)
-		if err == nil && m.State == ShardDamaged { // An unreadable note must not stop a backup.
+		if err == nil && m.State == ShardDamaged { // An unreadable row must not stop a backup.
 			damaged[string(ShardKey(m.Set))] = true
 		}
 		return nil

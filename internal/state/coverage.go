@@ -13,12 +13,12 @@ import (
 // maxGaps bounds the gaps of one partition. Beyond it, the oldest ones are joined.
 const maxGaps = 32
 
-// Gap is the offsets from From up to, but without, To. The states at these offsets have a version that max_versions
-// or a move has destroyed since, and of which the store has no shard.
+// Gap is the range of offsets [From, To). The snapshots at these offsets have a version that max_versions or a move has
+// destroyed since, and of which the store has no shard.
 type Gap struct{ From, To int64 }
 
-// Coverage tells for which states of one partition a store has the shards: those up to Offset, without the Gaps.
-// Versions that were destroyed on purpose do not count.
+// Coverage says for which snapshots of one partition a store has the shards: those up to Offset, except for the Gaps.
+// Versions that were destroyed explicitly do not count.
 type Coverage struct {
 	Offset int64
 	Gaps   []Gap // in order, and disjoint
@@ -27,7 +27,7 @@ type Coverage struct {
 	Needed int64
 }
 
-// Covers reports whether the store has the shards of the state at an offset.
+// Covers reports whether the store has the shards of the snapshot at an offset.
 func (c Coverage) Covers(offset int64) bool {
 	inGap := func(g Gap) bool { return g.From <= offset && offset < g.To }
 	return offset <= c.Offset && !slices.ContainsFunc(c.Gaps, inGap)
@@ -105,7 +105,7 @@ func DecodeCoverage(b []byte, n int) ([]Coverage, error) {
 	return list, nil
 }
 
-// ReadTrims returns the gaps that a store has noted for a partition. Offset is that of the newest trim that it has
+// ReadTrims returns the gaps that a store has recorded for a partition. Offset is that of the newest trim that it has
 // seen. A later trim came with a snapshot, or was applied by a release that keeps no shards.
 func ReadTrims(tx store.Txn, p dsv.Partition) (Coverage, error) {
 	row, err := store.Value(tx, keptKey(p, trimsKind))
@@ -158,7 +158,7 @@ func CoverageOf(tx store.Txn, p dsv.Partition) (Coverage, error) {
 	if lastTrim > c.Offset {
 		c.AddGap(Gap{To: lastTrim})
 	}
-	// After a rollback, the scrub of an earlier release removes kept shards, but not their notes.
+	// After a rollback, the scrub of an earlier release removes kept shards, but not their KeptShard rows.
 	err = EachKept(tx, p, func(k KeptShard) error {
 		shard, err := store.Value(tx, ShardKey(k.Set))
 		if shard == nil {

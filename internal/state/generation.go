@@ -52,7 +52,7 @@ func (g Generation) encode() []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(g.Number)), flag)
 }
 
-// SetGeneration durably stores which log the store follows. With recheck the store counts as one that was not closed
+// SetGeneration durably stores which log the store follows. With recheck, the store is treated as if it was not closed
 // cleanly: at the next start it gets new keys, and all its rows are checked.
 func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bool) error {
 	return store.Transact(ctx, st, store.ReadWriteReserve, store.Txn.Commit, func(tx store.Txn) error {

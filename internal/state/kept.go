@@ -17,13 +17,13 @@ const (
 
 func keptKey(p dsv.Partition, kind byte) []byte { return append(partitionKey(keptRows, p), kind) }
 
-// KeptShard notes that the shard of a trimmed version stays under its ShardKey for a while, because a backup of
-// another node may have that version as live. So a backup has it like any other shard.
+// KeptShard is the row which records that the shard of a trimmed version stays under its ShardKey for a while. A backup
+// of another node may have that version as live, so this node's backups include the shard like any other.
 type KeptShard struct {
 	ShardRef
 	Trimmed int64     // the offset of the record that trimmed the version, or a later one
 	Since   time.Time // by this node's clock
-	Bytes   int64     // that it counts for
+	Bytes   int64     // the size that it is accounted with
 }
 
 const keptShardSize = 3*8 + dsv.ShareSetSize
@@ -36,10 +36,10 @@ func KeptKey(p dsv.Partition, path dsv.Path, version uint64) []byte {
 	return binary.BigEndian.AppendUint64(AppendPath(KeptPrefix(p), path), version)
 }
 
-// Key returns the key of the note's row.
+// Key returns the key of the row.
 func (k KeptShard) Key() []byte { return KeptKey(k.Set.Tx.Partition, k.Path, k.Version) }
 
-// Encode returns the value of the note's row.
+// Encode returns the value of the row.
 func (k KeptShard) Encode() []byte {
 	row := make([]byte, 0, keptShardSize)
 	for _, n := range []int64{k.Trimmed, k.Since.UnixMicro(), k.Bytes} {
@@ -68,7 +68,7 @@ func DecodeKept(row store.Row) (KeptShard, error) {
 	}, nil
 }
 
-// ReadKept returns the note of a version whose shard is kept, or nil.
+// ReadKept returns the KeptShard of a version, or nil if its shard is not kept.
 func ReadKept(tx store.Txn, p dsv.Partition, path dsv.Path, version uint64) (*KeptShard, error) {
 	key := KeptKey(p, path, version)
 	value, err := store.Value(tx, key)

@@ -77,15 +77,15 @@ func LeftKey(generation int) []byte {
 // store of this node has replaced this one.
 func SeedsKey() []byte { return []byte("ri") }
 
-// HomeKey holds where the store lies.
+// LocationKey holds the location of the store.
 func HomeKey() []byte { return []byte("rl") }
 
-// CopiedSeedsKey holds the seeds that the store had when its home changed without a clean close. A process with
-// these keys may still run at the old home.
+// CopiedSeedsKey holds the seeds that the store had when its location changed without a clean close. A process with
+// these keys may still run at the old location.
 func CopiedSeedsKey() []byte { return []byte("ro") }
 
-// UncheckedKey exists until a store that may lack shards has looked for all of them. Its value is empty unless the
-// store has installed a snapshot from elsewhere.
+// UncheckedKey exists until a store that may lack shards has checked all of them. Its value is empty unless the store
+// has installed a snapshot from elsewhere.
 func UncheckedKey() []byte { return []byte("ru") }
 
 // FilledKey exists once this store has had all its shards.

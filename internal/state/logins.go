@@ -10,7 +10,7 @@ const (
 	RevocationRows = "rjr"
 )
 
-// ExposureKey holds that a gateway has seen an end-to-end credential, which a hash identifies.
+// ExposureKey records that a gateway has seen an end-to-end credential, which a hash identifies.
 func ExposureKey(id [32]byte) []byte { return append([]byte(ExposureRows), id[:]...) }
 
 // IssuerKeysKey holds the key set that this node last fetched from a source, which a hash identifies.
@@ -19,7 +19,7 @@ func IssuerKeysKey(source [32]byte) []byte { return append([]byte(IssuerKeyRows)
 // RevocationKey holds the note that revokes the pass or child with an accessor.
 func RevocationKey(accessor [32]byte) []byte { return append([]byte(RevocationRows), accessor[:]...) }
 
-// RenewalKey holds the note that gives the pass or child with an accessor a later end.
+// RenewalKey holds the note that gives the pass or child with an accessor a later expiry.
 func RenewalKey(accessor [32]byte, endMicros int64) []byte {
 	return binary.BigEndian.AppendUint64(append([]byte(RenewalRows), accessor[:]...), uint64(endMicros))
 }

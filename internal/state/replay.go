@@ -18,8 +18,8 @@ import (
 // ErrEnded refuses a record after the end of a closed log, because nobody would read it.
 var ErrEnded = errors.New("replica: the log is closed")
 
-// maxSkew is how far the times of replayed records may be ahead of this machine's clock, and how far they may step
-// back in all. Nobody has signed those times, and the clocks of the log follow them.
+// maxSkew is how far the times of replayed records may be ahead of this machine's clock, and how far they may step back
+// in total. Nobody has signed those times, and the clocks of the log follow them.
 const maxSkew = 10 * time.Minute
 
 // Replay applies records to the snapshot in a store, with all the checks that a node makes. The records and the
@@ -56,9 +56,9 @@ func Replay(ctx context.Context, st store.Store, records []meta.Input) (err erro
 	return nil
 }
 
-// CatchUp applies the CONFIGs that a partition's snapshot has missed because a rebuilt log lost them before they were
-// read. No later log could bring them: the CONFIG that begins a log counts only there. configs are all CONFIGs that
-// have taken effect.
+// ApplyMissedConfigs applies the CONFIGs that a partition's snapshot has missed because a rebuilt log lost them before
+// they were read. No later log could deliver them, because the CONFIG that begins a log is valid only in that log.
+// configs are all CONFIGs that have taken effect.
 func CatchUp(ctx context.Context, st store.Store, p dsv.Partition, configs []*metapb.Config) error {
 	return store.Transact(ctx, st, store.ReadWrite, store.Txn.CommitNoSync, func(tx store.Txn) error {
 		current, head, err := readConfigAndHead(tx, p)

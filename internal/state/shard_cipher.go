@@ -14,10 +14,9 @@ import (
 // ShardKeyLabel derives the key of a ShardCipher from a node's root key.
 const ShardKeyLabel = "shard rows"
 
-// ShardCipher encrypts shard rows with AES-256-GCM. Each row has its own key,
-// HKDF-Expand(base, salt, share set, rank), which is used once, so the nonce is zero. A
-// row is the version 1, the salt (16 bytes), the ciphertext and the tag. It opens only for
-// the same node, share set, rank and path.
+// ShardCipher encrypts shard rows with AES-256-GCM. Each row has its own key, HKDF-Expand(base, salt, share set, rank),
+// which is used once, so the nonce is zero. A row is the version 1, the salt (16 bytes), the ciphertext and the tag. It
+// decrypts only for the same node, share set, rank and path.
 //
 // The path matters for access: a caller's rights are checked for a path, and every node
 // knows all share sets from the log. Without the path in the row, whoever may read one

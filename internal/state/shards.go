@@ -78,7 +78,7 @@ func CountShards(tx store.Txn) (int, error) { return tx.Count([]byte(ShardRows))
 // CountMissing returns how many shards this node should have and lacks.
 func CountMissing(tx store.Txn) (int, error) { return tx.Count([]byte(missingRows)) }
 
-// Destroyed is a range of destroyed versions of one secret whose shards are still to be removed or kept.
+// DestroyedRange is a range of destroyed versions of one secret whose shards are still to be removed or kept.
 type Destroyed struct {
 	Partition      dsv.Partition
 	Path           dsv.Path
@@ -114,8 +114,8 @@ func (d Destroyed) Save(tx store.Txn) error {
 	return errors.Join(rangeErr, trimErr)
 }
 
-// Resume returns d joined with the stored range of the same secret, if there is one. If d is no trim, neither is
-// any of the result: a destroy of all versions also takes those that were trimmed.
+// MergeStored returns d merged with the stored range of the same secret, if there is one. If d is not a trim, no
+// version of the result counts as trimmed, because a destroy of all versions also covers the trimmed ones.
 func (d Destroyed) Resume(tx store.Txn) (Destroyed, error) {
 	earlier, err := readDestroyed(tx, d.Partition, d.Path)
 	if err != nil || !earlier.stored {

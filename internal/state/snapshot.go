@@ -23,8 +23,8 @@ func snapshotPrefixes(p dsv.Partition) [][]byte {
 // InSnapshot reports whether the row with this key belongs to a partition's snapshot.
 func InSnapshot(p dsv.Partition, key []byte) bool { return hasAnyPrefix(key, snapshotPrefixes(p)) }
 
-// SnapshotSums returns one sum for each chunk of a partition's snapshot. A sum covers its chunk and all later ones,
-// so the first sum identifies the snapshot. pause is called after each chunk, and its error ends the work.
+// SnapshotSums returns one checksum for each chunk of a partition's snapshot. A checksum covers its chunk and all later
+// ones, so the first one identifies the snapshot. pause is called after each chunk, and its error ends the work.
 func SnapshotSums(tx store.Txn, p dsv.Partition, pause func() error) ([][]byte, error) {
 	var sums [][]byte
 	err := cutChunks(tx, snapshotPrefixes(p), func(chunk *metapb.State) error {
@@ -45,7 +45,7 @@ func NoPause() error { return nil }
 // EachChunk calls each with every chunk of a partition's snapshot. sums are the SnapshotSums of the same tx.
 func EachChunk(tx store.Txn, p dsv.Partition, sums [][]byte, each func(*metapb.State) error) error {
 	return cutChunks(tx, snapshotPrefixes(p), func(chunk *metapb.State) error {
-		chunk.Last = false // The last chunk of a snapshot is the one without a Rest.
+		chunk.Last = false // The last chunk of a snapshot is the one without a NextSum.
 		sums = sums[1:]
 		if len(sums) > 0 {
 			chunk.Rest = sums[0]
@@ -54,7 +54,8 @@ func EachChunk(tx store.Txn, p dsv.Partition, sums [][]byte, each func(*metapb.S
 	})
 }
 
-// Place returns the offset of a partition's next record, and the sum of its snapshot.
+// LogStartOf returns where a rebuilt log would start from this store's copy of a partition: the offset of the next
+// record, and the checksum of the snapshot.
 func Place(tx store.Txn, p dsv.Partition) (meta.Place, error) {
 	sums, err := SnapshotSums(tx, p, NoPause)
 	if err != nil {
@@ -100,9 +101,9 @@ func AddChunk(ctx context.Context, st store.Store, p dsv.Partition, chunk *metap
 	return addRows(ctx, st, chunk, snapshotPrefixes(p))
 }
 
-// DropSnapshot removes a partition's snapshot, and the node's own rows that depend on it: missing shards, destroyed
-// ranges, the notes of kept shards, the tail and the leader epoch. OwnersConfirmedKey stays, or every store that was
-// ever replaced would count as one that may still run.
+// DropSnapshot removes a partition's snapshot, and the local rows that depend on it: missing shards, destroyed ranges,
+// KeptShard rows, the tail and the leader epoch. OwnersConfirmedKey stays, or every store that was ever replaced would
+// count as one that may still run.
 func DropSnapshot(ctx context.Context, st store.Store, p dsv.Partition) error {
 	hook.SnapshotDropped()
 	own := [][]byte{

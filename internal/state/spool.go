@@ -11,8 +11,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// A node drops no snapshot before it has all of the new one on its disk, in the spool. All nodes may install a
-// snapshot at once. If they crashed then and the log were lost, none would have a state to rebuild the log from.
+// A node drops its old snapshot only once all of the new one is on its disk, in the spool. All nodes may install a
+// snapshot at the same time. Without the spool, if they crashed then and the log were lost, none would have a snapshot
+// to rebuild the log from.
 
 // Spool stores chunk number n of a partition's new snapshot. Chunk 0 is nil, and stands for dropping the old snapshot.
 func Spool(ctx context.Context, st store.Store, p dsv.Partition, n uint32, chunk *metapb.State) error {
@@ -53,7 +54,7 @@ func Unspool(ctx context.Context, st store.Store, generation int) (done bool, er
 	return true, DropSpool(ctx, st)
 }
 
-// install carries out one row of the spool.
+// install applies one row of the spool.
 func install(ctx context.Context, st store.Store, generation int, row store.Row) error {
 	p := dsv.Partition(binary.BigEndian.Uint16(row.Key[prefixLen:]))
 	number := binary.BigEndian.Uint32(row.Key[prefixLen+2:])

@@ -13,7 +13,7 @@ const (
 	LostElsewhere
 	// Trimmed means that this node lagged until its next record was trimmed away.
 	Trimmed
-	// Outvoted means that k other nodes have another state at the same offset.
+	// Outvoted means that k other nodes have a different digest at the same offset.
 	Outvoted
 )
 

@@ -11,11 +11,12 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// A node keeps the newest records of each partition: its tail. If the log is lost, the nodes have stopped at
-// different offsets. A tail then proves a snapshot, because it leads there from the snapshot of a node that is behind.
+// A node keeps the newest log records of each partition: its tail. If the log is lost, the nodes have stopped at
+// different offsets. A tail can then verify a snapshot: replaying it on the snapshot of a node that is behind must give
+// the same result.
 //
-// A tail has one ring for each size of records from 1 KiB to maxInTail, by powers of two. So a large record never
-// evicts a small one, and the tail has at least the last 2,048 COMMITs of single secrets. GROUPs are larger, so
+// A tail has one ring buffer for each size of records from 1 KiB to maxInTail, by powers of two. So a large record
+// never evicts a small one, and the tail has at least the last 2,048 COMMITs of single secrets. GROUPs are larger, so
 // it has only about the last 64 full ones.
 
 const (
@@ -31,7 +32,8 @@ const (
 	tailHeader = 16
 )
 
-// KeepInTail stores a record over an older one. A void record needs no body to have the same effect.
+// KeepInTail stores a log record in the tail, overwriting an older one. A void record is stored without its body, which
+// replays with the same effect.
 func KeepInTail(tx store.Txn, rec commitlog.Record, void bool) error {
 	row := make([]byte, 0, tailHeader+len(rec.Body))
 	row = binary.BigEndian.AppendUint64(row, uint64(rec.Offset))
@@ -59,7 +61,7 @@ type Tail struct {
 	bytes int
 }
 
-// Add takes a chunk from EachTailChunk. It returns ErrRow if the chunks have more than a true tail can have.
+// Add processes a chunk from EachTailChunk. It returns ErrRow if the chunks have more than a real tail can have.
 func (t *Tail) Add(chunk *metapb.State) error {
 	if t.rows == nil {
 		t.rows = map[int64][]byte{}
@@ -75,8 +77,8 @@ func (t *Tail) Add(chunk *metapb.State) error {
 	return nil
 }
 
-// Between returns the records of a generation of the log from the offset from up to, but without, the offset to.
-// It returns nil if one of them is missing.
+// Between returns the records of a generation of the log with the offsets in [from, to). It returns nil if one of them
+// is missing.
 func (t *Tail) Between(p dsv.Partition, generation int, from, to int64) []meta.Input {
 	var records []meta.Input
 	for offset := max(from, int64(generation)*dsv.LogPlaces); offset < to; offset++ {
