@@ -10,14 +10,13 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
-// CombineVerified rebuilds the value from k or more shards, by rank, that have passed [Verify]. digests are those of
-// the metadata, n of 32 bytes. A shard that was verified against another digest is left out, so shards of two share
-// sets never meet.
+// CombineVerified rebuilds the value from k or more shards, by rank, that have passed [Verify]. digests are the n
+// digests of 32 bytes from the metadata. A shard that was verified against another digest is left out, so shards of two
+// share sets are never mixed.
 //
-// Errors: ErrTooFew if fewer than k are good; ErrCorrupt if k
-// good ones do not make the value, which no holder can cause: then the digests
-// or the binding are not those of these shards. A *dsv.Error for a quorum,
-// binding or digests that are not well-formed.
+// It returns ErrTooFew if fewer than k shards are good, and a *dsv.Error for a malformed quorum, binding or digests. It
+// returns ErrCorrupt if k good shards do not yield the value. No holder can cause that: it means that the digests or
+// the binding do not belong to these shards.
 //
 // The shards are only read. The caller owns the value and wipes it.
 func CombineVerified(q dsv.Quorum, b Binding, digests [][]byte, shards map[int]Verified) (value dsv.Secret, err error) {
@@ -47,9 +46,9 @@ func CombineVerified(q dsv.Quorum, b Binding, digests [][]byte, shards map[int]V
 	return value, err
 }
 
-// gather puts the ciphertext together from exactly k checked shards of one share set. It also computes
-// the shards of all other ranks, and checks them against their digests. Otherwise the writer of the
-// version could make different sets of k holders give different values.
+// reconstructCiphertext reassembles the ciphertext from exactly k checked shards of one share set. It also computes the
+// shards of all other ranks, and checks them against their digests. Otherwise the writer of the version could make
+// different sets of k holders give different values.
 func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
 	set, padded := good[0].Set, good[0].PaddedSize
 	given := make([][]byte, q.N)
@@ -84,7 +83,7 @@ func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
 	return slices.Concat(fragments[:q.K]...)[:padded+tagSize], nil
 }
 
-// open decrypts text, in place, with the key that the shards give.
+// open decrypts text in place, with the data key that it combines from the shards.
 func open(b Binding, good []Shard, text []byte) (dsv.Secret, error) {
 	key := keyOfShards(good, 0)
 	gcm := crypt.GCM(key)
@@ -101,11 +100,11 @@ func open(b Binding, good []Shard, text []byte) (dsv.Secret, error) {
 	return dsv.SecretOf(value), nil
 }
 
-// keyOfShards returns the key share at x that goes with those of the shards. At 0 that is the key.
+// keyOfShards interpolates the key shares of the shards at x. At 0, the result is the key.
 func keyOfShards(good []Shard, x byte) []byte {
 	xs, ys := make([]byte, len(good)), make([][]byte, len(good))
 	for i, s := range good {
 		xs[i], ys[i] = placeOf(s.Rank), s.KeyShare
 	}
-	return crypt.Must(valueAt(xs, ys, x)) // k shards were checked, each for a rank of its own
+	return crypt.Must(valueAt(xs, ys, x)) // the k shards were checked, and have distinct ranks
 }

@@ -26,11 +26,11 @@ const (
 // paddedSize, split with threshold k.
 func EncodedSize(paddedSize, k int) int { return headerSize + fragmentSize(paddedSize, k) }
 
-// fragmentSize is the share of a ciphertext that one of k fragments holds.
+// fragmentSize is the size of each of the k fragments of a ciphertext.
 func fragmentSize(padded, k int) int { return (padded + tagSize + k - 1) / k }
 
-// Shard is one decoded shard. It shares the memory it was parsed from. It says
-// what the bytes claim; only Check says that they are right.
+// Shard is one decoded shard. It shares the memory that it was parsed from. Its fields are only what the bytes claim,
+// until Check has verified them.
 type Shard struct {
 	Hash       Hash
 	Set        dsv.ShareSet
@@ -41,8 +41,8 @@ type Shard struct {
 	Fragment   []byte // of the ciphertext
 }
 
-// placeOf is the x at which a holder's key share lies. It follows from the rank,
-// so nobody can ask for the one at 0, which is the key.
+// xOfRank returns the x coordinate of a holder's key share. It follows from the rank, so nobody can request the share
+// at 0, which is the key.
 func placeOf(rank int) byte { return byte(rank + 1) }
 
 // Format prints everything but the key share and the fragment.
@@ -89,9 +89,9 @@ func Parse(encoded []byte) (Shard, error) {
 	return s, nil
 }
 
-// Check says whether encoded is the shard of that rank of that share set, split as q says, with
-// that digest. ErrForeign is what parses and claims another set, rank or split,
-// ErrDamaged what does not parse or has another digest.
+// Check returns nil if encoded is the shard with the given share set, rank, quorum and digest. It returns ErrForeign
+// for a shard that parses but claims another set, rank or quorum, and ErrDamaged for one that does not parse or has
+// another digest.
 func Check(q dsv.Quorum, encoded []byte, set dsv.ShareSet, rank int, digest []byte) error {
 	_, err := Verify(q, encoded, set, rank, digest)
 	return err
@@ -130,18 +130,17 @@ func Verify(q dsv.Quorum, encoded []byte, set dsv.ShareSet, rank int, digest []b
 	return Verified{shard: s, digest: digest}, nil
 }
 
-// Errors of this package, told apart with errors.Is. None of them, and no
-// error of this package, holds a byte of a shard or a value.
+// These are the errors of this package, for errors.Is. No error of this package contains a byte of a shard or a value.
 var (
-	// ErrDamaged: the bytes are not those that were sealed.
+	// ErrDamaged means that the bytes are not those that Seal made.
 	ErrDamaged = errors.New("shard: damaged")
-	// ErrForeign: a shard of another share set, rank or quorum.
+	// ErrForeign means that a shard belongs to another share set, rank or quorum.
 	ErrForeign = errors.New("shard: of another place")
-	// ErrMissing: there are no bytes.
+	// ErrMissing means that there are no bytes.
 	ErrMissing = errors.New("shard: missing")
-	// ErrTooFew: fewer than k good shards.
+	// ErrTooFew means that there are fewer than k good shards.
 	ErrTooFew = errors.New("shard: too few")
-	// ErrCorrupt: k shards with the right digests do not make the value, so
-	// the metadata or the binding is not that of these shards.
+	// ErrCorrupt means that k shards with the right digests do not yield the value, so the metadata or the binding does
+	// not belong to these shards.
 	ErrCorrupt = errors.New("shard: the shards do not belong to this metadata")
 )

@@ -12,25 +12,23 @@ import (
 	"github.com/dsvault/dsv/internal/base/hook"
 )
 
-// Helpers are k holders that together rebuild the shards of another holder. Each gives a part: its own
-// fragment, and its key share times its Lagrange coefficient at the lost shard's x. With all k parts
-// the owner has its shard, byte for byte.
+// Helpers are k holders that together repair the shards of another holder, the recipient. Each helper contributes a
+// part: its own fragment, and its key share times its Lagrange coefficient at the missing shard's x. From all k parts,
+// the recipient computes its shard, byte for byte.
 //
-// The owner must not see a single helper's key share, so each pair of helpers
-// hides its parts behind a mask that only the two know. Both add it, so all masks
-// are gone from the sum. A mask serves one shard and one choice of helpers: if two
-// choices had the same masks, their parts could be set off against each other,
-// and would give the key away.
+// The recipient must not see any helper's key share, so each pair of helpers hides its parts behind a mask that only
+// the two know. Both add it, so all masks cancel in the sum. A mask is used for one shard and one choice of helpers. If
+// two choices had the same masks, subtracting their parts would reveal the key.
 type Helpers struct {
 	q       dsv.Quorum
-	lost    int    // rank of the owner
+	lost    int    // rank of the recipient
 	ranks   []int  // ascending
 	factors []byte // of each helper's key share
 	bound   []byte // what the masks are bound to, beside the share set
 }
 
-// NewHelpers checks a choice of helpers, given as their stores by rank, for the
-// holder of the rank lost. They are k other ranks, or that rank alone: an owner and its heir have the same shards.
+// NewHelpers checks a choice of helpers, given as their stores by rank, for the recipient with the rank missing. The
+// helpers are k other ranks, or that rank alone, since a holder and its learner have the same shards.
 func NewHelpers(q dsv.Quorum, lost int, stores map[int]dsv.StoreID) (*Helpers, error) {
 	h := &Helpers{q: q, lost: lost, ranks: slices.Sorted(maps.Keys(stores)), bound: []byte{byte(lost)}}
 	if err := q.Validate(); err != nil {
@@ -61,8 +59,8 @@ func (h *Helpers) mask(secret []byte, set dsv.ShareSet, a, b int) []byte {
 	return m.Sum(nil)
 }
 
-// Part is what the holder of own gives. own was checked; secrets are the 32 bytes
-// that this holder shares with each other helper, by rank.
+// Part returns this helper's contribution, given its own shard, which must have been checked. secrets are the 32 bytes
+// that this helper shares with each other helper, by rank.
 func (h *Helpers) Part(own Shard, secrets map[int][]byte) ([]byte, error) {
 	at := slices.Index(h.ranks, own.Rank)
 	if at < 0 || own.k != h.q.K || own.n != h.q.N {
@@ -85,9 +83,8 @@ func (h *Helpers) Part(own Shard, secrets map[int][]byte) ([]byte, error) {
 	return append(part, own.Fragment...), nil
 }
 
-// Remake puts the lost shard together, of the parts of all helpers by rank, and
-// checks it against its digest. With ErrDamaged at least one part is wrong, and
-// nobody can say which.
+// Repair computes the missing shard from the parts of all helpers, by rank, and checks it against its digest.
+// ErrDamaged means that at least one part is wrong, and it is impossible to tell which.
 func (h *Helpers) Remake(set dsv.ShareSet, padded int, digest []byte, parts map[int][]byte) ([]byte, error) {
 	size := fragmentSize(padded, h.q.K)
 	out := make([]byte, headerSize+size)
@@ -100,11 +97,11 @@ func (h *Helpers) Remake(set dsv.ShareSet, padded int, digest []byte, parts map[
 		addTimes(out[offKeyShare:headerSize], part[:keySize], 1)
 		rows[rank] = part[keySize:]
 	}
-	rows[h.lost], want[h.lost] = append(out[headerSize:headerSize], rows[h.lost]...), true // an empty row with room is decoded into
+	rows[h.lost], want[h.lost] = append(out[headerSize:headerSize], rows[h.lost]...), true // the library decodes into an empty row that has capacity
 	if err := codeOf(h.q).ReconstructSome(rows, want); err != nil && len(h.ranks) > 1 {
 		return nil, fmt.Errorf("shard: decode: %w", err)
 	}
-	for _, hash := range hashes { // Only the lost shard said which one it was.
+	for _, hash := range hashes { // Only the missing shard itself named its hash, so try each.
 		putHeader(out, hash, set, h.lost, h.q, padded)
 		if !bytes.Equal(Digest(out), digest) {
 			continue

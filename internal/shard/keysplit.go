@@ -13,10 +13,9 @@ import (
 // its own x (never 0).
 const KeyShareSize = keySize + 1
 
-// SplitKey makes n shares of a 32-byte key, any k of which give it back; k-1
-// tell nothing. They lie at x = 1 to n. It draws at random: no two calls make
-// shares that go together. 2 <= k <= n <= 255. The key is only read; the caller
-// wipes the shares.
+// SplitKey makes n shares of a 32-byte key, at x = 1 to n, where 2 <= k <= n <= 255. Any k of them give the key back,
+// and k-1 reveal nothing. The split is random, so shares of two calls cannot be combined. The key is only read, and the
+// caller wipes the shares.
 func SplitKey(key dsv.Secret, k, n int) ([][]byte, error) {
 	if key.Len() != keySize {
 		return nil, fmt.Errorf("shard: a key of %d bytes, not %d", key.Len(), keySize)
@@ -27,8 +26,8 @@ func SplitKey(key dsv.Secret, k, n int) ([][]byte, error) {
 // splitFunc is shamir.Split, or what tests put in its place.
 type splitFunc func(secret []byte, parts, threshold int) ([][]byte, error)
 
-// splitKey lets the library make k shares, which it puts at places of its own:
-// they determine the polynomials, and so the shares at 1 to n.
+// splitKey has the library make k shares, at x coordinates that the library chooses. Those shares determine the
+// polynomials, from which it computes the shares at 1 to n.
 func splitKey(split splitFunc, key []byte, k, n int) ([][]byte, error) {
 	if k > n || n > 255 {
 		return nil, fmt.Errorf("shard: split a key %d of %d", k, n)
@@ -47,19 +46,18 @@ func splitKey(split splitFunc, key []byte, k, n int) ([][]byte, error) {
 	return shares, nil
 }
 
-// CombineKey gives the key that SplitKey split, from k or more of its shares
-// in any order. It proves nothing: shares that are too few, damaged or of
-// different splits give another 32 bytes and no error, so the caller must hold
-// the result against a check value. An error means the shares cannot belong
-// together by their form. The shares are only read; the caller wipes the key.
+// CombineKey returns the key that SplitKey split, from k or more of its shares in any order. It verifies nothing:
+// shares that are too few, damaged or from different splits give 32 wrong bytes and no error, so the caller must
+// compare the result with a check value. An error means that the shares are malformed or cannot belong together. The
+// shares are only read, and the caller wipes the key.
 func CombineKey(shares [][]byte) (dsv.Secret, error) {
 	key, err := keyAt(shares, 0)
 	return dsv.SecretOf(key), err
 }
 
-// KeyShareAt gives the share at x of the split that exactly k shares belong
-// to: the very bytes SplitKey made for that x, so that a lost share can be made
-// again. Like CombineKey it proves nothing. x is not 0: that would be the key.
+// KeyShareAt returns the share at x of the split to which exactly k shares belong. The bytes are those that SplitKey
+// made for that x, so a lost share can be repaired. Like CombineKey, it verifies nothing. x must not be 0, which would
+// give the key.
 func KeyShareAt(shares [][]byte, x byte) ([]byte, error) {
 	if x == 0 {
 		return nil, fmt.Errorf("shard: no share lies at 0")

@@ -19,7 +19,7 @@ func TestKeySplit(t *testing.T) {
 			t.Fatal(len(shares), err)
 		}
 		for first := range n {
-			// k shares from any place, in falling order.
+			// k shares from any x, in falling order.
 			var some [][]byte
 			for i := range k {
 				some = append(some, shares[(first+k-i)%n])

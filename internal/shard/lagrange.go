@@ -18,9 +18,9 @@ var inverses = func() (table [256]byte) {
 	return table
 }()
 
-// factors returns the Lagrange coefficients: the weight of the value at each of xs in the polynomial's
-// value at the place at (Shamir, "How to share a secret", 1979). Places are not secret, so this need
-// not run in constant time. A place that comes twice is an error.
+// lagrangeCoefficients returns the weight that the polynomial's value at each of xs has in its value at the coordinate
+// at (Shamir, "How to share a secret", 1979). The coordinates are not secret, so this need not run in constant time. A
+// duplicate in xs is an error.
 func factors(xs []byte, at byte) ([]byte, error) {
 	out := make([]byte, len(xs))
 	for i, x := range xs {
@@ -38,10 +38,9 @@ func factors(xs []byte, at byte) ([]byte, error) {
 	return out, nil
 }
 
-// valueAt gives the values at one place of the polynomials that have the values
-// ys at the places xs. It is what shamir.Combine gives for the place 0, in a
-// fraction of its time: the library works out the factors anew for each byte.
-// The time it takes does not depend on ys, which are secret.
+// interpolate evaluates, at the coordinate at, the polynomials that have the values ys at xs. For 0 it returns what
+// shamir.Combine does, in a fraction of the time, because the library recomputes the coefficients for each byte. Its
+// running time does not depend on ys, which are secret.
 func valueAt(xs []byte, ys [][]byte, at byte) ([]byte, error) {
 	if len(xs) < 2 {
 		return nil, errShares
@@ -50,7 +49,7 @@ func valueAt(xs []byte, ys [][]byte, at byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := make([]byte, len(ys[0]), len(ys[0])+1) // a place may follow
+	out := make([]byte, len(ys[0]), len(ys[0])+1) // room for KeyShareAt to append x
 	for i, y := range ys {
 		addTimes(out, y, f[i])
 	}

@@ -19,7 +19,7 @@ func combine(parts [][]byte) ([]byte, error) {
 	return valueAt(xs, ys, 0)
 }
 
-// The library is the judge: whatever it is given, the value at 0 is the same.
+// The library is the reference: whatever it is given, the value at 0 is the same.
 func TestCombineIsTheLibrarys(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, q := range []struct{ k, n int }{{2, 2}, {2, 3}, {3, 5}, {5, 8}, {16, 20}, {33, 40}} {

@@ -33,7 +33,8 @@ func bucket(n int) int {
 	return power
 }
 
-// pad returns length, value and zeros, at the beginning of a buffer of zeros that has room for them.
+// pad writes the length and the value to the start of a buffer of zeros that is large enough, and returns the padded
+// plaintext.
 func pad(zeros, value []byte) []byte {
 	b := zeros[:PaddedSize(len(value))]
 	binary.BigEndian.PutUint32(b, uint32(len(value)))
@@ -41,8 +42,8 @@ func pad(zeros, value []byte) []byte {
 	return b
 }
 
-// unpad returns the value inside b, a part of b's memory with no capacity
-// beyond it; false if b is not what pad makes.
+// unpad returns the value inside b, or false if b is not a result of pad. The value shares b's memory, and has no spare
+// capacity.
 func unpad(b []byte) ([]byte, bool) {
 	if len(b) < minBucket {
 		return nil, false

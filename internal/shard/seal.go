@@ -15,15 +15,15 @@ import (
 	"github.com/dsvault/dsv/internal/base/hook"
 )
 
-// Binding is what a value is bound to: the cluster, the secret and the share
-// set. Never the version number.
+// Binding is what a value is bound to by the cipher: the cluster, the secret and the share set, but not the version
+// number.
 type Binding struct {
 	ClusterID string
 	Path      dsv.Path
 	Set       dsv.ShareSet
 }
 
-// validate tells what is wrong with b, or with the quorum that its value is split by.
+// validate checks b, and the quorum by which its value is split.
 func (b Binding) validate(q dsv.Quorum) error {
 	switch err := q.Validate(); {
 	case err != nil:
@@ -52,7 +52,7 @@ func (b Binding) aad() []byte {
 	return b.Set.AppendBinary(out)
 }
 
-// Sealed is one version, split.
+// Sealed is one version after it was split into shards.
 type Sealed struct {
 	Shards     [][]byte // n encoded shards in rank order; they share one allocation
 	Digests    [][]byte // of each
@@ -71,7 +71,7 @@ func SealWith(hash Hash, q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, err
 	return sealer{rand.Reader, shamir.Split}.seal(hash, q, b, value)
 }
 
-// sealer is where randomness comes from; tests hand in their own.
+// sealer has the sources of randomness, which tests replace.
 type sealer struct {
 	random io.Reader
 	split  splitFunc
@@ -103,7 +103,7 @@ func (s sealer) seal(hash Hash, q dsv.Quorum, b Binding, value dsv.Secret) (Seal
 	return spread(hash, q, b.Set, keyShares, all, padded)
 }
 
-// spread turns all, which has the ciphertext and then zeros, into the n encoded shards.
+// encodeShards turns all, which has the ciphertext and then zeros, into the n encoded shards, in place.
 func spread(hash Hash, q dsv.Quorum, set dsv.ShareSet, keyShares [][]byte, all []byte, padded int) (Sealed, error) {
 	size := EncodedSize(padded, q.K)
 	out := Sealed{Shards: make([][]byte, q.N), Digests: make([][]byte, q.N), PaddedSize: padded}
@@ -128,12 +128,12 @@ func spread(hash Hash, q dsv.Quorum, set dsv.ShareSet, keyShares [][]byte, all [
 
 var zeroNonce [12]byte // a data key encrypts one message
 
-// codes remembers the encoder of each (k, n): building one inverts a matrix.
-// It is a memo of a pure function; a process uses one quorum, or a few.
+// codes caches the encoder of each (k, n), because building one inverts a matrix. It stays small, since a process uses
+// only one quorum or a few.
 var codes sync.Map // [2]int -> reedsolomon.Encoder
 
-// maxCachedInversions bounds n for which inverted matrices are remembered;
-// above it there are too many sets of survivors.
+// maxCachedInversions is the largest n for which inverted matrices are cached. Above it, there are too many subsets of
+// k shards.
 const maxCachedInversions = 16
 
 // codeOf returns the encoder of a quorum that was validated.

@@ -70,8 +70,7 @@ var (
 	codeField   = newField(0x11D, 2)
 )
 
-// twinSplit is Shamir's scheme with coefficients from a stream, in the library's
-// layout. place is the x of each share.
+// twinSplit is Shamir's scheme with coefficients from a stream, in the library's layout. xOf is the x of each share.
 func twinSplit(stream func() byte, place func(int) byte) func([]byte, int, int) ([][]byte, error) {
 	return func(secret []byte, n, k int) ([][]byte, error) {
 		f := shamirField
