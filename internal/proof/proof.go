@@ -1,9 +1,8 @@
-// Package proof has the signatures of DSV: who signs what, over which bytes.
+// Package proof defines the signatures of DSV: who signs what, over which bytes.
 //
-// All are Ed25519 over "dsv/LABEL/1", a zero byte, and then the cluster id and each field,
-// preceded by its length in 4 bytes, big endian. So a signature counts for one label, one cluster
-// and one list of fields only. The cluster id is signed as the text that stands in configurations;
-// numbers have 8 bytes, big endian, unless a label says otherwise.
+// All are Ed25519 over "dsv/LABEL/1", a zero byte, and then the cluster id and each field, preceded by its length in 4
+// bytes, big endian. So a signature is valid for one label, one cluster and one list of fields only. The cluster id is
+// signed as the text that appears in configurations; numbers have 8 bytes, big endian, unless a label says otherwise.
 //
 // Each signature is verified alone, by the rules of the standard library. Batch verifiers disagree with those, and
 // with each other, about crafted signatures. Nodes that apply one log must agree.
@@ -26,19 +25,19 @@ type Label string
 const (
 	Config  Label = "config"  // an operator's key: SHA-256 of the CONFIG before (empty for the first), this CONFIG
 	Join    Label = "join"    // the member's key and the new store's: partition (2 bytes), node, number, store id, mask key
-	Mark    Label = "mark"    // the member's key: partition (2 bytes), place of the MARK before
-	Confirm Label = "confirm" // the member's key: partition (2 bytes), place of the MARK, sum of the state there
+	Mark    Label = "mark"    // the member's key: partition (2 bytes), offset of the MARK before
+	Confirm Label = "confirm" // the member's key: partition (2 bytes), offset of the MARK, checksum of the snapshot there
 	Backup  Label = "backup"  // the member's key: SHA-256 of the backup
 	Hello   Label = "hello"   // the store's key, before its JOIN the member's: 32 bytes of the TLS connection's exporter
 	Stage   Label = "stage"   // the store's key: size and root of the tree of acknowledgements
 	Setting Label = "setting" // the author's key: type, id, revision, author, SHA-256 of the value; see auth.Scope for the cluster id
 	Caller  Label = "caller"  // the token's key: token id, store id of the receiver
-	Command Label = "command" // an administrator's or operator's key: store id of the receiver, 32 bytes of the exporter, the command
+	Command Label = "command" // an admin token's or operator's key: store id of the receiver, 32 bytes of the exporter, the command
 	Answer  Label = "answer"  // the member's key: the fields of the operator's Command that it answers on this connection
 	Pass    Label = "pass"    // the store's key: the public part of a pass
 	Child   Label = "child"   // the parent token's key: the child's accessor
 	Revoke  Label = "revoke"  // the key of a pass or child, or of a child's parent: its accessor
-	Renew   Label = "renew"   // the key of a pass or child: its accessor and its new end, as one field
+	Renew   Label = "renew"   // the key of a pass or child: its accessor and its new expiry, as one field
 	Renewal Label = "renewal" // the store's key: the same
 
 	// Challenge is hashed, not signed: the public part of a pass, the fingerprint of the issuer's key, the JWT's
@@ -52,8 +51,8 @@ func Sign(key ed25519.PrivateKey, l Label, cluster string, fields ...[]byte) []b
 	return ed25519.Sign(key, message(l, cluster, fields))
 }
 
-// Verify reports whether the owner of a public key signed these fields. A key or signature of
-// a wrong length is no error, it just does not count.
+// Verify reports whether signature is valid for these fields under a public key. A key or signature of the wrong length
+// is simply invalid.
 func Verify(key, signature []byte, l Label, cluster string, fields ...[]byte) bool {
 	return len(key) == ed25519.PublicKeySize && ed25519.Verify(key, message(l, cluster, fields), signature)
 }
@@ -72,10 +71,10 @@ func message(l Label, cluster string, fields [][]byte) []byte {
 	return b
 }
 
-// SeedSize is the length of the random bytes that keys are made of.
+// SeedSize is the length of the random seed from which keys are derived.
 const SeedSize = 32
 
-// Store has the keys of one life of a store.
+// Store has the keys of a store for as long as it has one store id.
 type Store struct {
 	ID   dsv.StoreID // the public part of Sign
 	Sign ed25519.PrivateKey

@@ -5,11 +5,10 @@ import (
 	"math/bits"
 )
 
-// A tree is a Merkle tree as in RFC 6962, 2.1: one signature of its size and root signs all its
-// leaves. What proves a leaf is its place and its path: the hashes beside the way to the root,
-// from the leaf up, 32 bytes each.
+// The trees here are Merkle trees as in RFC 6962, 2.1, so one signature of the size and the root covers all leaves. The
+// proof of a leaf is its index and its path: the sibling hashes from the leaf up to the root, 32 bytes each.
 
-// MaxLeaves is the most leaves of a tree.
+// MaxLeaves is the largest number of leaves in a tree.
 const MaxLeaves = 256
 
 type hash = [sha256.Size]byte
@@ -37,8 +36,8 @@ func Tree(leaves []hash) (root hash, paths [][]byte) {
 	return hashNode(left, right), append(paths, others...)
 }
 
-// RootOf returns the root of a tree of size leaves that has a leaf at index, false if the path
-// is of another length.
+// RootOf computes the root of a tree of size leaves from the leaf at index and its path. It returns false if the index
+// is out of range, or the path has the wrong length.
 func RootOf(leaf hash, index, size uint32, path []byte) (root hash, ok bool) {
 	if index >= size || size > MaxLeaves {
 		return root, false

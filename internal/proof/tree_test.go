@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Every leaf leads to the root, at its own place and by its own path only.
+// Every leaf leads to the root, at its own index and by its own path only.
 func TestTree(t *testing.T) {
 	for size := 1; size <= 35; size++ {
 		leaves := make([]hash, size)
