@@ -22,18 +22,18 @@ type Layout struct {
 	Keepers   dsv.KeeperSet
 	Zones     Zones                   // IDs that the cluster lacks are ignored.
 	Databases map[string][]dsv.NodeID // the nodes on each server
-	LogNeeds  map[string]bool         // the zones without whose brokers the log takes no writes
+	LogNeeds  map[string]bool         // the zones without whose brokers the log accepts no writes
 }
 
 // Faults is what has failed already. The zero value is a healthy cluster.
 type Faults struct {
-	NoWrites []dsv.NodeID // These nodes take no writes.
-	NoReads  []dsv.NodeID // These nodes give no shards, or not all.
+	NoWrites []dsv.NodeID // These nodes accept no writes.
+	NoReads  []dsv.NodeID // These nodes serve no shards, or not all.
 	NoShards []dsv.NodeID // These nodes may have lost shards that they acknowledged.
-	NoShare  []dsv.NodeID // These keepers give no share.
+	NoShare  []dsv.NodeID // These keepers provide no share.
 }
 
-// Stop returns the faults once a node has stopped as well, and kept its disk.
+// WithStopped returns f plus a node that has stopped but kept its disk.
 func (f Faults) Stop(node dsv.NodeID) Faults {
 	f.NoWrites = append(slices.Clip(f.NoWrites), node)
 	f.NoReads = append(slices.Clip(f.NoReads), node)
@@ -80,7 +80,7 @@ func (l Layout) assess(d *dsv.Domain, faults Faults) {
 	})
 }
 
-// those returns the words that apply. The list is never nil, so that JSON shows an array.
+// applicable returns the words that apply. The list is never nil, so that JSON shows an array.
 func those(words []string, apply map[string]bool) []string {
 	return slices.DeleteFunc(slices.Clone(words), func(word string) bool { return !apply[word] })
 }
@@ -99,7 +99,8 @@ func (l Layout) keepers() []dsv.NodeID {
 	return lists.Map(l.Keepers.Keepers, func(k dsv.KeeperAddress) dsv.NodeID { return k.Keeper })
 }
 
-// Unplaced returns the nodes and keepers that have no zone, if any zone is named. Assess takes each to fail alone.
+// Unplaced returns the nodes and keepers that have no zone, if any zone is named. Assess assumes that each of them
+// fails independently.
 func (l Layout) Unplaced() []dsv.NodeID {
 	if len(l.Zones) == 0 {
 		return nil
@@ -107,7 +108,7 @@ func (l Layout) Unplaced() []dsv.NodeID {
 	return slices.DeleteFunc(slices.Concat(l.Nodes, l.keepers()), func(id dsv.NodeID) bool { return l.Zones.Of(id) != "" })
 }
 
-// Unsafe reports whether a domain alone can lose secrets or give them away. A mere outage is not unsafe.
+// Unsafe reports whether a domain alone can lose secrets or expose them. A mere outage is not unsafe.
 func Unsafe(d dsv.Domain) bool {
 	return slices.Contains(d.Costs, dsv.CostRecentData) || len(d.Exposes) > 0
 }

@@ -19,7 +19,7 @@ func Describe(d dsv.Domain) string {
 	return fmt.Sprintf("%s %s (%s): %s", d.Kind, d.Name, Join(slices.Concat(d.Nodes, d.Keepers)), Stakes(d))
 }
 
-// Stakes says what the loss of a domain costs, and what the domain exposes.
+// DescribeImpact says what the loss of a domain costs, and what the domain exposes.
 func Stakes(d dsv.Domain) string {
 	text := "its loss " + loss(d)
 	if slices.Contains(d.Exposes, dsv.ExposesSecrets) {

@@ -10,7 +10,7 @@ import (
 // maxProposed bounds the n of a proposal, since each write goes to all holders.
 const maxProposed = 9
 
-// Choice is a quorum with what it promises about every single zone, once the holders are spread.
+// Choice is a quorum with what it guarantees for any single zone, if the holders are placed by Spread.
 type Choice struct {
 	dsv.Quorum
 	KeepsData    bool // The zone may be lost for good at any moment.
@@ -18,10 +18,10 @@ type Choice struct {
 	KeepsSecrecy bool // The zone holds fewer than k shards.
 }
 
-// Restarts reports whether writes go on while one node restarts.
+// SurvivesRestart reports whether writes continue while one node restarts.
 func (c Choice) Restarts() bool { return c.W < c.N }
 
-// Judge returns what a valid quorum promises on these nodes.
+// Evaluate returns what a valid quorum guarantees on these nodes.
 func (z Zones) Judge(nodes []dsv.NodeID, q dsv.Quorum) Choice {
 	// One partition stands for all, since the fullest zone of each has equally many shards.
 	layout := Layout{Quorum: q, Nodes: nodes, Holders: z.Spread(nodes, q.N, 1), Zones: z}
@@ -38,8 +38,9 @@ func (z Zones) Judge(nodes []dsv.NodeID, q dsv.Quorum) Choice {
 	}
 }
 
-// Choices returns the quorums that are worth a thought, the best first. Each has a merit that every earlier one
-// lacks. usual is the quorum for so many nodes without zones: of equal choices, the one nearest to it is taken.
+// Choices returns the quorums that are worth considering, the best first. Each has an advantage that every earlier one
+// lacks. usual is the default quorum for this number of nodes without zones. Of equally good choices, the one nearest
+// to it is taken.
 func (z Zones) Choices(nodes []dsv.NodeID, usual dsv.Quorum) []Choice {
 	var all []Choice
 	for n := 3; n <= min(len(nodes), maxProposed); n++ {
@@ -64,7 +65,7 @@ func (z Zones) Choices(nodes []dsv.NodeID, usual dsv.Quorum) []Choice {
 	return worthy
 }
 
-// merits has a bit for each merit of c, the higher the more it matters.
+// merits returns a bit for each advantage of c. The more important ones have the higher bits.
 func (c Choice) merits(usual dsv.Quorum) int {
 	bits := 0
 	for _, has := range []bool{c.KeepsData, c.Restarts(), c.KeepsSecrecy, c.KeepsWriting, c.K >= usual.K} {
