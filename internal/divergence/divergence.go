@@ -1,7 +1,8 @@
-// Package divergence finds out whether members disagree about the log, and says so in a finding. A node compares what
-// gossip and its peers tell it, and dsvctl status compares the members' own answers.
+// Package divergence detects whether members disagree about the log, and reports that as a finding. A node compares
+// what it learns from gossip and from its peers, and dsvctl status compares the members' own responses.
 //
-// No side is called right. After machines went back to snapshots, the larger side is the one that lacks records.
+// Neither side is declared right. After machines were rolled back to disk snapshots, the larger side is the one that
+// lacks records.
 package divergence
 
 import (
@@ -17,8 +18,8 @@ type Stance uint32
 
 // The stances.
 const (
-	Unknown Stance = iota // It has not told, and counts for nothing.
-	Follows               // It takes the log as it is now for the continuation of its copy.
+	Unknown Stance = iota // It has not reported, and is ignored.
+	Follows               // It accepts the current log as the continuation of its copy.
 	Waits                 // It has no log to follow, for a reason that contradicts nobody.
 	Lost                  // It has applied records that the log no longer has.
 	Refuses               // It has stopped, because the log or other members contradict its copy.
@@ -29,7 +30,7 @@ type Copy struct {
 	Node       dsv.NodeID
 	Generation int // of its log
 	Stance     Stance
-	Differing  []dsv.NodeID // the members that have another state at the same offset
+	Differing  []dsv.NodeID // the members that have a different digest at the same offset
 }
 
 // Disagreement is one contradiction between the copies.

@@ -15,8 +15,8 @@ const (
 		"Either side may have the only copy of the newest records: a majority proves nothing."
 )
 
-// absences has the ids of the symptoms that are such only for members on one of the sides. The sides often refuse each
-// other's connections, and a node that starts on a log which contradicts it stays sealed.
+// absences has the ids of findings that are symptoms only if they concern members on one of the sides. The sides often
+// refuse each other's connections, and a node that starts on a log which contradicts it stays sealed.
 var absences = []string{"member-down", "member-sealed"}
 
 // Symptoms has the ids of the findings that a disagreement explains. Their own next steps would take one side.
@@ -25,11 +25,11 @@ var Symptoms = append([]string{
 	"log-cut-off", "topics-gone", "topics-missing", "no-write-quorum", "no-read-quorum",
 }, absences...)
 
-// severities has those of an alarm, the worst last.
+// severities lists the severities of an alarm, the worst last.
 var severities = []string{dsv.Degraded, dsv.ReadOnly, dsv.KeyAtRisk, dsv.Unavailable}
 
-// Lead returns findings with the one about a disagreement first, if there is one, and its symptoms as its effects. It
-// takes and returns the order of dsv.Status.Findings.
+// AsRootCause moves the finding about a disagreement, if there is one, to the front, and marks its symptoms as caused
+// by it. Both the argument and the result are in the order of dsv.Status.Findings.
 func Lead(findings []dsv.Finding) []dsv.Finding {
 	i := slices.IndexFunc(findings, func(f dsv.Finding) bool { return f.ID == ID })
 	if i < 0 {
@@ -37,7 +37,7 @@ func Lead(findings []dsv.Finding) []dsv.Finding {
 	}
 	lead := findings[i]
 	var effects, rest []dsv.Finding
-	explained := false // An effect follows its cause, and shares its fate.
+	explained := false // An effect comes after its cause in findings, and is explained if the cause is.
 	for _, f := range findings {
 		if f.CausedBy == "" {
 			explained = f.ID == ID || explains(lead, f)
