@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// chainOf links pieces and returns the sum of the first.
+// chainOf links chunks and returns the checksum of the first.
 func chainOf(pieces ...*metapb.State) (sum []byte) {
 	for i := len(pieces) - 1; i >= 0; i-- {
 		pieces[i].Rest = sum
@@ -85,7 +85,8 @@ func TestCheckpoint(t *testing.T) {
 	}
 }
 
-// Who owns no shards of a partition does not count: the others alone may be left to say what the state is.
+// A member that is no holder of a partition does not count, because the holders alone may be left to vouch for the
+// snapshot.
 func TestOwnersConfirm(t *testing.T) {
 	w := newWorld(t)
 	next := w.cfg
@@ -113,7 +114,8 @@ func TestOwnersConfirm(t *testing.T) {
 	}
 }
 
-// After a change of members k owners can give the new ones a state to begin with. No more records go for it.
+// After a change of members, k holders can give the new ones a snapshot to start from. It lets no more records be
+// deleted.
 func TestStopgapAfterAChangeOfMembers(t *testing.T) {
 	w := bareWorld(t)
 	w.cfg = Config{Members: []dsv.NodeID{"n1", "n2", "n3", "n4"}, Q: dsv.Quorum{K: 2, N: 4, W: 3}, Partitions: 1}

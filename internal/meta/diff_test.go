@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// The brokers choose the times of records. So equal times must not hide that a state lacks a delete or a destroy.
+// The brokers choose the times of records. So equal times must not hide that a snapshot lacks a delete or a destroy.
 func TestDiffAtEqualTimes(t *testing.T) {
 	path, err := dsv.ParsePath("app", "K")
 	if err != nil {

@@ -168,7 +168,7 @@ func TestUnknownFieldsOfAPrepare(t *testing.T) {
 	}
 }
 
-// Records that no Decode gave are judged all the same.
+// Apply also handles records that Decode would never return.
 func TestApplyIsTotal(t *testing.T) {
 	w := newWorld(t)
 	bad := "\xff"

@@ -175,15 +175,15 @@ func TestOutcomesAreForgottenAfterADay(t *testing.T) {
 	}
 }
 
-// Between two sweeps an outcome is forgotten though its row is there: its key
-// is free, and the sweep must not take the key from the one that has it then.
+// Between two garbage collections, an outcome is forgotten though its row is there. Its key is free, and the next
+// collection must not take the key from the transaction that has it by then.
 func TestForgottenBeforeItIsSwept(t *testing.T) {
 	w := newWorld(t)
 	w.quick = true
 	w.ok(put, "A")
 	w.passE(second / 2)
 	old := w.run([]*metapb.Op{w.op(put, "A")}, idem("k"))
-	w.passE(24*hour - w.head().E + second/10) // sweeps the first, and not again for a second
+	w.passE(24*hour - w.head().E + second/10) // collects the first, and not again for a second
 	w.passE(second/2 - second/20)
 	w.quick = false
 	if _, ok := w.dump()[string(txKey(old.Tx))]; !ok || w.status(old.Tx).State != TxForgotten {
@@ -260,8 +260,7 @@ func (t walked) Scan(prefix []byte, page store.Page) ([]store.Row, bool, error) 
 	return t.Txn.Scan(prefix, page)
 }
 
-// Under steady load for more than a day, the sweeps do not walk over what the
-// sweeps before them have removed.
+// Under steady load for more than a day, a garbage collection does not scan what earlier ones have removed.
 func TestSweepsDoNotWalkOverWhatIsRemoved(t *testing.T) {
 	w := newWorld(t)
 	w.quick = true

@@ -59,8 +59,8 @@ func TestJoin(t *testing.T) {
 	})
 }
 
-// A new store changes the owners, unless it goes on in the directory of the one before, as that
-// one signs. A first store replaces nobody.
+// A new store is a change of holders, unless it continues in the directory of its predecessor, which signs that. A
+// first store replaces nobody.
 func TestOwnersChange(t *testing.T) {
 	w := newWorld(t)
 	owners := func() (changed, since int64) {
@@ -141,8 +141,8 @@ func TestBeforeConfigEverythingIsVoid(t *testing.T) {
 	})
 }
 
-// An owner that was removed may still answer reads, so its row stays, also in a log made anew. Only a cluster
-// that is made again from backups forgets it.
+// A holder that was removed may still serve reads, so its row stays, also in a rebuilt log. Only a restore from backups
+// forgets it.
 func TestStoresOfRemovedMembers(t *testing.T) {
 	w := newWorld(t)
 	change := func(next Config) {

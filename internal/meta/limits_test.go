@@ -63,9 +63,8 @@ func (t *weighed) Delete(key []byte) (int, error) {
 
 func (t *weighed) add(size int) { t.rows, t.bytes = t.rows+1, t.bytes+size+12 }
 
-// holder adds what a holder writes for a decision at most: it drops what was
-// staged and the shards that are gone, each with a hole, and notes a hole for
-// each shard that it did not get.
+// holder adds the most that a holder writes for a decision. It drops what was staged and the destroyed shards, each
+// with a row for a missing shard, and writes such a row for each shard that it did not get.
 func (t *weighed) holder(d Decision) {
 	const shardKey, hole = 30, 4 + dsv.MaxNamespace + 1 + dsv.MaxName + 1 + 8 + 37
 	left := uint64(MaxDestroyed)
@@ -84,7 +83,7 @@ func (t *weighed) holder(d Decision) {
 		}
 		for range uint64(len(o.Gone)) + all {
 			t.add(shardKey)
-			t.add(shardKey) // Removing a hole writes only its key.
+			t.add(shardKey) // Removing the row of a missing shard writes only its key.
 		}
 	}
 }

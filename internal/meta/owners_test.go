@@ -48,7 +48,7 @@ func TestANewClusterSharesTheWork(t *testing.T) {
 	}
 }
 
-// A spare takes the place of an owner, who leaves.
+// A spare replaces a holder that leaves.
 func TestWhoOwnsARankKeepsIt(t *testing.T) {
 	one := seven(t)
 	leave := func(c *Config, who dsv.NodeID) {
@@ -125,7 +125,7 @@ func TestNoTablesGiveAMemberTwoRanks(t *testing.T) {
 		if rnd.IntN(2) == 0 { // somebody comes
 			next.Members = append(slices.Clone(next.Members), dsv.NodeID(fmt.Sprintf("x%04d", i)))
 		}
-		if len(next.Members) > 5 && rnd.IntN(3) > 0 { // somebody leaves, and others take his places
+		if len(next.Members) > 5 && rnd.IntN(3) > 0 { // a member leaves, and others take its ranks
 			gone := next.Members[rnd.IntN(len(next.Members))]
 			next.Members = slices.DeleteFunc(slices.Clone(next.Members), func(m dsv.NodeID) bool { return m == gone })
 			if rnd.IntN(10) > 0 {

@@ -300,7 +300,7 @@ func (r *Redating) planLiveExpiry(path dsv.Path, secret *metapb.SecretRow, last 
 	}
 
 	// The log raises an expiry that it has passed to just after the start of its version, or after an undelete of it.
-	// An undelete of a live version also counts the time to live anew, and leaves no interval.
+	// An undelete of a live version also restarts the time to live, and leaves no interval.
 	starts := []int64{last.row.GetInterval().GetFromUs(), secret.GetLastSetUs(), secret.GetBoundaryUs() + 1}
 	raised := func(t int64) bool { return t > r.now && old == t+1 }
 	counted := func(t int64) bool { return t > r.now && isTimeToLive(old-t) }

@@ -13,7 +13,7 @@ import (
 // twin decides as the machine must (docs/design/protocol.md, doc.go), with maps and
 // slices and no thought of cost: nothing is ever forgotten, everything is
 // searched. It shares no code with the machine but names, PartitionOf and
-// Config.Holders.
+// Config.HoldersOf.
 type twin struct {
 	p             dsv.Partition
 	cfg           *Config
@@ -23,7 +23,7 @@ type twin struct {
 	seen          map[dsv.TxID]bool // of any COMMIT, void ones too
 	order         []dsv.TxID        // decided ones
 	secrets       map[dsv.Path]*twinSecret
-	stores        map[dsv.NodeID][]dsv.StoreID // the last one is in force
+	stores        map[dsv.NodeID][]dsv.StoreID // the last one is active
 }
 
 type twinTx struct {

@@ -23,8 +23,8 @@ type reading struct {
 	read int
 }
 
-// Put weighs each number of a row as ten bytes, the most that a varint takes. Places and counters
-// get longer as they count up, and that is no growth without a bound.
+// Put weighs each number of a row as ten bytes, the most that a varint takes. Offsets and counters get longer as they
+// count up, and that is no growth without a bound.
 func (t *reading) Put(key, value []byte) error {
 	extra := 0
 	for rest := value; len(rest) > 0; {

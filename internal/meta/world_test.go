@@ -176,11 +176,11 @@ func (w *world) head() (h Head) {
 // pass lets log time pass without a record: the next one is appended later.
 func (w *world) pass(us int64) { w.now += us }
 
-// passE lets us of log time pass with ticks, so that E moves by all of it.
+// passE lets us of log time pass with barriers, so that E moves by all of it.
 func (w *world) passE(us int64) {
 	w.t.Helper()
 	w.write(func(tx store.Txn) {
-		run := NewRun(tx) // a day has 17,280 ticks
+		run := NewRun(tx) // a day has 17,280 barriers
 		for ; us > 0; us -= MaxStep {
 			w.pass(min(us, MaxStep))
 			w.off++
@@ -342,7 +342,7 @@ func (w *world) version(key string, n uint64) (v Version) {
 	return v
 }
 
-// Apply is a Run of one record.
+// Apply applies one record with an Applier of its own.
 func Apply(tx store.Txn, in Input) (Effects, error) {
 	r := NewRun(tx)
 	eff, err := r.Apply(in)
