@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// behindATrim stops a node, has the log trimmed behind it, and has it take the state.
+// behindATrim stops a node, has the log trimmed behind it, and has it install the snapshot.
 func behindATrim(c *core.Cluster, n *core.Node) {
 	n.Stop()
 	write(c, "K", "new", c.Nodes[0])

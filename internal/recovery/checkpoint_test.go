@@ -31,7 +31,7 @@ func trimming(t *testing.T, f func(*core.Cluster)) {
 	})
 }
 
-// begins waits until the log begins behind a place, and returns where.
+// begins waits until the log begins after an offset, and returns where.
 func begins(c *core.Cluster, l *commitlog.Log, after int64) (at int64) {
 	c.T.Helper()
 	c.Eventually(5*time.Minute, func() (err error) {
@@ -47,15 +47,15 @@ func begins(c *core.Cluster, l *commitlog.Log, after int64) (at int64) {
 	return at
 }
 
-// The log is trimmed while a node is off. That one, and one with an empty disk, begin with the state in
-// the log, and have all secrets and tokens. Each version has all its shards then.
+// The log is trimmed while a node is off. That one, and one with an empty disk, begin with the snapshot in the log, and
+// have all secrets and tokens. Each version has all its shards then.
 func TestTrimmedLog(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		a, b, wiped, away := c.Nodes[0], c.Nodes[1], c.Nodes[2], c.Nodes[3]
 		write(c, "K", "old", a, b, wiped, away)
 		away.Stop()
 		write(c, "K", "new", a, b, wiped)
-		for i := range 300 { // more than one piece has room for
+		for i := range 300 { // more than one chunk has room for
 			write(c, fmt.Sprint("KEY-", i), "v", a)
 		}
 		if sums, _ := stateOf(c, a.Store); len(sums) < 2 {
@@ -92,8 +92,8 @@ func storeOf(n *core.Node) store.Store {
 	return n.Store
 }
 
-// A member lies to those who begin: it confirms a state of its own, brings an old one back, and writes
-// its pieces between the good ones. None of that is taken.
+// A member lies to nodes that start from a checkpoint: it confirms a snapshot of its own, brings an old one back, and
+// writes its chunks between the good ones. None of that is accepted.
 func TestForgedCheckpoint(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, b, liar := c.Nodes[0], c.Nodes[1], c.Nodes[3]
@@ -147,7 +147,7 @@ func stateOf(c *core.Cluster, st store.Store) (sums [][]byte, pieces []*metapb.S
 	return sums, pieces
 }
 
-// The state of a large cluster takes longer to read than anybody waits for its next piece.
+// The snapshot of a large cluster takes longer to read than anybody waits for its next chunk.
 func TestLargeCheckpoint(t *testing.T) {
 	long.Only(t)
 	bubble(t, func(c *core.Cluster) {
@@ -186,7 +186,7 @@ func TestLargeCheckpoint(t *testing.T) {
 	})
 }
 
-// A node that stopped while it took a state has nothing of it, and begins again.
+// A node that stopped while it loaded a snapshot has nothing of it, and begins again.
 func TestPartOfACheckpoint(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		a, b := c.Nodes[0], c.Nodes[1]
@@ -205,7 +205,7 @@ func TestPartOfACheckpoint(t *testing.T) {
 	})
 }
 
-// A node that took a state stops before it has looked for its shards. It looks at the next start.
+// A node that installed a snapshot stops before it has looked for its shards. It looks at the next start.
 func TestCheckpointAndRestart(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		wiped := c.Nodes[2]
@@ -222,8 +222,8 @@ func TestCheckpointAndRestart(t *testing.T) {
 	})
 }
 
-// An heir begins when its CONFIG stands in no record any more. It has its place only once it has all shards,
-// also if it was stopped on the way.
+// A learner starts when its CONFIG is no longer in the log. It becomes a holder only once it has all shards, also if it
+// was stopped on the way.
 func TestAnHeirBeginsWithACheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Nodes: 5, Strangers: 1, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true, KeepLog: 10 * time.Second})
@@ -265,7 +265,7 @@ func TestAnHeirBeginsWithACheckpoint(t *testing.T) {
 	})
 }
 
-// A log that has lost records, and has no state in their place, is told.
+// A log that has lost records, and has no snapshot in their place, is reported.
 func TestNoCheckpoint(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, c.Tick(0)))
@@ -280,8 +280,7 @@ func TestNoCheckpoint(t *testing.T) {
 	})
 }
 
-// Somebody had the log lose its first records. The members write the state into it, and others can begin
-// again.
+// Somebody had the log lose its first records. The members write the snapshot into it, and others can begin again.
 func TestCutLogIsMended(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		a := c.Nodes[0]
@@ -306,8 +305,8 @@ func TestCutLogIsMended(t *testing.T) {
 	})
 }
 
-// A trimmed log is made anew. Nodes go on, also one that had fallen behind the old one, and the new log is
-// trimmed as well.
+// A trimmed log is rebuilt. Nodes go on, also one that had fallen behind the old one, and the new log is trimmed as
+// well.
 func TestTrimmedLogMadeAnew(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		a, wiped, away := c.Nodes[0], c.Nodes[2], c.Nodes[3]

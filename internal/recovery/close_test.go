@@ -102,8 +102,8 @@ func TestClosedLog(t *testing.T) {
 	})
 }
 
-// A log of which a part is damaged can be closed as well. Behind the end of another part, nobody takes
-// what he has for the newest state.
+// A log of which a part is damaged can be closed as well. Behind the end of another part, nobody takes its own state
+// for the newest.
 func TestClosedDamagedLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Partitions: 2})
@@ -209,13 +209,13 @@ func TestNewLogWithoutItsBeginning(t *testing.T) {
 	})
 }
 
-// atLog is a log for people that does something at each line.
+// atLog is a writer for a logger that runs a function at each line.
 type atLog func()
 
 func (f atLog) Write(b []byte) (int, error) { f(); return len(b), nil }
 
-// The state that a new log begins with is trimmed away just when a node has chosen it. The node must
-// give up and choose again, although records go on coming.
+// The snapshot that a rebuilt log begins with is trimmed away just when a node has chosen it. The node must give up and
+// choose again, although records go on coming.
 func TestFirstStateIsTrimmedMeanwhile(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		m, tick := begin(c, 0), &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}

@@ -81,9 +81,9 @@ func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 	})
 }
 
-// n5 has no token, but knows the shards of a value that was once read through it. Its state has two versions with that
-// share set: one with the digests of a made-up value for n1 and n2, and one with them for all. So n1 and n2 take their
-// shards for damaged, and n5 helps them to others. Then these two help n3 and n4.
+// n5 has no token, but knows the shards of a value that was once read through it. Its snapshot has two versions with
+// that share set: one with the digests of a made-up value for n1 and n2, and one with them for all. So n1 and n2 take
+// their shards for damaged, and n5 helps them to others. Then these two help n3 and n4.
 func TestRepairForgesNoValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Repair: true})
@@ -130,7 +130,8 @@ func TestRepairForgesNoValue(t *testing.T) {
 	})
 }
 
-// Holders believe the digests of the present log more than their own shards. So no state may pass a version off as such.
+// Holders believe the digests of the present log more than their own shards. So no snapshot may pass a version off as
+// such.
 func TestNoVersionOfTheNewLogInAState(t *testing.T) {
 	key := binary.BigEndian.AppendUint64(append(meta.Prefix(0), "vapp\x00K\x00"...), 1)
 	for _, at := range []int64{dsv.LogPlaces - 1, dsv.LogPlaces} {

@@ -38,7 +38,7 @@ func secretIn(c *core.Cluster, p dsv.Partition) dsv.Path {
 	}
 }
 
-// forge changes a row of a partition's state, and the digest with it.
+// forge changes a row of a partition's snapshot, and the digest with it.
 func forge(c *core.Cluster, st store.Store, p dsv.Partition, key []byte, row proto.Message, change func()) {
 	c.T.Helper()
 	tx, err := st.Begin(ctx, store.ReadWrite)
@@ -71,7 +71,7 @@ func forge(c *core.Cluster, st store.Store, p dsv.Partition, key []byte, row pro
 	c.Must(tx.Commit())
 }
 
-// copyOf returns a store with the state of a node.
+// copyOf returns a store with the snapshots of a node.
 func copyOf(c *core.Cluster, n *core.Node) store.Store {
 	st := badger.OpenMemory()
 	c.T.Cleanup(func() { _ = st.Close() })
@@ -81,7 +81,7 @@ func copyOf(c *core.Cluster, n *core.Node) store.Store {
 	return st
 }
 
-// claim has a node name the store of another as its own, in the state of a partition.
+// claim has a node name the store of another as its own, in the snapshot of a partition.
 func claim(c *core.Cluster, st store.Store, p dsv.Partition, liar int, other dsv.StoreID) {
 	row, member := new(metapb.StoresRow), ed25519.NewKeyFromSeed(c.Nodes[liar].Config().MemberKey.Reveal())
 	forge(c, st, p, append(meta.Prefix(p), 'j'), row, func() {
@@ -91,7 +91,7 @@ func claim(c *core.Cluster, st store.Store, p dsv.Partition, liar int, other dsv
 	})
 }
 
-// rebuildFrom has some nodes follow a new log with this state, which dsvctl would take.
+// rebuildFrom has some nodes follow a rebuilt log with these snapshots, which dsvctl would take.
 func rebuildFrom(c *core.Cluster, st store.Store, nodes ...*core.Node) {
 	c.T.Helper()
 	all := configs(c, st)
@@ -112,7 +112,8 @@ func rebuildFrom(c *core.Cluster, st store.Store, nodes ...*core.Node) {
 	}
 }
 
-// startFrom is rebuildFrom, but neither judges the state nor waits for the nodes. before writes to the new log ahead of the tool.
+// startFrom is rebuildFrom, but neither validates the snapshots nor waits for the nodes. before writes to the new log
+// ahead of the tool.
 func startFrom(c *core.Cluster, st store.Store, before func(*commitlog.Log), nodes ...*core.Node) {
 	c.T.Helper()
 	for _, n := range nodes {
@@ -127,8 +128,9 @@ func startFrom(c *core.Cluster, st store.Store, before func(*commitlog.Log), nod
 	}
 }
 
-// n5 gives the state of two partitions for a new log, and names there the stores of n1 and n2 as its own. So it is sent
-// what a caller signs for these. That must not get it their shards, whether they follow the new log already or not.
+// n5 gives the snapshots of two partitions for a rebuilt log, and names there the stores of n1 and n2 as its own. So it
+// is sent what a caller signs for these. That must not get it their shards, whether they follow the new log already or
+// not.
 func TestStoreOfAnotherInAState(t *testing.T) {
 	t.Run("they follow", func(t *testing.T) { storeOfAnother(t, 0) })
 	t.Run("not yet", func(t *testing.T) { storeOfAnother(t, 2) })
@@ -188,8 +190,9 @@ func storeOfAnother(t *testing.T, late int) {
 	})
 }
 
-// n4 and n5 give the state for a new log while n2 is off, and n4 names there the store of n2 as its own. n5 asks n1 for
-// help beside these two. n4 must not know both masks of that part: the key share under them would be their third.
+// n4 and n5 give the snapshots for a rebuilt log while n2 is off, and n4 names there the store of n2 as its own. n5
+// asks n1 for help beside these two. n4 must not know both masks of that part: the key share under them would be their
+// third.
 func TestMaskOfAnotherInAState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Partitions: 2}) // in the other one n4 keeps its store
@@ -227,7 +230,7 @@ func TestMaskOfAnotherInAState(t *testing.T) {
 	})
 }
 
-// n5 gives the state of one partition, where a destroyed version has the shards of a secret in another. All nodes
+// n5 gives the snapshot of one partition, where a destroyed version has the shards of a secret in another. All nodes
 // would remove these.
 func TestStateDestroysNothingElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -248,7 +251,7 @@ func TestStateDestroysNothingElsewhere(t *testing.T) {
 	})
 }
 
-// With too few marks of thefts all nodes would go on, and crash when n5 is removed as stolen.
+// With too few entries for compromised ranks, all nodes would go on, and crash when n5 is removed as compromised.
 func TestTheftsInAState(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		all := configs(c, c.Nodes[0].Store)
@@ -261,7 +264,7 @@ func TestTheftsInAState(t *testing.T) {
 	})
 }
 
-// A state must not destroy versions that are written after it.
+// A snapshot must not destroy versions that are written after it.
 func TestStateDestroysNothingLater(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		for i, row := range []*metapb.SecretRow{

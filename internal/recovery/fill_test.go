@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// In the state of n5, a secret has the digests of a value that n5 has made up. It sends the shards as late ones
-// of an operation that has none, for which a token that may only undelete is enough.
+// In the snapshot of n5, a secret has the digests of a value that n5 has made up. It sends the shards as late ones of
+// an operation that has none, for which a token that may only undelete is enough.
 func TestLateShardsNeedARightToWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})

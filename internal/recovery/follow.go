@@ -62,7 +62,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 		case stored.Whole && !c.onlySettings:
 			trimmed, err := trimmedPartitions(ctx, st, cfg)
 			if err != nil || len(trimmed) == 0 {
-				return stored, nil // If the log has a fault, the replica will meet and report it.
+				return stored, nil // If the log has a fault, the replica will find and report it.
 			}
 		}
 	}

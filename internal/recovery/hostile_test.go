@@ -28,8 +28,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
-// An administrator who was dismissed gets no backup, not even of a node that cannot read that from
-// the log, once enough others tell that there are newer settings.
+// An admin who was dismissed gets no backup, not even of a node that cannot read that from the log, once enough others
+// report that there are newer settings.
 func TestBackupForDismissedAdministrator(t *testing.T) {
 	c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}})
 	n, admin := c.Nodes[0], c.Admin
@@ -60,8 +60,8 @@ func TestBackupForDismissedAdministrator(t *testing.T) {
 	}
 }
 
-// Whoever has the key of the log writes among the pieces of a state, as if he was the tool. Nodes that
-// need the state find the right one all the same.
+// Somebody with the log key poses as the tool, and writes among the chunks of a snapshot. Nodes that need the snapshot
+// still find the right one.
 func TestFalsePiecesOfAState(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, empty := c.Nodes[0], c.Nodes[1]
@@ -88,8 +88,8 @@ func TestFalsePiecesOfAState(t *testing.T) {
 	})
 }
 
-// A tool has written its CONFIG and broken off. Whoever has the key of the log copies it into the control
-// topic, with the true settings. Nodes must not leave their state for a log that has none.
+// A tool has written its CONFIG and broken off. Whoever has the key of the log copies it into the control topic, with
+// the true settings. Nodes must not drop their snapshots for a log that has none.
 func TestStrangerCompletesANewLog(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a := c.Nodes[0]
@@ -101,8 +101,8 @@ func TestStrangerCompletesANewLog(t *testing.T) {
 	})
 }
 
-// A state in which somebody has made himself an administrator, and noted that this token was removed: it
-// can be revoked all the same. dsvctl does so with all tokens of a backup.
+// A snapshot has a forged admin token, and also a tombstone for it. The token can still be revoked. dsvctl does so with
+// all tokens of a backup.
 func TestFalseTokenOfAState(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a := c.Nodes[0]
@@ -175,8 +175,8 @@ func configs(c *core.Cluster, st store.Store) (all []*metapb.Config) {
 	return all
 }
 
-// A thief makes a log with a key of the operator that was replaced. Who knows the CONFIG that replaced it passes that
-// log over.
+// An attacker makes a log with an operator key that was replaced. A node that knows the CONFIG that replaced it ignores
+// that log.
 func TestNewLogOfAThief(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		for _, n := range c.Nodes {
@@ -255,7 +255,8 @@ func TestAnOldBackupIsNotSentAgain(t *testing.T) {
 	}
 }
 
-// A stranger says that he is the operator. A node that serves refuses him without reading the CONFIG of each partition.
+// An unauthenticated client claims to be the operator. A node that serves refuses it without reading the CONFIG of each
+// partition.
 func TestAStrangerMakesANodeReadNoRows(t *testing.T) {
 	c := core.New(t, core.Options{})
 	n, id := c.Nodes[0], c.Config().ClusterID

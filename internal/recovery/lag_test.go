@@ -71,7 +71,7 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 	})
 }
 
-// A node that still checks its shards knows of no hole yet. Its backup must not say that it has all.
+// A node that still checks its shards knows of no missing shard yet. Its backup must not say that it has all.
 func TestBackupBeforeTheCheck(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		n := c.Nodes[0]

@@ -26,7 +26,7 @@ func checkpointRow(n *core.Node) (row *metapb.CheckpointRow) {
 	return row
 }
 
-// One late CONFIRM of an older MARK must not hide the state that members write after a change of members.
+// One late CONFIRM of an older MARK must not hide the snapshot that members write after a change of members.
 func TestALateConfirmHidesNoState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Nodes: 6, Strangers: 1, Repair: true, KeepLog: 168 * time.Hour})
@@ -58,7 +58,7 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 		n4.Ready()
 		h.Start()
 		h.Ready()
-		c.DelayLog(4, 20*time.Millisecond) // so that time passes between the last CONFIRM and his pieces
+		c.DelayLog(4, 20*time.Millisecond) // so that time passes between the last CONFIRM and the chunks
 		c.Must(h.Rep.Append(0, h.Mark(0, m0), nil))
 		for end := time.Now().Add(time.Minute); len(checkpointRow(n1).GetWant()) == 0; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
@@ -80,7 +80,8 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 	})
 }
 
-// Under the keys of k members, empty disks have confirmed the state of a false log. A node that has versions must not take it.
+// Under the keys of k members, empty disks have confirmed the snapshot of a fork. A node that has versions must not
+// take it.
 func TestACheckpointThatLacksVersionsIsRefused(t *testing.T) {
 	for _, lacks := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {

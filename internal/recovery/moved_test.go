@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// A node has applied the purge that ends a move, but not yet the place of the copy in the other partition.
+// A node has applied the purge that ends a move, but not yet the copy in the other partition.
 func TestABackupWaitsForTheCopyOfAMovedSecret(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Partitions: 2})

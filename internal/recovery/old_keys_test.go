@@ -74,8 +74,8 @@ func unmask(c *core.Cluster, path dsv.Path, fake [2]proof.Store) {
 	}
 }
 
-// n5 knows the keys that n2 and n3 had before they got new ones. It signs stores of its own for them, in a state that
-// skips the CONFIGs of the new log, which would end these.
+// n5 knows the keys that n2 and n3 had before they got new ones. It signs stores of its own for them, in a snapshot
+// that skips the CONFIGs of the new log, which would retire these.
 func TestReplacedKeysInAState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
@@ -117,8 +117,8 @@ func TestReplacedKeysInAState(t *testing.T) {
 	})
 }
 
-// n5 has a key of the operator that was replaced long ago. Its state has the CONFIG from before that, and in the new log
-// it is first with a CONFIG of its own, which gives n2 and n3 keys that it has.
+// n5 has a key of the operator that was replaced long ago. Its snapshot has the CONFIG from before that, and in the new
+// log it is first with a CONFIG of its own, which gives n2 and n3 keys that it has.
 func TestReplacedOperatorInAState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})

@@ -6,7 +6,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// The operator has signed a whole log for a restore that was only a practice. Nodes of the living cluster would drop their state for it.
+// The operator has signed a whole log for a restore that was only a practice. Nodes of the living cluster would drop
+// their snapshots for it.
 func TestTheLogOfAPracticeIsNotFollowed(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		write(c, "K", "v", c.Nodes...)

@@ -55,7 +55,7 @@ func placeOf(c *core.Cluster, st store.Store, p dsv.Partition) (at meta.Place) {
 	return at
 }
 
-// sameState waits until two nodes are at one place of a partition, and compares their states.
+// sameSnapshot waits until two nodes are at the same offset of a partition, and compares their snapshots.
 func sameState(c *core.Cluster, a, b *core.Node, p dsv.Partition) {
 	c.T.Helper()
 	c.Eventually(time.Minute, func() error {
@@ -76,7 +76,7 @@ func logConfig(c *core.Cluster) commitlog.Config { return c.LogConfig("tool", ds
 type making struct {
 	*commitlog.Log
 	generation int
-	beside     func(dsv.Partition) // writes before the state of a partition
+	beside     func(dsv.Partition) // writes before the snapshot of a partition
 	keys       [][]byte            // of the members, if they get new ones
 	stranger   bool                // he can copy CONFIGs, and sign nothing
 	otherKey   []byte              // changes the key of the log that the operator signs for
@@ -169,8 +169,8 @@ func write(c *core.Cluster, key, value string, nodes ...*core.Node) {
 	}
 }
 
-// The log is made anew twice while a node is off. It follows the newest one, and so does a node with
-// an empty disk. A token that was revoked stays so, also where the settings are damaged later.
+// The log is rebuilt twice while a node is off. It follows the newest one, and so does a node with an empty disk. A
+// token that was revoked stays so, also where the settings are damaged later.
 func TestLogMadeAnewTwice(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, b, b2, off := c.Nodes[0], c.Nodes[1], c.Nodes[2], c.Nodes[3]
@@ -224,8 +224,8 @@ func TestLogMadeAnewTwice(t *testing.T) {
 	})
 }
 
-// A place of one log means nothing else in another: a node that was off while the log was made anew
-// without its newest records does not take what it has for newer, and nobody waits for what is lost.
+// No offset of one log is used again in another. So a node that was off while the log was rebuilt without its newest
+// records does not take what it has for newer, and nobody waits for what is lost.
 func TestPlacesOfTwoLogs(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, b, b2, off := c.Nodes[0], c.Nodes[1], c.Nodes[2], c.Nodes[3]
@@ -266,8 +266,8 @@ func TestPlacesOfTwoLogs(t *testing.T) {
 	})
 }
 
-// Of two operators who make the log anew at the same time, one at most succeeds. What others write
-// into topics of such names says nothing.
+// Of two operators who rebuild the log at the same time, one at most succeeds. What others write into topics of such
+// names says nothing.
 func TestTwoMakeTheLogAnew(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		for _, n := range c.Nodes {
@@ -301,7 +301,7 @@ func TestTwoMakeTheLogAnew(t *testing.T) {
 	})
 }
 
-// A node that has begun to take a state gives none, and begins again.
+// A node that has begun to install a snapshot serves none, and begins again.
 func TestPartOfAState(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, b := c.Nodes[0], c.Nodes[1]
@@ -321,7 +321,7 @@ func TestPartOfAState(t *testing.T) {
 	})
 }
 
-// The new log is lost as well, while a node takes its state from there: it does not wait for the rest.
+// The new log is lost as well, while a node loads its snapshots from there: it does not wait for the rest.
 func TestLostWhileANodeReadsIt(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		for _, n := range c.Nodes {

@@ -25,7 +25,7 @@ func backUp(c *core.Cluster) (copies []store.Store) {
 	return copies
 }
 
-// restore makes the cluster again from backups. A stranger writes a record into the new log before the tool does.
+// restore restores the cluster from backups. An attacker writes a record into the new log before the tool does.
 func restore(c *core.Cluster, copies []store.Store, early *metapb.Record) {
 	for i, n := range c.Nodes {
 		n.Wipe()

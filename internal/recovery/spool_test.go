@@ -30,7 +30,7 @@ func (d *dying) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
 	return d.Store.Begin(ctx, mode)
 }
 
-// A node crashes at each step of taking a state, and the new log is lost then. It has a whole state all the same.
+// A node crashes at each step of installing a snapshot, and the new log is lost then. It still has a complete snapshot.
 func TestACrashLeavesAWholeState(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, b := c.Nodes[0], c.Nodes[1]

@@ -23,8 +23,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// A node gives the state for a new log. With keys of its own in another's store it could take the masks off
-// the parts of shards, or sign in that one's name.
+// A node gives the snapshot for a rebuilt log. With keys of its own in another's store it could take the masks off the
+// parts of shards, or sign in that one's name.
 func TestForeignKeysInAState(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		liar := c.Nodes[3].Keys()
@@ -49,7 +49,7 @@ func TestForeignKeysInAState(t *testing.T) {
 	})
 }
 
-// The operator gives a stolen node a new key. Its store counts no more, and the others go on.
+// The operator gives a compromised node a new key. Its store counts no more, and the others go on.
 func TestNewKeyEndsTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
@@ -65,8 +65,8 @@ func TestNewKeyEndsTheStore(t *testing.T) {
 	})
 }
 
-// Two nodes take the state from a new log while a third is off. They keep their directories, so nobody
-// has to wait for the third.
+// Two nodes install the snapshots of a rebuilt log while a third is off. They keep their directories, so nobody has to
+// wait for the third.
 func TestRebuildWithOneOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Repair: true})
@@ -118,7 +118,7 @@ func TestHelpHasALimit(t *testing.T) {
 	})
 }
 
-// An heir finds too few helpers while two disks are filled. It tries again soon, not a day later.
+// A learner finds too few helpers while two disks are filled. It tries again soon, not a day later.
 func TestHeirTriesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Nodes: 6, Strangers: 1})
@@ -146,7 +146,8 @@ func TestHeirTriesAgain(t *testing.T) {
 	})
 }
 
-// A state has a store that its member's present key has not signed. It ends where the new log begins.
+// A snapshot has a store that its member's current key has not signed. The store is retired where the rebuilt log
+// begins.
 func TestForgedStoreEndsWithTheNewLog(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		for _, n := range c.Nodes {

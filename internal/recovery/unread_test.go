@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// judged returns what dsvctl log rebuild says to the state of partition 0 at a node, when it makes log 2.
+// validate returns what dsvctl log rebuild says about a node's snapshot of partition 0, when it makes log 2.
 func judged(c *core.Cluster, n *core.Node) (verdict error) {
 	view(c, n.Store, func(tx store.Txn) error {
 		configs, err := control.Configs(tx)
