@@ -1,34 +1,30 @@
-// Package people lets people open the nodes when no keeper has their root keys any
-// more: after everything was off. Any Group.Need of a Group's people do it together.
+// Package custodian lets key custodians unseal the nodes when no keeper holds their root keys any more, as after a
+// power cut. It takes Group.Threshold of the custodians in a Group.
 //
-// Each person has a private key in a file (Key). A node seals a share of its root key
-// to each of them, in a file beside its store (Renew). Gate is the node's side while
-// it waits for its root key; Key.Look is the person's. The root key is
-// put together in the node alone.
+// Each custodian has a private key in a file (Key). A node encrypts one share of its root key to each custodian, and
+// stores the shares in a file beside its store (WriteShares). Gate is the server side, which runs while the node waits
+// for its root key. Key.QueryNodes is the client side. The shares are combined only in the node.
 //
 // # Keys
 //
-// HPKE (RFC 9180) with MLKEM768-X25519, HKDF-SHA256 and AES-256-GCM. The text of a key,
-// public or private, is the base64 form of its bytes and the first four bytes of their
-// SHA-256, so that a damaged one is noticed.
+// Shares are encrypted with HPKE (RFC 9180), using MLKEM768-X25519, HKDF-SHA256 and AES-256-GCM. The text form of a
+// key, public or private, is the base64 of its bytes and of the first four bytes of their SHA-256, which reveal damage.
 //
 // # Shares
 //
-// The shares are those of keeper.Root.Split. The info of HPKE binds each one to the
-// cluster, the node, the generation and the check of the root key, the numbers of
-// people, and its place among them (Share.info). SHA-256 of the share lies beside it:
-// that is how a node tells the right share from any other without having the key. A
-// share has 32 random bytes, so its digest helps nobody to guess it.
+// The shares come from keeper.Root.Split. HPKE's info parameter binds each share to the cluster, the node, the root
+// key's generation and check value, the threshold, the number of custodians and the share's index (Share.info). The
+// SHA-256 of the share is stored beside it, so a node recognizes the right share without having the root key. A share
+// has 32 random bytes, so its digest does not help to guess it.
 //
-// The file has a line for each person, the first four bytes of SHA-256 of a Share in
-// JSON, in hex, and that JSON. Damage to one line costs the share of one person.
+// The file has one line for each custodian: a checksum (the first four bytes of the SHA-256 of the JSON, in hex), and
+// then the Share as JSON. Damage to one line loses only one custodian's share.
 //
-// # The conversation
+// # Protocol
 //
-// On the port of the HTTP API, for clients that ask for Protocol in their TLS hello
-// (ALPN). The node shows its own certificate there, whatever the API shows; the person
-// shows none. The person sends 65 bytes: the ID of its public key (32) and its share
-// (33), or zeros to ask only. The node sends an Answer in JSON, and closes. It holds at
-// most one share of each person, and only the right ones. The Answer also names the
-// members, so that an older key file finds the present nodes (Key.Survey).
+// The protocol runs on the port of the HTTP API, for clients that select Protocol in their TLS hello (ALPN). The node
+// presents its node certificate, even if the API uses another one. The custodian presents none, and sends 65 bytes: the
+// ID of the public key (32) and the share (33), or zeros in place of the share to query only. The node sends a Response
+// as JSON and closes the connection. It holds at most one share of each custodian, and only correct ones. The Response
+// also lists the members, so that an old key file still finds the current nodes (Key.Survey).
 package people

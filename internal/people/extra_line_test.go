@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// No backup can be made with such a file, and the error says that the node makes it anew.
+// No backup can be made with such a file, and the error says that the node rewrites it.
 func TestSharesWithAnExtraLineAreMadeAnew(t *testing.T) {
 	s := newSite(t)
 	root := s.root("n1")

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/need"
 )
 
-// A stranger who opens conversations without end does not end that of a slow person.
+// An unauthenticated client that opens endless connections does not close that of a slow custodian.
 func TestAFloodEndsNoOtherConversation(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

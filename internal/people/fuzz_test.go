@@ -47,7 +47,7 @@ func fuzzFile(f *testing.F, seeds []any, read func(t *testing.T, path string)) {
 	})
 }
 
-// FuzzPublicFiles reads any text as the public keys of people, and as a cluster.
+// FuzzPublicFiles reads any text as the public keys of custodians, and as a cluster.
 func FuzzPublicFiles(f *testing.F) {
 	k := fixedKey(f)
 	fuzzFile(f, []any{Group{Need: 2, People: []Person{k.Person()}}, map[string]any{"cluster": k.Cluster}}, func(_ *testing.T, path string) {
@@ -60,7 +60,7 @@ func FuzzPublicFiles(f *testing.F) {
 	})
 }
 
-// FuzzUnsealFile reads any text as a person's key. A key that is taken is the same when it is written and read again.
+// FuzzUnsealFile reads any text as a custodian's key. A key that is accepted is the same when it is written and read again.
 func FuzzUnsealFile(f *testing.F) {
 	fuzzFile(f, []any{fixedKey(f)}, func(t *testing.T, path string) {
 		k, err := ReadKey(path)
@@ -78,8 +78,8 @@ func FuzzUnsealFile(f *testing.F) {
 	})
 }
 
-// FuzzShares has a sealed node read any lines, each with a good checksum, as its file of shares. Two
-// people then say anything to it, and one opens what it answers. The node stays sealed.
+// FuzzShares has a sealed node read any lines, each with a good checksum, as its file of shares. Two custodians then
+// send it arbitrary requests, and one decrypts its response. The node stays sealed.
 func FuzzShares(f *testing.F) {
 	k := fixedKey(f)
 	var lines, said []byte

@@ -15,54 +15,52 @@ import (
 	"github.com/dsvault/dsv/internal/keeper"
 )
 
-// Protocol is the name of the conversation in TLS (ALPN).
+// Protocol is the ALPN name of the unseal protocol.
 const Protocol = "dsv-unseal/1"
 
 const (
 	idSize    = 32
 	shareSize = 33
 
-	talkTime = 5 * time.Second // for one conversation
-	maxTalks = 64              // at a time
+	talkTime = 5 * time.Second // for one request and its response
+	maxTalks = 64              // open at a time
 )
 
-// Answer is what a node says to a person.
+// Response is a node's reply to a custodian.
 type Answer struct {
 	Cluster string `json:"cluster"` // id
-	Sealed  bool   `json:"sealed"`  // it waits for its root key
+	Sealed  bool   `json:"sealed"`  // the node waits for its root key
 	Share   *Share `json:"share,omitempty"`
-	Given   bool   `json:"given,omitempty"`   // the share of this person is here
-	Missing int    `json:"missing,omitempty"` // shares of others and of this person that it still takes
+	Given   bool   `json:"given,omitempty"`   // the node has this custodian's share
+	Missing int    `json:"missing,omitempty"` // shares that the node still needs, from any custodian
 	Problem string `json:"problem,omitempty"`
 
-	Roster *Roster `json:"roster,omitempty"` // only with Share
+	Roster *Roster `json:"roster,omitempty"` // set only if Share is set
 }
 
-// Gate takes shares from people while a node waits for its root key. It is safe for
-// concurrent use.
+// Gate accepts shares from custodians while a node waits for its root key. It is safe for concurrent use.
 type Gate struct {
-	File    string // that Renew writes
+	File    string // the file that WriteShares writes
 	Cluster string // id
 	Keepers *keeper.Client
 	Log     *slog.Logger
-	Taken   func(custodian string) // if set, hears of each right share once
+	Taken   func(custodian string) // if set, is called once for each correct share
 	Roster  func() *Roster         // if set, returns the members, or nil if they are unknown
 
 	mu    sync.Mutex
-	known *keeper.Check     // of the root key that the store is under; nil if the node does not remember it
-	given map[string][]byte // shares by their digest: secret; nil unless the node waits for them
+	known *keeper.Check     // identifies the store's root key; nil if the node does not remember it
+	given map[string][]byte // secret shares by their digest; nil unless the gate accepts shares
 	talks limit.Conns
 }
 
-// Wait begins to take shares; known is the check of the root key, nil if the node does
-// not remember it.
+// StartAccepting makes the gate accept shares. rootCheck identifies the root key, or is nil if the node does not remember it.
 func (g *Gate) Wait(known *keeper.Check) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.known, g.given = known, map[string][]byte{}
 }
 
-// Done ends it: the node has its root key, or gives up.
+// StopAccepting wipes the received shares and accepts no more. Call it when the node has its root key or gives up.
 func (g *Gate) Done() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -76,7 +74,7 @@ func (g *Gate) done() {
 	g.given = nil
 }
 
-// Serve has one conversation with a person, who may be anybody, and closes conn.
+// Serve answers one request of an unauthenticated client, and closes conn.
 func (g *Gate) Serve(conn net.Conn) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(talkTime))
@@ -116,7 +114,7 @@ func (g *Gate) answer(person, share []byte) Answer {
 	if a.Share == nil || !a.Sealed {
 		return a
 	}
-	if share[shareSize-1] != 0 { // no share lies at 0
+	if share[shareSize-1] != 0 { // the last byte is the share's x, which is never 0
 		g.take(&a, list, share)
 	}
 	a.Given = g.given[string(a.Share.Digest)] != nil
@@ -126,12 +124,11 @@ func (g *Gate) answer(person, share []byte) Answer {
 	return a
 }
 
-// take keeps the share if it is the right one, and gives the keepers' client the root
-// key once there are enough.
+// accept keeps the share if it is correct. Once there are enough, it passes them to the keeper client to unseal the node.
 func (g *Gate) take(a *Answer, list []Share, share []byte) {
 	if !a.Share.fits(share) {
 		a.Problem = "this is not the share that was sealed to " + a.Share.Name
-		g.Log.Debug("a wrong share of the root key was refused", "person", a.Share.Name) // anybody can send any number
+		g.Log.Debug("a wrong share of the root key was refused", "person", a.Share.Name) // only Debug, since anybody can flood the log with these
 		return
 	}
 	if g.given[string(a.Share.Digest)] == nil {
@@ -157,7 +154,7 @@ func (g *Gate) take(a *Answer, list []Share, share []byte) {
 	a.Sealed = false
 }
 
-// of returns the shares that were given and belong to this list.
+// received returns the submitted shares that belong to list.
 func (g *Gate) of(list []Share) [][]byte {
 	return lists.Pick(list, func(s Share) ([]byte, bool) {
 		share := g.given[string(s.Digest)]

@@ -22,7 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// MaxPeople is the most people that a cluster can have.
+// MaxCustodians is the most key custodians that a cluster can have.
 const MaxPeople = 16
 
 var (
@@ -31,7 +31,7 @@ var (
 	aead = hpke.AES256GCM()
 )
 
-// keyText is the text of a key: see the package comment.
+// keyText is a key that is encoded as text with a checksum: see the package comment.
 type keyText []byte
 
 func (k keyText) MarshalText() ([]byte, error) {
@@ -48,25 +48,26 @@ func (k *keyText) UnmarshalText(text []byte) error {
 	return errors.New("a key is damaged: take it from another copy of the file")
 }
 
-// Person is one of the people who can open the nodes.
+// Custodian is the name and public key of one key custodian.
 type Person struct {
 	Name   string  `yaml:"name"` // 1 to 64 of [a-z0-9-]
 	Public keyText `yaml:"key"`
 }
 
-// id tells the person's key from all others.
+// id returns the hash that identifies the custodian's key.
 func (p Person) id() []byte { return crypt.Sum(p.Public) }
 
-// SameKey reports whether both have one key.
+// SameKey reports whether p and q have the same public key.
 func (p Person) SameKey(q Person) bool { return bytes.Equal(p.Public, q.Public) }
 
-// Group are the people of a cluster. Any Need of them together open a node.
+// Group is the key custodians of a cluster. Any Threshold of them can unseal a node together.
 type Group struct {
-	Need   int      `yaml:"need,omitempty"` // 0 in the file of one person's public key
+	Need   int      `yaml:"need,omitempty"` // 0 in the file of a single custodian's public key
 	People []Person `yaml:"people"`
 }
 
-// String tells the group from all others, like "2 of 3, keys 1a2b3c4d5e6f7a8b". Names and order do not count.
+// String returns a summary that identifies the group, like "2 of 3, keys 1a2b3c4d5e6f7a8b". It does not depend on the
+// custodians' names or order.
 func (g Group) String() string {
 	return summary(g.Need, lists.Map(g.People, Person.id))
 }
@@ -76,8 +77,8 @@ func summary(need int, ids [][]byte) string {
 	return fmt.Sprintf("%d of %d, keys %x", need, len(ids), crypt.Sum(bytes.Join(ids, nil))[:8])
 }
 
-// Check reports what is wrong: fewer than two are needed or more than there are, more
-// than MaxPeople, names or keys that are equal.
+// Validate returns an error if the threshold is below two or above the number of custodians, if there are more than
+// MaxCustodians, or if a name or key occurs twice.
 func (g Group) Check() error {
 	if g.Need < 2 || g.Need > len(g.People) || len(g.People) > MaxPeople {
 		return dsv.Invalid("people", fmt.Sprintf("%d of %d: at least 2 must be needed, so that no one can unseal the nodes alone, and there can be %d key custodians",
@@ -93,8 +94,8 @@ func (g Group) Check() error {
 	return nil
 }
 
-// ReadGroup reads a file of public keys, of one person or of a whole group. The caller
-// calls Check where a group is wanted.
+// ReadGroup reads a file with the public keys of one custodian or of a whole group. A caller that expects a group must
+// call Validate.
 func ReadGroup(path string) (Group, error) {
 	var g Group
 	if err := readYAML(path, &g); err != nil {
@@ -114,25 +115,25 @@ func ReadGroup(path string) (Group, error) {
 	return g, nil
 }
 
-// Key is what a person keeps. With Cluster it is all that it takes to unseal.
+// Key is a custodian's private key file. If Cluster is set, the custodian needs nothing else to take part in an unseal.
 type Key struct {
 	Name    string   `yaml:"person"`
 	Private keyText  `yaml:"key"` // secret
 	Cluster *Cluster `yaml:"cluster,omitempty"`
-	// Dial reaches the nodes; nil is the network. Simulations set it.
+	// Dial connects to the nodes. If it is nil, the real network is used. Simulations set it.
 	Dial dial.Func `yaml:"-"`
 
-	key    hpke.PrivateKey // nil after Forget
-	public keyText         // set by Forget
+	key    hpke.PrivateKey // nil after DropPrivate
+	public keyText         // set by DropPrivate
 }
 
-// Cluster is what a person has to know of a cluster; nothing in it is secret.
+// Cluster is what a custodian needs to reach and verify a cluster's nodes. Nothing in it is secret.
 type Cluster struct {
 	Name        string `yaml:"name"`
 	ID          string `yaml:"id"`
-	Fingerprint string `yaml:"fingerprint,omitempty"` // see meta.Fingerprints; until a key of the operator is replaced, ID stands for it
+	Fingerprint string `yaml:"fingerprint,omitempty"` // see meta.Fingerprints; ID serves as the fingerprint until an operator key is replaced
 	Nodes       []Node `yaml:"nodes"`
-	Authority   string `yaml:"authority"` // certificates that nodes are checked against, PEM
+	Authority   string `yaml:"authority"` // the CA certificates that verify the nodes, as PEM
 	// Partial says that Nodes leaves members out on purpose, so that Survey looks for no others.
 	Partial bool `yaml:"partial,omitempty"`
 }
@@ -143,7 +144,7 @@ type Node struct {
 	API string     `yaml:"api"`
 }
 
-// NewKey draws a key.
+// NewKey generates a key for the named custodian.
 func NewKey(name string) (*Key, error) {
 	if _, err := dsv.ParseNodeID(name); err != nil {
 		return nil, dsv.Invalid("name", fmt.Sprintf("%q is not 1 to 64 characters of [a-z0-9-]", name))
@@ -152,7 +153,7 @@ func NewKey(name string) (*Key, error) {
 	return &Key{Name: name, Private: crypt.Must(key.Bytes()), key: key}, nil
 }
 
-// Person is the public side of the key.
+// Custodian returns the name and the public half of the key.
 func (k *Key) Person() Person {
 	if k.key == nil {
 		return Person{k.Name, k.public}
@@ -160,7 +161,7 @@ func (k *Key) Person() Person {
 	return Person{k.Name, k.key.PublicKey().Bytes()}
 }
 
-// Forget drops the private half of k, and returns k. It can still ask the nodes, but opens no share.
+// DropPrivate wipes the private half of k, and returns k. The key can still query the nodes, but decrypts no share.
 func (k *Key) Forget() *Key {
 	k.public = k.Person().Public
 	clear(k.Private)
@@ -169,7 +170,7 @@ func (k *Key) Forget() *Key {
 	return k
 }
 
-// ReadKey reads a person's file.
+// ReadKey reads a custodian's private key file.
 func ReadKey(path string) (*Key, error) {
 	text, err := textfile.ReadAtMost(path, MaxFile)
 	defer clear(text)
@@ -179,7 +180,7 @@ func ReadKey(path string) (*Key, error) {
 	return ParseKey(path, text)
 }
 
-// ParseKey is ReadKey for the text of such a file. Errors name it as source.
+// ParseKey is like ReadKey, but takes the file's content. Errors use source as the file's name.
 func ParseKey(source string, text []byte) (k *Key, err error) {
 	k = &Key{}
 	if err := decodeYAML(source, text, k); err != nil {
@@ -191,7 +192,7 @@ func ParseKey(source string, text []byte) (k *Key, err error) {
 	return k, nil
 }
 
-// ReadCluster reads a file that has the section "cluster" of a person's file alone.
+// ReadCluster reads a file that has only the "cluster" section of a key file.
 func ReadCluster(path string) (*Cluster, error) {
 	var f struct {
 		Cluster *Cluster `yaml:"cluster"`
@@ -203,7 +204,7 @@ func ReadCluster(path string) (*Cluster, error) {
 	return f.Cluster, err
 }
 
-// MaxFile is how many bytes of a file this package reads.
+// MaxFileSize is the size in bytes of the largest file that this package reads.
 const MaxFile = 1 << 20
 
 func readYAML(path string, into any) error {
@@ -222,7 +223,7 @@ func decodeYAML(source string, text []byte, into any) error {
 	}
 	d := yamlfile.Decoder{SkipNull: true}
 	err = d.Decode(root, into)
-	if faults, ok := errors.AsType[yamlfile.Errors](err); ok { // The path of a fault can be a piece of a key.
+	if faults, ok := errors.AsType[yamlfile.Errors](err); ok { // The error's path is left out, since it can contain part of a key.
 		err = fmt.Errorf("it is another kind of file: line %d %s", faults[0].Line, faults[0].Cause)
 	}
 	if err != nil {
@@ -237,7 +238,7 @@ const keyHead = `# The private key of %s for the cluster %s. Together with other
 # dsvctl unseal THIS-FILE --check
 `
 
-// Text is the file that ReadKey reads. The caller wipes it.
+// Encode returns the content of the file that ReadKey reads. The caller wipes it.
 func (k *Key) Text() []byte {
 	cluster := "that has its public key"
 	if k.Cluster != nil {
@@ -248,8 +249,7 @@ func (k *Key) Text() []byte {
 	return append(fmt.Appendf(nil, keyHead, k.Name, cluster), text...)
 }
 
-// MakeFiles makes a key and writes NAME.key and NAME.pub into the working directory. It
-// never overwrites a file.
+// GenerateKeyFiles generates a key and writes NAME.key and NAME.pub into the working directory. It never overwrites a file.
 func MakeFiles(name string) error {
 	k, err := NewKey(name)
 	if err != nil {
@@ -263,15 +263,15 @@ func MakeFiles(name string) error {
 	}
 	err = identity.WriteNew(name+".pub", public, 0o644)
 	if err != nil {
-		_ = os.Remove(name + ".key") // beside the public key of another one it would mislead
+		_ = os.Remove(name + ".key") // it would mislead beside the public half of another key
 	}
 	return err
 }
 
-// usableKeys has the keys that usableKey has accepted. A node reads its files every few seconds, and the test is slow.
+// usableKeys caches the keys that usableKey has accepted. A node reads its files every few seconds, and the check is slow.
 var usableKeys sync.Map
 
-// usableKey reports whether something can be sealed for a public key.
+// usableKey reports whether a share can be encrypted to the public key.
 func usableKey(public []byte) bool {
 	if _, known := usableKeys.Load(string(public)); known {
 		return true

@@ -16,15 +16,15 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// Look is how a person found a node.
+// NodeStatus is the state of one node, as a custodian's query found it.
 type Look struct {
 	Node    dsv.NodeID `json:"node"`
 	API     string     `json:"api"`
 	Reached bool       `json:"reached"`
-	Sealed  bool       `json:"sealed"`  // it waits for its root key
-	Good    bool       `json:"good"`    // the share that it has for this person can be opened
-	Given   bool       `json:"given"`   // it has taken this person's share, or that was sent to it
-	Missing int        `json:"missing"` // how many people's shares a sealed node still needs
+	Sealed  bool       `json:"sealed"`  // the node waits for its root key
+	Good    bool       `json:"good"`    // this custodian can decrypt the share that the node stores
+	Given   bool       `json:"given"`   // the node has this custodian's share, or the share was sent to it
+	Missing int        `json:"missing"` // how many more shares a sealed node needs
 	Need    int        `json:"need"`
 	Of      int        `json:"of"`
 	Problem string     `json:"problem,omitempty"`
@@ -33,8 +33,8 @@ type Look struct {
 	roster *Roster
 }
 
-// Look asks every node for its share for this person and opens it. With give it gives the
-// share back to each node that waits for it. It takes 10 seconds at most.
+// QueryNodes fetches this custodian's encrypted share from every node and decrypts it. If submit is set, it sends the
+// decrypted share back to each sealed node. It takes at most 10 seconds.
 func (k *Key) Look(ctx context.Context, give bool) []Look {
 	return k.lookAt(ctx, k.Cluster.Nodes, give)
 }
@@ -48,15 +48,15 @@ func (k *Key) lookAt(ctx context.Context, nodes []Node, give bool) []Look {
 			var again []byte
 			l, again = k.look(ctx, n, share)
 			clear(again)
-			l.Given = true // whatever the node says: it may have the share now
+			l.Given = true // even if the node denies it, since the share may have reached the node
 		}
 		out[i] = l
 	})
 	return out
 }
 
-// look has one conversation, in which it gives a share unless that is nil. It returns the
-// share that was sealed to this person, which the caller wipes.
+// queryNode sends one request to a node, with the share in submit unless that is nil. It returns this custodian's
+// decrypted share, which the caller wipes.
 func (k *Key) look(ctx context.Context, n Node, give []byte) (l Look, share []byte) {
 	l = Look{Node: n.ID, API: n.API}
 	a, ends, err := k.ask(ctx, n, give)
@@ -85,13 +85,13 @@ func (k *Key) look(ctx context.Context, n Node, give []byte) (l Look, share []by
 	return l, share
 }
 
-// maxAnswer bounds an answer in bytes.
+// maxResponseSize is the largest response, in bytes.
 const maxAnswer = 64 << 10
 
-// askTime bounds a conversation, so that a node that hangs keeps no other from its share.
+// clientTimeout bounds one exchange, so that a node that hangs does not keep the others from getting their shares.
 var askTime = talkTime
 
-// ask has one conversation. ends is when the node's certificate ends.
+// exchange sends one request and reads the response. It also returns the expiry of the node's certificate.
 func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ends time.Time, err error) {
 	conf, err := k.Cluster.TLS(n.ID, Protocol)
 	if err != nil {
@@ -118,9 +118,9 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ends tim
 	return a, conn.ConnectionState().PeerCertificates[0].NotAfter, nil
 }
 
-// TLS demands the certificate of that node, from the cluster's authority, for a protocol that is
-// not HTTP. An expired certificate is accepted for as long as a node can still start with it. So
-// whoever finds an older certificate cannot pose as the node and pass its shares on.
+// TLS returns a client configuration for a protocol other than HTTP. It requires the certificate of the given node,
+// issued by the cluster's CA. An expired certificate is accepted only for as long as a node can still start with it, so
+// an attacker who finds an older one cannot pose as the node and relay its shares.
 func (c *Cluster) TLS(node dsv.NodeID, protocol string) (*tls.Config, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(c.Authority)) {

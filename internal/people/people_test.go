@@ -74,7 +74,7 @@ func (s *site) client(node dsv.NodeID, addr []string) *keeper.Client {
 	return c
 }
 
-// root makes the root key of a node with keepers that end then.
+// root makes the root key of a node with keepers that stop afterwards.
 func (s *site) root(node dsv.NodeID) *keeper.Root {
 	s.t.Helper()
 	ctx, cancel := context.WithCancel(s.t.Context())
@@ -109,8 +109,8 @@ func (s *site) renew(node dsv.NodeID, root *keeper.Root) {
 	}
 }
 
-// sealed starts a node that waits for its root key, finds no keeper, and is known to
-// all people. What it opens with comes out of the channel.
+// sealed starts a node that waits for its root key, finds no keeper, and is known to all custodians. The channel
+// delivers the key with which it is unsealed.
 func (s *site) sealed(node dsv.NodeID, known *keeper.Check, life time.Duration) (addr string, opened <-chan *keeper.Root) {
 	s.t.Helper()
 	cert, key, err := s.ca.Issue(identity.RoleNode, string(node), nil, life)
@@ -154,13 +154,13 @@ func (s *site) sealed(node dsv.NodeID, known *keeper.Check, life time.Duration) 
 	return l.Addr().String(), out
 }
 
-// give lets a person speak to the only node there is.
+// give lets a custodian submit a share to the only node.
 func (s *site) give(k *Key) Look { return k.Look(s.t.Context(), true)[0] }
 
 func ptr[T any](v T) *T { return &v }
 
-// TestPeopleOpenANode: two of three people open it, in any order, whatever others do
-// before. Its certificate has ended.
+// TestCustodiansUnsealANode: two of three custodians unseal it, in any order, whatever others do before. Its
+// certificate has expired.
 func TestPeopleOpenANode(t *testing.T) {
 	s := newSite(t)
 	root := s.root("n1")
@@ -192,8 +192,8 @@ func TestPeopleOpenANode(t *testing.T) {
 	}
 }
 
-// disturb holds more conversations than the node has room for, and says wrong things: a
-// share of this person that is none, and noise.
+// disturb opens more connections than the node has room for, and sends bad requests: a wrong share for this custodian,
+// and noise.
 func (s *site) disturb(addr string) {
 	s.t.Helper()
 	for i := range 3 * maxTalks {
@@ -218,8 +218,8 @@ func (s *site) disturb(addr string) {
 	}
 }
 
-// TestSharesStayWhereTheyBelong: shares of another node, of an earlier root key or of
-// another cluster open nothing and are not given away; a damaged one costs one person.
+// TestSharesStayWhereTheyBelong: shares of another node, of an earlier root key or of another cluster unseal nothing
+// and are not given away; a damaged one affects only one custodian.
 func TestSharesStayWhereTheyBelong(t *testing.T) {
 	s := newSite(t)
 	first, other := s.root("n1"), s.root("n2")
@@ -256,7 +256,7 @@ func TestSharesStayWhereTheyBelong(t *testing.T) {
 		t.Errorf("the line before the damaged one: %+v", l)
 	}
 
-	// A node that remembers no check takes what its file says: the person refuses.
+	// A node that remembers no check value trusts its file, so it is the custodian who refuses.
 	if err := os.WriteFile(s.file("n3"), foreign, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -347,8 +347,7 @@ func TestKeyFiles(t *testing.T) {
 	}
 }
 
-// TestCertificatesOfNodesEnd: a certificate that ended last year is no proof any more that a
-// node is what answers.
+// TestCertificatesOfNodesExpire: a certificate that expired last year no longer proves that the server is a node.
 func TestCertificatesOfNodesEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca, err := identity.NewCA("prod", 2*identity.Grace)

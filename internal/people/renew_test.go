@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestRenew: the file is written when the root key or the people change, and else stays.
+// TestWriteShares: the file is written when the root key or the custodians change, and otherwise stays.
 func TestRenew(t *testing.T) {
 	s := newSite(t)
 	root := s.root("n1")

@@ -12,14 +12,14 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// Roster is what one node knows of the members. The node keeps it outside its store, so that it can tell custodians
-// while it is sealed.
+// Roster is what one node knows of the members. The node keeps it outside its store, so that it can send it to
+// custodians while it is sealed.
 type Roster struct {
 	Members []Member     `json:"members" yaml:"members"`
 	Removed []dsv.NodeID `json:"removed,omitempty" yaml:"removed,omitempty"`
 }
 
-// Member has the addresses of a node. Custodians are told only that of its API.
+// Member has the addresses of a node. Custodians get only the API address.
 type Member struct {
 	ID     dsv.NodeID `json:"id" yaml:"id"`
 	Peer   string     `json:"-" yaml:"peer"`
@@ -38,7 +38,7 @@ func ReadRoster(path string) (*Roster, error) {
 	return &r, nil
 }
 
-// Save writes r unless the file has it already. For may, see identity.WriteIf.
+// Save writes r to path, unless the file already has that content. For guard, see identity.WriteIf.
 func (r *Roster) Save(path string, may func() error) error {
 	text := append([]byte(rosterHead), crypt.Must(yaml.Marshal(r))...)
 	old, _ := textfile.ReadBytes(path, textfile.MaxSize)

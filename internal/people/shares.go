@@ -21,26 +21,26 @@ import (
 	"github.com/dsvault/dsv/internal/keeper"
 )
 
-// Share is one person's share of a node's root key, sealed to that person.
+// Share is one custodian's share of a node's root key, encrypted to that custodian.
 type Share struct {
 	Generation uint64 `json:"generation"` // of the root key when it was split
-	Check      []byte `json:"check"`      // of the root key, as keeper.Check has it
+	Check      []byte `json:"check"`      // the root key's check value: see keeper.Check
 	Need       int    `json:"need"`
 	Of         int    `json:"of"`
-	Place      int    `json:"place"`  // among the people, from 1
-	Name       string `json:"name"`   // of the person
-	Person     []byte `json:"person"` // ID of the public key
+	Place      int    `json:"place"`  // among the custodians, from 1
+	Name       string `json:"name"`   // of the custodian
+	Person     []byte `json:"person"` // identifies the custodian's public key
 	Digest     []byte `json:"digest"` // SHA-256 of the share
 	Sealed     []byte `json:"sealed"`
-	Tag        []byte `json:"tag"` // by which the node knows a file that it has written itself
+	Tag        []byte `json:"tag"` // a MAC by which the node recognizes a file that it wrote itself
 }
 
-// info binds the share to what it is for.
+// info returns the HPKE info, which binds the share to its cluster, node, root key and index.
 func (s Share) info(cluster string, node dsv.NodeID) []byte {
 	return fmt.Appendf(nil, "dsv people share 1 %q %q %d %x %d %d %d", cluster, string(node), s.Generation, s.Check, s.Need, s.Of, s.Place)
 }
 
-// open gives the share itself, which the caller wipes.
+// decrypt returns the plaintext share, which the caller wipes.
 func (s Share) open(k *Key, cluster string, node dsv.NodeID) ([]byte, error) {
 	share, err := hpke.Open(k.key, kdf, aead, s.info(cluster, node), s.Sealed)
 	if err != nil || !s.fits(share) {
@@ -54,9 +54,9 @@ func (s Share) fits(share []byte) bool {
 	return bytes.Equal(crypt.Sum(share), s.Digest)
 }
 
-// Renew splits root for the people of g and writes the shares to a file of mode 0600,
-// whole or not at all. A file that has them already is left as it is, so that its
-// backups stay good; then it returns false. For may, see identity.WriteIf.
+// WriteShares splits root among the custodians of g, and atomically writes the shares to a file of mode 0600. If the
+// file already has such shares, WriteShares leaves it alone and returns false, so that backups of the file stay valid.
+// For guard, see identity.WriteIf.
 func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group, may func() error) (bool, error) {
 	check := root.Check()
 	if old, err := readShares(path); err == nil && current(old, root, g) {
@@ -89,7 +89,7 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group, ma
 	return true, identity.WriteIf(path, text, 0o600, may)
 }
 
-// current reports whether these are all shares of that root key for the people of g.
+// upToDate reports whether list is a complete set of shares of root for the custodians of g.
 func current(list []Share, root *keeper.Root, g Group) bool {
 	want := tag(root, list)
 	return slices.EqualFunc(list, g.People, func(s Share, p Person) bool {
@@ -97,7 +97,8 @@ func current(list []Share, root *keeper.Root, g Group) bool {
 	})
 }
 
-// tag authenticates all shares together: those of two splits would each pass a person's check, and open nothing.
+// tag returns a MAC over all shares together. Shares from two different splits would each pass a custodian's check, yet
+// not rebuild the key.
 func tag(root *keeper.Root, list []Share) []byte {
 	key := root.Derive("people shares")
 	defer key.Wipe()
@@ -109,7 +110,7 @@ func tag(root *keeper.Root, list []Share) []byte {
 	return mac.Sum(nil)
 }
 
-// ReadFile returns the bytes of a file of shares, or an error if one of them is damaged.
+// ReadShareFile returns the content of a share file, or an error if one of its shares is damaged.
 func ReadFile(path string) ([]byte, error) {
 	if _, err := readShares(path); err != nil {
 		return nil, err
@@ -117,7 +118,7 @@ func ReadFile(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// InForce tells who can open root with the shares in a file, as Group.String does, or returns dsv.Nobody.
+// ActiveGroup returns the custodians who can rebuild root from a share file, in the form of Group.String, or dsv.Nobody.
 func InForce(path string, root *keeper.Root) string {
 	list, _ := readShares(path)
 	check := root.Check()
@@ -130,8 +131,9 @@ func InForce(path string, root *keeper.Root) string {
 
 var errUnreadable = errors.New("this node cannot read its file")
 
-// RootCheck returns the check of the root key that the shares in a file are of, nil if there is
-// none. It has no generation: the key may have got a newer one. It fails if the file is there and cannot be read.
+// RootCheck returns the check value of the root key that a share file belongs to, or nil if there are no shares. The
+// result has no generation, because the key may have a newer one by now. RootCheck fails if the file exists but cannot
+// be read.
 func RootCheck(path string) (*keeper.Check, error) {
 	list, err := readShares(path)
 	if len(list) > 0 {
@@ -142,8 +144,8 @@ func RootCheck(path string) (*keeper.Check, error) {
 	return nil, nil
 }
 
-// readShares reads the lines of a file that are not damaged. An error says why some or
-// all are missing; anybody may read it.
+// readShares returns the undamaged shares of a file. The error says why some or all are missing, and is safe to show to
+// unauthenticated clients.
 func readShares(path string) (list []Share, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -159,7 +161,7 @@ func readShares(path string) (list []Share, err error) {
 	return list, err
 }
 
-// parseShares returns the shares of the lines that are not damaged, and whether there are other lines.
+// parseShares returns the shares of the undamaged lines, and whether any line is damaged.
 func parseShares(text []byte) (list []Share, damaged bool) {
 	for line := range bytes.Lines(text) {
 		want, line, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(" "))

@@ -8,19 +8,19 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Survey is how a custodian found the present members, and how these differ from the nodes in the key's file.
+// Survey has the status of the current members, and says how they differ from the nodes in the key file.
 type Survey struct {
 	Nodes   []Look       `json:"nodes"`
 	Added   []dsv.NodeID `json:"added,omitempty"`
 	Moved   []dsv.NodeID `json:"moved,omitempty"`
 	Removed []dsv.NodeID `json:"removed,omitempty"`
-	// Unconfirmed are the new members that too few nodes name. They were not asked.
+	// Unconfirmed are the new members that too few nodes report. They were not queried.
 	Unconfirmed []dsv.NodeID `json:"unconfirmed,omitempty"`
 }
 
-// Survey asks the nodes in the key's file, and follows each change of members that more than half of them report.
-// So no single node can direct a share to an address of its choice, or keep a share from another node. Survey gives
-// no share: see Give.
+// Survey queries the nodes in the key file, and follows each change of membership that more than half of them report.
+// So no single node can direct a share to an address of its choice, or keep a share from another node. Survey submits
+// no share: see SubmitShares.
 func (k *Key) Survey(ctx context.Context) Survey {
 	known := witnesses(k.Look(ctx, false))
 	if k.Cluster.Partial {
@@ -64,7 +64,7 @@ func (k *Key) Survey(ctx context.Context) Survey {
 	return s
 }
 
-// Give gives this custodian's share to each node of a survey that waits for it, and returns how they are then.
+// SubmitShares sends this custodian's share to each sealed node of a survey, and returns the survey with their new status.
 func (k *Key) Give(ctx context.Context, s Survey) Survey {
 	nodes := lists.Map(s.Nodes, func(l Look) Node { return Node{ID: l.Node, API: l.API} })
 	s.Nodes = k.lookAt(ctx, nodes, true)
@@ -75,10 +75,10 @@ func (s *Survey) index(id dsv.NodeID) int {
 	return slices.IndexFunc(s.Nodes, func(l Look) bool { return l.Node == id })
 }
 
-// witnesses are all nodes in a key's file, including those that did not answer.
+// nodeReports has the status of every node in a key file, including those that did not answer.
 type witnesses []Look
 
-// named returns each member that any witness names, once for each address.
+// members returns each member that any node reports, once for each address.
 func (w witnesses) named() []Member {
 	var all []Member
 	for _, l := range w {
@@ -103,7 +103,7 @@ func (w witnesses) confirmRemoval(id dsv.NodeID) bool {
 	return w.majority(func(l Look) bool { return l.roster.removed(id) })
 }
 
-// majority needs two witnesses even if a file was cut down to one node.
+// majority reports whether more than half of the nodes agree. It requires two, even if the key file was cut down to one node.
 func (w witnesses) majority(says func(Look) bool) bool {
 	return lists.Count(w, says) > max(len(w)/2, 1)
 }
