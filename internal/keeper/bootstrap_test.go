@@ -120,8 +120,7 @@ func TestBootstrapReachesLateKeepers(t *testing.T) {
 	})
 }
 
-// The limits are for a node without a root key. One that has data waits for its
-// keepers, so that people can unseal it.
+// The limits are for a node without a root key. One that has data waits for its keepers, so that custodians can unseal it.
 func TestOldDirectoryNeverGivesUp(t *testing.T) {
 	for _, opt := range []ObtainOptions{{}, {NewDirectory: true, Known: &Check{Generation: 1}}} {
 		bubble(t, func(t *testing.T) {

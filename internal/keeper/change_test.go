@@ -243,8 +243,8 @@ func TestTheThresholdChanges(t *testing.T) {
 	}
 }
 
-// A new machine takes the key of its keepers also when they have become more
-// since and the old machine did not live to split it anew.
+// A new machine takes the key of its keepers also when they have become more since and the old machine did not live to
+// split it again.
 func TestANewMachineTakesAKeyOfALowerThreshold(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		k := newKeepers(t, "k1", "k2", "k3")

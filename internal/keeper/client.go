@@ -16,19 +16,17 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// DefaultPollEvery is how often a node asks a keeper whether it still holds the
-// node's share.
+// DefaultPollInterval is how often a node asks a keeper whether it still holds the node's share.
 const DefaultPollEvery = time.Second
 
 // ClientConfig is what a node knows about its keepers.
 type ClientConfig struct {
 	Cluster string // id, 1 to 255 bytes
 	Node    dsv.NodeID
-	// Keepers are 2 to MaxKeepers; their order means nothing.
+	// Keepers lists 2 to MaxKeepers keepers, in any order.
 	Keepers []dsv.KeeperAddress
-	// Threshold is how many shares make the key: at least 2 and more than half
-	// of the keepers, so that no two root keys can both have a threshold. A key
-	// that takes another number of shares is split anew in Run, once every
+	// Threshold is how many shares rebuild the key. It must be at least 2 and more than half of the keepers, so that
+	// two root keys cannot both reach it. If the existing key has another threshold, Run splits it again once every
 	// keeper answers.
 	Threshold int
 	Dial      dial.Func
@@ -37,12 +35,12 @@ type ClientConfig struct {
 	TLS       func(keeper dsv.NodeID) *tls.Config
 	Insecure  bool          // allows a nil TLS; for simulations only
 	Logger    *slog.Logger  // nil: silent
-	PollEvery time.Duration // 0 = DefaultPollEvery
-	Bootstrap Limits        // of a new root key; zero = DefaultLimits
+	PollEvery time.Duration // 0 = DefaultPollInterval
+	Bootstrap Limits        // for making a new root key; zero = DefaultBootstrapLimits
 }
 
-// Client is a node's side: it gets the root key at start (Obtain) and keeps the
-// keepers filled while the node lives (Run).
+// Client is the node's side of the protocol. It gets the root key at start (Obtain), and makes sure that every keeper
+// holds its share while the node runs (Run).
 type Client struct {
 	cfg    ClientConfig // Keepers sorted by id
 	log    *slog.Logger
@@ -53,19 +51,20 @@ type Client struct {
 
 	mu    sync.Mutex
 	split *split // nil before Obtain and after Close
-	given *split // from people, until Obtain takes it
+	given *split // rebuilt from the custodians' shares, until Obtain takes it
 
 	// Obtain and Run alone use these, and never at the same time.
-	dayZero  bool                // Obtain is at work for a new directory, and logs what it does by itself
+	dayZero  bool                // Obtain is running for a new directory, and does its own logging
 	met      time.Time           // when the keepers were last seen without a majority for another split
 	newest   uint64              // highest generation that the keepers showed
-	holders  map[dsv.NodeID]bool // the keepers that were seen with their own share of split
-	changing bool                // reshare is at work
-	next     *split              // the same key split anew, while reshare is at work
-	insist   bool                // put this split over any other: somebody just decided for it
+	holders  map[dsv.NodeID]bool // the keepers that were seen holding their own share of split
+	changing bool                // reshare is running
+	next     *split              // the new split of the same key, while reshare is running
+	insist   bool                // overwrite any other split, since this one was just obtained or chosen
 }
 
-// NewClient starts nothing. The caller has seen to it that no two keepers have one Place, and checks what it gives to Reshare.
+// NewClient returns a client without contacting any keeper. The caller must ensure that no two keepers have the same
+// ShareIndex, and must validate the sets that it passes to Reshare.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	switch n, k := len(cfg.Keepers), cfg.Threshold; {
 	case n > MaxKeepers || k < 2 || k > n || 2*k <= n:
@@ -83,8 +82,8 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	return c, nil
 }
 
-// connect makes list the keepers of this client, with new links on which a request may
-// last for timeout. It keeps what it knows of the keepers that stay.
+// connect replaces the client's keepers with list, using new connections whose requests time out after timeout. Keepers
+// that stay keep their status and alarm.
 func (c *Client) connect(list []dsv.KeeperAddress, timeout time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -103,21 +102,21 @@ func (c *Client) connect(list []dsv.KeeperAddress, timeout time.Duration) {
 	}
 }
 
-// Status is what is known of each keeper, sorted by id.
+// Status returns the last known status of each keeper, sorted by id.
 func (c *Client) Status() []dsv.KeeperStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return lists.Map(c.links, func(l *link) dsv.KeeperStatus { return l.status })
 }
 
-// Set is the keepers in force. Between the steps of a change it is the new ones.
+// ActiveSet returns the keepers in use. While a reshare is under way, these are the new keepers.
 func (c *Client) Set() dsv.KeeperSet {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return dsv.KeeperSet{Threshold: c.cfg.Threshold, Keepers: c.cfg.Keepers}
 }
 
-// Threshold is how many shares the root key takes now.
+// Threshold returns how many shares currently rebuild the root key.
 func (c *Client) Threshold() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -127,7 +126,7 @@ func (c *Client) Threshold() int {
 	return c.split.threshold
 }
 
-// Alarms tell of the keepers that held a foreign share since the start.
+// Alarms returns a message for each keeper that has held a foreign share since the client started.
 func (c *Client) Alarms() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -144,7 +143,7 @@ func (c *Client) raise(l *link, alarm string) {
 	}
 }
 
-// Reason says why there is no root key yet; "" once there is one.
+// Reason says why there is no root key yet. It returns "" once there is one.
 func (c *Client) Reason() string { return c.reason.Load().(string) }
 
 func (c *Client) setReason(text string) {
@@ -153,8 +152,8 @@ func (c *Client) setReason(text string) {
 	}
 }
 
-// Close wipes the shares and ends idle connections. Obtain and Run must have
-// ended: they do when their context does. It may be called more than once.
+// Close wipes the shares and closes idle connections. Obtain and Run must have returned, which they do when their
+// context is done. Close may be called more than once.
 func (c *Client) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,7 +165,7 @@ func (c *Client) Close() {
 	}
 }
 
-// note records what was seen of a keeper and logs what changed.
+// updateStatus stores a keeper's latest status, and logs what has changed.
 func (c *Client) note(l *link, seen dsv.KeeperStatus) {
 	c.mu.Lock()
 	old := l.status

@@ -70,7 +70,7 @@ func TestGenerationsAreNotUsedUp(t *testing.T) {
 			}
 			w.obtain(w.client("n1"), w.old(check))
 
-			// The thief has the root key, and splits it as well.
+			// The attacker has the root key, and splits it as well.
 			thief := c.split.again(generation, 2)
 			defer thief.wipe()
 			for i, k := range w.k {

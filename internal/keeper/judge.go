@@ -8,31 +8,32 @@ import (
 	"slices"
 )
 
-// Generations grow by one, or by more when people open a node. A node accepts a generation at most maxAhead above the generation that it
-// remembers, or below maxGeneration if it remembers none. Higher values come from a thief of the
-// node's identity or a hostile keeper. A node that accepted them would run out of generations.
-// So that its next start accepts what it makes itself, it skips at most maxSkip on a keeper's word.
+// Generations grow by one, or by more when custodians unseal a node. A node accepts a generation at most maxAhead above
+// the one that it remembers, or below maxGeneration if it remembers none. Higher values come from an attacker with the
+// node's identity or from a hostile keeper, and a node that accepted them would run out of generations. A keeper's
+// report makes a node skip at most maxSkip generations, so that the node still accepts its own shares at its next
+// start.
 const (
 	maxSkip       = 1 << 10
 	maxAhead      = 1 << 40
 	maxGeneration = 1 << 62
 )
 
-// view is what one keeper said in one round.
+// reply is one keeper's response or error in one round, with its decoded shares.
 type view struct {
 	answer
-	asked   bool // the answer or error is there
+	asked   bool // the request has finished, and the caller had not canceled it
 	retired bool // it holds a share of ObtainOptions.Retired
 	err     error
 	shares  []share // if there is no problem: one, or two while the threshold changes
-	problem string  // follows "keeper k1 "
+	problem string  // text that completes the sentence "keeper k1 ..."
 }
 
-// fail notes that the keeper did not do what it was asked for.
+// fail marks the keeper's request as failed.
 func (v *view) fail(err error) { v.err, v.problem = err, "does not answer: "+err.Error() }
 
-// read decodes what a keeper holds and says what is wrong with it, or "". known
-// is the check of the key, or nil.
+// decodeHeld decodes the shares that a keeper holds. Its second result says what is wrong with them, or is "". known
+// identifies the expected root key, and may be nil.
 func read(a answer, cfg *ClientConfig, known *Check) ([]share, string) {
 	shares, err := decodeShares(a.body)
 	if err != nil {
@@ -57,12 +58,12 @@ func read(a answer, cfg *ClientConfig, known *Check) ([]share, string) {
 	return shares, ""
 }
 
-// has reports whether v shows the very share.
+// has reports whether the reply contains exactly the share s.
 func (v *view) has(s share) bool {
 	return slices.ContainsFunc(v.shares, func(o share) bool { return o.head == s.head && o.x == s.x && bytes.Equal(o.y, s.y) })
 }
 
-// sort decodes what each keeper holds and puts together what belongs together.
+// groupShares decodes each keeper's shares, and groups them by the split that they belong to.
 func (o *obtain) sort(views []view) map[head][]share {
 	groups := map[head][]share{}
 	for i := range views {
@@ -98,17 +99,16 @@ func (o *obtain) sort(views []view) map[head][]share {
 	return groups
 }
 
-// judge looks for a threshold of shares that make a root key, and says in the
-// views what is wrong with a keeper's share. have is the most shares that belong
-// together, need how many it takes. A key that this node is just making is left
-// out.
+// evaluate looks for a threshold of shares that rebuild a root key, and notes in each reply what is wrong with its
+// share. have is the size of the largest group of matching shares, and need is how many that group requires. The
+// candidate key that this node is distributing is ignored.
 //
-// A node that does not remember its key requires its configured threshold of keepers, so that fewer
-// keepers cannot give it a key of their own.
+// A node that does not remember its key requires its configured threshold of keepers, so that fewer keepers cannot give
+// it a key of their own.
 func (o *obtain) judge(views []view) (found *split, have, need int) {
 	need = o.cfg.Threshold
 	groups := o.sort(views)
-	newest := func(a, b head) int { return cmp.Compare(b.generation, a.generation) } // what Reshare was at when the node stopped
+	newest := func(a, b head) int { return cmp.Compare(b.generation, a.generation) } // first the split that an interrupted Reshare was distributing
 	for _, h := range slices.SortedFunc(maps.Keys(groups), newest) {
 		shares := groups[h]
 		takes := h.threshold
@@ -121,7 +121,7 @@ func (o *obtain) judge(views []view) (found *split, have, need int) {
 		if o.mint != nil && h == o.mint.head || found != nil || len(shares) < h.threshold {
 			continue
 		}
-		problem := "holds a share that makes no root key together with those that belong to it" // whoever made that head lied to all of them
+		problem := "holds a share that makes no root key together with those that belong to it" // the header is forged, which affects every keeper that has it
 		if len(shares) < takes {
 			problem = fmt.Sprintf("holds a share of a root key that takes %d shares; this node is set to a threshold of %d and needs as many", h.threshold, takes)
 		} else if found = combine(shares); found != nil {

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// The file goes from 2 of 3 to 3 of 5, and k1 is away for a minute from when k4 gets its share. What that try has left is no successor's.
+// The file goes from 2 of 3 to 3 of 5, and k1 is away for a minute from when k4 gets its share. The shares left by that
+// attempt must not be taken for those of a newer process.
 func TestANodeDoesNotYieldToItsOwnSplit(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		k := newKeepers(t, "k1", "k2", "k3")
@@ -31,7 +32,7 @@ func TestANodeDoesNotYieldToItsOwnSplit(t *testing.T) {
 	})
 }
 
-// A thief of the certificate overwrites the shares with ones that look like those of a change, and make no key.
+// An attacker with the node's certificate overwrites the shares with ones that look like those of a change, and make no key.
 func TestWellFormedFalseSharesRaiseAnAlarm(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -18,16 +18,15 @@ import (
 	"github.com/dsvault/dsv/internal/base/hook"
 )
 
-// attemptTimeout bounds one request to a keeper, except for a new directory:
-// see Limits.
+// attemptTimeout bounds one request to a keeper, except for a new directory: see BootstrapLimits.
 const attemptTimeout = 3 * time.Second
 
-// freshEvery is how often the connection to a keeper is made anew, so that changed
-// certificates and authorities count on both sides.
+// reconnectInterval is how often the connection to a keeper is reopened, so that changed certificates and CAs take
+// effect on both sides.
 const freshEvery = 10 * time.Second
 
-// link is a node's way to one keeper, and what it knows of that keeper. Its callers send
-// one request at a time.
+// keeperConn is a node's HTTP client for one keeper, with that keeper's last known status. Its callers send one request
+// at a time.
 type link struct {
 	dsv.KeeperAddress
 	status dsv.KeeperStatus // under Client.mu
@@ -37,15 +36,15 @@ type link struct {
 	node    dsv.NodeID
 	timeout time.Duration
 	http    *http.Transport
-	fresh   time.Time            // when the connection was made anew
-	seen    *tls.ConnectionState // of the last answer; all answers on one connection share it
+	fresh   time.Time            // when the connection was last reopened
+	seen    *tls.ConnectionState // of the last response; all responses on one connection share it
 }
 
-// newLink makes a link. timeout bounds one request in all, and each step of making
-// a connection: the next request waits for one that is being made.
+// newKeeperConn returns a client for the keeper t. timeout bounds a whole request. It also bounds each step of
+// connecting, because the next request waits for a connection that is still being set up.
 func newLink(t dsv.KeeperAddress, cfg ClientConfig, timeout time.Duration) *link {
 	l := &link{KeeperAddress: t, url: "http://" + t.Addr + pathShare, node: cfg.Node, timeout: timeout, http: &http.Transport{
-		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { // with it, the transport speaks HTTP/1.1 only
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { // setting this disables HTTP/2
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			return cfg.Dial.TCP(ctx, addr)
@@ -62,25 +61,23 @@ func newLink(t dsv.KeeperAddress, cfg ClientConfig, timeout time.Duration) *link
 	return l
 }
 
-// get asks for the share. The caller wipes the answer's body.
+// get fetches the share. The caller wipes the response's body.
 func (l *link) get(ctx context.Context) (answer, error) {
 	return l.do(ctx, http.MethodGet, 0, "", nil)
 }
 
-// claim reserves a generation and answers like get; errConflict if as high a
-// one is claimed or held.
+// claim reserves a generation and responds like get. It returns errConflict if the same or a higher one is claimed or held.
 func (l *link) claim(ctx context.Context, generation uint64, claim string) (answer, error) {
 	return l.do(ctx, http.MethodPost, generation, claim, nil)
 }
 
-// put hands over a share, under a claim unless that is "". errConflict: the
-// keeper holds something else.
+// put stores a share at the keeper, under a claim unless that is "". It returns errConflict if the keeper holds something else.
 func (l *link) put(ctx context.Context, generation uint64, claim string, share []byte) (answer, error) {
 	return l.do(ctx, http.MethodPut, generation, claim, share)
 }
 
-// do sends one request and reads the whole answer. Its errors are fit for a
-// person: one short line that follows "the keeper does not answer: ".
+// do sends one request and reads the whole response. Each of its errors is one short line for users, which completes
+// "the keeper does not answer: ".
 func (l *link) do(ctx context.Context, method string, generation uint64, claim string, share []byte) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
@@ -104,7 +101,7 @@ func (l *link) do(ctx context.Context, method string, generation uint64, claim s
 		a, err = readAnswer(resp)
 		if resp.TLS != nil && resp.TLS != l.seen && l.http.TLSClientConfig.VerifyConnection != nil {
 			l.seen = resp.TLS
-			_ = l.http.TLSClientConfig.VerifyConnection(*resp.TLS) // so the node learns when the keeper's certificate ends
+			_ = l.http.TLSClientConfig.VerifyConnection(*resp.TLS) // lets the node note when the keeper's certificate expires
 		}
 	}
 	switch {
@@ -116,12 +113,12 @@ func (l *link) do(ctx context.Context, method string, generation uint64, claim s
 	return answer{}, errors.New(clip(err.Error()))
 }
 
-// trustsText is all that status repeats of a keeper's words.
+// trustsPattern matches the only values of a keeper's Dsv-Trusts header that the status repeats.
 var trustsText = regexp.MustCompile(`^\d{1,3} authorit(y|ies), [0-9a-f]{8}$`)
 
 func readAnswer(resp *http.Response) (answer, error) {
 	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusSwitchingProtocols { // the body is the connection itself, which no context ends
+	if resp.StatusCode == http.StatusSwitchingProtocols { // the body is the connection itself, which ignores the context
 		return answer{}, errors.New("it wants to switch protocols")
 	}
 	body := make([]byte, MaxShare+1)
@@ -152,7 +149,7 @@ func readAnswer(resp *http.Response) (answer, error) {
 
 var controls = regexp.MustCompile(`\p{Cc}`)
 
-// clip bounds what is repeated of another's words to one printable line.
+// sanitize cuts untrusted text down to one short, printable line.
 func clip(s string) string {
 	if len(s) > 200 {
 		s = s[:200] + "…"

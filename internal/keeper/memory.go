@@ -5,11 +5,11 @@ import (
 	"io"
 )
 
-// buffer is memory for key material: never moved, wiped by free, masked when
-// printed. Its owner keeps free and every use apart.
+// buffer is memory for key material. It is never moved, is wiped by free, and prints as a mask. The caller must not use
+// it concurrently with free.
 type buffer struct {
 	b      []byte // nil after free
-	unmap  func() // gives b back to the system; nil if it is of the heap
+	unmap  func() // returns b to the system; nil if b is on the heap
 	locked bool   // cannot be swapped out
 }
 

@@ -18,9 +18,8 @@ func newBuffer(size int) *buffer {
 	return &buffer{b: b, unmap: unmap, locked: unix.Mlock(b) == nil}
 }
 
-// Harden makes this process leave no core file and lets no other process of
-// its user read its memory. Call it once at the start of a node or keeper; an
-// error says what could not be done and is worth a warning, no more.
+// Harden disables core files for this process, and keeps other processes of the same user from reading its memory. Call
+// it once at the start of a node or keeper. An error says what could not be done, and deserves only a warning.
 func Harden() error {
 	if err := unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{}); err != nil {
 		return fmt.Errorf("keeper: core files stay possible: %w", err)

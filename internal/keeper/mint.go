@@ -22,29 +22,28 @@ import (
 // quorums:
 //
 //  1. claim: each keeper promises to take no share of a lower claim and
-//     answers what it holds. A threshold of shares of one generation among
+//     reports what it holds. A threshold of shares of one generation among
 //     the answers means that key may be in use: it is taken instead.
 //  2. put: each keeper takes its share under that very claim. A keeper that
 //     restarted has no claim and refuses.
 //
-// A key is chosen once a threshold of keepers took its shares; a later claim
-// then sees them, whoever makes it, so no second key is ever put. The first
-// keeper by id is claimed first: of two processes at once one loses there and
-// waits until the state has rested, so that claims do not chase each other.
+// A key is chosen once a threshold of keepers took its shares; a later claim then sees them, whoever makes it, so no
+// second key is ever put. The first keeper by id is claimed first: of two processes at once one loses there and waits
+// until the keepers' state stops changing, so that they do not keep outbidding each other.
 
 func (o *obtain) drop() {
 	o.mint.wipe()
 	o.mint = nil
 }
 
-// sound reports whether every keeper answers and holds nothing unsound.
+// allHealthy reports whether every keeper has answered, and none holds a bad share.
 func sound(views []view) bool {
 	return !slices.ContainsFunc(views, func(v view) bool { return v.problem != "" })
 }
 
-// patient reports whether no other process is making a key: none has touched a
-// keeper, or what an earlier one left has not changed for three attempts. A key is
-// made in less than Limits.Timeout: what still changes then is a keeper that lies.
+// noRivalActive reports whether no other process of this node is making a key: either none has touched a keeper, or
+// what one left behind has not changed for three attempts. Making a key takes less than BootstrapLimits.Timeout, so
+// changes that go on for longer come from a lying keeper and are ignored.
 func (o *obtain) patient(views []view) bool {
 	state, untouched, newest := "", true, uint64(0)
 	for _, v := range views {
@@ -62,14 +61,13 @@ func (o *obtain) patient(views []view) bool {
 	return untouched || time.Since(o.since) >= 3*o.cfg.Bootstrap.attempt() || time.Since(o.first) >= o.cfg.Bootstrap.Timeout
 }
 
-// newWord is a random word for claims, of at most 64 characters. It begins with the
-// name of this process.
+// newClaimID returns a random id for claims, of at most 64 characters. It begins with the name of this process.
 func newWord() string {
 	host, _ := os.Hostname() // "" does no harm
 	return fmt.Sprintf("%.29s:%d/%s", clip(host), os.Getpid(), rand.Text())
 }
 
-// maker names the process that claimed a generation, if a keeper remembers it.
+// claimant returns the name of the process that claimed a generation, if a keeper remembers it.
 func maker(views []view, generation uint64) string {
 	for _, v := range views {
 		if name, _, ok := strings.Cut(clip(v.claim), "/"); ok && v.claimed == generation {
@@ -79,14 +77,14 @@ func maker(views []view, generation uint64) string {
 	return "unknown"
 }
 
-// reserve claims the next generation on every keeper and, if all promise and
-// still no key is in use, makes the key. views become what the keepers held at
-// their promise.
+// reserve claims the next generation on every keeper. If the claims reveal an existing key, it returns that key.
+// Otherwise, if all keepers promise, it generates the candidate key. It overwrites replies with the responses to the
+// claims.
 func (o *obtain) reserve(ctx context.Context, views []view) *split {
 	said := lists.Map(views, func(v view) uint64 { return max(v.generation, v.claimed) })
 	sorted := slices.Sorted(slices.Values(said))
 	generation := sorted[len(sorted)-1] + 1
-	if generation-1 > sorted[len(sorted)-o.cfg.Threshold]+maxSkip { // fewer than a threshold could use the numbers up
+	if generation-1 > sorted[len(sorted)-o.cfg.Threshold]+maxSkip { // or fewer than a threshold of keepers could exhaust the generations
 		i := slices.Index(said, generation-1)
 		views[i].problem = "speaks of a generation far above those of the others: restart that keeper"
 		o.setReason(o.report(views, 0, o.cfg.Threshold))
@@ -96,12 +94,12 @@ func (o *obtain) reserve(ctx context.Context, views []view) *split {
 	clear(first.body)
 	if err != nil {
 		views[0].fail(err)
-		return nil // lost to another, or silent
+		return nil // another process was quicker, or the keeper did not answer
 	}
 	wipeViews(views)
 	clear(views)
 	found := o.ask(ctx, views, func(l *link, ctx context.Context) (answer, error) {
-		return l.claim(ctx, generation, o.word) // the first one again: it answers the same
+		return l.claim(ctx, generation, o.word) // repeating the claim at the first keeper is harmless
 	})
 	if found != nil || !sound(views) || ctx.Err() != nil {
 		return found
@@ -110,10 +108,9 @@ func (o *obtain) reserve(ctx context.Context, views []view) *split {
 	return nil
 }
 
-// advance gives the shares of the mint to all who do not hold theirs yet, and
-// returns its key when all do. It gives the mint up when a keeper refuses and
-// fewer than a threshold hold it: then another process may make, or has made,
-// the key.
+// distribute sends the candidate's shares to the keepers that lack them, and returns the candidate once all hold
+// theirs. It discards the candidate if a keeper refuses while fewer than a threshold hold it, because another process
+// may then be making, or have made, the key.
 func (o *obtain) advance(ctx context.Context, views []view) *split {
 	s, claim := o.mint, o.word
 	shares := make([][]byte, len(views))
@@ -126,7 +123,7 @@ func (o *obtain) advance(ctx context.Context, views []view) *split {
 		}
 	}
 	if have >= s.threshold {
-		claim = "" // chosen: a keeper that lost its promise may take it all the same
+		claim = "" // the key is chosen, so a keeper that has lost its promise may still take it
 	}
 	lists.AtOnce(o.links, func(i int, l *link) {
 		if v := &views[i]; v.err == nil && v.digest != digestOf(shares[i]) {
@@ -153,33 +150,34 @@ func (o *obtain) advance(ctx context.Context, views []view) *split {
 	return nil
 }
 
-// Limits say how long Obtain tries to reach a keeper for a new directory.
+// BootstrapLimits say how long Obtain tries to reach a keeper when the data directory is new.
 type Limits struct {
 	Timeout  time.Duration // of all attempts together
 	Attempts int           // each has Timeout / Attempts for itself
 }
 
-// DefaultLimits apply if ClientConfig sets none.
+// DefaultBootstrapLimits apply if ClientConfig sets none.
 var DefaultLimits = Limits{Timeout: 30 * time.Second, Attempts: 5}
 
 func (l Limits) attempt() time.Duration { return l.Timeout / time.Duration(l.Attempts) }
 
-// announceAfter is how long the first attempt lasts before the log tells of it.
-// Keepers that hold a root key already answer sooner, and are sent nothing.
+// announceAfter is how long the first attempt runs before it is logged. Keepers that already hold a root key answer
+// sooner, and are sent nothing.
 const announceAfter = 200 * time.Millisecond
 
-// attempts counts, for a new directory, how often each keeper was to get its
-// share. A round of Obtain is one attempt at every keeper that failed before.
+// attempts counts, for a new directory, the attempts to send each keeper its share. A round of Obtain is one more
+// attempt for every keeper that failed before.
 type attempts struct {
 	mu     sync.Mutex
-	began  time.Time // this round
-	told   bool      // the log tells of this round
+	began  time.Time // when this round began
+	told   bool      // this round has been logged
 	count  []int
-	failed []bool // the last attempt
+	failed []bool // whether each keeper's last attempt failed
 	outbid int    // how often another process of this node was quicker
 }
 
-// begin starts a round, and end ends it. No announcement outlasts end, because the list of keepers may change then.
+// beginRound starts a round, and returns the function that ends it. That function waits for a running announce, because
+// the list of keepers may change afterwards.
 func (o *obtain) begin() (end func()) {
 	o.try.mu.Lock()
 	o.try.began, o.try.told = time.Now(), false
@@ -213,14 +211,14 @@ func (o *obtain) announce() {
 	t.told = true
 }
 
-// tally warns of every keeper whose attempt failed in this round. After the last
-// attempt at one it returns dsv.ErrBootstrapKeeperUnreachable.
+// checkAttempts logs a warning for every keeper whose attempt failed in this round. If that was a keeper's last
+// attempt, it returns dsv.ErrBootstrapKeeperUnreachable.
 func (o *obtain) tally(views []view) error {
 	o.try.mu.Lock()
 	for i, v := range views {
 		outbid := o.mint == nil && errors.Is(v.err, errConflict) && o.try.outbid < o.cfg.Bootstrap.Attempts
 		if outbid {
-			o.try.outbid++ // more often than that, it is the keeper that is at fault
+			o.try.outbid++ // if this happens too often, the keeper is at fault
 		}
 		o.try.failed[i] = v.problem != "" && !outbid
 	}
@@ -250,9 +248,8 @@ func (o *obtain) tally(views []view) error {
 	return fmt.Errorf("%w: %s", dsv.ErrBootstrapKeeperUnreachable, strings.Join(lost, ", "))
 }
 
-// rest waits for the next round, or returns false if ctx ends first. After a
-// failure it waits until the time of the attempt is over, so that a keeper which
-// comes up late is still reached.
+// waitForRetry waits for the next round, or returns false if ctx is done first. After a failure it waits out the
+// attempt's whole time, so that a keeper that starts late is still reached.
 func (o *obtain) rest(ctx context.Context) bool {
 	if !slices.Contains(o.try.failed, true) {
 		return sleep.For(ctx, jitter(obtainEvery))

@@ -10,39 +10,34 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// obtainEvery is the longest pause between two rounds of Obtain.
+// retryInterval is the longest wait between two rounds of Obtain.
 const obtainEvery = 400 * time.Millisecond
 
 // ObtainOptions say what the node has on disk.
 type ObtainOptions struct {
-	// NewDirectory: nothing is sealed under any root key yet. Only then, and
-	// with Known nil, may a new key be made.
+	// NewDirectory says that no data is encrypted with any root key yet. A new key is made only if it is set and Known is nil.
 	NewDirectory bool
-	// Known is the check of the key the directory is under, nil if the node
-	// does not remember one.
+	// Known identifies the root key that encrypts the directory. It is nil if the node does not remember one.
 	Known *Check
-	// Retired is the check of a key that the node has given up, or nil. Its shares
-	// count as none, so a new directory gets a new key in their place.
+	// Retired identifies a key that the node has given up, or is nil. Its shares are ignored, so a new directory gets a
+	// new key that replaces them.
 	Retired *Check
 }
 
-// New reports whether the node has no root key yet.
+// NeedsNewKey reports whether the node has no root key yet.
 func (o ObtainOptions) New() bool { return o.NewDirectory && o.Known == nil }
 
-// Obtain asks all keepers until it has the root key or ctx ends. The node owns
-// the Root and wipes it. fresh says that the key was made just now. For a new
-// directory it gives up, with dsv.ErrBootstrapKeeperUnreachable, when a keeper was
-// not reached within ClientConfig.Bootstrap; for any other it never does.
+// Obtain asks all keepers until it has the root key or ctx ends. The node owns the Root and wipes it. fresh reports
+// that the key was made just now. For a new directory it gives up, with dsv.ErrBootstrapKeeperUnreachable, when a
+// keeper was not reached within ClientConfig.Bootstrap; for any other it never does.
 //
-// It takes the key from any threshold of shares that fit their checks;
-// wrong, swapped or damaged ones are left out and named in Status. A new key is
-// made only for a new directory without Known, and only if every keeper
-// answers, none holds anything unsound and no root key has a threshold; it is
-// returned after ALL keepers have confirmed their shares. In any other case
-// Obtain keeps trying, and Reason says why. If another process of this node
-// makes a key at the same time, both return the same one.
+// It takes the key from any threshold of shares that fit their checks; wrong, swapped or damaged ones are left out and
+// named in Status. A new key is made only for a new directory without Known, and only if every keeper answers, none
+// holds a bad share and no root key has a threshold of shares; it is returned after ALL keepers have confirmed their
+// shares. In any other case Obtain keeps trying, and Reason says why. If another process of this node makes a key at
+// the same time, both return the same one.
 //
-// A key that people give with Unseal ends the wait as well.
+// Obtain also returns when custodians supply the key through Unseal.
 //
 // The error, when ctx ends, is KindUnavailable with CodeSealed and the reason.
 func (c *Client) Obtain(ctx context.Context, opt ObtainOptions) (root *Root, fresh bool, err error) {
@@ -62,7 +57,7 @@ func (c *Client) Obtain(ctx context.Context, opt ObtainOptions) (root *Root, fre
 		}
 		if s != nil {
 			if fresh = o.mint == s; fresh {
-				o.mint = nil // it is kept
+				o.mint = nil // keeps discardCandidate from wiping it
 			}
 			o.keep(ctx, s)
 			return s.root(), fresh, nil
@@ -75,21 +70,21 @@ func (c *Client) Obtain(ctx context.Context, opt ObtainOptions) (root *Root, fre
 	}
 }
 
-// obtain is one call of Obtain.
+// obtainer is the state of one call of Obtain.
 type obtain struct {
 	*Client
 	opt  ObtainOptions
-	mint *split // a key that this call has made, not confirmed yet
-	word string // names this call in its claims at the keepers
+	mint *split // a key that this call has generated, and not all keepers have confirmed
+	word string // identifies this call's claims at the keepers
 
-	quiet string    // what the keepers held of an unfinished key at the last look; see patient
-	since time.Time // when quiet last changed
+	quiet string    // what the keepers last held of an unfinished key; see noRivalActive
+	since time.Time // when rivalState last changed
 	first time.Time // when this call first saw an unfinished key
 	try   attempts
 }
 
-// keep takes the root key for Run. A keeper without a share gets one before the
-// key of a new directory is used, unless it is silent.
+// install stores the root key for Run. For a new directory, every reachable keeper that lacks its share gets it before
+// the key is used.
 func (o *obtain) keep(ctx context.Context, s *split) {
 	if o.dayZero {
 		o.dayZero = false
@@ -108,8 +103,8 @@ func (o *obtain) keep(ctx context.Context, s *split) {
 
 var errTooSlow = errors.New("the keepers took longer than an attempt may")
 
-// round asks every keeper once, in parallel, and returns the root key as soon
-// as a threshold fits; nil means: again.
+// round queries every keeper once, in parallel, and returns the root key as soon as a threshold of shares rebuilds it.
+// If it returns nil without an error, the caller tries again.
 func (o *obtain) round(ctx context.Context) (*split, error) {
 	views := make([]view, len(o.links))
 	defer wipeViews(views)
@@ -125,8 +120,8 @@ func (o *obtain) round(ctx context.Context) (*split, error) {
 	return nil, o.tally(views)
 }
 
-// bootstrap is a round for a new directory: it goes on to make a root key if there
-// is none, and leaves in views which keepers hindered that.
+// bootstrap is a round for a new directory. It goes on to make a root key if there is none, and notes in replies which
+// keepers prevented that.
 func (o *obtain) bootstrap(ctx context.Context, views []view) *split {
 	if s := o.ask(ctx, views, (*link).get); s != nil || ctx.Err() != nil {
 		return s
@@ -143,8 +138,8 @@ func (o *obtain) bootstrap(ctx context.Context, views []view) *split {
 	return o.advance(ctx, views)
 }
 
-// ask sends one request to every keeper and fills views. It stops early when
-// a threshold fits.
+// requestAll sends one request to every keeper and fills replies. It stops early, and returns the key, once a threshold
+// of shares rebuilds one.
 func (o *obtain) ask(parent context.Context, views []view, request func(*link, context.Context) (answer, error)) (found *split) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
@@ -180,14 +175,14 @@ func (o *obtain) ask(parent context.Context, views []view, request func(*link, c
 	return found
 }
 
-// report puts what was seen into Status and returns why there is no root key.
+// report updates the status of each keeper, and returns why there is no root key.
 func (o *obtain) report(views []view, have, need int) string {
 	reason := o.lacks(views, have, need)
 	for i, v := range views {
 		if v.asked {
 			o.note(o.links[i], dsv.KeeperStatus{Reachable: v.err == nil, Holds: len(v.shares) > 0 && v.problem == "", Generation: v.generation, Problem: v.problem})
 		}
-		problem := o.Status()[i].Problem // where the round was cut short, what was known before
+		problem := o.Status()[i].Problem // the previous status, if the round was cut short
 		if problem == "" && v.generation == 0 {
 			problem = "holds no share"
 		}
@@ -198,7 +193,7 @@ func (o *obtain) report(views []view, have, need int) string {
 	return reason
 }
 
-// lacks says what is missing for a root key, and what to do about it.
+// describeShortfall says what is missing for a root key, and what to do about it.
 func (o *obtain) lacks(views []view, have, need int) string {
 	text := fmt.Sprintf("%d of %d shares of the root key were found", have, need)
 	switch {

@@ -57,7 +57,7 @@ func (w *world) slow(seed uint64, most time.Duration) {
 		case 0, 1, 2:
 			return randomBelow(r, 20*most) // now and then a long pause
 		case 3:
-			return randomBelow(r, 30*time.Second) // or one that outlasts every patience
+			return randomBelow(r, 30*time.Second) // or one that outlasts every timeout
 		}
 		return randomBelow(r, most)
 	}

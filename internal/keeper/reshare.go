@@ -16,17 +16,16 @@ import (
 // reshareTimeout bounds a change that the configuration asks for.
 const reshareTimeout = 4 * attemptTimeout
 
-// Reshare splits the same root key anew for other keepers or another threshold,
-// while Run runs. Three steps follow each other, so that the process may end at any
-// moment and the next one gets its key:
+// Reshare splits the same root key again for other keepers or another threshold, while Run is running. It takes three
+// steps, so that the next process still gets the key if this one dies at any moment:
 //
 //  1. Every keeper of the new set holds a share of the new split. Those that stay
 //     have their old one beside it, and those that leave still have theirs.
-//  2. The new shares are read back and make the key. Then keep stores the new set
+//  2. The new shares are read back and rebuild the key. Then persist stores the new set
 //     for the next start.
 //  3. Run gives every new keeper the new share alone.
 //
-// After an error the old set is in force. ctx should end within seconds.
+// After an error the old set stays active. ctx should time out within seconds.
 func (c *Client) Reshare(ctx context.Context, to dsv.KeeperSet, keep func() error) error {
 	done := make(chan error, 1)
 	order := func(running context.Context) {
@@ -49,7 +48,7 @@ func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() erro
 	c.insist, c.changing = true, true
 	err := c.stage(ctx, to.Threshold)
 	next := c.next
-	c.next, c.changing, c.insist = nil, false, true // what this try leaves at keepers is no successor's
+	c.next, c.changing, c.insist = nil, false, true // shares left by this attempt must not look like those of a newer process
 	if err == nil {
 		err = keep()
 	}
@@ -67,10 +66,9 @@ func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() erro
 	return nil // Run takes the next step at once
 }
 
-// stage gives every keeper a share of a new split, and proves
-// that the new ones make the key.
+// distributeNext gives every keeper a share of a new split, and verifies that these shares rebuild the key.
 func (c *Client) stage(ctx context.Context, threshold int) error {
-	if err := c.settle(ctx); err != nil { // all are there, and c.newest counts them in
+	if err := c.settle(ctx); err != nil { // so all keepers answer, and c.newest covers their generations
 		return err
 	}
 	c.next = c.split.again(c.newest+1, threshold)
@@ -99,8 +97,8 @@ func (c *Client) stage(ctx context.Context, threshold int) error {
 	return nil
 }
 
-// settle tends the keepers until each holds what it has to. When ctx ends, the
-// error names the keepers that do not.
+// reconcileUntilDone repeats reconcile until each keeper holds what it should. If ctx is done first, the error names
+// the keepers that do not.
 func (c *Client) settle(ctx context.Context) error {
 	for !c.tend(ctx) {
 		if sleep.For(ctx, jitter(obtainEvery)) {

@@ -126,8 +126,7 @@ func TestReshareCutShortAtEachStep(t *testing.T) {
 // well counts the keepers that hold their share.
 func well(c *Client) int { return margin(c) + c.cfg.Threshold }
 
-// A new keeper does not answer, or the disk does not take the new set: the old keepers
-// stay in force.
+// A new keeper does not answer, or the disk does not take the new set: the old keepers stay active.
 func TestReshareThatFailsChangesNothing(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)

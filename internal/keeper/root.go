@@ -14,8 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 )
 
-// Root is a node's root key in locked memory. It is safe for concurrent use;
-// the zero Root refuses.
+// Root is a node's root key in locked memory. It is safe for concurrent use; the zero Root has no key and cannot be used.
 type Root struct {
 	mu    sync.Mutex
 	key   *buffer
@@ -24,9 +23,8 @@ type Root struct {
 
 const deriveLabel = "dsv root 1 "
 
-// Derive gives the 32-byte key of a label: HKDF-SHA256 of the root key without
-// salt. The caller wipes it. It panics on a zero or wiped Root, as nothing may
-// ever be sealed under a key that is none.
+// Derive returns the 32-byte key for a label: HKDF-SHA256 of the root key, without salt. The caller wipes it. Derive
+// panics on a zero or wiped Root, so that nothing is ever encrypted with an invalid key.
 func (r *Root) Derive(label string) dsv.Secret {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -36,7 +34,7 @@ func (r *Root) Derive(label string) dsv.Secret {
 	return dsv.SecretOf(crypt.Derive(r.key.b, deriveLabel+label))
 }
 
-// Check is what to remember beside the store. It survives Wipe.
+// Check returns the key's check value, which the node saves beside its store. It still works after Wipe.
 func (r *Root) Check() Check { return r.check }
 
 // Wipe overwrites the key. It may be called more than once.
@@ -50,8 +48,7 @@ func (r *Root) Wipe() {
 // Format prints a mask.
 func (r *Root) Format(w fmt.State, _ rune) { _, _ = io.WriteString(w, "[root key]") }
 
-// Check tells one root key from all others without giving it away. A node
-// keeps it beside its store.
+// Check is a key check value: it identifies a root key without revealing it. A node keeps it beside its store.
 type Check struct {
 	Generation uint64 // of the key, from 1
 	Value      [32]byte
@@ -59,20 +56,18 @@ type Check struct {
 
 const checkFormat = "dsv-root-check-1 %d %x"
 
-// line is the one line of a check file: the check and the start of its digest.
+// line returns the only line of a check file: the check value and a checksum.
 func (c Check) line() []byte {
 	text := fmt.Appendf(nil, checkFormat, c.Generation, c.Value)
 	return fmt.Appendf(text, " %x\n", crypt.Sum(text)[:4])
 }
 
-// WriteCheck writes c to a file of mode 0600, whole or not at all, and returns
-// when it is on disk. For may, see identity.WriteIf.
+// WriteCheck atomically writes c to a file of mode 0600, and returns when it is on disk. For guard, see identity.WriteIf.
 func WriteCheck(path string, c Check, may func() error) error {
 	return identity.WriteIf(path, c.line(), 0o600, may)
 }
 
-// ReadCheck reads what WriteCheck wrote. A file that is not there is
-// fs.ErrNotExist; one that is damaged is an error of its own, never a guess.
+// ReadCheck reads what WriteCheck wrote. It returns fs.ErrNotExist for a missing file, and another error for a damaged one.
 func ReadCheck(path string) (Check, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -93,9 +88,9 @@ func parseCheck(b []byte) (c Check, ok bool) {
 	return c, c.Generation > 0 && bytes.Equal(c.line(), b)
 }
 
-// Split makes shares of the root key for people, of 33 bytes each: any need of
-// them end a wait through Client.Unseal, fewer tell nothing. 2 <= need <= of <=
-// 255. Every call makes shares of its own. The caller wipes them.
+// Split splits the root key into total shares for custodians, of 33 bytes each. Any threshold of them unseal the node
+// through Client.Unseal, and fewer reveal nothing. It requires 2 <= threshold <= total <= 255. Every call makes
+// different shares. The caller wipes them.
 func (r *Root) Split(need, of int) ([][]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -105,10 +100,9 @@ func (r *Root) Split(need, of int) ([][]byte, error) {
 	return shard.SplitKey(dsv.SecretOf(r.key.b), need, of)
 }
 
-// Unseal gives the root key to Obtain while that waits for the keepers. shares
-// are as many as Root.Split was asked to need. The key has to fit check.Value;
-// its shares for the keepers are of a generation well after check.Generation, since
-// the node may have split the key again without noting that.
+// Unseal rebuilds the root key from a threshold of the shares that Root.Split made, and passes it to a waiting Obtain.
+// The key must match check.Value. Its shares for the keepers get a generation well above check.Generation, since the
+// node may have split the key again without saving that generation.
 func (c *Client) Unseal(shares [][]byte, check Check) error {
 	h := head{generation: check.Generation + maxSkip/8, threshold: c.cfg.Threshold, cluster: c.cfg.Cluster, node: c.cfg.Node}
 	s, err := splitOfPeople(shares, h, check)
@@ -122,10 +116,10 @@ func (c *Client) Unseal(shares [][]byte, check Check) error {
 	return nil
 }
 
-// CombineRoot returns the root key of a node from shares that Root.Split has made, without a keeper. The key has to
-// fit check.Value. The caller wipes it.
+// CombineRoot returns the root key of a node from shares that Root.Split has made, without a keeper. The key must match
+// check.Value. The caller wipes it.
 func CombineRoot(cluster string, node dsv.NodeID, shares [][]byte, check Check) (*Root, error) {
-	const anyThreshold = 2 // The split is for no keeper, and the check of a key does not depend on it.
+	const anyThreshold = 2 // No keeper gets this split, and the key's check value does not depend on the threshold.
 	s, err := splitOfPeople(shares, head{generation: check.Generation, threshold: anyThreshold, cluster: cluster, node: node}, check)
 	if err != nil {
 		return nil, err
@@ -134,7 +128,7 @@ func CombineRoot(cluster string, node dsv.NodeID, shares [][]byte, check Check) 
 	return s.root(), nil
 }
 
-// splitOfPeople combines shares that Root.Split has made, and splits the key as h says, if it fits check.Value.
+// splitFromCustodians combines shares that Root.Split has made, verifies the key against check.Value, and splits it as h says.
 func splitOfPeople(shares [][]byte, h head, check Check) (*split, error) {
 	key, err := shard.CombineKey(shares)
 	if err != nil {
@@ -149,8 +143,8 @@ func splitOfPeople(shares [][]byte, h head, check Check) (*split, error) {
 	return s, nil
 }
 
-// take returns the key that Unseal gave, nil if there is none. A keeper that has run all the time
-// may hold a later generation than the node remembers. The new split comes after that one.
+// takeCustodianKey returns the key that Unseal has rebuilt, or nil. A keeper that never restarted may hold a later
+// generation than the node remembers. In that case the key is split again, with a generation after that one.
 func (c *Client) take() (s *split) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

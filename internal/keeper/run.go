@@ -14,10 +14,9 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Run keeps the keepers filled until ctx ends: every PollEvery it looks at all
-// of them and gives its share to each that does not hold it, the very same
-// bytes to one that came back empty. If the key takes another number of shares
-// than ClientConfig.Threshold, Run splits it anew. Obtain must have succeeded.
+// Run makes sure that every keeper holds its share, until ctx is done. Every PollInterval it checks all keepers and
+// sends the share to each that lacks it. A keeper that restarted gets exactly the bytes it had. If the key's threshold
+// differs from ClientConfig.Threshold, Run splits the key again. Obtain must have succeeded.
 func (c *Client) Run(ctx context.Context) {
 	for {
 		if c.tend(ctx) && c.split.threshold != c.cfg.Threshold {
@@ -38,8 +37,8 @@ func (c *Client) Run(ctx context.Context) {
 	}
 }
 
-// tend looks at all keepers before it gives a share to any: see yields. It reports
-// whether each held what it has to already.
+// reconcile sends each keeper the shares that it lacks, and reports whether none lacked any. It observes all keepers
+// before it writes to one: see superseded.
 func (c *Client) tend(ctx context.Context) bool {
 	began := time.Now().Round(0) // a machine that sleeps stops the monotonic clock
 	seen := make([]sight, len(c.links))
@@ -59,23 +58,23 @@ func (c *Client) tend(ctx context.Context) bool {
 	return !slices.Contains(full, false)
 }
 
-// sight is what a look at a keeper showed.
+// observation is what one poll of a keeper has shown.
 type sight struct {
 	answer            // its body is wiped
 	at      time.Time // when the answer came
 	err     error
-	holds   bool     // a share of this split
-	own     bool     // and it is the one of its place: it can have got any other from a keeper that leaves
-	foreign string   // what it holds that this node never gave it, or ""
-	other   [32]byte // the check of another split that it holds
+	holds   bool     // the keeper holds a share of this split
+	own     bool     // that share has the keeper's own index; any other may come from a keeper that leaves
+	foreign string   // describes a share that this node never gave the keeper, or ""
+	other   [32]byte // the split check of another split that the keeper holds
 	newest  uint64   // generation of the shares that it holds
 }
 
-// look asks a keeper what it holds.
+// observe polls a keeper for what it holds.
 func (c *Client) look(ctx context.Context, l *link) sight {
 	due := c.due(l)
 	defer clear(due)
-	a, err := l.do(ctx, http.MethodHead, 0, "", nil) // what is held, without the share
+	a, err := l.do(ctx, http.MethodHead, 0, "", nil) // fetches the digest, but not the share
 	if err == nil && a.generation > 0 && (due == nil || a.digest != digestOf(due)) {
 		a, err = l.get(ctx)
 		defer clear(a.body)
@@ -91,9 +90,8 @@ func (c *Client) look(ctx context.Context, l *link) sight {
 	return s
 }
 
-// inspect finds the share of this split in what a keeper holds. A share of
-// another generation of the same key is left from a change of the threshold that
-// was cut short.
+// inspect looks for a share of this split in what a keeper holds, and fills in s. A share of the same key with another
+// generation is left over from an interrupted change of the threshold.
 func (c *Client) inspect(s *sight, id dsv.NodeID, body []byte) {
 	check := c.split.checkFile()
 	shares, _ := decodeShares(body)
@@ -107,7 +105,7 @@ func (c *Client) inspect(s *sight, id dsv.NodeID, body []byte) {
 			s.holds, s.own, s.other = true, sh.x == Place(id), [32]byte{}
 			return
 		}
-		if sh.key != c.split.key || sh.generation >= c.split.generation { // an earlier split is no successor's
+		if sh.key != c.split.key || sh.generation >= c.split.generation { // an earlier split cannot come from a newer process
 			s.other = sh.check
 		}
 	}
@@ -117,9 +115,9 @@ func (c *Client) inspect(s *sight, id dsv.NodeID, body []byte) {
 	}
 }
 
-// due is what a keeper has to hold: its share, and while the keepers change that of the next split too.
-// A keeper that comes gets none of a split that is to go: with those of keepers that leave, or of fewer
-// than the new threshold, it would make the key. The caller wipes it.
+// desiredShares returns what a keeper should hold: its share, and during a reshare also its share of the next split. A
+// new keeper gets no share of a split that is being replaced. That share could rebuild the key together with those of
+// keepers that leave, or with fewer keepers than the new threshold. The caller wipes the result.
 func (c *Client) due(l *link) []byte {
 	var b []byte
 	if c.holders[l.Keeper] || !c.changing && c.split.threshold >= c.cfg.Threshold {
@@ -130,11 +128,10 @@ func (c *Client) due(l *link) []byte {
 	}
 	next := c.next.share(Place(l.Keeper))
 	defer clear(next)
-	return append(b, next...) // there is room: see share.encode
+	return append(b, next...) // b has the capacity, so no copy is left behind: see share.encode
 }
 
-// fill gives a keeper what it has to hold, and notes how it is. It reports
-// whether the keeper held that already.
+// ensureShare sends a keeper what it should hold, and updates its status. It reports whether the keeper held that already.
 func (c *Client) fill(ctx context.Context, l *link, s sight) (held bool) {
 	due := c.due(l)
 	defer clear(due)
@@ -145,7 +142,7 @@ func (c *Client) fill(ctx context.Context, l *link, s sight) (held bool) {
 	held = s.err == nil && s.digest == digestOf(due)
 	if s.err == nil && !held {
 		generation := c.split.generation
-		if s.generation < maxGeneration { // else the keeper takes any
+		if s.generation < maxGeneration { // above that, the keeper accepts any generation
 			generation = max(generation, s.generation+1)
 		}
 		_, s.err = l.put(ctx, generation, "", due)
@@ -177,21 +174,20 @@ func (c *Client) fill(ctx context.Context, l *link, s sight) (held bool) {
 // jitter shortens d by up to a half, so that not all nodes ask at once.
 func jitter(d time.Duration) time.Duration { return d - rand.N(d/2+1) }
 
-// awayAfter is how long a process may be out of touch with its keepers and still overwrite the shares
-// of another process. Making a new key over the remains of an old key takes longer: see patient. If
-// the keepers have restarted, one missed poll counts as away.
+// awayAfter is how long a process may be out of contact with its keepers and still overwrite the shares of another
+// process. Making a new key over the remains of an old key takes longer: see noRivalActive. If the keepers have
+// restarted, missing one poll is already too long.
 const awayAfter = 2 * attemptTimeout
 
-// yields reports whether the keepers have gone over to another split since this
-// process last saw them: a new machine of this node made a new root key, or had
-// the key split anew, while this process was paused or cut off. The shares of
-// the new machine stay. If the log confirms it, the replica ends this process.
+// superseded reports whether the keepers have moved to another split since this process last saw them. That happens if
+// a new machine of this node made a new root key, or split the key again, while this process was paused or cut off. The
+// new machine's shares are then left alone. If the log confirms the replacement, the replica stops this process.
 //
-// A process that was never away does not yield. It overwrites foreign shares: see fill.
+// A process that was never out of contact is not superseded, and overwrites foreign shares: see ensureShare.
 //
-// The answers speak of the time from began on: the process may have been paused since they came.
+// The observations count as of began, not as of now, since the process may have been paused after they arrived.
 func (c *Client) yields(began time.Time, seen []sight) bool {
-	var gap time.Duration // from c.met until another split was seen
+	var gap time.Duration // from c.lastContact until another split was seen
 	votes, most, silent, away := map[[32]byte]int{}, 0, 0, awayAfter
 	for _, s := range seen {
 		switch {
@@ -201,7 +197,7 @@ func (c *Client) yields(began time.Time, seen []sight) bool {
 			gap = max(gap, s.at.Sub(c.met))
 			votes[s.other]++
 			most = max(most, votes[s.other])
-			if s.generation <= c.split.generation { // it has restarted: else it takes no lower one
+			if s.generation <= c.split.generation { // the keeper has restarted, or it would have refused this generation
 				away = c.cfg.PollEvery * 5 / 4
 			}
 		}

@@ -156,7 +156,7 @@ func TestNewKeeperGetsAShareOfItsOwn(t *testing.T) {
 	})
 }
 
-// Keepers that are named as one does have places of their own.
+// Keepers with the usual names have different share indexes.
 func TestPlaces(t *testing.T) {
 	for _, form := range []string{"k%d", "keeper%d", "keeper-%d", "kp%02d", "dsv-keeper-%d", "keeper-%c"} {
 		seen := map[byte]bool{0: true}
@@ -173,8 +173,7 @@ func TestPlaces(t *testing.T) {
 	}
 }
 
-// A keeper that holds the place but never answers well must not keep a node
-// from the others, and is named.
+// A keeper that accepts connections but never answers properly must not keep a node from the others, and is named.
 func TestBadKeepersAreBoundedAndNamed(t *testing.T) {
 	for name, serve := range map[string]func(l *memListener){
 		"hang": func(l *memListener) { l.raw("", 0) },

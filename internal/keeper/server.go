@@ -28,7 +28,7 @@ const (
 	// These keep its connections within 64 MB.
 	maxStrangers = 64       // connections that have not shown a node's certificate yet
 	maxVisits    = maxNodes // connections of nodes, which need one each
-	maxRequest   = 4 << 10  // bytes of the head of a request, and of its body
+	maxRequest   = 4 << 10  // bytes of a request's header and body
 )
 
 // ServerConfig is what a keeper process needs: nothing about nodes or other
@@ -36,23 +36,20 @@ const (
 type ServerConfig struct {
 	Listener net.Listener // the Server closes it
 	TLS      *tls.Config  // must demand and verify a client certificate
-	// Caller tells the whole SPIFFE ID of the node that a verified connection
-	// belongs to. Shares are filed by it.
+	// Caller returns the full SPIFFE ID of the node on a verified connection. Shares are stored under that ID.
 	Caller func(*tls.ConnectionState) (string, error)
-	// Identity is what nodes are told of the keeper's certificates; it may be nil.
+	// Identity reports the state of the keeper's certificates to the nodes. It may be nil.
 	Identity interface {
 		Refuses() bool
 		Trusts() string
 	}
 	Logger *slog.Logger // nil: silent
 
-	// Insecure allows a nil TLS: any caller then is the node it says it is.
-	// For simulations only.
+	// Insecure allows a nil TLS, so that a caller's claim to be a node is believed. It is for simulations only.
 	Insecure bool
-	// InsecurePersistDir makes the keeper write shares to a folder and read
-	// them at start. That undoes what a keeper is for: whoever copies that folder
-	// from a threshold of keepers has the root keys. For keepers on the machine
-	// of all their nodes, which protect nothing; every start logs a warning.
+	// InsecurePersistDir makes the keeper write shares to a folder and read them at start. That defeats the purpose of
+	// a keeper: whoever copies that folder from a threshold of keepers has the root keys. It is meant for keepers that
+	// run on the same machine as all their nodes, and so protect nothing anyway. Every start logs a warning.
 	InsecurePersistDir string
 }
 
@@ -65,7 +62,7 @@ type Server struct {
 	http  *http.Server
 	lines limit.Lines
 
-	strangers, nodes limit.Conns // their connections: see watch
+	strangers, nodes limit.Conns // open connections: see trackConn
 	counters         counters
 }
 
@@ -133,8 +130,8 @@ func (s *Server) Run(ctx context.Context) error {
 // meter bounds what a connection may send before it is authenticated.
 func meter(conn net.Conn) net.Conn { return limit.Meter(conn, limit.Handshake+maxRequest) }
 
-// watch follows the life of every connection. Its first request shows that the
-// handshake has ended.
+// trackConn counts each connection against its limit. A connection counts as unauthenticated until its first request
+// shows that the handshake is complete.
 func (s *Server) watch(conn net.Conn, state http.ConnState) {
 	c, ok := conn.(*tls.Conn)
 	if !ok {
@@ -157,7 +154,7 @@ func (s *Server) watch(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// serve finds out which node calls, as no one else comes in, and writes the answer.
+// serve authenticates the calling node, refuses any other client, and writes the response.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	s.counters.requests.Add(1)
@@ -209,7 +206,7 @@ func (s *Server) caller(r *http.Request) (string, error) {
 	return s.cfg.Caller(r.TLS)
 }
 
-// do follows the request of a node.
+// do carries out a node's request.
 func (s *Server) do(node string, r *http.Request) (answer, error) {
 	generation, err := strconv.ParseUint(r.Header.Get(headGeneration), 10, 64)
 	claim := r.Header.Get(headClaim)

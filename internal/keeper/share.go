@@ -19,20 +19,19 @@ const (
 
 	// MaxKeepers is the most keepers a node can have.
 	MaxKeepers = 9
-	// MaxShare is the most bytes a keeper takes as a share.
+	// MaxShareSize is the most bytes that a keeper accepts as a share.
 	MaxShare = 1024
 )
 
-// errDamaged is a share that is not, byte for byte, what was made.
+// errDamaged reports a share that fails its checksum or is malformed.
 var errDamaged = errors.New("keeper: a damaged share")
 
-// head is what all shares of one root key have in common. Shares are combined
-// only if their heads are equal.
+// splitHeader is what all shares of one split have in common. Shares are combined only if their headers are equal.
 type head struct {
 	generation uint64   // from 1
 	threshold  int      // at least 2
-	key        [32]byte // tells the root key from all others
-	check      [32]byte // tells the split from all others
+	key        [32]byte // identifies the root key
+	check      [32]byte // identifies the split
 	cluster    string
 	node       dsv.NodeID
 }
@@ -57,8 +56,7 @@ func (s share) encode() []byte {
 	return append(b, crypt.Sum(b)...)
 }
 
-// decodeShare reads what encode wrote and nothing else. y shares the memory of
-// b.
+// decodeShare accepts exactly what encode writes. The share's y aliases b.
 func decodeShare(b []byte) (s share, err error) {
 	body := b[:max(0, len(b)-sha256.Size)]
 	if len(body) < shareHeader || string(crypt.Sum(body)) != string(b[len(body):]) || b[0] != shareFormat {
@@ -76,8 +74,8 @@ func decodeShare(b []byte) (s share, err error) {
 	return s, nil
 }
 
-// decodeShares reads what a keeper holds: one share, or for the time of a change
-// of the threshold two, which are equally long and never of one split.
+// decodeShares decodes what a keeper holds: one share, or two during a reshare. Two shares have the same length, and
+// never belong to the same split.
 func decodeShares(b []byte) ([]share, error) {
 	if s, err := decodeShare(b); err == nil {
 		return []share{s}, nil
@@ -90,14 +88,14 @@ func decodeShares(b []byte) ([]share, error) {
 	return []share{first, second}, nil
 }
 
-// Place is the x of every share that a keeper is given. It follows from the id alone: a
-// keeper that says that it lost its share, or that moves, gets the very same one again.
-// With two shares at different places it could open the node. Keepers of one place cannot
-// serve the same node. Ids of one length that differ in one character have different places.
+// ShareIndex returns the x of every share that a keeper is given. It depends only on the id, so a keeper that moves, or
+// claims to have lost its share, gets the same share again. With two different shares it could unseal the node. Two
+// keepers with the same index cannot serve the same node. Ids of equal length that differ in one character have
+// different indexes.
 func Place(keeper dsv.NodeID) byte {
 	x := 0
 	for _, c := range []byte(keeper) {
 		x = (16*x + int(c)) % 251
 	}
-	return byte(x + 1) // never 0: the key is there
+	return byte(x + 1) // never 0, since the value at 0 is the key
 }

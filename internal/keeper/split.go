@@ -14,22 +14,21 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 )
 
-// split is a root key and all that it takes to make each of its shares, in
-// locked memory: the key, then the shares at 1, 2 and so on up to the
-// threshold, in the form of package shard.
+// split is a root key with enough shares to compute any other share. Its locked memory holds the key, and then the
+// shares at 1, 2 and so on up to the threshold, in the format of package shard.
 type split struct {
 	head
 	mem *buffer
 }
 
-// newSplit draws a root key and splits it.
+// newSplit generates a root key and splits it.
 func newSplit(cluster string, node dsv.NodeID, generation uint64, threshold int) *split {
 	key := identity.NewKey()
 	defer key.Wipe()
 	return splitKey(key.Reveal(), head{generation: generation, threshold: threshold, cluster: cluster, node: node})
 }
 
-// again splits the same key anew, as a later generation.
+// resplit makes a new split of the same key, with a later generation.
 func (s *split) again(generation uint64, threshold int) *split {
 	return splitKey(s.at(0), head{generation: generation, threshold: threshold, cluster: s.cluster, node: s.node})
 }
@@ -43,8 +42,8 @@ func splitKey(key []byte, h head) *split {
 	return s
 }
 
-// combine finds the root key of shares that have one head, trying every subset
-// of a threshold; nil if there is none. Only the check values say that a key is right.
+// combine rebuilds the root key from shares with the same header, by trying every subset of threshold size. Only the
+// check values prove that a key is right. It returns nil if no subset matches them.
 func combine(shares []share) *split {
 	for subset := range uint(1) << len(shares) { // a bit for each share
 		if subset == 0 || bits.OnesCount(subset) != shares[0].threshold {
@@ -69,8 +68,7 @@ func combine(shares []share) *split {
 	return nil
 }
 
-// splitOf works out the key and the first shares from a threshold of shares; nil if
-// two of them lie at one place.
+// splitOf computes the key and the first shares from a threshold of shares. It returns nil if two of them have the same x.
 func splitOf(h head, parts [][]byte) *split {
 	key, err := shard.CombineKey(parts)
 	if err != nil {
@@ -87,11 +85,10 @@ func splitOf(h head, parts [][]byte) *split {
 	return s
 }
 
-// at is the key (0), or the value of the share at x, up to the threshold.
+// at returns the key if x is 0, and otherwise the value of the share at x. x must not exceed the threshold.
 func (s *split) at(x int) []byte { return s.mem.b[x*shard.KeyShareSize:][:keySize] }
 
-// checkValues tell this key, and this split of it, from every other one: see the
-// package comment.
+// checkValues returns the MACs that identify the key and this split of it: see the package comment.
 func (s *split) checkValues() (key, check [32]byte) {
 	names := append(append([]byte{byte(len(s.cluster))}, s.cluster...), byte(len(s.node)))
 	names = append(names, s.node...)
@@ -109,8 +106,7 @@ func (s *split) checkValues() (key, check [32]byte) {
 	return key, check
 }
 
-// share is the encoded share at x, the same bytes each time. The caller wipes
-// it.
+// share returns the encoded share at x, which is the same each time. The caller wipes it.
 func (s *split) share(x byte) []byte {
 	parts := slices.Collect(slices.Chunk(s.mem.b, shard.KeyShareSize))
 	y := crypt.Must(shard.KeyShareAt(parts[1:], x)) // x is never 0

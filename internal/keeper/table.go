@@ -16,8 +16,8 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// table is the memory of a keeper: one row for each node that wrote to it, by
-// the whole SPIFFE ID. It knows bytes and generations, nothing else.
+// table is a keeper's memory. It has one row for each node that has written to it, keyed by the full SPIFFE ID, and
+// treats shares as opaque bytes.
 type table struct {
 	mu      sync.Mutex
 	mem     *buffer // nil once closed
@@ -27,7 +27,7 @@ type table struct {
 
 type row struct {
 	generation uint64
-	share      []byte // in mem, MaxShare of room
+	share      []byte // a slice of mem with a capacity of MaxShareSize
 	claimed    uint64
 	claim      string
 }
@@ -36,7 +36,7 @@ func newTable(nodes int) *table {
 	return &table{mem: newBuffer(nodes * MaxShare), rows: make(map[string]*row)}
 }
 
-// get tells what is held for the node, with a copy of the share.
+// get returns what the table holds for the node, with a copy of the share.
 func (t *table) get(node string) (answer, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -54,11 +54,10 @@ func (r *row) answer() answer {
 	return a
 }
 
-// put stores a share. If claim is set, it must match the current claim; without a claim the sender
-// vouches that the generation is in use. put returns errConflict and changes nothing if it holds a
-// higher generation, or other bytes of the same generation. The answer omits the share. Only a thief
-// of the node's identity reaches maxGeneration, so any other generation may replace a share at or
-// above it. Otherwise the node could not put its own share back.
+// put stores a share. If claim is set, it must match the current claim; without a claim the sender vouches that the
+// generation is in use. put returns errConflict and changes nothing if it holds a higher generation, or other bytes of
+// the same generation. The response omits the share. Only an attacker with the node's identity reaches maxGeneration,
+// so any other generation may replace a share at or above it. Otherwise the node could not put its own share back.
 func (t *table) put(node string, generation uint64, claim string, share []byte) (answer, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -87,8 +86,8 @@ func (t *table) put(node string, generation uint64, claim string, share []byte) 
 	return a, nil
 }
 
-// claim reserves a generation that is higher than any held or claimed, and
-// tells what is held: after it no put under a lower claim succeeds.
+// claim reserves a generation that is higher than any held or claimed, and returns what is held. Afterwards, a put
+// under a lower claim fails.
 func (t *table) claim(node string, generation uint64, claim string) (answer, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -131,9 +130,8 @@ func (t *table) close() {
 
 const persistSuffix = ".share"
 
-// persistTo loads the shares that lie in dir and makes t write every later one
-// there. A file is named after the node's ID, escaped, and is the generation in
-// eight bytes and the share. See ServerConfig.InsecurePersistDir.
+// persistTo loads the shares in dir, and makes t write every later share there. A file is named after the node's
+// escaped ID, and contains the generation in eight bytes and then the share. See ServerConfig.InsecurePersistDir.
 func (t *table) persistTo(dir string) error {
 	err1 := os.MkdirAll(dir, 0o700)
 	entries, err2 := os.ReadDir(dir)

@@ -66,8 +66,7 @@ func TestPeopleEndTheWait(t *testing.T) {
 	})
 }
 
-// The key was split anew since the node's start, and one keeper survives the power cut. Its share is
-// no sign of a thief.
+// The key was split again since the node's start, and one keeper survives the power cut. Its share is no sign of an attacker.
 func TestPeopleAfterAReshare(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)

@@ -16,29 +16,28 @@ const (
 	headClaim      = "Dsv-Claim"
 	headRefuses    = "Dsv-Refuses-Files"
 	headTrusts     = "Dsv-Trusts"
-	headNode       = "Dsv-Node" // counts without TLS only
+	headNode       = "Dsv-Node" // used only without TLS
 
 	maxHeader = 8 << 10
 )
 
-// answer is what a keeper says of a node's share.
+// response is a keeper's reply about a node's share.
 type answer struct {
 	generation uint64 // of the share that is held; 0 = none
 	digest     string // of that share, see digestOf
 	claimed    uint64 // the highest generation that was claimed; 0 = none
-	claim      string // under which word
+	claim      string // the id of that claim
 	stored     bool   // the share was not held before
-	refuses    bool   // see identity.Refuses
-	trusts     string // its authorities
-	body       []byte // the share: secret, and only where it was asked for
+	refuses    bool   // the keeper cannot use its certificate files: see identity.Source.RejectsFiles
+	trusts     string // a summary of the CAs that the keeper trusts
+	body       []byte // the secret share, only if the request asked for it
 }
 
-// digestOf is SHA-256 of an encoded share in hex. A share is random for the
-// greater part, so its digest helps nobody guess it.
+// digestOf returns the SHA-256 of an encoded share in hex. A share has enough random bytes that its digest does not
+// help to guess it.
 func digestOf(share []byte) string { return fmt.Sprintf("%x", sha256.Sum256(share)) }
 
-// refusal is a request that a keeper does not follow: the status of its answer
-// and why, as the node tells it.
+// refusal is a keeper's rejection of a request: the HTTP status, and the reason as the node reports it.
 type refusal struct {
 	status int
 	why    string

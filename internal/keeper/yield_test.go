@@ -84,8 +84,9 @@ func TestARunningNodePutsItsShareBack(t *testing.T) {
 	}
 }
 
-// The key was split again, which the node's check does not show. k3 is cut off while people open the node. Afterwards k1 shows the share that it had before: with k3's, these are
-// two of another split. The node must go on refilling.
+// The key was split again, which the node's check does not show. k3 is cut off while custodians unseal the node.
+// Afterwards k1 shows the share that it had before: with k3's, these are two of another split. The node must go on
+// sending the keepers their shares.
 func TestAnEarlierSplitIsNoSuccessor(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var cut, lie atomic.Bool
