@@ -18,21 +18,23 @@ type Accessor [sha256.Size]byte
 // String returns enough of the accessor to tell tokens apart.
 func (a Accessor) String() string { return hex.EncodeToString(a[:accessorSize/2]) }
 
-// CheckedAccessorLevel is the level from which all nodes know an accessor by its checked form too.
+// CheckedAccessorLevel is the format level from which all nodes also recognize an accessor in its checked form.
 const CheckedAccessorLevel = 7
 
 // The checked form has the length and the alphabet of [Accessor.String], so that the programs of release 0.4 pass it on.
 // It has check digits in the place of the last third.
 const (
 	checkDigits = accessorSize / 3
-	// maxTypos is how many check digits may be wrong in a text that counts as mistyped. With more, it counts as an
-	// [Accessor.String]. One of those in about 670,000 comes so close by chance.
+	// maxTypos is how many check digits may be wrong in a text that is treated as a mistyped checked form. With more
+	// wrong digits, it is treated as an [Accessor.String]. By chance, about one such string in 670,000 comes within
+	// maxTypos.
 	maxTypos = 2
 )
 
 func (a Accessor) checked() string { return withCheckDigits(a.String()) }
 
-// withCheckDigits takes a text for which IsAccessor holds. Each digit before the check digits counts in one of them.
+// withCheckDigits replaces the last third of short with check digits. short must satisfy IsAccessor. Each of the other
+// digits contributes to one check digit.
 func withCheckDigits(short string) string {
 	const digits = "0123456789abcdef"
 	text := []byte(short)
@@ -43,7 +45,7 @@ func withCheckDigits(short string) string {
 	return string(text)
 }
 
-// isNamed reports whether short is one of the accessor's two forms.
+// matches reports whether short is one of the accessor's two forms.
 func (a Accessor) isNamed(short string) bool { return short == a.String() || short == a.checked() }
 
 // CheckAccessor takes the short form from [ParseAccessor], and reports whether it has check digits. The error is
@@ -66,7 +68,7 @@ func CheckAccessor(short string) (checked bool, _ error) {
 // the clients of release 0.4 work it out themselves.
 func (c *Chain) AccessorText() string { return c.withLink(c.Accessor().String()) }
 
-// AccessorTextAt returns what users know as the accessor of any other token, in a cluster of some level.
+// AccessorTextAt returns the accessor that users see for a token that is not end-to-end, at the given format level.
 func (c *Chain) AccessorTextAt(level uint32) string {
 	if level < CheckedAccessorLevel {
 		return c.AccessorText()

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// MaxBindings is the most bindings that add up in one pass.
+// MaxBindings is the most bindings that one pass can combine.
 const MaxBindings = 8
 
 // Admission is the part of a pass that comes from one binding.
@@ -25,8 +25,8 @@ func (p *Pass) Admissions() []Admission {
 	return append([]Admission{{BindingID: p.BindingID, Revision: p.BindingRevision, Values: p.Values}}, p.Others...)
 }
 
-// extension returns the values and the other bindings of a pass, or nothing if it has neither. Its first byte stands
-// where older nodes expect the length of the name, so they refuse the pass.
+// extension encodes the variable values and the further bindings of a pass, or returns nil if it has neither. Its first
+// byte is where older nodes expect the length of the name, so they refuse the pass.
 func (p *Pass) extension() []byte {
 	if len(p.Values)+len(p.Others) == 0 {
 		return nil
@@ -87,7 +87,7 @@ func readValues(s *cryptobyte.String, values *[]string) bool {
 	return true
 }
 
-// Terms are the settings that a pass rests on.
+// Terms are the issuer and the bindings that a pass depends on.
 type Terms struct {
 	Issuer   *Issuer
 	Bindings []*Binding // one for each admission
@@ -113,7 +113,7 @@ func (s *TokenSet) TermsOf(p *Pass) (Terms, bool) {
 	return t, hasRole && givesRole && t.Issuer != nil && t.Issuer.Revision == p.IssuerRevision
 }
 
-// CheckTogether returns why the bindings cannot add up in one pass at a level of records, or nil.
+// CheckCombinable returns an error if one pass cannot combine the bindings at the given format level.
 func (t Terms) CheckTogether(level uint32) error {
 	first := t.Bindings[0]
 	switch {
@@ -133,7 +133,7 @@ func (t Terms) CheckTogether(level uint32) error {
 	return nil
 }
 
-// Lifetime returns how long a pass lasts. The shortest times of its bindings count.
+// Lifetime returns how long a pass lasts, which is the shortest of the times of its bindings.
 func (t Terms) Lifetime() Lifetime {
 	shortest := t.Bindings[0].Lifetime
 	for _, b := range t.Bindings[1:] {
@@ -146,7 +146,7 @@ func (t Terms) Lifetime() Lifetime {
 	return shortest
 }
 
-// Caller returns the bearer of a chain whose pass rests on the terms. A binding's values fill only its own roles.
+// Caller returns the caller of a chain whose pass has these terms. A binding's variable values apply only to its own roles.
 func (t Terms) Caller(settings *TokenSet, chain *Chain) *Caller {
 	c := &Caller{
 		ID:            chain.CallerID(),

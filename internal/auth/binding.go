@@ -25,8 +25,8 @@ const (
 	maxValues     = 64 // of one condition, and audiences
 )
 
-// Binding gives roles to certain JWTs of an issuer. It counts only while the issuer and one of the roles exist under
-// their ids.
+// Binding gives roles to certain JWTs of an issuer. It has effect only while the issuer and one of the roles exist
+// under their ids.
 type Binding struct {
 	Item
 	Lifetime
@@ -37,16 +37,16 @@ type Binding struct {
 	Conditions       []Condition
 	NameClaim        string        // "" for sub
 	MaxAge           time.Duration // 0 for the default: see [Binding.AgeLimit]
-	OldestRevision   uint64        // the first whose passes count: all later ones have only widened it
+	OldestRevision   uint64        // the oldest revision whose passes are valid: all later ones have only widened the binding
 
-	singleRole bool // Its record has the form of levels 4 and 5, and so their rules.
+	singleRole bool // Its log record has the form of levels 4 and 5, so their rules apply.
 }
 
 // Path returns ISSUER/NAME.
 func (b *Binding) Path() string { return BindingPath(b.Issuer, b.Name) }
 
-// MustBeNamed reports whether a binding counts only for a login that names it. That holds for the bindings of a prefix's
-// administrator, who could otherwise shorten or end the logins of everybody.
+// RequiresExplicitLogin reports whether a binding applies only to a login that names it. That holds for the bindings of
+// a prefix admin, who could otherwise shorten or revoke everybody's logins.
 func (b *Binding) MustBeNamed() bool { return OwnerOf(b.Name) != Prefix{} }
 
 // AgeLimit returns how long after its iat a JWT of the binding's issuer is accepted, or 0 for no limit.
@@ -57,8 +57,8 @@ func (b *Binding) AgeLimit(issuer *Issuer) time.Duration {
 	return b.MaxAge
 }
 
-// BindingSetting returns the setting that creates a binding. If b has an id, the setting follows b's revision
-// instead. It names roles and issuer, and the log looks up their ids.
+// BindingSetting returns the setting that creates a binding, or that updates it from b's revision if b has an id. The
+// setting refers to the roles and the issuer by name, and their ids are resolved when it is applied.
 func BindingSetting(b dsv.Binding) (*Setting, error) {
 	body := &metapb.Binding{
 		Issuer:    b.Issuer,
@@ -91,14 +91,16 @@ func BindingSetting(b dsv.Binding) (*Setting, error) {
 	return itemSetting(b.PolicyItem, item)
 }
 
-// fitsSingleRole reports whether the binding means the same in the form that every level has.
+// fitsSingleRole reports whether the binding can be stored in the single-role form, which every format level supports,
+// without changing its meaning.
 func (b *Binding) fitsSingleRole() bool {
 	single := *b
 	single.singleRole = true
 	return len(b.Roles) == 1 && len(b.Variables) == 0 && b.Lifetime == Lifetime{TTL: b.TTL} && !single.admitsStrangers()
 }
 
-// lifetimeOf ignores the maximum and the period beside a single role, as nodes below RenewalLevel do.
+// lifetimeOf returns the lifetime of a stored binding. In the single-role form it ignores the maximum and the period,
+// as nodes below RenewalLevel do.
 func lifetimeOf(m *metapb.Binding) (Lifetime, error) {
 	life := Lifetime{TTL: time.Duration(m.GetTtlS()) * time.Second}
 	var most int64
@@ -203,9 +205,9 @@ func checkValues(field string, values []string) error {
 
 func (b *Binding) nameClaim() string { return cmp.Or(b.NameClaim, "sub") }
 
-// Describe is what people see of a binding. Clients that know only a single role get a text for all roles and variables
-// in its place, and the id of a role that is left. Otherwise they would call the binding dead, or replace it without
-// showing what it loses.
+// Describe returns the binding as the API shows it. For clients that know only a single role, Role is a text that lists
+// all roles and variables, and RoleID is the id of a role that still exists. Otherwise those clients would report the
+// binding as dead, or replace it without showing what it loses.
 func (b *Binding) Describe(p *Policy) dsv.Binding {
 	claims := map[string][]string{}
 	for _, c := range b.Conditions {

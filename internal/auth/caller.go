@@ -12,18 +12,18 @@ import (
 // Caller is an authenticated caller, with its rights at one revision of the settings. A nil or zero Caller
 // may do nothing.
 type Caller struct {
-	ID            string    // "token:<id>" or "login:<hash>", as records carry it
-	Account       string    // what limits count for: the ID of a token, or "binding:<id>" for all logins of a binding
-	Name          string    // for people
+	ID            string    // "token:<id>" or "login:<hash>", as in log records and audit records
+	Account       string    // the key for limits and budgets: the ID of a token, or "binding:<id>" for all logins of a binding
+	Name          string    // for display
 	Revision      uint64    // of the settings that authenticated the caller
-	Issuer        string    // its name for a login, or ""
-	Bindings      []string  // their names for a login; the first gives the ID
+	Issuer        string    // the issuer's name for a login, or ""
+	Bindings      []string  // the bindings' names for a login; the first determines the ID
 	ExpiresMicros int64     // 0 = never
-	Rights        []RuleSet // one for each role, and they add up
+	Rights        []RuleSet // one for each role; the caller has their union
 	EndToEnd      bool      // Its token, or the one at the root of its chain, is end-to-end.
 
 	deletedRoles []string
-	group        *roleGroup // of the first roles, or nil
+	group        *roleGroup // an index for the leading elements of Rights, or nil
 }
 
 // ErrDenied refuses a caller who lacks a right. It names nothing, and is the same whether a secret exists or not.
@@ -45,8 +45,8 @@ func (c *Caller) AllowTree(v Verb, tree Prefix) error {
 	return deniedUnless(tree != Prefix{} && c.verbsOnAll(v, tree.glob()).Has(v))
 }
 
-// AllowFetch is Allow for a question to a holder. One without a key gets no shard, so one of the verbs on any secret in
-// or below the namespace is enough.
+// AllowFetch is Allow for a fetch from a holder. A fetch without a key gets no shard, so it needs only one of the verbs
+// on any secret in or below the namespace.
 func (c *Caller) AllowFetch(v Verb, path dsv.Path) error {
 	if path.Key.IsZero() {
 		return deniedUnless(c.SomeUnder(v, PrefixOf(path.NS)))
@@ -73,13 +73,13 @@ func (c *Caller) VerbsOn(path dsv.Path) Verb {
 	return verbs
 }
 
-// SomeIn reports whether the caller has one of the verbs on some key of a namespace. That decides whether a request
-// may begin, and never which secrets it reaches.
+// HasAnyIn reports whether the caller has one of the verbs on some key of a namespace. Use it to decide whether a
+// request may begin, never which secrets it may access.
 func (c *Caller) SomeIn(v Verb, ns dsv.Namespace) bool {
 	return !ns.IsZero() && c.meets(v, namespaceGlob(ns))
 }
 
-// SomeUnder is SomeIn for all namespaces under a prefix.
+// HasAnyUnder is HasAnyIn for all namespaces under a prefix.
 func (c *Caller) SomeUnder(v Verb, tree Prefix) bool {
 	return tree != Prefix{} && c.meets(v, tree.glob())
 }
@@ -114,8 +114,8 @@ func (c *Caller) AllowObserve() error {
 			"an administrator can make a token that has it: dsvctl token create", c))
 }
 
-// Roots returns where to look for the secrets under a prefix on which the caller has one of the verbs. No root lies
-// under another. The caller need not have a right to all that lies under them.
+// Roots returns the prefixes, within under, that contain all secrets on which the caller has one of the verbs. No root
+// lies under another. The caller may lack rights to some secrets under a root.
 func (c *Caller) Roots(v Verb, under Prefix) []Prefix {
 	var roots []Prefix
 	for p := range c.patterns(v) {
@@ -171,7 +171,7 @@ func (c *Caller) String() string {
 	return fmt.Sprintf("%s (%s)", c.Name, c.ID)
 }
 
-// Describe is what callers see of themselves.
+// Describe returns the caller's identity as the API shows it to that caller.
 func (c *Caller) Describe() dsv.Identity {
 	id := dsv.Identity{
 		Caller:   c.ID,

@@ -19,9 +19,9 @@ const (
 	rootPass   = 2
 )
 
-// Chain is the public part of a token that is not in the log: a pass, or a child of a pass or of a static token.
-// It is immutable and well-formed. Whether it counts is for [TokenSet.VerifyLinks], [TokenSet.CallerOf] and
-// whoever knows the members' stores to say.
+// Chain is the public part of a token that is not in the log: a pass, or a child of a pass or of a static token. It is
+// immutable and well-formed. To know that it is valid, call [TokenSet.VerifyLinks] and [TokenSet.CallerOf], and check
+// its endorsements against the members' stores.
 type Chain struct {
 	Static       string // the id of the static token at the root, if there is no Pass
 	Pass         *Pass
@@ -33,7 +33,7 @@ type Chain struct {
 	lineage  []Accessor // of the root, and then of each link
 }
 
-// NewChain completes a chain of which the exported fields are set.
+// NewChain returns c with its unexported fields computed from the exported ones.
 func NewChain(c Chain) *Chain {
 	var b cryptobyte.Builder
 	if c.Pass != nil {
@@ -55,7 +55,7 @@ func NewChain(c Chain) *Chain {
 	return &c
 }
 
-// with returns the chain of a child.
+// with returns c extended by the link of a child.
 func (c *Chain) with(l Link) *Chain {
 	child := *c
 	child.Links = append(slices.Clip(c.Links), l)
@@ -109,7 +109,7 @@ func (c *Chain) LoginName() string {
 	return c.Pass.Name
 }
 
-// RootID returns the id of the setting that the chain rests on: a binding, or a static token.
+// RootID returns the id of the setting that the chain depends on: a binding, or a static token.
 func (c *Chain) RootID() string {
 	if c.Pass != nil {
 		return c.Pass.BindingID
@@ -117,20 +117,20 @@ func (c *Chain) RootID() string {
 	return c.Static
 }
 
-// Accessor returns the accessor of the token at the chain's end.
+// Accessor returns the accessor of the last token in the chain.
 func (c *Chain) Accessor() Accessor { return c.lineage[len(c.lineage)-1] }
 
 // Lineage returns the accessors of the token and of all its ancestors. The caller must not change them.
 func (c *Chain) Lineage() []Accessor { return c.lineage }
 
-// EndMicros returns the first microsecond in which the token no longer counts, unless it is renewed.
+// ExpiresMicros returns the first microsecond at which the token is expired, unless it is renewed.
 func (c *Chain) EndMicros() int64 { return c.last().EndMicros }
 
-// last returns the key and the end of the token itself.
+// last returns the key and the expiry of the token itself.
 func (c *Chain) last() Link { return c.At(len(c.Links)) }
 
-// At returns the key, the first end and the lease of the token at an index of [Chain.Lineage]. For a static token at
-// the root, which only the settings know, it returns the zero Link.
+// At returns the key, the initial expiry and the lease of the token at an index of [Chain.Lineage]. For a static token
+// at the root, which only the settings know, it returns the zero Link.
 func (c *Chain) At(generation int) Link {
 	switch {
 	case generation > 0:
@@ -170,7 +170,7 @@ func (s *TokenSet) VerifyRevocation(cluster string, c *Chain, signature []byte) 
 	return err == nil && by(root)
 }
 
-// rootOf returns the key and the end of the token at the root of a chain.
+// rootOf returns the key and the expiry of the token at the root of a chain.
 func (s *TokenSet) rootOf(c *Chain, nowMicros int64) (Link, error) {
 	if c.Pass != nil {
 		return c.At(0), nil
@@ -182,8 +182,9 @@ func (s *TokenSet) rootOf(c *Chain, nowMicros int64) (Link, error) {
 	return Link{Key: g.Key, EndMicros: g.ExpiresMicros}, nil
 }
 
-// VerifyLinks returns nil if each child in the chain was signed by its parent since the cluster's last restore, and
-// has no later hard end. That stays true until the next restore, since no token ever changes its key.
+// VerifyLinks returns nil if each child in the chain was signed by its parent since the cluster's last restore, and its
+// hard expiry is no later than its parent's. That stays true until the next restore, since no token ever changes its
+// key.
 func (s *TokenSet) VerifyLinks(cluster, restore string, c *Chain, nowMicros int64) error {
 	root, err := s.rootOf(c, nowMicros)
 	if err != nil {
@@ -192,7 +193,7 @@ func (s *TokenSet) VerifyLinks(cluster, restore string, c *Chain, nowMicros int6
 	return c.verifyLinksFrom(root, cluster, restore)
 }
 
-// verifyLinksFrom is VerifyLinks for a root with a key and an end.
+// verifyLinksFrom is VerifyLinks for a root whose key and expiry are given.
 func (c *Chain) verifyLinksFrom(parent Link, cluster, restore string) error {
 	for i, l := range c.Links {
 		outlives := parent.EndMicros != 0 && l.hardEnd() > parent.hardEnd()

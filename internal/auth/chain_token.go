@@ -14,7 +14,7 @@ import (
 const (
 	// chainScheme begins the text of a pass or a child. The secret and the chain follow, in unpadded base64url.
 	chainScheme = scheme + "p."
-	// shortText is the length that a text keeps to, unless k endorsements alone make it longer.
+	// maxTextLength is the length that a token's text stays within, unless k endorsements alone make it longer.
 	shortText = 1024
 )
 
@@ -47,9 +47,9 @@ func ParseSigner(cluster string, text []byte) (*Signer, error) {
 	return s, nil
 }
 
-// Text returns the token of the chain, whose key follows from secret. The caller wipes it. Endorsements beyond the
-// first k are left out where they would make it longer than 1,024 characters. Further bindings, the values of
-// variables and narrowings do not count there, so that they cost a pass none of its spare endorsements.
+// Text returns the token of the chain, whose key is derived from secret. The caller wipes it. Endorsements beyond the
+// first k are left out if they would make it longer than 1,024 characters. Further bindings, variable values and
+// narrowings are not counted towards that length, so they cost a pass none of its spare endorsements.
 func (c *Chain) Text(secret dsv.Secret, k int) dsv.Secret {
 	size := len(chainScheme) + base64.RawURLEncoding.EncodedLen(secretSize+len(c.encoded))
 	limit := shortText + base64.RawURLEncoding.EncodedLen(len(c.Narrowings()))
@@ -90,7 +90,7 @@ func (s *Signer) ownChain() *Chain {
 	return s.Chain
 }
 
-// Revocation returns the signature that ends a chain: the signer's own, or that of one of its children.
+// Revocation returns the signature that revokes a chain: the signer's own, or that of one of its children.
 func (s *Signer) Revocation(c *Chain) []byte {
 	accessor := c.Accessor()
 	return s.sign(proof.Revoke, accessor[:])

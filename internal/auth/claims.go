@@ -13,11 +13,11 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Condition demands that a claim of a JWT has one of some values.
+// Condition requires a claim of a JWT to have one of some values.
 //
-// A claim that begins with / is a JSON pointer (RFC 6901) through objects; any other is a name at the top, dots and
-// all. Booleans and numbers are compared as they are written, and of a list one element must match. A * at the start
-// or the end of a value stands for any text.
+// A claim that begins with / is a JSON pointer (RFC 6901) through objects. Any other is a top-level name, even if it
+// has dots. Booleans and numbers are compared as they are written. For a list, one element must match. A * at the start
+// or the end of a value matches any text.
 type Condition struct {
 	Claim  string
 	Values []string
@@ -25,8 +25,8 @@ type Condition struct {
 	ignoresDomainCase bool
 }
 
-// DomainCaseLevel is the level of records from which a binding that is stored ignores the letter case of the domain in
-// the claim email. One that was stored before keeps its meaning.
+// DomainCaseLevel is the format level from which a newly stored binding ignores the letter case of the domain in the
+// email claim. A binding that was stored earlier keeps its meaning.
 const DomainCaseLevel = 6
 
 // BindsEmail reports whether a binding has a condition on the claim email.
@@ -34,8 +34,8 @@ func BindsEmail(m *metapb.Binding) bool {
 	return slices.ContainsFunc(m.GetConditions(), func(c *metapb.Binding_Condition) bool { return isEmail(c.GetClaim()) })
 }
 
-// MindsDomainCase reports whether a value of the claim is an address whose domain a binding of today would compare
-// otherwise.
+// DomainCaseMatters reports whether value is an email address with upper-case letters in its domain, and the condition
+// is an older one that does not ignore their case.
 func (c Condition) MindsDomainCase(value string) bool {
 	return isEmail(c.Claim) && !c.ignoresDomainCase && lowerDomain(value) != value
 }

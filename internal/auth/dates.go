@@ -1,7 +1,7 @@
 package auth
 
-// LatestDate returns the latest log time at which an active token was created or somebody was logged out, in
-// microseconds. These are the dates of settings that decide who gets in. It looks at all of them.
+// LatestChangeMicros returns the latest log time at which an active token was created or a logout was made. Those are
+// the settings whose times decide who is authenticated. It scans all of them.
 func (s *TokenSet) LatestDate() (latest int64) {
 	for _, bucket := range s.grants {
 		for _, g := range bucket {

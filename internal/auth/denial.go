@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// ErrExplained is the cause of the errors of [Caller.Denial]. Their text follows from the request and the caller's own
-// rights alone, so the caller may see it.
+// ErrExplained is the cause of the errors of [Caller.Denial]. Their text depends only on the request and the caller's
+// own rights, so the caller may see it.
 var ErrExplained = errors.New("no rule allows it")
 
 // Denial is [ErrDenied] with a text that names the caller, those of the verbs that it lacks, and the namespace.

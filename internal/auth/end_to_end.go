@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// EndToEndLevel is the level of records from which a token can be end-to-end.
+// EndToEndLevel is the format level from which a token can be end-to-end.
 const EndToEndLevel = 6
 
 // EndToEndText is Text for an end-to-end token. Clients refuse to send it.
@@ -28,10 +28,11 @@ func TokenKey(m *metapb.Token) []byte {
 	return m.GetKey()
 }
 
-// isEndToEnd ignores an end-to-end key beside an ordinary one, as nodes below EndToEndLevel do.
+// isEndToEnd reports whether a token setting is end-to-end. If the setting also has an ordinary key, it is not, because
+// nodes below EndToEndLevel read it that way.
 func isEndToEnd(m *metapb.Token) bool { return len(m.GetKey()) == 0 && len(m.GetEndToEndKey()) > 0 }
 
-// AllowGateway refuses an end-to-end caller, for whom no node may speak.
+// AllowGateway refuses an end-to-end caller, for whom no node may act as a gateway.
 func (c *Caller) AllowGateway() error {
 	if !c.EndToEnd {
 		return nil

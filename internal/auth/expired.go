@@ -4,7 +4,7 @@ func (g *Grant) expired(nowMicros int64) bool {
 	return g.ExpiresMicros != 0 && nowMicros >= g.ExpiresMicros
 }
 
-// Expired reports whether c puts in a token that has expired at nowMicros.
+// Expired reports whether c adds a token that has expired at nowMicros.
 func (c Change) Expired(nowMicros int64) bool {
 	g, isToken := c.Value.(Grant)
 	return isToken && g.expired(nowMicros)

@@ -53,8 +53,9 @@ func (s *TokenSet) Explain(who dsv.Subject, path dsv.Path, nowMicros int64) (dsv
 	return missing("no role has this name: see dsvctl role list")
 }
 
-// Who yields the bindings and then the tokens that have a right to a secret at a time, or can give one. Each has only
-// the rules that allow something, and comes with a cursor. Who begins after a cursor, and "" is before all.
+// WhoCanAccess yields the bindings and then the tokens that have a right to a secret at a time, or can grant one. Each
+// has only the rules that allow something, and comes with a cursor. The sequence begins after the cursor in after, or
+// at the start if that is "".
 func (s *TokenSet) Who(path dsv.Path, after string, nowMicros int64) iter.Seq2[string, dsv.Rights] {
 	type candidate struct {
 		cursor  string
@@ -100,7 +101,7 @@ func (s *TokenSet) explainToken(g *entry, path dsv.Path, nowMicros int64) dsv.Ri
 	if g.Verbs == Backup {
 		return withNote(Explain(caller, path), "the token only makes backups")
 	}
-	caller.Rights[0].verbs = g.Verbs // They count for no request, but they let the bearer make a token that does.
+	caller.Rights[0].verbs = g.Verbs // These verbs allow no request, but let the bearer make a token that does.
 	return withNote(Explain(caller, path), onlySignsNote)
 }
 
@@ -129,7 +130,7 @@ func explain(about dsv.Rights, c *Caller, b *Binding, path dsv.Path) dsv.Rights 
 	about.Rules = []dsv.RuleEffect{}
 	for _, set := range c.Rights {
 		for i, rule := range set.All() {
-			if rule.Verbs == Observe { // It belongs to no secret.
+			if rule.Verbs == Observe { // Observe applies to no secret.
 				continue
 			}
 			rule.Verbs &^= Observe
@@ -168,7 +169,7 @@ func commonLength(a, b string) int {
 	return n
 }
 
-// effectOf returns what a pattern does for a secret, with a detail for people. b is nil, or may fill its variables.
+// effectOf returns what a pattern does for a secret, with a human-readable detail. b is nil, or may fill its variables.
 func effectOf(p Pattern, b *Binding, secret glob) (effect, detail string) {
 	if !p.base.widest().contains(secret) {
 		return dsv.RuleElsewhere, ""
@@ -202,7 +203,8 @@ func (b *Binding) claimOf(variable string) string {
 	return ""
 }
 
-// effectOf returns the effect of a pattern with variables for the login that it favors most, and says which that is.
+// effectOf returns the effect of a pattern with variables for the login that gains most from it. The detail says which
+// claims that login has.
 func (b *Binding) effectOf(p Pattern, secret glob) (effect, detail string) {
 	needed, possible := b.claimsToMatch(p.base, secret)
 	if !possible {
@@ -224,7 +226,7 @@ func (b *Binding) effectOf(p Pattern, secret glob) (effect, detail string) {
 	return dsv.RuleAllows, strings.Join(conditions, ", ")
 }
 
-// claimsToMatch returns the claims with which g has a secret, and whether the binding can admit a JWT with them.
+// claimsToMatch returns the claim values that make g match a secret, and whether the binding can admit a JWT with them.
 func (b *Binding) claimsToMatch(g, secret glob) (claims map[string]string, possible bool) {
 	if !g.widest().contains(secret) {
 		return nil, false

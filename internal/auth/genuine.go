@@ -5,8 +5,8 @@ import (
 	"crypto/subtle"
 )
 
-// DescendsFrom reports whether the signer's token is the one with a public key, or a descendant of that which was
-// signed for a restore. It grants nothing: the token may have expired, or be revoked.
+// DescendsFrom reports whether the signer's token has the given public key, or is a descendant of that token which was
+// signed for the given restore. It grants nothing: the token may be expired or revoked.
 func (s *Signer) DescendsFrom(key []byte, restore string) bool {
 	if len(key) != ed25519.PublicKeySize {
 		return false

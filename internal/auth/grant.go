@@ -18,7 +18,7 @@ const (
 	MaxPrefixes = 64
 )
 
-// Prefix covers namespaces in whole segments. The zero Prefix covers nothing.
+// Prefix matches a namespace and those below it, by whole segments. The zero Prefix covers nothing.
 type Prefix struct {
 	all bool
 	ns  dsv.Namespace
@@ -61,15 +61,15 @@ func (p Prefix) String() string { return p.ns.String() }
 // Grant is what one token may do. Times are microseconds of Unix time.
 type Grant struct {
 	ID            string                      // the token's id
-	Name          string                      // for people; at most MaxName bytes
+	Name          string                      // for display; at most MaxName bytes
 	Key           [ed25519.PublicKeySize]byte // the public half of Token.Key
 	Prefixes      []Prefix
 	Verbs         Verb
 	Roles         []RoleRef // A token has roles, or else prefixes and verbs.
-	ExpiresMicros int64     // first microsecond in which it no longer counts; 0 = never
+	ExpiresMicros int64     // first microsecond at which the token is expired; 0 = never
 	CreatedMicros int64
 	CreatedBy     string
-	EndToEnd      bool // Its bearer speaks to the holders itself, and no gateway accepts it.
+	EndToEnd      bool // Its bearer connects to the holders directly, and no gateway accepts it.
 }
 
 // Validate reports every fault of g: a KindInvalid error for each, joined.
@@ -120,7 +120,7 @@ func (g Grant) Validate() error {
 	return errors.Join(faults...)
 }
 
-// CountsAt reports whether a grant uses only what a level of records has.
+// SupportedAt reports whether a grant uses only features that the given format level has.
 func (g Grant) CountsAt(level uint32) bool {
 	if g.EndToEnd && level < EndToEndLevel {
 		return false
@@ -181,7 +181,8 @@ func FromProto(m *metapb.Token) (Grant, error) {
 	return g, nil
 }
 
-// TokenRoles returns the roles of a token setting. It ignores any beside prefixes or verbs, as nodes below PolicyLevel do.
+// TokenRoles returns the roles of a token setting. It returns none if the setting also has prefixes or verbs, because
+// nodes below PolicyLevel read it that way.
 func TokenRoles(m *metapb.Token) []RoleRef {
 	if len(m.GetPrefixes())+len(m.GetVerbs()) > 0 {
 		return nil
@@ -189,7 +190,7 @@ func TokenRoles(m *metapb.Token) []RoleRef {
 	return RolesOf(m)
 }
 
-// Describe is what people see of a token setting.
+// Describe returns a token setting as the API shows it.
 func Describe(m *metapb.Token) dsv.Token {
 	verbs, _ := ParseVerbs(m.GetVerbs()) // a setting may repeat them
 	roles := RoleNames(TokenRoles(m))

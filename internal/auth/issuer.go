@@ -11,11 +11,11 @@ import (
 // maxText is the longest URL, audience, claim name or claim value of a setting, in bytes.
 const maxText = 512
 
-// Issuer is a source of JWTs that the cluster trusts. Its keys and its CA are not parsed here: the log must decide
-// alike on all nodes, whatever their libraries accept.
+// Issuer is a source of JWTs that the cluster trusts. Its keys and its CA are not parsed here: all nodes must apply a
+// setting alike, whatever their libraries accept.
 type Issuer = dsv.Issuer
 
-// IssuerSetting returns the setting that creates an issuer. If i has an id, the setting follows i's revision instead.
+// IssuerSetting returns the setting that creates an issuer, or that updates it from i's revision if i has an id.
 func IssuerSetting(i dsv.Issuer) (*Setting, error) {
 	body := &metapb.Issuer{
 		Kind:         i.Kind,

@@ -7,16 +7,17 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// A gateway that has seen a JWT can log in with it. These rules keep the JWTs of end-to-end issuers apart from all that
-// gateways see. The log applies them, so a change needs a level.
+// A gateway that has seen a JWT can log in with it. The rules in this file keep the JWTs of end-to-end issuers from
+// ever being sent to a gateway. Nodes use them when they apply the log, so changing them needs a new format level.
 
-// EndToEndLoginLevel is the level of records from which an issuer can be end-to-end.
+// EndToEndLoginLevel is the format level from which an issuer can be end-to-end.
 const EndToEndLoginLevel = 7
 
 // ErrEndToEndLoginLevel refuses an end-to-end issuer or login below EndToEndLoginLevel.
 var ErrEndToEndLoginLevel = dsv.Invalid("", "end-to-end logins need level 7: upgrade all nodes, then run dsvctl log upgrade")
 
-// checkEndToEndAudience demands an audience that clients recognize, except of the kind whose providers may assign it.
+// checkEndToEndAudience requires an audience that clients recognize as end-to-end. Issuers of the kind jwt are exempt,
+// since their providers may assign the audience.
 func checkEndToEndAudience(kind, audience string) error {
 	if audience == "dsv" {
 		return dsv.Invalid("audience", "is that of ordinary logins, whose JWTs the nodes see: use another, such as "+dsv.EndToEndAudience)

@@ -6,7 +6,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// NestedIssuerLevel is the level of records from which the name of an issuer can have slashes.
+// NestedIssuerLevel is the format level from which the name of an issuer can have slashes.
 const NestedIssuerLevel = 6
 
 // checkIssuerName accepts plain names joined by slashes, as Vault's mounts for logins have them.
@@ -22,7 +22,7 @@ func checkIssuerName(field, name string) error {
 	return nil
 }
 
-// CheckIssuerAt refuses the name of an issuer that the nodes of a level would not take.
+// CheckIssuerAt refuses the name of an issuer that nodes at the given format level would not accept.
 func CheckIssuerAt(level uint32, name string) error {
 	if level < NestedIssuerLevel && strings.Contains(name, "/") {
 		return dsv.Invalid("name", "has a slash, which needs level 6: upgrade all nodes, then run dsvctl log upgrade")
@@ -30,8 +30,8 @@ func CheckIssuerAt(level uint32, name string) error {
 	return nil
 }
 
-// BindingPath returns the name of a binding that is unique in the cluster: ISSUER/NAME. A prefix can have slashes
-// too, so two stand between an issuer that has one and a name with a prefix.
+// BindingPath returns the name of a binding that is unique in the cluster: ISSUER/NAME. If the issuer has a slash and
+// the name has a prefix, which can have slashes too, the separator is a double slash.
 func BindingPath(issuer, name string) string {
 	if strings.Contains(issuer, "/") && strings.Contains(name, ":") {
 		return issuer + "//" + name
@@ -51,8 +51,8 @@ func CutBindingPath(path string) (issuer, name string, ok bool) {
 	return path[:last], path[last+1:], true
 }
 
-// LoginNames finds where the issuer ends in ISSUER/NAME. Clients cut that at some slash, but an issuer's name can
-// have slashes too. Where both readings name an issuer, the one with a binding counts, as it gives fewer rights.
+// LoginNames splits ISSUER/NAME at the right slash. Clients split it at some slash, but an issuer's name can have
+// slashes too. If both readings name an issuer, the one with a binding wins, because it gives fewer rights.
 func LoginNames(issuer, binding string, isIssuer func(name string) bool) (string, string) {
 	if issuer == "" || binding == "" {
 		return issuer, binding

@@ -19,7 +19,7 @@ const (
 	BindingType = "binding"
 )
 
-// PolicyLevel is the level of records from which on roles, issuers, bindings and the verbs audit and import count.
+// PolicyLevel is the format level from which roles, issuers, bindings and the verbs audit and import are supported.
 const PolicyLevel = 4
 
 const maxItemName = 64
@@ -58,8 +58,8 @@ func ItemPath(m *metapb.PolicyItem) string {
 	return m.GetName()
 }
 
-// IDPrefix returns the first half of the id of every item with this path. So a store finds an item by its name
-// without an index, and a node cannot pass one item off as another to the administrator who deletes it.
+// IDPrefix returns the first half of the id of every item with this path. So a store finds an item by its name without
+// an index, and a node cannot pass one item off as another to the admin who deletes it.
 func IDPrefix(path string) string {
 	return hex.EncodeToString(crypt.Sum([]byte(path))[:idBytes/2])
 }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 )
 
-// RenewalLevel is the level of records from which tokens can be renewed, and passes survive a binding that widens.
+// RenewalLevel is the format level from which tokens can be renewed, and passes survive a binding that widens.
 const RenewalLevel = 6
 
 const (
@@ -18,22 +18,22 @@ const (
 	// longestMax bounds the maximum of a binding or a child.
 	longestMax = 10 * 365 * 24 * time.Hour
 
-	// never is the hard end, and the longest life, of a periodic token without a maximum.
+	// never is the hard expiry, and the longest lifetime, of a periodic token without a maximum.
 	never = math.MaxInt64
 
-	// leaseBit marks an end that a Lease follows. Nodes of earlier releases take the lease for other fields, so that
-	// no signature fits.
+	// leaseBit is set in an encoded expiry that is followed by a Lease. Nodes of earlier releases misread the lease as
+	// other fields, so no signature verifies.
 	leaseBit = 1 << 62
 )
 
 // Lifetime says how long the tokens of a binding, or a child, may last.
 type Lifetime struct {
-	TTL      time.Duration // until the first end, and from a renewal that asks for no other time
-	Max      time.Duration // until the hard end; 0 means TTL, or no hard end if Periodic is set
+	TTL      time.Duration // until the initial expiry; also the default extension of a renewal
+	Max      time.Duration // until the hard expiry; 0 means TTL, or no hard expiry if Periodic is set
 	Periodic bool          // Each renewal gives TTL, whatever it asks for.
 }
 
-// longest returns how long a token lasts that is always renewed in time.
+// longest returns how long a token lasts if it is always renewed in time.
 func (l Lifetime) longest() time.Duration {
 	if l.Periodic {
 		return cmp.Or(l.Max, never)
@@ -48,7 +48,7 @@ func (l Lifetime) hardEnd(now time.Time) int64 {
 	return now.Add(min(l.longest(), longestMax)).UnixMicro()
 }
 
-// OfPass returns the first end and the lease of a pass that is made now.
+// ForPass returns the initial expiry and the lease of a pass that is made now.
 func (l Lifetime) OfPass(now time.Time) (endMicros int64, _ Lease) {
 	endMicros = now.Add(l.TTL).UnixMicro()
 	if l.longest() <= l.TTL {
@@ -57,8 +57,8 @@ func (l Lifetime) OfPass(now time.Time) (endMicros int64, _ Lease) {
 	return endMicros, Lease{TTL: l.TTL, Step: l.TTL, HardEndMicros: l.hardEnd(now), Periodic: l.Periodic}
 }
 
-// OfChild returns the first end and the lease of a renewable child that is made now. parentMicros is the hard end of
-// its parent, or 0 if that has none. The TTL must be 1s to MaxTTL.
+// ForChild returns the initial expiry and the lease of a renewable child that is made now. parentExpiry is the hard
+// expiry of its parent in microseconds, or 0 if it has none. The TTL must be 1s to MaxTTL.
 func (l Lifetime) OfChild(now time.Time, parentMicros int64) (endMicros int64, _ Lease) {
 	lease := Lease{
 		Step:          l.TTL,
@@ -73,27 +73,27 @@ func (l Lifetime) OfChild(now time.Time, parentMicros int64) (endMicros int64, _
 	return endMicros, lease
 }
 
-// Admits reports whether a pass that is made no later than at a time may have a lease.
+// AllowsLease reports whether a pass that was made no later than latest may have the lease.
 func (l Lifetime) Admits(lease Lease, latest time.Time) bool {
 	_, most := l.OfPass(latest)
 	return lease.Step <= most.Step && lease.HardEndMicros <= most.HardEndMicros
 }
 
-// Lease is the signed part of a token that lets renewals move its end. The zero Lease stands for a fixed end.
+// Lease is the signed part of a token that lets renewals extend its expiry. The zero Lease means a fixed expiry.
 type Lease struct {
-	TTL           time.Duration // what a renewal gives that asks for no other time, in whole seconds
-	Step          time.Duration // how far ahead a renewal can put the end, in whole seconds
-	HardEndMicros int64         // No renewal reaches beyond it.
+	TTL           time.Duration // the default extension of a renewal, in whole seconds
+	Step          time.Duration // how far ahead a renewal can put the expiry, in whole seconds
+	HardEndMicros int64         // No renewal extends the token beyond it.
 	Periodic      bool
 }
 
 // Renewable reports whether l is not the zero Lease.
 func (l Lease) Renewable() bool { return l != Lease{} }
 
-// Endless reports whether renewals can go on for ever.
+// NeverExpires reports whether renewals can go on for ever.
 func (l Lease) Endless() bool { return l.HardEndMicros == never }
 
-// NextEnd returns the end that a renewal gives now. increment is the time that it asks for, or 0.
+// NextExpiry returns the expiry that a renewal gives now. increment is the requested extension, or 0 for the default.
 func (l Lease) NextEnd(now time.Time, increment time.Duration) int64 {
 	if increment == 0 || l.Periodic {
 		increment = l.TTL
@@ -101,10 +101,10 @@ func (l Lease) NextEnd(now time.Time, increment time.Duration) int64 {
 	return min(now.Add(min(increment, l.Step)).UnixMicro(), l.HardEndMicros)
 }
 
-// Reach returns the latest end that a renewal can have which is endorsed at a time.
+// LatestExpiry returns the latest expiry that a renewal endorsed at the given time can have.
 func (l Lease) Reach(at time.Time) int64 { return min(at.Add(l.Step).UnixMicro(), l.HardEndMicros) }
 
-// writeEnd writes a token's first end, which may have other marks, and then the lease unless that is zero.
+// writeExpiry writes a token's initial expiry, in which other flag bits may be set, and then the lease unless that is zero.
 func (l Lease) writeEnd(b *cryptobyte.Builder, end uint64) {
 	if !l.Renewable() {
 		b.AddUint64(end)
@@ -121,7 +121,7 @@ func (l Lease) writeEnd(b *cryptobyte.Builder, end uint64) {
 	b.AddUint8(periodic)
 }
 
-// readEnd accepts what writeEnd writes for a lease within the limits.
+// readExpiry reads what writeExpiry writes, and refuses a lease outside the limits.
 func (l *Lease) readEnd(s *cryptobyte.String, end *uint64) bool {
 	if !s.ReadUint64(end) {
 		return false
@@ -140,12 +140,12 @@ func (l *Lease) readEnd(s *cryptobyte.String, end *uint64) bool {
 	return whole && inOrder && periodic <= 1
 }
 
-// startsWith reports whether a token with the lease can have a first end.
+// allowsInitialExpiry reports whether a token with this lease can have the given initial expiry.
 func (l Lease) startsWith(endMicros int64) bool {
 	return endMicros > 0 && (!l.Renewable() || endMicros <= l.HardEndMicros)
 }
 
-// hardEnd returns the end that no renewal moves.
+// hardExpiry returns the expiry that no renewal extends.
 func (l Link) hardEnd() int64 { return max(l.EndMicros, l.Lease.HardEndMicros) }
 
 // Lease returns the lease of the token itself. A nil Chain has none.
@@ -156,7 +156,7 @@ func (c *Chain) Lease() Lease {
 	return c.last().Lease
 }
 
-// HardEndMicros returns the first microsecond in which the token no longer counts, however it is renewed.
+// HardExpiresMicros returns the first microsecond at which the token is expired, however often it is renewed.
 func (c *Chain) HardEndMicros() int64 { return c.last().hardEnd() }
 
 // HasLease reports whether the token or one of its ancestors is renewable.

@@ -9,14 +9,14 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 )
 
-// ChildrenLevel is the level of records from which a child can have fewer rights or a label, and its parent can revoke it.
+// ChildrenLevel is the format level from which a child can have fewer rights or a label, and its parent can revoke it.
 const ChildrenLevel = 6
 
-// narrowBit marks the end of a link that a Narrowing follows. Nodes of earlier releases read such an end as negative,
-// and so refuse the token.
+// narrowBit is set in a link's encoded expiry if a Narrowing follows. Nodes of earlier releases read such an expiry as
+// negative, and so refuse the token.
 const narrowBit = 1 << 63
 
-// labelBit marks the end of a link that has a label.
+// labelBit is set in a link's encoded expiry if the link has a label.
 const labelBit = 1 << 61
 
 // MaxLabel is the length of a child's longest label, in bytes.
@@ -131,7 +131,7 @@ func (c *Chain) Label() string {
 	return c.last().Label
 }
 
-// Level returns the lowest level of records at which all nodes can read the chain's leases and links.
+// Level returns the lowest format level at which all nodes can read the chain's leases and links.
 func (c *Chain) Level() uint32 {
 	switch {
 	case c.HasLease():
@@ -158,8 +158,8 @@ func linkFields(child Accessor, restore string) [][]byte {
 	return [][]byte{child[:], []byte(restore)}
 }
 
-// Narrowings returns the encoded narrowings of all links, or nil if the token has all rights of its root. Tokens of
-// one root for which it is the same have the same rights. A nil Chain has none.
+// Narrowings returns the encoded narrowings of all links, or nil if the token has all rights of its root. Two tokens
+// with the same root and the same narrowings have the same rights. A nil Chain has none.
 func (c *Chain) Narrowings() []byte {
 	if c == nil {
 		return nil

@@ -14,10 +14,10 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// LogoutType is the type of the settings by which an administrator ends logins. Their value is a metapb.Logout.
+// LogoutType is the type of the settings by which an admin revokes logins. Their value is a metapb.Logout.
 const LogoutType = "logout"
 
-// LogoutLevel is the level of records from which logouts count.
+// LogoutLevel is the format level from which logouts count.
 const LogoutLevel = 6
 
 // The lengths of a logout's id. The id of an accessor's logout is that accessor, and a name's is a hash.
@@ -28,10 +28,10 @@ const (
 
 var errLoggedOut = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "an administrator has ended this login")
 
-// Logout ends one pass or child with its children, or all earlier passes of one name.
+// Logout revokes one pass or child with its children, or all earlier passes of one name.
 type Logout struct {
 	AtMicros int64  // A JWT that was issued earlier no longer logs in under the name.
-	Settings uint64 // Passes of the name with at most this revision of the settings have ended.
+	Settings uint64 // Passes of the name are revoked if their revision of the settings is at most this.
 }
 
 // IsAccessor reports whether s has the form of [Accessor.String].
@@ -42,13 +42,14 @@ func IsLogoutID(s string) bool {
 	return (len(s) == accessorSize || len(s) == nameLogoutIDSize) && strings.Trim(s, "0123456789abcdef") == ""
 }
 
-// nameLogoutID has the issuer's name and not its id, so that a logout still holds if the issuer is made anew.
+// nameLogoutID returns the id of a logout by name. It hashes the issuer's name, not its id, so that the logout still
+// holds if the issuer is deleted and created again.
 func nameLogoutID(issuer, name string) string {
 	issuer = strings.ReplaceAll(issuer, "/", "%2F") // A name can have slashes too.
 	return hex.EncodeToString(crypt.Sum([]byte(issuer + "/" + lowerDomain(name))))[:nameLogoutIDSize]
 }
 
-// LogoutTarget says whom a logout ends: an accessor, or else a name at an issuer.
+// LogoutTarget says what a logout revokes: an accessor, or else a name at an issuer.
 type LogoutTarget struct {
 	Accessor string `json:"accessor,omitempty"` // an Accessor.String, or its checked form
 	Issuer   string `json:"issuer,omitempty"`
@@ -111,7 +112,7 @@ func (p *Policy) LogoutOf(issuer, name string) *Logout {
 	return byID[Logout](p, LogoutType, nameLogoutID(issuer, name))
 }
 
-// HasLoggedOut reports whether a logout has ended a token or one of its ancestors.
+// HasLoggedOut reports whether a logout has revoked a token or one of its ancestors.
 func (p *Policy) HasLoggedOut(c *Chain) bool {
 	if len(p.others[LogoutType]) == 0 {
 		return false

@@ -7,7 +7,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// This file has the bounds of a prefix admin. The log applies these rules, so a change needs a level.
+// This file has the limits of a prefix admin. Nodes use these rules when they apply the log, so changing them needs a
+// new format level.
 
 // OwnerOf returns the prefix in the name of a role or a binding, such as shop for shop:deploy. It is zero for a name
 // without one.
@@ -95,7 +96,7 @@ func (g Grant) Excess(p Prefix) string {
 }
 
 // VerifySigner is [TokenSet.VerifyAdmin] for a setting, which a prefix admin may sign too. It returns the prefix that
-// the setting must keep to. For an administrator that is [Everything].
+// the setting must stay within. For an admin that is [Everything].
 func (s *TokenSet) VerifySigner(id string, nowMicros int64, signed func(key []byte) bool) (Prefix, error) {
 	if g, err := s.active(id, nowMicros); err == nil && g.Verbs == Manage && signed(g.Key[:]) {
 		return g.Prefixes[0], nil

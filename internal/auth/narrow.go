@@ -8,8 +8,8 @@ import (
 )
 
 // CallerOf returns the caller of a chain whose signatures are verified, with those of its root's current rights that
-// every link keeps. The error is KindUnauthenticated: the token is past its hard end, or the settings have ended it.
-// Whether a renewable token has lapsed before that is for whoever knows the renewals to say.
+// every link keeps. The error is KindUnauthenticated: the token is past its hard expiry, or a setting has revoked it.
+// CallerOf does not know the renewals, so the caller must check whether a renewable token has expired earlier.
 func (s *TokenSet) CallerOf(c *Chain, nowMicros int64) (*Caller, error) {
 	caller, err := s.rootCaller(c, nowMicros)
 	if err != nil {
@@ -39,8 +39,8 @@ func (c *Caller) Narrowed(n Narrowing) *Caller {
 	return &child
 }
 
-// Narrowing returns what a child of c keeps that is to have only the named roles and verbs. An empty list stands for
-// all, also for those that c gains later. The error is KindInvalid, and names a role or a verb that c lacks.
+// Narrowing returns the Narrowing for a child of c that is to have only the named roles and verbs. An empty list means
+// all, including those that c gains later. The error is KindInvalid, and names a role or a verb that c lacks.
 func (c *Caller) Narrowing(roles, verbs []string) (n Narrowing, err error) {
 	for _, name := range roles {
 		i := slices.IndexFunc(c.Rights, func(set RuleSet) bool { return set.Role == name && set.RoleID != "" })

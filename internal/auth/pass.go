@@ -16,17 +16,17 @@ import (
 // LoginPrefix begins the id of a caller who has logged in.
 const LoginPrefix = "login:"
 
-// Pass is the public part of the token that a login gives. It counts once k members have signed it for the cluster.
+// Pass is the public part of the token that a login gives. It is valid once k members have signed it for the cluster.
 type Pass struct {
 	BindingID, RoleID               string // of the binding with the lowest id, and of its first role
 	BindingRevision, IssuerRevision uint64
 	Values                          []string    // of that binding's variables
 	Others                          []Admission // of the other bindings
 
-	Settings  uint64 // a revision of the settings that has all of the above; a node that lacks it lags
+	Settings  uint64 // a revision that has all the settings above; a node at an older one is behind
 	Name      string // of the caller
 	Key       [ed25519.PublicKeySize]byte
-	EndMicros int64 // the first microsecond in which it no longer counts, unless it is renewed
+	EndMicros int64 // the first microsecond at which the pass is expired, unless it is renewed
 	Lease     Lease
 }
 
@@ -72,19 +72,19 @@ func (p *Pass) read(s *cryptobyte.String) bool {
 	return whole && p.Lease.startsWith(p.EndMicros) && p.Name != "" && printable(p.Name)
 }
 
-// CallerID returns the caller, who is the same for all logins of one name through one binding.
+// CallerID returns the caller's id, which is the same for all logins of one name through one binding.
 func (p *Pass) CallerID() string {
 	const characters = 26 // With the prefix, this is the longest author that history keeps.
 	sum := crypt.Sum([]byte(p.BindingID + p.Name))
 	return LoginPrefix + strings.ToLower(base32.StdEncoding.EncodeToString(sum)[:characters])
 }
 
-// SpareEndorsements is how many signers of a pass may crash, which gives them new stores, without ending it.
+// SpareEndorsements is how many signers of a pass may crash, and so get new store ids, without invalidating the pass.
 const SpareEndorsements = 2
 
 // Endorsement is the signature of a member's store on a pass or a renewal.
 type Endorsement struct {
-	Hint      [2]byte // the beginning of the store's id, which spares a verifier the other stores
+	Hint      [2]byte // the beginning of the store id, so that a verifier need not try the other stores
 	Signature [ed25519.SignatureSize]byte
 }
 
@@ -95,14 +95,14 @@ func NewEndorsement(store dsv.StoreID, signature []byte) Endorsement {
 	return e
 }
 
-// By reports whether a store has made the endorsement for the [Pass.Bytes] of a pass.
+// SignedPassBy reports whether the endorsement is the given store's signature of the [Pass.Bytes] of a pass.
 func (e Endorsement) By(store dsv.StoreID, cluster string, pass []byte) bool {
 	return e.Signs(store, proof.Pass, cluster, pass)
 }
 
-// Signs reports whether a store has made the endorsement for a message with a label.
+// SignedBy reports whether the endorsement is the given store's signature of a message under a label.
 func (e Endorsement) Signs(store dsv.StoreID, label proof.Label, cluster string, message []byte) bool {
-	if store == (dsv.StoreID{}) { // This stands for no store, and anybody can sign for it.
+	if store == (dsv.StoreID{}) { // The zero id means no store, and anybody can forge a signature for it.
 		return false
 	}
 	return e.Hint == [2]byte(store[:]) && proof.Verify(store[:], e.Signature[:], label, cluster, message)

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// PatternLevel is the level of records from which a rule can have more than a plain prefix.
+// PatternLevel is the format level from which a rule can have more than a plain prefix.
 const PatternLevel = 6
 
 // Pattern says which secrets a rule is about. The zero Pattern covers nothing.
@@ -44,10 +44,10 @@ func (p Pattern) String() string {
 	return text
 }
 
-// name is String for people.
+// name is like String, but shows all namespaces as "/".
 func (p Pattern) name() string { return cmp.Or(p.String(), "/") }
 
-// Variables returns the names of the variables that are not filled, sorted. Nobody may change them.
+// Variables returns the names of the variables that are not filled, sorted. Callers must not change them.
 func (p Pattern) Variables() []string { return p.variables }
 
 // Fill returns p with the values in place of its variables. If a value is missing or [IsVariableValue] refuses it,
@@ -81,7 +81,7 @@ func (p *Pattern) coversSecret(secret glob) bool {
 	return p.counts() && p.base.contains(secret) && !p.excepts(secret)
 }
 
-// counts reports whether p can cover anything.
+// usable reports whether p can cover anything: it is parsed, and has no unfilled variable.
 func (p *Pattern) counts() bool { return p.parsed && len(p.variables) == 0 }
 
 // excepts reports whether one exception has all of g.
@@ -89,7 +89,8 @@ func (p *Pattern) excepts(g glob) bool {
 	return slices.ContainsFunc(p.except, func(e glob) bool { return e.contains(g) })
 }
 
-// meets reports whether p covers some of g. It also says so if only several exceptions together leave nothing.
+// overlaps reports whether p covers some of g. It also returns true if it takes several exceptions together to exclude
+// all of g.
 func (p *Pattern) meets(g glob) bool {
 	both, some := p.base.intersect(g)
 	return some && p.counts() && !p.excepts(both)

@@ -48,7 +48,7 @@ func CheckEndToEndValue(protected dsv.Protected, ns dsv.Namespace) error {
 			"Use an ordinary token, or have the operator run dsvctl protect", ns))
 }
 
-// UnderProtection returns what is left of somebody's rights to a secret that is protected.
+// UnderProtection returns the rights that remain when the secret is protected.
 func (s *TokenSet) UnderProtection(rights dsv.Rights) dsv.Rights {
 	g := s.grants[bucketOf(rights.ID)][rights.ID]
 	isToken := rights.Kind == dsv.RightsOfToken && g != nil
@@ -80,8 +80,8 @@ func explained(code dsv.Code, detail string) error {
 	return &dsv.Error{Kind: dsv.KindDenied, Code: code, Detail: detail, Err: ErrExplained}
 }
 
-// Unmarked returns a refusal without [ErrExplained], which is a mark for nodes. It is for clients that
-// refuse by themselves. It returns nil for nil.
+// WithoutExplained returns a refusal without its cause [ErrExplained], which only nodes use. It is for clients that
+// refuse a request by themselves. It returns nil for nil.
 func Unmarked(refusal error) error {
 	if e := dsv.AsError(refusal); e != nil {
 		return dsv.E(e.Kind, e.Code, e.Detail)

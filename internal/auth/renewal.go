@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 )
 
-// Renewal gives one token of a chain a later end. It counts once k members have endorsed it.
+// Renewal extends the expiry of one token of a chain. It is valid once k members have endorsed it.
 type Renewal struct {
 	Generation   int // of the token, as an index of [Chain.Lineage]
 	EndMicros    int64
@@ -25,13 +25,13 @@ func (s *Signer) Renewal(endMicros int64) Renewal {
 	return r
 }
 
-// Signed returns what the token and the members sign.
+// SignedBytes returns the message that the token and the members sign.
 func (r Renewal) Signed(c *Chain) []byte {
 	accessor := c.lineage[r.Generation]
 	return binary.BigEndian.AppendUint64(accessor[:], uint64(r.EndMicros))
 }
 
-// ByToken reports whether the key of the renewed token has signed r.
+// SignedByToken reports whether the key of the renewed token has signed r.
 func (r Renewal) ByToken(cluster string, c *Chain) bool {
 	key := c.At(r.Generation).Key
 	return proof.Verify(key[:], r.Signature[:], proof.Renew, cluster, r.Signed(c))
@@ -57,8 +57,8 @@ func (r Renewal) Bytes() []byte {
 	return b.BytesOrPanic()
 }
 
-// ParseRenewal accepts the [Renewal.Bytes] of a renewal that lies between the first and the hard end of a token in the
-// chain. It verifies no signature. The error is KindUnauthenticated.
+// ParseRenewal accepts the [Renewal.Bytes] of a renewal whose expiry lies between the initial and the hard expiry of a
+// token in the chain. It verifies no signature. The error is KindUnauthenticated.
 func (c *Chain) ParseRenewal(b []byte) (Renewal, error) {
 	s := cryptobyte.String(b)
 	var r Renewal

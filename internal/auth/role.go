@@ -25,7 +25,7 @@ type Role struct {
 // RuleSet returns the rules as a caller gets them.
 func (r *Role) RuleSet() RuleSet { return r.set }
 
-// RoleSetting returns the setting that creates a role. If r has an id, the setting follows r's revision instead.
+// RoleSetting returns the setting that creates a role, or that updates it from r's revision if r has an id.
 func RoleSetting(r dsv.Role) (*Setting, error) {
 	body := new(metapb.Role)
 	for i, rule := range r.Rules {
@@ -87,7 +87,7 @@ func parseRule(i int, text string, verbNames []string) (Rule, error) {
 	return Rule{pattern, verbs}, nil
 }
 
-// CheckRulesAt refuses a role with a rule that nodes of a level cannot read. It passes all other items.
+// CheckRulesAt refuses a role with a rule that nodes at the given format level cannot read. It accepts all other items.
 func CheckRulesAt(level uint32, m *metapb.PolicyItem) error {
 	i := slices.IndexFunc(m.GetRole().GetRules(), func(r *metapb.Role_Rule) bool {
 		_, err := ParsePrefix(r.GetPrefix())
@@ -100,7 +100,7 @@ func CheckRulesAt(level uint32, m *metapb.PolicyItem) error {
 		"upgrade all nodes, then run dsvctl log upgrade", i+1, PatternLevel))
 }
 
-// Describe is what people see of a role.
+// Describe returns the role as the API shows it.
 func (r *Role) Describe() dsv.Role {
 	return dsv.Role{PolicyItem: r.Item, Rules: describeRules(r.Rules)}
 }
@@ -117,7 +117,7 @@ func describeRules(rules []Rule) []dsv.Rule {
 	return list
 }
 
-// RoleOf reads a role that a client has or was told. A rule that this release cannot read allows nothing.
+// RoleOf parses a role in the form of the API. A rule that this release cannot read allows nothing.
 func RoleOf(r dsv.Role) *Role {
 	role := &Role{Item: r.PolicyItem, Rules: make([]Rule, len(r.Rules))}
 	for i, rule := range r.Rules {
@@ -127,8 +127,8 @@ func RoleOf(r dsv.Role) *Role {
 	return role
 }
 
-// CallerWith returns a caller with the rules that [Caller.Describe] has told, for a client that wants to know what to
-// ask for.
+// CallerWith returns a caller with the rules that [Caller.Describe] has returned, so that a client can work out which
+// requests are allowed.
 func CallerWith(rules []dsv.Rule) *Caller {
 	return &Caller{Rights: []RuleSet{RoleOf(dsv.Role{Rules: rules}).RuleSet()}}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// minGroup is the number of roles from which one index for all of them pays.
+	// minGroup is the number of roles from which a shared index is faster than one for each role.
 	minGroup = 3
 	// maxGroups bounds the memory of a TokenSet's groups. Further lists of roles are decided role by role.
 	maxGroups = 128
@@ -20,7 +20,7 @@ type roleGroup struct {
 	index *ruleIndex // rule i of set n has the number n*MaxRules+i
 }
 
-// roleGroups has the groups that callers have needed at one revision of the settings, by the ids of their roles.
+// roleGroups caches the groups that callers have needed at one revision of the settings, by the ids of their roles.
 type roleGroups struct {
 	mu   sync.Mutex
 	made map[string]*roleGroup
@@ -57,7 +57,8 @@ func (p *Policy) group(refs []RoleRef) *roleGroup {
 	return g
 }
 
-// verbsOn returns the verbs that sets allow on a secret, as far as they begin with the group's, and the other sets.
+// verbsOn uses the group's index for the leading sets, if these are the group's roles. It returns the verbs that they
+// allow on a secret, and the sets that remain to be checked.
 func (g *roleGroup) verbsOn(sets []RuleSet, secret glob) (verbs Verb, others []RuleSet) {
 	if g == nil || len(sets) < len(g.sets) {
 		return 0, sets

@@ -12,17 +12,17 @@ import (
 // MaxRoles is the most roles of one token or binding.
 const MaxRoles = 16
 
-// SeveralRolesLevel is the level of records from which a token or a binding can have several roles, a binding
-// variables, and a pass several bindings.
+// SeveralRolesLevel is the format level from which a token or a binding can have several roles, a binding variables,
+// and a pass several bindings.
 const SeveralRolesLevel = 6
 
-// RoleRef names a role of a token or a binding. It stands for no later role of the same name.
+// RoleRef refers to a role of a token or a binding. It does not match a later role of the same name.
 type RoleRef struct {
 	Name string
-	ID   string // "" until the log has looked it up
+	ID   string // "" until the setting has been applied
 }
 
-// roleRecord is a token or a binding as the log has it.
+// roleRecord is a token or a binding as its setting stores it.
 type roleRecord interface {
 	GetRole() string
 	GetRoleId() string
@@ -30,8 +30,8 @@ type roleRecord interface {
 	GetRoleIds() []string
 }
 
-// RolesOf returns the roles of a metapb.Token or a metapb.Binding. It ignores the list beside a single role, as nodes
-// below SeveralRolesLevel do.
+// RolesOf returns the roles of a metapb.Token or a metapb.Binding. If the single role is set, it ignores the list, as
+// nodes below SeveralRolesLevel do.
 func RolesOf(m roleRecord) []RoleRef {
 	if m.GetRole() != "" {
 		return []RoleRef{{Name: m.GetRole(), ID: m.GetRoleId()}}
@@ -52,7 +52,8 @@ func RoleNames(refs []RoleRef) []string {
 	return lists.Map(refs, func(r RoleRef) string { return r.Name })
 }
 
-// Only returns the element of a list that has just one, and else "". It fills the fields that name a single role.
+// SoleElement returns the element of a list that has exactly one, and "" otherwise. It fills the fields that name a
+// single role.
 func Only(list []string) string {
 	if len(list) != 1 {
 		return ""
@@ -60,7 +61,7 @@ func Only(list []string) string {
 	return list[0]
 }
 
-// sortedSet keeps the order and the repetitions of names out of a record.
+// sortedSet sorts names and removes duplicates, so that a setting does not depend on how they were given.
 func sortedSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
 func checkRoles(refs []RoleRef) error {

@@ -13,7 +13,7 @@ type ruleIndex struct {
 	keys  *ruleIndex // of the rules with a key in this namespace
 }
 
-// openPart is a wildcard or a variable. It leads on for each name that begins with its stem.
+// wildcardPart is the edge for a wildcard or a variable. It matches each name that begins with its stem.
 type openPart struct {
 	stem string
 	next *ruleIndex

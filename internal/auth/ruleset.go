@@ -18,34 +18,34 @@ type RuleSet struct {
 
 	rules  []Rule
 	index  *ruleIndex // or nil to try all
-	verbs  Verb       // those that count
+	verbs  Verb       // a mask for the verbs of the rules
 	values map[string]string
 }
 
 // NewRuleSet returns the set of some rules, which nobody may change afterwards.
 func NewRuleSet(rules ...Rule) RuleSet { return RuleSet{rules: rules, verbs: AllVerbs} }
 
-// indexed returns s with an index, which pays if the set serves many requests.
+// indexed returns s with an index, which is worth building if the set serves many requests.
 func (s RuleSet) indexed() RuleSet {
 	s.index = new(ruleIndex)
 	s.index.add(s.rules, 0)
 	return s
 }
 
-// Fill returns s with values for the variables of its rules: see [Pattern.Fill]. Nobody may change them afterwards.
+// Fill returns s with values for the variables of its rules: see [Pattern.Fill]. Callers must not change them afterwards.
 func (s RuleSet) Fill(values map[string]string) RuleSet {
 	s.values = values
 	return s
 }
 
-// Keep returns s without any verbs but these.
+// Keep returns s restricted to the given verbs.
 func (s RuleSet) Keep(verbs Verb) RuleSet {
 	s.verbs &= verbs
 	return s
 }
 
-// All yields each rule with its index, with its variables filled and only the verbs that count. It leaves out a rule
-// that has none of those.
+// All yields each rule with its index, with its variables filled and only the verbs that the set keeps. It leaves out a
+// rule that has none of those.
 func (s RuleSet) All() iter.Seq2[int, Rule] {
 	return func(yield func(int, Rule) bool) {
 		for i, r := range s.rules {
@@ -79,11 +79,13 @@ func (s *RuleSet) verbsOfRule(i int, secret glob) Verb {
 	return r.Verbs & s.verbs
 }
 
-// maxPatches bounds the work of coverAll: a second pattern may cover an exception of the first, and a third one of the second.
+// maxCoverDepth bounds the work of coverAll: a second pattern may cover an exception of the first, and a third pattern
+// an exception of the second.
 const maxPatches = 2
 
-// coverAll reports whether the patterns together cover all of g. It says no where more than patches patterns in a row
-// would have to make up for exceptions, or where only several together have all of one glob.
+// coverAll reports whether the patterns together cover all of g. It is conservative: it returns false if more than
+// depth patterns in a row would have to make up for exceptions, or if a glob is covered only by several patterns
+// together.
 func coverAll(patterns []Pattern, g glob, patches int) bool {
 	best, bestGaps := -1, []glob(nil)
 	for i := range patterns {

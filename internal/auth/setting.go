@@ -18,21 +18,21 @@ import (
 // TokenType is the type of settings that hold a token. The value is a metapb.Token.
 const TokenType = "token"
 
-// Setting is what an administrator signs.
+// Setting is what an admin signs.
 type Setting = metapb.Setting
 
-// Request says what a new token is for.
+// TokenRequest describes a token that is to be issued.
 type Request struct {
-	Name     string        // for people
+	Name     string        // for display
 	Prefixes []string      // namespaces, each with all below it; "" = all
 	Verbs    []string      // see AllVerbs, or admin alone
 	Roles    []string      // in place of Prefixes and Verbs
-	Life     time.Duration // from when the log has it; 0 = for ever
+	Life     time.Duration // from the setting's log time; 0 = for ever
 	EndToEnd bool          // see [Token.EndToEndText]
 }
 
-// Issue returns the setting that puts a new token in force once an administrator has signed
-// it. The error is KindInvalid and names the field of r.
+// Issue returns the setting that activates a new token once an admin has signed it. The error is KindInvalid and names
+// the field of r.
 func Issue(t Token, r Request) (*metapb.Setting, error) {
 	switch {
 	case r.Name == "":
@@ -65,22 +65,22 @@ func Issue(t Token, r Request) (*metapb.Setting, error) {
 	return &metapb.Setting{Type: TokenType, Id: t.ID, Revision: 1, Value: value}, err
 }
 
-// Revocation is the setting that ends a token for good.
+// Revocation returns the setting that revokes a token for good.
 func Revocation(id string) *metapb.Setting { return Deletion(TokenType, id) }
 
-// Deletion is the setting that ends an item of any type for good. Its revision is always 2, so no update can
-// outrun it.
+// Deletion returns the setting that deletes an item of any type for good. Its revision is always 2, so a concurrent
+// update cannot make it stale.
 func Deletion(typ, id string) *metapb.Setting {
 	return &metapb.Setting{Type: typ, Id: id, Revision: 2}
 }
 
-// Operator is the author of settings that a key of the operator has signed. It stands above all
-// tokens, and so makes a new administrator where the last token was lost.
+// Operator is the author of settings that an operator key has signed. It outranks all tokens, so it can make a new
+// admin token when the last one was lost.
 const Operator = "operator"
 
-// Scope returns what a setting is signed for.
-// A revocation counts in the cluster for ever. A new token counts only under the CONFIG in force: a cluster
-// that is restored has forgotten newer tokens, and nobody must bring a revoked one back by its record.
+// SigningScope returns the scope that a setting's signature is bound to. A revocation is valid in the cluster for ever.
+// A new token is valid only under the active CONFIG: a restored cluster has forgotten newer settings, and nobody must
+// bring a revoked token back by replaying its log record.
 func Scope(s *Setting, of dsv.SettingScope) string {
 	if len(s.GetValue()) == 0 {
 		return of.Cluster
@@ -88,7 +88,7 @@ func Scope(s *Setting, of dsv.SettingScope) string {
 	return of.Config
 }
 
-// Sign signs a setting for its Scope as its author, who needs the verb admin.
+// Sign signs a setting for its SigningScope, with t as its author. The token needs the verb admin.
 func (t Token) Sign(scope string, s *Setting) {
 	key := t.Key()
 	defer clear(key)
@@ -101,7 +101,7 @@ func SignAs(author string, key ed25519.PrivateKey, scope string, s *Setting) {
 	s.Signature = proof.Sign(key, proof.Setting, scope, signed(s)...)
 }
 
-// ToSend is a signed setting as the API takes it.
+// ToAPISetting converts a signed setting to the form that the API takes.
 func ToSend(s *metapb.Setting) dsv.Setting {
 	return dsv.Setting{Type: s.Type, ID: s.Id, Revision: s.Revision, Value: s.Value, Author: s.Author, Signature: s.Signature}
 }
@@ -113,12 +113,12 @@ func (t Token) SignCommand(cluster string, store, connection, command []byte) st
 	return t.ID + "." + base64.RawURLEncoding.EncodeToString(proof.Sign(key, proof.Command, cluster, store, connection, command))
 }
 
-// Signed reports whether the owner of a public key has signed a setting.
+// VerifySetting reports whether a setting is signed with the given key for the scope.
 func Signed(key []byte, scope string, s *metapb.Setting) bool {
 	return proof.Verify(key, s.GetSignature(), proof.Setting, scope, signed(s)...)
 }
 
-// SignedByAny is Signed for any one of several keys.
+// VerifySettingAny is VerifySetting for any one of several keys.
 func SignedByAny(keys [][]byte, scope string, s *metapb.Setting) bool {
 	return slices.ContainsFunc(keys, func(key []byte) bool { return Signed(key, scope, s) })
 }

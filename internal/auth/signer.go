@@ -10,8 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 )
 
-// Key is the Ed25519 key that follows from the token's secret by HKDF-SHA256
-// (RFC 5869). The log has its public half.
+// Key returns the Ed25519 key that HKDF-SHA256 (RFC 5869) derives from the token's secret. The log has its public half.
 func (t Token) Key() ed25519.PrivateKey {
 	seed := crypt.Derive(t.Secret.Reveal(), "dsv token key/1")
 	defer clear(seed)
@@ -25,11 +24,11 @@ func (t Token) Public() [ed25519.PublicKeySize]byte {
 	return [ed25519.PublicKeySize]byte(k.Public().(ed25519.PublicKey))
 }
 
-// maxStatements is how many stores one Signer remembers. One more empties the memory.
+// maxStatements is how many statements one Signer caches. One more clears the cache.
 const maxStatements = 1024
 
-// Signer speaks for a caller to the stores of other nodes, which never see the caller's
-// token: it signs one statement for each store, which is of no use at any other.
+// Signer proves a caller's identity to other nodes, which never see the caller's token. It signs one statement for each
+// store, and no other store accepts that statement.
 type Signer struct {
 	ID    string // the token's, or the [Chain.RootID]
 	Chain *Chain // nil for a static token

@@ -7,7 +7,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// This file decides whether a binding says who may log in. The log applies these rules, so a change needs a level.
+// This file decides whether a binding restricts who may log in. Nodes use these rules when they apply the log, so
+// changing them needs a new format level.
 
 var errStrangers = dsv.Invalid("claims", "would admit strangers: bind one that says who the caller is, such as sub, "+
 	"repository, project_path, nomad_namespace, groups, a verified email, or the name claim. A * may only follow a whole owner, as in acme/*")
@@ -34,18 +35,18 @@ var commonClaims = []string{
 	"pipeline_source", "/kubernetes.io/serviceaccount/name", "/kubernetes.io/pod/name",
 }
 
-// admitsStrangers reports whether other users of a shared issuer could log in. A variable for a pod's namespace counts
-// as a condition does, since it keeps each namespace to its own secrets.
+// admitsAnyone reports whether unrelated users of a shared issuer could log in. A variable for a pod's namespace is as
+// good as a condition, since it confines each namespace to its own secrets.
 func (b *Binding) admitsStrangers() bool {
 	isNamespace := func(v Variable) bool { return v.Claim == NamespaceClaim }
 	return !b.namesCallers() && !slices.ContainsFunc(b.Variables, isNamespace)
 }
 
-// namesCallers reports whether a condition says who may log in. A stored binding without one admits the pods of every
-// Kubernetes namespace.
+// restrictsCallers reports whether some condition restricts who may log in. A stored binding without one admits the
+// pods of every Kubernetes namespace.
 func (b *Binding) namesCallers() bool { return slices.ContainsFunc(b.Conditions, b.excludesStrangers) }
 
-// excludesStrangers reports whether a condition alone keeps out the other users of a shared issuer.
+// identifiesCaller reports whether a condition alone keeps out the unrelated users of a shared issuer.
 func (b *Binding) excludesStrangers(c Condition) bool {
 	claim := c.Claim
 	if strings.LastIndex(claim, "/") == 0 { // The pointer /aud is the claim aud.
@@ -70,8 +71,8 @@ func demandsVerifiedEmail(c Condition) bool {
 	return c.Claim == "email_verified" && slices.Equal(c.Values, []string{"true"})
 }
 
-// fixesOwner reports whether all values that match a pattern belong to one owner. "repo:acme/*" does, and
-// "repo:acme*" does not, because anybody can register acme-other.
+// matchesOneOwner reports whether all values that match a pattern belong to one owner, such as a GitHub organization.
+// "repo:acme/*" does, and "repo:acme*" does not, because anybody can register acme-other.
 func fixesOwner(claim, pattern string) bool {
 	if suffix, open := strings.CutPrefix(pattern, "*"); open {
 		return claim == "email" && len(suffix) > 1 && suffix[0] == '@'

@@ -25,7 +25,7 @@ type Token struct {
 	Secret dsv.Secret // 32 bytes
 }
 
-// NewToken draws a fresh token.
+// NewToken generates a new token.
 func NewToken() Token {
 	var id [idBytes]byte
 	secret := make([]byte, secretSize)
@@ -49,7 +49,7 @@ func ParseToken(b []byte) (Token, error) {
 	if !IsID(id) {
 		return Token{}, errRefused
 	}
-	// The decoder skips line ends: the exact length decoded shows them.
+	// The decoder skips line breaks, so the decoded length is checked to detect them.
 	secret := make([]byte, secretSize+1)
 	n, err := base64.RawURLEncoding.Strict().Decode(secret, b[len(scheme)+idSize+1:])
 	if err != nil || n != secretSize {
@@ -67,7 +67,7 @@ func IsID(s string) bool {
 // Text is the form ParseToken reads. The caller wipes it.
 func (t Token) Text() dsv.Secret { return t.text(scheme) }
 
-// AdminText is Text for an administrator's token. Clients refuse to send it.
+// AdminText is Text for an admin token. Clients refuse to send it.
 func (t Token) AdminText() dsv.Secret { return t.text(dsv.AdminPrefix + scheme) }
 
 func (t Token) text(prefix string) dsv.Secret {
@@ -76,5 +76,5 @@ func (t Token) text(prefix string) dsv.Secret {
 	return dsv.SecretOf(base64.RawURLEncoding.AppendEncode(b, t.Secret.Reveal()))
 }
 
-// errRefused is the one answer to every token that does not count.
+// errInvalidToken is the same error for every token that is not valid.
 var errRefused = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "the token is unknown, wrong or expired")

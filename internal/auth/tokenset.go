@@ -21,8 +21,8 @@ type TokenSet struct {
 
 func bucketOf(id string) byte { return byte(crc32.ChecksumIEEE([]byte(id))) }
 
-// entry is a grant, with the last statement of its token that was verified. A token has only one statement
-// for each store, because Ed25519 signatures are deterministic.
+// grantEntry is a grant, with the last statement of its token that was verified. A token has only one statement for
+// each store, because Ed25519 signatures are deterministic.
 type entry struct {
 	Grant
 	verified atomic.Pointer[verifiedStatement]
@@ -33,7 +33,7 @@ type verifiedStatement struct {
 	store     dsv.StoreID
 }
 
-// ErrOtherStore is the error of [TokenSet.Judge] for a statement that was not signed for any of the stores.
+// ErrOtherStore is the error of [TokenSet.AuthenticateStatement] for a statement that was not signed for any of the stores.
 var ErrOtherStore = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 	"the caller's proof is not for this node's store: the node that asks may lag behind the log")
 
@@ -43,15 +43,15 @@ var (
 	errNotAdmin = dsv.E(dsv.KindDenied, dsv.CodeAdministration, "the token that signed this lacks the right admin")
 )
 
-// errAdminSent refuses an administrator's token that was sent as a bearer token.
+// errAdminSent refuses an admin token that was sent as a bearer token.
 func errAdminSent(id string) error {
 	return dsv.E(dsv.KindDenied, dsv.CodeAdministration,
 		"this is an admin token: it signs changes and is never sent. "+
 			"Others may have seen it now: make a new one with an operator key, then dsvctl token revoke "+id)
 }
 
-// NewTokenSet takes a snapshot of grants. If two have the same id, the later one counts. A grant that
-// [Grant.Validate] refuses is left out.
+// NewTokenSet takes a snapshot of grants. If two have the same id, the later one wins. A grant that [Grant.Validate]
+// refuses is left out.
 func NewTokenSet(revision uint64, grants []Grant) *TokenSet {
 	changes := make([]Change, len(grants))
 	for i, g := range grants {
@@ -66,9 +66,9 @@ func (s *TokenSet) Revision() uint64 { return s.revision }
 // Has reports whether there is a grant for a token id, expired or not.
 func (s *TokenSet) Has(id string) bool { return s.grants[bucketOf(id)][id] != nil }
 
-// Authenticate returns the caller whose token the signer was made from, at nowMicros (microseconds of Unix
-// time). An unknown id, a wrong secret and an expired token get the same KindUnauthenticated error.
-// An administrator's token gets KindDenied, because it must not be sent.
+// Authenticate returns the caller whose token the signer was made from, at nowMicros (microseconds of Unix time). An
+// unknown id, a wrong secret and an expired token get the same KindUnauthenticated error. An admin token gets
+// KindDenied, because it must not be sent.
 func (s *TokenSet) Authenticate(signer *Signer, nowMicros int64) (*Caller, error) {
 	g, err := s.active(signer.ID, nowMicros)
 	if err != nil || subtle.ConstantTimeCompare(signer.public[:], g.Key[:]) != 1 {
@@ -84,9 +84,9 @@ func (s *TokenSet) Authenticate(signer *Signer, nowMicros int64) (*Caller, error
 	return s.caller(g), nil
 }
 
-// Judge is Authenticate for a holder, which never sees the token. It verifies that statement comes from the
-// token's [Signer] and is meant for one of the stores. A token that is not active gets KindUnauthenticated,
-// and a wrong statement gets [ErrOtherStore].
+// AuthenticateStatement is Authenticate for a holder, which never sees the token. It verifies that statement comes from
+// the token's [Signer] and is meant for one of the stores. A token that is not active gets KindUnauthenticated, and a
+// wrong statement gets [ErrOtherStore].
 func (s *TokenSet) Judge(cluster, id string, statement []byte, nowMicros int64, stores ...dsv.StoreID) (*Caller, error) {
 	g, err := s.active(id, nowMicros)
 	if err != nil {
@@ -106,7 +106,7 @@ func (s *TokenSet) Judge(cluster, id string, statement []byte, nowMicros int64, 
 	return s.caller(g), nil
 }
 
-// VerifyAdmin returns nil if id names an active administrator's token, and signed accepts its public key.
+// VerifyAdmin returns nil if id names an active admin token, and signed accepts its public key.
 func (s *TokenSet) VerifyAdmin(id string, nowMicros int64, signed func(key []byte) bool) error {
 	g, err := s.active(id, nowMicros)
 	switch {

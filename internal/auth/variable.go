@@ -18,7 +18,8 @@ type Variable struct {
 	Claim string // as in a Condition
 }
 
-// variablesOf ignores the variables beside a single role, as nodes below SeveralRolesLevel do.
+// variablesOf returns the variables of a stored binding. The single-role form has none, because nodes below
+// SeveralRolesLevel ignore them.
 func variablesOf(m *metapb.Binding) []Variable {
 	if m.GetRole() != "" {
 		return nil

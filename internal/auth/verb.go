@@ -24,19 +24,20 @@ const (
 	Destroy
 	Watch   // the names of secrets that change
 	Observe // the state of the cluster: members, keepers, the log, the list of tokens
-	Audit   // the audit trail of a namespace
+	Audit   // the audit log of a namespace
 	Import  // versions with the times and authors that they had elsewhere
 
 	// AllVerbs is every verb that a token for requests can have.
 	AllVerbs Verb = 1<<iota - 1
-	// Admin is the right to sign settings. It stands alone: a token that has it is never sent.
+	// Admin is the right to sign settings. A token that has it has no other verb, and is never sent.
 	Admin = AllVerbs + 1
-	// Backup is the right to make backups, which Admin includes. It stands alone too, and its token is never sent.
+	// Backup is the right to make backups, which Admin includes. A token that has it has no other verb, and is never sent.
 	Backup = Admin << 1
-	// Manage is the right to sign the roles, bindings and tokens of one prefix. It too stands alone, and only signs.
+	// Manage is the right to sign the roles, bindings and tokens of one prefix. A token that has it has no other verb,
+	// and only signs.
 	Manage = Backup << 1
 
-	// SigningVerbs are the verbs that stand alone.
+	// SigningVerbs are the verbs of tokens that only sign. They cannot be combined with any other verb.
 	SigningVerbs = Admin | Backup | Manage
 
 	// MountVerbs are needed on all secrets under a mount to enable, tune or disable it.
@@ -46,7 +47,7 @@ const (
 )
 
 const (
-	// BackupLevel is the level of records from which a token can have the verb Backup.
+	// BackupLevel is the format level from which a token can have the verb Backup.
 	BackupLevel = 5
 	// ManageLevel is the level from which a token can have the verb Manage, and a role or a binding a name with a prefix.
 	ManageLevel = 6
@@ -55,7 +56,7 @@ const (
 // SignsOnly reports whether a token with these verbs only signs, and so must never be sent to a node.
 func (v Verb) SignsOnly() bool { return v&SigningVerbs != 0 }
 
-// VerbsAt returns the verbs that a new token can have at a level of records.
+// VerbsAt returns the verbs that a new token can have at a format level.
 func VerbsAt(level uint32) Verb {
 	if level < PolicyLevel {
 		return (AllVerbs | Admin) &^ (Audit | Import)
@@ -84,8 +85,8 @@ var verbsOf = map[metapb.OpKind]Verb{
 	metapb.OpKind_SET_MOUNT: MountVerbs,
 }
 
-// VerbsOf returns the verbs that an operation of the log needs, all of them;
-// none for one that is not known, which no caller is allowed.
+// VerbsOf returns all the verbs that an operation of the log needs. For an unknown operation it returns the empty set,
+// which no caller is allowed.
 func VerbsOf(k metapb.OpKind) Verb { return verbsOf[k] }
 
 // VerbsOfOp is VerbsOf with the verbs that the operation's options add.
@@ -151,8 +152,8 @@ func (v Verb) each() iter.Seq[Verb] {
 	}
 }
 
-// shown is a word for an error message. A long one may be a secret that was put
-// into the wrong place.
+// quoteVerb returns a word in a form that is safe for an error message. It hides a long one, which may be a secret that
+// was put into the wrong place.
 func shown(word string) string {
 	if len(word) > 16 {
 		return "one of more than 16 characters"

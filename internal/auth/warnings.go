@@ -8,12 +8,12 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Warnings tells which rules of a role have no effect, which exceptions another of its rules undoes, and which
+// Warnings reports which rules of a role have no effect, which exceptions another of its rules undoes, and which
 // exceptions take away less than they seem to.
 func (r *Role) Warnings() []string {
 	var warnings []string
 	others := slices.Clone(r.Rules)
-	for i, rule := range slices.Backward(r.Rules) { // Of two equal rules, the later one is needless.
+	for i, rule := range slices.Backward(r.Rules) { // Of two equal rules, the later one is redundant.
 		others[i] = Rule{}
 		if why := rule.whyNeedless(others); why != "" {
 			warnings = append(warnings, fmt.Sprintf("rule %d (%v) has no effect: %s", i+1, rule.Pattern.name(), why))
@@ -25,8 +25,8 @@ func (r *Role) Warnings() []string {
 	return slices.Concat(warnings, undone(r, r), r.shallowExceptions())
 }
 
-// shallowExceptions tells of exceptions like shop/prod/*. In a shell and in Vault's policies, that would be the keys of
-// shop/prod too.
+// shallowExceptions warns about exceptions like shop/prod/*. In a shell and in Vault's policies, that would include the
+// keys of shop/prod too.
 func (r *Role) shallowExceptions() (warnings []string) {
 	for i, rule := range r.Rules {
 		for _, e := range rule.Pattern.except {
@@ -44,8 +44,8 @@ func (r *Role) shallowExceptions() (warnings []string) {
 	return warnings
 }
 
-// EveryPodWarnings tells which of its roles a binding gives to the pods of every Kubernetes namespace alike. The log
-// cannot refuse that, since a role can change later, and it may be meant.
+// EveryPodWarnings reports which of its roles a binding gives to the pods of every Kubernetes namespace alike. Nodes
+// cannot refuse such a binding, since a role can change later, and it may be intended.
 func EveryPodWarnings(described dsv.Binding, roles []*Role) (warnings []string) {
 	b := &Binding{NameClaim: described.NameClaim}
 	for claim, values := range described.Claims {
@@ -73,8 +73,8 @@ func EveryPodWarnings(described dsv.Binding, roles []*Role) (warnings []string) 
 	return warnings
 }
 
-// verbsOfEveryPod returns the verbs of a rule that a binding gives to strangers, because nothing keeps each to its own
-// secrets.
+// verbsOfEveryPod returns the verbs of a rule that a binding gives to all pods, because nothing confines each pod to
+// its own secrets.
 func (b *Binding) verbsOfEveryPod(rule Rule) Verb {
 	unfilled := func(variable string) bool { return b.claimOf(variable) == "" }
 	if b.namesCallers() || slices.ContainsFunc(rule.Pattern.variables, unfilled) {
@@ -87,7 +87,7 @@ func (b *Binding) verbsOfEveryPod(rule Rule) Verb {
 	return rule.Verbs
 }
 
-// JointWarnings tells which exceptions of the roles another of them undoes, for a caller who has them all.
+// JointWarnings reports which exceptions of the roles another of them undoes, for a caller who has them all.
 func JointWarnings(roles []*Role) []string {
 	var warnings []string
 	for _, r := range roles {
@@ -141,7 +141,8 @@ func (r Rule) whyNeedless(others []Rule) string {
 	return allowed
 }
 
-// undone tells which exceptions in r are undone by a rule of other. A rule for only a part of an exception is meant so.
+// undoneExceptions reports which exceptions in r are undone by a rule of other. A rule for only a part of an exception
+// is taken to be intended.
 func undone(r, other *Role) []string {
 	var warnings []string
 	for i, rule := range r.Rules {

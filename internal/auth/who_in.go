@@ -16,8 +16,8 @@ type Listing struct {
 	Protected dsv.Protected
 }
 
-// WhoIn is [TokenSet.Who] for all secrets under a prefix, whether they exist or not. The detail of a rule says if it
-// reaches only some of them.
+// WhoCanAccessTree is [TokenSet.WhoCanAccess] for all secrets under a prefix, whether they exist or not. The detail of
+// a rule says if it reaches only some of them.
 func (l Listing) WhoIn(tree Prefix, now time.Time) []dsv.Rights {
 	all := []dsv.Rights{}
 	for _, b := range l.Policy.Bindings {
@@ -115,7 +115,7 @@ func (l Listing) rightsIn(tree Prefix, g grantee) dsv.Rights {
 	return rights
 }
 
-// reachOf returns the part of a tree that a pattern covers, with a detail for people. b is nil, or may fill its variables.
+// reachOf returns the part of a tree that a pattern covers, with a human-readable detail. b is nil, or may fill its variables.
 func reachOf(p Pattern, b *Binding, tree glob) (part glob, detail string, reaches bool) {
 	isUnfilled := func(variable string) bool { return b.claimOf(variable) == "" }
 	if !p.parsed || slices.ContainsFunc(p.variables, isUnfilled) {
@@ -146,7 +146,7 @@ func reachOf(p Pattern, b *Binding, tree glob) (part glob, detail string, reache
 	return part, strings.Join(details, ", "), true
 }
 
-// downTo returns g without its key, and without the segments that lie deeper than the top of a tree.
+// truncateTo returns g without its key, and without the segments that lie deeper than the top of a tree.
 func (g glob) downTo(tree glob) glob {
 	if tree.ns == "" {
 		return glob{}

@@ -8,7 +8,8 @@ import (
 )
 
 // Widens reports whether the row of a binding admits or gives more than its last one, and nothing less. The passes from
-// the revision oldest on survive such an update. The log applies this rule, so a change needs a level.
+// the revision oldest on survive such an update. Nodes use this rule when they apply the log, so changing it needs a
+// new format level.
 func Widens(row, last *metapb.PolicyItem, issuerKind string) (oldest uint64, widens bool) {
 	after, err := parseBinding(row)
 	if err != nil {
@@ -37,7 +38,7 @@ func (b *Binding) includes(other *Binding, issuer *Issuer) bool {
 	return sameCallers && admitsAll && lastsAsLong && containsAll(b.Roles, other.Roles)
 }
 
-// honors reports whether passes still count that the binding has given at one of its revisions.
+// acceptsRevision reports whether passes that the binding issued at the given revision are still valid.
 func (b *Binding) honors(revision uint64) bool {
 	return b.OldestRevision <= revision && revision <= b.Revision
 }
