@@ -15,20 +15,20 @@ import (
 )
 
 const (
-	// MaxElements bounds the repeated fields of a question or an answer.
+	// MaxElements bounds the repeated fields of a request or a response.
 	MaxElements = 100_000
-	// maxAnswerBytes is the size at which an answer takes no further segment or record.
+	// maxResponseBytes is the size at which a response takes no further segment or record.
 	maxAnswerBytes = 2 << 20
-	// timeSlice is how long a node scans before it answers with what it has, and says where to go on.
+	// scanTimeLimit is how long a node scans before it responds with what it has, and says where to resume.
 	timeSlice = time.Second
 )
 
 var errNoChain = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node cannot open its audit log")
 
-// ErrNoCopy answers a question about a copy that the node has deleted since it listed it.
+// ErrNoCopy is the error for a query about a copy that the node has deleted since it listed it.
 var ErrNoCopy = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "this node has no copy of that chain")
 
-// Answer answers a question about the records that this node has, for a caller who may see those in scope.
+// Serve answers a query about the audit records that this node has, for a caller who may see those in scope.
 func (l *Log) Answer(ctx context.Context, cluster Cluster, scope Scope, q *auditpb.Request) (*auditpb.Response, error) {
 	needsAll := q.GetCheck() != nil || q.GetWitnessed() != nil
 	needsCaller := q.GetOwnHead() == nil && q.GetInventory() == nil && q.GetPart() == nil
@@ -46,7 +46,7 @@ func (l *Log) Answer(ctx context.Context, cluster Cluster, scope Scope, q *audit
 	}
 	needsDisk := q.GetOwnHead() != nil || q.GetExport() != nil && q.Copy == nil
 	if needsDisk && l.writer.err() == nil {
-		l.writer.awaitSync() // If the disk is slow, the answer is about fewer records.
+		l.writer.awaitSync() // If the disk is slow, the response covers fewer records.
 	}
 
 	a := l.newAnswer(ctx, scope, l.cfg.Node, l.writer.chain.Load())
@@ -85,14 +85,14 @@ func (l *Log) Answer(ctx context.Context, cluster Cluster, scope Scope, q *audit
 	return a.Response, ctx.Err()
 }
 
-// answer is a response while it is being made, from the records that the chain had at its beginning.
+// responder builds one response, from the records that the chain had when the query began.
 type answer struct {
 	*auditpb.Response
 	ctx      context.Context
 	log      *Log
 	scope    Scope
-	node     dsv.NodeID               // that has made the records
-	pending  func() []*auditpb.Record // returns the counts that are not in the chain yet
+	node     dsv.NodeID               // the node that wrote the records
+	pending  func() []*auditpb.Record // returns the counts of repetitions that are not in the chain yet
 	chain    *chain.Chain
 	durable  chain.Head
 	segments []chain.Segment
@@ -108,8 +108,8 @@ func (l *Log) newAnswer(ctx context.Context, scope Scope, node dsv.NodeID, c *ch
 	return a
 }
 
-// read calls each with the records of a segment that wanted selects, until it returns false. It notes damage in the
-// response, and returns it too.
+// read calls each with the records of a segment that wanted selects, until each returns false. It notes any damage in
+// the response, and also returns it as an error.
 func (a *answer) read(s *chain.Segment, wanted func(uint64, chain.Tags) bool, each func(*auditpb.Record) bool) error {
 	if err := a.ctx.Err(); err != nil {
 		return err

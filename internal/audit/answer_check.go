@@ -10,7 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/audit/chain"
 )
 
-// check reads the chain from its files. It tells the hashes that it computes, and does not learn which are expected.
+// check verifies the chain against its files. It reports the hashes that it computes, without being told which ones the
+// caller expects.
 func (a *answer) check(q *auditpb.Check) {
 	if oldest := &a.segments[0]; q.From == 0 && a.log.droppedEarly(oldest) {
 		a.report(dsv.AuditLost, oldest.Since, fmt.Sprintf("records up to %d are gone before their time", oldest.First-1))

@@ -10,18 +10,18 @@ import (
 	"github.com/dsvault/dsv/internal/audit/chain"
 )
 
-// PlaceOf returns the place of a node's record among those of all nodes.
+// SortKeyOf returns the key that orders a node's record among the records of all nodes.
 func PlaceOf(node dsv.NodeID, r *auditpb.Record) *auditpb.Place {
 	return &auditpb.Place{Time: r.Time, Node: string(node), Sequence: r.Sequence}
 }
 
-// ComparePlaces orders places from the oldest to the newest.
+// CompareSortKeys orders records from the oldest to the newest.
 func ComparePlaces(a, b *auditpb.Place) int {
 	return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Sequence, b.Sequence))
 }
 
-// newest finds the newest records before a place. Clocks can be set back, so it goes by the times of the segments and
-// not by their order.
+// newest finds the newest records before a sort key. Clocks can be set back, so it goes by the times of the segments
+// and not by their order.
 func (a *answer) newest(q *auditpb.Newest) {
 	node := a.node
 	limit := int(min(max(q.Limit, 1), dsv.MaxList))
@@ -76,10 +76,10 @@ func SubjectOf(node dsv.NodeID, r *auditpb.Record) Subject {
 	}
 }
 
-// reach is how far apart the minutes of two records of one event can be.
+// relatedWindow is how far apart the minutes of two records of one event can be.
 const reach = 2 * Minute
 
-// related finds the records of the same subjects in the minutes around the given ones, and the sums of those minutes.
+// related finds the records of the same subjects in the minutes around the given ones, and the summed records of those minutes.
 func (a *answer) related(q *auditpb.Related) {
 	type subjectAt struct {
 		Subject

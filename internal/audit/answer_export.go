@@ -58,7 +58,8 @@ func (a *answer) export(q *auditpb.Export) error {
 	return nil
 }
 
-// reportGap reports an error that has cost records for good. It returns any other, so that the export tries again.
+// reportGap adds an error to the response if it means that records are lost for good. It returns any other error, so
+// that the export tries again.
 func (a *answer) reportGap(s *chain.Segment, err error) error {
 	switch {
 	case errors.Is(err, chain.ErrChanged):

@@ -11,7 +11,7 @@ func IsFetch(r *auditpb.Record) bool {
 	return fetches && (len(r.ShareSet) > 0 || r.Summed)
 }
 
-// Merge adds the occurrences of r to those of a tally.
+// Merge adds the occurrences of r to tally.
 func Merge(tally, r *auditpb.Record) {
 	last := max(tally.Time+tally.Span, r.Time+r.Span)
 	tally.Time = min(tally.Time, r.Time)
@@ -19,7 +19,7 @@ func Merge(tally, r *auditpb.Record) {
 	tally.Count += r.Count
 }
 
-// sum tallies the fetches of each subject. A gateway has one tally of the values that it has handed out, and another,
+// sum counts the fetches of each subject. A gateway has one tally of the values that it has handed out, and another,
 // with the operation compare, of all other fetches.
 func (a *answer) sum(q *auditpb.Sum) {
 	type tallyKey struct {
@@ -63,7 +63,7 @@ func (a *answer) sum(q *auditpb.Sum) {
 		_ = a.read(s, sel.mayMatch, take)
 	}
 	for _, r := range a.pending() {
-		if a.bytes < 2*maxAnswerBytes { // Their first occurrences are counted in any case.
+		if a.bytes < 2*maxAnswerBytes { // Their first occurrences are counted even if these are left out.
 			take(r)
 		}
 	}

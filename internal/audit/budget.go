@@ -8,12 +8,14 @@ import (
 )
 
 const (
-	// An account may use 1/burstShare of the ring at once, and 1/steadyShare more within audit.keep.
+	// An account may use 1/burstShare of the ring of files at once, and 1/steadyShare more within audit.keep.
 	burstShare  = 16
 	steadyShare = 4
-	// Unauthenticated clients together have 1/anonymousShare of what one account has, and so have its refused tokens.
+	// All unauthenticated clients together get 1/anonymousShare of an account's budget. So do the refused tokens of
+	// each account.
 	anonymousShare = 64
-	// maxSums is how many records in a minute still name the caller and the namespace of an account over its budget.
+	// maxSums is how many summed records in a minute still name the caller and the namespace, once an account is over
+	// its budget.
 	maxSums = 8
 )
 
@@ -25,8 +27,8 @@ type budgets struct {
 	accounts map[accountKey]*account
 }
 
-// accountKey gives failed logins a budget apart from that of other unauthenticated requests, and the refused tokens of
-// an account one apart from its active ones.
+// accountKey identifies a budget. Failed logins have one apart from other unauthenticated requests, and an account's
+// refused tokens have one apart from its active tokens.
 type accountKey struct {
 	id      string
 	login   bool
@@ -56,7 +58,7 @@ func (b *budgets) of(e *Entry) *account {
 	return a
 }
 
-// forgetIdle drops the accounts that have their whole budget.
+// forgetIdle drops the accounts whose budget is full again.
 func (b *budgets) forgetIdle() {
 	maps.DeleteFunc(b.accounts, func(_ accountKey, a *account) bool {
 		a.refill(b.keep)
@@ -71,7 +73,7 @@ func (a *account) refill(keep time.Duration) {
 	a.at = now
 }
 
-// spend reports whether the account has so many bytes left, and takes them if so.
+// spend takes bytes from the account, and reports whether it had enough left.
 func (a *account) spend(bytes float64) bool {
 	if a.used+bytes > a.capacity {
 		return false
@@ -80,7 +82,7 @@ func (a *account) spend(bytes float64) bool {
 	return true
 }
 
-// spendSum is spend for one of the maxSums of a minute.
+// spendSum counts one summed record, and reports whether the account is still within maxSums for that minute.
 func (a *account) spendSum(minute int64) bool {
 	if a.minute != minute {
 		a.minute = minute
@@ -90,7 +92,7 @@ func (a *account) spendSum(minute int64) bool {
 	return a.sums <= maxSums
 }
 
-// perNamespace returns what is kept of an entry over budget.
+// perNamespace reduces an entry that is over budget to its operation, outcome, gateway, caller and namespace.
 func (e Entry) perNamespace() Entry {
 	sum := Entry{Operation: e.Operation, Outcome: e.Outcome, GivenTo: e.GivenTo}
 	if e.Caller.Account != "" {
@@ -100,7 +102,7 @@ func (e Entry) perNamespace() Entry {
 	return sum
 }
 
-// perAccount returns what is kept of an entry beyond maxSums. A caller can cause only a few different ones.
+// perAccount reduces an entry further, once the account has used up maxSums. A caller can cause only a few different results.
 func (e Entry) perAccount() Entry {
 	sum := Entry{Operation: dsv.AuditRequest, Caller: Caller{ID: e.Caller.Account}, GivenTo: e.GivenTo}
 	if !e.Set.IsZero() {

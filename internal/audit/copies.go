@@ -22,19 +22,19 @@ import (
 
 const (
 	// All copies together take at most copyShare times Config.MaxBytes: a node has the chain of one other member, and
-	// the ended chains of both.
+	// the ended chains of that member and of itself.
 	copyShare = 2
-	// MaxCopies bounds the chains of which a node has copies, so that its inventory fits into a message. Each takes a
-	// file, so with the default of Config.MaxBytes the bytes run out no later.
+	// MaxCopies bounds the number of chains that a node keeps copies of, so that its inventory fits into a message.
+	// Each copy takes a file, so with the default Config.MaxBytes the limit on bytes is reached no later than this one.
 	MaxCopies = 8192
-	// boundsFile follows the name of a copy.
+	// boundsFile is the name of a copy's bounds file, after the copy's prefix.
 	boundsFile = "bounds"
 )
 
 // copies are the chains that this node keeps for other members, and those of its own earlier disks.
 type copies struct {
 	turn     limit.Queue             // is held while files change
-	extended map[ChainName]time.Time // guarded by turn
+	extended map[ChainName]time.Time // when each copy was last extended; guarded by fileLock
 
 	mu     sync.Mutex // It is never held during I/O.
 	byName map[ChainName]*held
@@ -52,7 +52,7 @@ func (c *copies) all() []*held {
 	return slices.Collect(maps.Values(c.byName))
 }
 
-// put lists a copy if it has records, and takes it off the list otherwise.
+// put adds a copy to the list if it has records, and removes it otherwise.
 func (c *copies) put(h *held) {
 	if h.chain.Durable().Sequence == 0 {
 		c.forget(h.name)
@@ -103,8 +103,8 @@ func (l *Log) takesCopies() bool {
 	return !l.inMemory.Load() && l.writer.err() == nil && !l.cfg.Detached()
 }
 
-// loadCopies replaces the copies with what the files have. One that cannot be read is left out, so that it keeps no
-// node from recording: the other members send it again.
+// loadCopies reloads the copies from their files. It skips a copy that cannot be read, so that the node can still
+// record. The other members send that copy again.
 func (l *Log) loadCopies() error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -169,7 +169,7 @@ func errRefused(cause error) error {
 	return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "this node takes no copy of that chain: "+cause.Error())
 }
 
-// takePart adds a part to a copy, and tells how far that goes then.
+// receivePart appends a part to a copy, and responds with how far the copy then goes.
 func (l *Log) takePart(ctx context.Context, cluster Cluster, p *auditpb.Part) (*auditpb.Response, error) {
 	name := NameOf(p.Name)
 	switch {
@@ -200,7 +200,7 @@ func (l *Log) takePart(ctx context.Context, cluster Cluster, p *auditpb.Part) (*
 	return response, nil
 }
 
-// extendCopy must be called with the turn.
+// extendCopy must be called with copies.fileLock held.
 func (l *Log) extendCopy(name ChainName, p *auditpb.Part) (err error) {
 	h := l.copies.get(name)
 	if h == nil {
@@ -268,7 +268,7 @@ func (l *Log) trimCopies(ctx context.Context, expired, surplus func(*held) bool)
 	}
 	for _, h := range l.copies.all() {
 		idle := time.Since(l.copies.extended[h.name]) > time.Minute
-		// As in a ring, a wrong clock takes only one file at a time.
+		// As in the node's own chain, a wrong clock expires only one file at a time.
 		if h.chain.Extent().Files == 1 && expired(h) || idle && surplus(h) {
 			l.copies.forget(h.name)
 			delete(l.copies.extended, h.name)

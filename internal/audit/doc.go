@@ -1,13 +1,13 @@
-// Package audit is one node's part of the audit log.
+// Package audit is one node's part of the audit log. In this package and those below it, a record is always an audit record.
 //
-// A value needs the shards of k holders, and each holder calls [Log.Record] before it gives one. So fewer than k nodes
-// cannot hide a read, and a node that cannot record stops nobody. The gateway adds what only it knows, through the
-// [Trail] of each request.
+// Reading a value takes the shards of k holders, and each holder calls [Log.Record] before it gives out a shard. So
+// fewer than k nodes cannot hide a read, and one node that cannot record blocks nobody. The gateway adds what only it
+// knows, through the [Recorder] of each request.
 //
-// An [Entry] is folded with its repetitions (fold.go), charged to its caller (budget.go), and appended to the node's
-// hash chain (writer.go, package chain). [Log.Answer] serves the questions of package query, which joins the records
-// of all nodes. Each node keeps signed heads of the others' chains (witness.go).
+// An [Entry] is folded with its repetitions in the same minute (fold.go), charged to its caller's budget (budget.go),
+// and appended to the node's hash chain (writer.go, package chain). [Log.Serve] answers the queries of package query,
+// which joins the records of all nodes. Each node keeps signed heads of the other nodes' chains (witness.go).
 //
-// So that records outlast a disk, each node sends its chain to another member (sender.go), which keeps a copy
-// (copies.go). An inventory (inventory.go) tells who has which chain.
+// So that records survive the loss of a disk, each node sends its chain to another member (sender.go), which keeps a
+// copy (copies.go). A node's inventory (inventory.go) lists the chains that it has.
 package audit

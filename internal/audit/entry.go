@@ -15,19 +15,19 @@ type Caller struct {
 	ID      string
 	Name    string
 	Account string // whose budget pays for the records
-	Refused bool   // its token is genuine, and no longer counts
+	Refused bool   // the token is authentic, but no longer valid
 }
 
 // CallerOf returns what is recorded of an authenticated caller.
 func CallerOf(c *auth.Caller) Caller { return Caller{ID: c.ID, Name: c.Name, Account: c.Account} }
 
-// Named returns a caller who has no token, such as a node or a key custodian.
+// NamedCaller returns a caller who has no token, such as a node or a key custodian.
 func Named(kind, name string) Caller {
 	id := kind + ":" + name
 	return Caller{ID: id, Account: id}
 }
 
-// Author returns the caller whose signature was verified: the operator, or an administrator by the id of the token.
+// AuthorCaller returns the caller for a verified signature: the operator, or an admin by the id of the token.
 func Author(id string) Caller {
 	if id == auth.Operator {
 		return Caller{ID: id, Account: id}
@@ -35,7 +35,7 @@ func Author(id string) Caller {
 	return Named("token", id)
 }
 
-// Entry is something that has happened. It has no field for a value or a credential.
+// Entry describes an action that is to be recorded. It has no field for a value or a credential.
 type Entry struct {
 	Operation dsv.AuditOp
 	Outcome   dsv.Code // empty for success
@@ -50,7 +50,7 @@ type Entry struct {
 	Count     uint64 // of occurrences; 0 means 1
 }
 
-// Client stands in place of the gateway where a holder gives a shard to an end-to-end client. No node has this name.
+// DirectClient takes the place of the gateway when a holder gives a shard to an end-to-end client. No node can have this name.
 const Client dsv.NodeID = "(client)"
 
 // OutcomeOf returns the outcome of an action that has ended with err.
@@ -61,12 +61,12 @@ func OutcomeOf(err error) dsv.Code {
 	return dsv.CodeOf(err)
 }
 
-// identity returns what e has in common with its repetitions.
+// foldFields returns e with only the fields that it has in common with its repetitions.
 func (e Entry) identity() Entry {
 	e.RequestID = ""
 	e.Count = 0
 	if !e.Set.IsZero() {
-		e.Version = 0 // A holder has only the gateway's word for it.
+		e.Version = 0 // A holder cannot verify the version that the gateway names.
 	}
 	return e
 }
@@ -100,7 +100,7 @@ func (e Entry) record(time int64) *auditpb.Record {
 // maxText bounds each free text of a record, in bytes.
 const maxText = 200
 
-// clean returns text without credentials and control characters, and of a bounded length.
+// sanitize removes credentials and control characters from text, and bounds its length.
 func clean(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {

@@ -15,17 +15,18 @@ const Minute = int64(time.Minute / time.Microsecond)
 // MinuteOf returns the beginning of the minute that a time lies in.
 func MinuteOf(micros int64) int64 { return micros - micros%Minute }
 
-// maxFolds bounds the memory for folds. Beyond it they end before their minute does.
+// maxFolds bounds the memory for folds. When it is reached, all folds are flushed before their minute is over.
 const maxFolds = 50_000
 
-// foldKey is what the occurrences of one fold have in common.
+// foldKey is what the entries of one fold have in common.
 type foldKey struct {
 	Entry
 	minute int64
 	summed bool
 }
 
-// fold counts the repetitions of a record.
+// fold counts the repetitions of a record within one minute. The first occurrence is written at once, and the count
+// follows as a second record.
 type fold struct {
 	time     int64 // of the record
 	sequence uint64
@@ -34,13 +35,14 @@ type fold struct {
 	last     int64
 }
 
-// folds has the records of the current minute. It is safe for concurrent use.
+// folds has the open folds of the current minute. It is safe for concurrent use.
 type folds struct {
 	mu   sync.Mutex
 	open map[foldKey]*fold
 }
 
-// repeat counts n more occurrences if key has a record, and returns the sequence number of that.
+// repeat adds n occurrences to the open fold of key, and returns the sequence number of its record. ok is false if
+// there is no such fold.
 func (fs *folds) repeat(key *foldKey, n uint64, now int64) (sequence uint64, ok bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -60,16 +62,16 @@ func (fs *folds) add(key *foldKey, r *auditpb.Record, sequence uint64) (full boo
 	if fs.open == nil {
 		fs.open = map[foldKey]*fold{}
 	}
-	if fs.open[*key] == nil { // One write may have a record twice, and the first may have been repeated by now.
+	if fs.open[*key] == nil { // One write may have the same record twice, and the first may already have repetitions.
 		fs.open[*key] = &fold{time: r.Time, sequence: sequence, version: r.Version, last: r.Time}
 	}
 	return len(fs.open) >= maxFolds
 }
 
-// noMinute makes end close all folds.
+// noMinute makes flush close all folds.
 const noMinute = -1
 
-// end closes the folds of all minutes but one, and returns the records of their counts.
+// flush closes the folds of all minutes but one, and returns the records with their counts.
 func (fs *folds) end(except int64) (counts []*auditpb.Record) {
 	fs.mu.Lock()
 	ended := fs.open

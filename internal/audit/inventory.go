@@ -12,7 +12,7 @@ import (
 
 // ChainName names a chain. A node begins a new one with each new disk.
 type ChainName struct {
-	Node dsv.NodeID // that has made the records
+	Node dsv.NodeID // the node that wrote the records
 	ID   string     // raw bytes
 }
 
@@ -35,10 +35,10 @@ func (n ChainName) Valid() bool {
 	return err == nil && len(n.ID) == len(chain.Head{}.Chain)
 }
 
-// IsComplete reports whether a chain's node had served nothing beyond the last record of a holding.
+// IsComplete reports whether a holding has the last record of its chain: the chain's node had served nothing after it.
 func IsComplete(h *auditpb.Holding) bool { return h.Last > 0 && h.Bounds.GetCompleteAt() == h.Last }
 
-// held is a chain on this node's disk: its own, or a copy.
+// storedChain is a chain on this node's disk: its own, or a copy. An inventory describes it as an auditpb.Holding.
 type held struct {
 	name   ChainName
 	chain  *chain.Chain
@@ -67,7 +67,7 @@ func (l *Log) nameOf(own *chain.Chain) ChainName {
 	return ChainName{l.cfg.Node, string(oldest.Chain[:])}
 }
 
-// own returns the chain to which this node appends.
+// ownChain returns the chain to which this node appends.
 func (l *Log) own(cluster Cluster) *held {
 	c := l.writer.chain.Load()
 	name := l.nameOf(c)
@@ -97,25 +97,24 @@ func (l *Log) inventory(cluster Cluster, q *auditpb.Inventory) *auditpb.Response
 	return r
 }
 
-// originFile has the id of the node's chain, and then a byte that is 1 if it is the first one.
+// originFile has the id of the node's chain, and then a byte that is 1 if this is the node's first chain.
 const originFile = "origin"
 
-// origin says whether this node has served anything before a chain began. It is decided once and saved, because a
-// later move of the store looks like a new disk in the log.
+// origin says whether a chain is the node's first, so that the node served nothing before it began. This is decided
+// once and saved, because in the Kafka log a later move of the store looks like a new disk.
 type origin struct {
 	name  ChainName
 	first bool
 	saved bool
 }
 
-// UsedStore tells the log that the node's store had contents at its start. If the log begins a chain all the same, the
-// records of an earlier time are missing: after a restore, or an upgrade from a release without an audit log.
-// Call it before Open.
+// MarkStoreUsed tells the audit log that the node's store was not empty at start. If a new chain begins all the same,
+// earlier records are missing: after a restore, or an upgrade from a release without an audit log. Call it before Open.
 func (l *Log) UsedStore() { l.usedStore = true }
 
-// WasFirst judges a chain whose origin was not saved when it began. Since then, a store move, a new root key or a kill
-// on a SQL store may have looked like a new disk in the log. But a chain that is older than every secret has missed no
-// read.
+// IsFirstChain decides whether a chain is the node's first, if that was not saved when the chain began. Since then, a
+// store move, a new root key or a kill on a SQL store may have looked like a new disk in the Kafka log. But a chain
+// that is older than every secret has missed no read.
 func WasFirst(cluster Cluster, node dsv.NodeID, began int64) (first, known bool) {
 	original, known := cluster.Original(node)
 	if original || !known {
@@ -125,7 +124,7 @@ func WasFirst(cluster Cluster, node dsv.NodeID, began int64) (first, known bool)
 	return known && began < written, known
 }
 
-// originOf does not wait for the files of the log.
+// originOf returns the origin of the node's chain, and decides it if necessary. It does no file I/O.
 func (l *Log) originOf(name ChainName, began int64, cluster Cluster) origin {
 	before := l.origin.Load()
 	if before != nil && before.name == name {
@@ -156,7 +155,7 @@ func (l *Log) loadOrigin() error {
 	return err
 }
 
-// saveOrigin leaves a failure to the next call.
+// saveOrigin writes the origin to its file. After a failure, the next call tries again.
 func (l *Log) saveOrigin() {
 	o := l.origin.Load()
 	if o == nil || o.saved || !l.takesCopies() {

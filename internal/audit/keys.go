@@ -6,7 +6,7 @@ package audit
 //  1. Handover writes all keys into the file "handover".
 //  2. The next Open seals them under its new key in the file "keys", and erases the handover.
 //
-// New records are sealed only under the new key, which a thief of the old one does not have.
+// New records are sealed only under the new key, which an attacker who has the old one lacks.
 
 import (
 	"bytes"
@@ -35,7 +35,7 @@ type keyring struct {
 
 func (k *keyring) set(current dsv.Secret) { k.add(current.Reveal()) }
 
-// add copies the keys that lie one after the other in joined.
+// add adds copies of the keys that are concatenated in joined.
 func (k *keyring) add(joined []byte) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -12,11 +12,12 @@ import (
 )
 
 const (
-	// syncDelay lets records share a sync, and leaves the disk half of the second that is promised.
+	// syncDelay lets records share a sync. Records are promised to be durable within a second, and this leaves the disk
+	// half of it.
 	syncDelay = 500 * time.Millisecond
-	// retryEvery is the pause between two attempts to open a chain that has failed.
+	// retryInterval is the wait between two attempts to reopen a chain that has failed.
 	retryEvery = time.Second
-	// reserveOver is how long a log takes to reserve Config.ReserveBytes, so that a start is cheap.
+	// reserveDuration is the time over which the log gradually reserves Config.ReserveBytes, so that a start is cheap.
 	reserveOver = time.Hour
 	// memoryBytes bounds the ring of a detached node.
 	memoryBytes = 16 << 20
@@ -35,7 +36,7 @@ func (l *Log) Open(key dsv.Secret) {
 	go l.writer.work(ctx) // Close must not wait for a write that hangs.
 }
 
-// Close writes the open counts, waits for the disk, and wipes the keys. Nobody may use the log any more.
+// Close flushes the open folds, waits for the disk, and wipes the keys. The log must not be used afterwards.
 func (l *Log) Close() {
 	if l.stop == nil {
 		return
@@ -48,7 +49,7 @@ func (l *Log) Close() {
 	l.keys.wipe()
 }
 
-// end writes the last records, and refuses all later ones.
+// shutdown writes the last records, and refuses all later ones.
 func (l *Log) end() {
 	l.stop()
 	l.wg.Wait()
@@ -62,7 +63,7 @@ func (l *Log) ownRecord(op dsv.AuditOp, detail string) *auditpb.Record {
 	return e.record(time.Now().UnixMicro())
 }
 
-// appendAll lets requests take their turns between the records.
+// appendAll appends records one by one. It releases the lock between them, so that requests are not held up.
 func (l *Log) appendAll(records []*auditpb.Record) {
 	for _, r := range records {
 		if l.writer.lock() != nil {
@@ -73,7 +74,7 @@ func (l *Log) appendAll(records []*auditpb.Record) {
 	}
 }
 
-// openChain replaces the chain with what the files have.
+// openChain opens the chain from its files, in place of the one that is open.
 func (l *Log) openChain(again bool) {
 	if l.writer.lock() != nil {
 		return
@@ -91,7 +92,7 @@ func (l *Log) openChain(again bool) {
 	detail := ""
 	if err == nil && again {
 		detail = "after a time without records"
-		err = c.Sync() // Otherwise a disk that syncs nothing would seem to work every other moment.
+		err = c.Sync() // Without this, a disk whose syncs fail would seem to recover at every attempt.
 	}
 	if err != nil {
 		l.writer.fail(err)
@@ -158,7 +159,7 @@ func (l *Log) run(ctx context.Context) {
 		}
 		l.savePeriods()
 		share := min(1, float64(time.Since(began))/float64(reserveOver))
-		// Without a spare file, Append looks for one itself, and its error becomes the finding.
+		// Without a spare file, Append looks for one itself, and its error is then reported.
 		_ = l.writer.chain.Load().Reserve(int64(share * float64(l.cfg.ReserveBytes)))
 	}
 }
@@ -182,7 +183,7 @@ func (l *Log) recover(ctx context.Context) bool {
 	return true
 }
 
-// endMinute appends the counts of the minute that has ended, and lets old records expire.
+// flushMinute appends the counts of the minute that is over, and lets old records expire.
 func (l *Log) endMinute() {
 	l.appendAll(l.folds.end(MinuteOf(time.Now().UnixMicro())))
 	if l.inMemory.Load() && !l.cfg.Detached() {

@@ -46,9 +46,9 @@ type Log struct {
 
 	origin    atomic.Pointer[origin]
 	begun     atomic.Bool // the chain had no record when it was opened
-	usedStore bool        // see UsedStore
+	usedStore bool        // see MarkStoreUsed
 
-	unrecorded periodList // this node served requests that it could not record
+	unrecorded periodList // periods in which this node served requests that it could not record
 	rolledBack periodList // see checkOwnHeads
 
 	inMemory atomic.Bool
@@ -138,8 +138,8 @@ func (l *Log) fold(entries []Entry, now int64) (fresh []Entry, highest uint64) {
 	return fresh, highest
 }
 
-// charge writes entries as far as their callers' budgets allow, and returns the highest sequence number. It must be
-// called with the writer's lock.
+// writeWithinBudget writes the entries that their callers' budgets allow, and summarizes the others. It returns the
+// highest sequence number, and must be called with the writer's lock.
 func (l *Log) charge(entries []Entry, now int64) (highest uint64, _ error) {
 	keys := make([]foldKey, 0, len(entries))
 	records := make([]*auditpb.Record, 0, len(entries))
@@ -168,7 +168,7 @@ func (l *Log) charge(entries []Entry, now int64) (highest uint64, _ error) {
 	return l.write(keys, records)
 }
 
-// sum counts an entry of an account that is over its budget. It must be called with the writer's lock.
+// summarize counts an entry in a summed record, because its account is over budget. It must be called with the writer's lock.
 func (l *Log) sum(e Entry, account *account, now int64) (uint64, error) {
 	l.summed.Add(1)
 	key := &foldKey{Entry: e.perNamespace(), minute: MinuteOf(now), summed: true}
@@ -206,7 +206,8 @@ func (l *Log) write(keys []foldKey, records []*auditpb.Record) (sequence uint64,
 	return sequence, nil
 }
 
-// RecordSealed keeps an entry in memory until the log is opened. It is for the few events that lead to the root key.
+// RecordSealed keeps an entry in memory until the log is opened. It is for the few events of unsealing, which happen
+// before the node has its root key.
 func (l *Log) RecordSealed(e Entry) {
 	e.Count = 1
 	l.earlyMu.Lock()
@@ -218,19 +219,19 @@ func (l *Log) RecordSealed(e Entry) {
 type Status struct {
 	Failure  error     // why the node cannot record, or nil
 	Dropping bool      // records that are younger than Config.Keep are gone
-	Since    time.Time // from when on the node has its records
+	Since    time.Time // the node has all its records from this time on
 	Bytes    int64     // of the files of its own chain
-	Records  uint64    // that the chain has got since it began
+	Records  uint64    // appended since the chain began
 	Missed   int64     // entries that could not be recorded since the start
 	Summed   int64     // entries over budget since the start
 
 	CopyBytes int64  // of the copies of other chains
 	Uncopied  uint64 // records on this disk that no other member is known to have
-	Copying   bool   // more of those are on their way than a stop could still send
-	Refused   bool   // no member takes some of them: as many, or for refusalLasts by now
+	Copying   bool   // more uncopied records are waiting than the node could send while it stops
+	Refused   bool   // no member accepts some records: too many of them, or for longer than refusalBackoff
 }
 
-// Status does not wait for the disk.
+// Status returns the log's condition, without waiting for the disk.
 func (l *Log) Status() Status {
 	s := Status{Missed: l.missed.Load(), Summed: l.summed.Load()}
 	s.CopyBytes = l.copies.bytes()

@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	// periodsFile has Bounds with only the periods.
+	// periodsFile stores an auditpb.Bounds in which only the periods are set.
 	periodsFile = "unrecorded"
-	// maxPeriods bounds the periods of one chain. Beyond it, the oldest ones become one.
+	// maxPeriods bounds the periods of one chain. Beyond it, the oldest ones are merged.
 	maxPeriods = 64
 )
 
-// periodList has times of which this node lacks records. They are part of the bounds of its chain, so another member has
-// them even if this node ends before it can save them.
+// periodList has periods for which this node lacks records. They are sent with the bounds of its chain, so another
+// member has them even if this node dies before it can save them.
 type periodList struct {
 	mu      sync.Mutex
 	list    []*auditpb.Period // is replaced, and never changed
@@ -76,7 +76,7 @@ func (l *Log) loadPeriods() error {
 	return nil
 }
 
-// savePeriods leaves a failure to the next call.
+// savePeriods writes the periods to their file if they have changed. After a failure, the next call tries again.
 func (l *Log) savePeriods() {
 	if !l.takesCopies() {
 		return

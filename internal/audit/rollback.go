@@ -1,8 +1,8 @@
 package audit
 
-// A disk that goes back to a snapshot has a valid chain, which soon grows past its former end. Only the heads that the
-// node has given to others show the loss. It signs a head only for records that are on its disk, so neither a crash nor
-// a power cut makes one false.
+// A disk that is rolled back to a snapshot has a valid chain, which soon grows past its former end. Only the heads that
+// the node has given to others reveal the loss. The node signs a head only for records that are on its disk, so neither
+// a crash nor a power cut invalidates a head.
 
 import (
 	"bytes"
@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/audit/chain"
 )
 
-// checkOwnHeads notes the periods for which this node's chain lacks records that it has once signed for. The heads
-// must have been told before the call. It must be called with the sender's turn.
+// checkOwnHeads notes the periods for which this node's chain lacks records that it once signed a head for. The
+// reported heads must have been received before the call. It must be called with sender.roundLock held.
 func (l *Log) checkOwnHeads(cluster Cluster, told []*auditpb.Head) {
 	c := l.writer.chain.Load()
 	name, opened := l.nameOf(c), c.Opened()
@@ -39,8 +39,8 @@ func (l *Log) checkOwnHeads(cluster Cluster, told []*auditpb.Head) {
 	}
 }
 
-// lacksHead reports whether a chain ends before a head of an earlier run, or has another record there. Records that
-// were dropped or damaged do not count, since queries name those anyway.
+// lacksHead reports whether a chain ends before a head of an earlier run, or has a different record at its sequence
+// number. Records that were dropped or damaged do not count, since queries report those anyway.
 func lacksHead(c *chain.Chain, h *auditpb.Head) (lacks bool, err error) {
 	if h.Sequence > c.Opened().Sequence {
 		return true, nil
@@ -58,8 +58,8 @@ func lacksHead(c *chain.Chain, h *auditpb.Head) (lacks bool, err error) {
 	return lacks, err
 }
 
-// holeAround returns the period from the last record before a time of an earlier run to the first one after it.
-// Records that cannot be read only make it longer.
+// gapAround returns the period around a time of an earlier run, from the last record before that time to the first one
+// after it. Records that cannot be read only make it longer.
 func holeAround(c *chain.Chain, at int64) *auditpb.Period {
 	opened := c.Opened()
 	hole := &auditpb.Period{Until: opened.Time}

@@ -14,7 +14,7 @@ type Scope struct {
 	all    bool
 }
 
-// ScopeOf returns where a caller has the verb audit.
+// ScopeOf returns the scope in which a caller has the verb audit.
 func ScopeOf(c *auth.Caller) Scope {
 	return Scope{
 		caller: c,
@@ -30,7 +30,8 @@ func (s Scope) All() bool { return s.all }
 func (s Scope) HasSecret(path dsv.Path) bool { return s.caller.VerbsOn(path).Has(auth.Audit) }
 
 // has reports whether a record with a namespace is in scope. One without a key may be about any key, so it needs the
-// whole namespace. But a sum of fetches needs only one key: without it, the reads of that key would seem complete.
+// whole namespace. But a summed record of fetches needs only one key: without it, the reads of that key would seem
+// complete.
 func (s Scope) has(r *auditpb.Record) bool {
 	if s.all {
 		return true

@@ -103,8 +103,8 @@ func (s *selector) matchesCaller(r *auditpb.Record) bool {
 	return wanted == "" || wanted == r.CallerName || MayBeOf(r, wanted)
 }
 
-// MayBeOf reports whether a record may tell of a caller, who is given by id or name. A sum for a whole account does not
-// say which of a binding's logins it counts, and has no name.
+// MayBelongTo reports whether a record may be about a caller, who is given by id or name. A summed record for a whole
+// account has no name, and does not say which of a binding's logins it counts.
 func MayBeOf(r *auditpb.Record, caller string) bool {
 	forAccount := r.Summed && r.Caller != "" && r.CallerName == ""
 	switch {

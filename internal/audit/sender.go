@@ -1,7 +1,8 @@
 package audit
 
-// Each chain is kept on two disks. In each round a node asks all members what they have, and sends what the first two
-// in the order of placement lack. That order follows from the names alone, so no member can draw copies to itself.
+// Each chain is kept on two disks. In each round, a node fetches the inventories of all members, and sends what the
+// first two in the placement order lack. That order depends only on the members' names, so no member can draw copies to
+// itself.
 
 import (
 	"bytes"
@@ -23,11 +24,11 @@ import (
 )
 
 const (
-	// disks is how many members keep each chain, its own node included.
+	// replicasPerChain is how many members keep each chain, its own node included.
 	disks = 2
-	// sendEvery is the pause between two rounds.
+	// sendInterval is the wait between two rounds.
 	sendEvery = time.Second
-	// idleEvery is that pause while all is copied and nothing changes.
+	// idleInterval is that wait while everything is copied and nothing changes.
 	idleEvery = 15 * time.Second
 	// sendSlice is how long a round goes on sending one chain to one member.
 	sendSlice = time.Second
@@ -35,13 +36,13 @@ const (
 	partTimeout = 5 * time.Second
 	// finishTimeout is how long a node that stops goes on sending.
 	finishTimeout = 5 * time.Second
-	// maxBacklog is how many records a node trusts itself to send in that time: about two files.
+	// maxBacklog is how many records a node can expect to send in that time: about two files.
 	maxBacklog = 10_000
-	// refusalLasts is how long a member is passed over after it has refused a chain.
+	// refusalBackoff is how long a member is skipped after it has refused a chain.
 	refusalLasts = time.Minute
 	// leaveRetries is how long Leave makes further rounds for records that came late.
 	leaveRetries = time.Second
-	// leaveLasts is how long a call of Leave counts.
+	// leaveDuration is how long a call of Leave stays in effect.
 	leaveLasts = 30 * time.Second
 )
 
@@ -50,7 +51,7 @@ type sender struct {
 	turn        limit.Queue // is held during a round, and guards the three maps
 	silentSince map[dsv.NodeID]time.Time
 	refusedAt   map[placement]time.Time
-	checked     map[string]bool // the signatures of the heads that checkOwnHeads has judged
+	checked     map[string]bool // the signatures of the heads that checkOwnHeads has checked
 
 	started atomic.Bool
 	ended   atomic.Bool // the chain has its last record
@@ -72,10 +73,10 @@ type placement struct {
 
 // backlog counts the records that no other member has.
 type backlog struct {
-	waiting uint64 // are being sent, or wait for a member that is away
+	waiting uint64 // are being sent, or wait for an unreachable member
 	refused uint64
 
-	refusedSince time.Time // from when on every round has left refused records
+	refusedSince time.Time // since when every round has left refused records
 }
 
 func (s *sender) init() {
@@ -95,7 +96,7 @@ func (s *sender) leaving() bool {
 	return until != 0 && time.Now().UnixMicro() < until
 }
 
-// awaitRound reports whether a whole round has passed in time.
+// awaitRound requests a round, and reports whether a complete one has run within the timeout.
 func (s *sender) awaitRound(timeout time.Duration) bool {
 	round := s.round.Load()
 	signal(s.urgent)
@@ -107,7 +108,7 @@ func (s *sender) awaitRound(timeout time.Duration) bool {
 	}
 }
 
-// Replicate keeps the chains on this node's disk on a second one, until ctx ends.
+// Replicate keeps a second copy of each chain on this node's disk at another member, until ctx is done.
 func (l *Log) Replicate(ctx context.Context, cluster Cluster) {
 	l.sender.started.Store(true)
 	var r *round
@@ -138,8 +139,8 @@ func (r *round) isOutdated() bool {
 	return newRecords || newMembers || r.unfinished || time.Since(r.began) >= idleEvery
 }
 
-// Leave prepares the removal of this node, after which nobody takes its records. It returns how many have no copy yet.
-// Once those are few, the node is Leaving for a while, so that no further ones come.
+// Leave prepares the removal of this node, after which nobody accepts its records. It returns how many records have no
+// copy yet. Once those are few, Leaving is true for a while, so that no further ones are made.
 func (l *Log) Leave() (uncopied uint64) {
 	if l == nil {
 		return 0
@@ -170,7 +171,7 @@ func (l *Log) Finish(cluster Cluster) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finishTimeout)
 	defer cancel()
-	_, _ = l.keepHeads(ctx, nil, true) // The other members tell them again.
+	_, _ = l.keepHeads(ctx, nil, true) // On failure, the other members report the heads again.
 	l.endOnce.Do(l.end)
 	l.sender.ended.Store(true)
 	for before := uint64(0); ; {
@@ -182,17 +183,17 @@ func (l *Log) Finish(cluster Cluster) {
 	}
 }
 
-// round has the inventories of the other members.
+// round is one pass of replication, with the inventories of the other members.
 type round struct {
 	log     *Log
 	cluster Cluster
 	members []dsv.NodeID // sorted
-	last    bool         // the node stops or leaves, and waits for nobody who is away
-	// answers lacks the members that are silent. One of an earlier release has an empty answer.
+	last    bool         // the node stops or leaves, so it waits for no unreachable member
+	// inventories lacks the members that did not answer. A member of an earlier release has an empty one.
 	answers map[dsv.NodeID]*auditpb.Response
 
 	began      time.Time
-	head       chain.Head // of the own chain
+	head       chain.Head // of this node's own chain
 	backlog    backlog
 	unfinished bool // a member that is to keep a chain lacks some of it
 }
@@ -242,7 +243,8 @@ func (l *Log) send(ctx context.Context, cluster Cluster) *round {
 	return r
 }
 
-// announce raises the backlog by the chains that no other member has at all, since to send them may take a while.
+// estimateBacklog raises the backlog by the chains that no other member has at all. It runs before they are sent, since
+// that may take a while.
 func (r *round) announce(chains []*held) {
 	s := &r.log.sender
 	before := *s.backlog.Load()
@@ -259,7 +261,7 @@ func (r *round) announce(chains []*held) {
 	}
 }
 
-// survey asks for the inventories, and returns the heads in them.
+// fetchInventories gets the other members' inventories, and returns the heads in them.
 func (r *round) survey(ctx context.Context) (heads []*auditpb.Head) {
 	ctx, cancel := context.WithTimeout(ctx, headTimeout)
 	defer cancel()
@@ -302,7 +304,7 @@ func (r *round) survey(ctx context.Context) (heads []*auditpb.Head) {
 	return heads
 }
 
-// IsUnknownQuestion reports whether err is what an earlier release answers to the question for its inventory.
+// IsUnsupportedQuery reports whether err is how a node of an earlier release refuses the query for its inventory.
 func IsUnknownQuestion(err error) bool {
 	return err != nil && (dsv.KindOf(err) == dsv.KindDenied || dsv.KindOf(err) == dsv.KindInvalid)
 }
@@ -326,8 +328,8 @@ func findHolding(answer *auditpb.Response, name ChainName) *auditpb.Holding {
 	return nil
 }
 
-// order returns the members in the order in which they keep the chains of a node: that node and those after it. The
-// chains of former members are spread by rendezvous hashing.
+// placementOrder returns the members in the order in which they keep the chains of a node: that node and those after
+// it. The chains of former members are spread by rendezvous hashing.
 func (r *round) order(node dsv.NodeID) []dsv.NodeID {
 	if i := slices.Index(r.members, node); i >= 0 {
 		return slices.Concat(r.members[i:], r.members[:i])
@@ -336,14 +338,14 @@ func (r *round) order(node dsv.NodeID) []dsv.NodeID {
 	return slices.SortedFunc(slices.Values(r.members), func(a, b dsv.NodeID) int { return bytes.Compare(score(a), score(b)) })
 }
 
-// waitsFor reports whether a silent member keeps its place. The larger the chain, the longer that is cheaper than to
-// send it elsewhere.
+// waitsFor reports whether an unreachable member keeps its place in the placement order. The larger the chain, the
+// longer waiting is cheaper than sending it elsewhere.
 func (r *round) waitsFor(member dsv.NodeID, h *held) bool {
 	wait := min(time.Duration(5+h.chain.Extent().Files)*time.Second, 10*time.Minute)
 	return !r.last && time.Since(r.log.sender.silentSince[member]) < wait
 }
 
-// place sends a chain to the members that are to keep it, and adds to the backlog what none of them has.
+// replicateChain sends a chain to the members that should keep it, and adds to the backlog the records that none of them has.
 func (r *round) place(ctx context.Context, h *held, own bool) {
 	s := &r.log.sender
 	mine := h.holding()
@@ -391,8 +393,8 @@ func (r *round) place(ctx context.Context, h *held, own bool) {
 
 var errDiverged = errors.New("the copy has other records")
 
-// sendTo sends what a member lacks of mine, for at most a slice of time. It returns the last record that need not be
-// sent any more.
+// sendTo sends a member the records that it lacks, for at most sendTimeLimit. It returns the sequence number up to
+// which nothing remains to be sent.
 func (r *round) sendTo(
 	ctx context.Context, member dsv.NodeID, h *held, mine *auditpb.Holding, own bool,
 ) (last uint64, _ error) {
@@ -451,8 +453,9 @@ func (r *round) ask(ctx context.Context, member dsv.NodeID, part *auditpb.Part) 
 	return r.cluster.Ask(ctx, member, &auditpb.Request{Question: &auditpb.Request_Part{Part: part}})
 }
 
-// isExpired reports whether even the last record of a chain is old. That of a complete chain shows that nothing is
-// missing up to the node's next chain, so it stays until the beginning of that one is old too.
+// isExpired reports whether even the last record of a chain is past its retention. The last record of a complete chain
+// proves that nothing is missing up to the node's next chain, so it stays until the beginning of that chain is past it
+// too.
 func (r *round) isExpired(h *held) bool {
 	l := r.log
 	isOld := func(micros int64) bool { return time.Since(time.UnixMicro(micros)) > l.cfg.Keep+l.cfg.Keep/cutShare }
@@ -468,7 +471,7 @@ func (r *round) isExpired(h *held) bool {
 	return !mayReturn
 }
 
-// nextBegan returns when the chain began that follows one of the same node, if a member has it.
+// nextBegan returns when the same node's next chain began, if any member has that chain.
 func (r *round) nextBegan(before *auditpb.Holding) (began int64, ok bool) {
 	all := lists.Map(append(r.log.copies.all(), r.log.own(r.cluster)), (*held).holding)
 	for _, answer := range r.answers {
@@ -482,8 +485,8 @@ func (r *round) nextBegan(before *auditpb.Holding) (began int64, ok bool) {
 	return began, ok
 }
 
-// isSurplus reports whether this node has only stood in for a member, and those that are to keep a chain have all that
-// its copy has.
+// isSurplus reports whether this node's copy is no longer needed: the node only stood in for a member, and the members
+// that should keep the chain have everything that the copy has.
 func (r *round) isSurplus(h *held) bool {
 	mine := h.holding()
 	order := r.order(h.name.Node)

@@ -8,10 +8,10 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Trail makes the gateway's records of one request. The coordinator records each fetch, write and denial as it
-// happens. Finish records the request itself unless those tell all, so no route can forget to.
+// Recorder makes the gateway's audit records of one request. The gateway records each fetch, write and denial as it
+// happens. Finish records the request itself unless those records already cover it, so no route can forget to.
 //
-// It is safe for concurrent use. A nil Trail records nothing.
+// It is safe for concurrent use. A nil Recorder records nothing.
 type Trail struct {
 	log       *Log
 	address   string
@@ -23,7 +23,7 @@ type Trail struct {
 	failed   bool // a failure was recorded
 }
 
-// Begin returns the trail of a request from a client's address.
+// NewRecorder returns the recorder for a request from a client's address.
 func (l *Log) Begin(address, requestID string) *Trail {
 	if l == nil {
 		return nil
@@ -33,19 +33,18 @@ func (l *Log) Begin(address, requestID string) *Trail {
 
 type trailKey struct{}
 
-// WithTrail returns a context that carries t, for requests that have no session.
+// WithRecorder returns a context that carries r, for requests that have no session.
 func WithTrail(ctx context.Context, t *Trail) context.Context {
 	return context.WithValue(ctx, trailKey{}, t)
 }
 
-// TrailOf returns the trail that ctx carries, or nil.
+// RecorderFrom returns the recorder that ctx carries, or nil.
 func TrailOf(ctx context.Context) *Trail {
 	t, _ := ctx.Value(trailKey{}).(*Trail)
 	return t
 }
 
-// Describe tells what is known of the request by now: its caller, operation, path or detail. Fields that are zero
-// stay as they were.
+// Annotate adds what is now known of the request: its caller, operation, path or detail. Zero fields of e change nothing.
 func (t *Trail) Describe(e Entry) {
 	if t == nil {
 		return
@@ -91,7 +90,7 @@ func (t *Trail) RecordShards(entries ...Entry) error {
 	return t.record(entries)
 }
 
-// OmitSuccess has Finish record only a failure, because the request is a step of something that is recorded later.
+// OmitSuccess makes Finish record only a failure. It is for a request that is one step of an action that is recorded later.
 func (t *Trail) OmitSuccess() {
 	if t == nil {
 		return
@@ -108,7 +107,7 @@ type Route struct {
 }
 
 // Finish ends a request with an outcome, which is empty for success. It leaves out a success that has changed nothing
-// and for which no operation was named, such as a look at the status.
+// and for which no operation was named, such as a request for the status.
 func (t *Trail) Finish(route Route, outcome dsv.Code) {
 	if t == nil {
 		return

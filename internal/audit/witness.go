@@ -24,25 +24,26 @@ import (
 
 const (
 	headsFile = "heads"
-	// headTimeout is how long a member has to tell its head.
+	// headTimeout is how long a member has to return its head.
 	headTimeout = time.Second
-	// A witness keeps the last head of each run for each of so many periods of Config.Keep: by default, for each day.
+	// headPeriods is the number of periods into which a witness divides Config.Keep: by default, days. For each period
+	// it keeps the last head of each run.
 	periods = 90
 	// maxRuns bounds the heads of one node in one period, so that restarts push no earlier head out.
 	maxRuns = 8
 	// maxChains bounds the chains of which a witness learns from others.
 	maxChains = MaxCopies
-	// maxRunsTold bounds the earlier runs of which a witness reminds a node.
+	// maxRunsReported bounds the earlier runs whose heads a witness reports back to their node.
 	maxRunsTold = 16
 )
 
-// Cluster is the way to the audit logs of all members, this node included.
+// Cluster gives access to the audit logs of all members, this node included.
 type Cluster interface {
 	Members() []dsv.NodeID
 	// Removed returns the former members.
 	Removed() []dsv.NodeID
-	// Original reports whether a member still has the store with which it has joined: that was never replaced, and the
-	// cluster was not restored since. known is false while the log does not tell.
+	// HasOriginalStore reports whether a member still has the store with which it has joined: that was never replaced,
+	// and the cluster was not restored since. known is false while the Kafka log does not show it yet.
 	Original(dsv.NodeID) (original, known bool)
 	// FirstWrite returns when the first version of any secret was committed, in microseconds, or math.MaxInt64 if
 	// there is none. known is false while this node may lack that version.
@@ -54,11 +55,12 @@ type Cluster interface {
 
 // witness keeps heads of the other members' chains.
 //
-// A head covers all records before it, so it replaces an earlier one of the same run. The last head of an earlier run
-// stays, because the files may have been rewritten while the node was stopped.
+// A head covers all records before it, so it replaces an earlier one of the same run, which is the time from one
+// opening of the chain to the next. The last head of an earlier run stays, because the files may have been rewritten
+// while the node was stopped.
 type witness struct {
 	newest atomic.Pointer[map[ChainName]*auditpb.Head]   // of each chain; the map is never changed
-	runs   atomic.Pointer[map[ChainName][]*auditpb.Head] // see earlierRuns; likewise
+	runs   atomic.Pointer[map[ChainName][]*auditpb.Head] // see earlierRuns; the map is never changed
 
 	turn    limit.Queue // guards the fields below, also during I/O
 	heads   []*auditpb.Head
@@ -78,7 +80,8 @@ func (l *Log) collectHeads(ctx context.Context, cluster Cluster) ([]*auditpb.Hea
 	return l.keepHeads(ctx, l.askHeads(ctx, cluster), true)
 }
 
-// keepHeads adds valid heads, and returns all. Without save they stay in memory until a later call.
+// storeHeads adds heads that are already verified, and returns all that this node keeps. Unless save is set, they stay
+// in memory until a later call.
 func (l *Log) keepHeads(ctx context.Context, fresh []*auditpb.Head, save bool) ([]*auditpb.Head, error) {
 	w := &l.witness
 	unlock, err := w.turn.Lock(ctx, "")
@@ -170,7 +173,7 @@ func (l *Log) learnHeads(ctx context.Context, cluster Cluster, told []*auditpb.H
 	}
 }
 
-// askHeads returns the valid heads of the members that answer.
+// fetchHeads returns the valid heads of the members that answer.
 func (l *Log) askHeads(ctx context.Context, cluster Cluster) []*auditpb.Head {
 	ctx, cancel := context.WithTimeout(ctx, headTimeout)
 	defer cancel()
@@ -207,7 +210,7 @@ func (l *Log) loadHeads() error {
 	return nil
 }
 
-// keep adds a head, or lets it replace one of its period, whose length is given in microseconds.
+// add adds a head, which may replace one of the same period. period is the length of a period in microseconds.
 func (w *witness) keep(h *auditpb.Head, period int64) {
 	replace := -1
 	runs := 0

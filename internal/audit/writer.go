@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// patience is how long a request waits for the disk, or for another request that writes to it.
+// diskTimeout is how long a request waits for the disk, or for another request that writes to it.
 const patience = 2 * time.Second
 
 var (
@@ -28,10 +28,10 @@ type writer struct {
 	turn    chan struct{} // the lock for appending
 	chain   atomic.Pointer[chain.Chain]
 	failure atomic.Pointer[error] // stays until the chain is opened again
-	stuck   atomic.Bool           // a wait has failed, and the holder of the lock still has it
-	behind  atomic.Bool           // a wait for a sync has failed, and no sync has ended since
+	stuck   atomic.Bool           // a wait has timed out, and the lock has not been released since
+	behind  atomic.Bool           // a wait for a sync has timed out, and no sync has finished since
 
-	jobs   chan func()                   // for work
+	jobs   chan func()                   // run by work
 	dirty  chan struct{}                 // asks for a sync soon
 	urgent chan struct{}                 // asks for a sync now
 	round  atomic.Pointer[chan struct{}] // is closed at the end of the next sync that begins
@@ -50,7 +50,7 @@ func newWriter(log *slog.Logger) *writer {
 	return w
 }
 
-// signal leaves a value in a channel unless it is full, and reports whether it did.
+// signal sends on c without blocking, and reports whether it could.
 func signal(c chan struct{}) bool {
 	select {
 	case c <- struct{}{}:
@@ -99,7 +99,7 @@ func (w *writer) unlock() {
 }
 
 // unlockAfter calls write, and then unlock. A system call cannot be interrupted, so both run in a goroutine that the
-// caller can leave behind. That goroutine keeps the lock, so there is never a second one.
+// caller abandons after a timeout. That goroutine keeps the lock, so there is never a second one.
 func (w *writer) unlockAfter(write func() (uint64, error)) (uint64, error) {
 	var sequence uint64
 	var err error
@@ -175,7 +175,7 @@ func (w *writer) close() {
 	w.failure.Store(&errClosed)
 }
 
-// awaitSync reports whether a whole sync has passed in time.
+// awaitSync requests a sync, and reports whether a complete one has run within diskTimeout.
 func (w *writer) awaitSync() bool {
 	round := w.round.Load()
 	signal(w.urgent)

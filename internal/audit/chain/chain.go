@@ -20,7 +20,7 @@ type Config struct {
 	Room     func() bool // reports whether the disk can spare another segment
 }
 
-// Head names a record, and with its hash all records before it.
+// Head identifies a record. Its hash also covers all records before it.
 type Head struct {
 	Chain    [16]byte
 	Run      [8]byte // differs each time the chain is opened
@@ -29,7 +29,7 @@ type Head struct {
 	Time     int64 // of the newest record
 }
 
-// Chain is an open chain. One goroutine at a time may call Append and Cut, and one other Sync, Reserve and Expire.
+// Chain is an open chain. One goroutine at a time may call Append and Rotate, and one other Sync, Reserve and Expire.
 // Any number may read. After an error of Append or Sync, close the chain and open it again.
 type Chain struct {
 	cfg    Config
@@ -104,7 +104,7 @@ func (c *Chain) active() *Segment {
 	return c.segments[len(c.segments)-1]
 }
 
-// Cut begins a new segment. It does not wait for the disk: the next Sync finishes the old one.
+// Rotate begins a new segment. It does not wait for the disk: the next Sync finishes the old one.
 func (c *Chain) Cut() error {
 	last := c.active()
 	return c.begin(header{
@@ -209,7 +209,7 @@ func (c *Chain) EndsAt(head Head) bool {
 	return c.segments[len(c.segments)-1].Next() == head.Sequence+1
 }
 
-// Opened returns the last record that Open has found, with the run that began then and the time at which it did.
+// Opened returns the head that Open found, with the id of the run that began then. Its Time is when the chain was opened.
 func (c *Chain) Opened() Head { return c.opened }
 
 // Segments returns copies of all segments, the oldest first. There is at least one.
@@ -224,7 +224,7 @@ func (c *Chain) Segments() []Segment {
 	return list
 }
 
-// Ends returns copies of the oldest and of the active segment, and the size of all files.
+// Span returns copies of the oldest and of the active segment, and the size of all files.
 func (c *Chain) Ends() (oldest, active Segment, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -235,6 +235,6 @@ func (c *Chain) Ends() (oldest, active Segment, bytes int64) {
 func (c *Chain) Close() {
 	open, _ := c.unfinished()
 	for _, s := range open {
-		_ = s.file.Close() // Only Sync promises anything.
+		_ = s.file.Close() // Only Sync promises durability.
 	}
 }

@@ -18,7 +18,7 @@ var (
 	ErrDiverged  = errors.New("the part does not continue the records of the copy")
 )
 
-// Part is a run of records within one segment.
+// Part is a range of consecutive records within one segment.
 type Part struct {
 	Front  []byte // the file up to its summary
 	Key    []byte // of the segment; the receiver must not change it
@@ -36,7 +36,7 @@ type Extent struct {
 	Files   int
 }
 
-// Extent returns the zero Extent for a copy without records.
+// Extent returns which records the chain has. It is the zero Extent for a copy without records.
 func (c *Chain) Extent() Extent {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +108,7 @@ func (c *Chain) readPart(s Segment, first uint64, durable Head) (Part, error) {
 	return part, err
 }
 
-// offsetOf returns where the frame begins that follows so many others.
+// offsetOf returns the file offset after the given number of frames.
 func offsetOf(index []byte, frames uint64) int64 {
 	offset := int64(framesAt)
 	for entry := range slices.Chunk(index[:int(frames)*entrySize], entrySize) {
@@ -117,8 +117,8 @@ func offsetOf(index []byte, frames uint64) int64 {
 	return offset
 }
 
-// OpenCopy opens the copy whose files begin with a name. While its Extent is zero, only Extend, Close and Delete may be
-// called. One goroutine at a time may call Extend, Trim and Delete, and none Append, Cut or Reserve.
+// OpenCopy opens the copy whose file names begin with name. While its Extent is zero, only Extend, Close and Delete may
+// be called. One goroutine at a time may call Extend, Trim and Delete, and none Append, Rotate or Reserve.
 func OpenCopy(cfg Config, name string) (*Chain, error) {
 	cfg.Volume = prefixed{cfg.Volume, name}
 	c := &Chain{cfg: cfg, copyName: name}
@@ -138,8 +138,9 @@ func OpenCopy(cfg Config, name string) (*Chain, error) {
 	return c, nil
 }
 
-// Extend adds a part of the chain with an id to a copy, and waits for the disk. It never changes a record that the copy
-// has. After an error that is none of the three reasons above, close the copy and open it again.
+// Extend appends a part to the copy of the chain with the given id, and waits for the disk. It never changes a record
+// that the copy has. After an error other than ErrMalformed, ErrNotContiguous and ErrDiverged, close the copy and open
+// it again.
 func (c *Chain) Extend(id []byte, p Part) error {
 	if len(p.Front) != summaryAt || !bytes.HasPrefix(p.Front, []byte(magic)) {
 		return ErrMalformed
@@ -200,7 +201,8 @@ func (c *Chain) segmentFor(given *Segment, first uint64) (*Segment, error) {
 	return given, nil
 }
 
-// withFrames returns s as it is with the frames of a part. A frame that does not open keeps its place, as in replay.
+// withFrames returns a copy of s with the frames of a part added. A frame that cannot be decrypted keeps its sequence
+// number, as in replay.
 func (c *Chain) withFrames(s Segment, p Part) (Segment, error) {
 	s.index = slices.Clip(s.index)
 	buffer := make([]byte, 0, MaxRecord)
@@ -228,7 +230,7 @@ func (c *Chain) withFrames(s Segment, p Part) (Segment, error) {
 // ErrNoRoom says that a copy cannot have another file.
 var ErrNoRoom = errors.New("there is no room for the copy")
 
-// beginCopied gives a segment its file. A copy gives up records only where the original does: at MaxBytes.
+// beginCopied gives a copied segment its file. A copy drops records only where the original does: at MaxBytes.
 func (c *Chain) beginCopied(s *Segment, front []byte) (err error) {
 	if files, spare := c.counts(); spare == 0 && files < c.maxFiles() && !c.cfg.Room() {
 		return ErrNoRoom

@@ -1,4 +1,4 @@
-// Package chain keeps encrypted records in a hash chain, in a ring of files whose space is reserved in advance.
+// Package chain keeps encrypted audit records in a hash chain, in a ring of files whose space is reserved in advance.
 // It knows nothing of what the records say.
 //
 // Each file is one segment of 1 MiB:

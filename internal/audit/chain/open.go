@@ -96,7 +96,7 @@ func isShort(f File) bool {
 	return n == 0 && errors.Is(err, io.EOF)
 }
 
-// order sorts the segments, and sets those aside that belong to an older chain or are copies of others.
+// sortSegments sorts the segments, and sets those aside that belong to an older chain or duplicate others.
 func (c *Chain) order() {
 	all := c.segments
 	slices.SortStableFunc(all, func(a, b *Segment) int {
@@ -118,7 +118,7 @@ func (c *Chain) order() {
 	}
 }
 
-// dropTornEnd erases the segments that a power cut has left behind a gap. Only unfinished segments at the end can
+// dropTornTail erases the segments that follow a gap left by a power cut. Only the unfinished segments at the end can
 // have such a gap, and no Sync has covered what follows it.
 func (c *Chain) dropTornEnd() error {
 	end := len(c.segments)

@@ -35,8 +35,7 @@ func (c *Chain) takeFile() (string, error) {
 	return c.findFile()
 }
 
-// findFile returns a file that is not among the spare ones. It gives up records before their time only if the ring
-// cannot grow.
+// findFile returns a file that is not among the spare ones. It drops unexpired records only if the ring cannot grow.
 func (c *Chain) findFile() (string, error) {
 	if name, ok := c.dropOldest(c.expired); ok {
 		return name, nil
@@ -51,7 +50,7 @@ func (c *Chain) findFile() (string, error) {
 	return "", err
 }
 
-// sacrifice takes the file whose contents are worth least.
+// evict frees the file whose contents are worth least: a foreign one, or else the oldest segment.
 func (c *Chain) sacrifice() (name string, ok bool) {
 	if name, ok := c.pop(&c.foreign); ok {
 		return name, true
@@ -78,7 +77,7 @@ func (c *Chain) addSpare(name string) {
 
 func (c *Chain) expired(s *Segment) bool { return time.Since(time.UnixMicro(s.Newest)) > c.cfg.Keep }
 
-// dropOldest takes the oldest segment out of the chain, if it is finished and may go.
+// dropOldest takes the oldest segment out of the chain, if it is finished and droppable accepts it.
 func (c *Chain) dropOldest(mayGo func(*Segment) bool) (name string, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,7 +108,7 @@ func (c *Chain) grow() (string, error) {
 	return name, nil
 }
 
-// Reserve adds spare files until they have so many bytes, as far as the ring can grow. For the first one it gives up
+// Reserve adds spare files until they total the given bytes, as far as the ring can grow. For the first one it drops
 // the oldest records if it must: a power cut could leave a file half old and half new if Append had to do that.
 func (c *Chain) Reserve(bytes int64) error {
 	if _, spare := c.counts(); spare == 0 {
@@ -125,7 +124,7 @@ func (c *Chain) Reserve(bytes int64) error {
 	return nil
 }
 
-// growTo adds files until so many are spare and the ring has its least size, or until it cannot grow.
+// growTo adds files until wanted of them are spare and the ring has its minimum size, or until it cannot grow.
 func (c *Chain) growTo(wanted int) {
 	for files, spare := c.counts(); spare < wanted || files < minFiles; files, spare = c.counts() {
 		name, err := c.grow()

@@ -61,7 +61,7 @@ type summary struct {
 	Hash           Hash
 }
 
-// Segment describes one file. A copy stays valid, and describes the records that the file had then.
+// Segment describes one file. A copy of the struct stays valid, and describes the records that the file had then.
 type Segment struct {
 	header
 	summary
@@ -71,7 +71,7 @@ type Segment struct {
 	aead   cipher.AEAD
 	oldKey bool   // it is sealed under another key than the first of Config.Keys
 	file   File   // nil once the segment is finished
-	index  []byte // likewise
+	index  []byte // nil once the segment is finished
 }
 
 // Next returns the sequence number after the segment's last record.
@@ -129,7 +129,8 @@ func (c *Chain) parseFront(front []byte, name string) (s *Segment, finished bool
 	return nil, false
 }
 
-// keyOf returns the key of the segment that begins with front, if it was stored under a key of this node.
+// keyOf returns the key of the segment that begins with front. under is a key of this node, from which the segment's
+// key was derived or, in a copy, with which it was encrypted.
 func (c *Chain) keyOf(front, under []byte) []byte {
 	if c.copyName == "" {
 		return segmentKey(under, front[len(magic):headerAt])
@@ -213,8 +214,9 @@ func (s *Segment) add(frame []byte, time int64, tags Tags) {
 	s.index = append(s.index, tags[:]...)
 }
 
-// replay computes the summary and the index from the frames in f. A frame that does not open ends the segment, as
-// after a power cut. If the next one opens, it was damaged instead, and keeps its place for Check to find.
+// replay computes the summary and the index from the frames in f. A frame that cannot be decrypted ends the segment, as
+// after a power cut. But if the next frame can be decrypted, the bad one is damaged instead, and stays for Check to
+// find.
 func (s *Segment) replay(f File, describe Describe) error {
 	content := make([]byte, SegmentSize)
 	if err := readAt(f, content, 0); err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 )
 
-// maxUnknown bounds the bookmarks of chains that no member knows, and the gaps that were told, so that a cursor does
-// not grow for ever.
+// maxUnknown bounds the bookmarks of chains that no member knows, and the gaps that were reported, so that a cursor
+// does not grow for ever.
 const maxUnknown = 32
 
 // recentChains is how many of a node's last chains keep their bookmarks in any case, since their disks may come back.
@@ -24,11 +24,11 @@ const recentChains = 4
 //
 // Earlier releases refuse a cursor with other fields than bookmarks, and keep one bookmark for each name. So only the
 // bookmark of a node's current chain has its plain name. All others add a slash and a number, and one without a chain
-// stands for a gap that was told, or with a sequence number for an entry of passed.
+// stands for a gap that was reported or, if it has a sequence number, for an entry of exportedUntil.
 type cursor struct {
 	bookmarks map[audit.ChainName]*auditpb.Bookmark
 	told      map[gapEnd]bool
-	passed    map[dsv.NodeID]int64 // Ended chains that began up to then, and have no bookmark, were exported whole.
+	passed    map[dsv.NodeID]int64 // Ended chains that began up to this time, and have no bookmark, are fully exported.
 }
 
 type gapEnd struct {
@@ -36,9 +36,9 @@ type gapEnd struct {
 	until int64
 }
 
-// advanceUnrecorded notes a time that a node could not record, and reports whether the export has yet to tell of it.
-// Such a gap grows while the fault lasts, and there may be many. So the cursor has only the latest end for each node,
-// under a name that no node can have.
+// advanceUnrecorded notes a period in which a node could not record, and reports whether the export has yet to report
+// it. Such a gap grows while the fault lasts, and there may be many. So the cursor has only the latest end for each
+// node, under a name that no node can have.
 func (c *cursor) advanceUnrecorded(g gap) (untold bool) {
 	latest := gapEnd{g.node + " " + dsv.AuditUnrecorded, g.until}
 	untold = true
@@ -87,7 +87,7 @@ func (c *cursor) hasPassed(known *knownChain) bool {
 	return ok && known.current == nil && c.bookmarks[known.name] == nil && known.began() <= upTo
 }
 
-// shorten replaces the bookmarks of old chains that were exported whole with one time for each node. A cursor must fit
+// compactCursor replaces the bookmarks of old, fully exported chains with one time for each node. A cursor must fit
 // into a URL, and a node without a volume begins a chain at each start.
 func (q *Query) shorten(c *cursor) {
 	if len(q.silent) > 1 { // They may have both copies of a chain.
@@ -115,8 +115,9 @@ func (q *Query) shorten(c *cursor) {
 	}
 }
 
-// encode also keeps bookmarks of chains that nobody has listed: this node may not have heard of a new member yet, and
-// a silent one may have a copy. They go once their chain must have expired, or when there are too many.
+// encode returns the cursor as text. It also keeps the bookmarks of chains that nobody has listed, since this node may
+// not know a new member yet, and an unreachable member may have a copy. They are dropped once their chain must have
+// expired, or when there are too many.
 func (q *Query) encode(c *cursor) string {
 	var stored auditpb.Cursor
 	var unknown []*auditpb.Bookmark

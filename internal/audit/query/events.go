@@ -17,8 +17,8 @@ const pageTime = 2 * time.Second
 // Events returns up to limit events, the newest first. after is the Next of the page before, or empty.
 //
 // It walks back through the records of all members in one order. Each event has one record that stands for it, and is
-// listed when the walk passes that. So no event is on two pages, however its other records lie. A page covers the time
-// through which it has walked.
+// listed when the walk passes that. So no event is on two pages, wherever its other records are in the order. A page
+// covers the time through which it has walked.
 func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, limit int) (dsv.AuditEvents, error) {
 	var place *auditpb.Place
 	if after != "" {
@@ -62,7 +62,8 @@ func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, lim
 	return page, ctx.Err()
 }
 
-// newest returns all records from a horizon up to a place, the newest first. The horizon is nil if no older ones exist.
+// newest returns the records between a horizon and before, the newest first. The horizon is the sort key down to which
+// the result is complete, or nil if no older records exist.
 func (q *Query) newest(
 	ctx context.Context, filters []*auditpb.Filter, before *auditpb.Place, limit int,
 ) (records []record, horizon *auditpb.Place) {
@@ -86,10 +87,11 @@ func (q *Query) newest(
 	return slices.CompactFunc(records, same), horizon
 }
 
-// maxQuestionBytes bounds the names in one question for related records.
+// maxQueryBytes bounds the names in one query for related records.
 const maxQuestionBytes = 2 << 20
 
-// join collects what belongs to the first n of some records. n is as large as the answers allow, and at least 1.
+// join fetches the related records for the first n of records. n is as large as the size of the responses allows, and
+// at least 1.
 func (q *Query) join(ctx context.Context, records []record) (_ *join, n int) {
 	for size := 0; n < len(records) && size < maxQuestionBytes; n++ {
 		size += len(records[n].Namespace) + len(records[n].Key) + 100

@@ -12,7 +12,7 @@ import (
 )
 
 // Export returns up to limit records of each member, in the order of their chains. after is the Cursor of an earlier
-// page, or empty. Records are not joined, because a member that is away would hold up all others.
+// page, or empty. Records are not joined, because an unreachable member would hold up all others.
 func (q *Query) Export(ctx context.Context, f dsv.AuditFilter, after string, limit int) (dsv.AuditRecords, error) {
 	cursor, err := parseCursor(after)
 	if err != nil {
@@ -51,7 +51,7 @@ func (q *Query) Export(ctx context.Context, f dsv.AuditFilter, after string, lim
 }
 
 // exportSources returns one source for each node: its oldest ended chain with further records, or else its current one.
-// The copy of a silent member's chain waits, since that member has the newest records.
+// The copy of an unreachable member's chain is not used, since that member has the newest records.
 func (q *Query) exportSources(c *cursor) (sources []*source) {
 	for _, known := range q.chains {
 		s := cmp.Or(known.current, q.best(known))
@@ -66,8 +66,8 @@ func (q *Query) exportSources(c *cursor) (sources []*source) {
 	return sources
 }
 
-// untoldGaps returns the gaps that the export has not told of yet. Records that a chain drops later are noticed when
-// the export comes to them. While a member is silent, it may have what seems to be missing.
+// unreportedGaps returns the gaps that the export has not reported yet. Records that a chain drops later are noticed
+// when the export reaches them. While a member is unreachable, it may have what seems to be missing.
 func (q *Query) untoldGaps(c *cursor, f dsv.AuditFilter, firstPage bool) (problems []dsv.AuditProblem) {
 	wanted := q.periodOf(f)
 	for _, g := range q.gaps() {
@@ -105,7 +105,7 @@ func (q *Query) exported(r record) dsv.AuditRecord {
 		role = dsv.AuditHolder
 	}
 	return dsv.AuditRecord{
-		// The time tells two records apart that have one number because a chain was set back.
+		// The time distinguishes two records that have the same sequence number because a chain was rolled back.
 		ID:         fmt.Sprintf("%s-%x-%d-%x", r.node, r.chain[:4], r.Sequence, r.Time),
 		Node:       r.node,
 		Sequence:   r.Sequence,

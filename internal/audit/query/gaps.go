@@ -12,10 +12,10 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// open is the end of a period that lasts until now.
+// openEnded is the end of a period that still lasts.
 const open = math.MaxInt64
 
-// period is a span of time in microseconds, without its end.
+// period is a half-open span of time, in microseconds.
 type period struct{ from, until int64 }
 
 func (p period) overlaps(other period) bool { return p.from < other.until && other.from < p.until }
@@ -33,7 +33,7 @@ type gap struct {
 	kind string
 }
 
-// gaps returns for which times records are missing, as the answers so far show.
+// gaps returns the periods for which records are missing, as far as the responses so far show.
 func (q *Query) gaps() (all []gap) {
 	for _, node := range slices.Concat(q.members, q.cfg.Cluster.Removed()) {
 		all = append(all, q.gapsOf(node)...)
@@ -97,13 +97,14 @@ func (q *Query) gapsOf(node dsv.NodeID) (gaps []gap) {
 	case q.answers(node):
 	case slices.Contains(q.members, node):
 		add(dsv.AuditSilent, covered, open)
-	case missing && len(chains) > 0: // A witness would know of any record that is a minute younger.
+	case missing && len(chains) > 0: // A witness would know of any record that is a minute newer.
 		add(dsv.AuditEnded, covered, max(covered, known)+audit.Minute)
 	}
 	return gaps
 }
 
-// periodsIn asks the copies too, since a node that has ended with a failing disk has not saved its periods.
+// periodsIn joins the periods in the bounds of all sources. It includes the copies, since a node that died with a
+// failing disk has not saved its periods.
 func periodsIn(chains []*knownChain, of func(*auditpb.Bounds) []*auditpb.Period) (periods []*auditpb.Period) {
 	for _, c := range chains {
 		for _, s := range c.sources {
@@ -113,14 +114,14 @@ func periodsIn(chains []*knownChain, of func(*auditpb.Bounds) []*auditpb.Period)
 	return periods
 }
 
-// ofShards returns the gaps in which a node may have given shards. It gives none that it cannot record.
+// shardGaps returns the gaps in which a node may have given out shards. A node gives out none while it cannot record.
 func ofShards(gaps []gap) []gap {
 	return lists.Pick(gaps, func(g gap) (gap, bool) { return g, g.kind != dsv.AuditUnrecorded })
 }
 
-// markFor returns the mark of fetches at some times, of which a gateway has told nothing.
+// markFor returns the mark for fetches at the given times that the gateway has no record of.
 func (q *Query) markFor(gateway dsv.NodeID, gaps []gap, times ...int64) string {
-	if gateway == audit.Client { // There was no gateway that could have told.
+	if gateway == audit.Client { // There was no gateway that could have recorded them.
 		return ""
 	}
 	if len(q.chainsOf(gateway)) == 0 && !q.answers(gateway) {
@@ -170,7 +171,7 @@ func (g gap) public() dsv.AuditGap {
 	return public
 }
 
-// lastOverlap returns the end of the last time of which so many nodes lack records, or 0 if there is none.
+// lastOverlap returns the end of the last period for which the given number of nodes all lack records, or 0 if there is none.
 func lastOverlap(gaps []gap, nodes int) (end int64) {
 	for _, g := range gaps {
 		lacking := map[dsv.NodeID]bool{}
@@ -186,7 +187,8 @@ func lastOverlap(gaps []gap, nodes int) (end int64) {
 	return end
 }
 
-// since returns the time from which on the records count if the last gap has an end, and otherwise zero.
+// since returns the time from which the records are complete, given the end of the last gap. It returns zero if that
+// gap still lasts.
 func (q *Query) since(end int64) dsv.Time {
 	if end == open || len(q.sources) == 0 {
 		return dsv.Time{}

@@ -8,11 +8,11 @@ import (
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 )
 
-// skew is how far two nodes' times of one fetch may differ, in microseconds: by the 10 s beyond which the status warns
-// of their clocks, and by the longest request.
+// maxSkew is how far two nodes' times for one fetch may differ, in microseconds. It allows for the 10 s beyond which
+// the status warns about their clocks, and for the longest request.
 const skew = 20 * dsv.MicrosPerSecond
 
-// join makes events of records.
+// join combines audit records into events.
 //
 // Each record of a gateway is an event, and the holders' records of that fetch only add their names to it. Records of
 // holders that no gateway accounts for make events of their own, for which the oldest record stands.
@@ -29,7 +29,7 @@ type recordID struct {
 	node     dsv.NodeID
 	chain    string
 	sequence uint64
-	time     int64 // tells two records apart that have one number because a chain was set back
+	time     int64 // distinguishes records with the same sequence number, after a chain was rolled back
 }
 
 func (r record) id() recordID { return recordID{r.node, r.chain, r.Sequence, r.Time} }
@@ -84,8 +84,8 @@ func (j *join) add(r record) {
 	}
 }
 
-// mayCover reports whether r may stand for a fetch that another node dates at a time. It allows for the rest of r's
-// minute, since a kill may have lost the count.
+// mayCover reports whether r may account for a fetch that another node recorded at the given time. It allows for the
+// rest of r's minute, since a killed node may have lost the count of repetitions.
 func (r record) mayCover(time int64) bool {
 	return r.Time-skew <= time && time <= audit.MinuteOf(r.Time)+audit.Minute+skew
 }
@@ -124,7 +124,7 @@ func (j *join) unreported(subject audit.Subject) (groups [][]record) {
 	return groups
 }
 
-// belongs reports whether a holder's record tells of the same minute's fetches as a group of older ones.
+// belongsToGroup reports whether a holder's record is about the same minute's fetches as a group of older records.
 func belongs(h record, group []record) bool {
 	sameMinute := audit.MinuteOf(h.Time) == audit.MinuteOf(group[0].Time)
 	again := slices.ContainsFunc(group, func(r record) bool { return r.node == h.node })
@@ -144,7 +144,7 @@ func (j *join) eventOfHolders(group []record) dsv.AuditEvent {
 	event.Holders = sortedNodes(counts)
 	event.Last = timeOf(last)
 
-	// Each node has its own budgets, so one may have a sum where another has every record.
+	// Each node has its own budgets, so one may have a summed record where another has every record.
 	inSum := slices.ContainsFunc(j.sums, func(sum record) bool {
 		return sum.mayCover(first.Time) && sum.includes(first.subject())
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Records name a secret as it was called at their time. This file finds those of its former names.
+// An audit record has the name that the secret had at the time. This file finds the records under a secret's former names.
 
 // Moves tells a query which secrets have changed their names.
 type Moves interface {
@@ -43,7 +43,7 @@ type Copy struct {
 	From, To dsv.ShareSet
 }
 
-// Selects reports whether a filter takes the records under a name.
+// Selects reports whether a filter matches the records of a secret's name.
 func Selects(f dsv.AuditFilter, path dsv.Path) bool {
 	if f.Key != "" {
 		return path.NS.String() == f.Namespace && path.Key.String() == f.Key
@@ -70,7 +70,8 @@ func (q *Query) movesInto(f dsv.AuditFilter) (shown, hidden []Move, _ error) {
 	return shown, hidden, err
 }
 
-// withHidden adds to a coverage the time up to the last of some moves, whose earlier records the caller does not get.
+// withHidden adds a gap to a coverage, up to the last of the hidden moves, because the caller does not get the records
+// from before them.
 func withHidden(c dsv.AuditCoverage, hidden []Move) dsv.AuditCoverage {
 	if len(hidden) == 0 {
 		return c
@@ -87,7 +88,8 @@ func withHidden(c dsv.AuditCoverage, hidden []Move) dsv.AuditCoverage {
 	return c
 }
 
-// eventFilters returns the filters for the events of f. For one secret, they also take each former name while it had that.
+// eventFilters returns the filters for the events of f. For one secret, they also match each former name, for the time
+// that the secret had it.
 func (q *Query) eventFilters(f dsv.AuditFilter) (filters []*auditpb.Filter, hidden []Move, _ error) {
 	filters = append(filters, encodeFilter(f))
 	if f.Key == "" {
@@ -124,7 +126,8 @@ func (q *Query) followMove(u *use) {
 	}
 }
 
-// usesUnder returns the uses of some names by caller, with the sums of their namespaces. It asks once for each namespace.
+// usesUnder returns the reads of some names by caller, with the summed records of their namespaces. It queries once for
+// each namespace.
 func (q *Query) usesUnder(ctx context.Context, f dsv.AuditFilter, names map[dsv.Path]bool) (all []use, _ error) {
 	keys := map[string][]string{}
 	for name := range names {
@@ -148,7 +151,7 @@ func (q *Query) usesUnder(ctx context.Context, f dsv.AuditFilter, names map[dsv.
 	return all, nil
 }
 
-// withFormerReaders adds to the uses by caller those that moved secrets had under names outside the filter.
+// withFormerReaders adds to the rows by caller the reads that moved secrets had under names outside the filter.
 func (q *Query) withFormerReaders(ctx context.Context, f dsv.AuditFilter, uses []use, moves []Move) ([]use, error) {
 	names := map[dsv.Path]bool{}
 	for _, m := range moves {
@@ -165,8 +168,8 @@ func (q *Query) withFormerReaders(ctx context.Context, f dsv.AuditFilter, uses [
 	return uses, err
 }
 
-// underPresentNames changes the uses by secret so that a moved secret has the reads of all its names, without those that
-// the moves themselves have made.
+// underCurrentNames changes the rows by secret so that a moved secret has the reads of all its names, except those that
+// the moves themselves made.
 func (q *Query) underPresentNames(ctx context.Context, f dsv.AuditFilter, uses []use, moves []Move) ([]use, error) {
 	names := map[dsv.Path]bool{}
 	for _, m := range moves {
@@ -199,7 +202,7 @@ type reader struct {
 }
 
 // readsOf counts the reads that moves need. Each reads a version to copy it, and then on both sides to compare them.
-// The further reads of a move that was repeated count as uses, which errs on the safe side.
+// The further reads of a move that was repeated count as ordinary reads, which errs on the safe side.
 func readsOf(moves []Move) map[reader]uint64 {
 	reads := map[reader]uint64{}
 	for _, m := range moves {
@@ -211,7 +214,7 @@ func readsOf(moves []Move) map[reader]uint64 {
 	return reads
 }
 
-// plus returns the total of a secret after one more use.
+// plus returns the total of a secret with one more row added.
 func (total use) plus(u use, secret dsv.Path) use {
 	total.Namespace = secret.NS.String()
 	total.Key = secret.Key.String()

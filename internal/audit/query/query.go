@@ -1,5 +1,5 @@
-// Package query asks all members about their audit logs, and joins their answers. It trusts no single member: a read
-// shows if any of its holders tells of it, and every answer says whose records it lacks.
+// Package query queries the audit logs of all members, and joins their audit records. It trusts no single member: a
+// read shows up if any of its holders has recorded it, and every result says whose records it lacks.
 package query
 
 import (
@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// askTimeout is how long a member has for one answer.
+	// requestTimeout is how long a member has for one response.
 	askTimeout = 4 * time.Second
-	// scanTimeout is how long a member has for all answers about its whole chain.
+	// scanTimeout is how long a member has for all responses about its whole chain.
 	scanTimeout = 4 * time.Minute
 	// Timeout is enough for any query.
 	Timeout = 5 * time.Minute
@@ -31,7 +31,7 @@ const (
 
 // Config configures a Query. All fields but the two times are required.
 type Config struct {
-	Cluster   audit.Cluster // asks in the name of the caller
+	Cluster   audit.Cluster // queries on behalf of the caller
 	Scope     audit.Scope   // of the caller
 	ClusterID string
 	K         int
@@ -46,12 +46,12 @@ type Config struct {
 	Moves Moves
 }
 
-// Query is one question to the cluster. A member that fails to answer is not asked again.
+// Query is one query of the whole cluster. A member that fails to answer is not asked again.
 type Query struct {
 	cfg     Config
 	members []dsv.NodeID
 
-	chains  []*knownChain // see survey
+	chains  []*knownChain // see discoverChains
 	sources []*source
 
 	mu     sync.Mutex
@@ -63,7 +63,8 @@ func New(cfg Config) *Query {
 	return &Query{cfg: cfg, members: cfg.Cluster.Members(), silent: map[dsv.NodeID]error{}}
 }
 
-// askMember returns nil if the member does not answer. After an error that tolerate accepts, it is asked again.
+// queryMember sends a request to a member, and returns nil if that fails. The member then counts as unreachable, unless
+// tolerate accepts the error.
 func (q *Query) askMember(
 	ctx context.Context, member dsv.NodeID, request *auditpb.Request, tolerate func(error) bool,
 ) *auditpb.Response {
@@ -84,7 +85,7 @@ func (q *Query) askMember(
 	return nil
 }
 
-// ask returns nil if the source does not answer. One goroutine at a time may ask a source.
+// querySource sends a request to a source, and returns nil if that fails. Only one goroutine at a time may query a source.
 func (q *Query) ask(ctx context.Context, s *source, request *auditpb.Request) *auditpb.Response {
 	request = &auditpb.Request{Question: request.Question}
 	if s.isCopy {
@@ -105,7 +106,8 @@ func (q *Query) ask(ctx context.Context, s *source, request *auditpb.Request) *a
 	return response
 }
 
-// eachSource calls visit with the place of each of some sources: those of one member in turn, and the members at once.
+// eachSource calls visit for each source with its index. Members are visited in parallel, and the sources of one member
+// in turn.
 func (q *Query) eachSource(sources []*source, visit func(i int, s *source)) {
 	lists.AtOnce(q.members, func(_ int, member dsv.NodeID) {
 		for i, s := range sources {
@@ -116,14 +118,14 @@ func (q *Query) eachSource(sources []*source, visit func(i int, s *source)) {
 	})
 }
 
-// askAll returns the answers in the order of the sources.
+// queryAll returns the responses in the order of the sources.
 func (q *Query) askAll(ctx context.Context, request *auditpb.Request) []*auditpb.Response {
 	responses := make([]*auditpb.Response, len(q.sources))
 	q.eachSource(q.sources, func(i int, s *source) { responses[i] = q.ask(ctx, s, request) })
 	return responses
 }
 
-// scan asks a source again and again, until it has gone through its chain or each returns false.
+// scan queries a source page by page, until it has gone through its chain or each returns false.
 func (q *Query) scan(
 	ctx context.Context, s *source, request func(from uint64) *auditpb.Request, each func(*auditpb.Response) bool,
 ) {
@@ -149,10 +151,10 @@ func sortedNodes[V any](m map[dsv.NodeID]V) []dsv.NodeID {
 	return append([]dsv.NodeID{}, slices.Sorted(maps.Keys(m))...)
 }
 
-// timeOf keeps a member's false time from making an answer that no client can parse.
+// timeOf converts a time and clamps negative ones, so that a member's false time cannot make a result that no client can parse.
 func timeOf(micros int64) dsv.Time { return dsv.TimeOf(max(micros, 0)) }
 
-// record is a record with the node that has made it, and the id of its chain.
+// record is an audit record with the node that wrote it, and the id of its chain.
 type record struct {
 	*auditpb.Record
 	node  dsv.NodeID
@@ -175,8 +177,8 @@ func (q *Query) version(r *auditpb.Record) (number uint64, state string) {
 	return q.cfg.Version(path, set, r.Version)
 }
 
-// caller returns whom a record is about. A sum without a namespace shows in every scope, since it may concern any
-// secret. Its caller may belong to another team, so only the scope of all namespaces learns who it is.
+// caller returns whom a record is about. A summed record without a namespace shows in every scope, since it may concern
+// any secret. Its caller may belong to another team, so only the scope of all namespaces learns who it is.
 func (q *Query) caller(r *auditpb.Record) (id, name string) {
 	if r.Namespace == "" && !q.cfg.Scope.All() {
 		return "", ""

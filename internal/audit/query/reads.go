@@ -38,7 +38,7 @@ type fetches struct {
 	holders []given
 }
 
-// given counts the shards that one holder has given.
+// holderTally counts the shards that one holder has given out.
 type given struct {
 	tally
 	node dsv.NodeID
@@ -52,10 +52,10 @@ func (t tally) larger(u tally) tally {
 	return t
 }
 
-// use is a row of Reads, with the version that it is about.
+// readRow is one row of the result of Reads, with the version that it is about.
 type use struct {
 	dsv.AuditUse
-	path, now dsv.Path // its name in the records, and after its moves; both are zero for a sum
+	path, now dsv.Path // the secret's name in the records, and after its moves; both are zero for a summed record
 	set       dsv.ShareSet
 }
 
@@ -89,7 +89,7 @@ func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupi
 	return out, ctx.Err()
 }
 
-// uses sums up the records that a filter matches, in no order.
+// uses adds up the records that a filter matches, and returns the rows in no order.
 func (q *Query) uses(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGrouping) ([]use, error) {
 	subjects, sums := q.fetches(ctx, encodeFilter(f), by == dsv.AuditBySecret)
 	if len(subjects) > maxSubjects {
@@ -187,7 +187,7 @@ func (q *Query) fetches(
 	return subjects, sums
 }
 
-// claims has what each source says of one subject.
+// sourceTallies has what each source reports about one subject.
 type claims struct {
 	sample *auditpb.Record
 	list   []claim
@@ -219,7 +219,8 @@ func (c *claim) add(r *auditpb.Record) {
 	}
 }
 
-// total adds up the chains, and takes for each the source that says most. So one that hides a read changes nothing.
+// total adds up the chains, and takes for each the source with the highest counts. So a source that hides a read
+// changes nothing.
 func (c *claims) total() *fetches {
 	var chains []claim
 	for _, one := range c.list {
@@ -248,8 +249,8 @@ func (c *claims) total() *fetches {
 	return f
 }
 
-// reads returns the reads of a subject: those that the gateway tells of, and all further fetches that a holder has
-// served. untold has the times of such fetches that lie outside the time for which the gateway has records.
+// reads returns the reads of a subject: those that the gateway has recorded, and all further fetches that a holder has
+// served. unreported has the times of such fetches that lie outside the period for which the gateway has records.
 func (f *fetches) reads() (reads tally, untold []int64) {
 	told := f.read.plus(f.other)
 	from := told.first - skew

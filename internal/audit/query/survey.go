@@ -24,7 +24,7 @@ type source struct {
 	isCopy bool
 
 	damaged  bool // it could not read some records
-	deleted  bool // it was surplus, and is gone since the survey
+	deleted  bool // it was surplus, and was deleted after discoverChains
 	computed computed
 }
 
@@ -44,8 +44,8 @@ func (c *knownChain) began() int64 {
 	return c.sources[0].Began
 }
 
-// survey finds out which chains there are, and whom to ask for their records. heads are known from elsewhere.
-// Afterwards the chains of a node are in the order of their times, and its current one is the last.
+// discoverChains finds out which chains exist, and which sources to query for their records. heads are further heads
+// that the caller knows. Afterwards the chains of a node are sorted by time, and its current one is the last.
 func (q *Query) survey(ctx context.Context, heads []*auditpb.Head) {
 	inventories := make([]*auditpb.Response, len(q.members))
 	lists.AtOnce(q.members, func(i int, member dsv.NodeID) { inventories[i] = q.inventory(ctx, member) })
@@ -96,7 +96,7 @@ func (c *knownChain) needs(s *source) bool {
 	return c.current == nil || s == c.current || c.current.Forked || s.Since < c.current.Since
 }
 
-// inventory returns nil, or an answer that begins with the member's own chain.
+// inventory fetches a member's inventory, whose first holding is the member's own chain. It returns nil on failure.
 func (q *Query) inventory(ctx context.Context, member dsv.NodeID) *auditpb.Response {
 	request := &auditpb.Request{Question: &auditpb.Request_Inventory{Inventory: &auditpb.Inventory{}}}
 	response := q.askMember(ctx, member, request, audit.IsUnknownQuestion)
@@ -117,8 +117,8 @@ func (q *Query) inventory(ctx context.Context, member dsv.NodeID) *auditpb.Respo
 	return nil
 }
 
-// inventoryOfEarlierRelease describes the only chain of such a member. Every answer names that, and an export from its
-// first record on tells whether some are gone.
+// inventoryOfEarlierRelease builds the inventory of a member that cannot return one, and has only its own chain. Every
+// response names that chain, and an export from its first record shows whether some records are gone.
 func (q *Query) inventoryOfEarlierRelease(ctx context.Context, member dsv.NodeID) *auditpb.Response {
 	nothing := &auditpb.Request_Related{Related: &auditpb.Related{}}
 	named := q.askMember(ctx, member, &auditpb.Request{Question: nothing}, nil)
@@ -153,17 +153,17 @@ func (q *Query) chainsOf(node dsv.NodeID) []*knownChain {
 	return lists.Pick(q.chains, func(c *knownChain) (*knownChain, bool) { return c, c.name.Node == node })
 }
 
-// hasEnded reports whether a chain's node is known to append to it no more.
+// hasEnded reports whether a chain's node is known to have stopped appending to it.
 func (q *Query) hasEnded(c *knownChain) bool {
 	return c.current == nil && (q.answers(c.name.Node) || !slices.Contains(q.members, c.name.Node))
 }
 
-// usable returns the sources of a chain that have answered all questions.
+// usable returns the sources of a chain that have answered all requests.
 func (q *Query) usable(c *knownChain) []*source {
 	return lists.Pick(c.sources, func(s *source) (*source, bool) { return s, q.answers(s.member) && !s.deleted })
 }
 
-// best returns the chain at its own node, or else the copy that goes furthest. It is nil if none answers.
+// bestSource returns the chain at its own node, or else the copy that goes furthest. It is nil if none answers.
 func (q *Query) best(c *knownChain) *source {
 	usable := q.usable(c)
 	if len(usable) == 0 {

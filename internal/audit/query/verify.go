@@ -40,10 +40,10 @@ func (q *Query) Verify(ctx context.Context) (dsv.AuditChains, error) {
 	return dsv.AuditChains{Chains: chains}, ctx.Err()
 }
 
-// testimony has heads of one node, by the witness that keeps them.
+// headsByWitness has the heads of one node, by the witness that keeps them.
 type testimony map[dsv.NodeID][]*auditpb.Head
 
-// witnessed returns the testimony about each member, and about former ones.
+// fetchWitnessHeads returns the heads that witnesses keep of each member, and of former members.
 func (q *Query) witnessed(ctx context.Context) map[dsv.NodeID]testimony {
 	about := map[dsv.NodeID]testimony{}
 	for _, node := range q.members {
@@ -70,7 +70,7 @@ func (q *Query) witnessed(ctx context.Context) map[dsv.NodeID]testimony {
 	return about
 }
 
-// computed is what a member says of a chain or a copy after it has read it.
+// checkResult is what a member reports after it has verified a chain or a copy.
 type computed struct {
 	hashes   map[uint64][]byte // at the sequence numbers of the heads; nil where the record is gone
 	records  uint64
@@ -103,7 +103,7 @@ func (q *Query) verify(node dsv.NodeID, heads testimony) dsv.AuditChain {
 	}
 	for _, kind := range []string{dsv.AuditChanged, dsv.AuditLost, dsv.AuditEnded} {
 		problem, ok := q.accuse(node, kind, disputes[kind])
-		// Records that a node cannot read are not lost a second time because a head covers them.
+		// Records that the node itself reports as unreadable are not reported again because a head covers them.
 		covers := func(p dsv.AuditProblem) bool { return !p.Time.Before(problem.Time.Time) }
 		repeats := kind == dsv.AuditLost && slices.ContainsFunc(result.Problems, covers)
 		if ok && !repeats {
@@ -143,7 +143,7 @@ func (q *Query) addChain(result *dsv.AuditChain, c *knownChain) {
 	}
 }
 
-// compute has a member read a chain or a copy.
+// checkSource has a member verify a chain or a copy, and compute its hashes at the sequence numbers of the heads.
 func (q *Query) compute(ctx context.Context, s *source, heads testimony) computed {
 	c := computed{hashes: map[uint64][]byte{}}
 	var at []uint64
@@ -172,8 +172,9 @@ func (q *Query) compute(ctx context.Context, s *source, heads testimony) compute
 	return c
 }
 
-// judge returns the kind of problem that a head shows, or "" if its chain matches it. A node must have its current
-// chain itself. Of one that has ended, a copy must have the record, and no copy another one in its place.
+// checkHead returns the kind of problem that a head reveals, or "" if its chain matches it. A node must have the
+// records of its current chain itself. For an ended chain, some copy must have the head's record, and no copy a
+// different one.
 func (q *Query) judge(h *auditpb.Head) string {
 	c := q.chain(audit.NameOfHead(h))
 	if c == nil {
@@ -201,8 +202,8 @@ var accusations = map[string]string{
 	dsv.AuditEnded:   "a chain has ended, and no node has its record %d, whose head is kept by %s",
 }
 
-// accuse returns the problem that some heads show. One witness is enough only with the node's signature. Two count
-// without it, since the node may have got a new key, or have left.
+// problemFromHeads returns the problem that mismatching heads prove. One witness is enough only if the head has the
+// node's signature. Two are enough without it, since the node may have a new key, or have left.
 func (q *Query) accuse(node dsv.NodeID, kind string, heads testimony) (dsv.AuditProblem, bool) {
 	var newest *auditpb.Head
 	var witnesses []string
