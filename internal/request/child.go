@@ -10,13 +10,13 @@ import (
 
 // Errors of requests about tokens.
 var (
-	// ErrNoToken is not KindUnauthenticated, or the client would take its own token to be refused.
+	// ErrNoToken is not KindUnauthenticated, because the client would then think that its own token was refused.
 	ErrNoToken = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no such token: it has expired, was revoked, or is mistyped")
-	// ErrTokenRef refuses a dsv.TokenRef.
+	// ErrTokenRef refuses a dsv.TokenRef that has both a token and an accessor, or neither.
 	ErrTokenRef = dsv.Invalid("token", "or else accessor must be given, and not both")
 )
 
-// ChildEnd returns the fixed end of a child that is made now. parentEnd is 0 for a parent that never expires.
+// ChildExpiry returns the fixed expiry of a child token that is made now. parentExpiry is 0 for a parent that never expires.
 func ChildEnd(life time.Duration, parentEnd int64) int64 {
 	end := time.Now().Add(min(cmp.Or(life, auth.DefaultTTL), auth.MaxTTL)).UnixMicro()
 	return min(end, cmp.Or(parentEnd, end))

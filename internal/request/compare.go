@@ -14,7 +14,8 @@ import (
 // CompareTimeout bounds a read whose value is only compared.
 const CompareTimeout = 500 * time.Millisecond
 
-// Under max_versions, a comparison that another write keeps in doubt is repeated so often, after such a pause.
+// Under max_versions, a comparison that an undecided write keeps in doubt is repeated up to maxRecompares times, at
+// this interval.
 const (
 	maxRecompares  = 6
 	recomparePause = 250 * time.Millisecond
@@ -27,12 +28,12 @@ var errInDoubt = &dsv.Error{
 	RetryAfter: time.Second,
 }
 
-// ReadToCompare calls read, which fetches the current value of an update's secret, and gives it CompareTimeout.
-// read reports whether that is the same value, while an undecided write may replace it.
+// ReadToCompare calls read with a timeout of CompareTimeout. read fetches the current value of the secret that is being
+// updated. It reports inDoubt if the value is the same, but an undecided write may replace it.
 //
-// An update that stays in doubt is written. Where writes trim, a needless version destroys an older one, so read is
-// called again, with all the time that ctx has. If the doubt remains, the update must fail with the error, which
-// asks for a retry.
+// An update that stays in doubt is normally written. But if trims reports that writes destroy old versions, a needless
+// version would cost an older one, so read is called again with all the time that ctx has. If the doubt remains, the
+// update must fail with the returned error, which asks for a retry.
 func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Context) (inDoubt bool, _ error)) error {
 	short, cancel := context.WithTimeout(ctx, CompareTimeout)
 	defer cancel()
@@ -56,14 +57,14 @@ func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Con
 	return nil
 }
 
-// Comparison says what must be as it is for an update or put to be left out as unchanged.
+// Comparison says what must be equal for an update or put to be skipped as unchanged.
 type Comparison uint8
 
 // The comparisons.
 const (
-	CompareNothing Comparison = iota // it is never left out
+	CompareNothing Comparison = iota // the write is never skipped
 	CompareValue
-	CompareVersion // the value, its mark and a due date that is given, and nothing expires
+	CompareVersion // the value, its JSON mark and any given due date are equal, and nothing expires
 )
 
 // ComparisonOf returns the comparison of a single write.
@@ -90,7 +91,7 @@ type Current struct {
 	Limits         *metapb.Limits // of the secret and its namespaces together
 }
 
-// CurrentOf describes a version whose namespace has the limits inherited.
+// CurrentOf converts a version. inherited are the limits that its secret gets from its namespaces.
 func CurrentOf(v meta.Version, inherited *metapb.Limits) Current {
 	return Current{
 		Number:  v.Number,
@@ -102,7 +103,7 @@ func CurrentOf(v meta.Version, inherited *metapb.Limits) Current {
 	}
 }
 
-// Unchanged reports whether the log would accept op, and make a version like v of it. value is that of v.
+// Unchanged reports whether the log would accept op, and the new version would be the same as v. value is the value of v.
 func (c Comparison) Unchanged(op Op, v Current, value dsv.Secret) bool {
 	conditionHolds := op.IfVersion == nil || *op.IfVersion == v.Public
 	if c == CompareNothing || !conditionHolds || value.Reveal() == nil || !value.Equal(op.Value) {
@@ -111,23 +112,23 @@ func (c Comparison) Unchanged(op Op, v Current, value dsv.Secret) bool {
 	expires := v.Expires != 0 || v.Limits.GetTtlS() != 0
 	refused := v.Limits.GetCasRequired() && op.IfVersion == nil
 	due := op.Options.GetDueUs()
-	sameDue := due == 0 || due == v.Due // The same value is no younger, so its due date stays.
+	sameDue := due == 0 || due == v.Due // Writing the same value does not renew it, so its due date stays.
 	return c == CompareValue || !expires && !refused && sameDue && v.JSON == op.Options.GetJson()
 }
 
-// NeedsLog reports whether even an unchanged write goes to the log, which keeps the answer under an idempotency key and
-// checks if_unchanged_since.
+// NeedsLog reports whether the write must go to the log even if it is unchanged. Only the log stores the result under
+// an idempotency key, and checks if_unchanged_since.
 func (w *Write) NeedsLog() bool {
 	o := w.Ops[0].Options
 	return w.IdempotencyKey != "" || o != nil && o.IfUnchangedSince != nil
 }
 
-// LeftOut returns the answer to an unchanged write that does not need the log. version is a public number.
+// UnchangedResult returns the result of an unchanged write that does not need the log. version is a public number.
 func (w *Write) LeftOut(version uint64, pos dsv.Position) []dsv.Written {
 	return []dsv.Written{{Namespace: w.NS.String(), Key: w.Ops[0].Key.String(), Version: version, Unchanged: true, Position: pos}}
 }
 
-// Keeping returns the transaction for an unchanged write that needs the log. It writes only its answer.
+// AsKeep returns the KEEP transaction for an unchanged write that needs the log. It stores only its result, and no new version.
 func (w *Write) Keeping(number uint64) Write {
 	op := w.Ops[0]
 	keep := *w
@@ -142,9 +143,9 @@ func (w *Write) Keeping(number uint64) Write {
 	return keep
 }
 
-// Repeats returns nil if w gets the results of first, which is kept under its idempotency key. Both must have the same
-// operations and values. stored reads a value by its meta.Version.Number, or returns the zero Secret for one that is
-// not to be compared.
+// CheckReplay returns nil if w repeats first, the transaction stored under its idempotency key, and so gets the same
+// results. Both must have the same operations and values. stored reads a value by its meta.Version.Number, or returns
+// the zero Secret for one that is not to be compared.
 func (w *Write) Repeats(first meta.TxStatus, stored func(dsv.Path, uint64) (dsv.Secret, error)) error {
 	if !slices.EqualFunc(first.Shapes, w.Ops, sameShape) {
 		return ErrReused
@@ -183,7 +184,7 @@ func sameCondition(a, b *uint64) bool {
 	return *a == *b
 }
 
-// ErrReused refuses a write whose idempotency key has the answer to another.
+// ErrIdempotencyKeyReused refuses a write whose idempotency key was already used for a different request.
 var ErrReused = &dsv.Error{
 	Kind:   dsv.KindUnprocessable,
 	Code:   dsv.CodeIdempotencyReuse,

@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// TreeCursor says what the watcher of a tree has been told.
+// TreeCursor says which changes the watcher of a tree has already received.
 type TreeCursor struct {
 	AsOf    int64   // expiries up to this instant, in µs
 	First   int64   // the first offset of the log
@@ -27,7 +27,7 @@ func (t TreeCursor) String() string {
 
 var errCursor = dsv.Invalid("cursor", "is not one that a watch of this cluster has returned")
 
-// ParseTreeCursor reads what String has written in a cluster with so many partitions.
+// ParseTreeCursor reads what String has written in a cluster with the given number of partitions.
 func ParseTreeCursor(text string, partitions int) (TreeCursor, error) {
 	var numbers []int64
 	for part := range strings.SplitSeq(text, ".") {
@@ -47,7 +47,7 @@ func ParseTreeCursor(text string, partitions int) (TreeCursor, error) {
 	return t, nil
 }
 
-// Lowest returns the cursor from which nothing is missed that either of two cursors has not covered.
+// Lowest returns the element-wise minimum of two cursors, so that a watch from it misses nothing that either of them lacks.
 func (t TreeCursor) Lowest(other TreeCursor) TreeCursor {
 	lowest := TreeCursor{AsOf: min(t.AsOf, other.AsOf), First: min(t.First, other.First)}
 	for p, offset := range t.Offsets {

@@ -14,14 +14,15 @@ import (
 // opField describes one field of [dsv.Op].
 type opField struct {
 	name  string            // in requests
-	given func(dsv.Op) bool // nil for the fields that are no options
+	given func(dsv.Op) bool // nil for the fields that are not options
 	kinds []dsv.OpKind      // the operations that take it; nil where each protocol checks that itself
 	inEnv bool              // the value of an enc() in a .env file may have it
 
-	// A write with the option is made even if its value is current already. With keptSame, Meta.KeepSame prevents that.
+	// forces means that a write with the option is made even if its value is already current. yieldsToKeepSame means
+	// that Meta.KeepSame overrides that.
 	forces, keptSame bool
 
-	// toLog sets the option as the log has it. It is nil for a field that Op has itself, or that the log does not get.
+	// toLog sets the option in the log's form. It is nil for a field that Op has itself, or that is not written to the log.
 	toLog func(*metapb.OpOptions, callerOp)
 }
 
@@ -210,7 +211,7 @@ func CheckFields(kind dsv.OpKind, given []string) error {
 	return nil
 }
 
-// CheckFieldsOf makes the checks of a protocol for an operation that has passed none.
+// CheckFieldsOf makes the checks that an API protocol would make, for an operation that did not come through one.
 func CheckFieldsOf(op dsv.Op) error {
 	if op.Value.Len() > dsv.MaxValue {
 		return ValueTooLarge(dsv.MaxValue)

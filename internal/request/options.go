@@ -151,7 +151,7 @@ func checkTotals(ns dsv.Namespace, ops ...dsv.Op) error {
 	return nil
 }
 
-// CheckPositions refuses a condition whose position is not one of the namespace's partition.
+// CheckPositions refuses an if_unchanged_since whose dsv.Position is not in the namespace's partition.
 func CheckPositions(p dsv.Partition, ops ...dsv.Op) error {
 	for _, op := range ops {
 		if op.IfUnchangedSince == "" {
@@ -165,8 +165,8 @@ func CheckPositions(p dsv.Partition, ops ...dsv.Op) error {
 	return nil
 }
 
-// IfUnchanged calls write with op, and with the condition that its secret has not changed since a read. Below the level
-// of that condition, op has only its own.
+// IfUnchanged calls write with op, adding the condition that its secret has not changed since a read. If the cluster's
+// format level is too low for that condition, it calls write again with op as it is.
 func IfUnchanged(op dsv.Op, since dsv.Position, write func(dsv.Op) error) error {
 	conditional := op
 	conditional.IfUnchangedSince = since.String()
@@ -198,7 +198,7 @@ func logKind(op dsv.Op) metapb.OpKind {
 	return logKinds[op.Kind]
 }
 
-// logOp returns a checked write as a transaction has it.
+// logOp converts a checked operation to its form in a transaction.
 func (a Author) logOp(ns dsv.Namespace, op dsv.Op) Op {
 	return Op{
 		Kind:      logKind(op),
@@ -211,8 +211,8 @@ func (a Author) logOp(ns dsv.Namespace, op dsv.Op) Op {
 	}
 }
 
-// logOptions returns the options of a checked operation as the log has them. Without any it returns nil, so that
-// the operation needs no higher level.
+// logOptions returns the options of a checked operation in the log's form. Without any it returns nil, so that the
+// operation needs no higher format level.
 func (a Author) logOptions(ns dsv.Namespace, op dsv.Op) *metapb.OpOptions {
 	o := new(metapb.OpOptions)
 	for _, field := range optionsOf(op) {
@@ -226,8 +226,9 @@ func (a Author) logOptions(ns dsv.Namespace, op dsv.Op) *metapb.OpOptions {
 	return o
 }
 
-// logMetadata leaves it to the log whether the verb destroy is needed. Many clients send max_versions with every
-// change, and only the log knows whether it is another.
+// logMetadata converts a change of metadata to the log's form. It only notes whether the caller has the verb destroy,
+// and leaves it to the state machine whether that verb is needed: many clients send max_versions with every change, and
+// only the state machine knows whether it differs.
 func (a Author) logMetadata(path dsv.Path, c dsv.MetadataChange) *metapb.MetadataChange {
 	out := &metapb.MetadataChange{
 		CasRequired:   c.CASRequired,
@@ -283,7 +284,7 @@ func stamp(by string, at dsv.Time) *metapb.Stamp {
 	return &metapb.Stamp{By: by, AtUs: Micros(at.Time)}
 }
 
-// Micros returns a time as the log has it: 0 for none, and positive otherwise.
+// Micros returns a time in the log's form: 0 for none, and positive microseconds otherwise.
 func Micros(t time.Time) int64 {
 	if t.IsZero() {
 		return 0

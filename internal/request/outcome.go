@@ -11,8 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Results are the answers of a transaction's writes. With a namespace they
-// name their secrets and the operation.
+// Results returns the results of a transaction's writes. If ns is set, they also name their secrets and the operation.
 func Results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) []dsv.Written {
 	out := make([]dsv.Written, len(st.Results))
 	for i, r := range st.Results {
@@ -88,7 +87,7 @@ func (w *Write) Rejection(s meta.TxStatus) error {
 	return e
 }
 
-// Missing returns the secret for whose absence the log has rejected w with err, if that is what err says.
+// MissingSecret returns the secret whose absence made the log reject w, if err is such a rejection.
 func (w *Write) Missing(err error) (dsv.Path, bool) {
 	if dsv.CodeOf(err) != dsv.CodeNotFound {
 		return dsv.Path{}, false
@@ -100,7 +99,7 @@ func (w *Write) Missing(err error) (dsv.Path, bool) {
 	return w.Path(i), true
 }
 
-// WithGone returns a "not found" that says what became of the secret, if gone does.
+// WithGone adds to a "not found" error what became of the secret, unless gone is empty.
 func WithGone(notFound error, gone dsv.Gone, movedTo string) error {
 	if gone == "" {
 		return notFound
@@ -122,7 +121,7 @@ type KeyState uint8
 // The states of an idempotency key.
 const (
 	KeyOpen      KeyState = iota // no outcome is known
-	KeyRejected                  // the log has rejected the request, and keeps that answer under the key
+	KeyRejected                  // the log has rejected the request, and stores that outcome under the key
 	KeyCommitted                 // the request has taken effect
 )
 
@@ -158,7 +157,7 @@ func WithOp(err error, op string, path string) error {
 	return &e
 }
 
-// ErrLate ends a request that has run out of time and has had no effect.
+// ErrTimeout is the error of a request that has run out of time and has had no effect.
 var ErrLate = &dsv.Error{
 	Kind:       dsv.KindUnavailable,
 	Code:       dsv.CodeNotReady,

@@ -16,7 +16,7 @@ import (
 var ErrLevel = dsv.Invalid("", "this request needs records of level 4, as labels, limits, expiry, JSON secrets, imports "+
 	"and long or escaped names do: upgrade all nodes, then run dsvctl log upgrade")
 
-// errDueLevel is ErrLevel for a due date. Clients tell it by its field.
+// errDueLevel is ErrLevel for a due date. Clients recognize it by its field.
 var errDueLevel = dsv.Invalid("due", "needs records of level 6: upgrade all nodes, then run dsvctl log upgrade")
 
 var errSyncLevel = dsv.Invalid("sync_mark", errDueLevel.Detail)
@@ -27,15 +27,16 @@ var errIfUnchangedAnyLevel = dsv.Invalid("if_unchanged_since", needsLevel7)
 
 const needsLevel7 = "needs records of level 7: upgrade all nodes, then run dsvctl log upgrade"
 
-// Basis is what PREPARE takes from the state of a node. Each holder checks it against its own.
+// Basis is the part of a PREPARE that comes from a node's state, not from the request. Each holder checks it against
+// its own state.
 type Basis struct {
 	Inherited *metapb.Limits
-	// Known has the last version that each destroy or purge would take, by the index of the operation. Holders need not
-	// have later ones.
+	// Known has the last version that each destroy or purge would remove, by the index of the operation. Holders need
+	// not have later ones.
 	Known map[int]uint64
 }
 
-// ReadBasis looks the basis of w up. Of its operations, only kinds, keys and versions count.
+// ReadBasis reads the basis of w from the store. It uses only the kinds, keys and versions of the operations.
 func (w *Write) ReadBasis(tx store.Txn, conf *meta.Config) (b Basis, err error) {
 	b.Known = map[int]uint64{}
 	for i, op := range w.Ops {
@@ -114,7 +115,7 @@ func hashFor(conf *meta.Config, value dsv.Secret) shard.Hash {
 	return shard.FastestHash(conf.Q, value.Len())
 }
 
-// CheckLevel refuses a PREPARE that needs a higher level of records.
+// CheckLevel refuses a PREPARE that needs a higher format level.
 func CheckLevel(p *meta.Prepare, level uint32) error {
 	switch {
 	case level < meta.IfUnchangedAnyLevel && p.NeedsIfUnchangedAnyLevel():

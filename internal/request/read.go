@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Question asks for one version of a secret, as dsv.ReadOptions do.
+// ReadQuery asks for one version of a secret, as dsv.ReadOptions do.
 type Question struct {
 	Key     dsv.Key
 	Version uint64
@@ -15,18 +15,18 @@ type Question struct {
 	Value   bool // the value is wanted too
 }
 
-// Answer answers a Question. Err is a 404 or 410.
+// ReadResult is the result of a ReadQuery. Err, if set, is a 404 or 410.
 type Answer struct {
 	dsv.Found
 	Err error
 }
 
-// QuestionsOf returns what a batch of gets asks.
+// QueriesOf returns the queries for a batch of gets.
 func QuestionsOf(gets []dsv.Op) []Question {
 	return lists.Map(gets, func(o dsv.Op) Question { return Question{Key: o.Key, Version: o.Version, Value: true} })
 }
 
-// BatchOf returns the result of a batch of gets. Unless all secrets exist, it fails and wipes the answers.
+// BatchOf returns the result of a batch of gets. Unless all secrets exist, it fails and wipes the values.
 func BatchOf(ns dsv.Namespace, gets []dsv.Op, answers []Answer) (dsv.BatchResult, error) {
 	var out dsv.BatchResult
 	for i, a := range answers {
@@ -41,7 +41,7 @@ func BatchOf(ns dsv.Namespace, gets []dsv.Op, answers []Answer) (dsv.BatchResult
 	return out, nil
 }
 
-// Wipe wipes the values of answers.
+// Wipe wipes the values in the results.
 func Wipe(list []Answer) {
 	for _, a := range list {
 		a.Value.Wipe()

@@ -15,14 +15,14 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Meta goes with every write.
+// Meta has the request's parameters that apply to a write as a whole.
 type Meta struct {
 	RequestID      string
 	IdempotencyKey string    // "" = none
-	RequestedAt    time.Time // kept beside the version; decides nothing
+	RequestedAt    time.Time // stored with the version; has no effect on the outcome
 
-	// Preconditions are about other secrets of the namespace. The write takes effect only if all still hold.
-	// They are ignored while the log has records of level 1.
+	// Preconditions are about other secrets of the namespace. The write takes effect only if all still hold. They are
+	// ignored at format level 1.
 	Preconditions []Precondition
 
 	// KeepSame leaves a current version with the same value as it is, even if it has or would get an expiry.
@@ -52,8 +52,8 @@ type Op struct {
 	IfVersion *uint64
 	All       bool
 	Versions  []uint64
-	Version   uint64        // KEEP: the version
-	Asked     metapb.OpKind // KEEP: what the caller asked for
+	Version   uint64        // for KEEP: the version that stays
+	Asked     metapb.OpKind // for KEEP: the kind that the caller requested
 	Options   *metapb.OpOptions
 }
 
@@ -61,7 +61,7 @@ type Op struct {
 type Write struct {
 	NS             dsv.Namespace
 	Ops            []Op
-	Checks         []*metapb.Check // secrets that were read, and must be as they were
+	Checks         []*metapb.Check // secrets that were read, and must be unchanged
 	Caller         string
 	CallerName     string // of a caller who has logged in
 	RequestID      string
@@ -107,7 +107,7 @@ func (a Author) SetLimits(ns dsv.Namespace, change dsv.LimitsChange) Op {
 // Path returns the path of an operation.
 func (w *Write) Path(op int) dsv.Path { return dsv.Path{NS: w.NS, Key: w.Ops[op].Key} }
 
-// ScopedKey returns the idempotency key under which the log keeps a request's outcome. A child with fewer rights has
+// ScopedKey returns the idempotency key under which the log stores a request's outcome. A child with fewer rights has
 // its parent's caller id, and must neither learn of the parent's keys nor use them up.
 func ScopedKey(chain *auth.Chain, given string) string {
 	narrowings := chain.Narrowings()
