@@ -10,7 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// MediaType is that of a body of parts. The first part is a message in JSON. Of an answer, only that is compared.
+// MediaType is the content type of a body that consists of parts. The first part is a message in JSON. The client
+// compares only that part between the holders' responses.
 const MediaType = "application/vnd.dsv.parts"
 
 // Limits of a request.
@@ -27,13 +28,13 @@ const (
 // ErrMalformed refuses a body.
 var ErrMalformed = dsv.Invalid("body", "is no message of the end-to-end protocol, or has too many elements")
 
-// Join returns the body that has each part after its length.
+// Join returns a body that has each part preceded by its length.
 func Join(parts ...[]byte) []byte {
 	size := 0
 	for _, part := range parts {
 		size += lengthSize + len(part)
 	}
-	body := make([]byte, 0, size) // It never grows, which would leave a copy.
+	body := make([]byte, 0, size) // Growing it would leave a copy that nobody wipes.
 	for _, part := range parts {
 		body = binary.BigEndian.AppendUint32(body, uint32(len(part)))
 		body = append(body, part...)

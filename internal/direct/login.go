@@ -6,9 +6,9 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// The paths of a login, in their order, each with its request and its answer. They take POST, and need no caller.
+// The paths of a login, in their order, each with its request and its response. They take POST, and need no caller.
 const (
-	PathLogin        = "/e2e/login/"         // begins the others
+	PathLogin        = "/e2e/login/"         // the prefix of the others
 	PathLoginKeys    = PathLogin + "keys"    // Login; a list of jwt.Key.DER
 	PathLoginTerms   = PathLogin + "terms"   // Login with a proof for the connection's key; LoginTerms
 	PathLoginEndorse = PathLogin + "endorse" // Login with a pass, and a proof for that; the signature of the member's store
@@ -23,16 +23,16 @@ type Login struct {
 	Binding     string `json:"binding,omitempty"`
 	UnsignedJWT string `json:"unsigned_jwt"`
 
-	Refetch bool   `json:"refetch,omitempty"` // the keys of an earlier answer do not verify the JWT
+	Refetch bool   `json:"refetch,omitempty"` // the keys of an earlier response do not verify the JWT
 	Key     []byte `json:"key,omitempty"`     // the fingerprint of the issuer's key
 	Proof   []byte `json:"proof,omitempty"`
 	Pass    []byte `json:"pass,omitempty"`
 }
 
-// LoginTerms says what pass a JWT is good for. Nothing in it depends on the member's clock.
+// LoginTerms describes the pass that a JWT can get. Nothing in it depends on the member's clock.
 type LoginTerms struct {
-	Pass   []byte                `json:"pass"` // see auth.Pass.Bytes; the client replaces its key and its end
+	Pass   []byte                `json:"pass"` // see auth.Pass.Bytes; the client replaces its key and its expiry
 	TTL    time.Duration         `json:"ttl_ns"`
 	Stores map[dsv.NodeID][]byte `json:"stores"` // the id of each member's active store
-	Login  dsv.Login             `json:"login"`  // without accessor and end
+	Login  dsv.Login             `json:"login"`  // without accessor and expiry
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 )
 
-// The paths, each with its request and its answer. All but the first take POST. A direct connection also has the
+// The paths, each with its request and its response. All but the first take POST. A direct connection also has the
 // routes of the native API that only read metadata.
 const (
 	PathConfig  = "/e2e/config"  // nothing; Cluster
@@ -18,8 +18,8 @@ const (
 	PathRights  = "/e2e/rights"  // a list of Name; a list of auth.Verb
 	PathCopy    = "/e2e/copy"    // Move; metapb.Copy
 	PathKey     = "/e2e/key"     // Key; Verdict
-	PathBegin   = "/e2e/begin"   // Begin; Begun
-	PathStage   = "/e2e/stage"   // Stage, then PREPARE, then a part for the shard of each operation; metapb.Ack
+	PathBegin   = "/e2e/begin"   // Begin; BeginResponse
+	PathStage   = "/e2e/stage"   // Prepare, then PREPARE, then a part for the shard of each operation; metapb.Ack
 	PathCommit  = "/e2e/commit"  // Commit, then PREPARE; Verdict
 	PathOutcome = "/e2e/outcome" // Outcome; Verdict
 	PathChild   = "/e2e/child"   // Child; ChildTerms
@@ -33,14 +33,14 @@ const (
 	HeaderFloor  = "Dsv-Floor"  // the highest offset that a holder has reported for this read
 )
 
-// The headers of an answer. Only one that comes from a snapshot of a partition has the last two.
+// The headers of a response. Only a response that is read from a snapshot of a partition has the last two.
 const (
-	HeaderConfig         = "Dsv-Config"          // the id of the CONFIG in force
+	HeaderConfig         = "Dsv-Config"          // the id of the active CONFIG
 	HeaderHoldersChanged = "Dsv-Holders-Changed" // the offset of the newest change of holders
 	HeaderApplied        = "Dsv-Applied"         // the offset of the snapshot
 )
 
-// Cluster is what a member tells anybody.
+// Cluster is what a member returns to any client, even an unauthenticated one.
 type Cluster struct {
 	Configs   [][]byte              `json:"configs"`   // for meta.ReadChain; the last is active
 	Addresses map[dsv.NodeID]string `json:"addresses"` // hints
@@ -52,15 +52,16 @@ type Read struct {
 	Questions   []Question      `json:"questions"`
 	Consistency dsv.Consistency `json:"consistency,omitempty"`
 	MinPosition *dsv.Position   `json:"min_position,omitempty"`
-	Labels      bool            `json:"labels,omitempty"`  // each question is a get of its own, which has them
+	Labels      bool            `json:"labels,omitempty"`  // each query is a separate get, which returns the labels too
 	Current     bool            `json:"current,omitempty"` // asks for Item.Current
 
-	// SkipPuts lets a holder ignore staged puts that cannot change the numbered versions in question. It judges by its
-	// own state, so the client must accept only equal answers from one offset. Earlier releases ignore the field.
+	// SkipPuts lets a holder ignore staged puts that cannot change the requested numbered versions. The holder decides
+	// that from its own state, so the client must accept only equal responses from one offset. Earlier releases ignore
+	// the field.
 	SkipPuts bool `json:"skip_puts,omitempty"`
 }
 
-// Question asks for one version.
+// ReadQuery asks for one version.
 type Question struct {
 	Key      string `json:"key"`
 	Version  uint64 `json:"version,omitempty"`
@@ -69,7 +70,7 @@ type Question struct {
 	Shard    bool   `json:"shard,omitempty"`
 }
 
-// Item answers a Question.
+// Item is the result of a ReadQuery.
 type Item struct {
 	Found    dsv.Found        `json:"found"`
 	Problem  *dsv.Problem     `json:"problem,omitempty"` // a 404 or 410
@@ -78,7 +79,7 @@ type Item struct {
 	Current  *request.Current `json:"current,omitempty"`
 }
 
-// Progress is the part of a read's answer in which holders may differ.
+// Progress is the part of a read's response in which holders may differ.
 type Progress struct {
 	NotFinal []int         `json:"not_final,omitempty"` // indexes of items
 	Lag      time.Duration `json:"lag_ns,omitempty"`
@@ -128,8 +129,8 @@ type Op struct {
 	Versions []uint64      `json:"versions,omitempty"`
 }
 
-// Begun answers a Begin. If it is false, the holders refuse the stage, or the client asks in vain, or it writes a value
-// that was current already.
+// BeginResponse answers a Begin. The client need not trust it: if it is wrong, the holders refuse the prepare, or the
+// client makes a needless request, or it writes a value that was already current.
 type Begun struct {
 	T0         int64         `json:"t0"`
 	Basis      request.Basis `json:"basis"`
@@ -138,7 +139,7 @@ type Begun struct {
 	Trims      bool          `json:"trims,omitempty"`       // writes of that secret destroy old versions
 }
 
-// Stage goes with PREPARE and a holder's shards.
+// Prepare is the first part of a prepare request. The PREPARE and the holder's shards follow it.
 type Stage struct {
 	IdempotencyKey string `json:"idempotency_key,omitempty"` // as in Key
 }
@@ -164,12 +165,12 @@ type Verdict struct {
 	Limits dsv.NamespaceLimits `json:"limits,omitzero"` // after a change of them
 }
 
-// Position returns the place of the verdict in the log.
+// Position returns the partition and the offset at which the transaction was decided.
 func (v Verdict) Position() dsv.Position {
 	return dsv.Position{Partition: v.Tx.Partition, Offset: v.Status.DecidedOffset}
 }
 
-// Child asks what a child of the caller's token has to say.
+// Child asks for the terms of a child of the caller's token.
 type Child struct {
 	Roles []string `json:"roles,omitempty"`
 	Verbs []string `json:"verbs,omitempty"`
@@ -179,7 +180,7 @@ type Child struct {
 type ChildTerms struct {
 	Keeps   auth.Narrowing `json:"keeps"`
 	Restore string         `json:"restore,omitempty"` // see auth.Signer.Child
-	Login   dsv.Login      `json:"login"`             // with the parent's accessor and end
+	Login   dsv.Login      `json:"login"`             // with the parent's accessor and expiry
 }
 
 // Token names the caller's token or one of its children.

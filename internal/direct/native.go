@@ -4,7 +4,7 @@ package direct
 // signature, so the route needs no caller.
 const PathSettings = "/v1/settings"
 
-// SettingsLevel is the level from which all members serve PathSettings.
+// SettingsLevel is the format level from which all members serve PathSettings.
 const SettingsLevel = 7
 
 // NativeRoutes returns the patterns of the native API that a direct connection serves with GET. None of them has a

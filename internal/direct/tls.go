@@ -29,7 +29,7 @@ func ServerTLS(member ed25519.PrivateKey) *tls.Config {
 func ClientTLS(token ed25519.PrivateKey) *tls.Config {
 	conf := selfSigned(token)
 	conf.NextProtos = []string{Protocol, "http/1.1"}
-	conf.InsecureSkipVerify = true // No authority counts. TLS still verifies that the peer has its certificate's key.
+	conf.InsecureSkipVerify = true // No CA is involved. TLS still verifies that the peer has its certificate's key.
 	return conf
 }
 
@@ -49,7 +49,7 @@ func selfSigned(key ed25519.PrivateKey) *tls.Config {
 	}
 }
 
-// ErrCertificate ends a handshake with a peer that does not speak Protocol.
+// ErrCertificate fails a handshake with a peer that does not speak Protocol.
 var ErrCertificate = errors.New("it shows an ordinary certificate, so it runs an earlier release, or a proxy ends TLS in front of it")
 
 // PeerKey returns the key of the other side of a direct connection, and nil for any other connection.
