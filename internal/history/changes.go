@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// maxPause is the longest time between two changes that still belong together.
+// maxGap is the longest time between two changes that still belong together.
 const maxPause = 2 * time.Second
 
 // Change is what somebody did to one secret at one instant.
@@ -41,13 +41,13 @@ func Changes(key string, versions []dsv.Version) (all []Change) {
 	return slices.CompactFunc(all, func(a, b Change) bool { return a.Action == b.Action && a.At.Equal(b.At.Time) })
 }
 
-// appendChanges adds the changes of v. A neighbour that it lacks is zero.
+// appendChanges appends the changes of v. previous and next are the neighboring versions, or zero if there is none.
 func appendChanges(all []Change, key string, previous, v, next dsv.Version) []Change {
 	change := func(action dsv.Action, at dsv.Time, author string) Change {
 		return Change{dsv.KeyChange{Key: key, Action: action, Version: v.Version}, at, author}
 	}
 	add := func(action dsv.Action, at dsv.Time, author string) {
-		if at.After(v.ImportedAt.Time) { // Earlier times and authors are only what an importer has said.
+		if at.After(v.ImportedAt.Time) { // Earlier times and authors are only claims of the importer.
 			all = append(all, change(action, at, author))
 		}
 	}
@@ -64,7 +64,7 @@ func appendChanges(all []Change, key string, previous, v, next dsv.Version) []Ch
 		default:
 			add(dsv.ActionCreated, iv.From, v.Author)
 		}
-		// Records of level 1 name no author of a delete.
+		// Log records of format level 1 name no author of a delete.
 		hasNoOtherCause := i == len(v.Intervals)-1 && !replaces(next, v) && !iv.To.Equal(v.Expires.Time)
 		if (iv.DeletedBy != "" || hasNoOtherCause) && !iv.To.Equal(v.DestroyedAt.Time) {
 			add(dsv.ActionDeleted, iv.To, iv.DeletedBy)

@@ -8,11 +8,12 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// MaxChanges is how many changes end a page early. An entry with more goes on as the first of the next page.
+// MaxChanges is the number of changes at which a page ends early. An entry with more continues as the first entry of
+// the next page.
 const MaxChanges = 2000
 
-// Page collects the newest changes of a namespace, in memory that does not grow with its history.
-// It never ends within an instant, since the next page begins before one.
+// Page collects the newest changes of a namespace, in memory that does not grow with its history. It never splits the
+// changes of one instant, since the next page begins strictly before a given instant.
 type Page struct {
 	Options dsv.HistoryOptions
 
@@ -91,11 +92,12 @@ func (p *Page) Entries() (entries []dsv.HistoryEntry, next dsv.Time) {
 	return entries, next
 }
 
-// entryLength returns how many of the ascending changes make the first entry. Another change of one of its keys ends it,
-// so that each value which a secret has had lies between two entries. The changes of a transaction stay together.
+// entryLength returns how many of the changes, which are in ascending order, make the first entry. A second change of
+// the same key starts a new entry, so that each value a secret has had lies between two entries. The changes of a
+// transaction stay together.
 func entryLength(changes []Change) int {
 	seenAt := map[string]int{}
-	instant := 0 // the index at which the present one began
+	instant := 0 // the index at which the current instant began
 	for i, c := range changes {
 		if i > 0 && !c.continues(changes[i-1]) {
 			return i

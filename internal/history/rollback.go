@@ -22,22 +22,23 @@ type Secret struct {
 	Limits   dsv.Limits // the effective ones
 	Allows   func(auth.Verb) bool
 
-	Importing bool      // an import has begun, and its last version is not in
+	Importing bool      // an import has begun, and its last version has not arrived
 	Synced    bool      // its newest change has a sync mark
-	Amended   time.Time // the last change of its metadata, or of a version in its place
+	Amended   time.Time // the last change of its metadata, or the last amendment of a version
 
-	// These tell what became of a secret that was live under this name at the rollback's time, and has left it.
+	// These say what became of a secret that was live under this name at the rollback's time, and has since been moved
+	// or purged.
 	Gone    dsv.Gone
 	MovedTo string
 }
 
-// Rollback has the rules that make a namespace as it was At.
+// Rollback plans how to return a namespace to its state at the time At.
 type Rollback struct{ At, Now time.Time }
 
 // Step returns what is to be done with a secret, and false if it is as it was.
 func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 	step := dsv.RollbackStep{Key: s.Path.Key.String()}
-	if !s.Allows(auth.History) { // Even the lack of a step would tell when it has changed.
+	if !s.Allows(auth.History) { // Even the lack of a step would reveal when the secret has changed.
 		return blocked(step, denial(auth.History)), true
 	}
 	var old, last dsv.Version
@@ -72,8 +73,8 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 	return planned, true
 }
 
-// keptExpiry names a secret that has its old value, if an undelete may have set its expiry since. No history has the
-// earlier expiry, so no step can restore it.
+// keptExpiry returns a skipped step for a secret that has its old value, if an undelete may have set its expiry since.
+// The history does not keep the earlier expiry, so no step can restore it.
 func (r Rollback) keptExpiry(step dsv.RollbackStep, s Secret, last dsv.Version) (dsv.RollbackStep, bool) {
 	mayBeSet := s.Amended.After(r.At) || lastInterval(last).From.After(r.At)
 	if step.Current == 0 || last.Expires.IsZero() || !mayBeSet {
@@ -91,18 +92,18 @@ func (r Rollback) covers(iv dsv.Interval) bool {
 
 func (r Rollback) importedSince(v dsv.Version) bool { return v.ImportedAt.After(r.At) }
 
-// importEnded reports whether a later import may have ended the version of that time, and dated that end back.
+// importEnded reports whether a later import may have replaced the version that was live at r.At, with a backdated time.
 func (r Rollback) importEnded(s Secret) bool {
 	return slices.IndexFunc(s.Versions, r.importedSince) > 0
 }
 
-// importAmended reports whether a later import may have deleted or undeleted the last version, and dated that back.
+// importAmended reports whether a later import may have deleted or undeleted the last version, with a backdated time.
 func (r Rollback) importAmended(s Secret, last dsv.Version) bool {
 	hasEnded := len(last.Intervals) > 1 || !lastInterval(last).To.IsZero()
 	return s.Synced && s.Amended.After(r.At) && hasEnded && !r.importedSince(last)
 }
 
-// rotation says why an old value of the secret would no longer match a system outside, or returns "".
+// rotationConflict says why an old value of the secret would no longer match an external system, or returns "".
 func (s Secret) rotation() string {
 	if renewer := s.Labels.Get(dsv.RenewedByLabel); renewer != "" {
 		return "it is renewed by " + renewer
@@ -139,7 +140,8 @@ func (s Secret) plan(step dsv.RollbackStep, old, last dsv.Version) dsv.RollbackS
 	return step
 }
 
-// properties returns what a new version takes over from v. An expiry that the limit has set begins anew.
+// properties returns what a new version takes over from v. An expiry that came from the TTL limit is left out, so that
+// it starts again.
 func (s Secret) properties(v dsv.Version) carried.Properties {
 	p := carried.OfVersion(v)
 	if p.Expires.Equal(s.endByLimit(v)) {
@@ -148,7 +150,7 @@ func (s Secret) properties(v dsv.Version) carried.Properties {
 	return p
 }
 
-// endByLimit returns the latest expiry that the present limit allows a version, or zero without a limit.
+// endByLimit returns the latest expiry that the current TTL limit allows a version, or zero without a limit.
 func (s Secret) endByLimit(v dsv.Version) time.Time {
 	if s.Limits.TTLSeconds == 0 {
 		return time.Time{}
@@ -156,7 +158,7 @@ func (s Secret) endByLimit(v dsv.Version) time.Time {
 	return lastInterval(v).From.Add(time.Duration(s.Limits.TTLSeconds) * time.Second)
 }
 
-// expiryByLimit warns if a value would end earlier than its operation says, or returns "".
+// limitWarning returns a warning if the TTL limit makes a value expire earlier than its operation says, and "" otherwise.
 func (s Secret) expiryByLimit(op dsv.Op, now time.Time) string {
 	end := now.Add(time.Duration(s.Limits.TTLSeconds) * time.Second)
 	endsByItself := !op.Expires.IsZero() && !op.Expires.After(end)
@@ -192,7 +194,7 @@ func denial(verbs auth.Verb) obstacle {
 	return obstacle{dsv.ObstacleDenied, "it takes a token with " + verbs.String()}
 }
 
-// otherIdentity objects if the versions that the name has now do not tell what it had at that time.
+// identityObstacle returns an obstacle if the versions that the name has now do not show what it had at r.At.
 func (r Rollback) otherIdentity(s Secret) obstacle {
 	switch {
 	case s.Gone == dsv.GoneMoved:
@@ -207,8 +209,8 @@ func (r Rollback) otherIdentity(s Secret) obstacle {
 	return obstacle{}
 }
 
-// trimmed objects to a version that nobody has destroyed by name. Its value is gone, so it cannot be told whether the
-// write that has displaced it was its own restore.
+// trimObstacle returns an obstacle if max_versions, and not a caller, has destroyed old. Its value is gone, so there is
+// no way to know whether the write that displaced it was its own restore.
 func (s Secret) trimmed(old dsv.Version) obstacle {
 	if old.State != dsv.VersionDestroyed || !old.DestroyedAt.IsZero() || s.Limits.MaxVersions == 0 {
 		return obstacle{}
@@ -216,7 +218,7 @@ func (s Secret) trimmed(old dsv.Version) obstacle {
 	return obstacle{dsv.ObstacleDestroyed, fmt.Sprintf("max_versions has destroyed version %d, maybe when an earlier rollback restored it", old.Version)}
 }
 
-// unusable objects if the value of old must not become live again.
+// valueObstacle returns an obstacle if the value of old must not become live again.
 func unusable(old, last dsv.Version, now time.Time) obstacle {
 	version := fmt.Sprint("version ", old.Version)
 	switch {
@@ -232,7 +234,8 @@ func unusable(old, last dsv.Version, now time.Time) obstacle {
 	return obstacle{}
 }
 
-// refusal objects if the caller may not make an operation, or if that could not be rolled back in turn.
+// writeObstacle returns an obstacle if the caller may not make an operation, or if the operation could not be rolled
+// back in turn.
 func (s Secret) refusal(op dsv.Op, last dsv.Version) obstacle {
 	verbs := request.VerbsOf(op.Kind)
 	if op.HasValue() {

@@ -7,14 +7,15 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Deletion is the delete that has ended the last version of a secret.
+// Deletion is the delete of a secret's last version.
 type Deletion struct {
 	Change
 	Path dsv.Path
 	last dsv.Version
 }
 
-// DeletionOf returns false for a secret that is live, or whose last version has ended otherwise than by a delete in this cluster.
+// DeletionOf returns the deletion of a secret. It returns false if the secret is live, or if something other than a
+// delete in this cluster ended its last version.
 func DeletionOf(path dsv.Path, versions []dsv.Version) (Deletion, bool) {
 	for _, c := range Changes(path.Key.String(), versions) {
 		last := versions[len(versions)-1]
@@ -33,12 +34,13 @@ func (d Deletion) Step(now time.Time) dsv.RollbackStep {
 	return dsv.RollbackStep{Key: d.Key, Version: d.Version, Action: dsv.StepUndelete, Op: new(undeleteOp(d.Path.Key, d.last))}
 }
 
-// undeleteOp names the version's expiry, which a limit would otherwise put off, and a late undelete would remove.
+// undeleteOp returns the operation that undeletes v. It states the version's expiry, which a TTL limit would otherwise
+// postpone, and which a late undelete would remove.
 func undeleteOp(key dsv.Key, v dsv.Version) dsv.Op {
 	return dsv.Op{Kind: dsv.OpUndelete, Key: key, IfLastVersion: &v.Version, Expires: v.Expires}
 }
 
-// NewestRun returns the newest deletion, and those that its author has made before it without a pause.
+// NewestBurst returns the newest deletion, and those that its author made just before it, each within maxGap of the next.
 func NewestRun(all []Deletion) (run []Deletion) {
 	for _, d := range slices.SortedFunc(slices.Values(all), func(a, b Deletion) int { return newestFirst(a.Change, b.Change) }) {
 		if len(run) == 0 || run[len(run)-1].continues(d.Change) {
