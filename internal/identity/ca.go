@@ -33,11 +33,10 @@ const backdate = 5 * time.Minute
 type CA struct {
 	cert   *x509.Certificate
 	key    *ecdsa.PrivateKey
-	others []byte // PEM of the authorities that are trusted too, while one takes over from another
+	others []byte // PEM of the other CAs that are trusted during a rotation of the CA
 }
 
-// NewCA makes a self-signed authority (ECDSA P-256) that is valid for as long
-// before now as after.
+// NewCA makes a self-signed CA (ECDSA P-256) that is valid for as long before now as after.
 func NewCA(cluster string, validity time.Duration) (*CA, error) {
 	if !validCluster(cluster) {
 		return nil, fmt.Errorf("identity: cluster %q is not 1 to 63 characters of [a-z0-9-]", cluster)
@@ -45,7 +44,7 @@ func NewCA(cluster string, validity time.Duration) (*CA, error) {
 	t := &x509.Certificate{
 		Subject:        pkix.Name{Organization: []string{"DSV"}, CommonName: "DSV CA " + cluster},
 		URIs:           []*url.URL{{Scheme: "spiffe", Host: cluster}},
-		NotBefore:      time.Now().Add(-validity), // if this clock is ahead, nothing could be renewed until its date
+		NotBefore:      time.Now().Add(-validity), // otherwise, if this clock is ahead, nothing could be renewed until that date
 		NotAfter:       time.Now().Add(validity),
 		KeyUsage:       x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		IsCA:           true,
@@ -58,7 +57,7 @@ func NewCA(cluster string, validity time.Duration) (*CA, error) {
 	return &CA{cert: cert, key: key}, nil
 }
 
-// certify draws a key and makes its certificate from t. If by is nil, the key signs it itself.
+// certify generates a key and makes its certificate from the template t. If by is nil, the certificate is self-signed.
 func certify(t *x509.Certificate, by *CA) (*x509.Certificate, *ecdsa.PrivateKey, error) {
 	key := crypt.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	by = cmp.Or(by, &CA{cert: t, key: key})
@@ -74,14 +73,13 @@ func certify(t *x509.Certificate, by *CA) (*x509.Certificate, *ecdsa.PrivateKey,
 // Cluster is the name of the cluster that this CA issues for.
 func (ca *CA) Cluster() string { return ca.cert.URIs[0].Host }
 
-// PEM is the CA's certificate, and those of the other authorities that are trusted: the
-// content of Files.CA.
+// PEM returns the CA's certificate and those of the other trusted CAs, which is the content of Files.CA.
 func (ca *CA) PEM() []byte { return append(certPEM(ca.cert.Raw), ca.others...) }
 
-// Alone reports whether no other authority is trusted.
+// IsOnlyTrusted reports whether no other CA is trusted.
 func (ca *CA) Alone() bool { return len(ca.others) == 0 }
 
-// Successor makes a new authority of the same cluster, beside which ca is still trusted.
+// Successor makes a new CA for the same cluster, which still trusts ca.
 func (ca *CA) Successor(validity time.Duration) (*CA, error) {
 	next, err := NewCA(ca.Cluster(), validity)
 	if err == nil {
@@ -90,12 +88,11 @@ func (ca *CA) Successor(validity time.Duration) (*CA, error) {
 	return next, err
 }
 
-// WithoutOthers is the same authority, and no other is trusted.
+// WithoutOthers returns the same CA, trusting no other.
 func (ca *CA) WithoutOthers() *CA { return &CA{cert: ca.cert, key: ca.key} }
 
-// Issue makes a key and a certificate for (role, name), for TLS clients and
-// servers, valid for the hosts (DNS names and IP addresses) until validity
-// from now or until the CA ends, whichever is first. The key is PKCS #8.
+// Issue makes a key and a certificate for (role, name), for TLS clients and servers, valid for the hosts (DNS names and
+// IP addresses) until validity from now or until the CA expires, whichever is first. The key is PKCS #8.
 func (ca *CA) Issue(role Role, name string, hosts []string, validity time.Duration) (cert, key []byte, err error) {
 	id, err := ParseID(ID{ca.Cluster(), ca.Cluster(), role, name}.String())
 	if err != nil {
@@ -125,8 +122,8 @@ func (ca *CA) Issue(role Role, name string, hosts []string, validity time.Durati
 	return certPEM(leaf.Raw), keyPEM(priv), nil
 }
 
-// Save writes the CA into an existing directory and replaces one that is there. If it is cut
-// short, LoadCA finds one of the two.
+// Save writes the CA into an existing directory and replaces one that is there. If it is interrupted, LoadCA finds
+// either the old CA or the new one.
 func (ca *CA) Save(dir string) error {
 	key := keyPEM(ca.key)
 	defer clear(key)

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// makeChain returns a leaf and its authorities, the root last. Each ends after the time given for it.
+// makeChain returns a leaf and its CAs, the root last. Each expires after the time given for it.
 func makeChain(t *testing.T, valid ...time.Duration) (chain []*x509.Certificate) {
 	t.Helper()
 	var parent *x509.Certificate
@@ -48,7 +48,7 @@ type watchedCurve struct {
 
 func (c watchedCurve) Params() *elliptic.CurveParams { *c.used = true; return c.Curve.Params() }
 
-// A stranger chooses his keys, and so what it costs to check a signature with them.
+// An unauthenticated client chooses its keys, and so what it costs to check a signature with them.
 func TestNoKeyOfAStrangerIsUsed(t *testing.T) {
 	chain, used := makeChain(t, time.Hour, time.Hour, time.Hour, time.Hour), false
 	for _, c := range chain {

@@ -1,8 +1,6 @@
-// Package identity proves who a process is, and who the other side of a
-// connection is. Load reads the certificate of a process; ServerTLS, ClientTLS
-// and their like make TLS settings of it. NewCA is the certificate authority that
-// `dsvctl init` makes. WriteWhole and WriteNew write every file
-// with a secret in it.
+// Package identity proves who a process is, and who the other side of a connection is. Load reads the certificate of a
+// process, and ServerTLS, ClientTLS and similar methods make TLS configurations from it. NewCA creates the CA for
+// `dsvctl init`. Every file that contains a secret is written with WriteAtomic or WriteNew.
 //
 // What a peer may do with secrets is decided elsewhere.
 //
@@ -15,27 +13,23 @@
 //
 // # Files
 //
-// Certificates are PEM (CERTIFICATE blocks, leaf first), private keys PEM
-// (PRIVATE KEY, PKCS #8; ECDSA P-256 where we make them). A saved CA is a
-// directory with ca.crt and ca.key. A shared key file is one line: the
-// standard base64 form, padded, of exactly 32 bytes. Private keys and key
-// files are written with mode 0600, and are refused when group or others have any
-// right to them. Only mode 0440 with the group of the process passes too.
+// Certificates are PEM (CERTIFICATE blocks, leaf first), private keys PEM (PRIVATE KEY, PKCS #8; ECDSA P-256 where we
+// make them). A saved CA is a directory with ca.crt and ca.key. A shared key file is one line: the standard base64
+// form, padded, of exactly 32 bytes. Private keys and key files are written with mode 0600, and are refused when group
+// or others have any right to them. The one exception is mode 0440 with the group of the process.
 //
-// # Change
+// # Renewal
 //
-// Watch reads the files every 5 s, Reload at once; FromWorkloadAPI is told. New
-// material with a fault is refused, and the old stays in use. All TLS settings use the
-// newest. Code that keeps a connection open asks VerifyConnection again every 10 s, so an
-// authority that was dropped, or a certificate that ends, counts for 15 s more at most.
-// ForRootKeys is the one place where certificates from files count for Grace after
-// their end.
+// Watch reads the files every 5 s, and Reload at once. With FromWorkloadAPI, the API pushes changes. Faulty new
+// certificates or keys are refused, and the old ones stay in use. All TLS configurations use the newest. Code that
+// keeps a connection open calls VerifyConnection again every 10 s, so a removed CA or an expired certificate is
+// accepted for at most 15 s more. ForRootKeys is the one place where certificates from files are accepted for
+// ExpiryGrace after they expire.
 //
 // # Trust
 //
-// Between nodes, keepers and operators: TLS 1.3 only, both sides show a
-// certificate, each chain ends at the CA of the process's own files, the
-// trust domain and the cluster are the process's own, and the SPIFFE ID decides; host names do
-// not matter and there is no session resumption. For the public HTTP API and
-// for Kafka brokers the host name decides, as elsewhere.
+// Between nodes, keepers and operators: TLS 1.3 only, both sides show a certificate, each chain ends at the CA of the
+// process's own files, the trust domain and the cluster are the process's own, and the SPIFFE ID decides; host names do
+// not matter and there is no session resumption. For the public HTTP API and for Kafka brokers the host name decides,
+// as usual in TLS.
 package identity

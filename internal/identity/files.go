@@ -29,15 +29,15 @@ const KeySize = 32
 // maxFile bounds every file read here.
 const maxFile = 1 << 20
 
-// NewKey draws a fresh shared key.
+// NewKey generates a new shared key.
 func NewKey() dsv.Secret {
 	b := make([]byte, KeySize)
 	_, _ = rand.Read(b)
 	return dsv.SecretOf(b)
 }
 
-// WriteKeyFile writes a shared key into a new file of mode 0600, whole or not at all. It refuses to
-// overwrite and any length but KeySize. The caller must be the only one who writes there.
+// WriteKeyFile atomically writes a shared key into a new file of mode 0600. It refuses to overwrite a file, and a key
+// whose length is not KeySize. The caller must be the only one who writes there.
 func WriteKeyFile(path string, key dsv.Secret) error {
 	if key.Len() != KeySize {
 		return fmt.Errorf("identity: key file %s: the key has %d bytes, want %d", path, key.Len(), KeySize)
@@ -64,7 +64,7 @@ func ReadKeyFile(path string) (dsv.Secret, error) {
 	text := bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r"))
 	key := make([]byte, base64.StdEncoding.DecodedLen(len(text)))
 	n, err := base64.StdEncoding.Strict().Decode(key, text)
-	if err != nil || bytes.ContainsAny(text, "\r\n") || n != KeySize { // the decoder skips line breaks, and its error tells a byte of the key
+	if err != nil || bytes.ContainsAny(text, "\r\n") || n != KeySize { // the decoder skips line breaks, and its error reveals a byte of the key
 		clear(key)
 		return dsv.Secret{}, fmt.Errorf("identity: key file %s is not one line of base64 that stands for %d bytes", path, KeySize)
 	}
@@ -111,14 +111,15 @@ func writePair(certPath string, cert []byte, keyPath string, key []byte) error {
 	return WriteWhole(keyPath, key, 0o600)
 }
 
-// WriteWhole writes a file, or replaces the one that is there. The file is whole at any
-// moment, and on disk when WriteWhole returns. The umask does not count.
+// WriteAtomic writes or replaces a file. The file is complete at any moment, and on disk when WriteAtomic returns. The
+// umask is ignored.
 func WriteWhole(path string, data []byte, mode fs.FileMode) error {
 	return WriteIf(path, data, mode, nil)
 }
 
-// WriteIf is WriteWhole unless may returns an error; nil allows it. It asks when the new file lies beside the old one. So it
-// replaces no file that may has not seen: if a disk is mounted there later, the renaming fails.
+// WriteAtomicIf is WriteAtomic, but gives up if guard returns an error. guard may be nil. It is called after the
+// temporary file is written beside the old one, so no file is replaced that guard has not seen: if a disk is mounted
+// there later, the rename fails.
 func WriteIf(path string, data []byte, mode fs.FileMode, may func() error) error {
 	dropPending(path)
 	f, err := disk.NewPending(path, mode)
@@ -135,11 +136,12 @@ func WriteIf(path string, data []byte, mode fs.FileMode, may func() error) error
 	return cannotWrite(path, err)
 }
 
-// dropPending removes the hidden files that killed writers of path have left. They may hold keys, and nobody would look for them.
+// removeTempFiles removes the hidden temporary files that killed writers of path have left. They may hold keys, and
+// nobody would look for them.
 func dropPending(path string) {
 	entries, _ := os.ReadDir(filepath.Dir(path))
 	for _, e := range entries {
-		if n, ok := strings.CutPrefix(e.Name(), "."+filepath.Base(path)); ok && len(n) >= 15 && strings.Trim(n, "0123456789") == "" { // as disk.NewPending names nearly all of them; a date is shorter
+		if n, ok := strings.CutPrefix(e.Name(), "."+filepath.Base(path)); ok && len(n) >= 15 && strings.Trim(n, "0123456789") == "" { // disk.NewPending nearly always appends at least 15 digits; a date is shorter
 			_ = os.Remove(filepath.Join(filepath.Dir(path), e.Name()))
 		}
 	}
@@ -165,7 +167,7 @@ func WriteNew(path string, data []byte, mode fs.FileMode) error {
 	return cannotWrite(path, err)
 }
 
-// cannotWrite names the file itself: err may name the temporary file.
+// cannotWrite wraps err with the path of the target file, since err may name the temporary one.
 func cannotWrite(path string, err error) error {
 	if err == nil {
 		return nil

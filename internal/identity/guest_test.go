@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestGuest: towards the brokers of others, their authority counts, not ours; new files are in
-// use as soon as they are read; and without a certificate none is shown.
+// TestLoadExternal: towards external brokers, their CA counts, not ours; new files are in use as soon as they are read;
+// and without a certificate none is shown.
 func TestGuest(t *testing.T) {
 	corp, next := mustCA(t, domain), mustCA(t, domain)
 	all := func(ID) error { return nil }

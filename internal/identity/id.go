@@ -31,8 +31,7 @@ var (
 	ErrNotAllowed    = errors.New("identity: the peer is not allowed here")
 )
 
-// ID is a SPIFFE ID of DSV. An ID that ParseID made is well-formed;
-// the zero value is nobody.
+// ID is a SPIFFE ID of DSV. An ID that ParseID made is well-formed; the zero value matches nobody.
 type ID struct {
 	TrustDomain string
 	Cluster     string // its name: clusters of one trust domain do not trust each other
@@ -60,12 +59,12 @@ func ParseID(s string) (ID, error) {
 // String is the URI.
 func (i ID) String() string { return i.url().String() }
 
-// Peer is another process of the same cluster.
+// Peer returns the ID of another process of the same cluster.
 func (i ID) Peer(role Role, name dsv.NodeID) ID {
 	return ID{i.TrustDomain, i.Cluster, role, string(name)}
 }
 
-// NodeID is the name as the word for members and keepers.
+// NodeID returns the name as a dsv.NodeID, the type that identifies members and keepers.
 func (i ID) NodeID() dsv.NodeID { return dsv.NodeID(i.Name) }
 
 func (i ID) url() *url.URL {

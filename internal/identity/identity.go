@@ -21,37 +21,35 @@ type Files struct {
 	Key string `yaml:"key,omitempty"`
 }
 
-// Identity is who this process is and which authorities it trusts. The ID never
-// changes; certificate, key and authorities do while Watch runs, and the TLS
-// settings made here always use the newest. It is safe for concurrent use.
+// Identity is who this process is and which CAs it trusts. The ID never changes. The certificate, key and CAs do while
+// Watch runs, and the TLS configurations made here always use the newest. It is safe for concurrent use.
 type Identity struct {
 	id     ID
 	source *source
-	grace  time.Duration // for how long a peer's certificate counts after its end
+	grace  time.Duration // how long a peer's certificate is accepted after it expires
 }
 
-// material is what an identity is made of at one time.
+// material is the certificate, key and trusted CAs of an identity at one time.
 type material struct {
 	roots  *x509.CertPool
-	trusts string // see Identity.Trusts
+	trusts string // see Identity.TrustedCAs
 	cert   tls.Certificate
 	sum    [sha256.Size]byte // of all certificates, to see whether they changed
 }
 
-// Load reads and checks an identity. Every fault of the three files is
-// reported at once, each with its file: missing, unreadable, not PEM, a key
-// open to group or others, a key of another certificate, a certificate
-// without SPIFFE ID, not yet valid, or of another CA. An expired certificate is a
-// fault as well, but not for a node or a keeper within Grace.
+// Load reads and checks an identity. Every fault of the three files is reported at once, each with its file: missing,
+// unreadable, not PEM, a key open to group or others, a key of another certificate, a certificate without SPIFFE ID,
+// not yet valid, or of another CA. An expired certificate is a fault as well, but not for a node or a keeper within
+// ExpiryGrace.
 func Load(f Files) (*Identity, error) { return load(f.read) }
 
-// LoadPublic reads what HTTPServerTLS needs and nothing else does: any certificate and its
-// key, also one without SPIFFE ID, of any authority. Clients judge it.
+// LoadPublic loads an identity that is good only for HTTPServerTLS: any certificate and its key, from any CA, even
+// without a SPIFFE ID. It is for the clients to verify it.
 func LoadPublic(f Files) (*Identity, error) { return load(Files{Cert: f.Cert, Key: f.Key}.readForeign) }
 
-// LoadGuest reads what this process is to a Kafka that others run: the authorities that sign
-// the brokers' certificates, and the certificate and key to show there, or neither. They need
-// no SPIFFE ID. BrokerTLS needs nothing else.
+// LoadExternal loads the identity for an external service, such as a Kafka that others run: the CAs that sign the
+// servers' certificates, and optionally a client certificate and key. These need no SPIFFE ID. BrokerTLS needs nothing
+// else.
 func LoadGuest(f Files) (*Identity, error) { return load(f.readForeign) }
 
 func load(read func() (ID, *material, error)) (*Identity, error) {
@@ -92,7 +90,7 @@ func (f Files) readWith(read reader) (ID, *material, error) {
 	return build(f, cas, certs, keys)
 }
 
-// readForeign reads authorities, a certificate with its key, or both, of whatever origin.
+// readExternal reads CAs, a certificate with its key, or both, without checking who issued them.
 func (f Files) readForeign() (id ID, m *material, err error) {
 	var cas []*x509.Certificate
 	if f.CA != "" {
@@ -167,7 +165,7 @@ func build(f Files, cas, certs []*x509.Certificate, keys []crypto.Signer) (ID, *
 	return id, m, errors.Join(faults...)
 }
 
-// ID is the identity itself.
+// ID returns the SPIFFE ID of this process.
 func (i *Identity) ID() ID { return i.id }
 
 // Limits of a peer's chain, in certificates and in bytes. An attacker sends what takes longest to
@@ -177,9 +175,12 @@ const (
 	maxChainBytes = 16 << 10
 )
 
-// VerifyChain checks a chain as of now. A leaf that ended within grace is judged as of its last moment, when its authority was valid too.
-// Anybody can come as a client. So his chain is checked from the root down, and each certificate must be trusted and stand
-// before the one that signed it: no key of a stranger is used, and no certificate of a stranger stays in memory.
+// VerifyChain checks a chain as of now. A leaf that expired within grace is checked as of its last valid moment, when
+// its CA was valid too.
+//
+// Anybody can connect as a client, so a client's chain is checked from the root down. Each certificate must be trusted,
+// and come before the one that signed it. That way no untrusted key is ever used, and no untrusted certificate stays in
+// memory.
 func VerifyChain(roots *x509.CertPool, certs []*x509.Certificate, usage x509.ExtKeyUsage, grace time.Duration) error {
 	if len(certs) == 0 {
 		return ErrNoCertificate

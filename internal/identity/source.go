@@ -18,39 +18,39 @@ import (
 )
 
 const (
-	// Grace is how long after its end a certificate still serves for one thing: nodes
-	// and keepers give each other root-key shares (see ForRootKeys).
+	// ExpiryGrace is how long an expired certificate is still accepted for one purpose: the exchange of root-key shares
+	// between nodes and keepers (see ForRootKeys).
 	Grace = 90 * 24 * time.Hour
 
-	// warnBefore is how long before a certificate ends the warnings begin. For a short-lived certificate
-	// they begin in the last third of its life, if that is later.
+	// warnBefore is how long before a certificate expires the warnings begin. For a short-lived certificate they begin
+	// in the last third of its life, if that is later.
 	warnBefore = 30 * 24 * time.Hour
 
-	// LookEvery is how often files are looked at that may have changed.
+	// PollInterval is how often files that may have changed are read again.
 	LookEvery = 5 * time.Second
 
-	forgetSeen = 10 * time.Minute // a peer whose certificate was not checked since
+	forgetSeen = 10 * time.Minute // how long a peer is remembered after its certificate was last checked
 )
 
-// source is where an identity has its material from. All views of an identity share it.
+// source supplies an identity's current material. The identities that ForRootKeys derives share it.
 type source struct {
 	read func() (ID, *material, error) // nil: there is nothing to read again
 
 	now     atomic.Pointer[material]
-	refused atomic.Bool // see Refuses
+	refused atomic.Bool // see RejectsFiles
 
-	mu   sync.Mutex // guards seen, and is held while now is replaced
+	mu   sync.Mutex // guards peers, and is held while current is replaced
 	seen map[ID]sighting
 }
 
-// sighting is a peer's certificate that was found good.
+// peerCert is a peer's certificate, with the time at which it was last verified.
 type sighting struct {
 	cert *x509.Certificate
 	at   time.Time
 }
 
-// saw notes the certificate of a peer when its connection is checked again. During the handshake
-// the peer has not proved its key yet, and anybody can show an old certificate.
+// notePeer remembers a peer's certificate when its connection is verified again. It ignores calls during the handshake,
+// when the peer has not proved its key yet and anybody can present an old certificate.
 func (s *source) saw(id ID, cs tls.ConnectionState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,7 +59,7 @@ func (s *source) saw(id ID, cs tls.ConnectionState) {
 	}
 }
 
-// own is when the own certificate ends. Guests may have none.
+// ownExpiry returns when this process's certificate expires. An identity from LoadExternal may have none.
 func (m *material) own() End {
 	if m.cert.Leaf == nil {
 		return End{Who: "others"}
@@ -67,10 +67,9 @@ func (m *material) own() End {
 	return endOf(m.cert.Leaf)
 }
 
-// Reload reads the files again. If they have changed and are good, every new
-// connection uses them, and it returns true. After an error, which names the file
-// and the fault, what was in use stays in use: a file that cannot be read, a key that
-// does not fit yet, a certificate of another ID, or an expired one that ends before the current one.
+// Reload reads the files again. If they have changed and are good, every new connection uses them, and it returns true.
+// After an error, which names the file and the fault, what was in use stays in use: a file that cannot be read, a key
+// that does not fit yet, a certificate of another ID, or an expired one that expires before the current one.
 func (i *Identity) Reload() (changed bool, err error) {
 	if i.source.read == nil {
 		return false, nil
@@ -78,13 +77,13 @@ func (i *Identity) Reload() (changed bool, err error) {
 	return i.take(i.source.read())
 }
 
-// Trusts tells the authorities in use from others, like "2 authorities, 1a2b3c4d".
+// TrustedCAs returns a summary that identifies the CAs in use, like "2 authorities, 1a2b3c4d".
 func (i *Identity) Trusts() string { return i.source.now.Load().trusts }
 
-// Refuses reports whether the files had a fault when they were last read, or the Workload API does not answer.
+// RejectsFiles reports whether the files had a fault when they were last read, or the Workload API does not answer.
 func (i *Identity) Refuses() bool { return i.source.refused.Load() }
 
-// take puts in use what was read just now, or notes that it is refused.
+// install starts to use the material that was just read, or notes that it is refused. readErr is the error from reading it.
 func (i *Identity) take(id ID, m *material, unread error) (changed bool, err error) {
 	s := i.source
 	s.mu.Lock()
@@ -109,10 +108,10 @@ func (i *Identity) take(id ID, m *material, unread error) (changed bool, err err
 	return true, nil
 }
 
-// Watch looks at the files every 5 s and reloads them when they change, until ctx
-// ends. It warns of certificates that end soon or have ended: each day and each hour.
+// Watch polls the files every 5 s and reloads them when they change, until ctx is done. It warns daily about
+// certificates that expire soon, and hourly about expired ones.
 func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
-	var last, told string // faults
+	var last, told string // the last fault, and the last one that was logged
 	warned := map[string]time.Time{}
 	for wait := time.Duration(0); sleep.For(ctx, wait); wait = LookEvery {
 		changed, err := i.Reload()
@@ -144,12 +143,12 @@ func (i *Identity) warn(log *slog.Logger, warned map[string]time.Time) {
 	}
 }
 
-// End is when a certificate ends.
+// Expiry says when a certificate expires.
 type End struct {
 	Who  string // "node n1", or "the authority"
 	At   time.Time
-	soon time.Time // from then on it is warned of
-	then string    // what works after its end
+	soon time.Time // when the warnings begin
+	then string    // says what still works after the expiry
 }
 
 func endOf(c *x509.Certificate) End {
@@ -162,7 +161,7 @@ func endOf(c *x509.Certificate) End {
 	return e
 }
 
-// ReadEnds tells when the certificates in a file end, in their order there.
+// ReadExpiries returns the expiries of the certificates in a file, in their order there.
 func ReadEnds(path string) ([]End, error) {
 	certs, err := readCerts(readFile, "certificate", path)
 	return lists.Map(certs, endOf), err
@@ -179,7 +178,7 @@ func (e End) State() string {
 	return "good"
 }
 
-// Warning tells that the certificate ends soon or has ended; "" while it is well.
+// Warning returns a message if the certificate expires soon or has expired, and "" otherwise.
 func (e End) Warning() string {
 	at := e.At.UTC().Format(time.RFC3339)
 	switch e.State() {
@@ -191,8 +190,8 @@ func (e End) Warning() string {
 	return ""
 }
 
-// Ends tells when the own certificate ends, and after it those of the peers that were
-// checked in the last minutes.
+// Expiries returns the expiry of this process's certificate, followed by those of the peers that were verified in the
+// last minutes.
 func (i *Identity) Ends() []End {
 	s := i.source
 	var peers []End
@@ -209,7 +208,7 @@ func (i *Identity) Ends() []End {
 	return peers
 }
 
-// Ended reports whether the own certificate has ended, or has not begun by this machine's clock.
+// Expired reports whether this process's certificate has expired, or is not valid yet by this machine's clock.
 func (i *Identity) Ended() bool {
 	leaf := i.source.now.Load().cert.Leaf
 	return leaf != nil && (time.Now().After(leaf.NotAfter) || time.Now().Before(leaf.NotBefore))

@@ -48,7 +48,7 @@ func TestReloadRefuses(t *testing.T) {
 	if err := os.Truncate(half.Cert, 100); err != nil {
 		t.Fatal(err)
 	}
-	short := issueFiles(t, ca, ca, RoleNode, "n1", 2*time.Hour) // good, but for the second authority
+	short := issueFiles(t, ca, ca, RoleNode, "n1", 2*time.Hour) // good, but for the second CA
 	if err := os.WriteFile(short.CA, append(ca.PEM(), other.PEM()[:100]...), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -105,11 +105,11 @@ func TestReloadRefuses(t *testing.T) {
 	}
 }
 
-// TestOnlyRootKeysAfterTheEnd: when all certificates have ended, nodes and keepers still
-// meet for root-key shares, for Grace, and for nothing else.
+// TestOnlyRootKeysAfterExpiry: when all certificates have expired, nodes and keepers still exchange root-key shares for
+// ExpiryGrace, and do nothing else.
 func TestOnlyRootKeysAfterTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca := mustCA(t, domain) // it ends after a day, too
+		ca := mustCA(t, domain) // it expires after a day, too
 		n1, k1 := issueFiles(t, ca, ca, RoleNode, "n1", time.Hour), issueFiles(t, ca, ca, RoleKeeper, "k1", time.Hour)
 		meet := func() (shares, rest error) {
 			node, err := Load(n1) // as after a restart
@@ -161,8 +161,7 @@ func (l *logText) String() string {
 	return l.Buffer.String()
 }
 
-// TestWatch: changed files are in use within seconds, a fault is told once, and so is the
-// near end.
+// TestWatch: changed files are in use within seconds, a fault is logged once, and so is a near expiry.
 func TestWatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := mustCA(t, domain)
@@ -220,7 +219,7 @@ func TestEndsAreThoseOfProvedPeers(t *testing.T) {
 	}
 }
 
-// An authority was made on a machine whose clock was two days ahead. What it signs with the right clock must count.
+// A CA was made on a machine whose clock was two days ahead. What it signs with the right clock must count.
 func TestAuthorityOfAClockThatWasAhead(t *testing.T) {
 	var ca *CA
 	ahead := time.Now().Add(48 * time.Hour)

@@ -26,18 +26,18 @@ import (
 const SocketVar = "SPIFFE_ENDPOINT_SOCKET"
 
 const (
-	// clockPoll is how often early certificates are compared with the clock. A timer
-	// for their start would miss a clock that is corrected meanwhile.
+	// clockPoll is how often certificates that are not valid yet are compared with the clock. A timer for their start
+	// would miss a clock that is corrected meanwhile.
 	clockPoll = 250 * time.Millisecond
 
 	// maxOffers bounds the certificates that are kept while none of them becomes valid.
 	maxOffers = 64
 )
 
-// FromWorkloadAPI gets this process's identity from the SPIFFE Workload API at the address in
-// SocketVar, and waits until there is a valid one of role. From then on the identity is what the API
-// says, until ctx ends. A certificate that is not valid yet is kept, and used from its start.
-// The certificates are short-lived and count until their end, for root-key shares too.
+// FromWorkloadAPI gets this process's identity from the SPIFFE Workload API at the address in SocketVar, and waits
+// until there is a valid one of role. From then on the identity is what the API says, until ctx ends. A certificate
+// that is not valid yet is kept, and used from its start. The certificates are short-lived, and get no grace after they
+// expire, not even for root-key shares.
 func FromWorkloadAPI(ctx context.Context, role Role, log *slog.Logger) (*Identity, error) {
 	c, err := workloadapi.New(ctx)
 	if err != nil {
@@ -57,13 +57,14 @@ func FromWorkloadAPI(ctx context.Context, role Role, log *slog.Logger) (*Identit
 	}
 }
 
-// offer is a certificate from the Workload API, which sends each certificate only once.
+// pendingSVID is a certificate from the Workload API that is not in use yet. It must be kept, since the API sends each
+// certificate only once.
 type offer struct {
 	svid   *x509svid.SVID
 	begins time.Time // when its whole chain is valid
 }
 
-// follower keeps an identity at the newest valid certificate that the Workload API has sent.
+// workloadWatcher keeps an identity at the newest valid certificate that the Workload API has sent.
 type follower struct {
 	role    Role
 	address string
@@ -72,10 +73,10 @@ type follower struct {
 
 	mu      sync.Mutex
 	own     *Identity       // nil until the first certificate is valid
-	bundles *x509bundle.Set // of the newest answer
-	current *x509svid.SVID  // the newest certificate that has begun
+	bundles *x509bundle.Set // of the newest update
+	current *x509svid.SVID  // the newest certificate that has become valid
 	early   []offer         // later ones, in order of arrival
-	failing bool            // the API does not answer, or its newest answer has no certificate for this process
+	failing bool            // the API does not answer, or its newest update has no certificate for this process
 }
 
 func newFollower(role Role, address string, log *slog.Logger) *follower {
@@ -94,13 +95,13 @@ func (w *follower) watch(ctx context.Context, c *workloadapi.Client) error {
 		w.mu.Lock()
 		started := w.own != nil || len(w.early) > 0
 		w.mu.Unlock()
-		if !started || !sleep.For(ctx, time.Second) { // some answers end a watch, and the certificates would expire soon
+		if !started || !sleep.For(ctx, time.Second) { // some errors end a watch, and without a new one the certificates would soon expire
 			return err
 		}
 	}
 }
 
-// watchClock puts early certificates in use as they become valid, until ctx ends.
+// watchClock starts to use pending certificates as they become valid, until ctx is done.
 func (w *follower) watchClock(ctx context.Context) {
 	for sleep.For(ctx, clockPoll) {
 		w.mu.Lock()
@@ -157,12 +158,12 @@ func (w *follower) OnX509ContextUpdate(x *workloadapi.X509Context) {
 		w.log.Warn("a certificate of the SPIFFE Workload API is not valid yet, and will be used from its start. "+
 			"Compare the clocks of this machine and of the SPIRE server", "begins", next.begins)
 	}
-	if w.current != nil { // a change of authorities does not wait for an early certificate
+	if w.current != nil { // a change of CAs does not wait for a pending certificate
 		w.apply()
 	}
 }
 
-// choose finds this process's certificate in an answer.
+// choose finds this process's certificate in an update.
 func (w *follower) choose(x *workloadapi.X509Context) (offer, error) {
 	want := fmt.Sprintf("spiffe://TRUST-DOMAIN/dsv/CLUSTER/%s/NAME", w.role)
 	if w.own != nil {
@@ -183,7 +184,7 @@ func (w *follower) choose(x *workloadapi.X509Context) (offer, error) {
 	return offer{svid, chainBegins(svid.Certificates, bundle.X509Authorities())}, nil
 }
 
-// chainBegins returns the time from which a chain and an authority that signed it are all valid.
+// chainBegins returns the time from which a chain and a CA that signed it are all valid.
 func chainBegins(chain, authorities []*x509.Certificate) time.Time {
 	byStart := func(a, b *x509.Certificate) int { return a.NotBefore.Compare(b.NotBefore) }
 	top := chain[len(chain)-1]
@@ -196,8 +197,8 @@ func chainBegins(chain, authorities []*x509.Certificate) time.Time {
 	return slices.MaxFunc(chain, byStart).NotBefore
 }
 
-// keep queues a certificate. Earlier ones stay queued: if the clocks differ by more than
-// the rotation period, each certificate is followed by the next before it is valid.
+// enqueue queues a certificate. Earlier ones stay queued: if the clocks differ by more than the rotation period, each
+// certificate is followed by the next before it is valid.
 func (w *follower) keep(next offer) {
 	w.early = slices.DeleteFunc(w.early, func(o offer) bool {
 		return o.svid.ID != next.svid.ID || !o.begins.Before(next.begins)
@@ -205,7 +206,7 @@ func (w *follower) keep(next offer) {
 	w.early = append(w.early[:min(len(w.early), maxOffers-1)], next)
 }
 
-// advance makes the newest queued certificate that has begun the current one, and reports whether there was one.
+// advance makes the newest queued certificate that is valid the current one, and reports whether there was one.
 func (w *follower) advance() bool {
 	advanced := false
 	for len(w.early) > 0 && !time.Now().Before(w.early[0].begins) {
@@ -215,7 +216,7 @@ func (w *follower) advance() bool {
 	return advanced
 }
 
-// apply puts the current certificate in use, with the newest authorities.
+// apply starts to use the current certificate, with the newest CAs.
 func (w *follower) apply() {
 	id, m, err := w.material()
 	if w.own != nil {

@@ -22,8 +22,8 @@ func svids(t *testing.T, ca *CA, who ...[2]string) (list []workload.SVID) {
 	return list
 }
 
-// TestWorkloadAPI: a process takes the identity of its role, waits for one, and uses new
-// certificates and authorities as soon as it is told of them.
+// TestWorkloadAPI: a process takes the identity of its role, waits for one, and uses new certificates and CAs as soon
+// as it is told of them.
 func TestWorkloadAPI(t *testing.T) {
 	a, address := workload.Start(t)
 	t.Setenv(SocketVar, address)

@@ -6,10 +6,9 @@ import (
 	"fmt"
 )
 
-// ForRootKeys is the same identity for the exchange of root-key shares, and for nothing
-// else: a peer's certificate counts there for Grace after its end. Otherwise nodes and
-// keepers that restart after their certificates ended could never open a store again. An
-// identity that is not from files is returned as it is.
+// ForRootKeys returns the same identity for the exchange of root-key shares, and for nothing else: it accepts a peer's
+// certificate for ExpiryGrace after it has expired. Otherwise nodes and keepers that restart after their certificates
+// expired could never unseal a store again. An identity that is not from files is returned as it is.
 func (i *Identity) ForRootKeys() *Identity {
 	if i.source.read == nil {
 		return i
@@ -129,7 +128,7 @@ func (i *Identity) ServiceTLS(host string, checkName func(leaf *x509.Certificate
 		MinVersion:           tls.VersionTLS12,
 		ServerName:           host,
 		GetClientCertificate: i.showClient,
-		InsecureSkipVerify:   true, // VerifyConnection checks the chain and the host, each time anew
+		InsecureSkipVerify:   true, // VerifyConnection checks the chain and the host, with the current CAs
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			if err := VerifyChain(i.source.now.Load().roots, cs.PeerCertificates, x509.ExtKeyUsageServerAuth, 0); err != nil {
 				return err

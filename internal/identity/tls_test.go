@@ -329,7 +329,7 @@ func TestFromPEM(t *testing.T) {
 	}
 }
 
-// A running process refuses a peer whose certificate ended after its own start.
+// A running process refuses a peer whose certificate expired after its own start.
 func TestExpiresWhileRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := mustCA(t, domain)
@@ -344,7 +344,7 @@ func TestExpiresWhileRunning(t *testing.T) {
 	})
 }
 
-// A stranger cannot have long chains or giant certificates checked.
+// An unauthenticated client cannot have long chains or giant certificates checked.
 func TestChainsAreShort(t *testing.T) {
 	ca := mustCA(t, domain)
 	leaf := mustIdentity(t, ca, RoleNode, "n1").source.now.Load().cert.Leaf

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// ownAuthority writes the files of n1 as an operator with an authority of his own might.
+// ownCA writes the files of n1 as an operator with a private CA might.
 func ownAuthority(t *testing.T) (f Files, write func(begins time.Duration, uses ...x509.ExtKeyUsage)) {
 	dir := t.TempDir()
 	f = Files{filepath.Join(dir, "ca"), filepath.Join(dir, "crt"), filepath.Join(dir, "key")}
