@@ -1,5 +1,5 @@
-// Package jwt reads JSON Web Tokens and key sets, and proves that one has a JWT's signature without showing it.
-// It has no I/O and no clock.
+// Package jwt reads JSON Web Tokens and key sets, and proves possession of a JWT's signature without revealing it. It
+// has no I/O and no clock.
 //
 // The node that a JWT is shown to calls [Parse], [Key.Verify] and [Key.Prove]. The other nodes get [Token.Unsigned]
 // and the proof, and call [ParseUnsigned] and [Key.VerifyProof]. A proof is bound to a [Context], so whoever

@@ -41,13 +41,13 @@ type digest struct {
 // challenger derives the challenge of a proof from the prover's commitments, as Fiat and Shamir do.
 type challenger func(commitments ...[]byte) [sha256.Size]byte
 
-// Context is what a proof is good for.
+// Context is what a proof is bound to.
 type Context struct {
 	Cluster string
 	Pass    []byte // the public part of the pass that is asked for, or only its key, which is shorter than any pass
 }
 
-// Fits reports whether the JWT's header allows that this key has signed it.
+// MatchesHeader reports whether the key id and the algorithm in the JWT's header match this key.
 func (k *Key) Fits(t *Token) bool {
 	named := k.ID == t.KeyID || k.ID == "" || t.KeyID == ""
 	return named && slices.Contains(k.algorithms, t.Algorithm)
@@ -97,7 +97,7 @@ func draw(random io.Reader, m *bigmod.Modulus) *bigmod.Nat {
 	}
 }
 
-// wipe overwrites numbers from which the signature follows.
+// wipe overwrites numbers from which the signature could be computed.
 func wipe(numbers ...*bigmod.Nat) {
 	for _, x := range numbers {
 		clear(x.Bits())

@@ -122,7 +122,7 @@ func decodeObject(name string, part []byte) (map[string]any, error) {
 	return object, nil
 }
 
-// decode reads unpadded base64url. The decoder skips line ends, which the length then shows.
+// decode reads unpadded base64url. The decoder skips line breaks, so the length is checked to detect them.
 func decode(part []byte) ([]byte, bool) {
 	raw, err := base64.RawURLEncoding.Strict().AppendDecode(nil, part)
 	return raw, err == nil && base64.RawURLEncoding.EncodedLen(len(raw)) == len(part)
