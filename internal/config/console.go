@@ -30,7 +30,7 @@ func checkConsole(f *Faults, c ConsoleConfig) {
 	required(f, "console.client_id", c.ClientID)
 }
 
-// checkProviderURL also refuses a host that would mean more than itself in a Content-Security-Policy.
+// checkProviderURL requires an https URL. It also refuses a host with characters that are special in a Content-Security-Policy.
 func checkProviderURL(f *Faults, path, text string) {
 	u, err := url.Parse(text)
 	isHTTPS := err == nil && u.Scheme == "https" && u.Hostname() != ""

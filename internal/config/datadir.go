@@ -4,5 +4,5 @@ package config
 const (
 	RootCheckFile = "root.check"   // It exists from the node's first start on.
 	KeepersFile   = "keepers.yaml" // It has a dsv.KeeperSet, which overrides Config.Keepers.
-	RosterFile    = "members.yaml" // It has a people.Roster.
+	RosterFile    = "members.yaml" // It has a custodian.Roster.
 )

@@ -14,8 +14,8 @@ func (f *Faults) DecodeYAML(text []byte, into any) {
 	f.Decode(f.ParseYAML(text), into)
 }
 
-// ParseYAML returns the root of the one YAML document in text. An empty text gives an empty block, so that the
-// checks report each required key as missing. So does a text that is not one document, which also sets f.Unread.
+// ParseYAML returns the root of the one YAML document in text. An empty text gives an empty block, so that the checks
+// report each required key as missing. So does a text that is not one document, which also sets f.Unparsed.
 func (f *Faults) ParseYAML(text []byte) *yaml.Node {
 	root, err := yamlfile.Document(text)
 	if fault, ok := errors.AsType[*yamlfile.Error](err); ok {

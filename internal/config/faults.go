@@ -12,7 +12,7 @@ import (
 // and its line if the text is known. Only the first fault of a value is kept, so that the cause is not hidden
 // among its consequences. The zero Faults is ready to use.
 type Faults struct {
-	// Unread is set if the text is not YAML. Further checks would only report faults that nobody made.
+	// Unparsed is set if the text is not YAML. Further checks would only report spurious faults.
 	Unread bool
 
 	list    []dsv.Fault

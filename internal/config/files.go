@@ -36,7 +36,7 @@ func (c *Config) checkOnDisk(f *Faults) {
 	}
 }
 
-// Foreign returns "" if id is this node's. Otherwise it returns a message that names id and the identity needed.
+// IdentityMismatch returns "" if id is this node's. Otherwise it returns a message that names id and the identity needed.
 func (c *Config) Foreign(id identity.ID) string {
 	if id.Cluster == c.Cluster.Name && id.Role == identity.RoleNode && id.NodeID() == c.Node.ID {
 		return ""

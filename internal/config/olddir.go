@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/yamlfile"
 )
 
-// The file names and formats in this file are those of release 0.1. They stay as they are when today's change.
+// The file names and formats in this file are those of release 0.1. They must not follow changes to the current ones.
 
 // RefuseOldDirectory returns a KindInvalid error if release 0.1 wrote dir, and otherwise nil. It recognizes the
 // directory of a cluster, the folder of a node and a data directory, and only reads. This version cannot open
