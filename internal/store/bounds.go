@@ -8,7 +8,7 @@ import (
 // reservedPrefix is the prefix of Badger's own keys. All stores refuse it, so that they take the same rows.
 var reservedPrefix = []byte("!badger!")
 
-// CheckKey returns the error of a key that a store must refuse if its keys have up to maxKey bytes.
+// CheckKey returns an error if a store whose keys have up to maxKey bytes must refuse the key.
 func CheckKey(key []byte, maxKey int) error {
 	switch {
 	case len(key) == 0, bytes.HasPrefix(key, reservedPrefix):
@@ -39,7 +39,7 @@ func (p Page) Start(prefix []byte) []byte {
 	return from
 }
 
-// Full reports whether so many rows, whose values have size bytes, reach a limit of the page.
+// Full reports whether the given number of rows, whose values have size bytes in total, reaches a limit of the page.
 func (p Page) Full(rows, size int) bool {
 	enoughRows := p.Limit > 0 && rows >= p.Limit
 	enoughBytes := p.Bytes > 0 && size >= p.Bytes

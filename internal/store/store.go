@@ -24,7 +24,7 @@ var (
 	ErrWrongKey  = errors.New("store: encryption key does not fit this directory")
 	ErrMissed    = errors.New("store: the watcher has missed changes, and must read its rows again")
 
-	// ErrAway ends a read-only transaction whose database does not answer. A later one may succeed.
+	// ErrUnreachable ends a read-only transaction whose database does not answer. A later one may succeed.
 	ErrAway = errors.New("store: the database is away")
 
 	// ErrGone wraps ErrDiskFull, so that callers wait as they do for free space. Its text leaves that error out.
@@ -77,8 +77,8 @@ type Txn interface {
 	Put(key, value []byte) error
 	// Delete removes a key. It returns 1 if the key existed, and otherwise 0.
 	Delete(key []byte) (int, error)
-	// DeletePrefix removes all keys with the prefix, and returns how many it removed. After ErrTxnTooBig it has
-	// removed the first so many, and the caller may commit that and go on in another transaction.
+	// DeletePrefix removes all keys with the prefix, and returns how many it removed. After ErrTxnTooBig it has removed
+	// only the first keys, as many as it returns, and the caller may commit that and go on in another transaction.
 	DeletePrefix(prefix []byte) (int, error)
 	// Count returns how many keys have the prefix.
 	Count(prefix []byte) (int, error)

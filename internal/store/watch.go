@@ -23,7 +23,7 @@ const WatchBytes = 16 << 20
 // rowOverhead is what a queued row takes besides its key and value, in bytes.
 const rowOverhead = 80
 
-// Watcher queues the commits of a store, each once, whole and in order. A commit is in the queue before Commit or
+// Watcher queues the commits of a store, each once, complete and in order. A commit is in the queue before Commit or
 // CommitNoSync returns. A Watcher never delays a writer, and is safe for concurrent use.
 //
 // To keep a copy of some rows, call Watch, read the rows in one transaction, and from then on apply the events
@@ -61,8 +61,8 @@ func (w *Watcher) Take() ([]Event, error) {
 	return events, nil
 }
 
-// Silence returns how long ago a database last confirmed that it has just the commits that the store knows of.
-// A store asks about once a second. For a store inside the process, Silence is 0.
+// Staleness returns how long ago the database last confirmed that it has exactly the commits that the store knows of. A
+// store checks that about once a second. For a store inside the process, Staleness is 0.
 func (w *Watcher) Silence() time.Duration {
 	if w.feed.Silence == nil {
 		return 0
@@ -114,7 +114,7 @@ func (w *Watcher) add(revision uint64, wrote map[string][]byte) {
 
 // Feed hands commits to watchers. Implementations of Store build Watch on it. The zero value is ready for use.
 type Feed struct {
-	// Silence, if set, implements Watcher.Silence.
+	// Staleness, if set, implements Watcher.Staleness.
 	Silence func() time.Duration
 
 	mu       sync.Mutex
@@ -165,7 +165,7 @@ func (f *Feed) Publish(revision uint64, wrote map[string][]byte) {
 	}
 }
 
-// Miss tells all watchers to read their rows again.
+// Invalidate tells all watchers to read their rows again.
 func (f *Feed) Miss() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -48,7 +48,7 @@ type Store struct {
 
 	failed         atomic.Pointer[error] // why no transaction may begin
 	knownBadBlocks atomic.Uint64         // count of badBlocks when the tables were last found intact
-	overdue        atomic.Int32          // disk operations that have taken longer than hangsAfter so far
+	overdue        atomic.Int32          // disk operations that have taken longer than stallTimeout so far
 
 	unlock func() error
 	whole  atomic.Bool
@@ -115,7 +115,7 @@ func openLocked(opt Options) (s *Store, err error) {
 		}
 	}()
 
-	// The logs must be durable before Badger turns them into tables.
+	// The write-ahead logs must be durable before Badger turns them into tables.
 	w := &wal{dir: opt.Dir, fsync: opt.fsync, full: hook.Override(hook.WALFull, opt.memTable-32<<10)}
 	if err := errors.Join(w.dropEmpty(), w.syncAll()); err != nil {
 		return nil, err
@@ -132,8 +132,8 @@ func openLocked(opt Options) (s *Store, err error) {
 		return nil, err
 	}
 
-	// The mark must be gone before Badger can begin a table, or verify would take that table for damage.
-	// So a start that fails from here on counts as a crash.
+	// The clean mark must be gone before Badger can begin a table, or verify would take that table for damage. So a
+	// start that fails from here on counts as a crash.
 	closedAt, clean, err := takeMark(opt.Dir)
 	if err != nil {
 		return nil, err
@@ -187,14 +187,14 @@ func newStore(db *badgerdb.DB, opt Options) *Store {
 	return s
 }
 
-// Whole implements store.Backend. The package comment lists how rows can go missing.
+// Intact implements store.Backend. The package comment lists how rows can go missing.
 func (s *Store) Whole() bool { return s.whole.Load() }
 
-// Home implements store.Backend. Two copies of a directory, or one volume on two machines, have
-// different homes, as far as the system can tell them apart.
+// LocationID implements store.Backend. Two copies of a directory, or one volume on two machines, have different ids, as
+// far as the system can tell them apart.
 func (s *Store) Home() string { return s.home }
 
-// Checked implements store.Backend.
+// MarkChecked implements store.Backend.
 func (s *Store) Checked() { s.whole.Store(true) }
 
 // Begin implements store.Store.
@@ -231,7 +231,7 @@ func (s *Store) Watch(ctx context.Context, prefixes ...[]byte) (*store.Watcher, 
 	return s.feed.Watch(ctx, prefixes...)
 }
 
-// Close implements store.Store. If it succeeds, Whole has the same value after the next Open.
+// Close implements store.Store. If it succeeds, Intact has the same value after the next Open.
 func (s *Store) Close() error {
 	s.open.Lock()
 	closed := s.life.Err() != nil

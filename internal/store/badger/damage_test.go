@@ -120,8 +120,7 @@ func TestLogBegun(t *testing.T) {
 	}
 }
 
-// A store without its list of tables or its keys is refused, not begun anew,
-// wherever the file ends.
+// A store without its list of tables or its keys is refused, not created again, wherever the file ends.
 func TestMissingFiles(t *testing.T) {
 	dir := t.TempDir()
 	s := openTest(t, dir, Options{memTable: 1 << 20})

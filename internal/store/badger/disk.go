@@ -15,8 +15,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// floor refuses writes while free space is low: Badger writes through memory maps of sparse files, so a full disk
-// would kill the process. It also refuses writes once the store is Gone, because no restart would find them.
+// spaceGuard refuses writes while free space is below the floor: Badger writes through memory maps of sparse files, so
+// a full disk would kill the process. It also refuses writes once the store is Gone, because no restart would find
+// them.
 type floor struct {
 	opt           Options
 	lock          fs.FileInfo // the store's lock file, or nil in memory
@@ -32,7 +33,7 @@ type floor struct {
 // They come from the space of the ballast, and are enough for a node to rejoin its cluster.
 const startCredit = 4 << 20
 
-// floorEvery is how long a measurement of free space is reused.
+// measureInterval is how long a measurement of free space is reused.
 const floorEvery = 100 * time.Millisecond
 
 // check returns ErrDiskFull if writing size bytes would leave less than low bytes free, and ErrGone if the
@@ -68,9 +69,9 @@ func (f *floor) check(size, low int64) (err error) {
 	return nil
 }
 
-// makeRoom ensures that there is space to open the store: opening flushes the logs that a crash left to tables,
-// and begins a new log. If necessary, makeRoom deletes the ballast, and if that is not enough, it returns ErrDiskFull.
-// The result full says that less than half of the floor is free.
+// makeRoom ensures that there is space to open the store: opening turns the write-ahead logs that a crash left into
+// tables, and begins a new one. If necessary, makeRoom deletes the ballast, and if that is not enough, it returns
+// ErrDiskFull. The result full says that less than half of the floor is free.
 func makeRoom(opt Options) (full bool, err error) {
 	if opt.FreeFloor == 0 {
 		return false, nil

@@ -226,9 +226,8 @@ func TestCloseOnAFullDisk(t *testing.T) {
 	must(t, s.Close())
 }
 
-// A disk that is full to the last byte: the store opens on the room of its ballast, takes the
-// few writes with which a node becomes a member again, and no others. With room it writes the
-// ballast anew by itself.
+// A disk that is full to the last byte: the store opens on the room of its ballast, takes the few writes with which a
+// node becomes a member again, and no others. With room it writes the ballast again by itself.
 func TestBallast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()

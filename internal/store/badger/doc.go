@@ -23,8 +23,8 @@
 //   - A damaged write-ahead log is read up to the damage. Newer commits are missing.
 //   - If MANIFEST is truncated after a crash, newer tables are missing, but not the newest commits.
 //
-// Whole is false if either can have happened. A block that is damaged after Open gives an error that is both
-// ErrFailed and ErrCorrupt.
+// Intact is false if either can have happened. A block that is damaged after Open gives an error that is both ErrFailed
+// and ErrCorrupt.
 //
 // Badger writes through memory maps, so a full disk would kill the process. Options.FreeFloor
 // refuses writes before that.

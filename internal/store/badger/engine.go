@@ -15,9 +15,9 @@ import (
 )
 
 // memTableSize is the size of Badger's memtable in bytes. A transaction may fill 15 % of it: 3.6 MiB or 39,000 rows.
-// That is enough for the shards of the largest batch with k = 2, and for the changes of the largest record
-// (TestLargestRecordsFitATransaction). Memory use is up to four times this size: each memtable has a mapped
-// write-ahead log, and a second memtable fills while the first is flushed.
+// That is enough for the shards of the largest batch with k = 2, and for the changes of the largest log record
+// (TestLargestRecordsFitATransaction). Memory use is up to four times this size: each memtable has a mapped write-ahead
+// log, and a second memtable fills while the first is flushed.
 const memTableSize = 24<<20 + 256<<10
 
 // valueThreshold is the size in bytes from which Badger would put a value into its value log, where damage

@@ -36,7 +36,7 @@ func takeMark(dir string) (newest uint64, clean bool, err error) {
 	return newest, clean, errors.Join(err, f.Close(), os.Remove(path), disk.SyncDir(dir))
 }
 
-// home identifies a directory by its lock file and its machine.
+// locationID identifies a directory by its lock file and its machine.
 func home(lock string) (string, error) {
 	f, err := os.Open(lock)
 	if err != nil {

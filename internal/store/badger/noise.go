@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
-// noise is an endless reader of bytes that no file system can compress or deduplicate. It is the key stream of a
+// randomStream is an endless reader of bytes that no file system can compress or deduplicate. It is the key stream of a
 // random key, which is much cheaper than as many bytes from the system's generator.
 type noise struct {
 	stream cipher.Stream

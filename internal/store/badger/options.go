@@ -37,7 +37,7 @@ type Options struct {
 	tune     func(*badgerdb.Options)     // may be nil
 }
 
-// complete validates the options and sets the defaults.
+// withDefaults validates the options and returns them with the defaults set.
 func (o Options) complete() (Options, error) {
 	if o.EncryptionKey.Len() != 32 {
 		return o, fmt.Errorf("the encryption key has %d bytes, not 32", o.EncryptionKey.Len())

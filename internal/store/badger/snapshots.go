@@ -43,7 +43,7 @@ func (s *snapshots) last() uint64 {
 	return s.newest
 }
 
-// show makes a commit visible to the transactions that begin from now on.
+// publish makes a commit visible to the transactions that begin from now on.
 func (s *snapshots) show(at uint64, db *badgerdb.DB) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,9 +10,9 @@ import (
 // maxSyncPause is the longest time that a sync is put off so that more commits can share it.
 const maxSyncPause = 8 * time.Millisecond
 
-// sync returns once a commit and all earlier ones are durable. It implements group commit: callers that arrive during
-// a sync share the next one. A sync costs processor time too, so if several callers wait, the next sync is put off
-// by twice the duration of the last one, up to maxSyncPause. A lone caller causes no such pause.
+// sync returns once a commit and all earlier ones are durable. It implements group commit: callers that arrive during a
+// sync share the next one. A sync costs processor time too, so if several callers wait, the next sync is put off by
+// twice the duration of the last one, up to maxSyncDelay. A lone caller causes no such delay.
 func (s *Store) sync(at uint64) error {
 	s.syncMu.Lock()
 	defer s.syncMu.Unlock()
@@ -52,14 +52,14 @@ func (s *Store) sync(at uint64) error {
 	return nil
 }
 
-// hangsAfter is how long a disk operation may take before the disk counts as hung.
-// The timeout of a request is one second longer.
+// stallTimeout is how long a disk operation may take before the disk counts as stalled. The timeout of a request is one
+// second longer.
 const hangsAfter = 3 * time.Second
 
-// Hangs reports whether a sync or a writable transaction has been in progress for three seconds.
+// Stalled reports whether a sync or a writable transaction has been in progress for three seconds.
 func (s *Store) Hangs() bool { return s.overdue.Load() > 0 }
 
-// watch makes Hangs true from hangsAfter on, until stop is called. The caller must call stop exactly once.
+// watchForStall makes Stalled true after stallTimeout, until stop is called. The caller must call stop exactly once.
 func (s *Store) watch() (stop func()) {
 	timer := time.AfterFunc(hangsAfter, func() {
 		s.overdue.Add(1)

@@ -78,7 +78,7 @@ func (t *txn) Revision() uint64 { return t.at }
 
 func (t *txn) Abort() error { return t.drop(store.ErrEnded) }
 
-// drop ends the transaction without a commit. It returns ErrEnded if the transaction has ended before.
+// abort ends the transaction without a commit. It returns ErrEnded if the transaction has ended before.
 func (t *txn) drop(reason error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -120,7 +120,7 @@ func (t *txn) get(key []byte) ([]byte, error) {
 	return append([]byte{}, value...), nil
 }
 
-// reader returns Badger's transaction. A read-only one begins only now, since the cache answers most reads.
+// reader returns Badger's transaction. A read-only one is begun lazily, since the cache answers most reads.
 func (t *txn) reader() *badgerdb.Txn {
 	if t.badger == nil {
 		t.badger = t.s.db.NewTransactionAt(t.at, false)

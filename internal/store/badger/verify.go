@@ -166,7 +166,8 @@ func (t *txn) Verify() error {
 	return t.s.verifyTables()
 }
 
-// logHeaderSize is the size of the header of a log: 8 bytes for the id of its data key, and 12 for its base IV.
+// logHeaderSize is the size of the header of a write-ahead log or value log: 8 bytes for the id of its data key, and 12
+// for its base IV.
 const logHeaderSize = 20
 
 // keyOfLog returns the id of the data key of a log, or 0 if the log is empty.

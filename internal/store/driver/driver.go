@@ -1,7 +1,7 @@
 // Package driver defines what package sealed needs of a database: gets, snapshots, and one conditional write.
 //
-// A driver only translates. It never sees a plain value, and it does not retry: package sealed takes every error
-// that is not documented here for a passing one. docs/design/store-drivers.md tells how to add a driver.
+// A driver only translates. It never sees a plain value, and it does not retry: package sealed treats every error that
+// is not documented here as transient. docs/design/store-drivers.md explains how to add a driver.
 package driver
 
 import (
@@ -15,16 +15,17 @@ import (
 
 // Errors of drivers, for errors.Is.
 var (
-	// ErrConflict means that Commit found another head than it was told to expect.
+	// ErrConflict means that Commit found a head other than the expected one.
 	ErrConflict = errors.New("store: the head row has changed")
-	// ErrUnfit means that a setting of the server rules it out. The error names the setting.
+	// ErrMisconfigured means that a setting of the server makes it unusable for DSV. The error names the setting.
 	ErrUnfit = errors.New("store: the database server is not set up for DSV")
 )
 
 // HeadKey is the key of the head, the row that every transaction checks and every commit replaces.
 const HeadKey = "head"
 
-// What a driver must take. One commit holds at least as much as one of Badger, and so the largest record of the log.
+// The sizes that a driver must accept. One commit holds at least as much as one of Badger, and so the changes of the
+// largest log record.
 const (
 	MaxKey   = 2650                // bytes of a key; PostgreSQL indexes little more
 	MaxValue = store.MaxValue + 64 // bytes of a value
@@ -41,7 +42,7 @@ type Config struct {
 	Dir       string   // for a database inside the process
 
 	User string
-	// Password returns the user's present password. It is nil if there is none.
+	// Password returns the user's current password. It is nil if there is none.
 	Password func() (dsv.Secret, error)
 	// TLS returns the configuration for a connection to a host. It is nil for plain TCP.
 	TLS func(host string) *tls.Config
@@ -65,14 +66,14 @@ type Open func(ctx context.Context, cfg Config) (DB, error)
 type DB interface {
 	// Server identifies the server or cluster, whatever address it was reached at. It is "" if there is no server.
 	Server() string
-	// Get returns the rows that exist of some different keys, in any order. They are of one state, which has every
-	// commit that has returned. It should take one round trip.
+	// Get returns those rows of the given distinct keys that exist, in any order. They come from one consistent state,
+	// which includes every commit that has returned. It should take one round trip.
 	Get(ctx context.Context, keys [][]byte) ([]store.Row, error)
 	// Snapshot returns a view that has every commit that has returned. ctx limits only the call.
 	Snapshot(ctx context.Context) (Snapshot, error)
-	// Commit replaces the head and writes the rows, atomically and durably, if the head is old. A nil old expects no
-	// head. The keys of the rows differ, and a nil value deletes a row. A full database gives store.ErrDiskFull.
-	// After any error the outcome is unknown.
+	// Commit replaces the head and writes the rows, atomically and durably, if the current head equals old. A nil old
+	// expects no head. The keys of the rows are distinct, and a nil value deletes a row. A full database gives
+	// store.ErrDiskFull. After any error the outcome is unknown.
 	Commit(ctx context.Context, old, head []byte, rows []store.Row) error
 	// Watch calls changed once it is watching, and then whenever rows were written other than by Commit. It returns
 	// when it can watch no longer: errors.ErrUnsupported if it never can, and store.ErrGone if its files are gone.

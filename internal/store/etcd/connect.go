@@ -22,7 +22,7 @@ const connectWithin = 5 * time.Second
 // connect returns a client of the members at some addresses.
 func connect(cfg driver.Config, secure *hostTLS, addresses ...string) (*clientv3.Client, error) {
 	pauses := backoff.DefaultConfig
-	pauses.MaxDelay = 2 * time.Second // By default a node would stay away for up to two minutes longer than etcd.
+	pauses.MaxDelay = 2 * time.Second // By default a node would reconnect up to two minutes after etcd is back.
 	options := []grpc.DialOption{
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: connectWithin}),
 		// To size its windows by itself, gRPC would follow each answer with a ping.

@@ -83,7 +83,7 @@ func (db *database) Commit(ctx context.Context, old, head []byte, rows []store.R
 	return err
 }
 
-// Watch knows the revisions of Commit by their write of the head.
+// Watch recognizes the revisions that Commit has made by their write of the head.
 func (db *database) Watch(ctx context.Context, changed func()) error {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()

@@ -23,7 +23,7 @@ const (
 
 	// opOverhead is what the encoding adds to a row in a request, in bytes.
 	opOverhead = 16
-	// grpcAllowance is by how many bytes etcd lets a message exceed --max-request-bytes, unless it is a write.
+	// grpcAllowance is how many bytes etcd lets a message exceed --max-request-bytes by, unless it is a write.
 	grpcAllowance = 512 << 10
 )
 
@@ -49,7 +49,7 @@ func checkMembers(ctx context.Context, cfg driver.Config, key string) (cluster s
 	return clusters[0], nil
 }
 
-// checkMember sends requests as large as the largest commit, since etcd does not tell its limits. They are reads
+// checkMember sends requests as large as the largest commit, since etcd does not report its limits. They are reads
 // without a key, which etcd refuses for that fault once they have passed the limits. So they cost it no log or quota.
 func checkMember(ctx context.Context, cfg driver.Config, address, key string) (cluster string, err error) {
 	secure := newHostTLS(cfg)

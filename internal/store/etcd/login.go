@@ -15,13 +15,13 @@ import (
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 
-// login gives each request the token of a user. The client library could do that, but it sends a dead token along
+// login gives each request the token of a user. The client library could do that, but it sends an expired token along
 // when it asks for the next one, which etcd 3.4 refuses. It also never reads the password again.
 type login struct {
 	cfg driver.Config
 	// token is nil until the next login, and empty while etcd has authentication turned off.
 	token atomic.Pointer[string]
-	// turn is held during a login, since each costs etcd a bcrypt hash and a commit.
+	// lock is held during a login, since each costs etcd a bcrypt hash and a commit.
 	turn chan struct{}
 }
 
@@ -55,7 +55,7 @@ func (l *login) unary(
 	}
 }
 
-// stream logs in anew, because etcd reports a dead token of a watch only inside the stream.
+// stream always logs in again, because etcd reports a watch's expired token only inside the stream.
 func (l *login) stream(
 	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {

@@ -61,7 +61,7 @@ func Open(ctx context.Context, cfg driver.Config) (driver.DB, error) {
 	return db, nil
 }
 
-// checkSettings also learns which server this is.
+// checkSettings verifies the server's packet size and durability, and sets db.server.
 func (db *database) checkSettings(ctx context.Context, pool *sql.DB) error {
 	const query = "SELECT @@max_allowed_packet, @@innodb_flush_log_at_trx_commit, " +
 		"CONCAT_WS(':', @@hostname, @@port, @@server_id)"

@@ -8,7 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 
-// commitAtOnce takes the schema. The rows wait for the head, whose lock orders all writers.
+// commitAtOnce is a format for the schema's name. The writes of the rows depend on the update of the head, whose lock
+// orders all writers.
 const commitAtOnce = `
 WITH head AS (
 	UPDATE %[1]s.kv SET v = $1 WHERE k = $2 AND v = $3 RETURNING k

@@ -30,8 +30,8 @@ var dialect = sqltable.Dialect{
 	},
 }
 
-// createTable takes the schema. Sealed values do not compress, hence EXTERNAL. The trigger skips the node's own
-// commits, since NOTIFY makes the commits of a whole server take turns.
+// createTable is a format for the schema's name. Sealed values do not compress, hence EXTERNAL. The trigger skips the
+// node's own commits, since NOTIFY makes the commits of a whole server take turns.
 const createTable = `
 CREATE TABLE %[1]s.kv (k bytea PRIMARY KEY, v bytea NOT NULL);
 ALTER TABLE %[1]s.kv ALTER v SET STORAGE EXTERNAL;
@@ -88,12 +88,12 @@ func Open(ctx context.Context, cfg driver.Config) (driver.DB, error) {
 	}
 	err = db.pool.QueryRowContext(ctx, "SELECT system_identifier::text FROM pg_control_system()").Scan(&db.server)
 	if err != nil {
-		db.server = cfg.Addresses[0] // An administrator can withhold that function.
+		db.server = cfg.Addresses[0] // A database administrator can deny access to that function.
 	}
 	return db, nil
 }
 
-// checkSettings looks at durability alone, since no setting bounds the size of a commit.
+// checkSettings checks only durability, since no setting bounds the size of a commit.
 func (db *database) checkSettings(ctx context.Context) error {
 	for _, name := range []string{"fsync", "synchronous_commit"} {
 		var value string

@@ -15,14 +15,14 @@ const (
 	marksInUse = 128
 )
 
-// chunk has rows one after the other. Each consists of three varints, its key and its value. The varints are its commit,
+// chunk stores rows back to back. Each consists of three varints, its key and its value. The varints are its commit,
 // the length of the key, and one more than the length of the value, or 0 if the row does not exist.
 type chunk struct {
 	data   []byte   // is only appended to, so a value that was returned stays valid
 	hashes []uint32 // of its rows
 
 	marks [4]uint64 // a bit for the hash of each row that was read since the last sweep
-	swept bool      // it was there at the last sweep
+	swept bool      // the chunk already existed at the last sweep
 }
 
 func (c *chunk) hasRoom(key []byte, row cached) bool {

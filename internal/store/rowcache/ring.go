@@ -22,7 +22,7 @@ type ring struct {
 	rows  int    // in all chunks, current or not
 }
 
-// place is a row's slot times chunkBytes, plus its start in that chunk.
+// location is a row's slot times chunkBytes, plus its start in that chunk.
 type place uint32
 
 func (p place) slot() byte { return byte(p / chunkBytes) }
@@ -34,7 +34,8 @@ func newRing() ring {
 	return r
 }
 
-// get appends the row again if it lies in the oldest eighth, so that a row in use is not dropped.
+// get returns the row of a key. If the row lies in the oldest eighth of the ring, get appends it again, so that a row
+// in use is not dropped.
 func (r *ring) get(hash uint32, key []byte) (cached, bool) {
 	p, ok := r.index[hash]
 	if !ok {

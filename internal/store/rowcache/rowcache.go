@@ -83,7 +83,8 @@ func (c *Cache) planSweep() {
 	}
 }
 
-// sweep drops the idle chunks. Their few rows that are in use come back with their next reads, and then lie together.
+// sweep drops the idle chunks. The few rows in them that are in use are cached again at their next reads, and then
+// share a chunk.
 func (c *Cache) sweep() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -14,7 +14,8 @@ import (
 const (
 	// maxSnapshots bounds the connections that a burst of scans opens.
 	maxSnapshots = 16
-	// youngFor is how long a snapshot counts toward maxSnapshots. Backups and checkpoints must not shut requests out.
+	// snapshotSlotTime is how long a snapshot counts toward maxSnapshots, so that backups and checkpoints do not shut
+	// requests out.
 	youngFor = 250 * time.Millisecond
 )
 
@@ -46,28 +47,28 @@ func (t *txn) retry(attempt func() error) error {
 	return err
 }
 
-// accepts records a check of the head, and reports whether the transaction may use what was read with it.
-// Any state serves a writer, since all that can have changed is in t.queued. A reader needs its own revision.
+// accepts notes that the head was checked, and reports whether the transaction may use what was read with that head.
+// Any state will do for a writer, since all that can have changed is in t.queued. A reader needs its own revision.
 func (t *txn) accepts(found *head) bool {
 	t.checked = true
 	t.overtaken = t.mode == store.ReadOnly && found.Commit != t.revision
 	return !t.overtaken
 }
 
-// needsPin reports whether a reader has nothing to gain from the newest state of the database.
+// needsPin reports whether a reader must use its pin, because the database has moved past its revision.
 func (t *txn) needsPin() bool {
 	return t.mode == store.ReadOnly && t.checked && (t.overtaken || t.revision < t.s.head.Load().Commit)
 }
 
-// askNewest reads a key of the database and the head in one request, or only the head if the key is nil. It reports
-// whether the value holds for the transaction.
+// readNewest reads a key of the database and the head in one request, or only the head if the key is nil. It reports
+// whether the value is valid at the transaction's revision.
 func (t *txn) askNewest(key []byte) (value []byte, holds bool, err error) {
 	var got reading
 	err = t.retry(func() (err error) {
 		if t.mode == store.ReadOnly {
 			got, err = t.s.gets.ask(key)
 		} else {
-			got, err = t.s.get([][]byte{key}) // All other writers would wait for a round, too.
+			got, err = t.s.get([][]byte{key}) // Waiting for a batch would hold up all other writers too.
 		}
 		return err
 	})
@@ -85,8 +86,8 @@ func (t *txn) checkHead() (err error) {
 	return err
 }
 
-// ask runs a request on the transaction's own snapshot, so that a long one delays nobody else. A reader whose
-// revision the database has left uses its pin.
+// runOnSnapshot runs a request on the transaction's own snapshot, so that a long one delays nobody else. If the
+// database has moved past a reader's revision, it uses the reader's pin.
 func (t *txn) ask(r request) error {
 	return t.retry(func() error {
 		if t.snapshot == nil && !t.needsPin() {
@@ -108,7 +109,8 @@ func (t *txn) ask(r request) error {
 	})
 }
 
-// openSnapshot makes one attempt to get a snapshot, and keeps it in place of the pin if it serves the transaction.
+// openSnapshot makes one attempt to get a snapshot, and keeps it in place of the pin if it has a revision that the
+// transaction can use.
 func (t *txn) openSnapshot() error {
 	if t.mode == store.ReadOnly && t.release == nil {
 		if err := t.s.acquire(context.Background(), t.s.snapshots); err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// idleWithin is how long a writable transaction may go unused. Its whole life is not bounded, since the largest
-// record must pass on a distant database too.
+// idleWithin is how long a writable transaction may go unused. Its total time is not bounded, since the largest log
+// record must be applied on a distant database too.
 const idleWithin = 30 * time.Second
 
 // Begin implements store.Store.
@@ -37,7 +37,7 @@ func (s *Store) begin(ctx context.Context, mode store.Mode) (*txn, error) {
 	return t, nil
 }
 
-// acquire waits for a place in a semaphore. A free place is taken even if ctx has ended.
+// acquire waits for a slot in a semaphore. A free slot is taken even if ctx is done.
 func (s *Store) acquire(ctx context.Context, places chan<- struct{}) error {
 	select {
 	case places <- struct{}{}:
@@ -74,7 +74,7 @@ func (s *Store) admitReader(_ context.Context, t *txn) error {
 	return nil
 }
 
-// admitWriter waits for the turn of t.
+// admitWriter waits until the database is reachable and no other writable transaction is open.
 func (s *Store) admitWriter(ctx context.Context, t *txn) error {
 	for away := s.Away(); away != nil; away = s.Away() {
 		waits := s.Err() == nil && s.patience.Err() == nil && sleep.For(ctx, retryEvery)

@@ -69,7 +69,8 @@ func (h head) at(commit uint64) *head {
 	return &h
 }
 
-// check reads a head that the database has returned after it acknowledged h. That must be h or a successor.
+// check parses a head that the database has returned after it acknowledged h. It fails unless that is h or a later head
+// of the same process.
 func (h *head) check(raw []byte) (*head, error) {
 	if bytes.Equal(raw, h.raw) {
 		return h, nil

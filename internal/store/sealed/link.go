@@ -16,14 +16,15 @@ import (
 const (
 	pollEvery  = time.Second
 	retryEvery = 100 * time.Millisecond
-	// awayAfter is how long a database may fail to answer before it counts as away. An election of etcd is shorter.
+	// unreachableAfter is how long a database may fail to answer before it counts as unreachable. A leader election of
+	// etcd is shorter.
 	awayAfter = 3 * time.Second
-	// readWithin and commitWithin bound one request.
+	// readTimeout and commitTimeout bound one request.
 	readWithin   = 10 * time.Second
 	commitWithin = 30 * time.Second
 )
 
-// Away returns store.ErrAway with its cause while the database does not answer, and otherwise nil.
+// Unreachable returns store.ErrUnreachable with its cause while the database does not answer, and otherwise nil.
 func (s *Store) Away() error {
 	if err := s.away.Load(); err != nil {
 		return *err
@@ -31,10 +32,11 @@ func (s *Store) Away() error {
 	return nil
 }
 
-// errAway does not wrap its cause: callers would take a timeout in it for the end of their own context.
+// errUnreachable returns store.ErrUnreachable with the text of its cause. It does not wrap the cause, or callers would
+// mistake a timeout in it for the end of their own context.
 func errAway(cause error) error { return fmt.Errorf("%w: %v", store.ErrAway, cause) }
 
-// snapshot makes one attempt to get a snapshot. If its head is not a good one, the store fails.
+// snapshot makes one attempt to get a snapshot. If its head is not valid, the store fails.
 func (s *Store) snapshot() (driver.Snapshot, *head, error) {
 	ctx, cancel := context.WithTimeout(s.life, awayAfter)
 	defer cancel()
@@ -53,14 +55,13 @@ func (s *Store) snapshot() (driver.Snapshot, *head, error) {
 	return snapshot, found, nil
 }
 
-// reading is some rows of one state of the database.
+// readResult has the head and some rows, from one state of the database.
 type reading struct {
 	head   *head
 	values map[string][]byte // nil for a row that does not exist
 }
 
-// get makes one attempt to read the head and some keys, which may repeat or be nil. If the head is not a good one,
-// the store fails.
+// get makes one attempt to read the head and some keys, which may repeat or be nil. If the head is not valid, the store fails.
 func (s *Store) get(keys [][]byte) (reading, error) {
 	ctx, cancel := context.WithTimeout(s.life, awayAfter)
 	defer cancel()
@@ -95,7 +96,7 @@ func (s *Store) readHead() (*head, error) {
 	return got.head, err
 }
 
-// retry repeats an attempt until it succeeds. It returns store.ErrAway if the attempts have failed for the given
+// retry repeats an attempt until it succeeds. It returns store.ErrUnreachable if the attempts have failed for the given
 // time, and the store's error if the store has ended.
 func (s *Store) retry(within time.Duration, attempt func() error) error {
 	began := time.Now()
@@ -113,7 +114,7 @@ func (s *Store) retry(within time.Duration, attempt func() error) error {
 	}
 }
 
-// poll checks the head also while there are no transactions, and decides whether the database is away.
+// poll checks the head also while there are no transactions, and decides whether the database is unreachable.
 func (s *Store) poll() {
 	for sleep.For(s.life, pollEvery) {
 		err := s.retry(awayAfter, func() error {
@@ -128,7 +129,7 @@ func (s *Store) poll() {
 				s.opt.Logger.Info("the database answers again")
 			}
 		case s.feed.Silence() < awayAfter:
-			// Others have got answers, so only one connection or one member is at fault.
+			// Other requests have succeeded, so only one connection or one member is at fault.
 		case s.away.Swap(&err) == nil:
 			s.opt.Logger.Error("this node waits for its database. See docs/runbooks/database-away.md", "err", err)
 		}

@@ -12,13 +12,13 @@ import (
 	"github.com/dsvault/dsv/internal/base/disk"
 )
 
-// noteText is what a note says after a clean close. It names its own file, so that a note that was restored together
-// with its database does not fit.
+// cleanMarkText returns the content of the clean mark. It identifies its own file, so that a mark that was restored
+// together with its database does not match.
 func (s *Store) noteText(f *os.File, h *head) []byte {
 	return fmt.Appendf(nil, "%s\nrows under %s, note made at %s\n", h.raw, s.sealer.prefix, disk.Born(f))
 }
 
-// writeNote need not be atomic, since a part of a note does not fit.
+// writeCleanMark notes a clean close at h. It need not be atomic, since a partial mark does not match.
 func (s *Store) writeNote(h *head) error {
 	f, err := os.OpenFile(s.opt.Note, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -40,7 +40,7 @@ func (s *Store) noteFits(h *head) bool {
 	return err == nil && bytes.Equal(text, want)
 }
 
-// RemoveNote durably removes the note at path, if there is one. Call it when the node goes on in another store.
+// RemoveCleanMark durably removes the clean mark at path, if there is one. Call it when the node moves to another store.
 func RemoveNote(path string) error {
 	err := os.Remove(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -26,17 +26,17 @@ var (
 	errTooManyPins  = fmt.Errorf("slow readers hold all %d snapshots that a node may keep open", maxPins)
 )
 
-// pin is a snapshot that the readers of one revision share. They read from it only once the database has moved on.
+// pin is a snapshot that the readers of one revision share. They read from it only after the database has moved on.
 type pin struct {
 	revision uint64
 	holders  atomic.Int64
-	places   <-chan struct{} // the pin has one of these until it is closed
+	places   <-chan struct{} // the pin takes one of these slots until it is closed
 
 	mu       sync.Mutex
 	snapshot driver.Snapshot // nil once it is closed
 }
 
-// hold adds a holder, unless the last one has left.
+// retain adds a reference, and reports false if the last one was already released.
 func (p *pin) hold() bool {
 	for n := p.holders.Load(); n > 0; n = p.holders.Load() {
 		if p.holders.CompareAndSwap(n, n+1) {
@@ -46,7 +46,7 @@ func (p *pin) hold() bool {
 	return false
 }
 
-// release removes a holder. The last one closes the snapshot.
+// release removes a reference. Releasing the last one closes the snapshot.
 func (p *pin) release() {
 	if p.holders.Add(-1) == 0 && p.snapshot != nil {
 		p.close()
@@ -59,7 +59,7 @@ func (p *pin) close() {
 	<-p.places
 }
 
-// ask runs a request on the snapshot. After an error the snapshot is lost to all holders.
+// run runs a request on the snapshot. After an error the snapshot is lost for all who share the pin.
 func (p *pin) ask(ctx context.Context, r request) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,7 +81,7 @@ type newestPin struct {
 	revision uint64 // the highest that was ever pinned
 }
 
-// join holds the pin and returns it, if there is one of at least the given revision.
+// join retains and returns the pin, if there is one of at least the given revision.
 func (n *newestPin) join(revision uint64) *pin {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -91,7 +91,8 @@ func (n *newestPin) join(revision uint64) *pin {
 	return n.pin
 }
 
-// set replaces the pin, unless that would take readers back in time. A nil p leaves none.
+// set replaces the pin, unless that would take readers back in time. A nil p leaves none. If hold is set, the pin stays
+// open without readers.
 func (n *newestPin) set(p *pin, hold bool) {
 	n.mu.Lock()
 	old, wasHeld := n.pin, n.held
@@ -132,7 +133,7 @@ func (s *Store) openPin(readers []struct{}) (*pin, error) {
 	}
 	p := &pin{revision: found.Commit, places: s.pinPlaces, snapshot: snapshot}
 	p.holders.Store(int64(len(readers)))
-	// Only a server's snapshot is dear enough to keep. SQLite could never truncate its log if one was always open.
+	// Only a server's snapshot is expensive enough to keep open. SQLite could never truncate its log if one was always open.
 	s.pinned.set(p, s.Server() != "")
 	if s.Err() != nil {
 		s.pinned.set(nil, false) // expirePins may have returned already.
@@ -153,7 +154,7 @@ func (s *Store) acquirePinPlace() error {
 	return nil
 }
 
-// expirePins enforces pinFor until the store ends.
+// expirePins enforces maxPinAge until the store ends.
 func (s *Store) expirePins() {
 	for sleep.For(s.life, pinFor) {
 		s.pinned.set(nil, false)

@@ -78,7 +78,7 @@ func (q *queue) batch() []*commit {
 	return commits
 }
 
-// acknowledge ends the oldest n commits with success.
+// acknowledge completes the oldest n commits successfully.
 func (q *queue) acknowledge(n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -89,7 +89,7 @@ func (q *queue) acknowledge(n int) {
 	q.written += uint64(n)
 }
 
-// refuse ends all queued commits with an error.
+// refuse fails all queued commits with an error.
 func (q *queue) refuse(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

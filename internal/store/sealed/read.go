@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/store/rowcache"
 )
 
-// unwritten returns the value of a key if the transaction or a queued commit has set or deleted it.
+// pending returns the value of a key if the transaction or a queued commit has set or deleted it.
 func (t *txn) unwritten(key []byte) (value []byte, ok bool) {
 	if value, ok := t.wrote[string(key)]; ok {
 		return value, true
@@ -24,7 +24,7 @@ func (t *txn) unwritten(key []byte) (value []byte, ok bool) {
 	return nil, false
 }
 
-// known is unwritten, but it also looks among the recently used rows.
+// lookup is like pending, but also looks in the row cache.
 func (t *txn) known(key []byte) (value []byte, ok bool) {
 	if value, ok := t.unwritten(key); ok || !t.usesRecent() {
 		return value, ok
@@ -32,8 +32,8 @@ func (t *txn) known(key []byte) (value []byte, ok bool) {
 	return t.s.recent.Get(key, t.revision)
 }
 
-// usesRecent reports whether the recently used rows may answer a read. A reader must have checked the head, and must
-// not be ahead of them. One that scans reads the database alone, so that a verification sees what is there.
+// usesCache reports whether the row cache may answer a read. A reader must have checked the head, and must not be ahead
+// of the cache. A reader that has scanned reads only the database, so that a verification sees what is really there.
 func (t *txn) usesRecent() bool {
 	switch {
 	case t.s.opt.Uncached:
@@ -44,11 +44,11 @@ func (t *txn) usesRecent() bool {
 	return t.checked && !t.scans && t.revision <= t.s.head.Load().Commit
 }
 
-// remember adds what the snapshot has to the recently used rows.
+// addToCache adds a value that was read from the database to the row cache.
 func (t *txn) remember(key, value []byte) {
 	at := t.revision
 	if t.mode != store.ReadOnly {
-		at = t.s.head.Load().Commit // No queued commit has the key, so the value holds however many are written.
+		at = t.s.head.Load().Commit // No queued commit has the key, so the value stays valid however many of them are written.
 	}
 	if len(value) <= rowcache.MaxValue && !t.s.opt.Uncached {
 		t.s.recent.Add(key, bytes.Clone(value), at)
@@ -118,7 +118,7 @@ func (t *txn) Get(key []byte) ([]byte, error) {
 	return row.Value, err
 }
 
-// Verify opens every row.
+// Verify decrypts every row.
 func (t *txn) Verify() error {
 	err := store.Scan(t, nil, func(store.Row) error { return nil })
 	if errors.Is(err, store.ErrCorrupt) {

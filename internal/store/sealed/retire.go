@@ -11,8 +11,8 @@ import (
 // ErrOtherKey means that the namespace has rows, but none under the given encryption key.
 var ErrOtherKey = errors.New("store: the rows in the database are under another root key")
 
-// checkKey reports whether there is no row under the store's key. It refuses a store that would take the place of
-// another by accident: its node would replace the files that open the other's rows, and later drop those.
+// checkKey reports whether there is no row under the store's key. It refuses a store that would replace another by
+// accident: its node would replace the files that open the other's rows, and later drop those.
 func (s *Store) checkKey(ctx context.Context, snapshot driver.Snapshot) (empty bool, err error) {
 	own, err := hasRows(ctx, snapshot, s.sealer.prefix)
 	if err != nil || own || s.opt.Rotating {

@@ -8,11 +8,12 @@ import (
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 
-// overtakeAfter is how long a round waits for the one before it. A connection that hangs must not stop all readers.
+// overtakeAfter is how long a batch waits for the one before it, so that a connection that hangs does not stop all readers.
 const overtakeAfter = 50 * time.Millisecond
 
-// rounds lets concurrent callers share requests to the database. A lone caller's request is sent at once, and those
-// who come meanwhile share the next. So each answer is to a request that began after its caller did.
+// batcher lets concurrent callers share requests to the database. A lone caller's request is sent at once, and callers
+// who arrive meanwhile share the next. So each caller gets the response to a request that was sent after its call
+// began.
 type rounds[Q, A any] struct {
 	send func(questions []Q) (A, error)
 
@@ -20,17 +21,17 @@ type rounds[Q, A any] struct {
 	last *round[Q, A]
 }
 
-// round is one request, which its first caller sends.
+// batch is one shared request, which its first caller sends.
 type round[Q, A any] struct {
 	questions []Q
-	closed    bool // to further questions
+	closed    bool // takes no further requests
 
 	done   chan struct{}
 	answer A
 	err    error
 }
 
-// ask returns the answer to the whole round that the question is in.
+// do adds a request to a batch, and returns the response to that whole batch.
 func (rs *rounds[Q, A]) ask(question Q) (A, error) {
 	rs.mu.Lock()
 	previous := rs.last
@@ -57,7 +58,7 @@ func (rs *rounds[Q, A]) lead(r, previous *round[Q, A]) {
 		case <-time.After(overtakeAfter):
 		}
 	}
-	runtime.Gosched() // Those whom the last round has answered may be about to ask again.
+	runtime.Gosched() // The callers of the last batch may be about to send another request.
 	rs.mu.Lock()
 	r.closed = true
 	rs.mu.Unlock()

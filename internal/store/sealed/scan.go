@@ -19,7 +19,8 @@ const (
 	firstRowSize = 16 << 10
 )
 
-// unwrittenRows returns what unwritten knows of the keys with a prefix, from a key on and in key order.
+// pendingRows returns the writes of the transaction and of the queued commits to keys with a prefix, from a key on and
+// in key order.
 func (t *txn) unwrittenRows(prefix, from string) []store.Row {
 	newest := map[string][]byte{}
 	collect := func(wrote map[string][]byte) {
@@ -41,7 +42,7 @@ func (t *txn) unwrittenRows(prefix, from string) []store.Row {
 	return rows
 }
 
-// cursor merges the rows of a snapshot with the unwritten ones.
+// cursor merges the rows of a snapshot with the pending ones.
 type cursor struct {
 	t         *txn
 	page      store.Page
@@ -50,7 +51,7 @@ type cursor struct {
 	unwritten []store.Row
 }
 
-// fetch reads on in the snapshot, if all fetched rows are used and more can follow.
+// fetch reads further rows from the snapshot, if all fetched rows are used and more can follow.
 func (c *cursor) fetch() error {
 	if len(c.fetched) > 0 || bytes.Compare(c.from, c.to) >= 0 {
 		return nil
@@ -73,7 +74,7 @@ func (c *cursor) fetch() error {
 func (c *cursor) limit() int {
 	rows := cmp.Or(max(c.page.Bytes, 0), fetchBytes)/c.t.rowSize + 2
 	if c.page.Limit > 0 && c.page.Limit < rows {
-		// Each unwritten row may hide one, and one more tells whether the page is the last.
+		// Each pending row may hide one, and one more shows whether the page is the last.
 		rows = c.page.Limit + len(c.unwritten) + 1
 	}
 	if w := c.t.window; bytes.Equal(c.from, w.next) {
@@ -121,7 +122,7 @@ func (c *cursor) next() (store.Row, error) {
 		if err := c.fetch(); err != nil {
 			return store.Row{}, err
 		}
-		var order int // of the first fetched row to the first unwritten one
+		var order int // compares the first fetched row with the first pending one
 		switch {
 		case len(c.fetched) == 0 && len(c.unwritten) == 0:
 			return store.Row{}, nil

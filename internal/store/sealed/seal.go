@@ -19,9 +19,9 @@ const (
 	nonceSize  = chacha20poly1305.NonceSizeX
 )
 
-// sealer translates between the rows of the store and those of the database. A sealed value is a random nonce and
-// the XChaCha20-Poly1305 of the value, with the database's key as additional data. Nonces of that size never repeat,
-// however many rows a node writes and however often its database goes back.
+// sealer translates between the rows of the store and those of the database. A sealed value is a random nonce and the
+// XChaCha20-Poly1305 of the value, with the database's key as additional data. Nonces of that size never repeat,
+// however many rows a node writes and however often its database is rolled back.
 type sealer struct {
 	aead       cipher.AEAD
 	prefix     []byte // of all rows under this encryption key

@@ -24,12 +24,12 @@ type Options struct {
 	EncryptionKey dsv.Secret
 	// Rotating lets an empty store begin beside the rows of another key. Otherwise Open returns ErrOtherKey.
 	Rotating bool
-	// Note is the path of the local file that records a clean close.
+	// CleanMark is the path of the local file that marks a clean close.
 	Note string
 	// Repairable, if set, is the prefix of rows that the caller checks and repairs itself. Such a row reads as empty
 	// if it fails its seal. Any other gives store.ErrCorrupt.
 	Repairable string
-	// Room, if set, reports whether there is room for new work. Without room, store.ReadWrite can only delete.
+	// HasRoom, if set, reports whether there is room for new work. Without room, store.ReadWrite can only delete.
 	Room func() bool
 	// Uncached makes every read ask the database, so that a benchmark can measure that.
 	Uncached bool
@@ -52,23 +52,24 @@ type Store struct {
 	pins      rounds[struct{}, *pin]
 	pinned    newestPin
 	pinPlaces chan struct{} // holds an element for each open pin
-	snapshots chan struct{} // holds an element for each young snapshot of a single reader
+	snapshots chan struct{} // holds an element for each recently opened snapshot of a single reader
 
 	head  atomic.Pointer[head]      // the newest that the database has acknowledged
-	heard atomic.Pointer[time.Time] // when the database last showed a good head
+	heard atomic.Pointer[time.Time] // when the database last returned a valid head
 	away  atomic.Pointer[error]     // why the last poll failed
 	gone  atomic.Bool
 	whole atomic.Bool
 
-	patience  context.Context // once it ends, nothing is tried again
+	patience  context.Context // once it is done, nothing is retried
 	life      context.Context // ends with store.ErrClosed, or with the cause of a failure
 	end       context.CancelCauseFunc
 	tasks     sync.WaitGroup
 	closeOnce sync.Once
 }
 
-// Open claims the namespace of db, which fences off any process that has it open. The store owns db, and an error
-// closes that. Once ctx has ended, the store still works, but no longer waits for a database that is away.
+// Open claims the namespace of db, which fences off any process that has it open. The store takes ownership of db, and
+// closes it if Open fails. Once ctx has ended, the store still works, but no longer waits for a database that is
+// unreachable.
 func Open(ctx context.Context, db driver.DB, opt Options) (*Store, error) {
 	if opt.EncryptionKey.Len() != 32 {
 		return nil, errors.Join(errors.New("store: the encryption key must have 32 bytes"), db.Close())
@@ -108,7 +109,7 @@ func Open(ctx context.Context, db driver.DB, opt Options) (*Store, error) {
 	return s, nil
 }
 
-// claim makes one attempt to take the namespace over, and finds out whether the store is whole.
+// claim makes one attempt to take the namespace over, and finds out whether the store is intact.
 func (s *Store) claim(ctx context.Context) error {
 	snapshot, err := s.db.Snapshot(ctx)
 	if err != nil {
@@ -132,16 +133,16 @@ func (s *Store) claim(ctx context.Context) error {
 	return RemoveNote(s.opt.Note)
 }
 
-// Whole implements store.Backend.
+// Intact implements store.Backend.
 func (s *Store) Whole() bool { return s.whole.Load() }
 
-// Checked implements store.Backend.
+// MarkChecked implements store.Backend.
 func (s *Store) Checked() { s.whole.Store(true) }
 
-// Home implements store.Backend. It differs after each Open, since nothing tells a database from a copy of it.
+// LocationID implements store.Backend. It differs after each Open, since a database cannot be distinguished from a copy of it.
 func (s *Store) Home() string { return s.head.Load().Process }
 
-// Hangs implements store.Backend.
+// Stalled implements store.Backend.
 func (s *Store) Hangs() bool { return s.Away() == nil && s.queue.longestWait() >= awayAfter }
 
 // Gone implements store.Backend.
@@ -161,7 +162,7 @@ func (s *Store) Done() <-chan struct{} { return s.life.Done() }
 // Err returns why Done was closed, and nil before.
 func (s *Store) Err() error { return context.Cause(s.life) }
 
-// failure makes an error a store.ErrFailed, without that error's words about a disk.
+// failure wraps cause as a store.ErrFailed, but leaves out that error's text, which is about a disk.
 func failure(cause error) error { return fmt.Errorf("%w%.0w", cause, store.ErrFailed) }
 
 // fail ends the store, and returns the first cause that was given.

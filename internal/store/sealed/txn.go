@@ -8,18 +8,18 @@ import (
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 
-// txn implements store.Txn. It sees its own writes, below them the queued commits, and below those the database.
+// txn implements store.Txn. A read looks at its own writes first, then at the queued commits, and then at the database.
 type txn struct {
 	s        *Store
 	mode     store.Mode
 	revision uint64
 	release  func()      // admits the next transaction; nil for a reader that has opened no snapshot
-	timer    *time.Timer // expires a writer, or lets a reader grow old
-	detach   func() bool // keeps the end of the store from ending the transaction
+	timer    *time.Timer // expires a writer, or frees a reader's snapshot slot
+	detach   func() bool // unregisters the transaction from the store's context
 
 	mu       sync.Mutex // needed because other goroutines can end the transaction
 	ended    error
-	checked  bool // whether a request that began after the transaction has shown a good head
+	checked  bool // whether a request sent after the transaction began has returned a valid head
 	scans    bool
 	snapshot driver.Snapshot // nil while there is none
 	window   window          // the rows that were fetched last
@@ -32,7 +32,7 @@ type txn struct {
 	// Only a writable transaction has these.
 	queued  []*commit
 	wrote   map[string][]byte // a nil value marks a deletion
-	existed map[string]bool   // what reads have told of the snapshot; it saves Delete a round trip
+	existed map[string]bool   // which keys earlier reads have found in the database; it saves Delete a round trip
 	size    int               // of wrote, once it is sealed
 	puts    bool
 }
@@ -145,7 +145,7 @@ func (t *txn) Commit() error { return t.commitWith(nil) }
 
 func (t *txn) CommitNoSync() error { return t.Commit() }
 
-// commitWith also writes some rows of the database that are no rows of the store.
+// commitWith commits, and also writes raw rows of the database that are not rows of the store.
 func (t *txn) commitWith(rows []store.Row) error {
 	newest, err := t.enqueue(rows)
 	if err != nil || newest == nil {

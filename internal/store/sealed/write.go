@@ -14,7 +14,7 @@ import (
 
 const (
 	forever = time.Duration(math.MaxInt64)
-	// warnEvery is the pause between two log lines about a commit that keeps failing.
+	// warnInterval is the time between two log lines about a commit that keeps failing.
 	warnEvery = 30 * time.Second
 )
 

@@ -93,7 +93,8 @@ func create(path string) (fs.FileInfo, error) {
 
 func (db *database) Server() string { return "" }
 
-// Watch polls for the one change that the head does not show: open connections go on in a deleted file.
+// Watch polls for the one change that the head does not show: the file was deleted or replaced, while open connections
+// keep using the old one.
 func (db *database) Watch(ctx context.Context, changed func()) error {
 	for first := true; !db.gone(); first = false {
 		if first {

@@ -22,8 +22,8 @@ func (t *Table) Commit(ctx context.Context, old, head []byte, rows []store.Row) 
 	return t.markFull(t.commit(ctx, old, head, rows))
 }
 
-// CommitStatement is Commit for a database that can do it all in one statement. That must count one row if it has
-// replaced the head, and otherwise write nothing.
+// CommitStatement is Commit for a database that can do it all in one statement. The statement must affect one row if it
+// has replaced the head, and otherwise write nothing.
 func (t *Table) CommitStatement(ctx context.Context, statement string, args ...any) error {
 	conn, err := t.writes.Conn(ctx)
 	if err != nil {
@@ -72,7 +72,7 @@ func (t *Table) replaceHead(ctx context.Context, conn *sql.Conn, old, head []byt
 	return headReplaced(conn.ExecContext(ctx, t.updateHead, head, key, old))
 }
 
-// headReplaced takes the outcome of a conditional update of the head.
+// headReplaced turns the result of a conditional update of the head into nil, driver.ErrConflict or its error.
 func headReplaced(result sql.Result, err error) error {
 	if err != nil {
 		return err

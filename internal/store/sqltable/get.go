@@ -50,7 +50,7 @@ func (t *Table) prepare(ctx context.Context, template string) (*sql.Stmt, error)
 	return query, nil
 }
 
-// readRows takes the outcome of a query for the columns k and v.
+// readRows collects the result of a query for the columns k and v.
 func readRows(result *sql.Rows, err error) ([]store.Row, error) {
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ type Dialect struct {
 }
 
 const (
-	// AbandonedAfter is when a server should end a silent session of the pool for writes. A client that was cut off
+	// IdleWriterTimeout is when a server should end an idle session of the pool for writes. A client that was cut off
 	// in a commit locks the head until then.
 	AbandonedAfter = 20 * time.Second
 
@@ -42,8 +42,8 @@ type Table struct {
 	get, scan, count, insertHead, updateHead string
 }
 
-// New returns the table with the given quoted name. It owns both pools. They are apart because sessions that write
-// need other settings: see AbandonedAfter.
+// New returns the table with the given quoted name. It owns both pools. They are apart because sessions that write need
+// other settings: see IdleWriterTimeout.
 func New(name string, dialect Dialect, reads, writes *sql.DB) *Table {
 	reads.SetMaxIdleConns(idleReaders)
 	reads.SetConnMaxIdleTime(time.Minute)

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// modelKeys collide, nest and carry.
+// modelKeys are prefixes of one another, and some end in 0xff, where computing the end of a prefix needs a carry.
 var modelKeys = []string{"a", "a:", "a:1", "a:2", "a\xff", "a\xff\xff", "b", "b\x00", "\x00", "\xff", "c:1", "c:2", "c:3"}
 
 var modelPrefixes = []string{"", "a", "a:", "a\xff", "c:", "\xff", "zz"}

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// The largest record of the log stays within these bounds: see TestLargestRecordsFitATransaction of package meta.
+// The changes of the largest log record stay within these bounds: see TestLargestRecordsFitATransaction of package meta.
 const (
 	recordRows  = 39_000
 	recordBytes = 3_600_000

@@ -1,5 +1,5 @@
 // Package storetest has the conformance suite that every implementation of store.Store passes. Package tests/stores
-// runs it on real database servers, and adds what only those can suffer.
+// runs it on real database servers, and adds the failures that only those can have.
 package storetest
 
 import (

@@ -90,8 +90,7 @@ func (b Backend) testNoLostUpdate(t *testing.T) {
 	Same(t, "increments", int(binary.BigEndian.Uint64([]byte(Get(t, s, "n")))), workers*each)
 }
 
-// Who waits for its turn stops waiting when its context ends or the store is
-// closed. Readers never wait.
+// A writer stops waiting for its turn when its context ends or the store is closed. Readers never wait.
 func (b Backend) testWaitingForTheTurn(t *testing.T) {
 	s := b.open(t)
 	writer := Begin(t, s, store.ReadWrite)
