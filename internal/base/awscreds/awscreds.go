@@ -88,7 +88,7 @@ func Region() string { return cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEF
 
 func complete(v credentials.Value) bool { return v.AccessKeyID != "" && v.SecretAccessKey != "" }
 
-// find asks the first place that is configured. It returns the name of that place also with an error.
+// find queries the first source that is configured. It returns the name of that source even with an error.
 func find(ctx context.Context) (value credentials.Value, origin string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
 	defer cancel()

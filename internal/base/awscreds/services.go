@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
-// Roots returns the system's authorities together with those in AWS_CA_BUNDLE, or nil if that is not set.
+// Roots returns the system's CAs together with those in AWS_CA_BUNDLE, or nil if that is not set.
 func Roots() (*x509.CertPool, error) {
 	file := os.Getenv("AWS_CA_BUNDLE")
 	if file == "" {
@@ -46,7 +46,7 @@ func serviceClient() (*http.Client, error) {
 	}}, nil
 }
 
-// stsEndpoint returns the address of STS, or "" for Amazon's. AWS_ENDPOINT_URL counts for all services, and MinIO does
+// stsEndpoint returns the address of STS, or "" for Amazon's. AWS_ENDPOINT_URL applies to all services, and MinIO does
 // serve both at one address. Amazon's S3 does not, so it never gets a pod's token.
 func stsEndpoint() string {
 	if own := os.Getenv("AWS_ENDPOINT_URL_STS"); own != "" {

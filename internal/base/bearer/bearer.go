@@ -20,8 +20,8 @@ type File struct {
 	last tokenfile.Last
 }
 
-// Read returns the token in the file, or the last JWT while the next is being written. It does not mind the file's
-// mode, which the platform chooses.
+// Read returns the token in the file, or the last JWT while the next is being written. It ignores the file's mode,
+// which the platform chooses.
 func (f *File) Read() (string, error) {
 	path := f.Path
 	info, err := os.Stat(path)

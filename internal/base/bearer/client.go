@@ -33,7 +33,7 @@ type Client struct {
 	Secret   func() (dsv.Secret, error) // asked for at each request, and wiped after it
 	Scopes   []string
 	Audience string // optional
-	CAFile   string // optional: authorities to trust besides the system's
+	CAFile   string // optional: CAs to trust besides the system's
 
 	mu      sync.Mutex
 	token   *oauth2.Token // the newest that the provider has given

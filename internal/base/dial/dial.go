@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// Func opens a connection. Simulations have their own; nil is the network.
+// Func opens a connection. Simulations supply their own, and nil uses the real network.
 type Func func(ctx context.Context, network, addr string) (net.Conn, error)
 
-var found sync.Map // by host:port: the IP address and port that it last stood for
+var found sync.Map // the IP address and port that each host:port last resolved to
 
-// TCP connects to host:port. If no name server answers within 300 ms, it uses what the name last stood for.
-// A silent one costs 5 s (resolv.conf(5)), which few callers wait; so the search goes on without them.
+// TCP connects to host:port. If no name server answers within 300 ms, it uses the address that the name last resolved
+// to. A silent name server costs 5 s (resolv.conf(5)), longer than most callers wait, so the lookup continues in the
+// background.
 func (f Func) TCP(ctx context.Context, addr string) (net.Conn, error) {
 	if f != nil {
 		return f(ctx, "tcp", addr)
@@ -28,7 +29,7 @@ func (f Func) TCP(ctx context.Context, addr string) (net.Conn, error) {
 	}(addr)
 	<-search.Done()
 	if to, ok := found.Load(addr); ok && search.Err() == context.DeadlineExceeded {
-		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.(string)); err == nil { // else the name may have other addresses
+		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.(string)); err == nil { // on failure, the name may have other addresses
 			return Direct(conn), nil
 		}
 	}

@@ -28,7 +28,7 @@ func Direct(conn net.Conn) net.Conn {
 	return c
 }
 
-// TryWriter is what Direct makes of a TCP connection.
+// TryWriter is implemented by the connections that Direct makes of TCP connections.
 type TryWriter interface {
 	// TryWrite writes as much as the socket takes at once, which may be nothing. No Write may run meanwhile.
 	TryWrite(b []byte) (int, error)

@@ -4,5 +4,5 @@ package disk
 
 import "os"
 
-// Born returns "", which means that the creation time is unknown.
+// FileID returns "", which means that the creation time is unknown.
 func Born(*os.File) string { return "" }

@@ -1,5 +1,5 @@
-// Package disk has what every directory with data needs: a lock, names that survive a power
-// cut, private files, and how much room there is. It hides how Unix and Windows differ in these.
+// Package disk has what every directory with data needs: a lock, durable file names, private files, and the free space.
+// It hides how Unix and Windows differ in these.
 package disk
 
 import (
@@ -18,7 +18,7 @@ import (
 // ErrInUse says that somebody else has the lock.
 var ErrInUse = errors.New("it is in use by another process")
 
-// AwaitLock is Lock, but waits for another owner until ctx ends.
+// AwaitLock is like Lock, but waits for another process to unlock until ctx is done.
 func AwaitLock(ctx context.Context, path string) (unlock func() error, err error) {
 	for {
 		unlock, err = Lock(path)
@@ -42,7 +42,7 @@ func Lock(path string) (unlock func() error, err error) {
 		return nil, err
 	}
 	return func() error {
-		// Explicitly: a child that is just being forked has the file open, too.
+		// Closing is not enough, since a child that is just being forked has the file open too.
 		return errors.Join(unlockFile(f), f.Close())
 	}, nil
 }
@@ -59,8 +59,8 @@ func Used(dir string) (bytes int64) {
 	return bytes
 }
 
-// Abs is filepath.Abs, but goes by the true working directory. $PWD may lead through a link, and .. behind
-// that is another place. Without a working directory it returns path.
+// Abs is like filepath.Abs, but uses the real working directory: $PWD may lead through a symbolic link, after which ..
+// means another directory. Without a working directory it returns path.
 func Abs(path string) string {
 	if runtime.GOOS == "windows" { // It resolves .. by the text alone, and has a working directory for each drive.
 		abs, _ := filepath.Abs(path)

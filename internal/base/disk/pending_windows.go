@@ -19,8 +19,8 @@ type Pending struct {
 	replaced bool
 }
 
-// NewPending makes the successor of a file beside it. If the mode admits others, they are those whom the old file
-// admits, or else those whom the folder does.
+// NewPending creates the replacement for a file, beside it. If the mode allows access by others, it gets the access
+// list of the old file, or else that of the folder.
 func NewPending(path string, mode fs.FileMode) (*Pending, error) {
 	access, err := accessFor(mode)
 	if access == nil && err == nil && OpenToOthers(path) {

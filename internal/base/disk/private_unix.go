@@ -14,7 +14,7 @@ import (
 // Pending is a hidden file that takes the place of another when it is complete.
 type Pending = renameio.PendingFile
 
-// NewPending makes the successor of a file beside it. The umask does not count.
+// NewPending creates the replacement for a file, beside it. The umask is ignored.
 func NewPending(path string, mode fs.FileMode) (*Pending, error) {
 	return renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(mode))
 }

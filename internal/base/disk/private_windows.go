@@ -22,7 +22,7 @@ func CreateNew(path string, mode fs.FileMode) (*os.File, error) {
 	return create(path, access)
 }
 
-// create gives a file its list from the start, because a handle that was opened earlier would keep its access.
+// create gives a file its access control list from the start, because a handle that was opened earlier would keep its access.
 func create(path string, access *windows.SECURITY_DESCRIPTOR) (*os.File, error) {
 	name, err := longName(path)
 	if err != nil {
@@ -106,7 +106,7 @@ func permOf(access *windows.SECURITY_DESCRIPTOR, err error) fs.FileMode {
 const contentRights = windows.FILE_READ_DATA | windows.FILE_WRITE_DATA | windows.FILE_APPEND_DATA | windows.WRITE_DAC |
 	windows.WRITE_OWNER | windows.GENERIC_READ | windows.GENERIC_WRITE | windows.GENERIC_ALL
 
-// privileged are those who can open a file whatever its list says.
+// privileged are those who can open a file whatever its access control list says.
 var privileged = []windows.WELL_KNOWN_SID_TYPE{
 	windows.WinLocalSystemSid, windows.WinBuiltinAdministratorsSid, windows.WinCreatorOwnerRightsSid,
 }

@@ -37,7 +37,7 @@ func adopt(f *pflag.Flag) {
 		normalize = eachOf(normalize)
 	}
 	f.Value = &value{Value: f.Value, normalize: normalize, addsUp: isList}
-	// The help leaves out a default only if it knows it for the zero of its type.
+	// The help omits a default only if it recognizes it as the zero value of its type.
 	if f.DefValue == "0s" || isList && f.DefValue == "[]" {
 		f.DefValue = "0"
 	} else if d, err := time.ParseDuration(f.DefValue); err == nil && kind == "duration" {
@@ -89,7 +89,7 @@ func eachOf(normalize normalizer) normalizer {
 	}
 }
 
-// value stands before the value that a command has declared.
+// value wraps the value that a command has declared.
 type value struct {
 	pflag.Value
 	normalize normalizer
@@ -109,7 +109,7 @@ func (v *value) Set(text string) error {
 	return v.Value.Set(text)
 }
 
-// Notes returns a sentence for each flag that was given with several values, of which only the last counts.
+// Warnings returns a sentence for each flag that was given with several values, of which only the last is used.
 func Notes(cmd *cobra.Command) (notes []string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if v, ok := f.Value.(*value); !ok || !v.dropped {

@@ -16,8 +16,8 @@ type Conns struct {
 	count Quota      // connections by origin; guarded by mu
 }
 
-// Enter adds a connection. If the set then has more than capacity, Enter closes the oldest connection of the
-// origin that has the most. IPv6 addresses of one /64 are one origin, as one machine often has them all.
+// Add adds a connection. If the set then has more than capacity, Add closes the oldest connection of the origin that
+// has the most. IPv6 addresses of one /64 are one origin, as one machine often has them all.
 func (c *Conns) Enter(conn net.Conn, from string, capacity int) {
 	if ip, err := netip.ParseAddr(from); err == nil && ip.Unmap().Is6() {
 		from = netip.PrefixFrom(ip, 64).Masked().String()
@@ -38,13 +38,13 @@ func (c *Conns) Enter(conn net.Conn, from string, capacity int) {
 	_ = c.remove(victim).Close()
 }
 
-// Admit is Enter for an unauthenticated client, whose origin is its remote host.
+// AddByHost is Add for an unauthenticated client, whose origin is its remote host.
 func (c *Conns) Admit(conn net.Conn, capacity int) {
 	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	c.Enter(conn, host, capacity)
 }
 
-// Leave removes a connection without closing it, and reports whether it was in the set.
+// Remove removes a connection without closing it, and reports whether it was in the set.
 func (c *Conns) Leave(conn net.Conn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// A company's own authority has long keys and long names.
+// A company's own CA has long keys and long names.
 func TestFourLargeCertificatesFitAHandshake(t *testing.T) {
 	key, err := rsa.GenerateKey(rand.Reader, 4096)
 	if err != nil {

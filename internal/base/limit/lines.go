@@ -7,8 +7,8 @@ import (
 
 const linesPerMinute = 100
 
-// Lines bounds the log lines that others can cause: each line once a minute, and 100 lines in that minute.
-// The zero value is ready to use, and safe for concurrent use.
+// LogLimiter bounds the log lines that others can cause: each line once a minute, and 100 lines in that minute. The
+// zero value is ready to use, and safe for concurrent use.
 type Lines struct {
 	mu     sync.Mutex
 	logged map[string]bool

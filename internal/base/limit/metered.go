@@ -5,9 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// Handshake is how many bytes the other side may send for a TLS handshake: a chain of four RSA-4096
-// certificates fits. TLS parses certificates before they can be refused, and parsed certificates can take
-// seventy times their size.
+// HandshakeBytes is how many bytes the other side may send for a TLS handshake: a chain of four RSA-4096 certificates
+// fits. TLS parses certificates before they can be refused, and parsed certificates can take seventy times their size.
 const Handshake = 12 << 10
 
 // Metered is a connection below TLS that reads only as many bytes as it is allowed. Without it, TLS keeps

@@ -1,4 +1,4 @@
-// Package lists has functions that package slices lacks: Map, Pick, Count, AtOnce and Set.
+// Package lists has functions that package slices lacks: Map, FilterMap, Count, Parallel and Set.
 package lists
 
 import "sync"
@@ -11,7 +11,7 @@ func Map[T, U any](all []T, f func(T) U) (out []U) {
 	return out
 }
 
-// Pick is Map for some elements: it keeps what f returns together with true.
+// FilterMap is like Map, but keeps only the results for which f also returns true.
 func Pick[T, U any](all []T, f func(T) (U, bool)) (out []U) {
 	for _, x := range all {
 		if y, ok := f(x); ok {
@@ -21,7 +21,7 @@ func Pick[T, U any](all []T, f func(T) (U, bool)) (out []U) {
 	return out
 }
 
-// Count is how many of all satisfy f.
+// Count returns how many elements satisfy f.
 func Count[T any](all []T, f func(T) bool) (n int) {
 	for _, x := range all {
 		if f(x) {
@@ -31,7 +31,7 @@ func Count[T any](all []T, f func(T) bool) (n int) {
 	return n
 }
 
-// AtOnce calls f for all elements at the same time, and waits for them.
+// Parallel calls f for all elements at the same time, and waits for them.
 func AtOnce[T any](all []T, f func(i int, x T)) {
 	var wg sync.WaitGroup
 	for i, x := range all {

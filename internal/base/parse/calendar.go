@@ -39,7 +39,7 @@ func indexOfName(names []string, word string) int {
 
 var (
 	yearLastSyntax = pattern(`^\d\d?[./-]\d\d?[./-]\d{2,4}\b`)
-	// decoration is openssl's field name, and Go's monotonic clock.
+	// decoration matches what is ignored around a time: openssl's field name, and Go's monotonic clock reading.
 	decoration = pattern(`^not(?:after|before)=| m=[+-][\d.]+$`)
 	// zoneComment is the name of a zone that JavaScript, Java, Go and mail add to its offset.
 	zoneComment = pattern(`([+-]\d\d:?\d\d) ?(?:\([^()]*\)|\[[^\[\]]*\]| [+-]\d\d(?:\d\d)?)$`)
@@ -163,7 +163,7 @@ func (c *calendar) goesWith(direction Direction) bool {
 	return c.month == "" && (c.weekday != "" || c.word == "yesterday" && direction == Past)
 }
 
-// resolve takes the parts that are missing from now.
+// resolve returns the time, and takes the missing parts from now.
 func (c *calendar) resolve(now time.Time, direction Direction) (t time.Time, depends dependence, err error) {
 	if c.year == "" {
 		depends |= onClock
@@ -241,8 +241,8 @@ var zoneHours = map[string]int{
 	"edt": -4, "est": -5, "cdt": -5, "mdt": -6, "mst": -7, "pdt": -7, "pst": -8,
 }
 
-// location returns the zone of the text. An offset goes before an abbreviation, and the abbreviations of the
-// reader's own zone go before all others.
+// location returns the zone of the text. An offset takes precedence over an abbreviation, and the abbreviations of the
+// reader's own zone over all others.
 func (c *calendar) location(now time.Time) (*time.Location, error) {
 	if c.sign != "" {
 		if number(c.offsetHours) > 23 || number(c.offsetMinutes) > 59 {

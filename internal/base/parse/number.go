@@ -43,7 +43,7 @@ func Uint(text string, low, high uint64) (uint64, error) {
 	return n.Uint64(), err
 }
 
-// whole returns zero with an error.
+// parseInteger reads a whole number from low to high. With an error it returns zero, not nil.
 func whole(text string, low, high *big.Int) (*big.Int, error) {
 	text = strings.TrimSpace(text)
 	n := new(big.Int)
@@ -57,7 +57,7 @@ func whole(text string, low, high *big.Int) (*big.Int, error) {
 	}
 	tooLarge := ok && n.Cmp(high) > 0
 	tooSmall := ok && n.Cmp(low) < 0
-	// The bounds of a machine word only distract from a fault of another kind.
+	// Naming the bounds of a machine word would only distract, unless the number exceeds them.
 	nameHigh := tooLarge || high.BitLen() < 31
 	nameLow := tooSmall || low.BitLen() < 31
 	switch {

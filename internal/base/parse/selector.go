@@ -23,7 +23,7 @@ var (
 //
 //	a=b  a==b  a!=b  a in (b,c)  a notin (b,c)  a  !a  a>1  a<1
 //
-// A name or a value may stand in double quotes, with \" and \\ inside. Labels may have any sign in them, so a part
+// A name or a value may stand in double quotes, with \" and \\ inside. Labels may contain any character, so a part
 // between commas also holds if it spells out a label as NAME=VALUE or NAME. Thus a printed list finds its secret.
 type Selector struct {
 	text string
@@ -56,7 +56,8 @@ var (
 	escapeSign = pattern(`\\(.)`)
 )
 
-// ParseSelector reads a selector. It refuses only what cannot spell out a label either: see [Selector.Doubt].
+// ParseSelector reads a selector. It refuses only a text that is neither in the syntax of kubectl nor a literal label:
+// see [Selector.SyntaxError].
 func ParseSelector(text string) (Selector, error) {
 	if len(text) > maxSelector || strings.Count(text, ",") > maxRequirements {
 		return Selector{}, errLongSelector
@@ -105,7 +106,8 @@ func unquote(text string) string {
 	return escapeSign().ReplaceAllString(text[1:len(text)-1], "$1")
 }
 
-// Doubt returns an error if the text is not in the syntax of kubectl. It then finds only the labels that it spells out.
+// SyntaxError returns an error if the text is not in the syntax of kubectl. Such a selector matches only the labels
+// that it spells out.
 func (s Selector) Doubt() error {
 	for at := 0; at < len(s.text); at = s.requirements[at].next {
 		if _, ok := s.requirements[at]; !ok {
@@ -147,7 +149,7 @@ func (s Selector) Matches(labels map[string]string) bool {
 	return reached[len(s.text)]
 }
 
-// holds takes the empty value for a label that is missing.
+// holds reports whether a label's value meets the requirement. The empty value means that the label is missing.
 func (r requirement) holds(value string) bool {
 	switch r.operator {
 	case "":

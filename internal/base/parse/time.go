@@ -23,7 +23,7 @@ var (
 	errYear      = errors.New("must be a time in the years 1970 to 9999")
 )
 
-// dependence is what a time takes from its reader.
+// dependence says whether a parsed time depends on the reader's clock or zone.
 type dependence int
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// For waits for d or until ctx ends. It reports whether ctx goes on.
+// For waits for d or until ctx is done. It returns false if ctx is done.
 func For(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -15,19 +15,19 @@ func For(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// Tick is For until the clock shows the next multiple of period. Loops that wait in this way share their wake-ups,
-// which are most of what an idle process costs.
+// UntilTick is like For, but waits until the clock shows the next multiple of period. Loops that wait in this way share
+// their wake-ups, which are most of what an idle process costs.
 func Tick(ctx context.Context, period time.Duration) bool {
 	return For(ctx, time.Until(NextTick(period)))
 }
 
-// NextTick returns when Tick would end. A later change of the clock does not move that.
+// NextTick returns when UntilTick would return. A later change of the clock does not move that.
 func NextTick(period time.Duration) time.Time {
 	now := time.Now()
 	return now.Add(period - now.Sub(now.Truncate(period)))
 }
 
-// Never is a context that has ended, for a call that must not wait.
+// Canceled is a context that is already done, for a call that must not wait.
 var Never = func() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()

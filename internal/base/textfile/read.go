@@ -32,14 +32,14 @@ func (e *TooLargeError) Error() string {
 // ErrInterrupted says that Interrupt has ended the wait for a file.
 var ErrInterrupted = errors.New("interrupted")
 
-// running ends with Interrupt. It belongs to the process, as signals do.
+// running is canceled by Interrupt. It is global to the process, as signals are.
 var running, interrupt = context.WithCancel(context.Background())
 
 // Interrupt ends every present and future wait for a pipe or a terminal. A program that catches signals calls it
 // on the first one, because the system does not end such a wait then.
 func Interrupt() { interrupt() }
 
-// await runs wait, and leaves it behind after Interrupt. Nothing can end the opening of a FIFO.
+// await runs wait, and abandons it after Interrupt, since nothing can interrupt the opening of a FIFO.
 func await[T any](wait func() (T, error)) (T, error) {
 	var result, none T
 	done := make(chan error, 1)

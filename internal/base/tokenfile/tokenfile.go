@@ -1,4 +1,5 @@
-// Package tokenfile bridges the moment in which another program rewrites a file with a JWT.
+// Package tokenfile covers the moment in which another program rewrites a file with a JWT, so that a reader never uses
+// a partial one.
 package tokenfile
 
 import (
@@ -9,14 +10,14 @@ import (
 	"time"
 )
 
-// Last remembers the last whole JWT of a file. The zero value is ready.
+// Last remembers the last complete JWT of a file. The zero value is ready.
 type Last struct {
 	mu  sync.Mutex
 	jwt string
 }
 
 // Choose returns the text that was just read from the file. If that is only the beginning of a JWT, or nothing, it
-// returns the last whole one instead, unless that has expired.
+// returns the last complete one instead, unless that has expired.
 func (l *Last) Choose(text string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -30,7 +31,8 @@ func (l *Last) Choose(text string) string {
 // shortestSignature is the length in base64 of a signature by ES256 or EdDSA. Those of other public keys are longer.
 const shortestSignature = 86
 
-// isPart reports whether text is the beginning of a JWT that succeeds last. Under one header, all signatures have one length.
+// isTruncated reports whether text is only the beginning of the JWT that replaces last. With the same header, all
+// signatures have the same length.
 func isPart(text, last string) bool {
 	parts, before := strings.Split(text, "."), strings.Split(last, ".")
 	switch {
@@ -44,10 +46,10 @@ func isPart(text, last string) bool {
 	return len(parts[2]) < min(shortestSignature, len(before[2]))
 }
 
-// end returns when a JWT of three parts expires, by its own word.
+// expiry returns the unverified exp claim of a JWT of three parts.
 func end(jwt string) time.Time {
 	var claims struct{ Exp float64 }
 	payload, _ := base64.RawURLEncoding.DecodeString(strings.Split(jwt, ".")[1])
-	_ = json.Unmarshal(payload, &claims) // What has no end that can be read counts as expired.
+	_ = json.Unmarshal(payload, &claims) // A JWT without a readable expiry counts as expired.
 	return time.Unix(int64(claims.Exp), 0)
 }

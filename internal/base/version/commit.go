@@ -12,7 +12,7 @@ var stamp = "$Format:%H$"
 // commitLength is how many digits of a commit name a build. A pseudo-version has as many.
 const commitLength = 12
 
-// commitOf returns the short commit of a build, or "" if nothing tells it. info may be nil.
+// commitOf returns the short commit of a build, or "" if it is unknown. info may be nil.
 //
 // The stamp goes first, because a source archive may be unpacked inside somebody else's repository.
 func commitOf(stamp string, info *debug.BuildInfo) string {

@@ -23,8 +23,8 @@ var build = sync.OnceValue(func() string {
 	return Release
 })
 
-// Software returns "dsv" and Build. It is for people: releases up to 0.3 have only a commit in it, and what a node
-// understands is told by its level.
+// Software returns "dsv" and Build. It is only for display: releases up to 0.3 have only a commit in it, and a node's
+// format level says what it understands.
 func Software() string {
 	return "dsv " + Build()
 }

@@ -2,9 +2,9 @@ package yamlfile
 
 import "bytes"
 
-// deepLine returns the first line that opens more than maxDepth lists and blocks in a row, or 0. It spares the parser
-// the text before that line. It never takes text for structure, and so it leaves what may be text to the checks that
-// follow the parser.
+// deepLine returns the first line that opens more than maxDepth lists and blocks in a row, or 0. It lets such a text be
+// refused before it is parsed. It never mistakes a string for structure, so it leaves what may be a string to the
+// checks that follow the parser.
 func deepLine(text []byte) int {
 	number := 0
 	scalarIndent := -1 // of the line that may have begun a block scalar

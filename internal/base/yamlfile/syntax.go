@@ -52,8 +52,8 @@ const NoBreakSpace = "has a no-break space, which only looks like a blank"
 // falseBlank matches a line with a no-break space in its indentation, or behind its dash or its name.
 var falseBlank = lazy.Regexp(`^[ -]*(?:[^\s:#]+:)?[\x{a0}\x{2007}\x{202f}]`)
 
-// syntaxError locates and explains the error of a parser that had read so many bytes. A false blank often shows only
-// in the next line.
+// syntaxError locates and explains the error of a parser that failed after read bytes. A no-break space often shows
+// only in the next line.
 func syntaxError(text []byte, read int, err error) *Error {
 	fault := &Error{Line: faultLine(text, read, err), Cause: explain(err)}
 	number := 0
@@ -89,8 +89,9 @@ func (r *lineReader) Read(p []byte) (int, error) {
 // searchBytes is how much faultLine may parse again, beyond a few times the text.
 const searchBytes = 1 << 20
 
-// faultLine returns the first line up to which a malformed text has the error that all of it has. The parser
-// itself names the beginning of the enclosing block, or no line. It had read so many bytes when it gave up.
+// faultLine returns the line of a syntax error: the first line such that the text up to it gives the same error as the
+// whole text. The parser itself names the beginning of the enclosing block, or no line. read is how many bytes the
+// parser had read when it failed.
 func faultLine(text []byte, read int, fault error) int {
 	ends := []int{0} // by line
 	for line := range bytes.Lines(text) {
