@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// A company's own authority has long keys and long names.
+// A company's own CA has long keys and long names.
 func TestFourLargeCertificatesFitAHandshake(t *testing.T) {
 	long.Slow(t)
 	key, err := rsa.GenerateKey(rand.Reader, 4096)

@@ -1,5 +1,5 @@
 // Package storetest has the conformance suite that every implementation of store.Store passes. The tests of
-// package drivers run it on real database servers, and add what only those can suffer.
+// package drivers run it on real database servers, and add the failures that only those can have.
 package storetest
 
 import (
