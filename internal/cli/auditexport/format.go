@@ -1,4 +1,4 @@
-// Package auditexport writes audit records as lines for a collector, and remembers how far it has come.
+// Package auditexport writes audit records as lines for a collector, and remembers its progress.
 package auditexport
 
 import (
@@ -10,10 +10,10 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Format says what a line has.
+// Format is the format of a line.
 type Format string
 
-// The formats. Each line of both is one JSON object.
+// These are the formats. In both, each line is one JSON object.
 const (
 	JSON Format = "json" // a dsv.AuditRecord
 	OCSF Format = "ocsf" // an event of the Open Cybersecurity Schema Framework
@@ -35,7 +35,7 @@ func (f Format) appendLine(b []byte, r dsv.AuditRecord) ([]byte, error) {
 	return append(b, '\n'), err
 }
 
-// idOf returns the id of the record in a line of either format, or "".
+// idOf returns the id of the audit record in a line of either format, or "".
 func idOf(line []byte) string {
 	var v struct {
 		ID       string

@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// The numbers of OCSF.
+// These are the version and the numeric ids of OCSF.
 const (
 	ocsfVersion = "1.8.0"
 
@@ -101,7 +101,7 @@ type ocsfObject struct {
 	Version    string `json:"version,omitempty"`
 }
 
-// ocsfOf returns a login as an Authentication, and any other record as an API Activity.
+// ocsfOf converts a login to an Authentication event, and any other audit record to an API Activity event.
 func ocsfOf(r dsv.AuditRecord) ocsfEvent {
 	e := ocsfEvent{
 		ActivityID: cmp.Or(activities[r.Operation], activityOther),

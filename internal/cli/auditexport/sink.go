@@ -20,19 +20,20 @@ import (
 // Config configures a Sink.
 type Config struct {
 	Format Format
-	// File gets the lines. It is opened for each page, so it may be renamed at any time. If it is empty, Stream does.
+	// File is the file to which the lines are appended. It is opened for each page, so it may be renamed at any time.
+	// If File is "", the lines go to Stream.
 	File   string
 	Stream io.Writer
-	// CursorFile keeps the progress. If it is empty, nothing does.
+	// CursorFile stores the progress. If it is "", the progress is not stored.
 	CursorFile string
 }
 
 // progress is the content of a cursor file.
 type progress struct {
 	Cursor string `json:"cursor"`
-	// Size is that of the output when the cursor was stored. What lies behind was written just before a crash.
+	// Size is the size of the output when the cursor was stored. Anything beyond it was written just before a crash.
 	Size *int64 `json:"size"`
-	// Written has the ids of such records, until the cursor has passed them.
+	// Written has the ids of the audit records beyond Size, until the cursor has passed them.
 	Written map[string]bool `json:"written,omitempty"`
 }
 
@@ -61,10 +62,10 @@ func Open(cfg Config) (*Sink, error) {
 	return s, nil
 }
 
-// Close frees the cursor file.
+// Close unlocks the cursor file.
 func (s *Sink) Close() error { return s.unlock() }
 
-// After returns the cursor with which to ask for the next page.
+// NextCursor returns the cursor with which to request the next page.
 func (s *Sink) After() string { return s.Cursor }
 
 func (s *Sink) resume() error {
@@ -87,7 +88,7 @@ func (s *Sink) resume() error {
 	return s.readTail()
 }
 
-// begin stores the first cursor file. What the output has by then is not of this export.
+// initCursorFile stores the first cursor file. What the output already contains is not part of this export.
 func (s *Sink) begin() error {
 	if info, err := os.Stat(s.cfg.File); err == nil {
 		*s.Size = info.Size()
@@ -95,8 +96,8 @@ func (s *Sink) begin() error {
 	return s.save()
 }
 
-// readTail notes the records that were written after the cursor was stored, and removes half a line at the end.
-// Whole lines stay, because a collector may have read them.
+// readTail notes the audit records that were written after the cursor was stored, and removes a partial line at the end.
+// Complete lines stay, because a collector may have read them.
 func (s *Sink) readTail() error {
 	f, err := os.OpenFile(s.cfg.File, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -128,7 +129,7 @@ func (s *Sink) readTail() error {
 	}
 }
 
-// Write adds the records of a page, and then stores its cursor.
+// Write adds the audit records of a page, and then stores its cursor.
 func (s *Sink) Write(page dsv.AuditRecords) (err error) {
 	var lines []byte
 	for _, r := range page.Records {

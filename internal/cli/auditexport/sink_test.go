@@ -25,7 +25,7 @@ func configIn(t *testing.T, format Format) Config {
 	return Config{Format: format, File: filepath.Join(dir, "out"), CursorFile: filepath.Join(dir, "cursor")}
 }
 
-// run is one life of an exporter, which gets one page. Each letter of ids is a record.
+// run is one life of an exporter, which gets one page. Each letter of ids is an audit record.
 func run(t *testing.T, cfg Config, wantAfter, ids string, silent ...dsv.NodeID) {
 	t.Helper()
 	s, err := Open(cfg)
