@@ -18,14 +18,14 @@ import (
 type Destination struct {
 	InPlace   bool   // it replaces the file that was read
 	Out       string // it goes to this file
-	Overwrite bool   // a file may be replaced although values are lost by that
+	Overwrite bool   // a file may be replaced even if that loses values
 }
 
 // KeepsTemplate reports whether the template goes to a file.
 func (d Destination) KeepsTemplate() bool { return d.InPlace || d.Out != "" }
 
-// Prepare makes the template's file ready; nil where none was asked for. A file that is to
-// be replaced must be as it was read: somebody may have saved it while a prompt waited.
+// Prepare prepares the file for the template, or returns nil if none is to be written.
+// A file that is to be replaced must be unchanged since it was read: somebody may have saved it while a prompt waited.
 func (d Destination) Prepare(ctx context.Context, e *resolve.File, template []byte) (*outfile.File, error) {
 	name := e.Name
 	switch {
@@ -52,8 +52,8 @@ func (d Destination) Prepare(ctx context.Context, e *resolve.File, template []by
 	return nil, nil
 }
 
-// mayReplace refuses to put readable values into the file of --template-out where that has references now. It also refuses
-// to put a reference in the place of a plain value there, unless the template's source has that value too.
+// checkReplace refuses to put readable values into the file of --template-out where that has references now.
+// It also refuses to replace a plain value there with a reference, unless the template's source has that value too.
 func (d Destination) mayReplace(source, template []byte) error {
 	name := d.Out
 	old := resolve.Peek(name)
@@ -76,8 +76,8 @@ func (d Destination) mayReplace(source, template []byte) error {
 	return d.LosesNothing(name, template, template, replaced...)
 }
 
-// LosesNothing refuses to replace a .env file that has values which its new text lacks or leaves empty, or those in more.
-// Somebody may have added them by hand, and have no other copy.
+// CheckNoLoss refuses to replace a .env file if its new text lacks some of its values or leaves them empty.
+// more names further values that would be lost. Somebody may have added them by hand, and have no other copy.
 func (d Destination) LosesNothing(name string, text, template []byte, more ...string) error {
 	if lost := append(dotenv.Dropped(resolve.PeekText(name), text, template), more...); len(lost) > 0 && !d.Overwrite {
 		return dsv.Invalid("", name+" has values that would be lost: "+strings.Join(lost, ", ")+". Move what you need into the template, and store the secrets among it; then give --overwrite")

@@ -30,7 +30,8 @@ func Changes(was, now map[string]dsv.Secret) map[string]string {
 	return changes
 }
 
-// Values returns the variables of a file. It leaves out those whose secret does not exist and may be missing, and returns their faults.
+// Values returns the variables of a file.
+// It leaves out a variable whose secret does not exist if mayMiss allows that, and returns the faults of those.
 func Values(
 	ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, mayMiss func(dsv.Fault) bool,
 ) (map[string]dsv.Secret, []dsv.Fault, error) {

@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// Edit is a file in the editor.
+// Edit is an editing session for one file.
 type Edit struct {
 	Text    []byte          // what the editor opens: the file, with the value of each NAME=secret(NAME)
 	Written []resolve.Write // what Save has stored
@@ -29,8 +29,8 @@ type Edit struct {
 	read    []dsv.Reference // of old, with the versions of the last layer
 	opened  []string        // names whose values were shown
 
-	position dsv.Position             // of read
-	since    map[dsv.Key]dsv.Position // for each edited secret: that position, or the one of its last conflict
+	position dsv.Position             // at which read was taken
+	since    map[dsv.Key]dsv.Position // for each edited secret: that offset, or the offset of its last conflict
 }
 
 // Edit reads the secrets of a file that is to be edited.
@@ -51,7 +51,7 @@ func (p *Planner) Edit(ctx context.Context, c *client.Client, e *resolve.File) (
 	return ed, nil
 }
 
-// own returns what was read for the line name=secret(name), nil if old has no such line.
+// ownReference returns what was read for the line name=secret(name), or nil if the old file has no such line.
 func (ed *Edit) own(name string) *dsv.Reference {
 	for _, x := range ed.old.Parsed.Assignments() {
 		for i, r := range ed.read {
@@ -69,7 +69,7 @@ func (ed *Edit) plan(ctx context.Context, text []byte) (e *resolve.File, plan do
 		return nil, plan, err
 	}
 	was, now := ed.old.Parsed.PlainValues(), e.Parsed.PlainValues()
-	readable := func(name string) bool { // or empty, and still so
+	readable := func(name string) bool { // It had a plain value, or was empty and still is.
 		return slices.ContainsFunc(ed.old.Parsed.Assignments(), func(x dotenv.Assignment) bool { return x.Name == name && x.Plain }) && (len(was[name]) > 0 || len(now[name]) == 0)
 	}
 	m, faults := e.Parsed.Mark(func(name string) bool { return !readable(name) }, ed.planner.Literal)
@@ -104,8 +104,8 @@ func (ed *Edit) plan(ctx context.Context, text []byte) (e *resolve.File, plan do
 	return e, plan, err
 }
 
-// leaks has a fault for each of the secrets that the new template shows more often than the old one, as in
-// a line that was made a comment. A short value counts where it stands like one.
+// leaks returns a fault for each secret whose value occurs more often in the new template than in the old one, as when
+// a line was commented out. A short value counts only after = or in a comment, at the end of a line.
 func (ed *Edit) leaks(template []byte, secrets ...iter.Seq2[string, dsv.Secret]) (faults []dsv.Fault) {
 	for _, known := range secrets {
 		for id, v := range known {
@@ -124,7 +124,7 @@ func (ed *Edit) leaks(template []byte, secrets ...iter.Seq2[string, dsv.Secret])
 	return faults
 }
 
-// keepsMark reports whether a write puts a JSON object in the place of one that is marked as such.
+// keepsMark reports whether a write replaces a value that is marked as a JSON object with another JSON object.
 func (ed *Edit) keepsMark(ctx context.Context, update dsv.Op) (bool, error) {
 	if !dotenv.IsObject(update.Value) {
 		return false, nil
@@ -136,7 +136,8 @@ func (ed *Edit) keepsMark(ctx context.Context, update dsv.Op) (bool, error) {
 
 const changedMeanwhile = "was changed by somebody else meanwhile: if you save it again, your value replaces theirs"
 
-// store writes ops unless one of their secrets has changed. The next try accepts that secret as it was at now.
+// store writes ops unless one of their secrets has changed.
+// After such a conflict, the next attempt accepts that secret as it was at the offset now.
 func (ed *Edit) store(ctx context.Context, e *resolve.File, ops []dsv.Op, now dsv.Position) error {
 	err := unchanged.Batch(ed.since, ops, func(ops []dsv.Op) error { return lifetime.Batch(ctx, ed.c, ed.planner.Note, e.NS, ops) })
 	if dsv.CodeOf(err) != dsv.CodeVersionMismatch || dsv.AsError(err).Index > len(ops) {
@@ -147,7 +148,7 @@ func (ed *Edit) store(ctx context.Context, e *resolve.File, ops []dsv.Op, now ds
 	return dotenv.Refusal(e.Name, []dsv.Fault{{Name: key.String(), Code: dsv.CodeVersionMismatch, Detail: changedMeanwhile}})
 }
 
-// unchanged returns the keys that have the value with which the editor has opened them.
+// unchanged returns the keys whose values are the same as when the editor was opened.
 func (ed *Edit) unchanged(plan dotenv.Plan) map[dsv.Key]bool {
 	same := map[dsv.Key]bool{}
 	for _, st := range plan.Stores {
@@ -157,19 +158,19 @@ func (ed *Edit) unchanged(plan dotenv.Plan) map[dsv.Key]bool {
 	return same
 }
 
-// tellStored says what became of each secret. before is the answer for e before ops were written.
+// reportStored prints what happened to each secret. before is the answer for e from before ops were written.
 func (ed *Edit) tellStored(ctx context.Context, e *resolve.File, ops []dsv.Op, before dsv.Env) {
 	for _, op := range ops {
 		ed.planner.Note("%sd %s:%s", op.Kind, e.NS, op.Key)
 	}
 	ed.Written = lists.Pick(e.Writes(before), func(w resolve.Write) (resolve.Write, bool) {
-		w.Version = 0 // It is the one that was replaced.
+		w.Version = 0 // That is the number of the replaced version.
 		return w, !e.Unchanged[w.Key]
 	})
 	e.TellEffects(ctx, ed.c, ed.planner.Note, ed.Written)
 	for _, name := range ed.opened {
 		if _, kept := e.Parsed.PlainValues()[name]; !kept {
-			key, _ := dsv.ParseKey(name) // It stood in a secret().
+			key, _ := dsv.ParseKey(name) // It was parsed before, in a secret().
 			ed.planner.Note("%s stays in %s: dsvctl secret delete %[2]s:%[1]s removes it", name, ed.old.Home(key))
 		}
 	}
@@ -185,7 +186,7 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 	e.Update = true
 	e.Unchanged = ed.unchanged(plan)
 	now, err := e.Resolve(ctx, ed.c, ed.planner.Note, plan, dsv.EnvRequest{Answer: dsv.AnswerNothing, DryRun: true})
-	if err != nil && (now.References == nil || slices.ContainsFunc(now.Faults, func(f dsv.Fault) bool { return f.Code != dsv.CodeDenied })) { // rights count for what has changed
+	if err != nil && (now.References == nil || slices.ContainsFunc(now.Faults, func(f dsv.Fault) bool { return f.Code != dsv.CodeDenied })) { // Only changes need rights.
 		return err
 	}
 	var ops []dsv.Op

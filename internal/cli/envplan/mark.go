@@ -63,8 +63,8 @@ func (p *Planner) Mark(e *resolve.File, s Selection, values map[string]dsv.Secre
 	return marked, err
 }
 
-// named lists the names in e that have a value and match one of names, which may be patterns. A name
-// or pattern without a match is a fault.
+// matchNames lists the names in e that have a value and match one of names, which may be patterns.
+// A name or pattern without a match is a fault.
 func named(e *resolve.File, flag string, names []string) (found []string, faults []dsv.Fault) {
 	for _, n := range names {
 		before := len(found)
@@ -86,9 +86,9 @@ func named(e *resolve.File, flag string, names []string) (found []string, faults
 
 const withoutIt = "; to go on without it, leave it out of "
 
-// notStored returns a fault for each found name whose value would stay in the file, whole or in part.
-// left lists the plain values that cannot be stored; they are no fault if only a pattern matched them, and others too.
-// NAME=secret(NAME) is no fault either, so that a command can be run again.
+// notStored returns a fault for each found name whose value would stay in the file, whole or in part. left lists the
+// plain values that cannot be stored. Such a value is no fault if only a pattern matched it and some other value can be
+// stored. NAME=secret(NAME) is no fault either, so that a command can be run again.
 func notStored(e *resolve.File, names, found []string, left []dsv.Fault) []dsv.Fault {
 	var faults []dsv.Fault
 	isFound := lists.Set(found)

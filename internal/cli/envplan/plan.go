@@ -17,14 +17,15 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// Planner finds what a file is to store. It asks no cluster.
+// Planner determines which values of a file are to be stored. It does not contact the cluster.
 type Planner struct {
 	Literal    bool // an ambiguous value is meant as it is written
 	AllowEmpty bool
 	Guard      secretfile.Guard
 	Note       output.NoteFunc
 
-	// Deliberate reports whether the user has handed in a value by itself, so that ciphertext in it is meant.
+	// IsExplicit reports whether the user has supplied a value separately.
+	// Such a value is stored even if it looks like ciphertext.
 	Deliberate func(name string) bool
 	// Missing gets the plaintext of an enc() that has none. found is false if there is no way to get it.
 	Missing func(ctx context.Context, key string) (value dsv.Secret, found bool, err error)
@@ -39,7 +40,7 @@ func (p *Planner) Plan(ctx context.Context, e *resolve.File, values map[string]d
 	if len(plan.Missing) > 0 {
 		plan.Wipe() // it is made again
 	}
-	for _, r := range plan.Missing { // there is none with a fault
+	for _, r := range plan.Missing { // Missing is empty if there are faults.
 		key := r.Key.String()
 		switch value, found, err := p.Missing(ctx, key); {
 		case err != nil:
@@ -77,8 +78,8 @@ func (p *Planner) tellRequoted(names []string) {
 	}
 }
 
-// fits refuses a plan that no batch takes, and one that stores an empty value
-// without --allow-empty, or a value under itself as its name, before anything is asked.
+// validate checks a plan before any request is sent. It refuses a plan that is too large for one batch, an empty value
+// without --allow-empty, and a value that equals its own name.
 func (p *Planner) fits(e *resolve.File, plan dotenv.Plan) error {
 	total := 0
 	var faults []dsv.Fault
@@ -103,8 +104,8 @@ func (p *Planner) fits(e *resolve.File, plan dotenv.Plan) error {
 // maxAdvised is how many faults get advice, which takes a pass over the file for each.
 const maxAdvised = 20
 
-// Unfit has a fault for each line that run would refuse with the values that are to be stored. every
-// is true with --all.
+// RunFaults returns a fault for each line that dsvctl run would refuse with the values that are to be stored.
+// all is true with --all.
 func Unfit(e *resolve.File, template []byte, every bool) []dsv.Fault {
 	file, faults := dotenv.Parse(template)
 	was, _ := dotenv.Parse(e.Was)

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// TellRest lists what can still be read in a template.
+// WarnOfReadable warns of the values that stay readable in a template.
 func TellRest(note output.NoteFunc, name string, template []byte, stored []dotenv.Store) {
 	file, faults := dotenv.Parse(template)
 	if len(faults) > 0 {
@@ -22,7 +22,7 @@ func TellRest(note output.NoteFunc, name string, template []byte, stored []doten
 		text := texts[x.Name]
 		delete(texts, x.Name) // A name that is repeated is searched once.
 		for _, s := range stored {
-			if s.Value.Len() >= 6 && bytes.Contains(text, s.Value.Reveal()) { // shorter ones meet by chance
+			if s.Value.Len() >= 6 && bytes.Contains(text, s.Value.Reveal()) { // Shorter values match by chance.
 				note("WARNING: line %d: %s still holds the value of %s", x.Line, x.Name, s.Key)
 			}
 		}
@@ -37,7 +37,8 @@ func TellRest(note output.NoteFunc, name string, template []byte, stored []doten
 
 var beforeComment = regexp.MustCompile(`(?m)=(?:enc|secret)\(([\w.-]+)\)[ \t]+#`)
 
-// TellCutOff names the values before a comment in a template that no file keeps.
+// ReportCutOff names the values that are followed by a comment, which is not stored.
+// It is for a template that is not saved to a file.
 func TellCutOff(note output.NoteFunc, template []byte) {
 	for _, m := range beforeComment.FindAllSubmatch(template, -1) {
 		note("note: the value of %s ends before its #, and the rest is not stored: in quotes it would be", m[1])
