@@ -1,5 +1,5 @@
 // Package fallback keeps a cluster's last answer for one template in an encrypted file, so that a program can start
-// during an outage. The cluster is always asked first, and what it says goes before the file.
+// during an outage. The cluster is always tried first, and its answer takes precedence over the file.
 package fallback
 
 import (
@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// DefaultPatience is how long the cluster is asked while a usable file exists.
+	// DefaultTimeout is how long to wait for the cluster while a usable file exists.
 	DefaultPatience = 3 * time.Second
 	// HedgeAfter lets a client reach a working node within that time, although some others hang.
 	HedgeAfter = 600 * time.Millisecond
-	// clockSlack is how far the clock may have been set back since the file was written.
+	// maxClockSkew is how far the clock may have been set back since the file was written.
 	clockSlack = time.Minute
 )
 
@@ -30,18 +30,18 @@ const (
 type Options struct {
 	Path, KeyPath string
 	MaxStale      time.Duration
-	Patience      time.Duration // 0 for DefaultPatience
+	Patience      time.Duration // 0 for DefaultTimeout
 	Subject       Subject
 	Note          output.NoteFunc
 
-	// Probe calls the cluster without credentials. It tells whether the cluster is away when no login can be tried.
+	// Probe calls the cluster without credentials. It shows whether the cluster is unavailable when no login can be tried.
 	Probe func(context.Context) error
 }
 
-// Ask asks the cluster, as [resolve.Scope.Ask] does.
+// FetchFunc reads from the cluster, as [resolve.Scope.FetchAnswer] does.
 type Ask func(context.Context) (resolve.Answer, error)
 
-// File is a fallback file with its key, for one goroutine at a time. A nil File only asks the cluster.
+// File is a fallback file with its key. It is not safe for concurrent use. A nil File only reads from the cluster.
 type File struct {
 	Options
 	key    []byte
@@ -62,14 +62,15 @@ func Open(o Options) (*File, error) {
 	return f, nil
 }
 
-// Read asks the cluster, and keeps its answer. If the cluster is away, it gives the file's answer to restore instead.
+// Read fetches from the cluster, and saves the answer.
+// If the cluster is unavailable, it calls restore with the saved answer instead.
 func (f *File) Read(ctx context.Context, ask Ask, restore func(resolve.Answer) error) error {
 	if f == nil {
 		return f.Renew(ctx, ask)
 	}
 	ctx, sawBadCertificate := noticeCertificates(ctx)
 	asking := ctx
-	if f.isUsable() { // Otherwise it is better to wait.
+	if f.isUsable() { // Without a usable file, it is better to keep waiting.
 		var cancel func()
 		asking, cancel = context.WithTimeout(ctx, f.Patience)
 		defer cancel()
@@ -92,7 +93,7 @@ func (f *File) Read(ctx context.Context, ask Ask, restore func(resolve.Answer) e
 	return restore(c.Answer)
 }
 
-// Renew is Read for a caller that has values already, and so takes none from the file.
+// Renew is like Read for a caller that already has values, and so takes none from the file.
 func (f *File) Renew(ctx context.Context, ask Ask) error {
 	if f == nil {
 		_, err := ask(ctx)
@@ -117,7 +118,7 @@ func (f *File) RenewEvery() time.Duration {
 	return min(max(f.MaxStale/10, time.Second), 5*time.Minute)
 }
 
-// consult asks the cluster until asking ends, and then writes or deletes the file as the answer demands.
+// fetchAndUpdate calls fetch with fetchCtx, and then writes or deletes the file according to the result.
 func (f *File) consult(ctx, asking context.Context, ask Ask) (away bool, _ error) {
 	began := time.Now()
 	answer, err := ask(asking)
@@ -179,7 +180,7 @@ func (f *File) isUsable() bool {
 	return err == nil
 }
 
-// loadUsable is load for values that a program is to get now.
+// loadUsable is like load, but also fails if the content is too old or has expired.
 func (f *File) loadUsable() (content, error) {
 	c, err := f.load()
 	switch expires := c.Answer.Expires; {

@@ -46,7 +46,8 @@ func (f *File) aead() cipher.AEAD {
 	return crypt.Must(cipher.NewGCMWithRandomNonce(crypt.Must(aes.NewCipher(f.key))))
 }
 
-// locate returns the path behind all links. It refuses a file of another kind, which must not be replaced or deleted.
+// locate returns the file's path with all links resolved.
+// It refuses anything but a fallback file, since that must not be replaced or deleted.
 func (f *File) locate() (string, error) {
 	path, ofProcess, foreign := outfile.Follow(f.Path)
 	switch info, err := os.Stat(path); {
@@ -96,7 +97,7 @@ func (f *File) load() (c content, _ error) {
 	return c, c.Binding.check(f.Subject.binding())
 }
 
-// save replaces the file in one step.
+// save replaces the file atomically.
 func (f *File) save(c content) error {
 	if f.keyErr != nil {
 		return f.keyErr

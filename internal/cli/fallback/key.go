@@ -52,7 +52,7 @@ func loadKey(name string) ([]byte, error) {
 	return crypt.Derive(secret, header), nil
 }
 
-// createKey makes a key file appear whole. Of several programs that start at once, the first one's key stays.
+// createKey creates a key file atomically. If several programs start at once, the first one's key stays.
 func createKey(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err

@@ -12,12 +12,12 @@ import (
 	"github.com/dsvault/dsv/internal/contexts"
 )
 
-// Subject is what an answer was asked for. A file counts for no other.
+// Subject identifies what an answer was requested for. A file is valid only for the same subject.
 type Subject struct {
-	// The addresses and the CA tell clusters apart, since a cluster that is away cannot say its name.
+	// The addresses and the CA identify the cluster, since an unavailable cluster cannot report its name.
 	Addr          contexts.Addrs
 	CAFile, CAPEM string
-	// Fingerprint is that of end-to-end mode, which must not take what a single gateway has answered.
+	// Fingerprint is set in end-to-end mode, which must not use an answer that came from a single gateway.
 	Fingerprint string
 
 	Namespaces []string // the layers, in their order
@@ -30,10 +30,11 @@ type binding struct {
 	Cluster     string `json:"cluster"`
 	Namespaces  string `json:"namespaces"`
 	Template    string `json:"template"`
-	Fingerprint string `json:"fingerprint,omitempty"` // as it is
+	Fingerprint string `json:"fingerprint,omitempty"` // not hashed
 }
 
-// binding reads the CA's file anew, as a client does: it may be replaced while a watcher runs.
+// binding returns the digests of s.
+// It reads the CA file each time, as a client does, because the file may be replaced while a watcher runs.
 func (s Subject) binding() binding {
 	ca := []byte(s.CAPEM)
 	if info, err := os.Stat(s.CAFile); err == nil && info.Mode().IsRegular() {

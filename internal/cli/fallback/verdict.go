@@ -18,7 +18,7 @@ var outageStatuses = []int{http.StatusTooManyRequests, http.StatusBadGateway, ht
 
 // IsOutage reports whether an error says that the cluster is unreachable, sealed, overloaded or without a quorum.
 func IsOutage(err error) bool {
-	if dsv.CodeOf(err) == client.CodeFingerprint { // Like a refused certificate, that does not pass by itself.
+	if dsv.CodeOf(err) == client.CodeFingerprint { // Like a refused certificate, this is not temporary.
 		return false
 	}
 	if answered, ok := errors.AsType[*client.Answered](err); ok {
@@ -38,13 +38,13 @@ func saysGone(err error) bool {
 		hasFault(err, dsv.CodeNotFound, dsv.CodeDeleted, dsv.CodeDestroyed, dsv.CodeExpired)
 }
 
-// hasFault looks at each line of a refused template, since the error's own kind is that of the gravest only.
+// hasFault checks each fault of a refused template, since the error's own kind reflects only the most severe one.
 func hasFault(err error, codes ...dsv.Code) bool {
 	return err != nil && slices.ContainsFunc(dsv.AsError(err).Faults, func(f dsv.Fault) bool { return slices.Contains(codes, f.Code) })
 }
 
-// noticeCertificates returns a context for calls, and a function that reports whether any of their tries has refused
-// a certificate. A call's error does not tell that, if another address has answered.
+// traceCertificateErrors returns a context for calls, and a function that reports whether any attempt of those calls
+// has refused a certificate. A call's error does not show that if another address has answered.
 func noticeCertificates(ctx context.Context) (_ context.Context, sawBad func() bool) {
 	var refused atomic.Bool
 	trace := &httptrace.ClientTrace{TLSHandshakeDone: func(_ tls.ConnectionState, err error) {
