@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/match"
 )
 
-// Remaining is a secret or a field that still has an exposed value. If it is not live, an undelete would make it so.
+// Remaining is a secret or a field that still has an exposed value. If it is not live, an undelete would make it live.
 type Remaining struct {
 	Source
 	Exposed Source `json:"exposed"` // the first version that was read with this value
@@ -56,8 +56,8 @@ func (r *Reader) sharedParts(exposed, candidates []Version) []Remaining {
 	return remaining
 }
 
-// exposedVersions returns each version that was read, under its name of today. dormant are those that an undelete
-// would bring back.
+// exposedVersions returns each version that was read, under its current name.
+// recoverable are those that an undelete would bring back.
 func (r *Reader) exposedVersions(reads []dsv.AuditUse) (versions []Version, dormant []Remaining) {
 	dormant = []Remaining{}
 	seen := map[string]bool{}

@@ -12,13 +12,13 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// Exposure tells whether somebody may know the value of a version.
+// Exposure reports whether an attacker may know the value of a version.
 type Exposure func(dsv.Version) bool
 
-// ByTheft is the exposure of the versions that had too many shards on stolen machines.
+// ByCompromise is the Exposure of the versions that had too many shards on compromised machines.
 func ByTheft(v dsv.Version) bool { return v.Stolen || v.WasStolen }
 
-// WrittenBefore is the exposure of the versions that are older than a time, or came with their history from elsewhere.
+// WrittenBefore returns the Exposure of the versions that are older than a time, or were imported with their history.
 // For a version that a broker's clock has dated in the future, the time of its request counts.
 func WrittenBefore(at time.Time) Exposure {
 	return func(v dsv.Version) bool {
@@ -30,9 +30,9 @@ func WrittenBefore(at time.Time) Exposure {
 	}
 }
 
-// StillExposed returns those of the secrets whose newest value is that of an exposed version of any of them. It reads
-// values only if some are exposed and others may repeat them. doubts are the secrets that it can neither count nor
-// clear, beside those in Unread.
+// StillExposed returns those of the secrets whose newest value equals that of an exposed version of any of them.
+// It reads values only if some are exposed and others may repeat them.
+// uncertain lists the secrets, other than those in Unread, that it can neither confirm nor rule out.
 func (r *Reader) StillExposed(ctx context.Context, secrets []dsv.Path, isExposed Exposure) (found map[dsv.Path]bool, doubts []Unread, _ error) {
 	histories, err := r.histories(ctx, secrets)
 	if err != nil {
@@ -73,7 +73,7 @@ func (r *Reader) StillExposed(ctx context.Context, secrets []dsv.Path, isExposed
 		path, _ := dsv.ParsePath(repeat.Namespace, repeat.Key) // It is one of secrets.
 		if repeat.Source == repeat.whole() {
 			found[path] = true
-		} else { // A field such as a host name may stay for good.
+		} else { // A field such as a host name may legitimately stay the same.
 			doubted[path] = fmt.Sprintf("%s has the value of %s", repeat.Name(), repeat.Exposed.NameWithVersion())
 		}
 	}
@@ -104,7 +104,7 @@ func (r *Reader) histories(ctx context.Context, secrets []dsv.Path) (map[dsv.Pat
 	return histories, err
 }
 
-// repeats reads two lists of versions, and returns what others have of the values of exposed.
+// repeats reads two lists of versions, and returns the values of exposed that others have too.
 func (r *Reader) repeats(ctx context.Context, exposed, others []Version) ([]Remaining, error) {
 	if len(others) == 0 {
 		return nil, nil

@@ -25,7 +25,7 @@ type Version struct {
 	Value  dsv.Secret
 }
 
-// Unread is something that an answer leaves out.
+// Unread is something that a result does not cover, and the reason.
 type Unread struct {
 	Name   string `json:"name"`
 	Reason string `json:"reason"`
@@ -38,11 +38,11 @@ type Reader struct {
 	Unread []Unread
 
 	AllowEmpty bool // a namespace without secrets is no mistake
-	NoHistory  bool // StillExposed has passed over secrets whose history the token may not read
+	NoHistory  bool // StillExposed has skipped secrets whose history the token may not read
 }
 
-// Namespace reads the live versions in a namespace, and with old all others that still have a value. With below it
-// takes the namespaces below too, and "" stands for all.
+// ReadNamespace reads the live versions in a namespace. With old, it also reads all other versions that still have a value.
+// With below, it includes the namespaces below, and "" stands for all.
 func (r *Reader) Namespace(ctx context.Context, ns string, below, old bool) ([]Version, error) {
 	listed, err := migrate.Cluster{Client: r.Client, Namespace: ns, Below: below}.List(ctx, dsv.ListOptions{Deleted: old})
 	if dsv.KindOf(err) == dsv.KindDenied {
@@ -78,7 +78,7 @@ func namespaceName(ns string) string {
 	return ns + ":"
 }
 
-// noteHidden notes what a list leaves out without an error.
+// noteHidden adds to Unread what a list omits without an error.
 func (r *Reader) noteHidden(ctx context.Context, ns string, below bool) error {
 	id, err := r.Client.WhoAmI(ctx)
 	if err != nil {
@@ -115,7 +115,8 @@ func (r *Reader) get(ctx context.Context, v Version) ([]Version, error) {
 	return []Version{{Path: v.Path, Number: found.Version, Live: found.State == dsv.VersionCurrent, Value: found.Value}}, nil
 }
 
-// each joins the answers of ask in order. It ends early only after an error that all other calls would have too.
+// collect calls fetch for each version, and joins the results in order.
+// It stops early only after an error that all other calls would get too.
 func (r *Reader) each(ctx context.Context, all []Version, ask func(context.Context, Version) ([]Version, error)) ([]Version, error) {
 	answers := make([][]Version, len(all))
 	errs := make([]error, len(all))

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/match"
 )
 
-// Finding is a place that has a value.
+// Finding is a location at which a value was found.
 type Finding struct {
 	File   string `json:"file"` // "-" for standard input
 	Line   int64  `json:"line"` // 0 if the value is in the name of the file or folder
@@ -24,15 +24,15 @@ type Finding struct {
 	Source
 }
 
-// maxFindings bounds the memory of a report. Beyond it, only the first place of each value is listed.
+// maxFindings bounds the memory of a report. Beyond it, only the first location of each value is listed.
 const maxFindings = 10_000
 
 // Report is the result of a scan. It has no value, not even in the name of a file.
 type Report struct {
 	Findings []Finding `json:"findings"`
-	Unlisted int       `json:"unlisted"` // further places of the same values
+	Unlisted int       `json:"unlisted"` // further locations of the same values
 	Files    int       `json:"files"`
-	Values   int       `json:"values"`    // and parts of them, that were searched for
+	Values   int       `json:"values"`    // values and parts that were searched for
 	Short    int       `json:"too_short"` // values and parts that were skipped
 	Unread   []Unread  `json:"unread"`
 }
@@ -46,7 +46,7 @@ type Scan struct {
 	buffer  []byte
 }
 
-// GCPercent suits a process that scans. With the usual one, the encoding of many long values doubles its memory.
+// GCPercent is the GOGC setting for a process that scans. With the default, encoding many long values doubles its memory.
 const GCPercent = 50
 
 // NewScan returns a scan for the values of versions.
@@ -108,7 +108,8 @@ func (s *Scan) file(ctx context.Context, name string) {
 	s.Stream(ctx, name, file)
 }
 
-// folder leaves out devices, pipes and links to folders, which may have no end, and git's compressed objects.
+// folder searches a folder recursively.
+// It skips devices, pipes and links to folders, which may be endless, and git's compressed objects.
 func (s *Scan) folder(ctx context.Context, root, dir string) {
 	entries, err := os.ReadDir(dir)
 	s.noteFailure(dir, err)
@@ -192,7 +193,8 @@ var packedFormats = map[string]string{
 	"PK\x03\x04": "zip", "\xfd7zXZ\x00": "xz", "\x28\xb5\x2f\xfd": "zstd", "BZh91AY&": "bzip2", "7z\xbc\xaf\x27\x1c": "7z",
 }
 
-// uncompressed also returns the first bytes of the input as it was.
+// uncompressed returns a reader that decompresses input if it is gzip.
+// It also returns the first bytes of the original input.
 func uncompressed(input io.Reader) (_ io.Reader, head string, _ error) {
 	const gzipMagic = "\x1f\x8b\x08"
 	buffered := bufio.NewReader(input)
