@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// CertificateEnd returns the earliest notAfter of the X.509 certificates in a value, or the zero Time if it has none.
+// CertificateExpiry returns the earliest notAfter of the X.509 certificates in a value, or the zero Time if it has none.
 // They may be PEM among other text, PEM in the fields of a JSON object, or DER.
 func CertificateEnd(value dsv.Secret) dsv.Time {
 	found := certificates(value)
@@ -28,7 +28,7 @@ var (
 
 func certificates(value dsv.Secret) (found []*x509.Certificate) {
 	if !bytes.Contains(value.Reveal(), pemBegin) {
-		found, _ = x509.ParseCertificates(value.Reveal()) // Most values are none.
+		found, _ = x509.ParseCertificates(value.Reveal()) // Most values are not certificates.
 		return found
 	}
 	fields, err := dotenv.Fields(value, func(string) bool { return true })

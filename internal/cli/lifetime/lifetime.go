@@ -1,5 +1,5 @@
-// Package lifetime has what all commands that write a value do about its expiry and its due date: they take the due
-// date from a certificate, and say what the new version no longer has.
+// Package lifetime handles expiries and due dates for all commands that write a value.
+// It takes the due date from a certificate, and reports the dates that the new version no longer has.
 package lifetime
 
 import (
@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// TellDropped names the dates that the replaced version had, and that a write has not given the new one.
-// It also says if the write has taken a name that a move had left free.
+// ReportDropped names the dates that the replaced version had and the new version lacks.
+// It also warns if the write has reused the old name of a moved secret.
 func TellDropped(note output.NoteFunc, name string, w dsv.Written) {
 	if w.Replaced.Moved {
 		note("WARNING: %s had been moved, so this is a new secret. The moved one keeps its value", name)
@@ -31,16 +31,16 @@ func TellDropped(note output.NoteFunc, name string, w dsv.Written) {
 	}
 }
 
-// RefusesDue reports whether a request has failed because the cluster is too old for due dates.
+// IsDueUnsupported reports whether a request has failed because the cluster is too old for due dates.
 func RefusesDue(err error) bool {
 	return dsv.KindOf(err) == dsv.KindInvalid && dsv.AsError(err).Field == "due"
 }
 
-// NoDueDates is the warning for values that are stored without their due dates after [RefusesDue].
+// NoDueDatesWarning is the warning for values that are stored without their due dates after [IsDueUnsupported].
 const NoDueDates = "WARNING: no due date is stored, since the cluster has none before all nodes are upgraded and dsvctl log upgrade has run"
 
-// Env is [client.Client.Env] that says what the stored values have dropped. If the cluster has no due dates, it
-// stores the values without them.
+// Env calls [client.Client.Env], and reports the dates that the stored values have dropped.
+// If the cluster has no due dates, it stores the values without them.
 func Env(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Namespace, q dsv.EnvRequest) (dsv.Env, error) {
 	got, err := c.Env(ctx, ns, q, nil)
 	if RefusesDue(err) {
@@ -63,7 +63,7 @@ func Env(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Nam
 	return got, err
 }
 
-// Batch is the same for [client.Client.Batch].
+// Batch is like Env, for [client.Client.Batch].
 func Batch(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Namespace, ops []dsv.Op) error {
 	got, err := c.Batch(ctx, ns, ops, nil)
 	if RefusesDue(err) {
@@ -85,7 +85,7 @@ func withoutDue(ops []dsv.Op) []dsv.Op {
 	return ops
 }
 
-// tellOf is TellDropped for one of many writes. It also names an object that is one no longer.
+// reportWrite calls ReportDropped for one of many writes. It also prints a note if the secret is no longer a JSON object.
 func tellOf(note output.NoteFunc, ns dsv.Namespace, op dsv.Op, w dsv.Written) {
 	name := dsv.Path{NS: ns, Key: op.Key}.String()
 	TellDropped(note, name, w)
