@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// form is one way to write a value. encode returns nil for a value that cannot be written so.
+// form is one encoding of a value. encode returns nil for a value that has no such encoding.
 type form struct {
 	name   string
 	encode func(value []byte) []byte
@@ -80,7 +80,8 @@ func withLineEnds(end string) func([]byte) []byte {
 	}
 }
 
-// inUTF16 is little-endian. It leaves out a last zero, so that Latin text matches in both byte orders.
+// inUTF16 encodes a value as little-endian UTF-16. It drops a final zero byte, so that Latin text
+// matches in both byte orders.
 func inUTF16(value []byte) []byte {
 	if !utf8.Valid(value) {
 		return nil
@@ -92,7 +93,8 @@ func inUTF16(value []byte) []byte {
 	return bytes.TrimSuffix(text, []byte{0})
 }
 
-// inBase64 gives the characters that depend only on the value, if it begins at an offset in a group of three bytes.
+// inBase64 returns an encoder for a value that begins at offset within a group of three bytes.
+// It keeps only the characters that do not depend on the surrounding bytes.
 func inBase64(encoding *base64.Encoding, offset int) func([]byte) []byte {
 	return func(value []byte) []byte {
 		shifted := append(make([]byte, offset), value...)
@@ -100,7 +102,7 @@ func inBase64(encoding *base64.Encoding, offset int) func([]byte) []byte {
 	}
 }
 
-// inBase64Lines wraps a value that was encoded by itself.
+// inBase64Lines returns an encoder for a value that was encoded by itself, and wrapped into lines.
 func inBase64Lines(width int) func([]byte) []byte {
 	encode := inBase64(base64.RawStdEncoding, 0)
 	return func(value []byte) []byte {
@@ -137,7 +139,8 @@ func inURL(keep, space, hex string) func([]byte) []byte {
 
 var shortEscapes = map[rune]byte{'"': '"', '\\': '\\', '/': '/', '\b': 'b', '\f': 'f', '\n': 'n', '\r': 'r', '\t': 't'}
 
-// inJSON gives a string without its quotes. It escapes what JSON requires, and what also selects.
+// inJSON returns an encoder for a JSON string without its quotes.
+// It escapes what JSON requires, and each rune for which also is true.
 func inJSON(also func(rune) bool) func([]byte) []byte {
 	return func(value []byte) []byte {
 		if !utf8.Valid(value) {

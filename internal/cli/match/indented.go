@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// margin has the bytes that may stand before a line of a value: indentation, empty lines, and the marks of diffs,
+// marginBytes are the bytes that may precede a line of a value: indentation, empty lines, and the marks of diffs,
 // comments and quotes.
 const margin = " \t\r\n+-#/>"
 
@@ -38,10 +38,10 @@ func NewFinder(values []Part) *Finder {
 	return f
 }
 
-// place is where a byte lies in a stream, and where in the copy without margins.
+// streamPos is the position of a byte in a stream, and in the copy without margins.
 type place struct{ offset, lines, lineStart, bare int64 }
 
-// unindenter removes margins and carriage returns from a stream, and tells where the other bytes were.
+// unindenter removes margins and carriage returns from a stream, and remembers where the other bytes were.
 type unindenter struct {
 	at     place
 	inLine bool    // the margin of this line has ended
@@ -87,7 +87,7 @@ func (u *unindenter) runOf(bare int64) int {
 	return sort.Search(len(u.runs), func(i int) bool { return u.runs[i].bare > bare }) - 1
 }
 
-// placeOf returns the place of a byte of the copy, or of the stream's end if that byte has not come yet.
+// posOf returns the position of a byte of the copy, or of the stream's end if that byte has not arrived yet.
 func (u *unindenter) placeOf(bare int64) place {
 	if bare == u.at.bare {
 		return u.at
@@ -143,7 +143,7 @@ func (s *Search) End() {
 	}
 }
 
-// reportDecided reports the matches that begin before all that a scanner may still find.
+// reportDecided reports the matches that begin before any match that a scanner may still find.
 func (s *Search) reportDecided() {
 	decided := min(s.exact.offset, s.margins.placeOf(s.bare.offset).offset)
 	s.margins.runs = slices.Delete(s.margins.runs, 0, max(0, s.margins.runOf(s.bare.offset)))

@@ -1,10 +1,10 @@
 package match
 
-// Mask stands in the place of a value, or of several that touch or overlap.
+// Mask replaces a value, or several that touch or overlap.
 const Mask = "***"
 
-// Masker replaces the values in one stream. It holds back an end that may be the beginning of a value, however long
-// the writer pauses. No value begins with white space, so the last space of a prompt is not held back by itself.
+// Masker replaces the values in one stream. It holds back trailing bytes that may be the beginning of a value, however
+// long the writer pauses. No value begins with white space, so the last space of a prompt is not held back by itself.
 // Each method returns the next bytes of the output.
 type Masker struct {
 	// Matcher may be replaced between calls by one that knows more values.

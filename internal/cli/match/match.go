@@ -1,4 +1,4 @@
-// Package match finds known values, plain or encoded, in streams of any length. It reports their places, or masks them.
+// Package match finds known values, plain or encoded, in streams of any length. It reports their positions, or masks them.
 //
 // A Bloom filter over the first bytes of each pattern rules out nearly all positions, and a radix tree decides the
 // rest. An Aho-Corasick automaton would need a state for each byte of each form of each value.

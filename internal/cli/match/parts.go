@@ -21,7 +21,7 @@ type Part struct {
 	Text  dsv.Secret // never empty
 }
 
-// The pieces of a value or field.
+// These are the pieces of a value or field.
 const (
 	URLPassword = "password of the URL"
 	// KeyLine is the middle line of a private key in PEM. It finds the key where each line has a prefix, as in a
@@ -41,7 +41,8 @@ func (p Part) Name(secret string) string {
 	return secret
 }
 
-// Lines returns the lines of a part that has several, without short ones of punctuation. JSON has its fields instead.
+// Lines returns the lines of a part that has several, except short lines of only punctuation.
+// It returns none for JSON, whose fields are parts instead.
 func (p Part) Lines() (lines []Part) {
 	text := p.Text.Reveal()
 	if !bytes.Contains(text, []byte("\n")) || json.Valid(text) {
