@@ -22,11 +22,11 @@ type Cluster struct {
 
 // Origin is what only a [Cluster] knows of a secret.
 type Origin struct {
-	// Metadata was read first, so all else is as of its Position unless the secret has changed since.
+	// Metadata is read first, so the rest of the History is as of its offset, unless the secret has changed since.
 	Metadata dsv.Metadata
-	Arrived  dsv.Time // when it came to be under its name
-	Imported bool     // it came by an import
-	Stolen   []uint64 // the versions that a theft has exposed, if the cluster is too old to tell their Exposure
+	Arrived  dsv.Time // when the secret got its current name
+	Imported bool     // it was created by an import
+	Stolen   []uint64 // the versions that a compromise has exposed, if the cluster is too old to report their Exposure
 }
 
 // Names implements [Source]. It leaves out what the token may not list.
@@ -101,8 +101,9 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 	return h, c.reopenIfExpired(ctx, p, last)
 }
 
-// backdateRepeatedDestroy gives a destroy that an import has repeated its time at the source, because the later time
-// would pass for a destroy after a delete. Below level 7, only the sync mark tells of it, and a later label removes that.
+// backdateRepeatedDestroy gives a destroy that an import has repeated the time that it had at the source.
+// The later time would be mistaken for a destroy after a delete.
+// Below level 7, only the sync mark shows that an import repeated it, and a later change of labels removes that mark.
 func (c Cluster) backdateRepeatedDestroy(ctx context.Context, p dsv.Path, metadata dsv.Metadata, last *Version) error {
 	_, err := c.Client.Head(ctx, p, nil)
 	mayHaveHadMark := metadata.SyncMark != "" || metadata.Updated.After(last.DestroyedAt.Time)
@@ -112,7 +113,7 @@ func (c Cluster) backdateRepeatedDestroy(ctx context.Context, p dsv.Path, metada
 	return unlessNotFound(err)
 }
 
-// Vacated returns words such as "was purged" for a name that a secret has left, and "" for any other.
+// Vacated returns a phrase such as "was purged" for a name whose secret was purged or moved away, and "" for any other.
 func Vacated(gone dsv.Gone, movedTo string) string {
 	if gone != dsv.GonePurged && gone != dsv.GoneMoved {
 		return ""
@@ -133,8 +134,9 @@ func unlessNotFound(err error) error {
 	return err
 }
 
-// reopenIfExpired keeps a secret that has expired from arriving as a deleted one, of which no alert would tell.
-// A history ends the last interval at the expiry in both cases.
+// reopenIfExpired reopens the last interval of an expired secret, so that its copy is expired too and not
+// deleted, which no alert would report. A history alone does not distinguish the two: in both cases the last
+// interval ends at the expiry.
 func (c Cluster) reopenIfExpired(ctx context.Context, p dsv.Path, last *Version) error {
 	if last.Destroyed || last.Expires.IsZero() || len(last.Intervals) == 0 {
 		return nil
@@ -151,8 +153,8 @@ func (c Cluster) reopenIfExpired(ctx context.Context, p dsv.Path, last *Version)
 	return unlessNotFound(err)
 }
 
-// versionOf returns a stored version as an import takes it. A cluster does not look up imported authors, so their
-// names become a part of them.
+// versionOf converts a stored version for an import.
+// A cluster does not look up the names of imported authors, so each name is appended to its author here.
 func versionOf(v dsv.Version, names map[string]string) Version {
 	named := func(author string) string {
 		long := author + " (" + names[author] + ")"

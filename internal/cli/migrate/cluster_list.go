@@ -17,8 +17,8 @@ var errBadName = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node lists a nam
 type Listed struct {
 	dsv.Name
 	Path     dsv.Path
-	Position dsv.Position // of its page
-	MovedTo  []dsv.Path   // with SyncMarks: where the secrets are that have left this name
+	Position dsv.Position // the offset at which its page was read
+	MovedTo  []dsv.Path   // with SyncMarks: the new paths of secrets that were moved away from this name
 }
 
 // Namespaces reads all pages of a list of namespaces.
@@ -52,7 +52,7 @@ func (c Cluster) Covers(ns dsv.Namespace) bool {
 	return tree.Covers(ns)
 }
 
-// List reads all pages of the secrets that o selects. It does without SyncMarks if the node is too old for them.
+// List reads all pages of the secrets that o selects. It retries without SyncMarks if the node is too old for them.
 func (c Cluster) List(ctx context.Context, o dsv.ListOptions) ([]Listed, error) {
 	listed, err := c.list(ctx, o)
 	if o.SyncMarks && dsv.KindOf(err) == dsv.KindInvalid {

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/carried"
 )
 
-// Compare reads both sides anew, with every value. It returns the first difference, or "" if there is none.
+// Compare reads both sides again, with every value. It returns the first difference, or "" if there is none.
 func (s *Secret) Compare(ctx context.Context) (difference string, _ error) {
 	there, err := s.Source.History(ctx, s.Name)
 	if err != nil {
@@ -98,8 +98,8 @@ func differsInMarks(want Version, got dsv.Version) string {
 
 func sameInstant(a, b dsv.Time) bool { return a.UnixMicro() == b.UnixMicro() }
 
-// timeline follows the times of one secret in their order. The cluster moves a time that is out of order, or
-// that lay ahead of the import, and no other.
+// timeline checks the times of one secret in order.
+// An import changes only those times that are out of order, or that lay in its future.
 type timeline struct{ reached int64 }
 
 func (t *timeline) matches(want Version, got dsv.Version) bool {

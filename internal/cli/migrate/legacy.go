@@ -26,7 +26,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// The file names and formats in this file are those of release 0.1. They stay as they are when today's change.
+// The file names and formats in this file are those of release 0.1. They must not follow changes in the current formats.
 
 // Legacy is a running cluster of release 0.1. Its nodes give names, histories and values. They cannot list
 // namespaces, so those come from its log, which that release never trims.
@@ -93,8 +93,8 @@ func OpenLegacy(dir, tokenFile string, timeout time.Duration) (*Legacy, error) {
 	return l, nil
 }
 
-// legacyTransport adds the header by which today's client knows a node's answer. The old nodes lack it, and
-// otherwise answer reads as today's do.
+// legacyTransport adds the header by which the current client recognizes a node's answer.
+// The old nodes lack it, and otherwise answer reads as current nodes do.
 type legacyTransport struct{ *http.Transport }
 
 func (t legacyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -143,7 +143,7 @@ func (l *Legacy) Names(ctx context.Context) (names []string, _ error) {
 	if err != nil {
 		return nil, l.failure(err)
 	}
-	for ns := range spaces { // One whose writes were all rejected is empty.
+	for ns := range spaces { // A namespace whose writes were all rejected is empty.
 		o := dsv.ListOptions{Deleted: true, Limit: dsv.MaxList}
 		for more := true; more; more = o.After != "" {
 			page, err := l.nodes.List(ctx, ns, &o)
@@ -208,7 +208,7 @@ func legacyPath(name string) (dsv.Path, error) {
 	return dsv.ParsePath(ns, key)
 }
 
-// failure makes clear that an error is the old cluster's. It drops the code, whose advice would be about the new one.
+// wrapError marks an error as the old cluster's. It drops the error's code, whose advice would be about the new cluster.
 func (l *Legacy) failure(err error) error {
 	if err == nil {
 		return nil

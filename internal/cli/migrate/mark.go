@@ -13,14 +13,15 @@ import (
 // stays true through an interruption, and through a restore of either cluster. No part depends on a value.
 type Mark struct {
 	Source  string // the cluster and the name of the original
-	Lineage string // the versions that the copy has
+	Lineage string // identifies the versions that the copy has
 	State   string // the original's newest change, once the copy has all of it; otherwise ""
 }
 
 // MarkOf returns the mark for a secret that a cluster has listed, still without Lineage.
 func MarkOf(cluster string, l Listed) Mark {
 	m := Mark{Source: digest(cluster, l.Path.String())}
-	// Older nodes do not tell the newest change, and one more theft is none.
+	// State stays empty if it could miss a change: older nodes do not report the newest change, and a further
+	// compromise does not count as one.
 	if l.Changed != 0 && !l.Stolen {
 		m.State = digest(l.Changed, l.Version, l.Deleted)
 	}
@@ -38,13 +39,14 @@ func ParseMark(text string) Mark {
 
 func (m Mark) String() string { return m.Source + "." + m.Lineage + "." + m.State }
 
-// lineage tells the first n versions from others with the same numbers, which follow a purge or a restore.
+// lineage returns a digest that distinguishes the first n versions from others with the same numbers, which can exist
+// after a purge or a restore.
 func (h History) lineage(n int) string {
 	if n == 0 {
 		return ""
 	}
 	var imported dsv.Time
-	if h.Origin.Imported { // Its other times are what an importer said.
+	if h.Origin.Imported { // Its other times were supplied by the importer.
 		imported = h.Origin.Arrived
 	}
 	v := h.Versions[n-1]

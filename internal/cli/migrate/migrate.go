@@ -1,5 +1,5 @@
-// Package migrate brings a secret into a cluster with all its versions, and compares both sides afterwards.
-// It keeps no state of its own: the cluster knows how far each import has come. It never writes to a source.
+// Package migrate imports a secret into a cluster with all its versions, and compares both sides afterwards.
+// It keeps no state of its own, since the cluster knows the progress of each import. It never writes to a source.
 package migrate
 
 import (
@@ -30,11 +30,11 @@ type History struct {
 	JSON     bool       // the values are JSON objects
 	Undated  bool       // the source keeps no times, so those of Versions are the present
 
-	Keeps      int64 // how many versions a write at the source leaves, by a limit or by default; 0 = all
+	Keeps      int64 // how many versions the source keeps, by a limit or by default; 0 = all
 	MaxOfMount bool  // only the mount sets Limits.MaxVersions, so a token without the verb destroy may leave that out
 
 	Origin  *Origin // nil unless the source is a Cluster that has the secret
-	Vacated string  // see [Vacated]; only a Cluster tells it
+	Vacated string  // see [Vacated]; only a Cluster sets it
 }
 
 // KeepsMoreThan reports whether writes under the limits of a namespace would destroy versions that the source keeps.
@@ -52,13 +52,13 @@ func (h History) LastsLongerThan(ns dsv.Limits) bool {
 type Version struct {
 	dsv.ImportedVersion
 	carried.Properties
-	Recoverable bool // it comes as destroyed, although the source could undelete it
+	Recoverable bool // it is imported as destroyed, although the source could undelete it
 }
 
-// State says how far the import of a secret has come.
+// State is the progress of the import of a secret.
 type State string
 
-// The states.
+// These are the values of State.
 const (
 	New      State = "new"
 	Begun    State = "begun"
@@ -66,7 +66,7 @@ const (
 	Taken    State = "taken" // the name has versions that were written here
 )
 
-// Secret is one secret on its way.
+// Secret is one secret that is being imported.
 type Secret struct {
 	Source Source
 	Name   string // at the source
@@ -78,11 +78,11 @@ type Secret struct {
 	State   State
 	Vacated string // of Path; see [Vacated]
 
-	// Compare sets Unlimited if the secret has come without the max_versions of its mount.
+	// Compare sets Unlimited if the secret was imported without the max_versions of its mount.
 	Unlimited bool
 }
 
-// Inspect looks at both sides. It reads no value, and writes nothing.
+// Inspect reads the history on both sides. It reads no value, and writes nothing.
 func (s *Secret) Inspect(ctx context.Context) (err error) {
 	if s.History, err = s.Source.History(ctx, s.Name); err != nil {
 		return err
@@ -145,7 +145,7 @@ func (s *Secret) Copy(ctx context.Context) (int, error) {
 	return imported + rest, err
 }
 
-// copyMetadata brings a secret that has no version into a name that has nothing.
+// copyMetadata imports a secret that has only labels and limits. The target name must be unused.
 func (s *Secret) copyMetadata(ctx context.Context) error {
 	change := cmp.Or(s.History.metadata(), new(dsv.MetadataChange))
 	change.IfRevision = new(uint64)
@@ -170,14 +170,14 @@ func (h History) metadata() *dsv.MetadataChange {
 	change := &dsv.MetadataChange{Labels: h.Labels}
 	change.TTLSeconds = &h.Limits.TTLSeconds
 	change.CASRequired = &h.Limits.CASRequired
-	if h.Limits.MaxVersions != 0 { // It takes the verb destroy.
+	if h.Limits.MaxVersions != 0 { // Setting it needs the verb destroy.
 		change.MaxVersions = &h.Limits.MaxVersions
 	}
 	return change
 }
 
-// attaching returns the change that goes with the first version of a rotation record, or nil for another secret.
-// Versions can be read before an import is complete, so that label cannot wait for the others.
+// attachChange returns the change that attaches a rotation record, or nil for any other secret. It is sent with the
+// first version: versions can be read before an import is complete, so this label cannot wait for the others.
 func (h History) attaching() *dsv.MetadataChange {
 	return attachment.Under(h.Labels.Get(attachment.Label))
 }

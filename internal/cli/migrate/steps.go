@@ -8,15 +8,16 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// destroyedAtOnce is how many versions one destroy may name.
+// maxVersionsPerDestroy is how many versions one destroy may name.
 const destroyedAtOnce = 1000
 
-// gone reports whether nobody can get the version's value back.
+// isGone reports whether the version's value is lost for good.
 func (v Version) gone() bool { return v.Destroyed && !v.Recoverable }
 
 func (v Version) open() bool { return v.Intervals[len(v.Intervals)-1].To.IsZero() }
 
-// Divergence says why no Steps lead from a copy to its source, or returns "". Both come from a [Cluster].
+// Divergence explains why no Steps can bring a copy up to its source, or returns "" if they can.
+// Both histories come from a [Cluster].
 func Divergence(source, copied History) string {
 	have := len(copied.Versions)
 	if have == 0 {
@@ -41,7 +42,7 @@ func Divergence(source, copied History) string {
 	return ""
 }
 
-// hasValue reports whether a read gives a value, or would but for an expiry.
+// hasValue reports whether a read returns a value, ignoring any expiry.
 func (h History) hasValue() bool {
 	if len(h.Versions) == 0 {
 		return false
@@ -50,7 +51,7 @@ func (h History) hasValue() bool {
 	return last.open() && !last.Destroyed
 }
 
-// hasExpired reports whether the last version has.
+// hasExpired reports whether the last version has expired.
 func (h History) hasExpired() bool {
 	expires := h.Versions[len(h.Versions)-1].Expires
 	return !expires.IsZero() && !expires.After(time.Now())
@@ -58,7 +59,7 @@ func (h History) hasExpired() bool {
 
 // Loss is what Steps would take from a copy.
 type Loss struct {
-	Deleted, Expired bool     // it is left without a current value in that way
+	Deleted, Expired bool     // it loses its current value by a delete, or by an expiry
 	Shortened        bool     // its current value gets an earlier expiry
 	Hidden           []uint64 // versions that get deleted
 	Destroyed        []uint64 // versions that are destroyed although the source's max_versions would keep them
@@ -91,7 +92,7 @@ func LossOf(source, copied History) (loss Loss) {
 }
 
 // Steps returns the operations that bring a copy without Divergence up to its source, still without keys and values.
-// The copy may be the zero History. After any number of them, Steps returns the rest.
+// The copy may be the zero History. If only some of them were applied, another call returns the rest.
 func Steps(source, copied History, mark Mark) []dsv.Op {
 	source = source.markingDelete(copied)
 	have, all := len(copied.Versions), len(source.Versions)
@@ -103,7 +104,7 @@ func Steps(source, copied History, mark Mark) []dsv.Op {
 	}
 
 	earlier := copied.Versions
-	if inUse { // Only the last version can get more intervals, so these come before its successor.
+	if inUse { // Only the last version can get more intervals, so add them before its successor.
 		earlier = earlier[:have-1]
 		if op, needed := amendment(source.untilReplaced(have-1, copied), copied.Versions[have-1]); needed {
 			add(op, have)
@@ -142,8 +143,9 @@ func Steps(source, copied History, mark Mark) []dsv.Op {
 	return ops
 }
 
-// markingDelete returns h with its last version marked as deleted, if a delete has come before its destroy. A copy that
-// repeats the destroy cannot tell that by the times, and only a deleted secret gives way to a lower layer.
+// withDeleteMark returns h with its last version marked as deleted, if that version was deleted before it was
+// destroyed. The times of a copy that repeats the destroy would not show this, and it matters: only a deleted secret
+// falls through to a lower layer.
 func (h History) markingDelete(copied History) History {
 	last := len(h.Versions) - 1
 	if last < 0 || last >= len(copied.Versions) {
@@ -162,8 +164,8 @@ func (h History) markingDelete(copied History) History {
 	return h
 }
 
-// untilReplaced returns a version with its interval open if the import of the next will end it in the same way.
-// So readers of the copy find a value between the two steps.
+// untilReplaced returns version i with its last interval open, if the import of the next version will close it at the
+// same time. Readers of the copy then find a value between the two steps.
 func (h History) untilReplaced(i int, copied History) Version {
 	v := h.Versions[i]
 	canBeLive := !v.Destroyed
@@ -181,7 +183,7 @@ func (h History) untilReplaced(i int, copied History) Version {
 	return v
 }
 
-// amendment returns the operation that makes got like want, but for a destroy.
+// amendment returns the operation that makes got like want, except that it never destroys.
 func amendment(want, got Version) (_ dsv.Op, needed bool) {
 	in := &dsv.ImportedVersion{
 		Amend:     true,
@@ -199,7 +201,7 @@ func amendment(want, got Version) (_ dsv.Op, needed bool) {
 	return dsv.Op{Kind: dsv.OpImport, Import: in, Expires: want.Expires, Due: want.Due}, !same
 }
 
-// restatement returns an operation that changes no version, to carry a mark or metadata.
+// noopOperation returns an operation that changes no version, to carry a mark or metadata.
 func (h History) restatement() dsv.Op {
 	if len(h.Versions) == 0 {
 		return dsv.Op{Kind: dsv.OpSetMetadata, Metadata: new(dsv.MetadataChange)}
@@ -226,8 +228,8 @@ func metadataChange(source, copied History) *dsv.MetadataChange {
 	return &dsv.MetadataChange{Labels: source.Labels, ReplaceLabels: true, LimitsChange: LimitsChange(copied.Limits, source.Limits)}
 }
 
-// LimitsChange returns the change from old limits to new ones. It never lifts a lock, and takes the verb destroy only
-// if MaxVersions differs or it sets one.
+// LimitsChange returns the change from old limits to new ones. It never lifts a lock.
+// It needs the verb destroy only if MaxVersions differs or it sets a lock.
 func LimitsChange(old, want dsv.Limits) dsv.LimitsChange {
 	change := dsv.LimitsChange{TTLSeconds: &want.TTLSeconds, CASRequired: &want.CASRequired}
 	if want.NoDestroy && !old.NoDestroy {

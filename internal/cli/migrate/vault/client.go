@@ -35,7 +35,7 @@ const (
 	vaultPatience          = 30 * time.Second
 	vaultRateLimitPatience = 90 * time.Second
 
-	// vaultFirstContact replaces vaultPatience while no server has answered: the address is probably wrong.
+	// firstContactTimeout replaces retryTimeout while no server has answered: the address is probably wrong.
 	vaultFirstContact = 3 * time.Second
 
 	vaultFirstPause   = 200 * time.Millisecond
@@ -51,17 +51,17 @@ type Client struct {
 	token     string
 	namespace string
 	transport http.RoundTripper
-	patience  time.Duration // replaces the default limits if it is not 0
+	patience  time.Duration // replaces the default timeouts if it is not 0
 	note      func(format string, list ...any)
 
-	answered    atomic.Bool // some server has, with whatever status
-	isDSV       atomic.Bool // It has answered as a node of DSV.
+	answered    atomic.Bool // some server has answered, with any status
+	isDSV       atomic.Bool // The server has answered as a node of DSV.
 	toldOfPause sync.Once
 	mu          sync.Mutex
 	succeededAt time.Time
 }
 
-// vaultAnswer is the envelope of an answer. Data is nil if there is none.
+// vaultResponse is the envelope of a response. Data is nil if there is none.
 type vaultAnswer struct {
 	Data   json.RawMessage
 	Errors []string
@@ -79,14 +79,15 @@ func (a vaultAnswer) notFound() bool { return a.status == http.StatusNotFound }
 type Config struct {
 	Getenv   func(string) string
 	OwnAddrs []string      // of the DSV cluster, which speaks Vault's protocol too
-	OwnCA    string        // the file with that cluster's authority
-	Patience time.Duration // how long requests are repeated; 0 for the defaults
+	OwnCA    string        // the file with that cluster's CA certificate
+	Patience time.Duration // how long requests are retried; 0 for the defaults
 	Note     func(format string, list ...any)
 }
 
-// FromEnv returns a client by the variables of Vault's or OpenBao's own command line.
+// FromEnv returns a client that is configured by the environment variables of Vault's or OpenBao's own CLI.
 func FromEnv(c Config) (*Client, error) {
-	// A token goes only to the address of its own family. dsvnode dev exports both, with its own address.
+	// A token is sent only to the address with the same prefix, VAULT_ or BAO_. dsvnode dev exports both
+	// addresses, set to its own.
 	family := "VAULT_"
 	ours := func(variable string) bool { return slices.Contains(c.OwnAddrs, c.Getenv(variable)) }
 	if c.Getenv("VAULT_ADDR") == "" || ours("VAULT_ADDR") && c.Getenv("BAO_ADDR") != "" && !ours("BAO_ADDR") {
@@ -133,8 +134,8 @@ func FromEnv(c Config) (*Client, error) {
 
 func isHTTP(u *url.URL) bool { return (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" }
 
-// get reads a route below /v1/. It returns an answer that has data, or Vault's own "not found". Any other
-// answer is an error, after retries if the cause may pass.
+// get reads a route below /v1/. It returns a response that has data, or Vault's own "not found".
+// Any other response is an error, after retries if the cause may be temporary.
 func (v *Client) get(ctx context.Context, route string, query url.Values) (vaultAnswer, error) {
 	began := time.Now()
 	for backoff := vaultFirstPause; ; backoff = min(2*backoff, vaultLongestPause) {
@@ -191,7 +192,7 @@ func gaveUp(err error, tried, retryAfter time.Duration) error {
 	return e
 }
 
-// mayPass reports whether a request that failed may succeed later.
+// isRetryable reports whether a request that failed may succeed later.
 func mayPass(answer vaultAnswer, err error) bool {
 	if lost, ok := errors.AsType[*vaultUnreachable](err); ok {
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](lost.cause)
@@ -244,8 +245,8 @@ func (v *Client) follow(ctx context.Context, route string, query url.Values) (va
 
 func vaultError(detail string) error { return dsv.E(dsv.KindInternal, dsv.CodeInternal, detail) }
 
-// vaultUnreachable is the error of a request that got no whole answer. It hides its cause from
-// errors.As, because the advice for such causes is about DSV's own certificates.
+// vaultUnreachable is the error of a request that got no complete response.
+// It hides its cause from errors.As, because the advice for such causes is about DSV's own certificates.
 type vaultUnreachable struct{ cause error }
 
 func (e *vaultUnreachable) Error() string { return e.Unwrap().Error() }
@@ -294,8 +295,8 @@ func (v *Client) send(ctx context.Context, target string, header http.Header) (v
 	return answer, nil
 }
 
-// refusal returns the error that an answer stands for, with Vault's own text. The 404 of a proxy,
-// or of a route that does not exist, is an error: it says nothing about a secret.
+// responseError returns the error that a response stands for, with Vault's own text, or nil.
+// The 404 of a proxy, or of a route that does not exist, is an error: it says nothing about a secret.
 func (v *Client) refusal(route string, answer vaultAnswer) error {
 	switch {
 	case answer.status == http.StatusOK && answer.parsed && answer.Data != nil:

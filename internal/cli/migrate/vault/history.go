@@ -52,7 +52,7 @@ type vaultMetadata struct {
 
 type vaultVersion struct {
 	Created   time.Time `json:"created_time"`
-	Deletion  string    `json:"deletion_time"` // "" for none; it lies ahead under delete_version_after
+	Deletion  string    `json:"deletion_time"` // "" for none; in the future under delete_version_after
 	Destroyed bool
 	CreatedBy vaultActor `json:"created_by"`
 	DeletedBy vaultActor `json:"deleted_by"`

@@ -42,8 +42,8 @@ func (v *Client) openKV(ctx context.Context, path string) (*vaultKV, error) {
 	return kv, nil
 }
 
-// mountIn returns the beginning of path that is the mount, or "". For a path in a child
-// namespace, a server names the mount from the root namespace or from that child.
+// mountIn returns the prefix of path that is the mount, or "".
+// For a path in a child namespace, a server names the mount relative to either the root namespace or that child.
 func mountIn(path, named string) string {
 	for rest := named; rest != ""; _, rest, _ = strings.Cut(rest, "/") {
 		if strings.HasPrefix(path, rest) {
@@ -100,8 +100,8 @@ func (kv *vaultKV) route(section, path string) string {
 	return kv.mount + path
 }
 
-// list returns all keys of a folder, sorted; those of folders end with a slash. A policy of OpenBao can cut
-// a list without any mark, so list asks for what follows the last key until no new key comes.
+// list returns all keys of a folder, sorted. The keys of subfolders end with a slash.
+// A policy of OpenBao can truncate a list silently, so list requests what follows the last key until it gets no new key.
 func (kv *vaultKV) list(ctx context.Context, folder string) ([]string, error) {
 	route := kv.route("metadata/", folder)
 	page, limit, err := kv.firstPage(ctx, route)
@@ -129,8 +129,8 @@ func (kv *vaultKV) list(ctx context.Context, folder string) ([]string, error) {
 	return slices.Sorted(maps.Keys(seen)), nil
 }
 
-// firstPage also returns the parameter limit that the token's policy accepts. A policy can require
-// that parameter, and refuses a value above its own limit without naming that.
+// firstPage returns the first page, and a value of the parameter limit that the token's policy accepts.
+// A policy can require that parameter, and refuses a value above its maximum without naming the maximum.
 func (kv *vaultKV) firstPage(ctx context.Context, route string) (keys []string, limit string, err error) {
 	var refusal error
 	for _, limit := range []string{"", "max", "100", "10", "2", "1"} {
@@ -143,8 +143,8 @@ func (kv *vaultKV) firstPage(ctx context.Context, route string) (keys []string, 
 	return nil, "", refusal
 }
 
-// listAtOnce lists on a server that ignores the parameter after, as Vault does. The list
-// is known to be whole only when it is shorter than the limit that was asked for.
+// listAtOnce lists on a server that ignores the parameter after, as Vault does.
+// The list is known to be complete only when it is shorter than the requested limit.
 func (kv *vaultKV) listAtOnce(ctx context.Context, route string, known int) ([]string, error) {
 	for limit := known + 1; ; limit *= 2 {
 		keys, status, err := kv.page(ctx, route, "", strconv.Itoa(limit))

@@ -18,10 +18,10 @@ const defaultMaxVersions = 10
 type vaultLimits struct {
 	MaxVersions int64    `json:"max_versions"`
 	CASRequired bool     `json:"cas_required"`
-	DeleteAfter duration `json:"delete_version_after"` // a negative one of the mount turns that of each entry off
+	DeleteAfter duration `json:"delete_version_after"` // a negative value on the mount disables that of each entry
 }
 
-// duration is one as Vault prints it, like 1h0m0s.
+// duration is a time.Duration in the form that Vault prints, like 1h0m0s.
 type duration time.Duration
 
 func (d *duration) UnmarshalText(text []byte) error {
@@ -47,7 +47,7 @@ func (kv *vaultKV) readLimits(ctx context.Context) (refusal, _ error) {
 	return nil, nil
 }
 
-// limit gives h the limits that Vault applies to an entry with its own ones. mount is nil if it is unknown.
+// applyLimits sets in h the effective limits of an entry, from its own and the mount's. mount is nil if it is unknown.
 func limit(h *migrate.History, own vaultLimits, mount *vaultLimits) {
 	known := *cmp.Or(mount, &vaultLimits{})
 	ttl := cmp.Or(own.DeleteAfter, known.DeleteAfter)
@@ -64,7 +64,7 @@ func limit(h *migrate.History, own vaultLimits, mount *vaultLimits) {
 	h.Limits.MaxVersions = max(own.MaxVersions, mount.MaxVersions)
 	h.MaxOfMount = own.MaxVersions == 0
 	h.Keeps = h.Limits.MaxVersions
-	if h.Keeps == 0 && len(h.Versions) <= defaultMaxVersions { // A source that has more has no such default.
+	if h.Keeps == 0 && len(h.Versions) <= defaultMaxVersions { // A source that keeps more versions has no such default.
 		h.Keeps = defaultMaxVersions
 	}
 }

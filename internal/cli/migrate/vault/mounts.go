@@ -27,7 +27,7 @@ func (e engineInfo) isKV() bool {
 type Mount struct {
 	Path     string          // relative to the client's namespace
 	Folder   string          // the selected part of it; "" for all
-	Settings dsv.MountChange // that record it in DSV
+	Settings dsv.MountChange // to create it in DSV
 }
 
 // Mount describes the engine.

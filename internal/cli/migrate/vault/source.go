@@ -12,10 +12,10 @@ import (
 	"github.com/dsvault/dsv/internal/cli/migrate"
 )
 
-// maxVaultDepth bounds the walk through folders. No namespace is as deep, but --except may leave entries out.
+// maxVaultDepth bounds the walk through folders. No namespace may be that deep, but --except may exclude the deep entries.
 const maxVaultDepth = 64
 
-// Selection says which entries a [Source] has. Whatever else is left out without an error, the client names in a note.
+// Selection says which entries a [Source] has. The client prints a note for anything else that it skips without an error.
 type Selection struct {
 	Path    string                    // begins with the mount; the entries at and below it count
 	History bool                      // the limits of the mount are read, and an entry at Path counts even if it is not live
@@ -50,7 +50,7 @@ func (v *Client) Open(ctx context.Context, chosen Selection) (*Source, error) {
 	return &Source{chosen: chosen, kv: kv}, nil
 }
 
-// ReadLimits makes [Source.History] tell the limits of the mount, as far as the token may read them, although the
+// ReadLimits makes [Source.History] include the limits of the mount, as far as the token may read them, even though the
 // selection has no History.
 func (s *Source) ReadLimits(ctx context.Context) (err error) {
 	if s.kv.versioned {
