@@ -18,11 +18,11 @@ import (
 
 const (
 	callbackPath = "/oidc/callback"
-	// browserTimeout is how long a person has to log in.
+	// browserTimeout is how long a user has to log in.
 	browserTimeout = 10 * time.Minute
 )
 
-// Browser has the person log in with a browser on this machine, and waits for that. open takes them to a URL, and must
+// Browser lets the user log in with a browser on this machine, and waits for that. open takes them to a URL, and must
 // not block. The provider sends them back to http://127.0.0.1:PORT/oidc/callback; the port 0 selects a free one.
 func (p *Provider) Browser(ctx context.Context, port uint16, open func(url string)) (Tokens, error) {
 	if p.oauth.Endpoint.AuthURL == "" {
@@ -52,8 +52,8 @@ func (p *Provider) Browser(ctx context.Context, port uint16, open func(url strin
 	return tokensOf(oauth.Exchange(p.context(ctx), answer.Get("code"), oauth2.VerifierOption(verifier)))
 }
 
-// awaitCallback returns the query of the first request that has the state, and closes the listener. Any web page can
-// send other requests, so those end nothing.
+// awaitCallback returns the query of the first request that has the state, and closes the listener.
+// Any web page can send other requests, so those do not stop the wait.
 func awaitCallback(ctx context.Context, listener net.Listener, state string) (url.Values, error) {
 	answers := make(chan url.Values, 1)
 	mux := http.NewServeMux()
@@ -64,7 +64,7 @@ func awaitCallback(ctx context.Context, listener net.Listener, state string) (ur
 			return
 		}
 		const page = "You can close this page. The terminal shows the result of your login.\n"
-		w.Header().Set("Content-Length", strconv.Itoa(len(page))) // So the page is whole once it is flushed.
+		w.Header().Set("Content-Length", strconv.Itoa(len(page))) // With a length, the page is complete once it is flushed.
 		fmt.Fprint(w, page)
 		_ = http.NewResponseController(w).Flush() // The login counts even if the browser has left.
 		select {

@@ -9,13 +9,13 @@ import (
 	"golang.org/x/oauth2"
 )
 
-// Device has the person enter a code on any device, and waits for that. show tells them where, and the code.
-// It uses PKCE, which Keycloak demands here too of a client that has it in the browser.
+// Device lets the user enter a code on any device, and waits for that. show displays the URL and the code.
+// It uses PKCE, which Keycloak requires in this flow too if the client uses it in the browser.
 func (p *Provider) Device(ctx context.Context, show func(url, code string)) (Tokens, error) {
 	if p.oauth.Endpoint.DeviceAuthURL == "" {
 		return Tokens{}, errors.New("the provider offers no login with a code on another device: use a browser")
 	}
-	// Left to guess the style, the library would send each poll in both, and be told to slow down.
+	// If it had to guess the style, the library would send each poll in both styles, and be told to slow down.
 	oauth := p.oauth
 	oauth.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
 	if oauth.ClientSecret == "" || slices.Contains(p.authMethods, "client_secret_post") {

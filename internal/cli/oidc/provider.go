@@ -1,5 +1,5 @@
-// Package oidc gets a person's ID token from an OpenID provider: in a browser on this machine (RFC 8252, with PKCE),
-// with a code on another device (RFC 8628), or by a refresh token. It does not verify the ID token; the nodes do.
+// Package oidc gets a user's ID token from an OpenID provider: in a browser on this machine (RFC 8252, with PKCE), with
+// a code on another device (RFC 8628), or by a refresh token. It does not verify the ID token; the nodes do.
 package oidc
 
 import (
@@ -33,11 +33,11 @@ type Config struct {
 	ClientID string `json:"client_id" yaml:"client_id"`
 	// ClientSecret is for providers that give one even to native applications, where it protects nothing.
 	ClientSecret string   `json:"client_secret,omitempty" yaml:"client_secret"`
-	Scopes       []string `json:"scopes,omitempty" yaml:"scopes"` // besides openid; nil for the usual ones
+	Scopes       []string `json:"scopes,omitempty" yaml:"scopes"` // besides openid; nil for defaultScopes
 	CAFile       string   `json:"ca_file,omitempty" yaml:"ca_file"`
 }
 
-// usualScopes are asked for if the provider lists them.
+// defaultScopes are requested if the provider lists them.
 var usualScopes = []string{"email", "profile", "groups", "offline_access"}
 
 // Tokens are the result of a flow.
@@ -167,10 +167,10 @@ func (p *Provider) context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, oauth2.HTTPClient, p.http)
 }
 
-// OfflineAccess reports whether a login asks for a refresh token that outlasts the person's session at the provider.
+// OfflineAccess reports whether a login asks for a refresh token that outlasts the user's session at the provider.
 func (p *Provider) OfflineAccess() bool { return slices.Contains(p.oauth.Scopes, "offline_access") }
 
-// Refresh gets a new ID token without the person. The old refresh token may be used up afterwards.
+// Refresh gets a new ID token without user interaction. The old refresh token may be used up afterwards.
 func (p *Provider) Refresh(ctx context.Context, refreshToken string) (Tokens, error) {
 	return tokensOf(p.oauth.TokenSource(p.context(ctx), &oauth2.Token{RefreshToken: refreshToken}).Token())
 }

@@ -15,7 +15,7 @@ import (
 // ErrNoRevocation means that the provider offers no way to revoke a token.
 var ErrNoRevocation = errors.New("the provider has no revocation endpoint")
 
-// Revoke ends a refresh token at its provider (RFC 7009). A token that has ended already is no error.
+// Revoke revokes a refresh token at its provider (RFC 7009). A token that is already invalid is no error.
 func Revoke(ctx context.Context, cfg Config, refreshToken string) error {
 	p, err := Discover(ctx, cfg)
 	switch {
