@@ -18,8 +18,8 @@ import (
 type Direct struct {
 	name    string
 	f       *os.File
-	opened  bool // here, and so to be closed
-	created bool // here, and so to be removed unless it is written
+	opened  bool // by OpenDirect, so Discard must close it
+	created bool // by OpenDirect, so Discard must remove it unless it was written
 }
 
 // OpenDirect makes a new file of mode 0600, or opens a pipe. The name "" or "-" stands for stdout, which may also be a
@@ -44,7 +44,7 @@ func OpenDirect(ctx context.Context, name string, stdout io.Writer) (*Direct, er
 	if err != nil {
 		return nil, err
 	}
-	// A file system without modes makes a new file readable for all, and a name may lead elsewhere by now.
+	// A file system without modes makes a new file readable for all, and the name may refer to another file by now.
 	info, err := d.f.Stat()
 	if err == nil {
 		_, inherited, _ := Follow(name)
@@ -70,8 +70,8 @@ func openPipe(ctx context.Context, name string) (*os.File, error) {
 	return f, CannotWrite(name, err)
 }
 
-// checkDirect refuses all but a private file or pipe. A pipe or socket that the process has inherited always counts,
-// since its owner and mode tell nothing of who reads it.
+// checkDirect refuses all but a private file or pipe.
+// A pipe or socket that the process has inherited always counts, since its owner and mode say nothing about who reads it.
 func checkDirect(name string, info fs.FileInfo, perm fs.FileMode, inherited bool) error {
 	owner, _ := disk.Owner(info)
 	isPipe := info.Mode()&(fs.ModeNamedPipe|fs.ModeSocket) != 0
@@ -88,7 +88,7 @@ func checkDirect(name string, info fs.FileInfo, perm fs.FileMode, inherited bool
 	return nil
 }
 
-// Commit writes b. After an error, Drop removes a file that was made here.
+// Commit writes b. After an error, Discard removes a file that OpenDirect has created.
 func (d *Direct) Commit(ctx context.Context, b []byte) error {
 	_, err := waiting.Await(ctx, func() (int, error) { return d.f.Write(b) }) // A pipe waits for its reader.
 	if err == nil && d.created {
@@ -100,7 +100,7 @@ func (d *Direct) Commit(ctx context.Context, b []byte) error {
 	return CannotWrite(d.name, err)
 }
 
-// Drop closes what was opened here, and removes a new file unless it was committed.
+// Discard closes a file that OpenDirect has opened, and removes a new file unless it was committed.
 func (d *Direct) Drop() {
 	if d.opened {
 		_ = d.f.Close()

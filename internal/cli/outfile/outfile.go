@@ -1,5 +1,5 @@
-// Package outfile writes files that hold secrets: whole or not at all, for their owner alone, and never through a
-// link that another user has planted.
+// Package outfile writes files that hold secrets: completely or not at all, readable only by their owner, and never
+// through a link that another user has planted.
 package outfile
 
 import (
@@ -18,15 +18,15 @@ import (
 	"github.com/dsvault/dsv/internal/cli/waiting"
 )
 
-// File is a file that is ready to be written: what can fail was tried, and the
-// room is taken. Until Commit the file is as it was.
+// File is a file that is ready to be written: it is open, and its space is reserved, so that Commit is unlikely to fail.
+// Until Commit, the file keeps its old content.
 type File struct {
 	name string
-	temp *disk.Pending // lies beside the file, after links are resolved, and takes its place; nil: f is written itself
+	temp *disk.Pending // is created beside the resolved file, and replaces it; nil if f is written in place
 	f    *os.File
-	size int64       // of f before; -1 for a device or a pipe
-	mode fs.FileMode // for f; 0 leaves it
-	seen fs.FileInfo // of name when it was ready; nil if there was none
+	size int64       // the original size of f; -1 for a device or a pipe
+	mode fs.FileMode // to set on f; 0 keeps its mode
+	seen fs.FileInfo // of name at the end of Prepare; nil if it did not exist
 }
 
 // Prepare opens the file name and reserves size bytes. If mode is 0, a new file gets 0600 and an
@@ -53,7 +53,7 @@ func Prepare(ctx context.Context, name string, size int, mode fs.FileMode) (*Fil
 func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 	path, process, foreign := Follow(name)
 	t := &File{name: name}
-	was, err := os.Lstat(path) // of the file that is written: name may lead elsewhere by now
+	was, err := os.Lstat(path) // Check the file that is written, since name may refer to another one by now.
 	if process {
 		was, err = stat(path)
 	}
@@ -70,7 +70,7 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 		return nil, CannotWrite(name, syscall.ELOOP)
 	case process || !was.Mode().IsRegular():
 		t.size = -1
-		// To open it again would begin at another place of the file: what the shell writes next would replace ours.
+		// Opening it again would give us a separate file offset, and the shell's next write would overwrite ours.
 		if fd, ok := openHere(path); ok {
 			t.f, err = duplicate(fd, name)
 			return t, CannotWrite(name, err)
@@ -94,7 +94,7 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 			return nil, CannotWrite(name, err)
 		}
 	}
-	// It has other names, is a mount of its own, or its directory or owner is not ours.
+	// Write in place: the file has other hard links, is a mount point, or its directory or owner is not ours.
 	if mode != disk.Perm(path, was) {
 		t.mode = mode
 	}
@@ -105,8 +105,8 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 	return t, nil
 }
 
-// planted reports whether somebody may have made a file or link in order to read what is written to it. The rule is that of
-// Linux's fs.protected_regular and fs.protected_symlinks.
+// isUntrusted reports whether another user may have created a file or link in order to read what is written to it.
+// The rule is that of Linux's fs.protected_regular and fs.protected_symlinks.
 func planted(path string, file fs.FileInfo) bool {
 	dir, err := os.Stat(filepath.Dir(path))
 	if err != nil || dir.Mode()&fs.ModeSticky == 0 || dir.Mode()&0o002 == 0 {
@@ -117,8 +117,8 @@ func planted(path string, file fs.FileInfo) bool {
 	return owner != os.Geteuid() && owner != dirOwner
 }
 
-// Private refuses a file that is there and that others can read: secrets do not
-// belong into it. unless says what allows it.
+// CheckPrivate refuses an existing file that others can read, since secrets must not go into it.
+// unless is appended to the error, and says how to allow it anyway.
 func Private(name, unless string) error {
 	_, process, _ := Follow(name)
 	was, err := os.Stat(name)
@@ -135,7 +135,7 @@ func OthersCanRead(f *os.File) bool {
 	return err == nil && info.Mode().IsRegular() && disk.PermOf(f, info)&0o044 != 0
 }
 
-// CannotWrite is err as the caller is told it: by the name that was given.
+// WriteError converts an error of writing for the user, with the file name that they gave. It returns nil for nil.
 func CannotWrite(name string, err error) error {
 	if err == nil || errors.Is(err, waiting.ErrInterrupted) {
 		return err
@@ -146,7 +146,7 @@ func CannotWrite(name string, err error) error {
 	return dsv.Invalid("", name+" cannot be written: "+err.Error())
 }
 
-// keepOwner gives the new file the owner of the one that was, if it may.
+// keepOwner gives the new file the owner of the old one, and reports whether that worked.
 func (t *File) keepOwner(was fs.FileInfo) bool {
 	now, err := t.temp.Stat()
 	if err != nil {
@@ -157,8 +157,9 @@ func (t *File) keepOwner(was fs.FileInfo) bool {
 	return uid == newUID && gid == newGID || t.temp.Chown(uid, gid) == nil
 }
 
-// Follow returns the path of name with all links resolved, whether or not it exists, and
-// whether that is an open file of a process, like /dev/stdout. It is foreign if it, or a link that leads to it, is planted.
+// Resolve returns the path of name with all links resolved, whether or not it exists.
+// process reports that it is an open file of a process, like /dev/stdout.
+// untrusted reports that another user may have planted it, or a link that leads to it.
 func Follow(name string) (path string, process, foreign bool) {
 	path = absolute(name)
 	for range 40 { // as many as Linux follows
@@ -186,7 +187,7 @@ func Follow(name string) (path string, process, foreign bool) {
 	return path, false, foreign
 }
 
-// Same reports whether two names stand for one file, be it there or not.
+// Same reports whether two names refer to one file, whether or not it exists.
 func Same(a, b string) bool {
 	x, err1 := stat(a)
 	y, err2 := stat(b)
@@ -230,7 +231,7 @@ func (t *File) CommitUnlessChanged(b []byte) (changed bool, err error) {
 	if now, _ := os.Stat(t.name); t.size < 0 || now == nil || t.seen != nil && now.ModTime().Equal(t.seen.ModTime()) {
 		return false, t.Commit(b)
 	}
-	t.size = -1 // else Drop would cut off what was saved
+	t.size = -1 // Otherwise Discard would truncate what was saved.
 	return true, nil
 }
 
@@ -246,14 +247,14 @@ func (t *File) Stream() *os.File {
 	return t.f
 }
 
-// Drop leaves the file as it was, unless it was committed. t may be nil.
+// Discard leaves the file as it was, unless it was committed. t may be nil.
 func (t *File) Drop() {
 	switch {
 	case t == nil:
 	case t.temp != nil:
 		_ = t.temp.Cleanup()
 	case t.size >= 0:
-		_ = t.f.Truncate(t.size) // fails where it was committed, and so closed
+		_ = t.f.Truncate(t.size) // After Commit the file is closed, so this fails harmlessly.
 		fallthrough
 	default:
 		_ = t.f.Close()

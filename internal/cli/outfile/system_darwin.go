@@ -1,4 +1,4 @@
 package outfile
 
-// mounted: single files are never mounts here.
+// mounted returns false, since single files are never mount points here.
 func mounted(string) bool { return false }

@@ -2,8 +2,7 @@ package outfile
 
 import "golang.org/x/sys/unix"
 
-// mounted reports whether a file is a mount of its own, as containers have it: no
-// other file can take its place.
+// mounted reports whether a file is a mount point, as is common in containers. No other file can replace it.
 func mounted(path string) bool {
 	var s unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, 0, 0, &s)

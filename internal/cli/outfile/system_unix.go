@@ -17,7 +17,7 @@ func IsReserved(string) bool { return false }
 
 func stat(path string) (fs.FileInfo, error) { return os.Stat(path) }
 
-// absolute does not clean the path: behind a link, .. leads elsewhere than the text says.
+// absolute makes a path absolute without cleaning it: after a link, .. leads elsewhere than the text suggests.
 func absolute(name string) string {
 	if here, err := os.Getwd(); err == nil && !filepath.IsAbs(name) {
 		return here + "/" + name
@@ -29,7 +29,7 @@ func isOfProcess(path string) bool {
 	return strings.HasPrefix(path, "/proc/") || strings.HasPrefix(path, "/dev/fd/")
 }
 
-// openHere returns the open file of this process that path stands for.
+// ownDescriptor returns the file descriptor of this process that path stands for.
 func openHere(path string) (fd int, ok bool) {
 	dir, base := filepath.Split(path)
 	fd, err := strconv.Atoi(base)
@@ -44,7 +44,7 @@ func duplicate(fd int, name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// replaceable reports whether all who use a file would see one that takes its place.
+// replaceable reports whether all users of a file would see a new file that replaces it.
 func replaceable(path string, file fs.FileInfo) bool {
 	return !mounted(path) && file.Sys().(*syscall.Stat_t).Nlink == 1
 }

@@ -15,7 +15,7 @@ import (
 // IsReserved reports whether the system would give a file of this name another name, or take it for a device.
 func IsReserved(name string) bool { return !filepath.IsLocal(name) || strings.HasSuffix(name, ".") }
 
-// openHere gives the standard streams the names that they have on Unix, since Windows has none for them.
+// ownDescriptor returns the standard stream for its Unix name, since Windows has no names for them.
 func openHere(path string) (f *os.File, ok bool) {
 	switch filepath.ToSlash(path) {
 	case "/dev/stdin":
@@ -57,7 +57,7 @@ func duplicate(f *os.File, name string) (*os.File, error) {
 	return os.NewFile(uintptr(handle), name), nil
 }
 
-// replaceable reports whether all who use a file would see one that takes its place.
+// replaceable reports whether all users of a file would see a new file that replaces it.
 func replaceable(path string, _ fs.FileInfo) bool {
 	f, err := os.Open(path)
 	if err != nil {
