@@ -40,7 +40,7 @@ func JSONOfYAML(text []byte) ([]byte, error) {
 // controls are the control characters that package json lets through. The last byte of each is its number.
 var controls = regexp.MustCompile(`[\x{7f}-\x{9f}]`)
 
-// yamlOf is a text of JSON in YAML, with the same names and order.
+// yamlOf converts JSON to YAML, with the same names and order.
 func yamlOf(b []byte) ([]byte, error) {
 	var n yaml.Node
 	if err := yaml.Unmarshal(b, &n); err != nil {
@@ -56,11 +56,11 @@ func yamlOf(b []byte) ([]byte, error) {
 	return out.Bytes(), e.Close()
 }
 
-// oldYAML are strings that readers of YAML 1.1 take for something else, at least by
-// their first letter, and that the library writes without quotes.
+// oldYAML matches strings that YAML 1.1 parsers may read as another type, judging by their first letter, and that the
+// library writes without quotes.
 var oldYAML = regexp.MustCompile(`(?is)^(y|n|yes|no|on|off|[^a-z].*)$`)
 
-// plain takes JSON's brackets and quotes away, where no YAML needs them.
+// useBlockStyle removes JSON's brackets and quotes wherever no version of YAML needs them.
 func plain(n *yaml.Node) {
 	switch {
 	case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!str" && oldYAML.MatchString(n.Value):

@@ -26,8 +26,7 @@ func HasToken(text string) bool { return tokenText().MatchString(text) }
 // tokenText finds a token or a JWT that was given in the place of a file name or the like.
 var tokenText = lazy.Regexp(`(admin\.)?dsv\.[0-9a-f]{16}\.[\w-]+|dsv\.p\.[\w.-]{40,}|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]+`)
 
-// Shown replaces control characters, which a terminal would obey. Some text comes from nodes, and a
-// node may be hostile.
+// Sanitize replaces control characters, which a terminal would obey. Some text comes from nodes, and a node may be hostile.
 func Shown(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) || r == '\n' {
@@ -37,7 +36,7 @@ func Shown(s string) string {
 	}, s)
 }
 
-// Count is n as text, "?" where it is unknown.
+// FormatCount returns n as text, or "?" for a negative n, which means unknown.
 func Count(n int64) string {
 	if n < 0 {
 		return "?"
@@ -45,7 +44,7 @@ func Count(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// Some is "1 secret" or "2 secrets".
+// Pluralize returns a number with a noun, like "1 secret" or "2 secrets".
 func Some(n int, what string) string {
 	if n != 1 {
 		what += "s"
@@ -53,7 +52,7 @@ func Some(n int, what string) string {
 	return strconv.Itoa(n) + " " + what
 }
 
-// When is t to the second, "-" where there is none.
+// FormatTime returns t in UTC to the second, or "-" for the zero time.
 func When(t dsv.Time) string {
 	if t.IsZero() {
 		return "-"
@@ -61,7 +60,7 @@ func When(t dsv.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
-// YesNo is "yes" or "no".
+// YesNo returns "yes" or "no".
 func YesNo(b bool) string {
 	if b {
 		return "yes"
@@ -69,10 +68,10 @@ func YesNo(b bool) string {
 	return "no"
 }
 
-// NoteFunc tells the user something beside the result of a command. Libraries take one in the place of a stream.
+// NoteFunc prints a message for the user, apart from the result of a command. Libraries take one instead of a stream.
 type NoteFunc func(format string, list ...any)
 
-// Lines names lines of a file that do not stop the command, and may not do what was meant.
+// Lines prints a note for each line of a file that does not stop the command, but may not do what was meant.
 func (note NoteFunc) Lines(level string, lines []dsv.Fault) {
 	for _, f := range lines {
 		note("%s: line %d: %s %s", level, f.Line, f.Name, f.Detail)

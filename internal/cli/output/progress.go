@@ -15,8 +15,8 @@ const (
 	lineInterval  = 2 * time.Second
 )
 
-// Progress says how far some work is. It travels as the only argument of a note, so that a library needs no more than
-// its [NoteFunc], and a [Meter] can draw it.
+// Progress is the progress of some work. It is passed as the only argument of a note, so that a library needs no more
+// than its [NoteFunc], and a [Meter] can draw it.
 type Progress struct {
 	Verb        string // such as "stored"
 	Done, Total int
@@ -120,7 +120,7 @@ func (m *Meter) Line(w io.Writer, p Progress) {
 // Clear takes the bar off the screen, so that other text can follow. The next progress draws it again.
 func (m *Meter) Clear() { m.Aside(func() {}) }
 
-// Aside clears the bar, and keeps it away while write runs.
+// WithBarHidden clears the bar, and keeps it hidden while write runs.
 func (m *Meter) Aside(write func()) {
 	if m != nil {
 		m.mu.Lock()

@@ -15,10 +15,10 @@ import (
 
 const (
 	columnGap    = 2
-	wrappedWidth = 16 // below which no column is wrapped
+	wrappedWidth = 16 // no column is wrapped to less than this
 )
 
-// Table returns what write puts out with [Row], in columns that fit a width. With width 0 each row is one line.
+// Table returns the rows that write produces with [Row], in columns that fit a width. With width 0 each row is one line.
 func Table(width int, write func(w io.Writer)) []byte {
 	var b bytes.Buffer
 	w := tabwriter.NewWriter(&b, 0, 0, columnGap, ' ', 0)
@@ -65,7 +65,8 @@ func fit(text string, width int) string {
 // table is rows of cells.
 type table [][]string
 
-// fit wraps the widest columns. Those that do not fit even then follow in a second table, beside the first column.
+// fit wraps the widest columns.
+// The columns that do not fit even then follow in a second table, which repeats the first column.
 func (t table) fit(out *strings.Builder, width int) {
 	full, least := t.widths()
 	n := len(full)
@@ -93,8 +94,8 @@ func (t table) fit(out *strings.Builder, width int) {
 // isRemark reports whether a row only adds to the one above, like the time and author of a version's import.
 func isRemark(cells []string) bool { return cells[0] == "" && cells[1] == "" }
 
-// remarkBehind returns all of a remark as a row of the table that follows the first n columns. A time that
-// stayed there, without its words, would be read by the heading of its column.
+// moveRemark returns a whole remark as a row of the second table, which follows the first n columns.
+// A time that stayed in the first table without its words would seem to belong to the heading of its column.
 func remarkBehind(cells []string, n int) []string {
 	moved := slices.Concat(cells[:1], cells[n:])
 	last := len(moved) - 1
@@ -102,7 +103,7 @@ func remarkBehind(cells []string, n int) []string {
 	return moved
 }
 
-// widths returns what each column takes as it is, and when it is wrapped.
+// widths returns the width of each column, unwrapped and fully wrapped.
 func (t table) widths() (full, least []int) {
 	for _, cells := range t {
 		for i, cell := range cells {
@@ -126,7 +127,7 @@ func lineWidth(columns []int) int {
 	return sum
 }
 
-// shrink narrows the widest columns until all fit, or until each is at its least.
+// shrink narrows the widest columns until all fit, or until each is at its minimum.
 func shrink(widths, least []int, width int) []int {
 	for lineWidth(widths) > width {
 		widest := -1
