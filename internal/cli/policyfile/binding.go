@@ -181,5 +181,6 @@ func prefixed(prefix string, values []string) []string {
 	return lists.Map(values, func(v string) string { return prefix + v })
 }
 
-// sortedSet keeps the order in which values are written from counting as a change, which would end logins.
+// sortedSet sorts values and removes duplicates, so that a different order does not count as a change, which
+// would invalidate logins.
 func sortedSet(values []string) []string { return slices.Compact(slices.Sorted(slices.Values(values))) }

@@ -1,7 +1,7 @@
 package policyfile
 
-// This file finds the values of a binding that look like more than they are. It is no part of the log's rules, so
-// stored bindings keep their meaning.
+// This file finds values in a binding that seem to mean more than they do, such as a list or a regular expression.
+// These checks are not part of the log's rules, so stored bindings keep their meaning.
 
 import (
 	"cmp"
@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
-// trap is a form of value that people write with a meaning that a binding does not give it.
+// pitfall is a form of value that users write with a meaning that a binding does not give it.
 type trap struct {
 	form func() *regexp.Regexp
 	why  string
@@ -52,7 +52,7 @@ var (
 	}
 	audienceTraps = []trap{newTrap(`\*`, "is compared as it is, since an audience has no wildcard: name each one")}
 
-	// doubts are the traps for claims that can have any text. Such a value may be meant, so it gets only a warning.
+	// softPitfalls are for claims that can have any text. Such a value may be intended, so it gets only a warning.
 	doubts = []trap{
 		asTemplate, asPattern,
 		newTrap(`^[^=]*,[^=]*$`, asList.why), // The name of a group in LDAP has commas and equal signs.
@@ -63,7 +63,7 @@ var (
 	}
 )
 
-// sprung returns what the first trap says of a value, or "".
+// explainPitfall returns the message of the first pitfall that matches value, or "".
 func sprung(name, value string, traps ...trap) string {
 	i := slices.IndexFunc(traps, func(t trap) bool { return t.form().MatchString(value) })
 	if i < 0 {
@@ -78,7 +78,8 @@ type valueCheck struct {
 	warnings []string
 }
 
-// check returns values without their escapes. It refuses those that spring one of traps, and warns of the doubtful.
+// check returns values without their escapes.
+// It refuses a value that matches one of pitfalls, and warns of one that matches one of soft.
 func (c *valueCheck) check(name string, values Values, traps, doubts []trap) (plain Values) {
 	for _, value := range values {
 		if fault := cmp.Or(sprung(name, value, negation), sprung(name, strings.TrimPrefix(value, `\!`), traps...)); fault != "" {
@@ -109,7 +110,8 @@ func (c *valueCheck) checkClaimName(claim string) {
 	}
 }
 
-// checkValues returns the spec without the escapes in its values, and warnings of those that may be meant otherwise.
+// checkValues returns the spec without the escapes in its values, and warnings about values that may not mean what
+// their author expects.
 func (s BindingSpec) checkValues() (_ BindingSpec, warnings []string, _ error) {
 	var c valueCheck
 	s.Repository = c.check("repository", s.Repository, repositoryTraps, nil)
@@ -135,7 +137,7 @@ func (s BindingSpec) checkValues() (_ BindingSpec, warnings []string, _ error) {
 
 var storedNegation = regexp.MustCompile(`^(refs/(heads|tags)/)?!`)
 
-// falseExclusions warns of the values of a stored binding that look as if they kept somebody out.
+// negationWarnings warns of the values of a stored binding that look like exclusions, but are none.
 func falseExclusions(b dsv.Binding) (warnings []string) {
 	for _, claim := range slices.Sorted(maps.Keys(b.Claims)) {
 		for _, value := range b.Claims[claim] {
@@ -147,7 +149,8 @@ func falseExclusions(b dsv.Binding) (warnings []string) {
 	return warnings
 }
 
-// variableWarnings says where the variables of a binding and those of its roles do not meet, if all of these are known.
+// variableWarnings warns where the variables of a binding do not match those of its roles.
+// It returns nothing unless all the roles are known.
 func variableWarnings(b dsv.Binding, roles []*auth.Role) (warnings []string) {
 	if len(roles) < len(b.Roles) {
 		return nil

@@ -16,7 +16,8 @@ func NewDocument() Document {
 // Encode returns the YAML that [Read] reads. It leaves out empty sections, so that they delete nothing.
 func (d Document) Encode() ([]byte, error) { return d.encode(false) }
 
-// encode keeps the empty sections of a complete document, which then delete what a cluster has of their kind.
+// encode returns the YAML. If complete is true, it keeps empty sections, which delete all of a cluster's
+// items of their kind.
 func (d Document) encode(complete bool) ([]byte, error) {
 	var root yaml.Node
 	if err := root.Encode(d); err != nil {

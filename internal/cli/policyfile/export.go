@@ -13,8 +13,9 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Export returns the file that gives a cluster the same items within a prefix. What grants nothing any more is left out
-// with a note, since a role or an issuer of the same name would revive it. An item that no file can express is an error.
+// Export returns the file that gives a cluster the same items within a prefix. An item that grants nothing any
+// more is left out with a note, since a new role or issuer of the same name would revive it. An item that no file
+// can express is an error.
 func Export(current []Item, prefix auth.Prefix) (text []byte, notes []string, err error) {
 	doc := NewDocument()
 	var exported []Item
@@ -104,7 +105,7 @@ func escapeNegation(value string) string {
 	return value
 }
 
-// checkExport reads a file back, so that it never grants anything else than the items do.
+// checkExport parses an exported file again, to make sure that it grants exactly what the items do.
 func checkExport(text []byte, items []Item) error {
 	doc, err := decode(text)
 	if err != nil {

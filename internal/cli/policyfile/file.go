@@ -18,14 +18,14 @@ import (
 // File is the policy that a cluster, or one prefix in it, is to have.
 type File struct {
 	Items []Item // roles, issuers and then bindings, each sorted
-	// sections tells for each type whether the file has its section, be it empty.
+	// sections records for each type whether the file has its section, even an empty one.
 	sections map[string]bool
 
 	prefix auth.Prefix
 	owners map[auth.Prefix]bool // of the items that the file governs
 }
 
-// Document is what a file says, before any check.
+// Document is the content of a file, before any check.
 type Document struct {
 	Roles    map[string]RoleSpec    `yaml:"roles"`
 	Issuers  map[string]IssuerSpec  `yaml:"issuers"`
@@ -44,8 +44,8 @@ func (v *Values) UnmarshalYAML(n *yaml.Node) error {
 	return new(yamlfile.Decoder).Decode(n, (*[]string)(v))
 }
 
-// Read reads the file of a prefix, in YAML or JSON. That of the cluster's file is [auth.Everything]. The error
-// names every item that is wrong.
+// Read reads the file of a prefix, in YAML or JSON. For the whole cluster's file, prefix is [auth.Everything].
+// The error names every invalid item.
 func Read(name string, prefix auth.Prefix) (*File, error) {
 	text, err := textfile.Read(name)
 	if err != nil {

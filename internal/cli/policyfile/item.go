@@ -14,13 +14,13 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Item is a role, an issuer or a binding: as a cluster has it, or without an id as somebody wants it.
+// Item is a role, an issuer or a binding. It is either one that a cluster has, or a desired one, which has no id.
 type Item struct {
 	dsv.PolicyItem `json:"-"` // Value has the same fields.
 
 	Ref
 	Value  any     // a dsv.Role, dsv.Issuer or dsv.Binding
-	Fields []Field // the content, for people
+	Fields []Field // the content, for display
 	Needs  []Ref   // the issuer and then the roles of a binding
 	// Orphan marks a binding of a cluster whose issuer or last role was deleted, even if its name is in use again.
 	Orphan bool
@@ -30,7 +30,7 @@ type Item struct {
 	Warnings []string
 
 	setting func(dsv.PolicyItem) (*auth.Setting, error)
-	// mayReplace, if set, refuses to take the place of an item by mistake.
+	// checkReplace, if set, returns an error if replacing last is probably a mistake.
 	mayReplace func(last Item) error
 	// defaultAudience marks a wanted binding that names no audience.
 	defaultAudience bool
@@ -50,12 +50,12 @@ type Field struct {
 	Value string `json:"value"`
 }
 
-// Setting returns the setting that puts the item in the place of last, or creates it if last is zero.
+// Setting returns the setting that replaces last with the item, or creates the item if last is zero.
 func (i Item) Setting(last Item) (*auth.Setting, error) {
 	return i.setting(dsv.PolicyItem{ID: last.ID, Name: i.Name, Revision: last.Revision})
 }
 
-// Outlasts reports whether a cluster's binding still admits logins once one of its needs is deleted.
+// SurvivesDelete reports whether a cluster's binding still admits logins after one of its Needs is deleted.
 func (i Item) Outlasts(deleted Ref) bool {
 	isLeft := func(r Ref) bool {
 		return r.Type == auth.RoleType && r != deleted && !slices.Contains(i.DeletedRoles, r.Path)
@@ -63,7 +63,7 @@ func (i Item) Outlasts(deleted Ref) bool {
 	return !i.Orphan && deleted.Type == auth.RoleType && slices.ContainsFunc(i.Needs, isLeft)
 }
 
-// checked returns the item, and an error if the log would refuse its content.
+// validated returns the item, and an error if the log would refuse its content.
 func (i Item) checked() (Item, error) {
 	_, err := i.Setting(Item{})
 	return i, err
@@ -81,7 +81,7 @@ func Items(p dsv.Policy) ([]Item, error) {
 			b.Roles = []string{b.Role}
 			b.RoleIDs = []string{b.RoleID}
 		}
-		b.Role = auth.Only(b.Roles) // The node's text for older clients names no role.
+		b.Role = auth.Only(b.Roles) // What the node puts here for older clients is not the name of a role.
 		b.RoleID = auth.Only(b.RoleIDs)
 		i := bindingItem(b)
 		i.Warnings = falseExclusions(b)

@@ -26,8 +26,8 @@ func (all Issuers) named(name string) *dsv.Issuer {
 	return nil
 }
 
-// Complete gives a binding that names no audience the default of its issuer's mode. It does not take the issuer's own
-// audience, since an administrator must not sign a text that a node has supplied.
+// Complete gives a binding that names no audience the default of its issuer's mode.
+// It does not take the issuer's own audience, since an admin must not sign a text that a node has supplied.
 func (all Issuers) Complete(item Item) Item {
 	b, _ := item.Value.(dsv.Binding)
 	if issuer := all.named(b.Issuer); !item.defaultAudience || issuer == nil || !issuer.EndToEnd {
@@ -39,7 +39,8 @@ func (all Issuers) Complete(item Item) Item {
 	return completed
 }
 
-// Twins returns the names of the issuers through which the callers of one issuer log in in the other mode.
+// Counterparts returns the names of the issuers through which the callers of one issuer log in in the other mode,
+// end-to-end or ordinary.
 func (all Issuers) Twins(name string) []string {
 	own := all.named(name)
 	if own == nil {
@@ -51,8 +52,8 @@ func (all Issuers) Twins(name string) []string {
 	})
 }
 
-// PossibleTwins returns the issuers that would be twins if they had the same source of keys. They may belong to another
-// provider, since Kubernetes clusters often share their claim iss.
+// PossibleCounterparts returns the issuers that would be counterparts if they had the same source of keys.
+// They may belong to another provider, since Kubernetes clusters often share their claim iss.
 func (all Issuers) PossibleTwins(name string) []string {
 	own := all.named(name)
 	if own == nil {
@@ -64,7 +65,7 @@ func (all Issuers) PossibleTwins(name string) []string {
 	})
 }
 
-// audienceWarnings tells of an end-to-end issuer whose JWTs clients cannot recognize by themselves.
+// audienceWarnings warns of an end-to-end issuer whose JWTs clients cannot recognize by themselves.
 func audienceWarnings(i dsv.Issuer) []string {
 	if !i.EndToEnd || i.Audience == "" || dsv.IsEndToEndAudience(i.Audience) {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// The actions of a Change.
+// These are the actions of a Change.
 const (
 	Create = "create"
 	Update = "update"
@@ -26,8 +26,8 @@ type Change struct {
 	Admits string `json:"-"`
 }
 
-// Put returns the change that replaces last by item, or creates item if last is zero. Of last, only the id and the
-// revision get into the setting: an administrator must not sign content that a node has supplied.
+// Put returns the change that replaces last by item, or creates item if last is zero.
+// Of last, only the id and the revision get into the setting: an admin must not sign content that a node has supplied.
 func Put(item, last Item) (Change, error) {
 	if item.mayReplace != nil {
 		if err := item.mayReplace(last); err != nil {
@@ -54,9 +54,9 @@ func Remove(last Item) Change {
 	return Change{Action: Delete, Ref: last.Ref, Removed: last.Fields, Setting: auth.Deletion(last.Type, last.ID)}
 }
 
-// Plan returns the changes that make a cluster with the items current match a file. Bindings are deleted first, so
-// that they never get the wider rights of a changed role. Roles and issuers are deleted last, when nothing needs them.
-// No state on the way grants what neither the cluster nor the file does.
+// Plan returns the changes that make a cluster with the items current match a file. Bindings are deleted first, so that
+// they never get the wider rights of a changed role. Roles and issuers are deleted last, when nothing needs them. No
+// intermediate state grants anything that neither the cluster nor the file grants.
 func Plan(f *File, current []Item) ([]Change, error) {
 	wanted := byRef(f.Items)
 	var first, changes, last []Change
@@ -106,10 +106,11 @@ func Plan(f *File, current []Item) ([]Change, error) {
 	return slices.Concat(first, changes, last), nil
 }
 
-// mixesTerms reports whether more than one of a binding, its roles and its issuer are updated. In either order, the old
-// callers might then get the new rights or the new callers the old ones, so the binding must be away meanwhile.
+// needsRecreate reports whether more than one of a binding, its roles and its issuer are updated.
+// In either order of the updates, the old callers might get the new rights, or the new callers the old ones.
+// So the binding is deleted first, and created again afterwards.
 func (i Item) mixesTerms(risky map[Ref]bool) bool {
-	updated := map[string]bool{} // by type, since roles only add up among themselves
+	updated := map[string]bool{} // by type, since several roles only add to each other's rights
 	for _, r := range append([]Ref{i.Ref}, i.Needs...) {
 		if risky[r] {
 			updated[r.Type] = true

@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// RuleWarnings tells of the rules that may not work as they look in a role, or as a binding gives them. It finds the
-// binding's roles in items. For an issuer, it tells what its audience does not protect.
+// RuleWarnings warns of rules that may not work as they look, in a role or as a binding grants them.
+// It finds the binding's roles in items. For an issuer, it warns of what its audience does not protect.
 func RuleWarnings(item Item, items []Item) []string {
 	switch value := item.Value.(type) {
 	case dsv.Role:
@@ -23,12 +23,12 @@ func RuleWarnings(item Item, items []Item) []string {
 	return nil
 }
 
-// JointWarnings tells which exceptions in the named roles another of them undoes. It finds the roles in items.
+// JointWarnings warns of the exceptions in the named roles that another of those roles undoes. It finds the roles in items.
 func JointWarnings(names []string, items []Item) []string {
 	return auth.JointWarnings(rolesNamed(names, items))
 }
 
-// SideEffects returns the warnings that the other bindings of a cluster get anew once the wanted items are stored.
+// SideEffects returns the new warnings that the other bindings of a cluster get once the wanted items are stored.
 func SideEffects(current, wanted []Item) (warnings []string) {
 	replaced := byRef(wanted)
 	isReplaced := func(r Ref) bool { return replaced[r].Ref == r }
@@ -47,7 +47,7 @@ func SideEffects(current, wanted []Item) (warnings []string) {
 	return warnings
 }
 
-// With returns the wanted items, and those of current that they do not replace.
+// Merge returns the wanted items, and those of current that they do not replace.
 func With(current, wanted []Item) []Item {
 	replaced := byRef(wanted)
 	isReplaced := func(i Item) bool { return replaced[i.Ref].Ref == i.Ref }

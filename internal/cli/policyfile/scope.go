@@ -24,7 +24,7 @@ func (r Ref) name() string {
 	return name
 }
 
-// setOwners refuses the items outside the file's prefix, and notes whose items the file has.
+// setOwners refuses the items outside the file's prefix, and records which prefixes have items in the file.
 func (f *File) setOwners() error {
 	own := f.prefix
 	if own == auth.Everything {
@@ -41,17 +41,17 @@ func (f *File) setOwners() error {
 	return errors.Join(faults...)
 }
 
-// governs reports whether the file decides if an item exists. It does for the items of its own prefix, and of each
-// prefix of which it has one. So the cluster's file deletes nothing that a team's own admin has made.
+// governs reports whether the file decides if an item exists. It does so for the items of its own prefix, and of each
+// prefix for which it has an item. So the cluster's file deletes nothing that a team's own admin has created.
 func (f *File) governs(r Ref) bool { return f.owners[r.Owner()] }
 
-// Spares returns the cluster's items that the file does not delete.
+// KeptItems returns the cluster's items that the file does not delete.
 func (f *File) Spares(current []Item) []Item {
 	wanted := byRef(f.Items)
 	return slices.DeleteFunc(slices.Clone(current), func(i Item) bool { return wanted[i.Ref].Ref != i.Ref && f.governs(i.Ref) })
 }
 
-// LeavesAlone returns the sorted prefixes below the file's own that have items, and that the file does not govern.
+// UngovernedPrefixes returns the sorted prefixes below the file's own that have items, and that the file does not govern.
 func (f *File) LeavesAlone(current []Item) []string {
 	var prefixes []string
 	for _, item := range current {
@@ -63,7 +63,7 @@ func (f *File) LeavesAlone(current []Item) []string {
 	return slices.Compact(prefixes)
 }
 
-// checkBorrowed refuses a binding whose issuer or role is up to another file, and missing in the cluster.
+// checkExternalNeeds refuses a binding whose issuer or role belongs to another file, and is missing in the cluster.
 func (f *File) checkBorrowed(existing map[Ref]Item) error {
 	var faults []error
 	for _, item := range f.Items {
@@ -76,7 +76,7 @@ func (f *File) checkBorrowed(existing map[Ref]Item) error {
 	return errors.Join(faults...)
 }
 
-// hint ends an error that a team's file gets if it is taken for the cluster's.
+// hint returns advice to append to an error if the file may be a team's file that was applied as the cluster's.
 func (f *File) hint() string {
 	ofCluster := func(i Item) bool { return i.Owner() == auth.Prefix{} }
 	if f.prefix != auth.Everything || len(f.Items) == 0 || slices.ContainsFunc(f.Items, ofCluster) {

@@ -1,4 +1,4 @@
-// Package policyfile turns what people write about roles, issuers and bindings into settings. The flags of dsvctl and
+// Package policyfile turns what users write about roles, issuers and bindings into settings. The flags of dsvctl and
 // the file of dsvctl access apply fill the same specs. [Read] reads such a file, and [Plan] compares it with a cluster.
 package policyfile
 
@@ -43,7 +43,7 @@ func (s RoleSpec) Item(name string) (Item, error) {
 		if ns, key, found := strings.Cut(rule.Prefix, ":"); found && ns != "" && key == "" {
 			return Item{}, fmt.Errorf("in rule %d (%.80q), the key is empty: for the whole namespace, leave out the colon", i+1, rule.Prefix)
 		}
-		if pattern, err := auth.ParsePattern(rule.Prefix); err == nil { // The cluster has this spelling. checked tells of a fault.
+		if pattern, err := auth.ParsePattern(rule.Prefix); err == nil { // The cluster stores this spelling. validated reports a fault.
 			rule.Prefix = pattern.String()
 		}
 		role.Rules = append(role.Rules, dsv.Rule{Prefix: rule.Prefix, Verbs: ExpandVerbs(rule.Verbs)})
@@ -76,10 +76,10 @@ type IssuerSpec struct {
 	EndToEnd    bool   `yaml:"end_to_end,omitempty"`
 	Audience    string `yaml:"audience"` // of an end-to-end issuer
 
-	dir string // where relative file names begin
+	dir string // against which relative file names are resolved
 }
 
-// Item returns the issuer with a name. It reads the spec's files, and asks no server.
+// Item returns the issuer with a name. It reads the spec's files, and contacts no server.
 func (s IssuerSpec) Item(name string) (Item, error) {
 	usualType := name
 	if s.EndToEnd {
@@ -174,7 +174,7 @@ func (s IssuerSpec) readPublic(field, inline, name string, check func([]byte) er
 
 // publicText checks a text that every observer of the cluster will see, and returns the form in which it is stored.
 func publicText(name string, text []byte, check func([]byte) error) (string, error) {
-	// A checkout with other line ends must not change the issuer, since that ends its logins.
+	// A checkout with other line ends must not change the issuer, since that would invalidate its logins.
 	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
 	text = bytes.TrimSpace(textfile.PEM(text))
 	if privateKey.Match(text) {
