@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// OtherOwner returns the project file of a template that lies in a project below or beside dir, or else "". The projects
-// of dir and its parents do not count, nor does a forgotten one. A link lies both where it is and where it leads.
-// The template need not exist yet. dir is the result of [Here].
+// OtherProject returns the project file of a template that lies in a project below or beside dir, or else "". The
+// projects of dir and its parents do not count, nor does a forgotten one. For a link, both its own location and its
+// target are checked. The template need not exist yet. dir is the result of [WorkingDir].
 func (t Trust) OtherOwner(dir, template string) string {
 	parent, _ := filepath.Split(template) // Dir would drop a ".." that follows a link.
 	for _, place := range []string{parent + ".", template} {

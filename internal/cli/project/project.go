@@ -1,6 +1,6 @@
 // Package project reads and writes the project file, which gives the commands in a repository their context, their
-// namespaces and their .env file. A stranger may have written it. So it can hold no address or command, and counts
-// only with the settings that the user has accepted for its directory.
+// namespaces and their .env file. The file is untrusted. So it can hold no address or command, and takes effect only
+// with the settings that the user has accepted for its directory.
 package project
 
 import (
@@ -25,7 +25,7 @@ import (
 // FileName is the name of a project file.
 const FileName = ".dsv.yaml"
 
-// misspeltName marks a project too, but cannot be accepted: earlier releases would pass over that file.
+// misspeltName marks a project too, but cannot be accepted: earlier releases would ignore that file.
 const misspeltName = ".dsv.yml"
 
 // HowToAccept says what to type so that a project file takes effect.
@@ -36,7 +36,7 @@ func HowToAccept(path string) string {
 	return "run dsvctl setup"
 }
 
-// The limits keep a file small enough for a person to see all that they accept.
+// The limits keep a file small enough for a user to review all that they accept.
 const (
 	maxSize       = 16 << 10
 	maxNamespaces = 16
@@ -79,7 +79,7 @@ type File struct {
 	Settings
 }
 
-// Here returns the working directory without links, so that a project has one path.
+// WorkingDir returns the working directory with links resolved, so that a project has one path.
 func Here() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
@@ -91,7 +91,7 @@ func Here() (string, error) {
 	return dir, nil
 }
 
-// Above lists the project files in dir and its parents, the nearest first. It reads none.
+// FindFiles lists the project files in dir and its parents, the nearest first. It reads none.
 func Above(dir string) (paths []string) {
 	for {
 		for _, name := range []string{FileName, misspeltName} {

@@ -15,15 +15,15 @@ import (
 	"github.com/dsvault/dsv/internal/base/userdir"
 )
 
-// Trust is the record of what a user has accepted: one file for each project, with its path and its settings.
+// Trust stores what a user has accepted. It has one entry for each project: a file with the project's path and settings.
 type Trust struct {
 	dir string // "" if the user has no home directory
 }
 
-// TrustOf returns the record of the user who has this environment.
+// TrustOf returns the Trust of the user who has this environment.
 func TrustOf(getenv func(string) string) Trust { return Trust{userdir.State(getenv, "projects")} }
 
-// recordPath returns the file for a project, or "" if there can be none. A relative path would lie in the project.
+// entryPath returns the file of a project's entry, or "" if there can be none. A relative path would lie in the project.
 func (t Trust) recordPath(project string) string {
 	if !filepath.IsAbs(t.dir) {
 		return ""
@@ -47,15 +47,16 @@ func (t Trust) Accept(ctx context.Context, f File) error {
 	return t.decide(ctx, f, "", forgottenSuffix)
 }
 
-// forgottenSuffix names the record of Forget. Earlier releases would take other content under the usual name for a change.
+// forgottenSuffix marks the entry that Forget writes.
+// Under the usual name, earlier releases would mistake its content for a changed project file.
 const forgottenSuffix = ".forgotten"
 
-// Forget undoes Accept, and records that the user wants commands to pass over the file.
+// Forget undoes Accept, and records that the user wants commands to ignore the file.
 func (t Trust) Forget(ctx context.Context, path string) error {
 	return t.decide(ctx, File{Path: path}, forgottenSuffix, "")
 }
 
-// decide writes the record with one suffix, and removes that of the opposite decision.
+// saveDecision writes the entry with one suffix, and removes the entry of the opposite decision.
 func (t Trust) decide(ctx context.Context, f File, suffix, opposite string) error {
 	path := t.recordPath(f.Path)
 	if path == "" {
@@ -70,7 +71,7 @@ func (t Trust) decide(ctx context.Context, f File, suffix, opposite string) erro
 	return write(ctx, path+suffix, record(f), 0o600)
 }
 
-// IsForgotten reports whether Forget is the user's last word on a project file.
+// IsForgotten reports whether the user's last decision on a project file was Forget.
 func (t Trust) IsForgotten(project string) bool {
 	path := t.recordPath(project)
 	return path != "" && exists(path+forgottenSuffix) && !exists(path)
