@@ -14,29 +14,30 @@ import (
 )
 
 const (
-	// askEvery is how long a command goes by a gateway's list of the protected prefixes.
+	// refreshInterval is how long a command relies on a gateway's list of the protected prefixes.
 	askEvery = 10 * time.Second
-	// lockWait bounds the wait for another command that changes the contexts.
+	// lockTimeout bounds the wait for another command that changes the contexts.
 	lockWait = 5 * time.Second
 )
 
-// ErrNotSent is the cause in a refusal of [Memory.BeforeValue].
+// ErrNotSent is the cause in a refusal of [Cache.BeforeValue].
 var ErrNotSent = errors.New("the value was not sent")
 
-// Memory connects one client with what the user's contexts know of its cluster. Its methods are for [client.Config].
+// Cache gives one client what the user's contexts know about its cluster, and saves what the client learns.
+// Its methods are hooks for [client.Config].
 type Memory struct {
 	File contexts.File
 	Addr contexts.Addrs
 	Note func(format string, list ...any)
 
-	Asks        bool   // it asks a gateway for the prefixes before the first value, at the cost of one request
+	Asks        bool   // query a gateway for the prefixes before the first value, at the cost of one request
 	Fingerprint string // of the client
 	PinnedBy    string // the context that has this fingerprint, or ""
 
 	mu       sync.Mutex
 	asked    time.Time
 	prefixes dsv.Protected
-	told     string // the fingerprint of which the user has heard
+	told     string // the last fingerprint that was reported to the user
 	saved    string // the one that the context has saved in place of Fingerprint
 }
 
@@ -56,7 +57,7 @@ func (m *Memory) BeforeValue(ctx context.Context, c *client.Client, ns dsv.Names
 	return &dsv.Error{Kind: dsv.KindDenied, Code: dsv.CodeProtected, Detail: detail, Err: ErrNotSent}
 }
 
-// refresh reads what is known, and asks a gateway unless that settles the namespace.
+// refresh reads the saved prefixes, and queries a gateway unless they already cover the namespace.
 func (m *Memory) refresh(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
 	known, err := m.File.Protected(m.Addr)
 	if err != nil && m.Asks { // A faulty file does not stop a command that uses no context.
@@ -78,11 +79,11 @@ func (m *Memory) refresh(ctx context.Context, c *client.Client, ns dsv.Namespace
 	return nil
 }
 
-// Learn has the contexts of the cluster remember prefixes.
+// Learn saves prefixes for the contexts of the cluster.
 func (m *Memory) Learn(prefixes dsv.Protected) {
 	ctx, cancel := context.WithTimeout(context.Background(), lockWait)
 	defer cancel()
-	_ = m.File.LearnProtected(ctx, m.Addr, prefixes) // A context in a read-only directory still asks each time.
+	_ = m.File.LearnProtected(ctx, m.Addr, prefixes) // If the directory is read-only, the gateway is still queried each time.
 }
 
 // Confirmed saves a newer fingerprint in its context if the members or their keys have changed. Where it cannot, it

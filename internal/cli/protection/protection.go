@@ -1,5 +1,6 @@
-// Package protection tells a command beforehand what a cluster's protected prefixes mean for it. Holders enforce them,
-// but one write at a time, after a gateway has seen its value, and without knowing where that value came from.
+// Package protection lets a command check beforehand what a cluster's protected prefixes mean for it. Holders
+// enforce them too, but only one write at a time, after a gateway has seen the value, and without knowing where
+// that value came from.
 package protection
 
 import (
@@ -12,14 +13,14 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// View is the protection of a cluster as one client meets it.
+// View is the protection of a cluster as it applies to one client.
 type View struct {
 	prefixes dsv.Protected
 	rights   *auth.Caller
 	endToEnd bool
 }
 
-// Ask returns the view of a client. A node that is too old to answer protects nothing.
+// Fetch returns the view of a client. A node that is too old to answer protects nothing.
 func Ask(ctx context.Context, c *client.Client) (View, error) {
 	me, err := c.WhoAmI(ctx)
 	if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
@@ -28,7 +29,8 @@ func Ask(ctx context.Context, c *client.Client) (View, error) {
 	return Of(c, me), nil
 }
 
-// Of is Ask for a client that has its identity already. The mode is the client's own, since a gateway could claim any.
+// Of is like Fetch for a client that already has its identity.
+// It takes the mode from the client, since a gateway could claim any.
 func Of(c *client.Client, me dsv.Identity) View {
 	return View{prefixes: me.Protected, rights: auth.CallerWith(me.Rules), endToEnd: c.EndToEnd()}
 }
@@ -67,7 +69,7 @@ func (v View) Hidden(tree string) dsv.Protected {
 	})
 }
 
-// CheckWhole refuses a command for all of some trees, if it would leave protected secrets behind.
+// CheckNoneHidden refuses a command on whole trees of namespaces if it would miss protected secrets in them.
 func CheckWhole(ctx context.Context, c *client.Client, trees ...string) error {
 	view, err := Ask(ctx, c)
 	if err != nil {
