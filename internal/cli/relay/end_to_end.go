@@ -12,7 +12,8 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// endToEndRoutes are the routes with values. The relay does a gateway's part of them, as far as the pages use them.
+// endToEndRoutes are the routes that carry values.
+// In end-to-end mode the relay does the gateway's work for them, as far as the pages need it.
 var endToEndRoutes = map[string]route{
 	"GET /v1/ns/{ns}/secrets/{key}": getSecret,
 	"POST /v1/ns/{ns}/batch":        runBatch,
@@ -115,7 +116,8 @@ func renderEnv(c *client.Client, r *http.Request, body []byte) (answer, error) {
 	return answer{http.StatusOK, text, env.Position}, err
 }
 
-// readPost decodes a body, and returns the request's namespace. Its errors quote nothing of the body, which has values.
+// readPost decodes a body, and returns the request's namespace.
+// Its errors quote nothing of the body, which may contain values.
 func readPost(r *http.Request, body []byte, into any, parameters ...string) (dsv.Namespace, error) {
 	if err := onlyParameters(r, parameters...); err != nil {
 		return dsv.Namespace{}, err

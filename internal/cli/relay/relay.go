@@ -24,7 +24,7 @@ const maxBody = 2 * dsv.MaxBatchBytes
 // forwarded are the routes that the pages use. None of them makes a token, which would outlive the relay.
 var forwarded = map[string]route{"GET /v1/": passOn, "POST /v1/ns/{ns}/batch": passOn, "POST /v1/ns/{ns}/env": passOn}
 
-// route gets the cluster's answer to a request of a tab that is signed in.
+// route gets the cluster's response to a request of a tab that is signed in.
 type route func(c *client.Client, r *http.Request, body []byte) (answer, error)
 
 type answer struct {
@@ -133,7 +133,7 @@ func (rl *Relay) forward(w http.ResponseWriter, r *http.Request, ask route) {
 	send(w, got.status, got.body)
 }
 
-// passOn sends a request as it is. An end-to-end client takes only those that read no value and need no gateway.
+// proxy forwards a request unchanged. An end-to-end client accepts only requests that read no value and need no gateway.
 func passOn(c *client.Client, r *http.Request, body []byte) (got answer, err error) {
 	got.status, got.body, err = c.Raw(r.Context(), client.RawRequest{
 		Method:         r.Method,
@@ -158,7 +158,7 @@ func send(w http.ResponseWriter, status int, body []byte) {
 
 func sendError(w http.ResponseWriter, e *dsv.Error) {
 	problem := e.Problem("")
-	if errors.Is(e, protection.ErrNotSent) { // Otherwise the user must take the value for exposed.
+	if errors.Is(e, protection.ErrNotSent) { // Without this, the user would have to assume that the value was exposed.
 		problem.Detail += ": " + protection.ErrNotSent.Error()
 	}
 	body, _ := json.Marshal(problem) // Plain fields always encode.

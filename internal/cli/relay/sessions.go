@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// ticketLife is how long an unused link works.
+// ticketTTL is how long an unused link works.
 const ticketLife = 2 * time.Minute
 
-// digest stands for a ticket or a key, so that the time of a comparison tells nothing about it.
+// digest is the hash of a ticket or a key. Comparing hashes reveals nothing through timing.
 type digest [sha256.Size]byte
 
 func digestOf(text string) digest { return sha256.Sum256([]byte(text)) }
