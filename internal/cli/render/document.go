@@ -20,7 +20,7 @@ type document struct {
 	isEnv  bool // it is a .env file
 
 	language *language // nil if no parser reads the text
-	told     bool      // a name or the text tells that language, and not only a filter
+	told     bool      // the language was detected from a name or the text, and not only from a filter
 	outline  string
 	fields   []*field
 }
@@ -48,12 +48,12 @@ func (d *document) parse(h hints, refs []dotenv.Ref, depth int) error {
 	return nil
 }
 
-// adopt gives the fields their references, and parses what they hold.
+// attachFields gives the fields their references, and parses the documents that are nested in them.
 func (d *document) adopt(fields []*field, refs []dotenv.Ref, depth int) error {
 	hasFilter := func(p place) bool { return slices.Contains(d.language.filters, p.Filter) }
 	for _, f := range fields {
 		f.places = placesOf(f.text, refs)
-		// Nearly any text parses as a script, so | sh vouches for its own word only.
+		// Nearly any text parses as a script, so | sh proves the language only for its own word.
 		unproven := d.language == &shellLanguage && !d.told && !slices.ContainsFunc(f.places, hasFilter)
 		if unproven || len(f.places) == 0 {
 			continue
@@ -86,17 +86,17 @@ func (d *document) warnings() (all []dsv.Fault) {
 	return all
 }
 
-// filling is what one reference of a document becomes.
+// substitution is what one reference of a document is replaced with.
 type filling struct {
 	place
 	value   string // of the secret, after | b64 and | urlencode
 	meant   string // what the document's parser is to read there
-	written string // what stands there for that
+	written string // the text that is written to achieve that
 
-	quoted    string   // what the filter makes of the value, if this parser is the one to remove its quotes
-	usual     bool     // the place takes meant without an escape
+	quoted    string   // the filter's output, if this parser is the one that removes its quotes
+	usual     bool     // intended can be written here without an escape
 	unchecked bool     // it is left out when the result is parsed again
-	rewrite   *rewrite // of the whole field, which then has no use for written
+	rewrite   *rewrite // replaces the whole field, so that written is not used
 }
 
 // rewrite replaces a span of a document, for a value that needs other quotes than the template has.
@@ -114,10 +114,10 @@ func (f *filling) filtered() string {
 	return string(out)
 }
 
-// fillings are in the order of their references.
+// substitutions are in the order of their references.
 type fillings []*filling
 
-// of returns the filling of the reference with that index, or nil.
+// of returns the substitution for the reference with that index, or nil.
 func (all fillings) of(index int) *filling {
 	if i, ok := slices.BinarySearchFunc(all, index, func(f *filling, index int) int { return f.index - index }); ok {
 		return all[i]
@@ -125,7 +125,7 @@ func (all fillings) of(index int) *filling {
 	return nil
 }
 
-// in returns a text with what part gives for each of these fillings. The markers of others stay.
+// in returns text with the marker of each of these substitutions replaced by what part returns. Other markers stay.
 func (all fillings) in(text string, part func(*filling) string) string {
 	return substitute(text, func(index int) string {
 		if f := all.of(index); f != nil {
@@ -138,7 +138,7 @@ func (all fillings) in(text string, part func(*filling) string) string {
 func meant(f *filling) string   { return f.meant }
 func written(f *filling) string { return f.written }
 
-// fill decides what each reference becomes. values has those of the whole template.
+// fill computes the substitution for each reference. values has the values for the whole template.
 func (d *document) fill(values []string) (all fillings, faults []dsv.Fault) {
 	for _, p := range d.places {
 		all = append(all, &filling{place: p, value: values[p.index]})
@@ -171,7 +171,7 @@ func (d *document) fill(values []string) (all fillings, faults []dsv.Fault) {
 	return all, d.verify(all)
 }
 
-// with returns the text with the chosen fillings, and the markers of the others.
+// assemble returns the text with the chosen substitutions applied, and the markers of the others left in place.
 func (d *document) with(all fillings, chosen func(*filling) bool) string {
 	var out strings.Builder
 	done := 0
@@ -190,7 +190,7 @@ func (d *document) with(all fillings, chosen func(*filling) bool) string {
 	return out.String() + d.text[done:]
 }
 
-// verify parses the result, whose outline must differ from the template's in nothing but the values.
+// verify parses the result, whose outline must differ from the template's only in the values.
 // It returns a fault for the first reference that breaks this.
 func (d *document) verify(all fillings) []dsv.Fault {
 	if d.outline == "" {

@@ -12,7 +12,7 @@ var (
 	// ordinaryValue matches words, paths, addresses and base64, in which no common language expands anything.
 	ordinaryValue = lazy.Regexp(`^[\w ./+=:-]*$`)
 
-	// otherLanguages matches the names of files that may parse as a filter's language, and yet are in another.
+	// otherLanguages matches the names of files that may parse as a filter's language, although they are in another.
 	otherLanguages = lazy.Regexp(`\.(rb|php|p[lm]|py|[cm]?[jt]s|tf|tfvars|hcl|nomad|groovy|gradle|kts?|exs?|nix|ps1|dart|lua|mk|service)(\.|$)|^(make|jenkins|vagrant)file`)
 )
 
@@ -25,8 +25,8 @@ const (
 		"put | configparser before | urlencode for the first, or | text if your program keeps a %"
 )
 
-// Doubts lists the references whose values [Template.Render] writes, but which the reading program may change.
-// None has a part of a value.
+// ReaderWarnings lists the references whose values [Template.Render] writes, but which the reading program may change.
+// No warning contains a part of a value.
 func (t *Template) Doubts(values []string) []dsv.Fault { return t.root.doubts(values) }
 
 func (d *document) doubts(values []string) (all []dsv.Fault) {
@@ -57,7 +57,7 @@ func (d *document) doubts(values []string) (all []dsv.Fault) {
 	return all
 }
 
-// knowsReader reports whether a file that no parser has read has a name that tells what becomes of this reference.
+// knowsReader reports whether the name of a file that no parser has read shows how its reader will treat this reference.
 func (d *document) knowsReader(p place) bool {
 	if d.isEnv || d.hints.isNamed(ownEscapes) {
 		return p.addsQuotes() || p.Encoded
@@ -65,7 +65,7 @@ func (d *document) knowsReader(p place) bool {
 	return d.hints.isNamed(yamlLanguage.files) || d.hints.isNamed(tomlLanguage.files) || d.hints.isNamed(jsonFiles)
 }
 
-// doubt says how the reader of the field may change the value at p, or returns "".
+// readerWarning says how the reader of the field may change the value at p, or returns "".
 func (f *field) doubt(p place, value string) string {
 	isUnknownFile := f.block && f.inner == nil && !f.isWhole() && (p.addsQuotes() || strings.Contains(f.name, "."))
 	switch {
@@ -77,7 +77,7 @@ func (f *field) doubt(p place, value string) string {
 	return ""
 }
 
-// doubtInUnknown says what an unknown reader may change in the value, or returns "".
+// unknownReaderWarning says what an unknown reader may change in the value, or returns "".
 func (p place) doubtInUnknown(value string) string {
 	isComment := strings.HasPrefix(strings.TrimSpace(p.before), "# ")
 	switch {

@@ -22,7 +22,7 @@ const (
 	useEnvRender = "remove the filter, and use dsvctl env render --format NAME, which quotes for the program that reads the file"
 )
 
-// isEnvFile reports whether a text is named like a .env file, and nothing tells another language.
+// isEnvFile reports whether a text is named like a .env file, and nothing indicates another language.
 func (h hints) isEnvFile(text string) bool {
 	if !h.isNamed(envFiles) || h.isNamed(codeFiles) {
 		return false

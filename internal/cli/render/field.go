@@ -20,14 +20,14 @@ type field struct {
 	// bare reports whether the reference with that index stands outside quotes, where the parser removes those of a filter.
 	bare func(index int) bool
 
-	// expands matches what some readers of this language expand. A filter vouches that this one does not.
+	// expands matches what some readers of this language expand. With a filter, the user asserts that this reader does not.
 	expands         *regexp.Regexp
 	spring, compose bool // The reader is known to expand ${NAME}.
 	kubernetes      bool // It is known to expand $(NAME).
 	base64          bool // It is known to decode the string from base64.
 	anyINI          bool // It is an unknown reader of INI.
 
-	// write sets written or rewrite for what is meant. It returns why it cannot, or "".
+	// write sets written or rewrite from intended. It returns why it cannot, or "".
 	write func(fillings) string
 
 	isComment     bool
@@ -35,10 +35,10 @@ type field struct {
 	quotesWarning string // for a filter whose quotes only some readers remove
 
 	places []place   // in text
-	inner  *document // that text is, if any
+	inner  *document // the nested document in text, if there is one
 }
 
-// command says how sure it is that a field is a line for a shell.
+// command says how certain it is that a field is a command line for a shell.
 type command int
 
 const (
@@ -49,7 +49,7 @@ const (
 
 func comment(text, closer string) *field { return &field{text: text, isComment: true, closer: closer} }
 
-// What readers expand after parsing. Programs that read YAML and TOML often do so with any variable of a shell.
+// These match what readers expand after parsing. Programs that read YAML and TOML often expand any variable of a shell.
 var (
 	anyVariable    = regexp.MustCompile(`\$|\{[{%]|<%`)
 	bracedVariable = regexp.MustCompile(`[$#]\{|\{\{`)
@@ -63,14 +63,14 @@ func (f *field) isWhole() bool { return len(strings.TrimSpace(f.text)) == marker
 // isBare reports whether the parser would remove quotes around that reference.
 func (f *field) isBare(p place) bool { return f.bare != nil && f.bare(p.index) }
 
-// bareIfWhole is field.bare for a string without quotes, in a language whose quotes enclose whole values only.
+// bareIfWhole returns field.bare for a string without quotes, in a language whose quotes enclose whole values only.
 func bareIfWhole(text string) func(int) bool {
 	return func(int) bool { return len(text) == markerSize }
 }
 
 var authScheme = regexp.MustCompile(`(?i)\b(bearer|basic|token) $`)
 
-// innerHints returns what tells the language of the field's text. It is not ok if that is no document.
+// innerHints returns the hints for the language of the field's text. ok is false if that text is no document.
 func (f *field) innerHints(outer *language) (h hints, ok bool) {
 	quotedHere := func(p place) bool { return p.addsQuotes() && f.isBare(p) }
 	if f.isComment || f.isWhole() || slices.ContainsFunc(f.places, quotedHere) {
@@ -97,7 +97,7 @@ func (f *field) innerHints(outer *language) (h hints, ok bool) {
 	return h, true
 }
 
-// fill decides what the field's references become. own has their fillings in d.
+// fill computes the substitutions for the field's references. own has them, as elements of the substitutions of d.
 func (f *field) fill(d *document, own fillings, values []string) (faults []dsv.Fault) {
 	var inner fillings
 	if f.inner != nil {
@@ -143,7 +143,7 @@ func (f *field) fill(d *document, own fillings, values []string) (faults []dsv.F
 	return nil
 }
 
-// mean sets what the parser of language l is to read for a reference that stands at p in the field's text.
+// setIntended sets what the parser of language l is to read for a reference at p in the field's text.
 // It returns why it cannot, or "".
 func (f *field) mean(x *filling, p place, l *language) string {
 	x.meant = x.value
@@ -205,7 +205,7 @@ var (
 	isAssignment = assignment.MatchString
 	isUnreserved = regexp.MustCompile(`^[\w.~-]*$`).MatchString
 
-	// A mild value has nothing that a shell or a list takes for syntax.
+	// inertValue matches a value that has nothing which a shell or a list takes for syntax.
 	mild = lazy.Regexp(`^[\pL\pN_/+][\pL\pN_./+=:@!~^-]*$`)
 )
 
@@ -214,7 +214,7 @@ const needsURLEncode = "is a part of a URL, in which some of its characters mean
 
 func inURL(p place) bool { return urlBefore.MatchString(p.before) }
 
-// misfit says why a value without a filter could change the rest of the field's text, or returns "".
+// embeddingFault says why a value without a filter could change the rest of the field's text, or returns "".
 // That text may be a URL, a command or a connection string, whose syntax is unknown.
 func (f *field) misfit(x *filling, p place) string {
 	around := p.before + p.after
@@ -240,7 +240,7 @@ func (f *field) misfit(x *filling, p place) string {
 		"takes that string literally, or | sh if it is a command. Otherwise store the whole string as one secret"
 }
 
-// expanded says why the reading program may expand the value after parsing, or returns "".
+// expansionFault says why the reading program may expand the value after parsing, or returns "".
 func (f *field) expanded(x *filling, p place, l *language) string {
 	switch {
 	case (f.spring || f.compose) && openDefault.MatchString(p.before) && strings.ContainsAny(x.meant, "${}\n"):

@@ -19,14 +19,14 @@ type iniReader struct {
 	filter  dotenv.Filter
 	name    string
 	files   *regexp.Regexp
-	content *regexp.Regexp // of a file that has another name
+	content *regexp.Regexp // recognizes a file that has another name
 
 	removes string         // the quotes that it removes around a value
 	joins   bool           // It also removes them around a part of a value.
-	special *regexp.Regexp // what it does not take as it is, even in a word or in those quotes
-	quote   string         // in which escape holds a value
+	special *regexp.Regexp // what it does not take literally, even in a word or in those quotes
+	quote   string         // the quotes that go around the result of escape
 	escape  func(string) string
-	refuses *regexp.Regexp // what no escape holds
+	refuses *regexp.Regexp // what cannot be escaped
 }
 
 var iniReaders = []iniReader{
@@ -62,7 +62,7 @@ var iniReaders = []iniReader{
 
 var optionFiles = extension(`cnf`)
 
-// iniReaderOf returns the reader that a filter, a name or the text tells, or nil.
+// iniReaderOf returns the reader that a filter, a name or the text indicates, or nil.
 func iniReaderOf(text string, h hints) *iniReader {
 	for _, tells := range []func(iniReader) bool{
 		func(r iniReader) bool { return h.uses(r.filter) },
@@ -145,7 +145,7 @@ func (s *scan) addINI(from int, rest string, reader *iniReader) {
 	s.addComment(rest[m[3]:], "")
 }
 
-// agreed matches a value that no common reader of INI takes for another. PHP reports a syntax error for some of them.
+// portableINIValue matches a value that no common reader of INI misreads. PHP reports a syntax error for some of them.
 var agreed = lazy.Regexp(`^[\pL\pN_/+@*.-]([\pL\pN_ ./+=:@!~*?<>-]*[\pL\pN_./+=:@!~*?<>-])?$`)
 
 // writeAnyINI is field.write for an unknown reader.
@@ -166,7 +166,7 @@ func writeAnyINI(all fillings) string {
 	return ""
 }
 
-// write keeps a value as it is if the reader takes it so, and else puts it in the reader's quotes.
+// write leaves a value unchanged if the reader takes it literally, and otherwise puts it in the reader's quotes.
 func (r *iniReader) write(v iniValue, all fillings) string {
 	first := all[0]
 	asItIs := true

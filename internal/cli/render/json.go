@@ -49,7 +49,7 @@ func scanJSON(s *scan, h hints) error {
 }
 
 // escapeForKubernetes doubles the dollar signs in those strings of JSON in which Kubernetes expands them, and marks
-// those that it decodes. JSON is YAML too, whose scan knows those places.
+// those that it decodes. It finds them with the YAML scan, since JSON is YAML too.
 func (s *scan) escapeForKubernetes() {
 	asYAML := scan{text: s.text}
 	if scanYAML(&asYAML, hints{}) != nil {
@@ -69,7 +69,7 @@ func (s *scan) escapeForKubernetes() {
 	}
 }
 
-// isStrictJSON reports whether a text is valid JSON. One string or number is that only if a filter says so.
+// isStrictJSON reports whether a text is valid JSON. A lone string or number counts only if a filter says JSON.
 func isStrictJSON(text string, h hints) bool {
 	return (jsonStart.MatchString(text) || h.uses(dotenv.JSON)) && json.Valid([]byte(text))
 }
@@ -120,7 +120,7 @@ func jsonToken(text string) string {
 	return text
 }
 
-// closingQuote returns the offset behind the first quote from at on that no backslash escapes, or the text's length.
+// closingQuote returns the offset after the first unescaped quote from at on, or the text's length.
 func closingQuote(text string, at int, quote byte) int {
 	for ; at < len(text); at++ {
 		switch text[at] {

@@ -15,7 +15,7 @@ import (
 type language struct {
 	name    string
 	files   *regexp.Regexp           // matches a name in lower case
-	begins  func(text string) bool   // tells a text that has no such name, if not nil
+	begins  func(text string) bool   // if not nil, recognizes a text that has no such name
 	filters []dotenv.Filter          // that write this language
 	scan    func(*scan, hints) error // fails for a text in another language
 }
@@ -51,7 +51,7 @@ type scan struct {
 	outline strings.Builder
 }
 
-// note adds a piece to the outline.
+// addToOutline appends pieces to the outline.
 func (s *scan) note(pieces ...string) {
 	for _, piece := range pieces {
 		s.outline.WriteByte(0)
@@ -59,9 +59,9 @@ func (s *scan) note(pieces ...string) {
 	}
 }
 
-// hints are what tells the language and the reader of a text, besides the text.
+// hints indicate the language and the reader of a text, apart from the text itself.
 type hints struct {
-	names   []string // without directories and in lower case, the most telling first
+	names   []string // without directories and in lower case, the most significant first
 	filters []dotenv.Filter
 }
 
@@ -84,7 +84,7 @@ func (h hints) isNamed(files *regexp.Regexp) bool {
 	return files != nil && slices.ContainsFunc(h.names, files.MatchString)
 }
 
-// candidates lists the languages that a name or the text tells, and then those that only a filter suggests.
+// candidates lists the languages that are detected from a name or the text, and then those that only a filter suggests.
 func (h hints) candidates(text string) (told, suggested []*language) {
 	for _, name := range h.names {
 		position := func(l *language) int { return append(l.files.FindStringIndex(name), -1)[0] }

@@ -17,7 +17,7 @@ type literal struct {
 	text     string // decoded
 
 	escape func(string) string             // for a value inside raw, or nil
-	read   func(raw string) (string, bool) // decodes what could stand in the place of raw
+	read   func(raw string) (string, bool) // decodes a candidate replacement for raw
 }
 
 // keptNumber matches the numbers that are written without quotes, because a reader gives them back as they are.
@@ -54,7 +54,7 @@ func (l literal) write(all fillings) string {
 	return ""
 }
 
-// holds writes the values with that escape, or with none, and reports whether they are read back.
+// tryWrite writes the values with that escape, or with none, and reports whether they are read back correctly.
 func (l literal) holds(all fillings, escape func(string) string) bool {
 	for _, f := range all {
 		f.written = f.meant

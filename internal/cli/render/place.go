@@ -55,12 +55,12 @@ func substitute(text string, by func(index int) string) string {
 	return out.String() + text[done:]
 }
 
-// place is a reference with what stands around it on its line.
+// place is one occurrence of a reference, with the text around it on its line.
 type place struct {
 	dotenv.Ref
 	index, at     int
 	before, after string // at most maxContext bytes each
-	quote         byte   // that is open there, or 0
+	quote         byte   // the quote that is open there, or 0
 	opened        bool   // that quote stands right before the reference
 	commented     bool   // a # outside quotes stands before it
 }
@@ -115,7 +115,7 @@ func (p place) addsQuotes() bool {
 }
 
 var (
-	// expansion makes a variable, a command or an escape of what follows it.
+	// expansion matches what turns the following text into a variable, a command or an escape.
 	expansion = regexp.MustCompile(`(\$|\$[{(]\s*|\{\{\s*|\\)$`)
 
 	// A token, like base64, a path or host:port, may stand as a word of its own.
@@ -139,7 +139,7 @@ func (p place) fillsQuotes() bool {
 	return p.opened && p.quote != '`' && strings.HasPrefix(p.after, string(p.quote))
 }
 
-// takes reports whether a value stays within this place without an escape, in any common syntax.
+// fitsUnescaped reports whether a value can be written here without an escape, and cannot break out in any common syntax.
 func (p place) takes(value string) bool {
 	switch {
 	case p.Encoded:

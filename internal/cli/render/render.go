@@ -1,7 +1,7 @@
 // Package render fills the values of secret() references into any text, so that the program that reads the
 // text gets exactly those values. Whoever may write a secret must not be able to change the rest of the file.
 //
-// The template is parsed with a marker for each reference, which shows the string that holds it: a [field].
+// The template is parsed with a marker for each reference, which reveals the string that holds the reference: a [field].
 // The field's language escapes the value, and the result is parsed again and compared with the template.
 // A string may hold another document, such as a command line, which is filled in the same way.
 // Where no parser knows a place, a value may only have characters that are harmless in any common syntax.
@@ -28,8 +28,8 @@ type Template struct {
 	encode func(string) []byte
 }
 
-// Parse reads a template as it was saved, and lists all its faults. The names of its files help to tell its
-// language, and the last one counts most.
+// Parse reads a template as it was saved, and lists all its faults.
+// names are the names of its files, which help to detect its language. The last one counts most.
 func Parse(saved []byte, names ...string) (*Template, []dsv.Fault) {
 	text := textfile.Decode(saved)
 	refs, faults := dotenv.ReferencesIn(text)
@@ -64,7 +64,7 @@ func Parse(saved []byte, names ...string) (*Template, []dsv.Fault) {
 	return &Template{text: text, refs: refs, root: root, encode: encoderOf(saved, marked)}, nil
 }
 
-// escapedHead is how a template writes the text "secret(" itself.
+// escapedHead matches the escape with which a template writes the literal text "secret(".
 var escapedHead = regexp.MustCompile(`((?:\b|\\[nrt])(?:secret|urlencode))\\(\\*\()`)
 
 // mark returns the text with a marker for each reference.

@@ -201,7 +201,7 @@ func TestAdviceWorks(t *testing.T) {
 	}
 }
 
-// TestRefused has what no change of a filter mends.
+// TestRefused has the cases that no change of a filter fixes.
 func TestRefused(t *testing.T) {
 	for _, c := range []struct{ name, text, value, want string }{
 		{"nginx.conf", `a "secret(A)";`, "$host", "break out"},

@@ -21,7 +21,7 @@ var shellLanguage = language{
 
 var shebang = regexp.MustCompile(`^#!.*\b(ba|da|a|k|z)?sh\b`)
 
-// notCR stands for a carriage return. The parser drops one before a line end, which a shell keeps.
+// notCR stands in for a carriage return during parsing. The parser drops a CR before a line end, whereas a shell keeps it.
 const notCR = "\ue00d"
 
 // maxShellDepth bounds the calls of the parser and the depth of its tree, which have no limit of their own.
@@ -37,12 +37,12 @@ func (r shallowReader) Read(p []byte) (int, error) {
 	return r.Reader.Read(p)
 }
 
-// shellScan is a scan of a script, at one node.
+// shellScan is the state of a scan of a script at one node.
 type shellScan struct {
 	*scan
 	word    *shellWord
 	quoting quoting
-	fragile bool // Backquotes or ${...} read the text before the quoting counts.
+	fragile bool // Backquotes or ${...} process the text before its quoting applies.
 	strict  bool // The text is a number, a pattern or a name.
 
 	stmt     *syntax.Stmt
@@ -83,7 +83,7 @@ func scanShell(s *scan, _ hints) error {
 	return err
 }
 
-// enter notes a node, and returns the scan for its children.
+// enter records a node, and returns the state for its children.
 func (s shellScan) enter(n syntax.Node) shellScan {
 	switch n := n.(type) {
 	case *syntax.Comment:

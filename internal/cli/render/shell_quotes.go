@@ -92,7 +92,7 @@ func (s shellScan) write(f *filling, isWhole bool) string {
 	return ""
 }
 
-// expandsInQuotes matches a backquote, and a dollar sign unless every shell takes it as text before what follows.
+// expandsInQuotes matches a backquote, and a dollar sign unless every shell takes it literally before the next character.
 var expandsInQuotes = regexp.MustCompile("`|\\$[^ \"%&'),./;<>\\]|}]")
 
 // readsAs reports whether a shell reads a string in double quotes as that value.

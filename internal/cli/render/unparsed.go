@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	// ownEscapes matches the names of files that take the quotes of JSON, but not its escapes.
+	// customEscapeFiles matches the names of files that accept the quotes of JSON, but not its escapes.
 	ownEscapes = regexp.MustCompile(`^nginx\.conf(\.|$)`)
 
 	// startsValue is what stands before a whole value of YAML, or of an assignment in one of its blocks.
@@ -23,7 +23,7 @@ const (
 	joinedBase64 = "is joined to other text, in which / + or = may mean something: add | urlencode, or make it a word of its own"
 )
 
-// fillUnparsed fills a place that no parser knows, by its line alone. It returns why it cannot, or "".
+// fillUnparsed fills a reference that lies in no parsed field, judging by its line alone. It returns why it cannot, or "".
 func (d *document) fillUnparsed(f *filling) string {
 	f.meant, f.written = f.value, f.filtered()
 	f.unchecked = f.Filter == dotenv.Raw || f.addsQuotes()

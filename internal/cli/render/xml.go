@@ -26,7 +26,7 @@ var (
 	xmlVersion11   = regexp.MustCompile(`version\s*=\s*["']1\.1`)
 )
 
-// declaredEncoding returns that of a document in lower case, or "".
+// declaredEncoding returns the encoding that a document declares, in lower case, or "".
 func declaredEncoding(text string) string {
 	if m := xmlEncoding.FindStringSubmatch(xmlDeclaration.FindString(text)); m != nil {
 		return strings.ToLower(m[1])
@@ -34,8 +34,8 @@ func declaredEncoding(text string) string {
 	return ""
 }
 
-// encoderOf returns how the result of a template is saved. That is UTF-8, unless the template is XML in UTF-16 and
-// says so, because a parser would refuse it then.
+// encoderOf returns the encoder for the result of a template.
+// That is UTF-8, unless the template is XML in UTF-16 and declares so, in which case a parser would refuse UTF-8.
 func encoderOf(saved []byte, text string) func(string) []byte {
 	if !textfile.IsUTF16(saved) || !strings.HasPrefix(declaredEncoding(text), "utf-16") {
 		return func(result string) []byte { return []byte(result) }

@@ -48,7 +48,7 @@ func isConverted(n *yaml.Node) bool {
 	return (n.ShortTag() != "!!str" || yamlTyped().MatchString(n.Value)) && !yamlKept().MatchString(n.Value)
 }
 
-// yamlScan is a scan of YAML, at one node.
+// yamlScan is the state of a scan of YAML at one node.
 type yamlScan struct {
 	*scan
 	offsets map[int]int // of the markers, by their index
@@ -107,7 +107,7 @@ func (y yamlScan) walk(n *yaml.Node) {
 	}
 }
 
-// maxKeys is how many keys above a node tell what it is.
+// maxKeys is how many of the keys above a node are needed to classify it.
 const maxKeys = 3
 
 // key returns the key that stands so many levels above the node's own, or "".
@@ -172,7 +172,8 @@ func readYAML(raw string, inFlow, tagged bool) (string, bool) {
 
 var blockHeader = regexp.MustCompile(`(?:^|\s)([|>])[-+0-9]{0,2}(\s+#.*)?$`)
 
-// span finds a scalar in the text, from its first marker. The parser tells no end, and its columns count no bytes.
+// span finds a scalar in the text, starting from its first marker.
+// The parser reports no end, and its columns are not byte offsets.
 func (y yamlScan) span(n *yaml.Node) (from, to int, found bool) {
 	content := n.Value
 	if n.Style&yaml.SingleQuotedStyle != 0 {
@@ -218,7 +219,7 @@ func visibleBytes(text string) (count int) {
 	return count
 }
 
-// skipVisible goes from the offset at over so many visible bytes, forward or backward as step says.
+// skipVisible advances from the offset at over count visible bytes, forward or backward as step says.
 func skipVisible(text string, at, step, count int) int {
 	for ; count > 0; at += step {
 		next := min(at, at+step)

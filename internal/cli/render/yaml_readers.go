@@ -81,7 +81,7 @@ func isCompose(root *yaml.Node) bool {
 	return false
 }
 
-// What Compose and Kubernetes expand. Both read $$ as one dollar sign.
+// These match what Compose and Kubernetes expand. Both read $$ as one dollar sign.
 var (
 	composeVariable    = regexp.MustCompile(`\$[$\w{]`)
 	kubernetesVariable = regexp.MustCompile(`\$[$(]`)
@@ -128,7 +128,7 @@ func (y yamlScan) needsString() bool {
 	return wantsText && y.isArgument() || y.reader == kubernetesReader && isData
 }
 
-// setReader tells a field what the document's reader expands in it.
+// setReader records in a field what the document's reader expands in it.
 func (y yamlScan) setReader(f *field) {
 	switch {
 	case y.reader == composeReader && !y.isKey:
@@ -142,8 +142,8 @@ func (y yamlScan) setReader(f *field) {
 	}
 }
 
-// doublingDollars returns a field's write for a reader that expands variable. A value with a filter stays as it is
-// if no variable can begin in it.
+// doublingDollars wraps a field's write for a reader that expands what variable matches, so that each $ becomes $$. A
+// value with a filter stays as it is if no variable can begin in it.
 func doublingDollars(f *field, variable *regexp.Regexp) func(fillings) string {
 	write := f.write
 	return func(all fillings) string {
