@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// Answer is all that a cluster has told about the references of a template. Fallback files hold its JSON form.
+// Answer is everything that a cluster has returned for the references of a template. Fallback files hold its JSON form.
 type Answer struct {
 	Names   []string          `json:"names,omitempty"`  // of a template that dsvctl has generated; otherwise nil
 	Homes   map[string]string `json:"homes,omitempty"`  // the namespace of each key that comes from an earlier layer
@@ -22,8 +22,8 @@ type Answer struct {
 	absent []string // the IDs of secrets that the cluster does not have, or does not give
 }
 
-// Ask reads the values of refs, as [Scope.Fetch] does. The answer shares them with s, so Forget wipes both.
-// After an error, the answer has what the cluster had told until then, which is enough for [Answer.Withdraws].
+// FetchAnswer reads the values of refs, as [Scope.Fetch] does. The answer shares them with s, so [Scope.Wipe] wipes both.
+// After an error, the answer has what the cluster had returned until then, which is enough for [Answer.Withdraws].
 func (s *Scope) Ask(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) (Answer, error) {
 	s.absent = nil
 	got, err := s.Fetch(ctx, c, note, refs, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues})
@@ -53,7 +53,7 @@ func (s *Scope) Ask(ctx context.Context, c *client.Client, note output.NoteFunc,
 	}
 	for i, answer := range got.References {
 		r := s.placed(refs[i]).In(s.NS, s.At)
-		outlivesExpiry := r.Version != 0 || !r.At.IsZero() // So it does in the cluster.
+		outlivesExpiry := r.Version != 0 || !r.At.IsZero() // The cluster serves these after an expiry too.
 		if answer.Expires.IsZero() || outlivesExpiry {
 			continue
 		}
@@ -64,7 +64,7 @@ func (s *Scope) Ask(ctx context.Context, c *client.Client, note output.NoteFunc,
 	return a, nil
 }
 
-// Restore has Lookup find a copy of the values of an earlier answer.
+// Restore copies the values of an earlier answer into s, where Lookup finds them.
 func (s *Scope) Restore(a Answer) error {
 	s.Forget()
 	s.homes = map[dsv.Key]dsv.Namespace{}

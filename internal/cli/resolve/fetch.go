@@ -81,10 +81,10 @@ func (s *Scope) Fetch(
 // ErrOtherFile says that an answer does not have one row for each reference that was asked for.
 var ErrOtherFile = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node has answered for another file")
 
-// NotFinal is the warning for a value of an instant that may still change.
+// NotFinalWarning is the warning for a value that was read as of an instant for which the result may still change.
 const NotFinal = "warning: the log's time has not passed the instant asked for, or its clock is wrong (see dsvctl status): this may not be the value of that instant"
 
-// TellStored counts what became of the enc()s.
+// ReportStored prints how many of the enc() values were new, changed or unchanged.
 func TellStored(note output.NoteFunc, refs []dsv.Reference, where string) {
 	for _, state := range [][2]string{{dsv.RefSame, "%s had this value in %s already"}, {dsv.RefNew, "stored %s in %s"}, {dsv.RefChanged, "updated %s in %s"}} {
 		names := map[string]bool{}
@@ -99,13 +99,12 @@ func TellStored(note output.NoteFunc, refs []dsv.Reference, where string) {
 	}
 }
 
-// settleTime bounds the wait for the outcome of a write: within 10 s and its
-// life of 10 s every operation is settled.
+// outcomeTimeout bounds the wait for the outcome of a write.
+// Every operation is decided within 10 s plus its lifetime of 10 s.
 const settleTime = 25 * time.Second
 
-// settle waits for the outcome of a write that was not known in time: a file
-// must not stay as it was where its secrets were stored. It returns unknown
-// where the outcome stays so.
+// awaitOutcome waits for the outcome of a write that has timed out, because a file must be rewritten if its secrets
+// were stored. It returns the error unknown if the outcome stays unknown.
 func settle(ctx context.Context, c *client.Client, note output.NoteFunc, unknown *dsv.Error) error {
 	id, err := dsv.ParseTxID(unknown.Operation)
 	if err != nil {

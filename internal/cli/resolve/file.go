@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// MaxFile bounds a .env file.
+// MaxFileSize bounds the size of a .env file.
 const MaxFile = 16 << 20
 
 // File is a .env file that was read without a fault.
@@ -21,7 +21,7 @@ type File struct {
 	Scope
 	Was    []byte // the text that was read
 	Parsed *dotenv.File
-	Only   []string // names to pass, if not all; Parsed has those they need too
+	Only   []string // the names to pass on, or nil for all; Parsed also has the names that they refer to
 }
 
 // Parse reads the text of a .env file, or refuses it with all its faults.
@@ -68,7 +68,7 @@ func (e *File) Resolve(ctx context.Context, c *client.Client, note output.NoteFu
 	return e.Fetch(ctx, c, note, e.Parsed.References(), plan, q)
 }
 
-// PeekText reads a .env file beside the one at work. It returns nil for a pipe, or if it cannot.
+// PeekText reads a .env file other than the one being processed. It returns nil for a pipe, or on any error.
 func PeekText(name string) (text []byte) {
 	if st, err := os.Stat(name); err == nil && st.Mode().IsRegular() && st.Size() <= MaxFile {
 		text, _ = textfile.ReadAtMost(name, MaxFile)
@@ -76,7 +76,7 @@ func PeekText(name string) (text []byte) {
 	return text
 }
 
-// Peek parses such a file. It returns nil if that has a fault.
+// Peek is like PeekText, but parses the file. It returns nil if the file has a fault.
 func Peek(name string) *dotenv.File {
 	f, _ := dotenv.Parse(PeekText(name))
 	return f

@@ -10,11 +10,11 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// Sources has the secret from which each reference of a template got its value. A reference that names no namespace
-// has a zero one in its key.
+// Sources maps each reference of a template to the secret that gave its value.
+// The key of a reference without a namespace has the zero Namespace.
 type Sources map[dsv.Path]dsv.Path
 
-// Sources returns the sources of the values that were read for refs. It must be called before [Scope.Forget].
+// Sources returns the sources of the values that were read for refs. It must be called before [Scope.Wipe].
 func (s *Scope) Sources(refs []dotenv.Ref) Sources {
 	sources := Sources{}
 	for _, r := range refs {
@@ -26,9 +26,10 @@ func (s *Scope) Sources(refs []dotenv.Ref) Sources {
 	return sources
 }
 
-// checkInUse refuses a read that lacks a secret of InUse because that was moved, purged or destroyed. Nobody sees a
-// watcher turn to an earlier layer or a default, so only a delete may make it do that. Without a template, a secret
-// of the first layer has nothing below it, and a purge or destroy withdraws it as a delete does.
+// checkInUse refuses a read that lacks a secret of InUse because that secret was moved, purged or destroyed.
+// Nobody notices when a watcher falls through to an earlier layer or a default, so only a delete may cause that.
+// In a generated template, a secret of the first layer has nothing to fall through to, so a purge or a destroy
+// removes it as a delete does.
 func (s *Scope) checkInUse(ctx context.Context, c *client.Client, refs []dotenv.Ref) error {
 	var faults []dsv.Fault
 	for ns, keys := range s.lost(refs) {

@@ -14,8 +14,8 @@ type Override struct {
 	MovedTo string
 }
 
-// GiveWay decides whether the value of an earlier layer may count in the place of overrides. Only a delete says that
-// this is meant. So it tells of a move or a purge, and refuses after a destroy.
+// CheckFallThrough decides whether the value of an earlier layer may be used although later layers once had overrides.
+// Only a delete shows that this is intended. So it prints a note after a move or a purge, and fails after a destroy.
 func GiveWay(note output.NoteFunc, overrides []Override, to dsv.Namespace) error {
 	for _, o := range overrides {
 		switch o.Gone {
@@ -32,7 +32,7 @@ func GiveWay(note output.NoteFunc, overrides []Override, to dsv.Namespace) error
 	return nil
 }
 
-// TellLeftOut names the secrets that a read of whole namespaces lacks because they are gone.
+// ReportLeftOut names the secrets that a read of whole namespaces lacks because they are gone.
 func TellLeftOut(note output.NoteFunc, missing ...Override) {
 	for _, o := range missing {
 		if o.Gone != "" {

@@ -55,8 +55,8 @@ func NewScope(name string, refs []dotenv.Ref, o Options) (s Scope, err error) {
 // layers returns the namespaces of references that name none. Later ones win.
 func (s *Scope) layers() []dsv.Namespace { return append(slices.Clip(s.Fallbacks), s.NS) }
 
-// findHomes finds the last layer that has each key. Only a secret that does not exist gives way to an earlier
-// layer: one that may not be read, for example, stays a fault.
+// findLayers finds the last layer that has each key.
+// Only a secret that does not exist falls through to an earlier layer: one that may not be read, for example, is a fault.
 func (s *Scope) findHomes(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) error {
 	if len(s.Fallbacks) == 0 {
 		return nil
@@ -68,7 +68,7 @@ func (s *Scope) findHomes(ctx context.Context, c *client.Client, note output.Not
 		return r.Key, r.NS.IsZero() && r.Kind == dotenv.Secret && !getsValue
 	})
 	overrides := map[dsv.Key][]Override{}
-	var refusal error // It waits for the end, so that absent is complete.
+	var refusal error // It is returned only at the end, so that absent is complete.
 	for _, ns := range slices.Backward(s.layers()) {
 		if len(sought) == 0 {
 			break
@@ -116,10 +116,10 @@ func (s *Scope) statesIn(ctx context.Context, c *client.Client, ns dsv.Namespace
 	return got.References, err
 }
 
-// Home returns the layer from which the last read has taken a key.
+// LayerOf returns the layer from which the last read has taken a key.
 func (s *Scope) Home(key dsv.Key) dsv.Namespace { return cmp.Or(s.homes[key], s.NS) }
 
-// placed returns r with the fallback that its secret comes from, if it comes from one.
+// withLayer returns r with the namespace of the fallback layer that its secret comes from, if it comes from one.
 func (s *Scope) placed(r dotenv.Ref) dotenv.Ref {
 	if r.NS.IsZero() && r.Kind == dotenv.Secret {
 		r.NS = s.homes[r.Key]
@@ -132,7 +132,7 @@ func (s *Scope) Lookup(r dotenv.Ref) (dsv.Secret, bool) {
 	return dotenv.Lookup(s.NS, s.At, s.known)(s.placed(r))
 }
 
-// Namespaces lists where a change can matter to refs.
+// Namespaces lists the namespaces in which a change can affect refs.
 func (s *Scope) Namespaces(refs []dotenv.Ref) []dsv.Namespace {
 	spaces := map[dsv.Namespace]bool{}
 	for _, r := range refs {
@@ -162,14 +162,14 @@ func (s *Scope) Secrets(refs []dotenv.Ref) (paths []dsv.Path) {
 // Known returns the values that were read or are to be stored, by the ID of their references.
 func (s *Scope) Known() iter.Seq2[string, dsv.Secret] { return maps.All(s.known) }
 
-// Expect has Lookup find the values that a plan is to store.
+// AddPlanned makes Lookup find the values that a plan is about to store.
 func (s *Scope) Expect(plan dotenv.Plan) {
 	for _, st := range plan.Stores {
 		s.known[dotenv.Ref{NS: s.NS, Key: st.Key}.ID()] = st.Value
 	}
 }
 
-// Forget wipes what was read.
+// Wipe wipes and forgets the values that were read.
 func (s *Scope) Forget() {
 	for _, value := range s.known {
 		value.Wipe()
@@ -189,7 +189,7 @@ func (s *Scope) lacksField(r dotenv.Ref) bool {
 func (s *Scope) Refuse(faults []dsv.Fault) error {
 	for i := range faults {
 		if s.Made {
-			faults[i].Line = 0 // Nobody has seen that file.
+			faults[i].Line = 0 // The user has never seen the generated template.
 		}
 	}
 	return dotenv.Refusal(s.Name, faults)

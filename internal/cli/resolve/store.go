@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// Write is what becomes of one enc().
+// Write is the outcome of one enc().
 type Write struct {
 	Key dsv.Key `json:"-"`
 	dsv.Reference
@@ -51,7 +51,7 @@ func (e *File) Preview(ctx context.Context, c *client.Client, plan dotenv.Plan) 
 	return replaced, nil
 }
 
-// Store makes all secrets of the plan, or none, at one point in the order.
+// Store writes all secrets of the plan atomically.
 func (e *File) Store(ctx context.Context, c *client.Client, note output.NoteFunc, plan dotenv.Plan) ([]Write, error) {
 	got, err := e.Resolve(ctx, c, note, plan, dsv.EnvRequest{Answer: dsv.AnswerNothing})
 	if err != nil {
@@ -68,7 +68,7 @@ func (e *File) Store(ctx context.Context, c *client.Client, note output.NoteFunc
 	return writes, nil
 }
 
-// TellEffects names the writes that bring back a purged or moved name, and those that override an earlier layer.
+// ReportEffects names the writes that recreate a purged or moved name, and those that override an earlier layer.
 func (s *Scope) TellEffects(ctx context.Context, c *client.Client, note output.NoteFunc, writes []Write) {
 	for _, w := range writes {
 		if w.Gone == dsv.GonePurged || w.Gone == dsv.GoneMoved {
@@ -79,7 +79,7 @@ func (s *Scope) TellEffects(ctx context.Context, c *client.Client, note output.N
 	s.TellOverrides(ctx, c, note, keys)
 }
 
-// TellOverrides names those of the written keys that an earlier layer has too. It reads no value.
+// ReportOverrides names those of the written keys that an earlier layer has too. It reads no value.
 func (s *Scope) TellOverrides(ctx context.Context, c *client.Client, note output.NoteFunc, keys []dsv.Key) {
 	for _, ns := range slices.Backward(s.Fallbacks) {
 		if len(keys) == 0 || ns == s.NS {
