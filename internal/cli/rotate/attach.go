@@ -10,7 +10,7 @@ import (
 
 func (e *Entry) root() string { return attachment.RootOf(e.Record, e.Secret) }
 
-// labels returns those of a rotated secret. The renewer keeps the alert quiet until the due date has passed.
+// labels returns the labels of a rotated secret. The renewer label suppresses the alert until the due date has passed.
 func (e *Entry) labels() dsv.Labels {
 	all := map[string]string{dsv.RenewedByLabel: attachment.Renewer}
 	if e.Target != nil {
@@ -20,8 +20,8 @@ func (e *Entry) labels() dsv.Labels {
 	return labels
 }
 
-// keepAttached attaches a record that an earlier release has written, whatever became of the job. That makes no
-// version, so it disturbs no rotation that is under way.
+// ensureAttached attaches a rotation record that an earlier release has written, whether or not the job succeeded.
+// This creates no version, so it does not disturb a rotation that is under way.
 func (j *job) keepAttached(ctx context.Context) {
 	if j.Target == nil || j.changesNothing() {
 		return
@@ -42,7 +42,7 @@ func (j *job) attach(ctx context.Context) error {
 		j.mayDetach.Store(true)
 	}
 	if change := attachment.Under(j.root()); !record.Labels.Match(change.Labels) {
-		if _, _, err := j.readRecord(ctx); err != nil { // Another secret of that name must not be attached for good.
+		if _, _, err := j.readRecord(ctx); err != nil { // Attaching is permanent, so make sure that this is a rotation record.
 			return err
 		}
 		change.IfExists = true

@@ -21,7 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 )
 
-// Defaults and limits of a file.
+// These are the defaults and limits of a rotation file.
 const (
 	defaultRecords = attachment.DefaultRoot
 	defaultWait    = 24 * time.Hour
@@ -30,19 +30,19 @@ const (
 	longestTime    = 10 * 365 * 24 * time.Hour
 )
 
-// Entry is one secret of a file.
+// Entry is one secret of a rotation file.
 type Entry struct {
 	Secret  dsv.Path
 	Record  dsv.Path
-	Target  target.Target // nil for a random value, which needs no record either
+	Target  target.Target // nil for a random value, which needs no rotation record either
 	Every   time.Duration // from one publication to the next rotation
-	Wait    time.Duration // for callers that still use the password which a rotation ends
+	Wait    time.Duration // for callers that still use the password which a rotation revokes
 	Grace   time.Duration // after that, until the secret is overdue
 	Timeout time.Duration // of each step at the target
 	Shape   Shape
 }
 
-// dueDate returns by when a password that was published at some time has a successor, if a worker runs.
+// dueDate returns the time by which a running worker will have replaced a password that was published at the given time.
 func (e *Entry) dueDate(published time.Time) time.Time {
 	return published.Add(e.Every + e.Wait + e.Grace)
 }
@@ -81,13 +81,13 @@ type spec struct {
 	Random   *struct{}        `yaml:"random"`
 }
 
-// block is a target as the file has it.
+// targetConfig is the block of a rotation file that configures a target.
 type block interface {
 	target.Target
 	Complete(dir string) error
 }
 
-// targets returns the blocks that s has, by their keys. That of a random value is nil.
+// targets returns the target blocks that are set in s, by their YAML keys. The block of a random value is nil.
 func (s *spec) targets() map[string]block {
 	given := map[string]block{}
 	add := func(key string, isGiven bool, b block) {
@@ -105,8 +105,8 @@ func (s *spec) targets() map[string]block {
 	return given
 }
 
-// ReadFile returns the entries of a file, sorted by name. The error has a line for each entry that is wrong.
-// Files that it names are read when they are needed, so a monitor can do without them.
+// ReadFile returns the entries of a rotation file, sorted by name. The error has a line for each invalid entry.
+// Other files that it refers to are read only when needed, so a monitor can run without them.
 func ReadFile(name string) ([]Entry, error) {
 	doc := document{Records: defaultRecords}
 	var decoder yamlfile.Decoder
@@ -159,7 +159,7 @@ func lineOf(lines map[string]int, path string) int {
 
 func valueOr[T any](given *T, otherwise T) T { return *cmp.Or(given, &otherwise) }
 
-// entry returns a *dsv.Error whose Field is the key that is wrong.
+// entry validates s and converts it. An error is a *dsv.Error whose Field is the invalid key.
 func (s *spec) entry(secret dsv.Path, records dsv.Namespace, dir string) (Entry, error) {
 	e := Entry{
 		Secret:  secret,
@@ -210,7 +210,7 @@ func checkTime(key string, d, shortest time.Duration) error {
 	return nil
 }
 
-// claimAccounts refuses a user that an earlier entry has too. Each would end the passwords of the other.
+// claimAccounts refuses a user that an earlier entry has too. Each entry would revoke the passwords of the other.
 func claimAccounts(taken map[string]dsv.Path, e Entry) error {
 	db, ok := e.Target.(target.Database)
 	if !ok {

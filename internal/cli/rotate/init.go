@@ -10,14 +10,15 @@ import (
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 )
 
-// InitOptions of Init. The zero value keeps every password that the cluster has.
+// InitOptions are the options of Init. The zero value keeps every password that the cluster has.
 type InitOptions struct {
 	Reset   bool // Replace all passwords.
 	Abandon bool // Give up a rotation that is not finished.
 }
 
-// Init gives each secret a record, and tests the passwords in it. If a database refuses some, the Result has the
-// statements that make them work. It can be repeated. Only the reset of a command ends passwords itself.
+// Init gives each secret a rotation record, and tests the passwords in it.
+// If a database refuses some, the Result has the statements that make them work. Init can be repeated.
+// It revokes passwords itself only in the reset of a command target.
 func Init(ctx context.Context, c *client.Client, entries []Entry, o InitOptions) (Report, error) {
 	p := &pass{client: c}
 	return p.each(ctx, entries, func(j *job, ctx context.Context) error {
@@ -45,8 +46,9 @@ func Servers(entries []Entry) (addresses []string) {
 	return addresses
 }
 
-// resetCommand replaces the passwords of a target that has no statements. One change ends one password, so it takes
-// two if both still work. A refused password is not passed on, since the command may make its change depend on it.
+// resetCommand replaces the passwords of a command target, for which there are no statements.
+// One rotation revokes one password, so two are needed if both passwords still work.
+// A refused password is not passed to the command, which may make its change conditional on it.
 func (j *job) resetCommand(ctx context.Context) error {
 	s, err := j.look(ctx)
 	if err != nil {
@@ -86,7 +88,8 @@ func (j *job) resetCommand(ctx context.Context) error {
 	return err
 }
 
-// workingOf returns those credentials of the target's users that it accepts, without repeats.
+// acceptedCredentials returns the credentials that belong to the target's users and that the target
+// accepts, without duplicates.
 func (j *job) workingOf(ctx context.Context, all ...target.Credential) (working []target.Credential, _ error) {
 	for i, c := range all {
 		if !j.isOurs(c) || slices.Contains(all[:i], c) {
@@ -102,10 +105,10 @@ func (j *job) workingOf(ctx context.Context, all ...target.Credential) (working 
 	return working, nil
 }
 
-// checkKept fails if a setup that keeps the published password would go wrong.
+// checkKeptPassword fails if a setup that keeps the published password would go wrong.
 func (j *job) checkKept(ctx context.Context, s *state) error {
 	if isDeleted := s.secret.Version > 0 && !s.secret.isLive; isDeleted && !s.record.To.IsZero() && !s.isPending() {
-		return errDeleted // New passwords would end those that running programs have.
+		return errDeleted // New passwords would revoke those that running programs use.
 	}
 	if err := j.followEdits(ctx, s); err != nil || !j.isOurs(s.published) {
 		return err
@@ -138,7 +141,7 @@ func (j *job) setUp(ctx context.Context, s *state, o InitOptions) error {
 	valid := s.record.valid()
 	refused, err := j.refusedOf(ctx, valid)
 	if err == nil && s.isPending() && !s.record.Setup && slices.Equal(refused, []target.Credential{s.record.To}) {
-		// The rotation may only be interrupted, and then needs no administrator.
+		// The rotation may merely have been interrupted, and then needs no administrator.
 		if err = j.finish(ctx, s); !errors.Is(err, target.ErrRefused) {
 			return err
 		}
@@ -187,8 +190,8 @@ func (j *job) refusedOf(ctx context.Context, all []target.Credential) (refused [
 	return refused, nil
 }
 
-// firstRecord returns a record that keeps the published password, if it is of one of the users, and the one before,
-// if that works. It draws the others.
+// firstRecord returns the rotation record for a setup. It keeps the published password if that belongs to one of the
+// target's users, and the previous password if that still works. It generates the others.
 func (j *job) firstRecord(ctx context.Context, s *state, reset bool) (record, error) {
 	r := record{Setup: true, Reset: reset, Base: s.secret.Version, Strict: !s.record.isLegacy()}
 	r.To = target.Credential{Username: j.userAfter(s.published.Username), Password: j.newPassword()}
@@ -212,7 +215,7 @@ func (j *job) firstRecord(ctx context.Context, s *state, reset bool) (record, er
 	return r, nil
 }
 
-// findPrevious looks for a second password that works, in the old record and in the version before.
+// findPrevious searches for a second working password, in the old rotation record and in the previous version.
 func (j *job) findPrevious(ctx context.Context, s *state, r *record) error {
 	before, err := j.credentialOf(ctx, r.Base)
 	if err != nil {

@@ -10,10 +10,10 @@ import (
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 )
 
-// isLegacy reports whether release 0.4 has made the setup, or its last rotation.
+// isLegacy reports whether release 0.4 made the setup or the last rotation.
 func (r record) isLegacy() bool { return !r.To.IsZero() && !r.Strict }
 
-// inspect fails if the next publication would harm programs. The result then has the statements that cure it.
+// inspect fails if the next publication would harm programs. The result then has the statements that fix the problem.
 func (j *job) inspect(ctx context.Context, s *state, isSetup bool) error {
 	db, ok := j.Target.(target.Database)
 	if !ok {
@@ -37,7 +37,7 @@ func (j *job) inspect(ctx context.Context, s *state, isSetup bool) error {
 		return err
 	}
 	err := j.atTarget(ctx, ask)
-	if errors.Is(err, target.ErrRefused) && !s.isFinished() { // Programs that are locked out need the next user all the more.
+	if errors.Is(err, target.ErrRefused) && !s.isFinished() { // Programs that are locked out need the next user urgently, so go on.
 		in.Current = target.Credential{}
 		err = j.atTarget(ctx, ask)
 	}
@@ -79,7 +79,8 @@ func advice(cause, lead string, cure []string) string {
 	return cause + lead + strings.Join(cure, " ")
 }
 
-// checkSaving fails if a server that keeps its users in memory cannot save them. That needs no password of the record.
+// checkSaving fails if a server that keeps its users in memory cannot save them.
+// The check needs no password from the rotation record.
 func (j *job) checkSaving(ctx context.Context, s *state) error {
 	if _, ok := j.Target.(target.Volatile); !ok {
 		return nil

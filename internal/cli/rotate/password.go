@@ -18,7 +18,7 @@ const (
 	punctuation = "!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~"
 )
 
-// Shape says what new passwords look like. Without symbols they need no escapes in a URL or a file.
+// PasswordFormat describes new passwords. Without symbols they need no escapes in a URL or a file.
 type Shape struct {
 	Length  int
 	Symbols string // beside letters and digits
@@ -34,7 +34,7 @@ func (s Shape) check() error {
 	return nil
 }
 
-// draw returns a random password that has a character of each class, as password policies demand.
+// generate returns a random password that has a character of each class, as password policies demand.
 func (s Shape) draw() string {
 	classes := []string{"abcdefghijklmnopqrstuvwxyz", "ABCDEFGHIJKLMNOPQRSTUVWXYZ", "0123456789", s.Symbols}
 	alphabet := strings.Join(classes, "")

@@ -44,7 +44,7 @@ func (j *job) rotateRandom(ctx context.Context) error {
 	return err
 }
 
-// findSuccessor looks again, and fails unless another worker has just given the secret a new value.
+// findSuccessor reads the secret again, and fails unless another worker has just given it a new value.
 func (j *job) findSuccessor(ctx context.Context, last current) error {
 	found, err := j.client.Head(ctx, j.Secret, nil)
 	if isAbsent(err) {

@@ -11,17 +11,18 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// How long a query of the audit log may take.
+// These are the timeouts for a query of the audit log.
 const (
 	auditPatience  = 2 * time.Minute
-	forcedPatience = 6 * time.Second // The rotation is over by then, and a person waits.
+	forcedPatience = 6 * time.Second // The rotation is already done, and a user is waiting.
 )
 
-// versions are those of a secret from first to last. If first is 0, there are none.
+// versionRange is the versions of a secret from first to last. It is empty if first is 0.
 type versions struct{ first, last uint64 }
 
-// mayBreakReaders puts the callers into the result whose newest version is one of ending. It reports whether to wait:
-// for them, or for an audit log that does not answer. What no wait can mend gets only a warning.
+// mayBreakReaders adds to the result the callers whose newest read is of a version in toRevoke.
+// It reports whether the rotation should wait, either for those callers or for an audit log that does not answer.
+// A problem that waiting cannot solve is only a warning.
 func (j *job) mayBreakReaders(ctx context.Context, ending versions, patience time.Duration) bool {
 	if ending.first == 0 {
 		return false
@@ -68,7 +69,8 @@ func (j *job) findReaders(ctx context.Context, ending versions) error {
 		delete(newest, j.inspectorOf(ctx, ending.last))
 	}
 	if len(newest) > 0 && j.Target != nil {
-		// Whoever reads the record is a worker, and keeps no password. Without this answer, workers are named too.
+		// A caller that reads the rotation record is a worker, and keeps no password.
+		// If this query fails, workers are reported as readers too.
 		workers, _ := j.readsOf(ctx, j.Record, since)
 		for _, use := range workers.Reads {
 			if use.Count > 0 && !use.Summed {

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 )
 
-// Rollback is the wish to publish an old version of a secret again.
+// Rollback is a request to publish an old version of a secret again.
 type Rollback struct {
 	Client *client.Client
 	Secret dsv.Path
@@ -21,8 +21,8 @@ type Rollback struct {
 	Note   output.NoteFunc
 }
 
-// Check returns a KindConflict error if rotation has ended the old password, or if the caller cannot tell.
-// The record knows which passwords work. Without one, those of the last two versions do.
+// Check returns a KindConflict error if rotation has revoked the old password, or if the caller cannot find out.
+// The rotation record shows which passwords work. Without one, the passwords of the last two versions do.
 func (b Rollback) Check(ctx context.Context) error {
 	if secret, isRecord := attachment.SecretOf(b.Secret, b.Old.Labels); isRecord {
 		return b.refusal("is an outdated record of the rotation of %s", secret)
@@ -84,7 +84,8 @@ func (b Rollback) refusal(format string, list ...any) error {
 		"version %d of %s %s. To publish it anyway, give --allow-ended", b.Old.Version, b.Secret, fmt.Sprintf(format, list...)))
 }
 
-// credentialIn reads a value for a caller who has no file that tells whether the target has users.
+// credentialIn parses a value without a rotation file, which would say whether the target has users.
+// A value that has no password field counts as a bare password.
 func credentialIn(found dsv.Found) target.Credential {
 	var s state
 	if s.parse(found, true) != nil || s.published.IsZero() {
@@ -93,8 +94,8 @@ func credentialIn(found dsv.Found) target.Credential {
 	return s.published
 }
 
-// explainChange returns the failure for a secret whose password is not that of its record. It names the last version
-// that has the right one, since a rollback to that needs no administrator.
+// explainChange returns the error for a secret whose password differs from that in its rotation record.
+// The error names the last version with the right password, since a rollback to it needs no administrator.
 func (j *job) explainChange(ctx context.Context, s *state) error {
 	const changed = "somebody else has changed its password, or it was restored"
 	for version := min(s.secret.Version, s.record.Base+maxCompared); version > s.record.Base; version-- {

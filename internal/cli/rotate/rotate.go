@@ -1,9 +1,9 @@
 // Package rotate gives secrets new passwords on a schedule, as a client of the cluster.
 //
-// A secret has the password that programs use. Its record is a second secret, which has the rotation that is under way
-// or was the last. A worker stores the new password in the record, sets it at the target, tests it, and then publishes
-// it in the secret. Both writes are conditional, so all workers apply the same change and need no lease.
-// docs/design/rotation.md has the argument.
+// A secret has the password that programs use. Its rotation record (in this package, just "record") is a second secret,
+// which has the rotation that is under way or was the last. A worker stores the new password in the record, sets it at
+// the target, tests it, and then publishes it in the secret. Both writes are conditional, so all workers apply the same
+// change and need no lease. docs/design/rotation.md has the argument.
 package rotate
 
 import (
@@ -21,15 +21,15 @@ import (
 	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
-// atOnce is how many secrets a pass works on at a time.
+// maxConcurrentJobs is how many secrets a run works on at a time.
 const atOnce = 32
 
 // The states of a Result.
 const (
 	Current    = "current"    // nothing is due
-	Rotated    = "rotated"    // a new password was published during this pass
+	Rotated    = "rotated"    // a new password was published during this run
 	Waiting    = "waiting"    // for the Readers
-	Due        = "due"        // a pass would rotate it
+	Due        = "due"        // a run would rotate it
 	Unfinished = "unfinished" // a rotation is under way
 	NeedsSetup = "needs_setup"
 	Overdue    = "overdue"
@@ -43,42 +43,42 @@ type Result struct {
 	State   string   `json:"state"`
 	Version uint64   `json:"version,omitempty"`
 	Next    dsv.Time `json:"next,omitzero"` // when the next rotation begins; for Waiting, at the latest
-	// Readers are the callers whose newest version has the password that the rotation ends.
+	// Readers are the callers whose newest version has the password that the rotation revokes.
 	Readers    []dsv.AuditUse `json:"readers,omitempty"`
 	Statements string         `json:"statements,omitempty"` // that an administrator must run, for NeedsSetup
-	Servers    []string       `json:"servers,omitempty"`    // that those are for
+	Servers    []string       `json:"servers,omitempty"`    // on which to run the Statements
 	Warnings   []string       `json:"warnings,omitempty"`
 	Error      string         `json:"error,omitempty"`
 }
 
-// Report is the outcome of a pass.
+// Report is the outcome of Run or Init.
 type Report struct {
 	Secrets  []Result `json:"secrets"`
 	Warnings []string `json:"warnings,omitempty"` // about all of them
 }
 
-// Options of Run. The zero value rotates what is due.
+// Options are the options of Run. The zero value rotates what is due.
 type Options struct {
 	Now    bool // Rotate once, whatever the schedule and the readers are.
 	DryRun bool // Change nothing.
-	Check  bool // Change nothing, ask no target, and fail what is overdue or stuck.
+	Check  bool // Change nothing, contact no target, and fail what is overdue or stuck.
 
-	// Audit asks who has read a secret, in place of a client that is end-to-end. It may be nil.
+	// Audit queries who has read a secret, which an end-to-end client cannot do. It may be nil.
 	Audit *client.Client
 }
 
-// Run makes one pass. A secret that fails has the cause in its Result, and stops no other.
+// Run processes each entry once. If a secret fails, its Result has the cause, and the others continue.
 func Run(ctx context.Context, c *client.Client, entries []Entry, o Options) (Report, error) {
 	p := &pass{Options: o, client: c}
 	return p.each(ctx, entries, (*job).rotate)
 }
 
-// pass is what the jobs of one Run or Init share.
+// runner holds what the jobs of one Run or Init share.
 type pass struct {
 	Options
 	client     *client.Client
 	view       protection.View
-	noDueDates atomic.Bool // The cluster has refused one.
+	noDueDates atomic.Bool // The cluster has refused a due date.
 	mayDetach  atomic.Bool // The cluster is below meta.AttachedLevel.
 }
 
@@ -118,12 +118,12 @@ func (p *pass) each(ctx context.Context, entries []Entry, do func(*job, context.
 	return report, nil
 }
 
-// job is the work of one pass on one secret.
+// job is the work of one run on one secret.
 type job struct {
 	*pass
 	*Entry
 	result    *Result
-	passwords []string // all that it has seen
+	passwords []string // all that the job has seen, to mask them in errors
 }
 
 // stateError is a failure that has a state of its own.
@@ -138,7 +138,7 @@ func failAs(state, format string, list ...any) error {
 	return stateError{state, fmt.Errorf(format, list...)}
 }
 
-// conclude masks the passwords in an error, since a server or a command may repeat what it was sent.
+// setError puts an error into the result. It masks all passwords in it, since a server or a command may echo its input.
 func (j *job) conclude(err error) {
 	if err == nil {
 		return
@@ -162,7 +162,7 @@ func (j *job) warn(format string, list ...any) {
 	}
 }
 
-// newPassword draws one.
+// newPassword generates a password, and remembers it for masking.
 func (j *job) newPassword() string {
 	password := j.Shape.draw()
 	j.passwords = append(j.passwords, password)

@@ -10,9 +10,9 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 )
 
-// mayBegin reports whether to begin a rotation that ends the password of some versions. Only stored times count, so
-// a restart neither brings a rotation forward nor puts it off. The period runs from the last publication, so even a
-// late rotation leaves programs a whole period before the next.
+// mayBegin reports whether to begin a rotation that revokes the password of some versions.
+// Only stored times count, so a restart neither advances nor delays a rotation.
+// The period starts at the last publication, so even a late rotation leaves programs a whole period before the next.
 func (j *job) mayBegin(ctx context.Context, secret current, published time.Time, ending versions) (bool, error) {
 	now := time.Now()
 	next := published.Add(j.Every)

@@ -10,10 +10,10 @@ import (
 	"github.com/dsvault/dsv/internal/cli/unchanged"
 )
 
-// dueTolerance is by how much a due date may differ from the schedule before a pass moves it.
+// dueTolerance is how far a due date may differ from the schedule before a run corrects it.
 const dueTolerance = time.Minute
 
-// current is the last version of a rotated secret. Its Version is 0 if there has never been one.
+// currentVersion is the last version of a rotated secret. Its Version is 0 if there has never been one.
 type current struct {
 	dsv.Found
 	isLive bool
@@ -25,7 +25,8 @@ func isAbsent(err error) bool {
 
 func ifVersion(version uint64) *client.WriteOptions { return &client.WriteOptions{IfVersion: &version} }
 
-// currentOf takes the results of a read. It tells a secret that was deleted or moved from one that is yet to be created.
+// currentOf converts the results of a read.
+// It distinguishes a secret that was deleted or moved from one that has never existed.
 func (j *job) currentOf(ctx context.Context, found dsv.Found, err error) (current, error) {
 	if !isAbsent(err) {
 		found.Value = dsv.Secret{}
@@ -59,7 +60,8 @@ func (j *job) writtenAt(ctx context.Context, version uint64) (time.Time, error) 
 	return time.Time{}, fmt.Errorf("its history has no version %d: run dsvctl rotate init", version)
 }
 
-// refuseTTL fails if a limit would let the secret or its record expire. A worker that stops would then cause an outage.
+// refuseTTL fails if a limit would let the secret or its rotation record expire.
+// A worker that stops would then cause an outage.
 func (j *job) refuseTTL(ctx context.Context) error {
 	for _, p := range []dsv.Path{j.Secret, j.Record} {
 		if p.NS.IsZero() {
@@ -98,7 +100,8 @@ func (j *job) limitsOf(ctx context.Context, p dsv.Path) (dsv.Limits, error) {
 	return inherited.Effective, err
 }
 
-// publish writes the version after last, unless another worker has. It leaves out what the cluster's level lacks.
+// publish writes the version after last, unless another worker has done so.
+// It omits the options that the cluster's format level does not support.
 func (j *job) publish(ctx context.Context, last current, value dsv.Secret, isJSON bool) error {
 	defer value.Wipe()
 	bare := ifVersion(0)
@@ -131,7 +134,7 @@ func (j *job) publish(ctx context.Context, last current, value dsv.Secret, isJSO
 	return nil
 }
 
-// keepDueDate gives a secret the due date of its schedule, after an upgrade, an edit or a change of the file.
+// updateDueDate corrects a secret's due date to that of its schedule, after an upgrade, an edit or a change of the file.
 func (j *job) keepDueDate(ctx context.Context, secret current, published time.Time) {
 	due := j.dueDate(published)
 	isRight := secret.Due.Sub(due).Abs() <= dueTolerance

@@ -20,21 +20,21 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// recordFormat changes if a worker of an earlier release would misread a record.
+// recordFormat must be raised if a worker of an earlier release would misread a rotation record.
 const recordFormat = 1
 
-// record is the value of a secret's record. The secret tells whether its rotation is finished.
+// rotationRecord is the value of a secret's rotation record. The rotation is finished once the secret has the password To.
 type record struct {
 	Format int               `json:"format"`
 	Base   uint64            `json:"base"`          // the version of the secret before the first one with To
 	From   target.Credential `json:"from,omitzero"` // stays valid until the next rotation
 	To     target.Credential `json:"to"`
-	Old    string            `json:"old,omitempty"`   // the password that this rotation ends
+	Old    string            `json:"old,omitempty"`   // the password that this rotation revokes
 	Since  uint64            `json:"since,omitempty"` // the first version with From; 0 if none has it
 	Setup  bool              `json:"setup,omitempty"` // Init wrote it, so version Base may have any value.
-	Reset  bool              `json:"reset,omitempty"` // That setup must end all earlier passwords.
+	Reset  bool              `json:"reset,omitempty"` // That setup must revoke all earlier passwords.
 
-	// Strict is missing if release 0.4 has made the setup, which keeps what that release allowed.
+	// Strict is false if release 0.4 made the setup. Such a setup may still do what that release allowed.
 	Strict bool `json:"strict,omitempty"`
 }
 
@@ -43,18 +43,18 @@ func (r record) valid() []target.Credential {
 	return slices.DeleteFunc([]target.Credential{r.To, r.From}, target.Credential.IsZero)
 }
 
-// ended returns the credential that the rotation ends.
+// revoked returns the credential that the rotation revokes.
 func (r record) ended() target.Credential {
 	return target.Credential{Username: r.To.Username, Password: r.Old}
 }
 
-// ending returns the versions whose password the rotation after r ends.
+// versionsToRevoke returns the versions whose password the rotation after r revokes.
 func (r record) ending() versions { return versions{r.Since, r.Base} }
 
-// state is what one look at the cluster has found.
+// state is a secret and its rotation record, as one call of loadState has read them.
 type state struct {
 	record record    // zero if there is none that fits the file
-	stored dsv.Found // the record's version, without its value
+	stored dsv.Found // the rotation record's version, without its value
 
 	secret    current
 	published target.Credential
@@ -68,12 +68,12 @@ func (s *state) isPending() bool {
 	return !s.record.To.IsZero() && !s.isFinished() && s.secret.Version == s.record.Base && startsHere
 }
 
-// sameAs reports whether nobody has written between two looks.
+// sameAs reports whether neither the secret nor its rotation record has got a new version between two reads.
 func (s *state) sameAs(other *state) bool {
 	return s.stored.Version == other.stored.Version && s.secret.Version == other.secret.Version
 }
 
-// look reads the record, and then the secret.
+// loadState reads the rotation record, and then the secret.
 func (j *job) look(ctx context.Context) (s *state, err error) {
 	s = &state{}
 	if s.record, s.stored, err = j.readRecord(ctx); err != nil {
@@ -89,7 +89,8 @@ func (j *job) look(ctx context.Context) (s *state, err error) {
 	return s, err
 }
 
-// readRecord takes no record that names other users than the file does, so no writer can point a worker at them.
+// readRecord reads the rotation record. It ignores one that names other users than the file does, so that whoever can
+// write it cannot point a worker at those users.
 func (j *job) readRecord(ctx context.Context) (r record, found dsv.Found, err error) {
 	found, err = j.client.Get(ctx, j.Record, nil)
 	defer found.Value.Wipe()
@@ -115,7 +116,7 @@ func (j *job) isOurs(c target.Credential) bool {
 	return !c.IsZero() && (slices.Contains(users, c.Username) || len(users) == 0 && c.Username == "")
 }
 
-// userAfter returns whose turn it is after a user, or the first user after a stranger.
+// userAfter returns the user whose turn comes after user. For an unknown user it returns the first one.
 func (j *job) userAfter(user string) string {
 	users := j.Target.Users()
 	if len(users) == 0 {
@@ -124,7 +125,7 @@ func (j *job) userAfter(user string) string {
 	return users[(slices.Index(users, user)+1)%len(users)]
 }
 
-// store writes the next record, unless another worker has written one since s was read.
+// storeRecord writes the next rotation record, unless another worker has written one since s was read.
 func (j *job) store(ctx context.Context, s *state, r record) error {
 	r.Format = recordFormat
 	value := dsv.SecretOf(encode(r))
@@ -152,7 +153,7 @@ func (j *job) followEdits(ctx context.Context, s *state) error {
 		return nil
 	}
 	first := r.Base + 1
-	if r.Setup { // Its record does not say what version Base has.
+	if r.Setup { // The record of a setup does not say which password version Base has.
 		first = r.Base
 	}
 	for version := first; version < s.secret.Version; version++ {
@@ -200,7 +201,8 @@ func (s *state) refuseCopies() error {
 	return nil
 }
 
-// hasCopy takes a short password only from a URL, since it may be a word that the text has by chance.
+// hasCopy reports whether text contains password.
+// A short password counts only as part of a URL, since the text may contain it by chance.
 func hasCopy(text, password string) bool {
 	if len(password) < minLength {
 		password = ":" + password + "@"

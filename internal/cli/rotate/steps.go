@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// maxLooks bounds how often a job begins anew because other workers have moved on.
+	// maxAttempts bounds how often a job starts over because other workers have written meanwhile.
 	maxLooks = 6
-	// firstPause is between the first two tests of a new password. It doubles, since failed logins can lock a user.
+	// minBackoff is the delay between the first two tests of a new password.
+	// The delay then doubles, since failed logins can lock a user.
 	firstPause = 250 * time.Millisecond
 )
 
@@ -61,8 +62,9 @@ func (j *job) rotate(ctx context.Context) error {
 	return err
 }
 
-// untilSettled repeats a step that fails while others write. Their writes explain a lost condition, a password that
-// has ended, and a record and a secret that do not fit. A write of unknown outcome shows in the same way.
+// retryOnConflict runs step, and repeats it with fresh state if it fails while others are writing.
+// Their writes can explain a failed condition, a revoked password, or a rotation record that does not match its secret.
+// A write of our own with an unknown outcome is detected in the same way.
 func (j *job) untilSettled(ctx context.Context, step func(*state) error) error {
 	s, err := j.look(ctx)
 	for looks := 1; err == nil; looks++ {
@@ -70,7 +72,7 @@ func (j *job) untilSettled(ctx context.Context, step func(*state) error) error {
 			break
 		}
 		again, lookErr := j.look(ctx)
-		if lookErr != nil || again.sameAs(s) && dsv.CodeOf(err) != dsv.CodeVersionMismatch { // A new label or date makes no version.
+		if lookErr != nil || again.sameAs(s) && dsv.CodeOf(err) != dsv.CodeVersionMismatch { // A new label or date creates no version.
 			break
 		}
 		s = again
@@ -119,8 +121,8 @@ func (j *job) beginIfDue(ctx context.Context, s *state) error {
 	return j.finish(ctx, s)
 }
 
-// publishedAt returns since when the secret has its password. Neither an edit of its other fields nor an undelete
-// restarts the period.
+// publishedAt returns the time since which the secret has had its password.
+// Neither an edit of its other fields nor an undelete restarts the period.
 func (j *job) publishedAt(ctx context.Context, s *state) (time.Time, error) {
 	if s.secret.Version <= s.record.Base {
 		return s.secret.ValidFrom.Time, nil
@@ -128,7 +130,7 @@ func (j *job) publishedAt(ctx context.Context, s *state) (time.Time, error) {
 	return j.writtenAt(ctx, s.record.Base+1)
 }
 
-// checkFinished looks for what would make the next rotation fail, or break programs.
+// checkFinished checks for anything that would make the next rotation fail, or break programs.
 func (j *job) checkFinished(ctx context.Context, s *state) error {
 	switch err := s.refuseCopies(); {
 	case err != nil && j.Now: // After a leak, the rotation matters more.
@@ -153,7 +155,7 @@ func (j *job) testAll(ctx context.Context, all ...target.Credential) error {
 	return nil
 }
 
-// needsAdministrator reports whether an error is a refusal that will not pass by itself.
+// needsAdmin reports whether an error is a refusal that will not go away by itself.
 func needsAdministrator(err error) bool {
 	return errors.Is(err, target.ErrRefused) && !errors.Is(err, target.ErrLagging)
 }
@@ -169,7 +171,7 @@ func (j *job) test(ctx context.Context, c target.Credential) error {
 	return j.atTarget(ctx, func(ctx context.Context) error { return j.Target.Test(ctx, c) })
 }
 
-// atTarget gives a step the entry's timeout.
+// withTimeout runs a step at the target with the entry's timeout.
 func (j *job) atTarget(ctx context.Context, step func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, j.Timeout)
 	defer cancel()
@@ -228,11 +230,11 @@ func (j *job) verifySetup(ctx context.Context, valid []target.Credential) error 
 	return err
 }
 
-// apply sets the password of a record, and waits until it works.
+// apply sets the password of a rotation record, and waits until it works.
 func (j *job) apply(ctx context.Context, r record) error {
 	change := target.Change{Secret: j.Secret.String(), Base: r.Base, From: r.From, To: r.To, Old: r.Old, Legacy: r.isLegacy()}
 	change.Wanted = func(ctx context.Context) error {
-		// Values are compared, since a restore uses the numbers of versions again.
+		// Compare the values, since version numbers are reused after a restore.
 		stored, _, err := j.readRecord(ctx)
 		if err == nil && stored != r {
 			return errOvertaken
@@ -247,7 +249,7 @@ func (j *job) apply(ctx context.Context, r record) error {
 			return err
 		}
 		err = nil
-	case err != nil && isSQL && !errors.Is(err, errOvertaken): // A proxy may have its own words for a refusal.
+	case err != nil && isSQL && !errors.Is(err, errOvertaken): // A proxy may report a refusal with another error.
 		if j.test(ctx, r.To) == nil {
 			return nil
 		}
@@ -261,7 +263,7 @@ func (j *job) apply(ctx context.Context, r record) error {
 	return nil
 }
 
-// await tests until the change has reached every replica and proxy.
+// waitUntilAccepted tests the new password until the change has reached every replica and proxy.
 func (j *job) await(ctx context.Context, c target.Change) error {
 	for pause := firstPause; ; pause *= 2 {
 		err := j.Target.Test(ctx, c.To)

@@ -14,7 +14,8 @@ import (
 
 var (
 	urlStart = lazy.Regexp(`^[a-zA-Z][a-zA-Z0-9+.:-]*://`)
-	// setting matches a name with a value, as in YAML, a .env file or a connection string, but not the padding of base64.
+	// keyValuePattern matches a name with a value, as in YAML, a .env file or a connection string, but not
+	// the padding of base64.
 	setting = lazy.Regexp(`(^|[;\s])[\w.-]+ *[:=] *[^=\s]`)
 )
 

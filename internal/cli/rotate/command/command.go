@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// exitRefused is the exit code by which test says that the password is wrong. Any other says that it cannot tell.
+	// exitRefused is the exit code with which the test command reports a wrong password.
+	// Any other failure means that the result is unknown.
 	exitRefused = 1
 	// maxOutput is how much a command may print and still be quoted in an error.
 	maxOutput = 4 << 10
@@ -54,8 +55,8 @@ func (t *Target) Complete(dir string) error {
 // Users implements target.Target.
 func (t *Target) Users() []string { return t.Names }
 
-// Set implements target.Target. To ask whether the change is wanted only narrows the gap for a late worker: the
-// command itself must refuse one.
+// Set implements target.Target.
+// Calling Wanted first only narrows the window for a stale worker: the command itself must reject a stale change.
 func (t *Target) Set(ctx context.Context, c target.Change) error {
 	if err := c.Wanted(ctx); err != nil {
 		return err

@@ -70,7 +70,7 @@ func (a *accounts) session(ctx context.Context, address string, c target.Credent
 	conn, err := db.Conn(ctx)
 	if err == nil {
 		defer conn.Close()
-		err = a.refuseReplica(ctx, conn) // A proxy may reach the server only now.
+		err = a.refuseReplica(ctx, conn) // A proxy may connect to the server only at the first query.
 	}
 	switch {
 	case hasCode(err, codeMustChange, codeExpired):
@@ -85,7 +85,8 @@ func (a *accounts) session(ctx context.Context, address string, c target.Credent
 	return use(conn)
 }
 
-// refuseReplica lets an only address pass, since a proxy may send this query to another server than a change.
+// refuseReplica returns ErrReplica for a read-only server.
+// It accepts any server if there is only one address, since a proxy may send this query and a change to different servers.
 func (a *accounts) refuseReplica(ctx context.Context, conn *sql.Conn) error {
 	var isWritable bool
 	err := conn.QueryRowContext(ctx, "SELECT CONCAT(@@read_only) IN ('0', 'OFF') AND NOT @@innodb_read_only").Scan(&isWritable)
@@ -95,7 +96,7 @@ func (a *accounts) refuseReplica(ctx context.Context, conn *sql.Conn) error {
 	return err
 }
 
-// asIdleUser is session at the primary, with the password that a change ends.
+// asIdleUser opens a session at the primary, with the password that the change revokes.
 func (a *accounts) asIdleUser(ctx context.Context, c target.Change, use func(*sql.Conn) error) error {
 	_, err := a.AtPrimary(func(address string) error {
 		return a.session(ctx, address, target.Credential{Username: c.To.Username, Password: c.Old}, func(conn *sql.Conn) error {

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 )
 
-// listObjects returns what runs with the rights of the user who asks.
+// listObjects are the queries for the views, triggers and routines that run with the rights of the current user.
 var listObjects = []string{
 	`SELECT 'VIEW', table_schema, table_name, '', view_definition FROM information_schema.views
 	WHERE CAST(definer AS BINARY) = CAST(CURRENT_USER() AS BINARY) AND security_type = 'DEFINER'`,
@@ -21,8 +21,8 @@ var listObjects = []string{
 
 const anyName = quotedName + `|[\pL\d_$]+`
 
-// access matches where a body uses a table, a procedure or a trigger's row. It also matches comments and quoted text,
-// to pass over them.
+// accessPattern matches where a body uses a table, a procedure or a trigger's row.
+// It also matches comments and quoted text, in order to skip them.
 var access = lazy.Regexp(`(?is)/\*.*?\*/|(?:-- |#)[^\n]*|'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|` + quotedName +
 	`|\b(SET\s+NEW|NEW|OLD)\.|\b(INSERT|REPLACE|UPDATE|DELETE|FROM|JOIN|CALL)\b(?:\s+(?:LOW_PRIORITY|IGNORE|INTO|FROM)\b)*\s*` +
 	`(?:(` + anyName + `)\.)?(` + anyName + `)`)
@@ -30,7 +30,8 @@ var access = lazy.Regexp(`(?is)/\*.*?\*/|(?:-- |#)[^\n]*|'(?:[^'\\]|\\.)*'|"(?:[
 // object is a view, a trigger on a table, or a routine.
 type object struct{ kind, database, name, table, body string }
 
-// needs returns the rights that the definer certainly needs. A body cannot be tried without its effects, so it is read.
+// needs returns the rights that the definer certainly needs.
+// It parses the body, because running it would have side effects.
 func (o object) needs(tables map[[2]string]bool) (all rights) {
 	switch o.kind {
 	case "VIEW":
@@ -85,8 +86,8 @@ func (u *user) canRead(ctx context.Context, view object) bool {
 	return err == nil
 }
 
-// checkDefiners looks at what the current user has defined. When another user calls that, MariaDB ignores the roles
-// of the definer.
+// checkDefiners checks the objects that the current user has defined.
+// When another user calls one, MariaDB ignores the roles of the definer.
 func (a *accounts) checkDefiners(ctx context.Context, found *target.Findings, next, current *user) error {
 	objects, err := current.objects(ctx)
 	if err != nil || len(objects) == 0 {
@@ -115,7 +116,7 @@ func (a *accounts) checkDefiners(ctx context.Context, found *target.Findings, ne
 			if next.canRead(ctx, o) {
 				continue
 			}
-			breaks = current.canRead(ctx, o) // One that fails already is no reason to keep a password.
+			breaks = current.canRead(ctx, o) // A view that already fails must not block the rotation.
 			missing = append(missing, right{database: o.database})
 		}
 		cure := current.rights.where(func(r right) bool { return !direct.allow(r) && slices.ContainsFunc(missing, r.reaches) })

@@ -12,10 +12,11 @@ import (
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 )
 
-// accountOption matches what SHOW CREATE USER says of TLS and limits. It also matches quoted text, to pass over it.
+// accountOption matches the TLS options and limits in the output of SHOW CREATE USER. It also matches quoted text,
+// in order to skip it.
 var accountOption = lazy.Regexp(quotedName + `|'(?:[^'\\]|\\.)*'|(REQUIRE (?:SSL|X509|ISSUER|SUBJECT|CIPHER)|MAX_[A-Z_]+ [0-9.]+)`)
 
-// user is what the server says of one that has logged in.
+// user is what the server reports about a user that has logged in.
 type user struct {
 	conn    *sql.Conn
 	name    string
@@ -126,7 +127,7 @@ func (a *accounts) checkRole(in target.Inspection, next, current *user) (found t
 	return found
 }
 
-// compare names what programs have as the current user, and would lose.
+// compare returns a finding for each right or option that programs have as the current user, and would lose as the next.
 func compare(in target.Inspection, next, current *user) (found target.Findings) {
 	lost := current.rights.where(func(r right) bool {
 		isAutomatic := r.kind != "" && r.privilege == "ALTER ROUTINE" // The server gives that to whoever creates one.

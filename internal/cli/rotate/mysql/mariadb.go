@@ -39,8 +39,8 @@ func nativeHash(password string) string {
 // Complete checks the keys and fills in their defaults.
 func (t *MariaDB) Complete(dir string) error { return t.complete(dir, mariaDB, 80) }
 
-// Set implements target.Target. A connection outlives its password, so only the lock keeps a late worker out.
-// The lock ends with the connection.
+// Set implements target.Target. A connection stays open after its password has changed, so only the lock keeps a stale
+// worker out. The lock is released when the connection closes.
 func (t *MariaDB) Set(ctx context.Context, c target.Change) error {
 	return t.asIdleUser(ctx, c, func(conn *sql.Conn) error {
 		if err := lock(ctx, conn, c.To.Username); err != nil {

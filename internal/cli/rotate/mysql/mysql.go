@@ -31,8 +31,8 @@ var mySQL = dialect{
 // Complete checks the keys and fills in their defaults.
 func (t *MySQL) Complete(dir string) error { return t.complete(dir, mySQL, 32) }
 
-// Set implements target.Target. REPLACE makes the change conditional, which keeps a late worker out. The server takes
-// a hash from administrators only, and leaves both passwords out of its logs.
+// Set implements target.Target. REPLACE makes the change conditional, which keeps a stale worker out. The passwords are
+// sent as they are: the server accepts a hash only from administrators, and leaves both passwords out of its logs.
 func (t *MySQL) Set(ctx context.Context, c target.Change) error {
 	return t.asIdleUser(ctx, c, func(conn *sql.Conn) error {
 		_, err := conn.ExecContext(ctx, "ALTER USER USER() IDENTIFIED BY ? REPLACE ?", c.To.Password, c.Old)

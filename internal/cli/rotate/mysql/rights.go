@@ -25,7 +25,7 @@ var (
 type right struct {
 	privilege, columns     string
 	kind, database, object string // The kind is empty for a table, and like "PROCEDURE " otherwise.
-	isDirect               bool   // The user needs no role for it. Only MariaDB tells that.
+	isDirect               bool   // The user needs no role for it. Only MariaDB reports that.
 }
 
 type rights []right
@@ -37,7 +37,7 @@ func unquote(name string) string {
 	return strings.ReplaceAll(name[1:len(name)-1], "``", "`")
 }
 
-// parseGrant reads a line of SHOW GRANTS, which alone shows a user the rights of its roles.
+// parseGrant parses a line of SHOW GRANTS, the only statement that shows a user the rights of its roles.
 func parseGrant(line string) (all rights) {
 	match := grantPattern().FindStringSubmatch(line)
 	if match == nil {
@@ -55,7 +55,7 @@ func parseGrant(line string) (all rights) {
 	return all
 }
 
-// reaches reports whether r is about the thing of another right, or about more.
+// covers reports whether the scope of r includes the scope of other.
 func (r right) reaches(other right) bool {
 	if r.object != "" {
 		return r.kind == other.kind && r.database == other.database && strings.EqualFold(r.object, other.object)
@@ -76,7 +76,8 @@ func (r right) reaches(other right) bool {
 	return matches
 }
 
-// allow takes a right on some columns for one on the table, which errs on the side of no alarm.
+// allow reports whether the rights include need.
+// A right on some columns counts as one on the whole table, to avoid false alarms.
 func (all rights) allow(need right) bool {
 	return slices.ContainsFunc(all, func(r right) bool {
 		return (r.privilege == need.privilege || r.privilege == allPrivileges) && r.reaches(need)

@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 )
 
-// Statements implements target.Database. A new password also ends an expiry.
+// Statements implements target.Database. Setting a new password also clears a password expiry.
 func (a *accounts) Statements(s target.Setup) string {
 	lines := []string{"SET SESSION sql_mode = '';", "CREATE ROLE IF NOT EXISTS " + identifier(a.Role) + ";"}
 	var accounts []string
@@ -32,7 +32,8 @@ func (a *accounts) Statements(s target.Setup) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// runResult returns statements that run what a query returns, if anything. No worker can log in yet to ask it.
+// runResult returns statements that execute the result of a query, if it has one.
+// The worker cannot run the query itself, since it cannot log in yet.
 func runResult(query string) string {
 	return "SET @dsv = COALESCE((" + query + "), 'DO 0');\nPREPARE dsv FROM @dsv; EXECUTE dsv;"
 }
@@ -46,8 +47,8 @@ func (a *accounts) copyRights(accounts string) string {
 		literal(accounts), literal("'"+a.Role+"'@''"), literal(a.Database)))
 }
 
-// copyOptions gives accounts the limits and the demand for TLS of a user that has the role's name, which no grant
-// passes on. It demands no more than a worker can meet.
+// copyOptions gives accounts the limits and the TLS requirement of the user that has the role's name, since no grant
+// passes these on. It requires no more than a worker can provide.
 func (a *accounts) copyOptions(accounts string) string {
 	require := "IF(ssl_type = '', '', ' REQUIRE SSL')"
 	switch {
@@ -74,10 +75,11 @@ func (a *accounts) joinRole(user string) string {
 
 func (a *accounts) account(user string) string { return identifier(user) + "@" + identifier(a.Host) }
 
-// identifier uses backticks, which mean the same in every sql_mode.
+// identifier quotes a name with backticks, which mean the same in every sql_mode.
 func identifier(name string) string { return "`" + strings.ReplaceAll(name, "`", "``") + "`" }
 
-// literal stays one literal in every sql_mode, and has the right backslashes in the empty one.
+// literal quotes a string.
+// The result is a single literal in every sql_mode, and its backslashes are correct in the empty mode.
 func literal(text string) string {
 	return "'" + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(text) + "'"
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 )
 
-// user is what the server says of one that has logged in.
+// user is what the server reports about a user that has logged in.
 type user struct {
 	conn     *pgconn.PgConn
 	name     string
@@ -51,7 +51,7 @@ func (t *Target) Inspect(ctx context.Context, in target.Inspection) (found targe
 	return found, err
 }
 
-// checkUsers looks at the role and the expiry. Without the shared role, each user would own the tables that it creates.
+// checkUsers checks the role and the expiry. Without the shared role, each user would own the tables that it creates.
 func (t *Target) checkUsers(in target.Inspection, next, current *user) (found target.Findings) {
 	loses := current == nil || current.isMember && !next.isMember || current.actsAs == t.Role && next.actsAs != t.Role
 	for _, u := range []*user{next, current} {

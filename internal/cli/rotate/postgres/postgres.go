@@ -79,7 +79,7 @@ func (t *Target) session(ctx context.Context, address string, c target.Credentia
 	conn, err := t.connect(ctx, address, c)
 	if err == nil {
 		defer conn.Close(ctx)
-		row, err = queryRow(ctx, conn, 1, "SELECT pg_catalog.pg_is_in_recovery()") // A proxy may reach the server only now.
+		row, err = queryRow(ctx, conn, 1, "SELECT pg_catalog.pg_is_in_recovery()") // A proxy may connect to the server only at the first query.
 	}
 	answer, _ := errors.AsType[*pgconn.PgError](err)
 	switch {
@@ -141,7 +141,8 @@ SET LOCAL ROLE NONE;
 SELECT pg_catalog.set_config('synchronous_commit', 'on', true) WHERE pg_catalog.current_setting('synchronous_commit') = 'off';
 SELECT pg_catalog.pg_advisory_xact_lock(%d)`
 
-// Set implements target.Target. A connection outlives its password, so only the lock keeps a late worker out.
+// Set implements target.Target.
+// A connection stays open after its password has changed, so only the lock keeps a stale worker out.
 func (t *Target) Set(ctx context.Context, c target.Change) error {
 	idle := target.Credential{Username: c.To.Username, Password: c.Old}
 	_, err := t.AtPrimary(func(address string) error {

@@ -11,9 +11,10 @@ import (
 )
 
 var (
-	// listSettings take each element as a literal of its own. One literal with commas would be one element.
+	// listSettings are the settings whose value is a list.
+	// Each element needs its own literal, since one literal with commas would be one element.
 	listSettings = []string{"search_path", "temp_tablespaces", "local_preload_libraries", "session_preload_libraries"}
-	// listElement matches one of them in a stored value. The server reads this pattern too.
+	// listElement matches one element in the stored value of a list. The pattern is also sent to the server, in createUser.
 	listElement = lazy.Regexp(`"((?:[^"]|"")*)"|([^", ]+)`)
 	// reporting matches the settings that change only what the server logs.
 	reporting = lazy.Regexp(`^(application_name$|log_|debug_|track_|auto_explain\.|pgaudit\.)`)
@@ -29,7 +30,7 @@ type settings []setting
 const listAllSettings = `SELECT r.rolname, d.datname, pg_catalog.unnest(s.setconfig) FROM pg_catalog.pg_db_role_setting s
 LEFT JOIN pg_catalog.pg_roles r ON r.oid = s.setrole LEFT JOIN pg_catalog.pg_database d ON d.oid = s.setdatabase ORDER BY 1, 2, 3`
 
-// inForce returns the setting that a login gets, or nil for the server's default.
+// effective returns the setting that a login gets, or nil for the server's default.
 func (all settings) inForce(role, database, name string) *setting {
 	for _, scope := range [][2]string{{role, database}, {role, ""}, {"", database}, {"", ""}} {
 		for i, s := range all {
@@ -41,8 +42,8 @@ func (all settings) inForce(role, database, name string) *setting {
 	return nil
 }
 
-// checkSettings compares the next user with the one that programs have. It reads the catalog, since a pooled
-// connection has the settings of the time when it was opened.
+// checkSettings compares the settings of the next user with those of the user that programs have now.
+// It reads the catalog, since a pooled connection keeps the settings with which it was opened.
 func (t *Target) checkSettings(ctx context.Context, found *target.Findings, in target.Inspection, next, current *user) error {
 	rows, err := query(ctx, next.conn, 3, listAllSettings)
 	if hasCode(err, codeNoPrivilege) {
@@ -87,8 +88,8 @@ func (t *Target) checkSettings(ctx context.Context, found *target.Findings, in t
 
 func (s *setting) isOwn() bool { return s != nil && s.role != "" }
 
-// isSame reports whether what a user has means the same as another setting, as 5s and 5000 do. If the server cannot
-// tell, they differ.
+// isSame reports whether two settings mean the same, as 5s and 5000 do.
+// If the server cannot compare them, they count as different.
 func isSame(ctx context.Context, u *user, has, want *setting) bool {
 	if has != nil && has.literals() == want.literals() {
 		return true

@@ -13,8 +13,9 @@ import (
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 )
 
-// createUser lifts an expiry that has passed. A new user, and each at the first setup, gets the settings of a model
-// that it lacks: the server applies only those of the role that logs in. No worker can log in yet to read them.
+// createUser creates a user if it is missing, and lifts an expiry that has passed. It copies the settings that the user
+// lacks from a model role, for a new user and for every user at the first setup, because the server applies only the
+// settings of the role that logs in. The worker cannot read them itself, since it cannot log in yet.
 const createUser = `DECLARE u text := %[1]s; s record; BEGIN
   IF EXISTS (SELECT FROM pg_roles WHERE rolname = u AND rolvaliduntil < now()) THEN %[7]s END IF;
   IF to_regrole(quote_ident(u)) IS NULL THEN EXECUTE format('CREATE ROLE %%I', u); ELSIF NOT %[4]t THEN RETURN; END IF;
@@ -71,7 +72,7 @@ func block(body string) string {
 
 func isUnprintable(r rune) bool { return !unicode.IsPrint(r) }
 
-// escape doubles backslashes, and writes in a format what a terminal would not show.
+// escape doubles backslashes, and writes each unprintable character with format.
 func escape(text, format string) string {
 	var escaped strings.Builder
 	for _, r := range strings.ReplaceAll(text, `\`, `\\`) {
@@ -92,7 +93,7 @@ func identifier(name string) string {
 	return quoted
 }
 
-// literal means the same whatever standard_conforming_strings is.
+// literal quotes a string so that it means the same whatever standard_conforming_strings is.
 func literal(text string) string {
 	quoted := "'" + strings.ReplaceAll(text, "'", "''") + "'"
 	if escaped := escape(quoted, `\U%08X`); escaped != quoted {
@@ -101,7 +102,7 @@ func literal(text string) string {
 	return quoted
 }
 
-// password returns the literal that sets one.
+// password returns the literal that sets a password: its verifier, or the password itself with SendPassword.
 func (t *Target) password(c target.Credential) string {
 	if t.SendPassword {
 		return literal(c.Password)

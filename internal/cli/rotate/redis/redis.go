@@ -21,7 +21,7 @@ const (
 	defaultPort = 6379
 	longestName = 256
 
-	noSuchPassword = "does not exist" // in the answer to a rule that removes one
+	noSuchPassword = "does not exist" // in the error for a rule that removes an unknown password
 )
 
 // Target is the key redis or valkey of a rotation file.
@@ -53,7 +53,8 @@ func (t *Target) Complete(dir string) error {
 // Users implements target.Target.
 func (t *Target) Users() []string { return []string{t.User} }
 
-// says reports whether err is an answer of the server with some words. The protocol has no other codes.
+// hasErrorText reports whether err is a reply of the server that contains words.
+// The protocol has no error codes to compare.
 func says(err error, words string) bool {
 	answer, ok := errors.AsType[client.Error](err)
 	return ok && strings.Contains(string(answer), words)
@@ -109,8 +110,8 @@ func (t *Target) setUser(ctx context.Context, conn client.Conn, rules ...any) er
 
 func hash(c target.Credential) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(c.Password))) }
 
-// Set implements target.Target. The first rule fails once the user has lost c.From, and the server then applies none.
-// That keeps a late worker out.
+// Set implements target.Target. The first rule fails once the user has lost c.From, and the server then applies no rule.
+// That keeps a stale worker out.
 func (t *Target) Set(ctx context.Context, c target.Change) error {
 	err := t.Each(func(address string) error {
 		return t.asAdmin(ctx, address, func(conn client.Conn) error {

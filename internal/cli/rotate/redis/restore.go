@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/rotate/target"
 )
 
-// settleTimeout is for the steps after an addition, which a worker takes even if its time is up.
+// reconcileTimeout bounds the steps that follow adding a password. A worker takes them even after its own deadline.
 const settleTimeout = 30 * time.Second
 
 // Restore implements target.Volatile. A server that fails stops no other.
@@ -37,7 +37,8 @@ type restorer struct {
 }
 
 func (r *restorer) run(ctx context.Context, conn client.Conn) error {
-	// Nothing tells whether passwords that work are saved. A rewrite that nobody has asked for waits for a change.
+	// Always save, since the server does not show whether its working passwords are saved. In a legacy setup, a CONFIG
+	// REWRITE that the rotation file does not allow explicitly is put off until a password changes.
 	_, unsaved := r.target.save(ctx, conn, false)
 	if errors.Is(unsaved, errNoACLFile) {
 		if !r.Legacy || r.target.ConfigRewrite != nil {
@@ -47,7 +48,7 @@ func (r *restorer) run(ctx context.Context, conn client.Conn) error {
 		unsaved = nil
 	}
 	user, err := client.Values(client.DoContext(conn, ctx, "ACL", "GETUSER", r.target.User))
-	isMissing := errors.Is(err, client.ErrNil) // If the admin may not ask, the user counts as existing.
+	isMissing := errors.Is(err, client.ErrNil) // If the admin may not run GETUSER, assume that the user exists.
 	if isMissing || hasNoCommands(user) {
 		r.warnings = append(r.warnings, fmt.Sprintf("%s: the user %q may run no command: give it rights with ACL SETUSER", r.address, r.target.User))
 	}
@@ -69,7 +70,8 @@ func hasNoCommands(user []any) bool {
 	return commands == "-@all" && len(selectors) == 0
 }
 
-// add gives the user hashes, and leaves all else as it is. Only a user that it creates is enabled.
+// add gives the user the hashes of the valid passwords, and changes nothing else.
+// It enables the user only if it creates it.
 func (r *restorer) add(ctx context.Context, conn client.Conn, isMissing bool) error {
 	valid, err := r.Valid(ctx)
 	if err != nil || !slices.Contains(valid, r.Published) {
@@ -95,7 +97,7 @@ func (r *restorer) add(ctx context.Context, conn client.Conn, isMissing bool) er
 	return errors.Join(err, unsettled)
 }
 
-// settle removes the added passwords that other workers have ended meanwhile, and saves the rest.
+// reconcile removes the added passwords that other workers have revoked meanwhile, and saves the rest.
 func (r *restorer) settle(ctx context.Context, conn client.Conn, added []target.Credential) error {
 	valid, err := r.Valid(ctx)
 	if err != nil {

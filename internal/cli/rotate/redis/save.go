@@ -19,7 +19,8 @@ func legacyWarning(address string) string {
 	return address + " has no aclfile, so each change rewrites its configuration. " + rewriteDanger
 }
 
-// save has a server store its users. It reports whether that took a rewrite which only a legacy setup allows.
+// save makes a server save its users.
+// It reports whether that took a CONFIG REWRITE which is allowed only because the setup is a legacy one.
 func (t *Target) save(ctx context.Context, conn client.Conn, isLegacy bool) (unasked bool, _ error) {
 	_, err := client.DoContext(conn, ctx, "ACL", "SAVE")
 	if says(err, "not configured to use an ACL file") {

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// Inspection asks whether programs can turn from one credential to the next.
+// Inspection is the input of the check whether programs can switch from one credential to the next.
 type Inspection struct {
 	Next    Credential
 	Current Credential // zero if the server refuses it
 	Until   time.Time  // how long programs will use Next
 
-	Setup    bool   // Both users must have the role, however programs have fared so far.
-	First    bool   // Programs have neither user yet, so the role says what they rely on.
-	Stranger string // the user that the secret has until then, if any
+	Setup    bool   // Both users must have the role, even if programs have worked without it.
+	First    bool   // Programs use neither user yet, so the role shows what they rely on.
+	Stranger string // with First, the user that the secret has now, if any
 	Legacy   bool   // Release 0.4 has made the setup.
-	Proven   bool   // Programs have run as both users of such a setup, whatever differs between them.
+	Proven   bool   // Programs have run as both users of a legacy setup, so differences between them have done no harm.
 	DryRun   bool   // The server must not save anything.
 }
 
@@ -29,12 +29,12 @@ type Finding struct {
 // Findings is the result of an Inspection.
 type Findings []Finding
 
-// Add notes a finding.
+// Add appends a finding.
 func (f *Findings) Add(blocks bool, cure []string, format string, list ...any) {
 	*f = append(*f, Finding{Cause: fmt.Sprintf(format, list...), Cure: cure, Blocks: blocks})
 }
 
-// Warn notes findings that neither block nor have statements.
+// Warn appends findings that neither block nor have statements.
 func (f *Findings) Warn(causes ...string) {
 	for _, cause := range causes {
 		*f = append(*f, Finding{Cause: cause})

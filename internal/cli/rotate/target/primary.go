@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// longestDial is how long one of several addresses may take to accept a connection.
+// maxDialTimeout is how long one of several addresses may take to accept a connection.
 const longestDial = 5 * time.Second
 
 var (
@@ -18,7 +18,7 @@ var (
 	ErrLagging = errors.New("the primary accepts the password, so a replica lags or a proxy has its own list")
 )
 
-// Dial connects to an address. One that is silent leaves time for the others.
+// Dial connects to an address. If there are several, it limits the wait so that time remains for the others.
 func (s *Server) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	var dialer net.Dialer
 	if deadline, ok := ctx.Deadline(); ok && len(s.Addresses) > 1 {
@@ -41,8 +41,8 @@ func isDown(err error) bool {
 	return ok
 }
 
-// AtPrimary calls do for one address after the other, until one is the primary. At a replica, do returns ErrReplica.
-// A refusal ends the search, or a replica that lags and is writable would get the change.
+// AtPrimary calls do for each address in turn, until one is the primary. At a replica, do returns ErrReplica.
+// A refused login stops the search, because otherwise a lagging, writable replica could get the change.
 // The result has a warning for each address that was down.
 func (s *SQL) AtPrimary(do func(address string) error) (warnings []string, _ error) {
 	var passed []error
@@ -59,8 +59,9 @@ func (s *SQL) AtPrimary(do func(address string) error) (warnings []string, _ err
 	return nil, fmt.Errorf("no address leads to a primary: %w", errors.Join(passed...))
 }
 
-// TestEach calls login for each address. It returns nil at the primary, and ErrReplica at a replica that accepts it.
-// An address before the primary may be down, as after a failover. One after it may be a replica that only programs reach.
+// TestEach calls login for each address. login returns nil at the primary, and ErrReplica at a replica that accepts the
+// password. An address before the primary may be down, as after a failover. An address after it must be up, since it
+// may be a replica that programs can reach although the worker cannot.
 func (s *SQL) TestEach(login func(address string) error) error {
 	var down, refused error
 	hasPrimary := false

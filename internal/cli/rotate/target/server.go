@@ -73,7 +73,7 @@ func (s *Server) Complete(dir string, defaultPort int) error {
 	return nil
 }
 
-// InDir returns the file that a rotation file in dir means by a name.
+// InDir resolves a file name in a rotation file against dir, the directory of that file.
 func InDir(dir, name string) string {
 	if name == "" || filepath.IsAbs(name) {
 		return name
@@ -97,7 +97,7 @@ func (s *Server) Each(do func(address string) error) error {
 	return nil
 }
 
-// At names an address in an error, which may be nil.
+// WrapAddress adds an address to an error. It returns nil for nil.
 func At(address string, err error) error {
 	if err == nil {
 		return nil
@@ -163,7 +163,7 @@ type SQL struct {
 	SendPassword bool `yaml:"send_password"`
 }
 
-// Complete is Server.Complete for all keys. The database takes names of up to longest bytes.
+// Complete is like Server.Complete, and also checks the SQL keys. The database accepts names of up to maxLen bytes.
 func (s *SQL) Complete(dir string, defaultPort, longest int) error {
 	switch {
 	case len(s.Pair) != 2 || s.Pair[0] == s.Pair[1]:
@@ -184,7 +184,7 @@ func (s *SQL) Complete(dir string, defaultPort, longest int) error {
 // Users implements a part of Target.
 func (s *SQL) Users() []string { return s.Pair }
 
-// Other returns the user that takes turns with one.
+// Other returns the other user of the pair.
 func (s *SQL) Other(user string) string { return s.Pair[(slices.Index(s.Pair, user)+1)%2] }
 
 // SendsPassword reports whether statements have passwords in the place of hashes.

@@ -25,7 +25,7 @@ type Change struct {
 	Base   uint64     `json:"base"`          // the version of the secret that has From
 	From   Credential `json:"from,omitzero"` // must stay valid
 	To     Credential `json:"to"`
-	Old    string     `json:"old,omitempty"` // the password that this change ends, if one is known
+	Old    string     `json:"old,omitempty"` // the password that this change revokes, if one is known
 
 	// Wanted fails once a later change has begun. A target that has no conditional change calls it under a lock.
 	Wanted func(context.Context) error `json:"-"`
@@ -43,8 +43,8 @@ func Refused(err error) error { return fmt.Errorf("%w: %w", ErrRefused, err) }
 type Target interface {
 	// Users returns two users who take turns, one user who has two passwords, or none for a bare value.
 	Users() []string
-	// Set makes c.To valid and ends c.Old. It must be repeatable, and should change nothing if it comes after a
-	// later change. It may return ErrRefused if c.Old has ended already.
+	// Set makes c.To valid and revokes c.Old. It must be idempotent, and should change nothing if it comes after a
+	// later change. It may return ErrRefused if c.Old is already revoked.
 	Set(ctx context.Context, c Change) error
 	// Test logs in on a new connection to each address.
 	Test(ctx context.Context, c Credential) error
@@ -56,7 +56,7 @@ type Setup struct {
 	Refused []Credential // those of Valid that do not work yet
 	// KeepOthers leaves a user its other passwords, if it can have several. Programs may still log in with them.
 	KeepOthers bool
-	// First says that programs have neither user yet, so the users take after the role.
+	// First says that programs use neither user yet, so the users copy their settings from the role.
 	First bool
 }
 
@@ -88,6 +88,6 @@ type Restoration struct {
 	Published Credential
 	Previous  Credential // may be zero
 	Legacy    bool       // Release 0.4 has made the setup.
-	// Valid reads the record again, and returns the credentials that have not ended.
+	// Valid reads the rotation record again, and returns the credentials that are not revoked.
 	Valid func(context.Context) ([]Credential, error)
 }
