@@ -45,7 +45,7 @@ func wrapBatchFile(cmd *exec.Cmd) error {
 	switch {
 	case strings.HasPrefix(disk.Abs("."), `\\`):
 		return errors.New("is a batch file, and cmd.exe would run it in another folder than this network share: give the share a drive letter")
-	case strings.Contains(line, "%"): // No escape lasts, since a batch file may expand its arguments again.
+	case strings.Contains(line, "%"): // Escaping does not help, since a batch file may expand its arguments again.
 		return errors.New("is a batch file, and cmd.exe could put a secret in the place of a % in its arguments: " +
 			"pass that text in a variable, or start the program behind the batch file")
 	case strings.ContainsAny(line, "\r\n"):

@@ -14,13 +14,13 @@ import (
 	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
-// The events of a [Change].
+// These are the events of a [Change].
 const (
 	Changed = "changed" // the secret is live, and its value, labels, limits, dates or older versions have changed
 	Deleted = "deleted"
 	Expired = "expired"
 	Purged  = "purged"
-	Missed  = "missed" // the cluster cannot tell what has changed, so it may be any secret
+	Missed  = "missed" // the cluster no longer knows what has changed, so it may be any secret
 )
 
 // Change says that something has happened to a secret. It never has a value.
@@ -34,7 +34,7 @@ type Change struct {
 	Due       dsv.Time `json:"due,omitzero"`
 }
 
-// Exec runs a line of the shell with the change in its environment, so that no name becomes a part of a command.
+// Exec runs a shell command with the change in its environment, so that no name becomes a part of the command line.
 func (c Change) Exec(ctx context.Context, line string, stdout, stderr io.Writer) error {
 	shell := ShellCommand(ctx, line)
 	shell.Stdout = stdout
@@ -57,15 +57,15 @@ type Watcher struct {
 	Namespace dsv.Namespace // with Below, the zero one stands for all
 	Below     bool
 	Note      output.NoteFunc
-	// OnHidden is called with Below, whenever the watch leaves out other protected prefixes than before.
+	// OnHidden is called, only with Below, whenever the set of protected prefixes that the watch leaves out has changed.
 	OnHidden func(view protection.View, tree string)
 
 	hidden  dsv.Protected
-	askedAt time.Time // for the protected prefixes
+	askedAt time.Time // when findHidden last queried the protected prefixes
 
 	cursor    string       // of the last answer
-	isOldNode bool         // it can watch only one namespace, and takes a secret without a value yet for a removed one
-	before    *dsv.Changes // the last answer of such a node
+	isOldNode bool         // the node can watch only one namespace, and reports a secret that has no value yet as removed
+	before    *dsv.Changes // from such a node
 }
 
 // Start sets the point from which changes are reported.
@@ -91,8 +91,8 @@ func (w *Watcher) Start(ctx context.Context) error {
 	return nil
 }
 
-// Each calls handle for one change after the other, until ctx ends, handle fails, or the cluster refuses the caller.
-// It waits out an outage, and then goes on where it was.
+// Each calls handle for each change in order, until ctx is done, handle fails, or the cluster refuses the caller.
+// It waits out an outage, and then resumes where it stopped.
 func (w *Watcher) Each(ctx context.Context, handle func(Change) error) error {
 	var away, missed bool
 	for ctx.Err() == nil {
@@ -119,7 +119,7 @@ func (w *Watcher) Each(ctx context.Context, handle func(Change) error) error {
 		if away {
 			w.Note("dsvctl: watching again")
 		}
-		if missed { // The new watch has begun, so whoever reads all secrets now misses nothing more.
+		if missed { // The new watch has already begun, so a caller that now reads all secrets misses no further change.
 			changes = append(changes, Change{Time: dsv.Time{Time: time.Now()}, Event: Missed, Namespace: w.Namespace.String()})
 		}
 		away, missed = false, false
@@ -133,7 +133,7 @@ func (w *Watcher) Each(ctx context.Context, handle func(Change) error) error {
 	return nil
 }
 
-// findHidden asks for the protected prefixes from time to time, since a node drops them from a watch without a word.
+// findHidden queries the protected prefixes from time to time, since a node silently drops them from a watch.
 func (w *Watcher) findHidden(ctx context.Context) error {
 	if !w.Below || time.Since(w.askedAt) < RetryEvery {
 		return nil

@@ -12,28 +12,28 @@ import (
 )
 
 const (
-	// coverageEvery is how often --watch looks at its rights while no secret changes.
+	// coverageInterval is how often --watch checks its rights while no secret changes.
 	coverageEvery = time.Minute
-	// coveragePatience bounds such a look, since changes wait for it.
+	// coverageTimeout bounds that check, since it delays the handling of changes.
 	coveragePatience = 3 * time.Second
 )
 
-// coverage finds the secrets whose changes a watch leaves out. A node accepts a watch with a right to any key of the
-// namespace, and says nothing of the other keys.
+// coverage finds the secrets whose changes a watch leaves out.
+// A node accepts a watch from a caller with a right to any key of the namespace, and silently omits the other keys.
 type coverage struct {
 	client  *client.Client
 	secrets []dsv.Path
 
-	readable  map[dsv.Path]bool // at any look so far; the others lie in layers that give no value
-	unwatched map[dsv.Path]bool // at the last look
+	readable  map[dsv.Path]bool // at any check so far; the other secrets lie in layers that give no value
+	unwatched map[dsv.Path]bool // at the last check
 }
 
 func newCoverage(c *client.Client, secrets []dsv.Path) *coverage {
 	return &coverage{client: c, secrets: secrets, readable: map[dsv.Path]bool{}, unwatched: map[dsv.Path]bool{}}
 }
 
-// check returns an error for the secrets that are left out, and were not at the last look. If the cluster does not
-// answer, the watch itself reports that.
+// check returns an error for the secrets that the watch has newly left out since the last check.
+// It ignores an unreachable cluster, which the watch itself reports.
 func (v *coverage) check(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, coveragePatience)
 	defer cancel()

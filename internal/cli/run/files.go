@@ -76,14 +76,15 @@ func FileDir(getenv func(string) string, parent string, note output.NoteFunc) (d
 	}, nil
 }
 
-// Cleanup is the second process of FileDir. It removes dir when stdin ends, which happens when the first process does.
+// Cleanup is the second process of FileDir.
+// It removes dir when stdin is closed, which happens when the first process exits.
 func Cleanup(dir string, stdin io.Reader) error {
 	if !strings.HasPrefix(filepath.Base(dir), runDirPrefix) {
 		return dsv.Invalid("", dir+" is no folder of dsvctl run")
 	}
 	signal.Ignore(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	_, _ = io.Copy(io.Discard, stdin)
-	// Windows removes no open file, and the program may not have ended yet.
+	// Windows cannot remove an open file, and the program may not have exited yet.
 	deadline := time.Now().Add(5 * time.Second)
 	for {
 		if err := disk.RemoveAll(dir); err == nil || time.Now().After(deadline) {
@@ -93,7 +94,8 @@ func Cleanup(dir string, stdin io.Reader) error {
 	}
 }
 
-// writeFiles replaces each file atomically. It replaces none unless there is room for all: a key needs its certificate.
+// writeFiles replaces each file atomically.
+// It writes all new contents before it replaces any file, so that a full disk cannot separate a key from its certificate.
 func writeFiles(files map[string]string) error {
 	pending := map[string]*disk.Pending{}
 	for path, value := range files {

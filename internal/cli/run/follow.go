@@ -15,17 +15,17 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-// RetryEvery is how often --watch repeats what has failed.
+// RetryInterval is how often --watch retries what has failed.
 const RetryEvery = 5 * time.Second
 
-// Follower keeps something current that is made of secrets: a program's environment, or a rendered file.
+// Follower keeps a value that is built from secrets up to date: a program's environment, or a rendered file.
 type Follower[T any] struct {
 	Current T
 	Secrets []dsv.Path // that Current is made of at the start
 	Read    func(ctx context.Context, notes io.Writer) (T, error)
 	Equal   func(a, b T) bool
 	Splay   time.Duration // a change is passed on after a random part of this time
-	Stale   string        // what it means for the user that Read fails
+	Stale   string        // tells the user the consequence if Read fails
 	Note    output.NoteFunc
 	Report  func(context.Context, error) // shows why Read has failed
 
@@ -36,8 +36,8 @@ type Follower[T any] struct {
 	failed error  // of the last read
 }
 
-// Start watches the namespaces, and sends each result of Read that differs from the one before. It goes on until
-// stop is called, also after ctx has ended: a program may outlive Ctrl-C.
+// Start watches the namespaces, and sends each result of Read that differs from the previous one.
+// It runs until stop is called, even after ctx is done, because a program may outlive Ctrl-C.
 func (f *Follower[T]) Start(ctx context.Context, c *client.Client, spaces []dsv.Namespace) (_ <-chan T, stop func(), _ error) {
 	positions := map[dsv.Namespace]*dsv.Changes{}
 	isAway := f.Fallback.InUse()
@@ -128,7 +128,7 @@ func (f *Follower[T]) follow(ctx context.Context, covered *coverage, due <-chan 
 			delay := rand.N(f.Splay)
 			f.Note("dsvctl: a secret has changed; waiting %s (--splay)", delay.Round(100*time.Millisecond))
 			sleep.For(ctx, delay)
-			next, changed = f.reread(ctx) // Later changes come along, and a rollback makes it needless.
+			next, changed = f.reread(ctx) // This includes later changes, and finds none after a rollback.
 		}
 		if changed {
 			f.Current = next
@@ -138,7 +138,7 @@ func (f *Follower[T]) follow(ctx context.Context, covered *coverage, due <-chan 
 	}
 }
 
-// warnOfUnwatched reports whether a change of a role has taken secrets out of the watch.
+// warnOfUnwatched warns if a changed role has taken secrets out of the watch, and reports whether it has.
 func (f *Follower[T]) warnOfUnwatched(ctx context.Context, covered *coverage) bool {
 	err := covered.check(ctx)
 	if err != nil {
@@ -147,7 +147,7 @@ func (f *Follower[T]) warnOfUnwatched(ctx context.Context, covered *coverage) bo
 	return err != nil
 }
 
-// reread shows only the notes that come with a change, and that are new.
+// reread calls Read. It prints the notes of Read only if the result has changed, and only those that are new.
 func (f *Follower[T]) reread(ctx context.Context) (_ T, changed bool) {
 	var notes strings.Builder
 	next, err := f.Read(ctx, &notes)

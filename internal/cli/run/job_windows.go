@@ -12,7 +12,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// job is a job object: a process with all its descendants. They are killed if dsvctl ends before it has called release.
+// job is a Windows job object: a process with all its descendants.
+// They are killed if dsvctl exits before it has called release.
 type job struct{ handle windows.Handle }
 
 func newJob() (job, error) {
@@ -28,7 +29,7 @@ func newJob() (job, error) {
 	return j, nil
 }
 
-// setLimits always lets a daemon leave the job, if it asks for that.
+// setLimits sets the job's limit flags. It always lets a daemon break away from the job on request.
 func (j job) setLimits(flags uint32) error {
 	limits := new(windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION)
 	limits.BasicLimitInformation.LimitFlags = flags | windows.JOB_OBJECT_LIMIT_BREAKAWAY_OK
@@ -40,7 +41,8 @@ func (j job) setLimits(flags uint32) error {
 	return err
 }
 
-// start starts a command in the job. It is suspended until then, so it cannot start anything outside.
+// start starts a command in the job.
+// The process is suspended until it has joined, so it cannot start anything outside the job.
 func (j job) start(cmd *exec.Cmd) error {
 	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
 	cmd.SysProcAttr.CreationFlags |= windows.CREATE_SUSPENDED
@@ -116,13 +118,14 @@ func (j job) awaitEmpty(patience time.Duration) {
 	}
 }
 
-// release closes the job. What the program has left in the background goes on, as it would without dsvctl.
+// release closes the job. Processes that the program has left in the background keep running, as they would without dsvctl.
 func (j job) release() {
 	_ = j.setLimits(0)
 	_ = windows.CloseHandle(j.handle)
 }
 
-// WithDescendants runs a command that has a context. If that ends, it kills all that the command has started.
+// WithDescendants runs a command that has a context.
+// When the context is done, it kills the command and all its descendants.
 func WithDescendants(cmd *exec.Cmd) error {
 	family, err := newJob()
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// loaders are the names that make a program, a shell or a language load or run code
-// of another's choice. Whoever may write a secret must not get a shell by that, nor, by DSV_ADDR, a token.
+// loaderVariables are the environment variables that make a program, a shell or a language runtime load or run other code.
+// Someone who may write a secret must not get a shell through them, nor a token through DSV_ADDR.
 const loaders = ` PATH GCONV_PATH GLIBC_TUNABLES LOCPATH OPENSSL_CONF OPENSSL_MODULES OPENSSL_ENGINES
  BASH_ENV SHELLOPTS BASHOPTS PROMPT_COMMAND PS4 ZDOTDIR FPATH
  NODE_OPTIONS NODE_PATH NODE_REPL_EXTERNAL_MODULE PYTHONPATH PYTHONHOME PYTHONSTARTUP PYTHONINSPECT PYTHONBREAKPOINT PYTHONWARNINGS
@@ -29,7 +29,7 @@ func loader(name string) bool {
 		slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(strings.ToUpper(name), p) })
 }
 
-// loaderFaults lists the names of e that are passed only where allow names them.
+// loaderFaults returns a fault for each loader variable of e that allow does not name.
 func loaderFaults(e *resolve.File, allow []string) []dsv.Fault {
 	return lists.Pick(e.Parsed.Assignments(), func(x dotenv.Assignment) (dsv.Fault, bool) {
 		refused := !x.Alone && loader(x.Name) && !slices.Contains(allow, x.Name) && (e.Only == nil || slices.Contains(e.Only, x.Name))

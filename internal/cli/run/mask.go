@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/resolve"
 )
 
-// secretsOf returns copies of the values that were read for e, by name. They have passed no filter, since the matcher
-// knows the encoded forms, and a default is no secret.
+// secretsOf returns copies of the values that were read for e, by name.
+// It applies no filter, since the matcher knows the encoded forms, and leaves out defaults, which are not secret.
 func secretsOf(e *resolve.File) map[string]dsv.Secret {
 	secrets := map[string]dsv.Secret{}
 	for _, r := range e.Parsed.References() {
@@ -28,7 +28,7 @@ func secretsOf(e *resolve.File) map[string]dsv.Secret {
 	return secrets
 }
 
-// maskedValues are all values that a program has got so far. Earlier ones stay, since they may still work.
+// maskedValues are all values that a program has received so far. Earlier values stay masked, since they may still work.
 type maskedValues struct {
 	matcher atomic.Pointer[match.Matcher]
 	values  []match.Part

@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	// After the program's end, its children may write for so many ticks. Ticks are dropped while a slow reader holds
-	// the output up, so that what the program itself has written always gets through.
+	// After the program exits, its children may write for lingerTicks more ticks. Ticks are dropped while a slow reader
+	// blocks the output, so everything that the program itself has written always gets through.
 	lingerTicks = 20
 	lingerTick  = 50 * time.Millisecond
 	// pipeSize is the most that a pipe holds on Linux.
 	pipeSize = 1 << 20
 )
 
-// runMasked is supervise with pipes in the place of the output streams. They last over all restarts.
+// runMasked is like supervise, but sends the program's output through masking pipes. The same pipes serve all restarts.
 func (s *Supervisor) runMasked(ctx context.Context) (code int, err error) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // A closed output is for the program to deal with.
 	s.masked.add(nil, s.Note)
@@ -54,7 +54,7 @@ func (s *Supervisor) runMasked(ctx context.Context) (code int, err error) {
 	return s.supervise(Streams{In: s.Streams.In, Out: pipes[0], Err: pipes[len(pipes)-1]})
 }
 
-// awaitOutput waits until all is copied. After a signal to end, it does not wait for ever for a reader that hangs.
+// awaitOutput waits until all output is copied. After an interrupt, it waits at most Grace for a reader that hangs.
 func (s *Supervisor) awaitOutput(copying *errgroup.Group, interrupted <-chan struct{}) error {
 	copied := make(chan error, 1)
 	go func() { copied <- copying.Wait() }()
@@ -85,7 +85,7 @@ func isSameFile(a, b io.Writer) bool {
 	return os.SameFile(stat(a), stat(b))
 }
 
-// copy masks a pipe until its end, or until shortly after the program has ended. Then it closes the pipe.
+// copy copies and masks a pipe until EOF, or until shortly after the program has exited. Then it closes the pipe.
 func (m *maskedValues) copy(to io.Writer, from io.ReadCloser, ended <-chan struct{}) (err error) {
 	chunks, stop := readChunks(from)
 	defer stop()
@@ -115,7 +115,7 @@ func (m *maskedValues) copy(to io.Writer, from io.ReadCloser, ended <-chan struc
 	return err
 }
 
-// readChunks reads a pipe in the background. stop closes the pipe, which ends a read that waits.
+// readChunks reads a pipe in the background. stop closes the pipe, which unblocks a pending read.
 func readChunks(pipe io.ReadCloser) (_ <-chan []byte, stop func()) {
 	chunks := make(chan []byte)
 	go func() {

@@ -13,7 +13,7 @@ import (
 	"syscall"
 )
 
-// KeepsValues is what it means for a program that its new values cannot be read or written.
+// KeepsValuesNote tells the user what happens to a program if its new values cannot be read or written.
 const KeepsValues = "the program goes on with the values that it has"
 
 // Streams are the standard input, output and error of a program.
@@ -30,8 +30,8 @@ type Program struct {
 	argv []string
 }
 
-// Find finds the program of a command line by the PATH that it will get. The zero Supply stands for our own PATH.
-// An error is a [*StartError].
+// Find looks up the program of a command line in the PATH that the program will get.
+// The zero Inputs means our own PATH. An error is a [*StartError].
 func Find(argv []string, s Supply) (Program, error) {
 	path, err := lookPath(argv[0], s.env)
 	if err != nil {
@@ -52,7 +52,8 @@ func lookPath(name string, env []string) (string, error) {
 	return exec.LookPath(name)
 }
 
-// Replace puts the program in the place of this process. It returns only a [*StartError]. s must have no files.
+// Replace replaces this process with the program, as exec(2) does. It returns only on failure, with a [*StartError].
+// s must have no files.
 func (p Program) Replace(s Supply) error {
 	err := syscall.Exec(p.path, p.argv, s.env)
 	if err == syscall.ENOENT {
@@ -69,7 +70,7 @@ type StartError struct {
 
 func (e *StartError) Error() string { return e.text }
 
-// notRun says why a program did not start.
+// newStartError returns a [*StartError] that explains err to the user.
 func notRun(program string, err error) error {
 	missing := false
 	switch {

@@ -11,7 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-// Supervisor is dsvctl as the parent of a program: under --watch or --mask, while the program has secret files, and on Windows.
+// Supervisor runs a program as a child of dsvctl.
+// That is needed under --watch or --mask, while the program has secret files, and on Windows.
 type Supervisor struct {
 	Program Program
 	Streams Streams
@@ -29,7 +30,7 @@ type Supervisor struct {
 
 const restartNote = "dsvctl: a secret has changed; the program is restarted"
 
-// Run runs the program until it ends by itself or by a signal that was passed on. It returns the exit code as shells report it.
+// Run runs the program until it exits, by itself or after a forwarded signal. It returns the exit code as shells report it.
 func (s *Supervisor) Run(ctx context.Context) (int, error) {
 	s.signals = make(chan os.Signal, 16)
 	for _, sig := range programSignals {
@@ -47,7 +48,7 @@ func (s *Supervisor) Run(ctx context.Context) (int, error) {
 	return s.supervise(s.Streams)
 }
 
-// provide prepares for the program to get the current supply.
+// prepareInputs registers the current secrets for masking, and writes their files.
 func (s *Supervisor) provide() error {
 	if s.Mask {
 		s.masked.add(s.Supply.secrets, s.Note)
@@ -55,7 +56,7 @@ func (s *Supervisor) provide() error {
 	return writeFiles(s.Supply.files)
 }
 
-// supervise starts the program, and again for each restart.
+// supervise runs the program, and starts it again for each restart.
 func (s *Supervisor) supervise(streams Streams) (int, error) {
 	for {
 		if err := s.provide(); err != nil {

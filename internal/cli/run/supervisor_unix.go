@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// programSignals are meant for the program, and do not end its parent.
+// programSignals are forwarded to the program, and do not terminate dsvctl.
 var programSignals = []os.Signal{
 	unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH, unix.SIGALRM,
 }
@@ -23,7 +23,7 @@ func SignalNamed(name string) syscall.Signal {
 	return unix.SignalNum("SIG" + strings.TrimPrefix(strings.ToUpper(name), "SIG"))
 }
 
-// runOnce starts the child and waits for its end. An error says that it did not start.
+// runOnce starts the child and waits for it to exit. An error means that it did not start.
 func (s *Supervisor) runOnce(child *exec.Cmd) (code int, restart bool, err error) {
 	child.SysProcAttr = asParent()
 	if err := child.Start(); err != nil {
@@ -41,16 +41,17 @@ func (s *Supervisor) runOnce(child *exec.Cmd) (code int, restart bool, err error
 	return status.ExitStatus(), restart, nil
 }
 
-// attend passes signals and changes on until the child has ended. It returns the processes that a restart has told to end.
+// monitor forwards signals and changes until the child has exited.
+// It returns the processes to which a restart has sent SIGTERM.
 func (s *Supervisor) attend(child *exec.Cmd) (ending []int, restart bool) {
 	ended := make(chan error, 1)
 	go func() { ended <- child.Wait() }()
-	var kill, resume <-chan time.Time // of a restart; of the pause after a signal
+	var kill, resume <-chan time.Time // kill ends a restart's grace period, and resume the pause after a signal.
 	for changes := s.Changes; ; {
 		select {
 		case sig := <-s.signals:
 			typed := sig == unix.SIGINT || sig == unix.SIGQUIT
-			if typed || sig == unix.SIGTERM { // A program that is ending must not be started again.
+			if typed || sig == unix.SIGTERM { // A program that is shutting down must not be restarted.
 				changes, restart, resume = nil, false, nil
 			}
 			if typed {
@@ -77,7 +78,7 @@ func (s *Supervisor) attend(child *exec.Cmd) (ending []int, restart bool) {
 	}
 }
 
-// tell renews the program's files, and sends it the signal of --signal.
+// reload rewrites the program's files, and sends it the signal of --signal.
 func (s *Supervisor) tell(program *os.Process) {
 	if err := s.provide(); err != nil {
 		s.Note("dsvctl: %s: %v", KeepsValues, err)
@@ -89,14 +90,14 @@ func (s *Supervisor) tell(program *os.Process) {
 
 // terminate sends SIGTERM to a process and its descendants, and returns them.
 func terminate(pid int) []int {
-	send([]int{pid}, unix.SIGSTOP) // Otherwise it could start something after we have looked.
+	send([]int{pid}, unix.SIGSTOP) // Otherwise it could start a process after we have listed them.
 	all := family(pid)
 	send(all, unix.SIGTERM)
 	send(all, unix.SIGCONT)
 	return all
 }
 
-// awaitEnd waits for processes, which may hold a port, and kills those that outlast --grace.
+// awaitExit waits for processes, which may hold a port, and kills those that outlast --grace.
 func (s *Supervisor) awaitEnd(pids []int) {
 	for end := time.Now().Add(s.Grace); len(pids) > 0 && time.Now().Before(end); pids = send(pids, 0) {
 		time.Sleep(20 * time.Millisecond)
@@ -104,7 +105,7 @@ func (s *Supervisor) awaitEnd(pids []int) {
 	send(pids, unix.SIGKILL)
 }
 
-// family returns a process and all its descendants.
+// processTree returns a process and all its descendants.
 func family(pid int) []int {
 	all, parent := []int{pid}, parents()
 	for i := 0; i < len(all); i++ {
@@ -117,7 +118,7 @@ func family(pid int) []int {
 	return all
 }
 
-// send sends a signal to those processes that still run, and returns them.
+// signalRunning sends a signal to those processes that still run, and returns them.
 func send(pids []int, s syscall.Signal) []int {
 	running := parents()
 	return slices.DeleteFunc(slices.Clone(pids), func(pid int) bool { _, runs := running[pid]; return !runs || unix.Kill(pid, s) != nil })

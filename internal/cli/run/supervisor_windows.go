@@ -26,15 +26,15 @@ func openSharedTerminal() sharedTerminal {
 	return sharedTerminal{mode}
 }
 
-// reclaim undoes what a killed program had no time to undo.
+// reclaim restores the console's mode, which a killed program had no time to do.
 func (t sharedTerminal) reclaim() {
 	if t.mode != nil {
 		_ = term.Restore(int(windows.Stdin), t.mode)
 	}
 }
 
-// runOnce starts the child and waits for its end. An error says that it did not start.
-// A restart kills at once: only a process group of its own could be asked to end, and Ctrl-C does not reach such a group.
+// runOnce starts the child and waits for it to exit. An error means that it did not start. A restart kills the child at
+// once: Windows can ask it to exit only if it has its own process group, and Ctrl-C does not reach such a group.
 func (s *Supervisor) runOnce(child *exec.Cmd) (code int, restart bool, err error) {
 	if err := wrapBatchFile(child); err != nil {
 		return 0, false, err
@@ -54,7 +54,7 @@ func (s *Supervisor) runOnce(child *exec.Cmd) (code int, restart bool, err error
 	var resume <-chan time.Time
 	for {
 		select {
-		case <-s.signals: // A program that is ending must not be started again.
+		case <-s.signals: // A program that is shutting down must not be restarted.
 			changes = nil
 			resume = time.After(s.Grace)
 		case <-resume:

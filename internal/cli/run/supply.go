@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// Supply is what a program gets.
+// Inputs are the environment and the files that a program gets.
 type Supply struct {
 	env   []string
 	files map[string]string // the value for each path
@@ -36,14 +36,15 @@ const maxVariable = 128 << 10
 
 const tooLarge = "too large for an environment, which takes 128 KiB each: pass some with --only, and large ones as files, with secret(NAME | file)"
 
-// outgrows reports whether a program that could start with the environment before may not start with this one.
+// isTooLargeAfter reports whether the environment may be too large to start a program that could start with
+// the environment before.
 func (s Supply) outgrows(before []string) bool {
 	most := max(1<<20, len(strings.Join(before, ""))+1<<16) // Linux takes 2 MiB.
 	return len(strings.Join(s.env, "")) > most ||
 		slices.ContainsFunc(s.env, func(v string) bool { return len(v) >= maxVariable && !slices.Contains(before, v) })
 }
 
-// CheckAfter refuses a supply with which a program that could start with the one before may not start.
+// CheckAfter returns an error if a program that could start with the inputs before may fail to start with s.
 func (s Supply) CheckAfter(before Supply) error {
 	if s.outgrows(before.env) {
 		return dsv.Invalid("", "the new values are "+tooLarge)
@@ -51,7 +52,7 @@ func (s Supply) CheckAfter(before Supply) error {
 	return nil
 }
 
-// withoutOurs removes the variables of dsvctl, which may hold its token, from an environment.
+// withoutDSVVariables removes the variables of dsvctl, which may hold its token, from an environment.
 func withoutOurs(env []string) []string {
 	return slices.DeleteFunc(env, isOurs)
 }
@@ -61,8 +62,8 @@ func isOurs(variable string) bool {
 	return strings.HasPrefix(name, "DSV_") && name != contextVariable && name != fingerprintVariable
 }
 
-// Programs inherit only these variables of dsvctl, which hold no credential. They keep a dsvctl among those programs
-// with the same cluster, and in end-to-end mode.
+// Programs inherit only these variables of dsvctl, which hold no credential.
+// They make a nested dsvctl use the same cluster, and stay in end-to-end mode.
 const (
 	contextVariable     = "DSV_CONTEXT"
 	fingerprintVariable = "DSV_FINGERPRINT"
@@ -100,7 +101,7 @@ func Faults(e *resolve.File, allow []string) []dsv.Fault {
 	return faults
 }
 
-// Try does what is done before a program starts, but writes no file and gives no note.
+// DryRun takes all steps that precede the start of a program, but writes no file and prints no note.
 func Try(ctx context.Context, c *client.Client, e *resolve.File, allow []string) error {
 	if faults := Faults(e, allow); len(faults) > 0 {
 		return e.Refuse(faults)
@@ -116,7 +117,7 @@ func Try(ctx context.Context, c *client.Client, e *resolve.File, allow []string)
 	return err
 }
 
-// Ask reads the secrets of e. A variable that can make programs run other code is refused, unless allow names it.
+// Fetch reads the secrets of e. A variable that can make programs run other code is refused, unless allow names it.
 func Ask(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, allow []string) (resolve.Answer, error) {
 	if err := check(e, allow); err != nil {
 		return resolve.Answer{}, err
@@ -124,7 +125,7 @@ func Ask(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve
 	return e.Ask(ctx, c, note, e.Parsed.References())
 }
 
-// Restore is Ask with an earlier answer in the place of the cluster.
+// Restore is like Fetch, but takes the values from an earlier answer instead of the cluster.
 func Restore(e *resolve.File, allow []string, earlier resolve.Answer) error {
 	if err := check(e, allow); err != nil {
 		return err
@@ -142,8 +143,8 @@ func check(e *resolve.File, allow []string) error {
 	return nil
 }
 
-// Fill makes the supply of e after Ask or Restore, and wipes the values in e. The environment is ours without DSV_*,
-// and the variables of e. The files are to lie in dir.
+// BuildInputs builds the inputs for e after Fetch or Restore, and wipes the values in e.
+// The environment is ours without DSV_*, plus the variables of e. The paths of the files are in dir.
 func Fill(note output.NoteFunc, e *resolve.File, dir string) (Supply, error) {
 	defer e.Forget()
 	files := map[string]string{}
@@ -163,7 +164,7 @@ func Fill(note output.NoteFunc, e *resolve.File, dir string) (Supply, error) {
 	if faults = slices.Concat(faults, file.Unfilled(), systemFaults(variables)); len(faults) > 0 {
 		return Supply{}, e.Refuse(faults)
 	}
-	plain, _ := dotenv.ParseDialect("json") // in which nothing is filled in either
+	plain, _ := dotenv.ParseDialect("json") // Like an environment, JSON expands no variables.
 	note.Lines("note", file.TwoWays(plain))
 	note.Lines("WARNING", file.Glued())
 	tellReplaced(note, e, variables)
@@ -178,8 +179,8 @@ func Fill(note output.NoteFunc, e *resolve.File, dir string) (Supply, error) {
 	return Supply{env, files, secretsOf(e)}, nil
 }
 
-// tellReplaced names the variables that the program would else get from elsewhere, with another value: from
-// the environment, or from a file like .env.test, which frameworks let the environment override.
+// reportOverridden names the variables that the program would otherwise get with another value: from the environment,
+// or from a file like .env.test, which frameworks let the environment override.
 func tellReplaced(note output.NoteFunc, e *resolve.File, variables []dotenv.Variable) {
 	tell := func(where, todo string, get func(string) (string, bool)) {
 		names := lists.Pick(variables, func(v dotenv.Variable) (string, bool) {
@@ -203,14 +204,14 @@ func tellReplaced(note output.NoteFunc, e *resolve.File, variables []dotenv.Vari
 	}
 }
 
-// readByNext are the files that Next.js and other frameworks look for. For each name in them Next.js fills variables
-// in the value that the environment has.
+// readByNextJS matches the files that Next.js and other frameworks look for. For each name in them, Next.js expands
+// variables in the value from the environment. expandedByNextJS matches the values that this changes.
 var (
 	readByNext = regexp.MustCompile(`^\.env(\.(development|production|test))?(\.local)?$`)
 	nextFills  = regexp.MustCompile(`\$\{?\w|\\\$`)
 )
 
-// spoiltByNext lists the variables that Next.js changes, if it is there beside the file.
+// changedByNextJS lists the variables that Next.js would change, if it is installed beside the file.
 func spoiltByNext(file string, variables []dotenv.Variable) []string {
 	if _, err := os.Stat(filepath.Join(filepath.Dir(file), "node_modules/@next/env")); err != nil || !readByNext.MatchString(filepath.Base(file)) {
 		return nil

@@ -6,23 +6,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// memoryDir: no folder is known to be in memory here.
+// memoryDir returns "", since no folder is known to be in memory here.
 func memoryDir(...string) string { return "" }
 
 // parents returns the parent of each process.
 func parents() map[int]int {
 	of := map[int]int{}
-	all, _ := unix.SysctlKinfoProcSlice("kern.proc.all") // anybody may ask
+	all, _ := unix.SysctlKinfoProcSlice("kern.proc.all") // This needs no privilege.
 	for _, p := range all {
 		of[int(p.Proc.P_pid)] = int(p.Eproc.Ppid)
 	}
 	return of
 }
 
-// asParent can do nothing here.
+// asParent returns nil, since this system has neither of the protections that it sets up on Linux.
 func asParent() *unix.SysProcAttr { return nil }
 
-// withoutSIGTTOU lets do change the terminal from the background, for which the process would be stopped.
+// withoutSIGTTOU lets do change the terminal from the background, which would normally stop the process.
 func withoutSIGTTOU(do func()) {
 	signal.Ignore(unix.SIGTTOU)
 	defer signal.Reset(unix.SIGTTOU)

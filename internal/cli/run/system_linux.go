@@ -37,15 +37,15 @@ func parents() map[int]int {
 	return of
 }
 
-// asParent hides this process, which has the token, from other programs of the same user. A child that is
-// started with what it returns gets SIGTERM if this process is killed.
+// asParent returns attributes with which a child gets SIGTERM if this process is killed.
+// It also hides the memory of this process, which has the token, from other programs of the same user.
 func asParent() *unix.SysProcAttr {
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // it fails for other values only
 	return &unix.SysProcAttr{Pdeathsig: unix.SIGTERM}
 }
 
-// withoutSIGTTOU lets do change the terminal from the background, for which the process would be stopped.
-// It blocks the signal in one thread: if it were ignored, children would inherit that.
+// withoutSIGTTOU lets do change the terminal from the background, which would normally stop the process.
+// It blocks the signal in one thread, because children would inherit an ignored signal.
 func withoutSIGTTOU(do func()) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

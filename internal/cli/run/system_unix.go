@@ -23,7 +23,7 @@ const (
 	systemLoaders = ""
 )
 
-// foldName returns one spelling for all names that the system takes for the same variable.
+// foldName returns the canonical spelling of a variable's name. Names are case-sensitive here.
 func foldName(name string) string { return name }
 
 // systemFaults finds none, since a variable takes any bytes here.
@@ -32,7 +32,7 @@ func systemFaults([]dotenv.Variable) []dsv.Fault { return nil }
 // wrapBatchFile does nothing, since the kernel starts scripts here.
 func wrapBatchFile(*exec.Cmd) error { return nil }
 
-// SystemShell prepares a line of sh.
+// SystemShell returns a command that runs line with sh.
 func SystemShell(ctx context.Context, line string) *exec.Cmd {
 	shell := exec.CommandContext(ctx, "sh", "-c", line)
 	if shell.Err != nil { // A service may have no PATH.
@@ -41,7 +41,8 @@ func SystemShell(ctx context.Context, line string) *exec.Cmd {
 	return shell
 }
 
-// WithDescendants runs a command that has a context. If that ends, it kills all that the command has started.
+// WithDescendants runs a command that has a context.
+// When the context is done, it kills the command and all its descendants.
 func WithDescendants(cmd *exec.Cmd) error {
 	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
 	cmd.SysProcAttr.Setpgid = true
@@ -49,7 +50,7 @@ func WithDescendants(cmd *exec.Cmd) error {
 	return cmd.Run()
 }
 
-// detached starts a process that outlasts the terminal.
+// detachedProcAttr returns the attributes of a process that outlasts the terminal.
 func detached() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
 
 func editorCommand(editor, path string) *exec.Cmd {

@@ -23,17 +23,17 @@ const (
 // memoryDir returns "", since no folder is known to be in memory here.
 func memoryDir(...string) string { return "" }
 
-// SystemShell prepares a line of cmd.exe.
+// SystemShell returns a command that runs line with cmd.exe.
 func SystemShell(ctx context.Context, line string) *exec.Cmd {
 	shell := exec.CommandContext(ctx, interpreter())
 	interpret(shell, line)
 	return shell
 }
 
-// asParent can do nothing here.
+// asParent returns nil, since it sets up protections only on Linux.
 func asParent() *syscall.SysProcAttr { return nil }
 
-// detached starts a process that outlasts the console.
+// detachedProcAttr returns the attributes of a process that outlasts the console.
 func detached() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS}
 }

@@ -22,7 +22,7 @@ func openSharedTerminal() sharedTerminal {
 	return sharedTerminal{tty, mode}
 }
 
-// foreground returns the process group that gets the keys, or 0.
+// foreground returns the terminal's foreground process group, or 0.
 func (t sharedTerminal) foreground() int {
 	group, _ := unix.IoctlGetInt(int(t.tty.Fd()), unix.TIOCGPGRP)
 	return group
@@ -30,8 +30,8 @@ func (t sharedTerminal) foreground() int {
 
 func (t sharedTerminal) isOurs() bool { return t.foreground() == unix.Getpgrp() }
 
-// reclaim undoes what the ended processes had no time to undo. A shell, for example, makes a foreground group of
-// its own, and turns the echo off. A dsvctl in the background leaves the terminal alone.
+// reclaim restores the terminal, which the terminated processes had no time to do. A shell, for example, makes a
+// foreground group of its own, and turns the echo off. A dsvctl in the background leaves the terminal alone.
 func (t sharedTerminal) reclaim(ended []int) {
 	group := t.foreground()
 	if group > 0 && (slices.Contains(ended, group) || unix.Kill(-group, 0) == unix.ESRCH) {

@@ -9,11 +9,11 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// ownCredentials are the variables of dsvctl whose values open the cluster.
+// ownCredentials are the variables of dsvctl whose values give access to the cluster.
 var ownCredentials = []string{"DSV_TOKEN", "DSV_ADMIN_TOKEN", "DSV_JWT"}
 
-// WithToken lists the variables of a supply that have the client's token in them, or another credential of dsvctl.
-// The zero Supply stands for what a line of the shell inherits.
+// VariablesWithToken lists the variables whose values contain the client's token, or another credential of dsvctl.
+// The zero Inputs means the environment that a shell command inherits.
 func (s Supply) WithToken(c *client.Client) []string {
 	env := s.env
 	if env == nil {

@@ -10,14 +10,14 @@ import (
 	"syscall"
 )
 
-// Shell runs a line of the shell, which gets neither dsvctl's variables nor standard input.
+// Shell runs a shell command, which gets neither dsvctl's variables nor standard input.
 func Shell(ctx context.Context, line string, stdout, stderr io.Writer) error {
 	shell := ShellCommand(ctx, line)
 	shell.Stdout, shell.Stderr = stdout, stderr
 	return shell.Run()
 }
 
-// ShellCommand prepares a line of the shell that does not get dsvctl's variables.
+// ShellCommand returns a shell command that does not get dsvctl's variables.
 func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	shell := SystemShell(ctx, line)
 	shell.Env = withoutOurs(os.Environ())
@@ -25,7 +25,7 @@ func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	return shell
 }
 
-// Editor opens a file in the user's editor, and waits for that.
+// OpenEditor opens a file in the user's editor, and waits until the editor exits.
 func Editor(getenv func(string) string, path string, streams Streams) error {
 	editor := editorCommand(cmp.Or(getenv("VISUAL"), getenv("EDITOR")), path)
 	streams.connect(editor)
@@ -37,7 +37,7 @@ func SurviveSignals() {
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGTERM)
 }
 
-// Browser shows a URL or a file, if this machine has a browser.
+// OpenBrowser shows a URL or a file, if this machine has a browser.
 func Browser(getenv func(string) string, url string) {
 	if program := getenv("BROWSER"); program != "" {
 		startBrowser(program, url)
@@ -48,7 +48,7 @@ func Browser(getenv func(string) string, url string) {
 
 func startBrowser(program, url string) {
 	browser := exec.Command(program, url)
-	if wrapBatchFile(browser) == nil && browser.Start() == nil { // Otherwise the person opens the address.
+	if wrapBatchFile(browser) == nil && browser.Start() == nil { // Otherwise the user opens the address by hand.
 		_ = browser.Process.Release()
 	}
 }

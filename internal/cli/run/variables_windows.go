@@ -11,13 +11,13 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// systemLoaders add to loaders.
+// systemLoaders are the additional loader variables of Windows.
 const systemLoaders = ` COMSPEC PATHEXT PSMODULEPATH SYSTEMROOT WINDIR USERPROFILE APPDATA LOCALAPPDATA `
 
 // maxVariableChars is what Windows takes for a value, in units of UTF-16.
 const maxVariableChars = 32766
 
-// foldName returns one spelling for all names that the system takes for the same variable.
+// foldName returns the canonical spelling of a variable's name. Windows ignores case.
 func foldName(name string) string { return strings.ToUpper(name) }
 
 // systemFaults lists the variables that a program would not get as they are.
