@@ -23,7 +23,7 @@ import (
 	"github.com/dsvault/dsv/internal/contexts"
 )
 
-// Entry is what dsvctl login keeps for one cluster: the token, and the way to the next one.
+// Entry is what dsvctl login keeps for one cluster: the token, and what is needed to get the next one.
 type Entry struct {
 	Addr         []string    `json:"addr"`
 	Binding      string      `json:"binding,omitempty"`
@@ -49,8 +49,8 @@ type File struct {
 	note func(format string, list ...any)
 }
 
-// For returns the file for the cluster at these addresses. It lies in $XDG_STATE_HOME, and not beside the configuration
-// file, which people copy and publish. note gets the warnings.
+// For returns the file for the cluster at these addresses.
+// It lies in $XDG_STATE_HOME, and not beside the configuration file, which users copy and publish. note gets the warnings.
 func For(addr []string, getenv func(string) string, note func(format string, list ...any)) File {
 	return File{path: userdir.State(getenv, "logins.json"), addr: addr, note: note}
 }
@@ -64,8 +64,8 @@ func (f File) InMode(fingerprint string) File {
 	return f
 }
 
-// read returns the logins of all clusters, and the index of this one's, which is new if there was none. A login
-// belongs to this cluster if they have an address in common.
+// read returns the logins of all clusters, and the index of this cluster's entry, which it appends if there was none.
+// A login belongs to this cluster if they have an address in common.
 func (f File) read() (all []Entry, own int) {
 	text, err := textfile.ReadBytes(f.path, textfile.MaxSize)
 	if err == nil {
@@ -94,8 +94,8 @@ func (f File) Load() (Entry, bool) {
 	return saved, saved.Token != ""
 }
 
-// Save replaces the cluster's entry by a new login, and the way in which it was got. It returns the old entry for
-// the revocation of its tokens, without those that go on.
+// Save replaces the cluster's entry by a new login. entry says how that login was obtained.
+// Save returns the old entry so that its tokens can be revoked, without a refresh token that is still in use.
 func (f File) Save(ctx context.Context, way Entry, login dsv.Login) (replaced Entry, err error) {
 	way.Addr = f.addr
 	way.JWTFile = lastingPath(way.JWTFile)
@@ -112,13 +112,14 @@ func (f File) Save(ctx context.Context, way Entry, login dsv.Login) (replaced En
 	return replaced, err
 }
 
-// EndRenewal revokes the saved refresh token if it is one of a provider, and keeps it if that fails. It comes before a
-// new login there, because a provider may end the whole session with a refresh token, and so that login too.
+// RevokeBeforeLogin revokes the saved refresh token if it belongs to provider, and keeps it if that fails. Call it
+// before a new login at that provider: revoking a refresh token may terminate the whole session there, including a
+// login that was just made.
 func (f File) EndRenewal(ctx context.Context, provider string) {
 	if all, own := f.read(); all[own].RefreshToken == "" || all[own].Provider.URL != provider {
 		return
 	}
-	_ = f.update(ctx, func(saved *Entry) error { // Save returns a token that is left.
+	_ = f.update(ctx, func(saved *Entry) error { // After a failure, Save returns the token for another attempt.
 		err := oidc.Revoke(ctx, saved.Provider, saved.RefreshToken)
 		saved.RefreshToken = ""
 		return err
@@ -140,7 +141,7 @@ func (f File) SetFirstProvider(ctx context.Context, provider oidc.Config) (isSet
 	return isSet && err == nil
 }
 
-// lastingPath returns the name by which a later command finds a file, or "" for a pipe, standard input and the like.
+// persistentPath returns the path by which a later command finds a file, or "" for a pipe, standard input and the like.
 func lastingPath(name string) string {
 	info, err := os.Stat(name)
 	if _, ofProcess, _ := outfile.Follow(name); err != nil || !info.Mode().IsRegular() || ofProcess {
@@ -160,8 +161,8 @@ func (f File) Forget(ctx context.Context) (last Entry, err error) {
 	return last, err
 }
 
-// RevokeRefreshToken ends the refresh token of a forgotten login, if it has one. If the provider has no way to do
-// that, it only warns.
+// RevokeRefreshToken revokes the refresh token of a forgotten login, if it has one.
+// If the provider has no way to do that, it only warns.
 func (f File) RevokeRefreshToken(ctx context.Context, last Entry) error {
 	if last.RefreshToken == "" {
 		return nil
@@ -177,7 +178,7 @@ func (f File) RevokeRefreshToken(ctx context.Context, last Entry) error {
 	return nil
 }
 
-// update changes the cluster's entry, while other processes wait. After an error the file is as before.
+// update changes the cluster's entry under a lock. After an error the file is unchanged.
 func (f File) update(ctx context.Context, change func(*Entry) error) error {
 	if f.path == "" {
 		return errors.New("there is no place to save the login: set HOME, or use --print-token")
@@ -202,7 +203,7 @@ func (f File) update(ctx context.Context, change func(*Entry) error) error {
 	return disk.WritePrivate(f.path, text)
 }
 
-// AutoLogin goes on with a saved login, and saves the tokens that follow it.
+// AutoLogin returns a client.AutoLogin that resumes a saved login, and saves each new token.
 func (f File) AutoLogin(saved Entry) *client.AutoLogin {
 	auto := &client.AutoLogin{
 		JWT:      func(ctx context.Context) (dsv.Secret, error) { return f.refresh(ctx, saved.Binding) },
@@ -217,12 +218,12 @@ func (f File) AutoLogin(saved Entry) *client.AutoLogin {
 	return auto
 }
 
-// saveRenewed saves a login for which a command has asked with a binding, unless that is another than the saved one.
+// saveRenewed saves a login that a command has requested for a binding, unless the saved login is for another binding.
 func (f File) saveRenewed(login dsv.Login, asked string) {
 	ctx, cancel := context.WithTimeout(context.Background(), client.DefaultAttemptTimeout)
 	defer cancel()
 	err := f.update(ctx, func(saved *Entry) error {
-		// The user may have logged out meanwhile, or in as another.
+		// The user may have logged out meanwhile, or logged in as somebody else.
 		if saved.Login.Name == login.Name && saved.Login.Issuer == login.Issuer && saved.serves(asked) {
 			saved.setLogin(login)
 		}
@@ -235,8 +236,8 @@ func (f File) saveRenewed(login dsv.Login, asked string) {
 
 var errOtherBinding = errors.New("which is not what the saved login went through, and the provider gave no refresh token for a second login")
 
-// refresh gets a person's next ID token. It holds the file's lock, because a provider may end the whole session if a
-// refresh token is used twice.
+// refresh gets a user's next ID token.
+// It holds the file's lock, because a provider may terminate the whole session if a refresh token is used twice.
 func (f File) refresh(ctx context.Context, asked string) (dsv.Secret, error) {
 	var tokens oidc.Tokens
 	err := f.update(ctx, func(saved *Entry) error {
@@ -264,8 +265,8 @@ func (f File) refresh(ctx context.Context, asked string) (dsv.Secret, error) {
 	return dsv.SecretOf([]byte(tokens.ID)), nil
 }
 
-// Through returns the saved login for a command that may ask for a binding, as ISSUER/NAME or ISSUER. The saved token
-// is left out if it has the rights of another binding.
+// ForBinding returns the saved login for a command that may request a binding, as ISSUER/NAME or ISSUER. The saved
+// token is left out if it has the rights of another binding.
 func (s Entry) Through(binding string) Entry {
 	if binding == "" || binding == s.Login.Issuer {
 		return s
@@ -277,7 +278,7 @@ func (s Entry) Through(binding string) Entry {
 	return s
 }
 
-// serves reports whether the saved token is the one for a login that asks for a binding, or for none.
+// matchesBinding reports whether the saved token is right for a login that requests a binding, or none with "".
 func (s Entry) serves(binding string) bool {
 	isOnlyOne := len(s.Login.Bindings) <= 1 && binding == auth.BindingPath(s.Login.Issuer, s.Login.Binding)
 	return binding == s.Binding || isOnlyOne
