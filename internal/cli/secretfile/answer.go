@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// answer is a document that has one of the shapes.
+// toolOutput is a document that another tool has printed, in one of the shapes.
 type answer struct {
 	*shape
 	items    []member // only those of a keyed shape have names
@@ -19,7 +19,7 @@ type answer struct {
 	holder   string // the member of the envelope that has the items
 }
 
-// at returns the value at a path in an object, or nil. Tools print no merge keys, so it follows none.
+// lookup returns the value at a path in an object, or nil. It follows no merge keys, since tools print none.
 func at(n *yaml.Node, path string) *yaml.Node {
 	for name := range strings.SplitSeq(path, "/") {
 		if n == nil || n.Kind != yaml.MappingNode || name == "" {
@@ -36,12 +36,12 @@ func at(n *yaml.Node, path string) *yaml.Node {
 	return n
 }
 
-// isGiven reports a value that is there, and neither null nor an empty list.
+// isGiven reports whether a value is present, and neither null nor an empty list.
 func isGiven(n *yaml.Node) bool {
 	return n != nil && n.ShortTag() != "!!null" && (n.Kind != yaml.SequenceNode || len(n.Content) > 0)
 }
 
-// answerOf returns a document as the answer of a tool, or nil if it has none of the shapes.
+// toolOutputOf returns a document as the output of a tool, or nil if it has none of the shapes.
 func answerOf(root *yaml.Node) *answer {
 	for _, s := range shapes {
 		standsAlone := !s.inList || root.Kind == yaml.SequenceNode
@@ -50,7 +50,7 @@ func answerOf(root *yaml.Node) *answer {
 		}
 		for _, name := range s.envelopes {
 			items := s.itemsOf(at(root, name))
-			// A file that only names secrets of the tool, beside members of its own, is no answer.
+			// A file that only names secrets of the tool, among members of its own, is not the tool's output.
 			isListing := items != nil && hasOnly(root, append(slices.Clip(s.beside), name))
 			if isListing || slices.ContainsFunc(items, s.hasValue) || s.isEmptyEnvelope(root, name) {
 				return &answer{shape: s, items: items, envelope: root, holder: name}
@@ -60,8 +60,8 @@ func answerOf(root *yaml.Node) *answer {
 	return nil
 }
 
-// isEmptyEnvelope reports whether a document is an envelope whose list of that name is empty, or has given way to a
-// list of errors.
+// isEmptyEnvelope reports whether a document is an envelope whose list of that name is empty, or is replaced
+// by a list of errors.
 func (s *shape) isEmptyEnvelope(root *yaml.Node, name string) bool {
 	items := at(root, name)
 	list := cmp.Or(items, at(root, "Errors"), at(root, "InvalidParameters"))
@@ -119,7 +119,7 @@ func (s *shape) fits(item *yaml.Node) bool {
 	return s.sign == "" || sign != nil && s.pattern().MatchString(sign.Value)
 }
 
-// answersOf returns nil unless each document is the answer of a tool.
+// toolOutputsOf returns nil unless each document is the output of a tool.
 func answersOf(roots []*yaml.Node) (all []*answer) {
 	for _, root := range roots {
 		a := answerOf(root)
@@ -131,7 +131,7 @@ func answersOf(roots []*yaml.Node) (all []*answer) {
 	return all
 }
 
-// answers reads the secrets of each answer. advice ends the note that names the tool.
+// readToolOutputs reads the secrets of each output. advice is appended to the note that names the tool.
 func (w *walker) answers(all []*answer, advice string) {
 	told := map[string]bool{}
 	for _, a := range all {
@@ -169,7 +169,7 @@ func (w *walker) item(s *shape, item member, advice string) {
 		if fields := at(item.value, s.fields); fields != nil && fields.Kind == yaml.MappingNode {
 			first := len(w.Fields)
 			w.object(fields, nil)
-			for i := first; i < len(w.Fields); i++ { // The user cannot respell the names in a tool's answer.
+			for i := first; i < len(w.Fields); i++ { // The user cannot change the names in a tool's output.
 				w.Fields[i].Path = pathOf(strings.Join(w.Fields[i].Path, "/"))
 			}
 		} else {

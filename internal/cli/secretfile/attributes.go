@@ -19,7 +19,7 @@ import (
 //
 //	db: !dsv/secret ["{\"user\":\"app\"}", {json: true, expires: "2027-01-31T02:00:00Z", labels: {team: a}}]
 //
-// It is a list, because a program that does not know the tag refuses that. It would take an object for a namespace.
+// It is a list because a program that does not know the tag refuses a list, but would take an object for a namespace.
 const attributesTag = "!dsv/secret"
 
 // Attributes are what a secret has beside its value.

@@ -43,13 +43,12 @@ func (e *encryption) hasValueIn(name string, text []byte) bool {
 
 // Guard keeps what another tool has encrypted from being stored as if it were plaintext.
 type Guard struct {
-	Allow bool                             // ciphertext is meant
+	Allow bool                             // store ciphertext anyway
 	Note  func(format string, list ...any) // gets the warnings
 }
 
-// CheckFile refuses a file of names and values that is encrypted as a whole. A file of sops
-// counts as that whichever values are chosen: its metadata would be taken for secrets, and a change
-// in place would break its checksum.
+// CheckFile refuses a file of names and values that is encrypted as a whole. A sops file counts as such, whichever
+// values are chosen: its metadata would be taken for secrets, and a change in place would break its checksum.
 func (g Guard) CheckFile(name string, text []byte) error {
 	text = textfile.Decode(text)
 	if !g.Allow && sops.hasValueIn("", text) {
@@ -63,7 +62,7 @@ func (g Guard) CheckFile(name string, text []byte) error {
 	return nil
 }
 
-// beginsAsValue reports a file that has ciphertext where its first name should be.
+// beginsAsValue reports whether a file has ciphertext where its first name should be.
 func (e *encryption) beginsAsValue(text []byte) bool {
 	head := bytes.TrimSpace(text[:min(len(text), maxPath)])
 	if e.value == nil || e.name != nil || !bytes.Contains(head, []byte(e.mark)) {
@@ -89,7 +88,7 @@ func (e *encryption) refusal(name string) error {
 	return dsv.Invalid("", name+" is encrypted by "+e.tool+", so nothing was stored. Decrypt it first: "+e.decrypt)
 }
 
-// Fault returns why a value of a file must not be stored, or "" if it may be. It warns of a doubtful one.
+// Fault returns why a value of a file must not be stored, or "" if it may be. It warns of a suspicious value.
 func (g Guard) Fault(name string, value []byte) string {
 	e := encryptionOf(name, value)
 	switch {
@@ -103,7 +102,7 @@ func (g Guard) Fault(name string, value []byte) string {
 	return "is encrypted by " + e.tool + ". Decrypt it first (" + e.decrypt + "), or give --allow-encrypted"
 }
 
-// Blame names the encryption as the cause of each fault that is about an encrypted value.
+// ExplainFaults rewrites each fault that is about an encrypted value, to name the encryption as its cause.
 func (g Guard) Blame(file *dotenv.File, faults []dsv.Fault) []dsv.Fault {
 	values := file.PlainValues()
 	for i, f := range faults {

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
-// The titles of the two columns, in small letters and without other signs. An earlier one wins.
+// These are the titles of the two columns, in lower case and without punctuation. An earlier one wins.
 var (
 	nameTitles  = []string{"name", "key", "secretname", "keyname", "variable", "variablename", "parameter", "parametername", "title", "path", "account"}
 	valueTitles = []string{"value", "secretvalue", "parametervalue", "password", "loginpassword", "secret"}
@@ -24,7 +24,7 @@ const maxTitleLines = 20
 
 // csvHeader is the line that names the columns.
 type csvHeader struct {
-	line, end   int // its number, and the offset behind it
+	line, end   int // its number, and the offset after it
 	separator   rune
 	padded      bool // a blank follows each separator
 	titles      []string
@@ -123,7 +123,7 @@ func (h *csvHeader) notes() (notes []string) {
 }
 
 // The export of LastPass can have the entities of HTML, and that of KeePass has a backslash before each backslash.
-// Each is told by a title that only it has.
+// Each is recognized by a title that only it has.
 var (
 	lastPassTitles = []string{"grouping"}
 	keePassTitles  = []string{"loginname"}

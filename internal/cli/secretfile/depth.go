@@ -9,13 +9,14 @@ import (
 // maxNesting bounds the recursion and the memory of the parsers.
 const maxNesting = 1000
 
-// enclosure is a string or a comment.
+// delimiters describes how one kind of string or comment begins and ends.
 type enclosure struct {
 	open, close string
 	escapes     bool
 }
 
-// enclosures has the longer of two that begin alike first. The parser of YAML bounds its depth by itself.
+// delimitersOf has the delimiters of each format, with the longer of two similar ones first.
+// YAML is missing because its parser bounds the depth by itself.
 var enclosures = map[Format][]enclosure{
 	JSON: {{`"`, `"`, true}, {"//", "\n", false}, {"/*", "*/", false}},
 	TOML: {{`"""`, `"""`, true}, {"'''", "'''", false}, {`"`, `"`, true}, {"'", "'", false}, {"#", "\n", false}},
@@ -48,8 +49,8 @@ func checkDepth(text []byte, format Format) error {
 	return nil
 }
 
-// enclosed returns the length of the string or comment with which a text begins, without a line end that closes it.
-// It is 1 if there is none.
+// delimitedLength returns the length of the string or comment with which a text begins, without a line end that closes it.
+// It returns 1 if there is none.
 func enclosed(text []byte, kinds []enclosure) int {
 	for _, e := range kinds {
 		if !bytes.HasPrefix(text, []byte(e.open)) {

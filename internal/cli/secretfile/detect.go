@@ -39,7 +39,7 @@ var (
 	onlyEnv    = lazy.Regexp(`(?m)^(?:export [A-Za-z_]\w*=|[\w.-]+=(?:'[^'\n]*[^'\\\n]|"[^"\n]*[^"\\\n])$)`) // export, or a quote that stays open
 	likeINI    = lazy.Regexp(`(?m)^[^=\n]*[ \t]=|[ \t];`)                                                    // a blank before a = or before a comment
 
-	// These match the beginning of a text, behind its comments.
+	// These match the beginning of a text, after its comments.
 	yamlStart   = regexp.MustCompile(`^(?:%YAML|---(?:\s|$)|- |[^=\n]*:(?:\s|$))`)
 	flowStart   = regexp.MustCompile(`^\{\s*[\w']`)
 	jsonStart   = regexp.MustCompile(`^(?:\{|/\*|\[\s*(?:[{\]]|"[^"]*"\s*(?:,|\]\s*$)|\[[^\]\n]*,|\[\s*[\[{])|\[\n)`)
@@ -50,8 +50,8 @@ var (
 	padded      = lazy.Regexp(`^([A-Za-z0-9]{6,}={1,2})(?:[-:.|$]\S*)?\s*$`)
 )
 
-// Detect tells the format of a text. The name of its file decides only between formats that the text could
-// both have. The error continues a sentence that begins with that name.
+// Detect returns the format of a text. The name of its file only decides between formats that the text could both have.
+// The error continues a sentence that begins with that name.
 func Detect(name string, text []byte) (Format, error) {
 	text = normalize(text)
 	defer clear(text)
@@ -80,7 +80,7 @@ func Detect(name string, text []byte) (Format, error) {
 	return detectAssignments(text, start, hint), nil
 }
 
-// hasNoFormat returns the way on for a text that is known to be none of names and values.
+// checkKnownUnsupported returns an error with advice for a text that is clearly not a file of names and values.
 func hasNoFormat(start []byte, hint Format) error {
 	const whole = "store it whole with dsvctl secret put KEY @FILE"
 	switch {
@@ -100,7 +100,8 @@ func hasNoFormat(start []byte, hint Format) error {
 	return nil
 }
 
-// isOneValue reports a text whose = is the padding of base64, so that a part of it would be taken for a name.
+// isOneValue reports whether the = in a text is the padding of base64, so that a part of the value would
+// be taken for a name.
 func isOneValue(start []byte) bool {
 	if wrapped().Match(start) {
 		return true
@@ -157,7 +158,8 @@ func beginsWithCSVHeader(text []byte) bool {
 	return h != nil && !bytes.Contains(bytes.TrimPrefix(text[:h.end], []byte("sep=")), []byte("="))
 }
 
-// hasSectionOutsideValues reports a line like [section] with no open quote above it, which would make it a part of a value.
+// hasSectionOutsideValues reports whether a text has a line like [section] with no open quote above it, which would
+// make it a part of a value.
 func hasSectionOutsideValues(text []byte) bool {
 	found := section.FindIndex(text)
 	if found == nil {

@@ -12,22 +12,22 @@ type encryption struct {
 	tool    string
 	decrypt string // how to get the plaintext
 
-	mark  string                // a text that each match has; it spares most values the patterns
+	mark  string                // a text that each match contains, so that most values skip the patterns
 	file  func() *regexp.Regexp // matches the beginning of a file that is encrypted as a whole
 	value func() *regexp.Regexp // matches an encrypted value, alone or in a line of a file
 	name  func() *regexp.Regexp // if it is set, value counts only for a secret with such a name
 
-	// Messages and backups in this format are also secrets in their own right. Such a
-	// value is stored with a warning; only a file of names and values is refused.
+	// generalPurpose means that messages and backups in this format are also secrets in their own right.
+	// Such a value is stored with a warning; only a file of names and values is refused.
 	generalPurpose bool
 }
 
-// whole returns the pattern for a value that begins as expr says, alone or behind its name.
+// valuePattern returns the pattern for a value that begins with expr, alone or after its name.
 func whole(expr string) func() *regexp.Regexp {
 	return lazy.Regexp(`(?:^|[=:])\s*["'` + "`" + `]?(?:` + expr + `)`)
 }
 
-// beginning returns the pattern for a file that begins as expr says.
+// filePattern returns the pattern for a file that begins with expr.
 func beginning(expr string) func() *regexp.Regexp { return lazy.Regexp(`^\s*(?:` + expr + `)`) }
 
 const b64 = `[A-Za-z0-9+/]`
@@ -80,7 +80,7 @@ var encryptions = []*encryption{
 	{tool: "Fernet", decrypt: "Fernet(key).decrypt in Python", generalPurpose: true, mark: "gAAAAA", file: beginning(`gAAAAA[\w-]{90}`)},
 }
 
-// binaryPGP has no magic number, so it is only assumed of a file that had to be text.
+// binaryPGP has no magic number, so it is assumed only for a file that should have been text.
 var binaryPGP = &encryption{tool: "PGP", decrypt: "gpg -d FILE"}
 
 // pgpSessionKeyTags are the first bytes of the packets with which an encrypted message begins (RFC 9580, 4.2).

@@ -14,8 +14,8 @@ var (
 	iniVariable   = regexp.MustCompile(`%\(\w+\)s|%%|\$\{.+\}`)
 )
 
-// readINI reads what Python, PHP, MySQL, git and .NET agree on. INI has no standard, and a library would
-// choose one dialect silently. Here a value that they differ about has a Doubt.
+// readINI reads what Python, PHP, MySQL, git and .NET agree on. INI has no standard, and a library would choose one
+// dialect silently. Here a value that they disagree about has an Ambiguity.
 func readINI(text []byte) (c Content, _ error) {
 	var path []string
 	indentAbove := -1 // of the last assignment in this section
@@ -58,7 +58,7 @@ func readINI(text []byte) (c Content, _ error) {
 	return c, nil
 }
 
-// iniValue reads a value, and adds its doubts to those about its name.
+// iniValue reads a value, and adds its ambiguities to those of its name.
 func iniValue(written string, doubts []string) Field {
 	f := Field{Value: written}
 	if quoted := iniQuoted.FindStringSubmatch(written); quoted != nil {

@@ -16,7 +16,7 @@ import (
 // maxCommented bounds JSON with comments, whose parser takes much memory.
 const maxCommented = 256 << 10
 
-// readJSON also takes comments and trailing commas, as .NET does, and several answers of a tool in a row.
+// readJSON also accepts comments and trailing commas, as .NET does, and several outputs of a tool in a row.
 func readJSON(text []byte, format Format) (Content, error) {
 	roots, err := jsonDocuments(text)
 	if err != nil && len(text) <= maxCommented {
@@ -57,7 +57,7 @@ func jsonDocuments(text []byte) (roots []*yaml.Node, _ error) {
 	}
 }
 
-// isJSONObject reports a value that can have the mark of a JSON secret.
+// isJSONObject reports whether a value can be marked as a JSON secret.
 func isJSONObject(value string) bool {
 	v := jsontext.Value(value)
 	return v.Kind() == '{' && v.IsValid()
@@ -79,7 +79,8 @@ func jsonError(text []byte, line int, err error) error {
 	}, "a name or value is missing, or lacks its double quotes")}
 }
 
-// jsonNode reads the next value into the tree that YAML has too. The YAML parser does not take all of JSON.
+// jsonNode reads the next value into a YAML node, so that both formats share one tree.
+// The YAML parser itself does not accept all of JSON.
 func jsonNode(d *jsontext.Decoder, lines *lineCounter) (*yaml.Node, error) {
 	token, err := d.ReadToken()
 	if err != nil {

@@ -30,7 +30,7 @@ var (
 		rotationId secretPath secretValueHidden secretMetadata metadata tags`)
 )
 
-// vaultMembers returns the members of each answer of Vault, and those of its data.
+// vaultMembers returns the members that each response of Vault has, followed by data.
 func vaultMembers(data ...string) []string {
 	return append(strings.Fields(`request_id lease_id lease_duration renewable warnings auth wrap_info mount_type`), data...)
 }
@@ -54,8 +54,8 @@ func unknownMember(object *yaml.Node, prefix string, known []string) *yaml.Node 
 	return nil
 }
 
-// firstUnknown returns the first part of an answer that its tool does not print, with words for it, or else nil.
-// It passes over items without a value, which have a clearer fault.
+// firstUnknown returns the first part of an output that its tool does not print, with a description, or else nil.
+// It skips items without a value, which have a clearer fault.
 func (w *walker) firstUnknown(a *answer) (_ *yaml.Node, what string) {
 	if a.envelope != nil {
 		if name := unknownMember(a.envelope, "", append(slices.Clip(a.beside), a.holder)); name != nil {
@@ -76,7 +76,8 @@ func (w *walker) firstUnknown(a *answer) (_ *yaml.Node, what string) {
 	return nil, ""
 }
 
-// describeMember shows no name from YAML, where a missing quote can make one of a part of a value.
+// describeMember describes a member for a message.
+// It shows no name from YAML, where a missing quote can turn a part of a value into a name.
 func (w *walker) describeMember(name *yaml.Node) string {
 	if w.format.Syntax() != JSON {
 		return "a member"
@@ -84,7 +85,7 @@ func (w *walker) describeMember(name *yaml.Node) string {
 	return fmt.Sprintf("the member %.40q", name.Value)
 }
 
-// refineInfisical refuses the override that only the exporting person has.
+// refineInfisical refuses a personal override, which only the exporting user has.
 func refineInfisical(f *Field, item *yaml.Node) {
 	if kind := at(item, "type"); kind != nil && kind.Value == "personal" {
 		f.Fault = "is a personal override, and not the shared value: run infisical export with --secret-overriding=false"

@@ -44,7 +44,7 @@ var pointers = []struct {
 	)},
 }
 
-// maxPointer spares long values the patterns.
+// maxPointer is the length above which a value is not matched against the patterns.
 const maxPointer = 4096
 
 // anyOf returns the pattern for a value that is nothing but one of these forms.

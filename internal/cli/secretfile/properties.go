@@ -50,7 +50,7 @@ func readProperties(text []byte) (Content, error) {
 	return c, nil
 }
 
-// continues reports a line that ends with an odd number of back-slashes.
+// continues reports whether a line ends with an odd number of back-slashes.
 func continues(line string) bool { return (len(line)-len(strings.TrimRight(line, `\`)))%2 == 1 }
 
 // property reads one logical line. It fails on a malformed \u.

@@ -12,12 +12,12 @@ const (
 	MaxSize = 1 << 30
 	// maxOtherSize bounds .env files, CSV and Java properties.
 	maxOtherSize = 16 << 20
-	// headSize is how much of a file tells which of the two limits it has.
+	// headSize is how much of a file is read to decide which of the two limits applies.
 	headSize = 64 << 10
 )
 
-// Screen returns a reader that passes r on, and fails as soon as it is clear that the file is too deep, or too large
-// for its format. The caller applies MaxSize. name is that of the file, and format is "" if it is to be detected.
+// CheckingReader returns a reader that reads from r, and fails as soon as it is clear that the file is too deep, or too
+// large for its format. The caller applies MaxSize. name is that of the file, and format is "" if it is to be detected.
 func Screen(r io.Reader, name string, format Format) io.Reader {
 	return &screen{source: r, name: name, format: format, head: make([]byte, 0, headSize)}
 }
@@ -50,7 +50,7 @@ func (s *screen) Read(p []byte) (int, error) {
 }
 
 func (s *screen) judgeHead() error {
-	head := bytes.ReplaceAll(s.head, []byte{0}, nil) // That leaves the signs of UTF-16, wherever it is cut.
+	head := bytes.ReplaceAll(s.head, []byte{0}, nil) // That leaves the ASCII characters of UTF-16, wherever it is cut off.
 	defer clear(head)
 	if len(head) == 0 {
 		return errors.New("it begins with nothing but NUL bytes, so it is no text")

@@ -1,6 +1,6 @@
-// Package secretfile reads the files in which other tools keep names and values: JSON, YAML, Kubernetes
-// Secrets, what other vaults print, TOML, INI, CSV, Java properties and MySQL's option files. It also tells the
-// format of a file; package dotenv reads .env files.
+// Package secretfile reads the files in which other tools keep names and values: JSON, YAML, Kubernetes Secrets, what
+// other vaults print, TOML, INI, CSV, Java properties and MySQL's option files. It also detects the format of a file;
+// package dotenv reads .env files.
 //
 // Numbers, booleans and dates are the text that the file has. No error, fault or note has a part of a value.
 package secretfile
@@ -22,7 +22,7 @@ import (
 // Format is the syntax of a file.
 type Format string
 
-// The formats.
+// These are the formats.
 const (
 	Env  Format = "env"
 	JSON Format = "json"
@@ -38,7 +38,7 @@ const (
 	PlainJSON = JSON + plainSuffix
 	PlainYAML = YAML + plainSuffix
 
-	// These take the secrets of a tool's answer even if it has members that are not known.
+	// These take the secrets of a tool's output even if it has unknown members.
 	LooseJSON = JSON + looseSuffix
 	LooseYAML = YAML + looseSuffix
 )
@@ -72,7 +72,7 @@ type Field struct {
 	Path  []string // the names of the objects or sections around it, and then its own
 	Value string
 	Fault string // why it cannot be stored; like the next two, it continues a sentence about the field
-	Doubt string // how programs differ about it; Value is as it is written
+	Doubt string // how programs disagree about it; Value is as it is written
 	Note  string // what was done to it that the user may not expect
 
 	Attributes Attributes
@@ -91,7 +91,7 @@ type Content struct {
 	Fields []Field
 	Notes  []string // about the file as a whole
 
-	LeavesOutEmpty bool // in this format an empty value is a setting that is not made
+	LeavesOutEmpty bool // in this format an empty value means that the setting is not set
 }
 
 // keepLast drops each field whose name comes again, as the format's own program does, and notes those that differ.
@@ -109,7 +109,7 @@ func (c *Content) keepLast() {
 	})
 }
 
-// name tells a field from the others of its file.
+// name identifies a field within its file.
 func (f Field) name() string { return strings.Join(f.Path, "\x00") }
 
 // pathOf returns the path for a name from a format that allows any. A slash or a colon separates two levels.
@@ -137,7 +137,7 @@ func checkPath(line int, path []string) error {
 	return nil
 }
 
-// isCutPEM reports a value that begins as a key does, and lacks the end.
+// isCutPEM reports whether a value begins like a key in PEM, but lacks the end.
 func isCutPEM(value string) bool {
 	return strings.HasPrefix(strings.TrimLeft(value, `"'`), "-----BEGIN ") && !strings.Contains(value, "-----END ")
 }

@@ -14,11 +14,11 @@ type shape struct {
 	tool string
 	get  string // the command that prints the values
 
-	has       []string // paths that each item has, which tell it from the user's own objects
+	has       []string // paths that each item has, which distinguish it from the user's own objects
 	only      []string // if it is set, an item has no other members
 	sign      string   // one more such path, whose text must match pattern
 	pattern   func() *regexp.Regexp
-	inList    bool     // an item counts only in a list or an envelope, since it has too little to be told by itself
+	inList    bool     // an item counts only in a list or an envelope, since it is too generic to recognize by itself
 	keyed     bool     // the items are the members of an object, and have their names from that
 	envelopes []string // members of a document that hold the items
 	beside    []string // what else an envelope may have
@@ -43,7 +43,7 @@ var (
 	infisicalType = lazy.Regexp(`^(?:shared|personal|)$`)
 	besideAWS     = []string{"NextToken", "Errors", "InvalidParameters", "ResponseMetadata"}
 
-	// incomplete are the members of an envelope that say that secrets are missing from it.
+	// incompleteMembers are the members of an envelope that indicate that secrets are missing from it.
 	incomplete = []string{"NextToken", "nextLink", "nextPageToken", "Errors", "InvalidParameters", "imports"}
 )
 
