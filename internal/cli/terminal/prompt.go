@@ -19,11 +19,11 @@ type Prompt struct {
 	Out      io.Writer // gets the question
 	Question string
 	Instead  string // how else the value can be given, for errors
-	Dumb     bool   // the terminal cannot mark pastes
+	Dumb     bool   // the terminal does not support bracketed paste
 }
 
-// Ask returns the answer, which may be empty. The terminal is raw meanwhile: nothing is shown, and Ctrl-C arrives as a
-// key. That key and the end of ctx give [waiting.ErrInterrupted].
+// Ask returns the answer, which may be empty. The terminal is raw meanwhile: nothing is shown, and Ctrl-C arrives as a key.
+// That key, or a ctx that is done, gives [waiting.ErrInterrupted].
 func (p Prompt) Ask(ctx context.Context) (dsv.Secret, error) {
 	restore, err := makeRaw(int(p.Terminal.Fd()))
 	if err != nil {
@@ -33,7 +33,7 @@ func (p Prompt) Ask(ctx context.Context) (dsv.Secret, error) {
 		restore()
 		io.WriteString(p.Out, "\n")
 	}()
-	if !p.Dumb { // have it mark pastes
+	if !p.Dumb { // Turn bracketed paste on.
 		io.WriteString(p.Terminal, "\x1b[?2004h")
 		defer io.WriteString(p.Terminal, "\x1b[?2004l")
 	}
@@ -56,7 +56,7 @@ func MayHaveCut(text []byte) bool {
 	return slices.ContainsFunc(bytes.Split(text, []byte("\n")), func(line []byte) bool { return len(line) >= maxTyped-1 })
 }
 
-// maxTyped bounds an answer, as terminals bound a line.
+// maxLineLength bounds an answer, as terminals bound a line.
 const maxTyped = 4 << 10
 
 const (
@@ -64,11 +64,11 @@ const (
 	manyLines              = "the answer has more than one line: for such a value give "
 )
 
-// typed reads the keys of one answer from a raw terminal. A paste that the terminal has marked is
-// read to its end, however long it stalls. instead is as in Prompt.
+// readLine reads the keys of one answer from a raw terminal. A bracketed paste is read to its end, however long it stalls.
+// alternative is as in Prompt.
 func typed(keys io.Reader, instead string) (dsv.Secret, error) {
 	line := make([]byte, 0, maxTyped) // it never grows, which would leave a copy
-	var bad error                     // told after Enter: what is still typed must not reach the shell
+	var bad error                     // It is returned only after Enter, so that further typing does not reach the shell.
 	noText := dsv.Invalid("", "the answer has a key that is no text, such as an arrow: type it again, or give "+instead)
 	mark, pasting, entered := "", false, false // entered: the paste had a line end
 	for key := make([]byte, 1); ; {

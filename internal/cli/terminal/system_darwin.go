@@ -2,8 +2,7 @@ package terminal
 
 import "golang.org/x/sys/unix"
 
-// The requests that read a terminal's state, set it, and set it after dropping
-// what was typed and not read.
+// These are the ioctl requests that read a terminal's state, set it, and set it after dropping unread input.
 const (
 	ttyGet      = unix.TIOCGETA
 	ttySet      = unix.TIOCSETA

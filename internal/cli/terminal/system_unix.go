@@ -10,10 +10,11 @@ import (
 	"golang.org/x/term"
 )
 
-// EndOfInput is what a person types to end standard input.
+// EndOfInput is what a user types to end standard input.
 const EndOfInput = "Ctrl-D"
 
-// leadsProcessGroup holds for a command of an interactive shell. The commands of a script stay in the script's group.
+// leadsProcessGroup is true for a command that was typed into an interactive shell.
+// The commands of a script stay in the script's group.
 func leadsProcessGroup() bool { return unix.Getpgrp() == unix.Getpid() }
 
 // makeRaw turns echo and line editing off. restore drops unread input, so the shell gets nothing that was meant for us.
@@ -25,9 +26,8 @@ func makeRaw(fd int) (restore func(), err error) {
 	return func() { _ = unix.IoctlSetTermios(fd, ttySetFlush, before) }, err
 }
 
-// moreTyped drops what follows an answer on a raw terminal until nothing has come
-// for 0.1 s, or for 1 s after text: a paste comes in pieces over a slow line. It reports
-// whether there was text.
+// drainInput drops what follows an answer on a raw terminal, until nothing has arrived for 0.1 s, or for 1 s after
+// text: a paste arrives in pieces over a slow line. It reports whether there was text.
 func moreTyped(tty *os.File) (more bool) {
 	state, err := unix.IoctlGetTermios(int(tty.Fd()), ttyGet)
 	if err != nil {

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/term"
 )
 
-// EndOfInput is what a person types to end standard input.
+// EndOfInput is what a user types to end standard input.
 const EndOfInput = "Ctrl-Z and Enter"
 
-// leadsProcessGroup is false, because nothing on Windows tells a typed command from a line of a script.
+// leadsProcessGroup is false, because nothing on Windows distinguishes a typed command from a line of a script.
 func leadsProcessGroup() bool { return false }
 
 // makeRaw turns echo and line editing off. restore drops unread input, so the shell gets nothing that was meant for us.
@@ -35,8 +35,8 @@ type inputRecord struct {
 	_       uint32
 }
 
-// moreTyped drops what follows an answer until no text has come for 0.1 s, or for 1 s after some did. It reports whether
-// there was text. It reads events, because the release of a key ends a wait, but not a read of text.
+// drainInput drops what follows an answer, until no text has arrived for 0.1 s, or for 1 s after some did. It reports
+// whether there was text. It reads events, because releasing a key ends a wait, but would leave a read of text blocked.
 func moreTyped(console *os.File) (more bool) {
 	deadline := time.Now().Add(100 * time.Millisecond)
 	for {

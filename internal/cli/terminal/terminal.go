@@ -1,4 +1,4 @@
-// Package terminal tells whether a stream is a terminal, and reads secrets from one without showing them.
+// Package terminal detects whether a stream is a terminal, and reads secrets from one without showing them.
 package terminal
 
 import (
@@ -17,7 +17,7 @@ func Is(f any) bool {
 	return ok && term.IsTerminal(int(t.Fd()))
 }
 
-// Interactive reports whether a person has typed this very command. A script that was started by hand has the same
+// Interactive reports whether a user has typed this very command. A script that was started by hand has the same
 // terminal, so a question that an earlier release did not ask must depend on this, and not on [Is].
 func Interactive(stdin, stdout any) bool { return Is(stdin) && Is(stdout) && leadsProcessGroup() }
 
