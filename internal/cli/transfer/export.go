@@ -37,7 +37,7 @@ func (all Secrets) Encode(asYAML bool) ([]byte, error) {
 	return text, err
 }
 
-// EncodeWith is Encode for YAML that also has the attributes of each secret.
+// EncodeWithAttributes is like Encode for YAML, but also writes the attributes of each secret.
 func (all Secrets) EncodeWith(attrs map[string]Attributes) (text []byte) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		text = secretfile.AppendYAML(text, name, all[name].Reveal(), attrs[name])
@@ -67,7 +67,7 @@ func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
 	if len(faults) == 0 {
 		return text, nil
 	}
-	for i, f := range faults { // The user has never seen these lines.
+	for i, f := range faults { // The user has never seen this template, so the faults name the secret and no line.
 		if 0 < f.Line && f.Line <= len(names) {
 			faults[i].Name = names[f.Line-1]
 		}
@@ -77,7 +77,7 @@ func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
 	return nil, &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: faults, Detail: detail}
 }
 
-// Dated counts the secrets with a date that their values alone do not bring back.
+// CountDated counts the secrets whose expiry or due date an export of only the values would lose.
 func (all Secrets) Dated(attrs map[string]Attributes) (count int) {
 	for name, value := range all {
 		with := attrs[name]
@@ -89,7 +89,7 @@ func (all Secrets) Dated(attrs map[string]Attributes) (count int) {
 	return count
 }
 
-// Objects counts the secrets with the mark of a JSON object, which their values alone do not bring back.
+// CountJSONObjects counts the secrets that are marked as JSON objects. An export of only the values loses that mark.
 func (all Secrets) Objects(attrs map[string]Attributes) (count int) {
 	for name := range all {
 		if attrs[name].JSON {
@@ -99,7 +99,7 @@ func (all Secrets) Objects(attrs map[string]Attributes) (count int) {
 	return count
 }
 
-// WriteFolder makes dir with a file for each secret, whole or not at all.
+// WriteFolder creates dir with a file for each secret. It writes all files or none.
 func (all Secrets) WriteFolder(dir string, note output.NoteFunc) error {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		path := strings.Split(strings.Replace(name, ":", "/", 1), "/")
@@ -120,7 +120,7 @@ func (all Secrets) WriteFolder(dir string, note output.NoteFunc) error {
 	for name, v := range all {
 		file := filepath.Join(temp, strings.Replace(name, ":", "/", 1))
 		if _, err := os.Lstat(file); err == nil || strings.Contains("/"+strings.Replace(name, ":", "/", 1), "/.") ||
-			strings.EqualFold(filepath.Base(file), "HEAD") { // git runs what the file config says, in .git or beside HEAD
+			strings.EqualFold(filepath.Base(file), "HEAD") { // git runs commands from a config file in .git or beside a HEAD file.
 			return dsv.Invalid("", name+" would be in a hidden folder, could make one a git repository, or has the name of another secret or namespace: export to a file")
 		}
 		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {

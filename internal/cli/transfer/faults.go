@@ -13,7 +13,7 @@ func faultOf(p dsv.Path, code dsv.Code, format string, list ...any) *dsv.Fault {
 	return &dsv.Fault{Name: p.String(), Code: code, Detail: fmt.Sprintf(format, list...)}
 }
 
-// collectFaults is forEach for work that goes on after the fault of one item.
+// collectFaults is like forEach, but continues after an item has a fault, and returns all faults.
 func collectFaults[T any](
 	ctx context.Context, note output.NoteFunc, verb string, items []T, do func(context.Context, T) (*dsv.Fault, error),
 ) (faults []dsv.Fault, _ error) {
@@ -30,7 +30,7 @@ func collectFaults[T any](
 	return faults, err
 }
 
-// refusal returns the error for one or more faults. The first gives its kind.
+// refusal returns the error for one or more faults. The first fault determines the error's kind.
 func refusal(faults []dsv.Fault, outcome string) error {
 	err := &dsv.Error{Kind: dsv.KindConflict, Code: faults[0].Code, Faults: faults, Detail: outcome}
 	switch err.Code {
@@ -42,7 +42,7 @@ func refusal(faults []dsv.Fault, outcome string) error {
 	return err
 }
 
-// lacks returns a fault unless the caller has all the verbs on a secret.
+// requireVerbs returns a fault unless the caller has all the verbs on a secret.
 func lacks(me *auth.Caller, verbs auth.Verb, p dsv.Path) *dsv.Fault {
 	if me.Allow(verbs, p.NS, p.Key) == nil {
 		return nil
@@ -50,7 +50,8 @@ func lacks(me *auth.Caller, verbs auth.Verb, p dsv.Path) *dsv.Fault {
 	return faultOf(p, dsv.CodeDenied, "takes a token with %s", verbs)
 }
 
-// mayListAll refuses a caller whose rules may hide secrets. A command would leave those behind without knowing it.
+// requireListAll returns an error if the caller's rules may hide secrets from a list.
+// A command would skip those secrets without knowing it.
 func mayListAll(me *auth.Caller, ns dsv.Namespace, below bool) error {
 	denied := me.AllowNamespace(auth.List, ns)
 	if below {

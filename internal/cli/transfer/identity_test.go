@@ -136,7 +136,7 @@ func (t syncs) lockedCopies() {
 	t.refuses("is locked", from, to, Sync{Prune: true})
 }
 
-// exposedVersions takes the marks of a theft through a move, and then through an import.
+// exposedVersions takes the marks of a compromise through a move, and then through an import.
 func (t syncs) exposedVersions() {
 	ctx := t.Context()
 	_, first := t.secret()
@@ -204,7 +204,7 @@ func (t syncs) destroyedValues() {
 	}
 }
 
-// destroysByHand checks that a copy still tells of the destroy of its value after a change of an older version.
+// destroysByHand checks that a copy still reports the destroy of its value after a change of an older version.
 func (t syncs) destroysByHand() {
 	ctx := t.Context()
 	from, to := t.copied()

@@ -14,25 +14,25 @@ import (
 // Importer collects the secrets of one source, and the faults in them. Call one of the Read methods and then
 // [Importer.Result], or else [Importer.Inspect].
 type Importer struct {
-	Namespace  string   // below which the secrets are to go
+	Namespace  string   // the namespace below which the secrets are stored
 	Except     []string // names or patterns to leave out; one that matches nothing is a fault
-	Format     string   // of a file: one of Formats, or "" to tell it by the content
-	Literal    bool     // an ambiguous value is meant as it is written
+	Format     string   // of a file: one of Formats, or "" to detect it from the content
+	Literal    bool     // accept an ambiguous value as it is written
 	AllowEmpty bool
 	Guard      secretfile.Guard
 	Note       output.NoteFunc
 
 	all        Secrets
-	objects    map[string]Attributes // of those that have any
-	matcher    *patterns             // The method except sets it.
+	objects    map[string]Attributes // only for the secrets that have attributes
+	matcher    *patterns             // set on the first call of except
 	vault      *vault.Source         // that ReadVault has read, or nil
 	mount      vault.Mount           // of the source, if that is Vault
 	faults     []dsv.Fault
-	hidesNames bool // the file's syntax can make a name of a part of a value, so messages have only lines
+	hidesNames bool // a syntax error could turn a part of a value into a name, so messages show only line numbers
 }
 
-// Result returns what was read, with the attributes of those secrets that have any. It refuses a source with a fault
-// or without a secret, and from names that in the error.
+// Result returns the secrets that were read, and the attributes of those that have any.
+// It fails if the source has a fault or no secret. from is the name of the source in that error.
 func (in *Importer) Result(from string) (Secrets, map[string]Attributes, error) {
 	in.faults = append(in.faults, in.except().unmatched()...)
 	switch {
@@ -52,7 +52,7 @@ func nothingToImport(from string) error {
 	return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, detail)
 }
 
-// shownName is what a message calls a name of the file.
+// shownName returns a name from the file as messages may show it.
 func (in *Importer) shownName(name string) string {
 	if in.hidesNames {
 		return "a field"
@@ -60,7 +60,7 @@ func (in *Importer) shownName(name string) string {
 	return name
 }
 
-// fault notes one, on a line of the file or on line 0.
+// addFault records a fault. line is 0 if the fault has no line in a file.
 func (in *Importer) fault(line int, name, detail string) {
 	if line > 0 {
 		name = in.shownName(name)

@@ -25,7 +25,7 @@ var Formats = []string{
 	"env", "env:python", "env:dotenv", "env:docker", "env:compose",
 }
 
-// ReadFile takes the names and values of a file, whose text is in UTF-8. name is "-" for standard input.
+// ReadFile reads the names and values in text, which is the UTF-8 content of a file. name is "-" for standard input.
 func (in *Importer) ReadFile(name string, text []byte) (err error) {
 	if err := in.Guard.CheckFile(output.InputName(name), text); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 	for _, f := range content.Fields {
 		if len(in.faults) == maxFaults {
 			in.Note("note: the check ends at line %d, after %d faults", f.Line, maxFaults)
-			in.matcher = new(patterns) // The rest of the file may have the names of Except.
+			in.matcher = new(patterns) // The patterns of Except may match in the unread rest of the file.
 			break
 		}
 		in.addField(f, content.LeavesOutEmpty || isAlsoEnv)
@@ -66,12 +66,12 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 	return nil
 }
 
-// maxFaults is how many faults of a file are worth listing.
+// maxFaults is the number of faults after which ReadFile stops.
 const maxFaults = 1000
 
-// skipsField reports whether --except has a field, or an object around it.
+// skipsField reports whether --except matches a field or an object that contains it.
 func (in *Importer) skipsField(path []string) bool {
-	if len(in.Except) == 0 { // The names of the objects are costly to make.
+	if len(in.Except) == 0 { // Building the names of the objects is expensive.
 		return false
 	}
 	skip := in.except().match(strings.Join(path, ":"))
@@ -108,7 +108,7 @@ func (in *Importer) addField(f secretfile.Field, leavesOutEmpty bool) {
 	}
 }
 
-// readDotenv takes the values of a .env file that all programs read alike.
+// readDotenv reads a .env file, and accepts only values that all programs interpret the same way.
 func (in *Importer) readDotenv(name string, text []byte) error {
 	const advice = "note: --format env:python, env:dotenv (Node), env:docker or env:compose reads a .env file as that program does"
 	if len(text) > resolve.MaxFile {
@@ -167,7 +167,7 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 	return nil
 }
 
-// readDialect takes the values of a .env file as one program reads them.
+// readDialect reads a .env file as the named program does.
 func (in *Importer) readDialect(text []byte, name string) error {
 	dialect, err := dotenv.ParseDialect(name)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 // ReadFolder takes each file of a folder as a secret, and each folder in it as a namespace.
 func (in *Importer) ReadFolder(dir string) error { return in.readFolder(dir, "") }
 
-var hidden = regexp.MustCompile(`/\.[^.]`) // Kubernetes has two dots
+var hidden = regexp.MustCompile(`/\.[^.]`) // Kubernetes' own entries, such as ..data, do not match.
 
 // readFolder follows links, as Kubernetes mounts secrets with them.
 func (in *Importer) readFolder(dir, sub string) error {

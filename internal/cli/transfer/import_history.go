@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// HistoryImport is an import with all versions, of which every name can be had.
+// HistoryImport is an import of secrets with all their versions. Inspect has checked that all target names are available.
 type HistoryImport struct {
 	Secrets []*migrate.Secret
 
@@ -23,7 +23,8 @@ type HistoryImport struct {
 	listed []string // all names of the source, sorted
 }
 
-// Inspect looks at each secret of a source and at its name in the cluster. It writes nothing. from names the source in an error.
+// Inspect checks each secret of a source against its target name in the cluster. It writes nothing.
+// from is the name of the source in errors.
 func (in *Importer) Inspect(ctx context.Context, c *client.Client, from string, source migrate.Source) (*HistoryImport, error) {
 	h := &HistoryImport{in: in, from: from, source: source}
 	if err := h.inspect(ctx, c); err != nil {
@@ -51,7 +52,7 @@ func (h *HistoryImport) Copy(ctx context.Context) error {
 	return h.compare(ctx)
 }
 
-// inspect finds the secrets to import, and refuses all if one of their names cannot be had.
+// inspect finds the secrets to import. It refuses the whole import if one of their target names is not available.
 func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err error) {
 	if h.listed, err = h.source.Names(ctx); err != nil {
 		return err
@@ -103,7 +104,7 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 	return h.in.warnOfLimits(ctx, c, h.Secrets, nil)
 }
 
-// compare also lists the source again, in case that it has got more secrets meanwhile.
+// compare checks each copy against its source. It also lists the source again, to find secrets that were added meanwhile.
 func (h *HistoryImport) compare(ctx context.Context) error {
 	differences := make([]dsv.Fault, len(h.Secrets))
 	err := forEach(ctx, h.in.Note, "compared", len(h.Secrets), func(ctx context.Context, i int) error {

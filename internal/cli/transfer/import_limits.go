@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-// warnOfLimits names each limit of a namespace under which a write would take more from a secret than at its source.
-// describe, unless it is nil, sets the secrets' History. It is called only if there is such a limit to compare with.
+// warnOfLimits warns of each namespace limit that would destroy or expire versions sooner than the source does.
+// loadHistories, which may be nil, sets the secrets' History. It is called only if a namespace has such a limit.
 func (in *Importer) warnOfLimits(ctx context.Context, c *client.Client, secrets []*migrate.Secret, describe func() error) error {
 	below := map[string][]*migrate.Secret{}
 	for _, s := range secrets {
@@ -48,7 +48,7 @@ func (in *Importer) warnOfLimits(ctx context.Context, c *client.Client, secrets 
 	own, effective := map[string]dsv.Limits{}, map[string]dsv.Limits{}
 	for i, ns := range names {
 		effective[ns], own[ns] = got[i].Effective, got[i].Limits
-		if effective[path.Dir(ns)] == (dsv.Limits{}) { // What it inherits is set where the token cannot look.
+		if effective[path.Dir(ns)] == (dsv.Limits{}) { // The limits are inherited from a namespace that the token cannot read.
 			own[ns] = got[i].Effective
 		}
 	}
@@ -74,7 +74,7 @@ func (in *Importer) warnOfLimits(ctx context.Context, c *client.Client, secrets 
 	return nil
 }
 
-// someOf names the first few of the secrets that are picked, or returns "" if none is.
+// sampleNames lists the first few secrets for which picked is true. It returns "" if there is none.
 func someOf(all []*migrate.Secret, picked func(*migrate.Secret) bool) string {
 	const shown = 3
 	keys := lists.Pick(all, func(s *migrate.Secret) (string, bool) { return s.Path.String(), picked(s) })

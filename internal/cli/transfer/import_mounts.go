@@ -10,18 +10,18 @@ import (
 	"github.com/dsvault/dsv/internal/cli/migrate/vault"
 )
 
-// MountImport is the import from one KV mount of Vault, which is then recorded.
+// MountImport is the import of one KV mount of Vault. After its secrets are imported, the mount is created in DSV.
 type MountImport struct {
 	From      string // the path in Vault
 	Namespace string // where its entries go
-	Empty     bool   // it has none
+	Empty     bool   // the mount has no entries
 
 	path     dsv.Namespace // of the mount in DSV
 	settings dsv.MountChange
 }
 
-// PlanMounts returns the import of the mount in which a path lies, or else of each KV mount below the path.
-// It fails unless all of them can be recorded, and changes nothing.
+// PlanMounts returns the import of the mount that contains path, or else of each KV mount below path.
+// It fails unless all of the mounts can be created in DSV. It changes nothing.
 func PlanMounts(ctx context.Context, c *client.Client, source *vault.Client, path, namespace string) ([]MountImport, error) {
 	path = strings.Trim(path, "/")
 	paths, err := source.MountsBelow(ctx, path)
@@ -60,7 +60,8 @@ func (m *MountImport) inspect(ctx context.Context, c *vault.Client) error {
 	return err
 }
 
-// mountFor returns the mount in which entries have their old paths after an import into a namespace, or the zero one.
+// mountFor returns the path that a mount must have for its entries to keep their paths after an import into namespace.
+// It returns the zero Namespace if there is no such path.
 func mountFor(source vault.Mount, namespace string) dsv.Namespace {
 	name, found := strings.CutSuffix(namespace, strings.TrimSuffix("/"+dsv.EscapeSegment(source.Folder), "/"))
 	path, err := dsv.ParseNamespace(name)
@@ -70,7 +71,7 @@ func mountFor(source vault.Mount, namespace string) dsv.Namespace {
 	return path
 }
 
-// check returns the error that Record would get.
+// check returns the error that Create would get.
 func (m *MountImport) check(ctx context.Context, c *client.Client) error {
 	if len(*m.settings.Description) > dsv.MaxMountDescription {
 		return dsv.Invalid("description", fmt.Sprintf("has more than %d bytes: shorten it in Vault", dsv.MaxMountDescription))
@@ -92,7 +93,7 @@ func (m *MountImport) check(ctx context.Context, c *client.Client) error {
 	return err
 }
 
-// Record records the mount as adopted. With dryRun it only says so.
+// Create creates the mount in DSV, as an adopted mount. With dryRun it only prints a note.
 func (m *MountImport) Record(ctx context.Context, c *client.Client, dryRun bool, note func(string, ...any)) error {
 	if dryRun {
 		note("would record the mount %s, of KV version %d", m.path, m.settings.Version)
@@ -109,7 +110,7 @@ func (m *MountImport) Record(ctx context.Context, c *client.Client, dryRun bool,
 	return nil
 }
 
-// WarnOfMount warns if the source is a mount that Vault's clients can use only once it is recorded, and it is not.
+// WarnOfMount warns if Vault's clients need the source's mount to exist in DSV, and it does not.
 func (in *Importer) WarnOfMount(ctx context.Context, c *client.Client) {
 	var problem string
 	switch {

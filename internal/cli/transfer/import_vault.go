@@ -15,7 +15,7 @@ import (
 )
 
 // ReadVault reads all entries of a KV engine at and below a path, which begins with the mount.
-// Whatever it leaves out without an error, it names in a note.
+// It prints a note for each entry that it skips without an error.
 func (in *Importer) ReadVault(ctx context.Context, c *vault.Client, path string) error {
 	source, err := c.Open(ctx, in.vaultSelection(path))
 	if err != nil {
@@ -46,8 +46,8 @@ func (in *Importer) ReadVault(ctx context.Context, c *vault.Client, path string)
 	return nil
 }
 
-// WarnOfLimits names each limit of a namespace that takes more from what [Importer.ReadVault] has read than Vault
-// would. A comparison that fails is a note, because the import does not depend on it.
+// WarnOfLimits warns of each namespace limit that is stricter than Vault's for the secrets that [Importer.ReadVault]
+// has read. If the comparison fails, it only prints a note, because the import does not depend on it.
 func (in *Importer) WarnOfLimits(ctx context.Context, c *client.Client) {
 	if in.vault == nil {
 		return
@@ -58,9 +58,9 @@ func (in *Importer) WarnOfLimits(ctx context.Context, c *client.Client) {
 	})
 	describe := func(ctx context.Context, i int) error {
 		h, err := in.vault.History(ctx, secrets[i].Name)
-		h.Limits.MaxVersions = 0 // The secret does not get it.
+		h.Limits.MaxVersions = 0 // This import does not copy the limit to the secret.
 		secrets[i].History = h
-		if dsv.KindOf(err) == dsv.KindDenied { // An entry whose limits are hidden may have none.
+		if dsv.KindOf(err) == dsv.KindDenied { // Assume that the entry has no limits.
 			return nil
 		}
 		return err

@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-// locks finds the locks of a cluster, so that a command can refuse before its first write. The holders enforce them.
-// It serves one goroutine.
+// locks finds the locked namespaces of a cluster, so that a command can refuse before its first write.
+// The holders enforce the locks in any case. It is not safe for concurrent use.
 type locks struct {
 	client *client.Client
 	over   map[dsv.Namespace]string
@@ -22,7 +22,7 @@ type locks struct {
 
 func locksOf(c *client.Client) locks { return locks{c, map[dsv.Namespace]string{}} }
 
-// lockOver returns the namespace that locks ns, or "".
+// lockingNamespace returns the namespace whose lock covers ns, or "".
 func (l locks) lockOver(ctx context.Context, ns dsv.Namespace) (string, error) {
 	if by, known := l.over[ns]; known {
 		return by, nil
@@ -35,7 +35,8 @@ func (l locks) lockOver(ctx context.Context, ns dsv.Namespace) (string, error) {
 	return limits.LockedBy, nil
 }
 
-// refuse returns an error that names each lock over secrets that are to lose versions.
+// requireUnlocked returns an error that names each lock which covers one of the secrets.
+// It is for secrets that are about to lose versions.
 func (l locks) refuse(ctx context.Context, secrets []dsv.Path, outcome string) error {
 	var faults []dsv.Fault
 	named := map[string]bool{"": true}
@@ -56,7 +57,7 @@ func (l locks) refuse(ctx context.Context, secrets []dsv.Path, outcome string) e
 	return nil
 }
 
-// DueForTrimming counts the versions in and below a namespace that the next write of each secret will destroy.
+// CountDueForTrimming counts the versions in and below a namespace that the next write of each secret will destroy.
 func DueForTrimming(ctx context.Context, c *client.Client, me *auth.Caller, ns dsv.Namespace, note output.NoteFunc) (int, error) {
 	if err := me.AllowTree(auth.List|auth.History, auth.PrefixOf(ns)); err != nil {
 		return 0, dsv.E(dsv.KindDenied, dsv.CodeDenied, "counting them needs the list and history rights on all of "+ns.String())

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-// moveStep does something for one secret. A fault concerns that secret alone, and an error stops all.
+// moveStep is one step of a move, for one secret. A fault concerns only that secret, whereas an error stops the whole move.
 type moveStep func(context.Context, *Moved) (*dsv.Fault, error)
 
 // Run moves what Plan has found. It purges no secret before all are copied and compared.
@@ -44,7 +44,7 @@ func (m *Move) interrupted(err error) error {
 const keepOne = "See dsvctl secret history of both, purge the outdated one, and run the command again"
 
 func copyAndCompare(ctx context.Context, s *Moved) (*dsv.Fault, error) {
-	// The plan may have waited long for an answer, and an outdated copy would be live under the new name.
+	// The user may have taken long to confirm the plan, and an outdated copy would be live under the new name.
 	now, err := s.Source.History(ctx, s.Name)
 	if err != nil {
 		return nil, err
@@ -70,7 +70,8 @@ func sameHistory(a, b migrate.History) bool {
 	return a.Origin != nil && a.Labels == b.Labels && a.Limits == b.Limits && reflect.DeepEqual(a.Versions, b.Versions)
 }
 
-// purgeSource leaves it to the log whether the source is still as the plan has seen it.
+// purgeSource purges the old name.
+// The purge is conditional, so the log rejects it if the secret has changed since the plan.
 func purgeSource(ctx context.Context, s *Moved) (*dsv.Fault, error) {
 	there, err := s.atTarget(ctx)
 	if err != nil {
@@ -82,7 +83,7 @@ func purgeSource(ctx context.Context, s *Moved) (*dsv.Fault, error) {
 		return faultOf(s.From, dsv.CodeVersionMismatch, "stays, because its copy %s was purged meanwhile", s.Path), nil
 	}
 	options := &client.WriteOptions{IfUnchangedSince: &s.History.Origin.Metadata.Position}
-	if versions > 0 { // A restore must not take this purge for the end of the values.
+	if versions > 0 { // A restore must know that the values were moved, and not destroyed.
 		options.MovedTo = s.Path
 	}
 	_, err = s.Target.Purge(ctx, s.From, options)
@@ -95,7 +96,7 @@ func purgeSource(ctx context.Context, s *Moved) (*dsv.Fault, error) {
 	return nil, err
 }
 
-// leftBehind names the secrets of a source that ought to have none, or without deleted no live ones.
+// leftBehind returns a fault for each secret that remains in source. It includes deleted secrets only if deleted is true.
 func leftBehind(ctx context.Context, source migrate.Cluster, deleted bool) (faults []dsv.Fault, _ error) {
 	listed, err := source.List(ctx, dsv.ListOptions{Deleted: deleted})
 	for _, l := range listed {

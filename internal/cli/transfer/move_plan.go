@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
-// moveLevel is the level of records from which a purge can require that its secret has not changed.
+// moveLevel is the format level from which a purge can require that its secret has not changed.
 const moveLevel = 6
 
 // Move renames secrets in one cluster: it imports each under its new name, compares, and purges the old one.
@@ -22,7 +22,7 @@ const moveLevel = 6
 type Move struct {
 	Client      *client.Client
 	Rights      *auth.Caller   // of the client
-	Observer    *client.Client // is asked who gains access; it is not end-to-end, and may be nil
+	Observer    *client.Client // queries who gains access; it is not end-to-end, and may be nil
 	From, To    dsv.Path       // both without a key for a whole namespace
 	Below       bool           // also the namespaces below
 	DropDeleted bool           // deleted versions may lose their values
@@ -31,12 +31,12 @@ type Move struct {
 	// Plan sets these.
 	Secrets        []*Moved
 	Warnings       []string // what will be different under the new names
-	ReadersUnknown bool     // nobody could be asked who gains access
+	ReadersUnknown bool     // the Observer could not query who gains access
 
-	records int // so many of the first Secrets are rotation records that follow their secrets
+	records int // how many of the first Secrets are rotation records that move with their secrets
 }
 
-// Moved is one secret of a Move.
+// MovedSecret is one secret of a Move.
 type Moved struct {
 	migrate.Secret
 	From dsv.Path
@@ -48,8 +48,8 @@ func (m *Move) source() migrate.Cluster {
 
 func (m *Move) isWhole() bool { return m.From.Key.IsZero() }
 
-// Plan finds the secrets, and refuses all if one of them cannot move. It reads no value, and writes nothing.
-// It finds none if the source names rotation records that have followed their secrets to the target already.
+// Plan finds the secrets, and refuses the whole move if one of them cannot move. It reads no value, and writes nothing.
+// It succeeds with no secrets if the source names rotation records that have already moved with their secrets.
 func (m *Move) Plan(ctx context.Context) error {
 	err := m.plan(ctx)
 	isMissing := dsv.KindOf(err) == dsv.KindNotFound && (!m.isWhole() || len(m.Secrets) == 0)
@@ -84,7 +84,7 @@ func (m *Move) plan(ctx context.Context) error {
 	return m.findWarnings(ctx)
 }
 
-// check refuses unless all of some secrets can move.
+// check returns an error unless all the given secrets can move.
 func (m *Move) check(ctx context.Context, secrets []*Moved) error {
 	if err := m.checkTarget(ctx, secrets); err != nil {
 		return err
@@ -137,7 +137,7 @@ func (m *Move) findSecrets(ctx context.Context) error {
 		if err != nil {
 			return dsv.Invalid("", fmt.Sprintf("%s cannot have a name in %s: %v", from, m.To.NS, err))
 		}
-		if source.Covers(to.NS) { // After an interruption, nobody could tell what has moved from what has not.
+		if source.Covers(to.NS) { // After an interruption, moved and unmoved secrets would be indistinguishable.
 			return dsv.Invalid("", fmt.Sprintf("%s would become %s, which lies in the source too: move in two steps, through another namespace", from, to))
 		}
 		add(name, from, to)
@@ -165,7 +165,7 @@ func (m *Move) checkRights(_ context.Context, s *Moved) (*dsv.Fault, error) {
 	return lacks(m.Rights, auth.Read|auth.History|auth.Import, s.Path), nil
 }
 
-// inspect looks at both names of a secret.
+// inspect loads the history of a secret, and checks both its old and its new name.
 func (m *Move) inspect(ctx context.Context, s *Moved) (_ *dsv.Fault, err error) {
 	if s.History, err = s.Source.History(ctx, s.Name); err != nil {
 		return nil, err
@@ -201,12 +201,12 @@ func (m *Move) inspect(ctx context.Context, s *Moved) (_ *dsv.Fault, err error) 
 	return s.inspectTarget(ctx)
 }
 
-// atTarget returns what the new name has now.
+// targetHistory returns the current history of the new name.
 func (s *Moved) atTarget(ctx context.Context) (migrate.History, error) {
 	return migrate.Cluster{Client: s.Target, Namespace: s.Path.NS.String()}.History(ctx, s.Path.Key.String())
 }
 
-// inspectTarget accepts a new name that is free, or that has what an earlier run has left there.
+// inspectTarget accepts a new name that is free, or that holds a copy from an earlier run.
 func (s *Moved) inspectTarget(ctx context.Context) (*dsv.Fault, error) {
 	there, err := s.atTarget(ctx)
 	switch {
@@ -224,8 +224,9 @@ func (s *Moved) inspectTarget(ctx context.Context) (*dsv.Fault, error) {
 	return nil, nil
 }
 
-// mayBeCopy reports whether a secret begins as a copy of the source would. It must also be the younger one. Otherwise two
-// moves in opposite directions could each take the other's source for their copy, and purge both.
+// mayBeCopy reports whether the history at the target starts as a copy of the source would.
+// The target must also be younger than the source.
+// Otherwise two moves in opposite directions could each mistake the other's source for their copy, and purge both.
 func mayBeCopy(there, source migrate.History) bool {
 	if !there.Origin.Arrived.After(source.Origin.Arrived.Time) {
 		return false

@@ -67,7 +67,8 @@ func (m *Move) newReaders(ctx context.Context, s *Moved) (names []string, _ erro
 // reader is a token, or those logins of a binding that meet a condition.
 type reader struct{ name, condition string }
 
-// readersOf counts a prefix admin too, since it can give itself the right.
+// readersOf returns who may read according to the rights.
+// It includes prefix admins, since they can grant themselves the right.
 func readersOf(all []dsv.Rights) map[reader]bool {
 	readers := map[reader]bool{}
 	for _, rights := range all {

@@ -47,8 +47,8 @@ func (m *Move) findWarnings(ctx context.Context) error {
 	return m.warnOfLimits(ctx)
 }
 
-// warnOfMounts names the recorded mounts that secrets leave for none or for another version of KV, and those that would
-// purge them when they are disabled.
+// warnOfMounts warns if secrets leave a mount for a namespace with no mount or another KV version.
+// It also warns if they enter a mount that would purge them when it is disabled.
 func (m *Move) warnOfMounts(ctx context.Context) error {
 	if m.Client.EndToEnd() { // The new names are protected, so no mount serves or purges them.
 		return nil
@@ -74,7 +74,7 @@ func (m *Move) warnOfMounts(ctx context.Context) error {
 	return nil
 }
 
-// mountOf returns the mount in which a namespace lies, or the zero one.
+// mountOf returns the mount that contains a namespace, or the zero Mount.
 func mountOf(mounts []dsv.Mount, ns dsv.Namespace) dsv.Mount {
 	for _, mount := range mounts {
 		if auth.PrefixOf(namespaceOf(mount.Path)).Covers(ns) {
@@ -84,7 +84,8 @@ func mountOf(mounts []dsv.Mount, ns dsv.Namespace) dsv.Mount {
 	return dsv.Mount{}
 }
 
-// warnOfLimits names each limit that will be another, because those of a namespace stay where they are.
+// warnOfLimits warns of each effective limit that will change, because the limits of a namespace do not
+// move with its secrets.
 func (m *Move) warnOfLimits(ctx context.Context) error {
 	inherited := map[dsv.Namespace]dsv.Limits{}
 	affected := map[string][]*migrate.Secret{}
@@ -107,7 +108,7 @@ func (m *Move) warnOfLimits(ctx context.Context) error {
 	return nil
 }
 
-// combineLimits returns what counts where both apply: see [dsv.Limits].
+// combineLimits returns the effective limits where both a and b apply: see [dsv.Limits].
 func combineLimits(a, b dsv.Limits) dsv.Limits {
 	return dsv.Limits{
 		MaxVersions: max(a.MaxVersions, b.MaxVersions),

@@ -16,7 +16,7 @@ type patterns struct {
 	list        []string
 	target      string // Names are relative to this namespace. A pattern may spell it out, or leave it out.
 	fromCluster bool   // The source is a cluster, for which wildcards are stricter.
-	flag        string // Faults name it; "" stands for --except.
+	flag        string // The flag that faults mention; "" means --except.
 
 	matched map[string]bool
 }
@@ -45,7 +45,7 @@ func (p *patterns) unmatched() (faults []dsv.Fault) {
 	return faults
 }
 
-// record remembers each pattern that matches, and reports whether there is one.
+// markMatches remembers each pattern that matches, and reports whether any does.
 func (p *patterns) record(matches func(pattern string) bool) (found bool) {
 	if p.matched == nil {
 		p.matched = map[string]bool{}
@@ -59,7 +59,8 @@ func (p *patterns) record(matches func(pattern string) bool) (found bool) {
 	return found
 }
 
-// coversTree takes a lone slash for no subtree, since that is what an unset variable leaves of "$TEAM/".
+// coversTree reports whether pattern has the form NAMESPACE/ and covers sub.
+// A lone slash covers nothing, since that is what "$TEAM/" expands to if the variable is unset.
 func (p *patterns) coversTree(pattern, sub string) bool {
 	tree, isTree := strings.CutSuffix(pattern, "/")
 	if !isTree || tree == "" {
@@ -68,8 +69,8 @@ func (p *patterns) coversTree(pattern, sub string) bool {
 	return dsv.LiesUnder(sub, tree) || dsv.LiesUnder(path.Join(p.target, sub), tree)
 }
 
-// spellings returns the texts of a name with which a pattern is compared. One more would make the patterns in users'
-// scripts leave out more secrets, and one less would import what must stay out.
+// spellings returns the forms of a name with which a pattern is compared. Do not change the set: another form would
+// make the patterns in users' scripts exclude more secrets, and one fewer would import secrets that must stay out.
 func (p *patterns) spellings(pattern, name string) []string {
 	key := name[strings.LastIndexByte(name, ':')+1:]
 	switch {
@@ -80,7 +81,8 @@ func (p *patterns) spellings(pattern, name string) []string {
 		full := path.Join(p.target, subNamespace(name)) + ":" + key
 		return []string{key, dsv.Unescape(key), name, dsv.Unescape(name), full, dsv.Unescape(full)}
 	}
-	// If shop/* matched namespaces, it would spare one level of shop, and let the source's destroys reach the others.
+	// Only the key is matched. If shop/* matched namespaces, it would exclude one level of shop, and the source's
+	// destroys would still reach the deeper levels.
 	return []string{key, dsv.Unescape(key)}
 }
 

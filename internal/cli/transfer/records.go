@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// Records finds the records of rotations, which have the passwords of their secrets too.
+// RotationRecords finds the rotation records of secrets. A rotation record contains the passwords of its secret too.
 type Records struct {
 	Client *client.Client
 	Note   output.NoteFunc
@@ -40,7 +40,8 @@ func (r Records) describe(ctx context.Context, p dsv.Path) (*migrate.Listed, err
 	return nil, err
 }
 
-// find returns the record of a secret with some labels, or nil. The fault names one that the token cannot reach.
+// find returns the rotation record of a secret that has the given labels, or nil.
+// It returns a fault if the token cannot access that record.
 func (r Records) find(ctx context.Context, secret dsv.Path, labels dsv.Labels) (*migrate.Listed, *dsv.Fault, error) {
 	path, isRotated := attachment.RecordOf(secret, labels)
 	if !isRotated {
@@ -56,7 +57,7 @@ func (r Records) find(ctx context.Context, secret dsv.Path, labels dsv.Labels) (
 	case record == nil:
 		return nil, nil, err
 	}
-	// Whoever labels a secret must not make a command take any other secret along.
+	// Anyone who can label a secret must not be able to make a command act on an unrelated secret.
 	if owner, _ := attachment.SecretOf(path, record.Labels); owner != secret && attachment.RootOf(path, secret) != attachment.DefaultRoot {
 		return nil, nil, nil
 	}
@@ -67,7 +68,7 @@ func (r Records) noteUnseen(secret, record dsv.Path) {
 	r.Note("note: if %s has a rotation record, such as %s, that keeps its passwords. This token cannot tell", secret, record)
 }
 
-// of is find for a secret whose labels are not known yet.
+// findByPath is like find, but first reads the secret's labels.
 func (r Records) of(ctx context.Context, secret dsv.Path) (*migrate.Listed, *dsv.Fault, error) {
 	own, err := r.describe(ctx, secret)
 	if dsv.KindOf(err) == dsv.KindDenied {
@@ -82,14 +83,15 @@ func (r Records) of(ctx context.Context, secret dsv.Path) (*migrate.Listed, *dsv
 	return r.find(ctx, secret, own.Labels)
 }
 
-// IsWithheld reports whether a secret whose value was denied is an attached record. Nothing else denies a value to a
-// caller who may ask for its head.
+// IsWithheld reports whether a secret whose value was denied is an attached rotation record.
+// That is the only reason to deny a value to a caller who may call Head on it.
 func (r Records) IsWithheld(ctx context.Context, p dsv.Path) bool {
 	_, err := r.Client.Head(ctx, p, nil)
 	return err == nil || dsv.KindOf(err) == dsv.KindNotFound
 }
 
-// Tell names the record of a secret whose versions are to be destroyed.
+// WarnBeforeDestroy warns that the rotation record of a secret keeps the passwords of the versions that
+// are to be destroyed.
 func (r Records) Tell(ctx context.Context, secret dsv.Path) error {
 	const warning = "WARNING: the rotation record %s has these passwords too, and keeps them: see dsvctl secret history %[1]s"
 	record, fault, err := r.of(ctx, secret)
@@ -102,7 +104,8 @@ func (r Records) Tell(ctx context.Context, secret dsv.Path) error {
 	return err
 }
 
-// ToPurge returns the record that must be purged with a secret, or the zero Path. It refuses one that would stay.
+// ToPurge returns the rotation record that must be purged with a secret, or the zero Path.
+// It fails if that record cannot be purged.
 func (r Records) ToPurge(ctx context.Context, secret dsv.Path) (dsv.Path, error) {
 	const outcome = "nothing was purged"
 	record, fault, err := r.of(ctx, secret)
@@ -122,10 +125,10 @@ func (r Records) ToPurge(ctx context.Context, secret dsv.Path) (dsv.Path, error)
 	if err := locksOf(r.Client).refuse(ctx, []dsv.Path{record.Path}, outcome); dsv.CodeOf(err) != dsv.CodeDenied {
 		return record.Path, err
 	}
-	return record.Path, nil // This token may not ask for locks, which the holders enforce anyway.
+	return record.Path, nil // This token may not query locks, which the holders enforce anyway.
 }
 
-// outside returns the records of some secrets that lie outside a tree.
+// outside returns those rotation records of the secrets that lie outside tree.
 func (r Records) outside(ctx context.Context, tree migrate.Cluster, secrets []migrate.Listed) (records []migrate.Listed, faults []dsv.Fault, _ error) {
 	for _, s := range secrets {
 		switch record, fault, err := r.find(ctx, s.Path, s.Labels); {
@@ -140,7 +143,8 @@ func (r Records) outside(ctx context.Context, tree migrate.Cluster, secrets []mi
 	return records, faults, nil
 }
 
-// Unprotected returns the records of the secrets under a prefix that protected does not cover, and the prefixes that would.
+// Unprotected finds the rotation records of the secrets under prefix.
+// It returns those that protected does not cover, and the prefixes that would cover them.
 func (r Records) Unprotected(ctx context.Context, prefix string, protected dsv.Protected) (records []dsv.Path, missing dsv.Protected, _ error) {
 	secrets, err := migrate.Cluster{Client: r.Client, Namespace: prefix, Below: true}.List(ctx, dsv.ListOptions{Deleted: true})
 	if err != nil {
@@ -163,8 +167,9 @@ func (r Records) Unprotected(ctx context.Context, prefix string, protected dsv.P
 	return records, missing, nil
 }
 
-// recordsFirst is collectFaults for items of which the first ones are records. Only its secret leads to a record, so the
-// secrets stay until all records are done, and an interrupted command can be repeated.
+// rotationRecordsFirst is like collectFaults, but finishes the first items, which are rotation records, before it
+// starts on the rest. A rotation record can be found only through its secret, so this order lets an interrupted
+// command be repeated.
 func recordsFirst[T any](
 	ctx context.Context, note output.NoteFunc, verb string, items []T, records int, do func(context.Context, T) (*dsv.Fault, error),
 ) ([]dsv.Fault, error) {
@@ -176,7 +181,7 @@ func recordsFirst[T any](
 	return collectFaults(ctx, note, verb, items[records:], do)
 }
 
-// findRecords returns the moves that take the records of the inspected secrets along.
+// findRotationRecords returns a move for the rotation record of each inspected secret that has one.
 func (m *Move) findRecords(ctx context.Context) (records []*Moved, _ error) {
 	var faults []dsv.Fault
 	for _, s := range m.Secrets {
@@ -208,8 +213,9 @@ func (m *Move) findRecords(ctx context.Context) (records []*Moved, _ error) {
 	return records, nil
 }
 
-// noteFollowed names the records that an earlier move has taken from the source to the target, and reports whether it
-// has found any. Scripts for release 0.4 move a record in a step of its own, after its secret.
+// noteMovedRotationRecords prints a note for each rotation record that an earlier move has already taken to
+// the target, and reports whether it found any. Scripts for release 0.4 move a rotation record in a separate
+// step, after its secret.
 func (m *Move) noteFollowed(ctx context.Context) (found bool) {
 	if !m.isWhole() {
 		return m.noteIfFollowed(ctx, m.From, m.To)

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
-// Removal deletes or purges all secrets in and below a namespace. A purge takes their rotation records along.
+// Removal deletes or purges all secrets in and below a namespace. A purge includes their rotation records.
 // Call Plan, and then Run.
 type Removal struct {
 	Client    *client.Client
@@ -27,7 +27,7 @@ type Removal struct {
 	Secrets []migrate.Listed // Plan sets it
 	Since   dsv.Time         // Run sets it to the time of its first delete of a live secret
 
-	records int        // so many of the first Secrets are rotation records outside the namespace
+	records int        // how many of the first Secrets are rotation records outside the namespace
 	mu      sync.Mutex // guards Since
 }
 
@@ -43,7 +43,8 @@ func (r *Removal) Outcome() string {
 	return "deleted"
 }
 
-// Plan finds the secrets, and refuses all if the token or a lock does not let it remove one of them. It writes nothing.
+// Plan finds the secrets, and refuses the whole removal if the token's rights or a lock protect one of them.
+// It writes nothing.
 func (r *Removal) Plan(ctx context.Context) error {
 	if err := mayListAll(r.Rights, r.Namespace, true); err != nil {
 		return err

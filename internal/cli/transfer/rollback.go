@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
-// Rollback makes one namespace as it was at a time. The cluster plans it, by the rules of package history, and this side
-// adds the values. Call Plan, Run and Wipe.
+// Rollback restores one namespace to its state at a given time. The cluster plans the steps, by the rules of package
+// history, and the client supplies the values. Call Plan, Run and Wipe.
 type Rollback struct {
 	Undo
 	Namespace dsv.Namespace
@@ -98,13 +98,13 @@ func (r *Rollback) checkNames(ctx context.Context) error {
 	return misspelt(r.except.unmatched())
 }
 
-// reading is one value that a step needs.
+// valueRead is the read of one version whose value a step needs.
 type reading struct {
 	step    *Step
 	version uint64
 }
 
-// readOldValues blocks each step whose value cannot be read.
+// readOldValues reads the values to restore. It marks a step as blocked if its value cannot be read.
 func (r *Rollback) readOldValues(ctx context.Context) error {
 	var wanted []reading
 	for i, s := range r.Steps {
@@ -123,7 +123,8 @@ func (r *Rollback) readOldValues(ctx context.Context) error {
 	})
 }
 
-// dropNeedless removes the steps of secrets that have their old value again. A present value that is lost gets replaced.
+// dropUnchanged removes the steps of secrets whose current value equals the old one.
+// If the current value cannot be read, the step stays.
 func (r *Rollback) dropNeedless(ctx context.Context) error {
 	var wanted []reading
 	for i, s := range r.Steps {
@@ -169,7 +170,8 @@ func (r *Rollback) read(ctx context.Context, verb string, wanted []reading, got 
 	return nil
 }
 
-// Run is [Undo.Run]. It first asks for the plan again, since the conditions of a transaction cover only its own keys.
+// Run is like [Undo.Run], but first checks that the plan is still the same.
+// The conditions of a transaction cover only its own keys.
 func (r *Rollback) Run(ctx context.Context) error {
 	now, err := r.fetch(ctx)
 	if err != nil {

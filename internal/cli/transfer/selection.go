@@ -21,7 +21,7 @@ func (s Selection) Filter(ns string, names []string) ([]string, error) {
 	return names, misspelt(append(only.unmatched(), except.unmatched()...))
 }
 
-// misspelt returns the error for patterns that match nothing, or nil without any.
+// unmatchedError returns the error for patterns that match nothing, or nil if there are none.
 func misspelt(faults []dsv.Fault) error {
 	if len(faults) == 0 {
 		return nil
@@ -29,8 +29,9 @@ func misspelt(faults []dsv.Fault) error {
 	return &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: faults, Detail: "nothing was written"}
 }
 
-// Missing divides names of [Secrets] into those that the target lacks, and rows for those that it has. A secret that is
-// deleted or expired there counts as one that it has, since somebody has meant it to end. It reads no value.
+// Missing splits names of [Secrets] into those that the target lacks, and result rows for those that it has.
+// A secret that is deleted or expired at the target counts as present, since somebody removed it on purpose.
+// Missing reads no value.
 func (t Target) Missing(ctx context.Context, names []string) (missing []string, kept []dsv.Reference, _ error) {
 	rows := make([]dsv.Reference, len(names))
 	err := forEach(ctx, t.Note, "checked", len(names), func(ctx context.Context, i int) error {

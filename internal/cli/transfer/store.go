@@ -24,7 +24,7 @@ type Target struct {
 	Namespace  string // the names of Secrets are relative to it
 	CopiedFrom string // the namespace of this cluster below which they had these names; "" if they come from outside
 	Update     bool   // a secret that exists with another value gets a new version
-	Selects    bool   // the command can leave secrets out, which a refusal advises first
+	Selects    bool   // the command has flags to exclude secrets, which errors suggest first
 	Note       output.NoteFunc
 }
 
@@ -36,7 +36,7 @@ type Plan struct {
 	parts  []*part
 }
 
-// part is one request of a plan.
+// planRequest is one request of a plan.
 type part struct {
 	dsv.EnvRequest
 	ns      dsv.Namespace
@@ -44,7 +44,8 @@ type part struct {
 	labeled int
 }
 
-// Check tries all secrets without storing, so a fault leaves nothing half done. from names their source in an error.
+// Check does a dry run for all secrets, so that a fault leaves nothing half done.
+// from is the name of their source in errors.
 func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[string]Attributes) (*Plan, error) {
 	check, err := newTargetCheck(ctx, t.Client)
 	if err != nil {
@@ -62,7 +63,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 		if err != nil {
 			return nil, err
 		}
-		if err := check.admit(a); err != nil { // Even the try would show a gateway the values.
+		if err := check.admit(a); err != nil { // Even the dry run would show the values to a gateway.
 			return nil, err
 		}
 		arrivals = append(arrivals, a)
@@ -92,7 +93,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	count := t.Note.Counter("checked", len(all))
 	for _, q := range parts {
 		try := q.EnvRequest
-		for _, v := range q.Values { // has it ever existed?
+		for _, v := range q.Values { // A read of version 1 shows whether the secret has ever existed.
 			try.Text, try.DryRun = append(slices.Clip(try.Text), "_=secret("+v.Key.String()+"@1)\n"...), true
 		}
 		got, err := lifetime.Env(ctx, t.Client, t.Note, q.ns, try)
@@ -128,7 +129,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	return &Plan{Rows: rows, target: t, parts: parts}, nil
 }
 
-// advice returns the ways past a secret that is in the way, given what --update does with it.
+// advice suggests flags for a secret that already exists. update describes what --update would do with it.
 func (t Target) advice(update string) string {
 	if t.Selects {
 		return "--missing, --only or --except leaves it alone; --update " + update
@@ -151,11 +152,12 @@ func withoutRenewer(labels dsv.Labels) dsv.Labels {
 	rest := labels.Map()
 	delete(rest, dsv.RenewedByLabel)
 	delete(rest, attachment.RecordLabel)
-	labels, _ = dsv.LabelsOf(rest) // A part of valid labels is valid.
+	labels, _ = dsv.LabelsOf(rest) // A subset of valid labels is valid.
 	return labels
 }
 
-// Store stores the secrets, 256 at a time. A secret that has its value already is done, so a run that was cut off can be repeated.
+// Store stores the secrets, 256 at a time.
+// A secret that already has its value is skipped, so an interrupted run can be repeated.
 func (p *Plan) Store(ctx context.Context) error {
 	t := p.target
 	count, done := t.Note.Counter("stored", len(p.Rows)), 0

@@ -11,8 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-// restartTTLs returns attrs without the expiries that a limit has set at the source, wherever the target has a limit too.
-// There, a new value gets the whole time.
+// restartTTLs returns attrs without the expiries that a TTL limit has set at the source, for each secret that has a TTL
+// limit at the target too. The copy of such a secret gets the full TTL.
 func (t Target) restartTTLs(ctx context.Context, attrs map[string]Attributes) (map[string]Attributes, error) {
 	names := lists.Pick(slices.Collect(maps.Keys(attrs)), func(name string) (string, bool) { return name, attrs[name].TTLSeconds > 0 })
 	paths := make([]dsv.Path, len(names))
@@ -54,7 +54,7 @@ func (t Target) restartTTLs(ctx context.Context, attrs map[string]Attributes) (m
 	return attrs, err
 }
 
-// tellKeptExpiries says how many of the values that were stored have brought their expiry with them.
+// reportKeptExpiries prints how many of the stored values have kept their expiry from the source.
 func (p *Plan) tellKeptExpiries() {
 	var kept []time.Time
 	row := 0

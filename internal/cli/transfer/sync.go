@@ -17,16 +17,16 @@ import (
 	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
-// Sync is one run of an import from another cluster. It lists both sides, and looks closer only at the secrets whose
+// Sync is one run of an import from another cluster. It lists both sides, and inspects only the secrets whose
 // [migrate.Mark] is not current. It keeps no state of its own, and never writes to the source.
 type Sync struct {
 	Source, Target *client.Client
 	From, To       string // namespaces, with all below them; "" stands for all
 	Except         []string
-	Revive         []string // patterns as in Except, of secrets that come although somebody has purged them at the target
-	DropDeleted    bool     // deleted versions may come without their values
+	Revive         []string // patterns as in Except, for secrets to import even though they were purged at the target
+	DropDeleted    bool     // deleted versions may be imported without their values
 	Prune          bool     // what the source has deleted, trimmed, destroyed or purged is taken from the copies too
-	Verify         bool     // all secrets are looked at, and all values compared
+	Verify         bool     // inspect all secrets, and compare all values
 	DryRun         bool
 	Note           output.NoteFunc
 
@@ -42,11 +42,11 @@ type Sync struct {
 type SyncChange struct {
 	Secret    string `json:"secret"`
 	State     string `json:"state"`     // new, changed, deleted, replaced or purged
-	Versions  int    `json:"versions"`  // that come
-	Destroyed int    `json:"destroyed"` // versions that the copy had
+	Versions  int    `json:"versions"`  // how many are imported
+	Destroyed int    `json:"destroyed"` // how many of the copy's versions are destroyed
 }
 
-// Destroys reports whether the change takes values away for good.
+// Destroys reports whether the change removes values permanently.
 func (c SyncChange) Destroys() bool {
 	return c.Destroyed > 0 || c.State == syncPurged || c.State == syncReplaced
 }
@@ -74,7 +74,7 @@ func (s *side) open(ctx context.Context, c *client.Client, namespace string) (er
 	if s.listing, err = s.list(ctx); err != nil {
 		return err
 	}
-	me, err := c.WhoAmI(ctx) // It comes last, so that it knows each prefix that the list has left out.
+	me, err := c.WhoAmI(ctx) // This call comes last, so that its answer has every protected prefix that the list omitted.
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (s *side) open(ctx context.Context, c *client.Client, namespace string) (er
 	return nil
 }
 
-// listing is what a side lists, by the names below its namespace.
+// listing is the list of one side's secrets, keyed by name relative to its namespace.
 type listing struct {
 	secrets map[string]migrate.Listed
 	purged  map[string]bool     // the names that anybody but an import has purged or moved away
@@ -112,7 +112,7 @@ func (s *side) list(ctx context.Context) (listing, error) {
 
 func (s *side) listsAll() bool { return s.rights.AllowTree(auth.List, s.tree) == nil }
 
-// atSource says which of the two clusters an error is from.
+// sourceError marks an error as coming from the source cluster.
 func atSource(err error) error {
 	if err == nil {
 		return nil
@@ -122,7 +122,8 @@ func atSource(err error) error {
 	return &e
 }
 
-// Run succeeds only if the target then has all that the source has. After a fault of one secret, the others still come.
+// Run succeeds only if the target ends up with everything that the source has.
+// A fault in one secret does not stop the others.
 func (s *Sync) Run(ctx context.Context) error {
 	if err := s.open(ctx); err != nil {
 		return err
@@ -185,7 +186,7 @@ func (s *Sync) open(ctx context.Context) error {
 	return nil
 }
 
-// plan returns the secrets that need a closer look, and the faults that the two lists show.
+// plan returns the secrets that must be inspected, and the faults that are evident from the two lists.
 func (s *Sync) plan() (work []*pair, faults []dsv.Fault) {
 	faults = s.hiddenAtSource()
 	for _, name := range slices.Sorted(maps.Keys(s.source.secrets)) {
@@ -270,7 +271,8 @@ func (s *Sync) staysPurged(p dsv.Path) bool {
 	return s.target.purged[name] && !s.revive.match(name)
 }
 
-// orphans returns the copies whose originals the source would list if it had them.
+// orphans returns the copies whose originals are gone: the source does not list them, although the token
+// may list their names.
 func (s *Sync) orphans() (found []*pair) {
 	for name, here := range s.target.secrets {
 		if _, listed := s.source.secrets[name]; listed || s.except.match(name) {
@@ -322,7 +324,7 @@ func (s *Sync) checkLocks(ctx context.Context, work []*pair) error {
 	return locks.refuse(ctx, lists.Pick(locked, func(p *pair) (dsv.Path, bool) { return p.path, p.change.Destroys() }), "nothing was imported")
 }
 
-// tellDifferences names the copies that a successful run leaves unlike their originals.
+// reportDifferences names the copies that still differ from their originals after a successful run.
 func (s *Sync) tellDifferences(work []*pair) {
 	for _, p := range work {
 		if len(p.kept) > 0 {
@@ -334,7 +336,7 @@ func (s *Sync) tellDifferences(work []*pair) {
 	}
 }
 
-// arrivalOf reports false for a copy whose original is gone.
+// pendingWriteOf returns the write for a pair. It reports false for a copy whose original is gone.
 func (s *Sync) arrivalOf(p *pair) (arrival, bool) {
 	original, exists := s.source.secrets[p.name]
 	a := arrival{from: original.Path.NS, to: p.path}

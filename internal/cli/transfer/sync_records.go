@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/attachment"
 )
 
-// warnOfRecords names the rotation records that the copies lack, and the imports that bring them. That fails no run,
-// since scripts import the records in a later step, and maybe with other tokens.
+// warnOfRotationRecords names the rotation records that the copies lack, and the commands that would import them.
+// This is no failure, since scripts import rotation records in a later step, and maybe with other tokens.
 func (s *Sync) warnOfRecords(ctx context.Context) error {
 	roots := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(s.source.secrets)) {
@@ -41,8 +41,8 @@ func (s *Sync) warnOfRecords(ctx context.Context) error {
 	return nil
 }
 
-// decidesOn reports whether the run itself brings a record to the place where its secret's copy looks for it, or was
-// told to leave it out.
+// handlesRotationRecord reports whether this run imports a rotation record to the path where the copy of its secret
+// expects it, or excludes it by --except.
 func (s *Sync) decidesOn(record, wanted dsv.Path) bool {
 	if !s.source.Covers(record.NS) {
 		return false
@@ -52,7 +52,8 @@ func (s *Sync) decidesOn(record, wanted dsv.Path) bool {
 	return arrives == wanted || s.except.match(name)
 }
 
-// leavesRecord reports whether a secret has a record at the source, of which the target may lack the last version.
+// isRotationRecordBehind reports whether a secret has a rotation record at the source whose last version
+// the target may lack.
 func (s *Sync) leavesRecord(ctx context.Context, name string, wanted dsv.Path) (bool, error) {
 	secret := s.source.secrets[name]
 	original, unreachable, err := Records{s.Source, s.Note}.find(ctx, secret.Path, secret.Labels)

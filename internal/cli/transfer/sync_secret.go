@@ -28,17 +28,17 @@ type pair struct {
 	change SyncChange
 
 	kept          []uint64 // versions that only the source has trimmed
-	losesExposure bool     // one of the clusters is too old to pass on that a theft has exposed it
+	losesExposure bool     // one of the clusters is too old to copy the mark that a compromise has exposed the secret
 }
 
-// owns reports whether a secret with this sync mark is an untouched copy of the pair's original.
+// isCopy reports whether a secret with this sync mark is an unmodified copy of the pair's original.
 func (p *pair) owns(mark string) bool { return migrate.ParseMark(mark).Source == p.mark.Source }
 
 func (p *pair) writtenHere() *dsv.Fault {
 	return faultOf(p.path, dsv.CodeExists, "was written on both sides: keep this one with --except, or purge it here and name it with --revive")
 }
 
-// syncSecret takes it for a fault of this secret alone if a writer on either side comes between.
+// syncSecret brings one copy up to date. A concurrent write on either side is a fault of this secret alone, and no error.
 func (s *Sync) syncSecret(ctx context.Context, p *pair) (*dsv.Fault, error) {
 	fault, err := s.catchUp(ctx, p)
 	switch dsv.KindOf(err) {
@@ -49,7 +49,8 @@ func (s *Sync) syncSecret(ctx context.Context, p *pair) (*dsv.Fault, error) {
 }
 
 func (s *Sync) catchUp(ctx context.Context, p *pair) (*dsv.Fault, error) {
-	// The copy is read first. Otherwise a second importer could take it further than the source as this one has seen it.
+	// The copy is read first.
+	// Otherwise a second importer could advance the copy beyond the state of the source that this one has read.
 	copied, err := s.target.History(ctx, p.name)
 	if err != nil {
 		return nil, err
@@ -105,8 +106,8 @@ func (s *Sync) catchUp(ctx context.Context, p *pair) (*dsv.Fault, error) {
 
 func addsVersion(op dsv.Op) bool { return op.Import != nil && !op.Import.Amend }
 
-// removal says what a copy would lose by following its source, or returns "". It may be a clean-up of a cluster that
-// its users have left.
+// describeRemoval describes what a copy would lose by following its source, or returns "".
+// Such a loss needs Prune, since it may be only the clean-up of a cluster that its users have left.
 func removal(source, copied migrate.History) string {
 	switch loss := migrate.LossOf(source, copied); {
 	case len(loss.Destroyed) > 0:
@@ -147,14 +148,14 @@ func (s *Sync) divergence(ctx context.Context, p *pair, source, copied migrate.H
 }
 
 func (p *pair) steps(source, copied migrate.History, diverged bool) (state string, _ []dsv.Op) {
-	// By its mark, a later run tells this purge from that of a user.
+	// The mark lets a later run distinguish this purge from a user's.
 	purge := []dsv.Op{{Kind: dsv.OpPurge, SyncMark: migrate.Mark{Source: p.mark.Source}.String()}}
 	switch {
 	case source.Origin == nil:
 		return syncPurged, purge
 	case diverged:
 		return syncReplaced, append(purge, migrate.Steps(source, migrate.History{}, p.mark)...)
-	case len(p.kept) > 0: // Without a State in its mark, a run with Prune looks at it again.
+	case len(p.kept) > 0: // The mark has no State, so a run with Prune inspects the secret again.
 		ops := migrate.Steps(source, copied, migrate.Mark{Source: p.mark.Source})
 		return syncChanged, slices.DeleteFunc(ops, func(op dsv.Op) bool { return op.Kind == dsv.OpDestroy })
 	case copied.Origin == nil:
@@ -189,8 +190,8 @@ func (s *Sync) checkSteps(p *pair, source migrate.History, ops []dsv.Op) *dsv.Fa
 	return lacks(s.target.rights, verbs, p.path)
 }
 
-// apply reads all values before the first step, which may be a purge. The log refuses a step if anything else has
-// changed the copy since the one before.
+// apply writes the steps. It reads all values before the first step, which may be a purge.
+// The log rejects a step if anything else has changed the copy since the previous step.
 func (s *Sync) apply(ctx context.Context, p *pair, copied migrate.History, ops []dsv.Op) error {
 	ops = slices.Clone(ops)
 	for i, op := range ops {

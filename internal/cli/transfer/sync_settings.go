@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/migrate"
 )
 
-// syncSettings brings the limits of namespaces, and the mounts.
+// syncSettings imports the limits of namespaces, and the mounts.
 func (s *Sync) syncSettings(ctx context.Context) (faults []dsv.Fault, _ error) {
 	mounts, err := s.Source.Mounts(ctx, s.From)
 	if err != nil && dsv.KindOf(err) != dsv.KindNotFound { // An older release has no mounts.
@@ -39,7 +39,7 @@ func (s *Sync) syncSettings(ctx context.Context) (faults []dsv.Fault, _ error) {
 	return faults, s.warnOfMounts(ctx, mounts)
 }
 
-// withRefusal adds an error to the faults if it concerns one setting alone.
+// appendSettingFault appends err to faults if it concerns only one limit or mount. It returns any other error.
 func withRefusal(faults []dsv.Fault, name string, err error) ([]dsv.Fault, error) {
 	switch dsv.KindOf(err) {
 	case dsv.KindDenied, dsv.KindConflict, dsv.KindInvalid:
@@ -48,7 +48,7 @@ func withRefusal(faults []dsv.Fault, name string, err error) ([]dsv.Fault, error
 	return faults, err
 }
 
-// namespaces returns those of the source that have a secret or a mount in or below them, each after those above it.
+// namespaces returns the source's namespaces that have a secret or a mount in or below them, parents first.
 func (s *Sync) namespaces(mounts []dsv.Mount) []string {
 	found := map[string]bool{}
 	add := func(ns string) {
@@ -94,7 +94,7 @@ func (s *Sync) syncLimits(ctx context.Context, name string) error {
 	got, err := s.Target.Limits(ctx, to, nil)
 	mark := migrate.MarkOf(s.source.id, migrate.Listed{Path: dsv.Path{NS: from}}).String()
 	setHere := got.Limits != dsv.Limits{NoDestroy: got.Limits.NoDestroy} && got.SyncMark != mark
-	if setHere || got.Limits.NoDestroy { // Whether the copies are locked is then the target's choice.
+	if setHere || got.Limits.NoDestroy { // In these cases the target decides whether the copies are locked.
 		want.Limits.NoDestroy = got.Limits.NoDestroy
 	}
 	switch {
@@ -124,7 +124,8 @@ func (s *Sync) syncLimits(ctx context.Context, name string) error {
 	return nil
 }
 
-// setLimits marks the limits as imported, so that a later run may change them. A target below level 7 takes no mark.
+// setLimits sets the limits and marks them as imported, so that a later run may change them.
+// A target below level 7 accepts no mark.
 func (s *Sync) setLimits(ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, mark string) (dsv.NamespaceLimits, error) {
 	marked := change
 	marked.SyncMark = mark
@@ -135,7 +136,7 @@ func (s *Sync) setLimits(ctx context.Context, ns dsv.Namespace, change dsv.Limit
 	return limits, err
 }
 
-// hasOwnSecrets reports whether the target has, or may hide, secrets in or below a namespace that are no copies.
+// hasLocalSecrets reports whether the target has, or may hide, secrets in or below a namespace that are not copies.
 func (s *Sync) hasOwnSecrets(ns dsv.Namespace) bool {
 	for _, l := range s.target.secrets {
 		if l.SyncMark == "" && auth.PrefixOf(ns).Covers(l.Path.NS) {
@@ -145,7 +146,7 @@ func (s *Sync) hasOwnSecrets(ns dsv.Namespace) bool {
 	return mayListAll(s.target.rights, ns, true) != nil
 }
 
-// settingsOf returns what records a mount like this one. It is adopted, so disabling it destroys no copy.
+// settingsOf returns the settings that create a mount like m. The new mount is adopted, so disabling it destroys no copy.
 func settingsOf(m dsv.Mount) dsv.MountChange {
 	return dsv.MountChange{
 		Version:             m.Version,

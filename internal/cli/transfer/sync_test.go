@@ -168,7 +168,7 @@ func (t syncs) purgedCopies() {
 	}
 }
 
-// eachStep ends a first and a later run after each of their writes, and lets the source go on.
+// eachStep interrupts a first and a later run after each of their writes, and lets the source go on.
 func (t syncs) eachStep() {
 	ctx := t.Context()
 	for _, begin := range []func() (from, to dsv.Path){t.secret, t.copied} {

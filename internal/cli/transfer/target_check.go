@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
-// arrival is a secret that a transfer is about to write.
+// pendingWrite is a secret that a transfer is about to write.
 type arrival struct {
 	from dsv.Namespace // It is zero unless the source is a cluster.
 	to   dsv.Path
@@ -18,8 +18,8 @@ type arrival struct {
 	vacated string // see migrate.Vacated
 }
 
-// targetCheck has the rules for the target that all imports, copies and moves share. Each of them calls admit for all
-// its secrets before it sends a value, and shows the warnings for those that it will write.
+// targetCheck has the rules for the target that all imports, copies and moves share. Each of them calls validate for
+// all its secrets before it sends a value, and shows the warnings for those that it will write.
 type targetCheck struct {
 	source, target protection.View
 
@@ -34,7 +34,7 @@ func newTargetCheck(ctx context.Context, c *client.Client) (targetCheck, error) 
 	return targetCheck{source: view, target: view}, err
 }
 
-// admit returns the error for the first secret that must not be written. That for a purged name has CodeDestroyed.
+// validate returns the error for the first secret that must not be written. The error for a purged name has CodeDestroyed.
 func (c targetCheck) admit(all ...arrival) error {
 	for _, a := range all {
 		if err := c.checkProtection(a); err != nil {

@@ -18,23 +18,24 @@ import (
 	"github.com/dsvault/dsv/internal/cli/secretfile"
 )
 
-// Secrets are values on their way, by KEY, or by sub/namespace:KEY below some namespace.
+// Secrets holds the values of a transfer. Its keys are KEY or sub/namespace:KEY, relative to some namespace.
 type Secrets map[string]dsv.Secret
 
 // Attributes are what a secret has beside its value, and passes on to a copy.
 type Attributes = secretfile.Attributes
 
-// AttributesOf returns those of a secret that was read.
+// AttributesOf returns the attributes of a secret that was read.
 func AttributesOf(f dsv.Found) Attributes {
 	return Attributes{Properties: carried.OfFound(f), Labels: f.Labels, TTLSeconds: f.TTLSeconds}
 }
 
-// Under returns the secret that a name of Secrets means below ns.
+// ResolveName returns the path for a name of Secrets that is relative to ns.
 func Under(ns, name string) (dsv.Path, error) {
 	return migrate.Cluster{Namespace: ns}.Path(name)
 }
 
-// namespaceOf returns the zero Namespace for a text that names none. No prefix covers that, and its own covers nothing.
+// namespaceOf parses a namespace, and returns the zero Namespace for an invalid name.
+// No prefix covers the zero Namespace, and as a prefix it covers nothing.
 func namespaceOf(name string) dsv.Namespace {
 	ns, _ := dsv.ParseNamespace(name)
 	return ns
@@ -79,7 +80,7 @@ func Gather(ctx context.Context, note output.NoteFunc, names []string, get func(
 	return all, err
 }
 
-// nameIn is the name of a key in Secrets.
+// joinName returns the name in Secrets of a key in a sub-namespace.
 func nameIn(sub, key string) string {
 	if sub != "" && strings.Contains(key, ":") {
 		return sub + "/" + key
@@ -87,8 +88,8 @@ func nameIn(sub, key string) string {
 	return strings.TrimPrefix(sub+":"+key, ":")
 }
 
-// fieldName returns the name of the secret at a path of objects. A colon in a name separates two levels, as in .NET.
-// The name of an object may have a slash at either end, as that of a folder.
+// fieldName returns the name of the secret for a path through nested objects. A colon in a name separates two levels,
+// as in .NET. The name of an object may have a slash at either end, like the name of a folder.
 func fieldName(names []string) string {
 	last := len(names) - 1
 	folder := strings.Trim(path.Join(names[:last]...), "/")

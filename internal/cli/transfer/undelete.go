@@ -24,11 +24,11 @@ type Undeletion struct {
 	Since     time.Time // zero for the newest run of deletes by one caller, whose start Plan then puts here
 
 	// Plan sets these.
-	Deletes map[dsv.Path]dsv.LastChange // the one that each step undoes
+	Deletes map[dsv.Path]dsv.LastChange // the delete that each step undoes
 	Others  int                         // secrets that are not live, and have no step
 }
 
-// Plan sets the steps, and refuses all if the token may not take one of them. It writes nothing.
+// Plan sets the steps, and refuses all if the token lacks the right for one of them. It writes nothing.
 func (u *Undeletion) Plan(ctx context.Context) error {
 	if err := mayListAll(u.Rights, u.Namespace, true); err != nil {
 		return err

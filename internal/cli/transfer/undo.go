@@ -20,7 +20,7 @@ type Step struct {
 	Path dsv.Path
 	dsv.RollbackStep
 
-	seen  dsv.Position // of the state for which it was planned
+	seen  dsv.Position // the offset of the state from which the step was planned
 	value dsv.Secret   // to restore
 }
 
@@ -47,7 +47,8 @@ func (u *Undo) Transactions() [][]Step {
 	return inBatches(u.Writes(), func(s Step) (dsv.Namespace, int) { return s.Path.NS, s.value.Len() })
 }
 
-// inBatches divides items by the limits of a batch. describe returns the namespace of one, and the size of its value.
+// inBatches splits items into batches that fit the limits of a request.
+// describe returns an item's namespace and the size of its value.
 func inBatches[T any](items []T, describe func(T) (dsv.Namespace, int)) (batches [][]T) {
 	var open dsv.Namespace
 	bytes := 0
@@ -78,7 +79,7 @@ func (u *Undo) Refusal() error {
 	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeUnprocessable, Faults: faults, Detail: detail}
 }
 
-// Run writes, unless a step is blocked. A transaction fails whole if one of its secrets has changed since the plan.
+// Run writes the steps, unless one is blocked. A whole transaction fails if one of its secrets has changed since the plan.
 func (u *Undo) Run(ctx context.Context) error {
 	if err := u.Refusal(); err != nil {
 		return err
