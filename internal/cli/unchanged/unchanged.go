@@ -1,7 +1,9 @@
-// Package unchanged makes a write depend on what its command has read, or has shown before a question. The number of a
-// version cannot do that alone, because a purge or a move frees a name and its numbers for another secret.
+// Package unchanged makes a write conditional on the state that its command has read, or has shown before
+// asking for confirmation. A version number alone cannot do that, because a purge or a move frees a name and
+// its numbers for another secret.
 //
-// A cluster below level 7 refuses that condition for most writes. They are then sent again with their other conditions.
+// A cluster below level 7 refuses that condition for most writes.
+// They are then sent again with only their other conditions.
 package unchanged
 
 import (
@@ -12,9 +14,9 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// Write calls write with o, and with the condition that the secret has not changed since a read. The zero position
-// stands for no read. A write under the user's own idempotency key gets no condition either, since a repetition of the
-// command must send the same request.
+// Write calls write with o, and with the condition that the secret has not changed since a read. since is the offset of
+// that read, or zero for no read. A write under the user's own idempotency key gets no condition either, since a
+// repetition of the command must send the same request.
 func Write(since dsv.Position, o client.WriteOptions, write func(*client.WriteOptions) (dsv.Written, error)) (dsv.Written, error) {
 	if since == (dsv.Position{}) || o.IdempotencyKey != "" {
 		return write(&o)
@@ -28,7 +30,7 @@ func Write(since dsv.Position, o client.WriteOptions, write func(*client.WriteOp
 	return written, err
 }
 
-// Batch is Write for operations, each with the position that since has for its key.
+// Batch is like Write for several operations. since has the offset for each key.
 func Batch(since map[dsv.Key]dsv.Position, ops []dsv.Op, write func([]dsv.Op) error) error {
 	conditional := slices.Clone(ops)
 	for i, op := range ops {
@@ -43,12 +45,12 @@ func Batch(since map[dsv.Key]dsv.Position, ops []dsv.Op, write func([]dsv.Op) er
 	return err
 }
 
-// mayBeTooOld takes any invalid request, since the releases word this refusal differently. Nothing was written, and a
-// request with another fault is refused again.
+// mayBeTooOld is true for any invalid request, since the releases word this refusal differently.
+// Nothing was written, and a request with another fault is refused again.
 func mayBeTooOld(err error) bool { return dsv.KindOf(err) == dsv.KindInvalid }
 
-// Now returns the present position for a secret, without reading its value. It tries a request for each of the verbs list,
-// read and history, and returns zero for a caller who has none of them.
+// CurrentOffset returns the current offset for a secret, without reading its value.
+// It tries a request for each of the verbs list, read and history, and returns zero for a caller who has none of them.
 func Now(ctx context.Context, c *client.Client, p dsv.Path) (dsv.Position, error) {
 	names, err := c.List(ctx, p.NS, &dsv.ListOptions{Prefix: p.Key.String(), Limit: 1})
 	position := names.Position
