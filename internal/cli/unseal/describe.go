@@ -30,7 +30,7 @@ func MemberNotes(s people.Survey) []string {
 	return notes
 }
 
-// State is what a node waits for.
+// State describes for a custodian whether a node is sealed, and what it waits for.
 func State(l people.Look) string {
 	switch {
 	case !l.Reached:

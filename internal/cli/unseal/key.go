@@ -31,10 +31,10 @@ type KeySource struct {
 	Stderr        io.Writer // for Command, and for warnings
 }
 
-// keyCommandTime bounds a run of --key-command.
+// keyCommandTimeout bounds a run of --key-command.
 const keyCommandTime = time.Minute
 
-// errKeyCommand marks a failure that may pass, as when a KMS starts later than this machine.
+// errKeyCommand marks a failure that may be temporary, as when a KMS starts later than this machine.
 var errKeyCommand = errors.New("--key-command failed")
 
 // Fetch fetches the key, with the cluster that it is for.

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 )
 
-// maxKeyPause is the longest pause between two attempts with the key. A KMS may charge for each.
+// maxBackoff is the longest delay between two attempts with the key. A KMS may charge for each.
 const maxKeyPause = time.Minute
 
 // Service is `dsvctl unseal --wait`. It watches the nodes with the public half of a key, and fetches the private
@@ -20,14 +20,14 @@ const maxKeyPause = time.Minute
 type Service struct {
 	Key      KeySource
 	Note     func(format string, list ...any) // gets each change of a node's state
-	Interval time.Duration                    // between two looks at the nodes
+	Interval time.Duration                    // between two polls of the nodes
 
 	watcher *people.Key  // nil until a fetch has succeeded
-	waiting []dsv.NodeID // the nodes that lacked this custodian's share in the last round
-	told    []string     // the lines that describe the last round
+	waiting []dsv.NodeID // the nodes that lacked this custodian's share at the last poll
+	told    []string     // the lines that describe the last poll
 }
 
-// Run serves until ctx ends. It fails only at its start, for a key that waiting cannot mend.
+// Run serves until ctx is done. It fails only at its start, for a problem with the key that retrying cannot solve.
 func (s *Service) Run(ctx context.Context) error {
 	pause := s.Interval
 	for {
@@ -51,7 +51,8 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// round looks at the nodes once. settled is false if the key was needed, and has not helped.
+// poll queries the nodes once, and gives the share to those that need it.
+// settled is false if the key was needed and has not helped.
 func (s *Service) round(ctx context.Context) (settled bool, err error) {
 	if s.watcher == nil {
 		k, err := s.Key.Fetch(ctx)
@@ -67,7 +68,7 @@ func (s *Service) round(ctx context.Context) (settled bool, err error) {
 	}
 	s.tell(found)
 
-	// Every node is sealed for a moment when it starts. Its keepers get one round to unseal it.
+	// Every node is sealed for a moment when it starts. Its keepers get until the next poll to unseal it.
 	before := s.waiting
 	s.waiting = waitingNodes(found)
 	if !slices.ContainsFunc(s.waiting, func(id dsv.NodeID) bool { return slices.Contains(before, id) }) {
@@ -89,7 +90,7 @@ func (s *Service) round(ctx context.Context) (settled bool, err error) {
 	return len(s.waiting) == 0, nil
 }
 
-// tell prints what has changed since the last call.
+// reportChanges prints what has changed since the last call.
 func (s *Service) tell(found people.Survey) {
 	lines := MemberNotes(found)
 	for _, l := range found.Nodes {
