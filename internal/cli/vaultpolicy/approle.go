@@ -54,7 +54,7 @@ func (t *translation) addAppRole(about, token string, role appRole) {
 	}
 }
 
-// life spells the lifetime of a secret_id for --ttl, where 0d is no limit too.
+// ttlFlag formats the lifetime of a secret_id for --ttl, where 0d also means no limit.
 func (r appRole) life() string {
 	const day = 24 * 60 * 60
 	if r.SecretTTL%day == 0 {
@@ -63,7 +63,7 @@ func (r appRole) life() string {
 	return shortest(r.SecretTTL).String()
 }
 
-// differences names the settings that no token has.
+// differences names the settings of the role that a token of DSV cannot have.
 func (r appRole) differences() (all []string) {
 	if len(r.SecretCIDRs) > 0 || len(r.CIDRs) > 0 || r.BindsIP {
 		all = append(all, "Vault binds it to addresses, and its token works from anywhere")

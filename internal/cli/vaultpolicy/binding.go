@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
-// Claims in the JWT of a pod.
+// These are claims in the JWT of a pod.
 const (
 	accountClaim    = "/kubernetes.io/serviceaccount/name"
 	accountUIDClaim = "/kubernetes.io/serviceaccount/uid"
@@ -48,7 +48,7 @@ type loginRole struct {
 	AliasSource       string   `json:"alias_name_source"`
 }
 
-// check refuses a role with a restriction that no binding can say.
+// check refuses a role with a restriction that no binding can express.
 func (r loginRole) check() error {
 	switch {
 	case r.Type == "oidc":

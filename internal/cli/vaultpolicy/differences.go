@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// gain records a request that a verb allows, and the policies do not.
+// addExtra records a request that a verb allows, and the policies do not.
 func (r *rights) gain(verb auth.Verb, format string, args ...any) {
 	r.extras = append(r.extras, Finding{Kind: verb.String(), Detail: fmt.Sprintf(format, args...)})
 }

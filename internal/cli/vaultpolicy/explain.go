@@ -14,7 +14,7 @@ var freePaths = []string{
 	"sys/capabilities-self", "sys/health", "sys/mounts", "sys/internal/ui/mounts", "sys/internal/ui/mounts/*",
 }
 
-// explain reports the paths of a policy that do not become what they seem to say.
+// explain reports the paths of a policy whose translation differs from what they seem to say.
 func (t *translation) explain(policy string, patterns []*pattern) {
 	about := "policy " + policy
 	if len(patterns) == 0 {
@@ -52,7 +52,7 @@ func (t *translation) explain(policy string, patterns []*pattern) {
 // hasWildcardIn reports whether a wildcard stands for a part of the mount's name, so that it may match other mounts too.
 func (p *pattern) hasWildcardIn(mount Mount) bool { return p.wildcardAt[0] < len(mount.segments()) }
 
-// isStock reports whether a path is of the kind that Vault itself puts into the default policy.
+// isBuiltIn reports whether a path is of the kind that Vault itself puts into the default policy.
 func isStock(policy string, p *pattern) bool {
 	return policy == defaultPolicy && slices.Contains([]string{"sys", "identity", "cubbyhole"}, p.parts[0].text)
 }

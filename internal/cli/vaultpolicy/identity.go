@@ -12,7 +12,7 @@ type identity struct {
 	Disabled bool
 }
 
-// reportIdentities tells what identities give and forbid.
+// reportIdentities reports what Vault's identities grant and forbid.
 func (t *translation) reportIdentities() {
 	hasLogins := len(t.File.Bindings) > 0
 	for _, i := range t.source.identities {

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
 
-// longestLogin is the highest max_ttl of a binding, in seconds.
+// maxLoginSeconds is the highest max_ttl of a binding.
 const longestLogin = 10 * 365 * 24 * 60 * 60
 
 // lifetimes says how long the tokens of a login role last, in seconds. 0 is no limit.
@@ -28,7 +28,7 @@ type tuning struct {
 	TokenType string `json:"token_type"`
 }
 
-// apply gives a binding lifetimes that are no longer than Vault's, and tells where they are shorter.
+// apply gives a binding lifetimes that are no longer than Vault's, and returns a note where they are shorter.
 func (l lifetimes) apply(binding *policyfile.BindingSpec, mount tuning) (notes []string) {
 	step := shortest(cmp.Or(l.Period, l.TTL, mount.TTL), l.MaxTTL, l.ExplicitMaxTTL, mount.MaxTTL)
 	if step > auth.MaxTTL {
@@ -62,7 +62,7 @@ func (l lifetimes) isBatch(mount tuning) bool {
 	return l.TokenType == "batch"
 }
 
-// shortest returns the lowest of some limits, and longestLogin at most.
+// minLimit returns the lowest of the limits that are set, and at most maxLoginSeconds.
 func shortest(limits ...int64) time.Duration {
 	seconds := int64(longestLogin)
 	for _, limit := range limits {

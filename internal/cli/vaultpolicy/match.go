@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// A list of a folder is decided by the first of these that exists, from the last to the first.
+// These are the stages of matching a list of a folder. The highest stage that has a match decides.
 const (
 	wildcardWithoutSlash = iota
 	wildcardWithSlash
@@ -18,7 +18,7 @@ const (
 	exactWithSlash
 )
 
-// match is some secrets for which a pattern takes part in the decision about one operation.
+// match is a set of secrets for which a pattern takes part in the decision about one operation.
 type match struct {
 	*pattern
 	secrets auth.Glob
@@ -105,7 +105,7 @@ func (p *pattern) at(mount Mount, folder []part, key string, stage int) []match 
 
 func isName(p part) bool { return p.open || p.text != "" && p.text != "." && p.text != ".." }
 
-// spell returns a part as a rule has it.
+// formatPart returns a part as it is written in a rule.
 func spell(p part, escape func(string) string) string {
 	switch {
 	case p.variable != "":

@@ -21,13 +21,14 @@ type operation struct {
 	endpoint   string // "" in version 1
 	capability capability
 	verbs      auth.Verb // that DSV demands for it
-	// minor names an operation that is too little to earn its verbs. Each other operation has one verb, and earns it.
+	// minor, if set, names an operation that is too limited to justify granting its verbs.
+	// Every other operation has one verb, which is granted wherever the operation is allowed.
 	minor string
 }
 
 var patchData = operation{endpoint: "data", capability: canPatch, verbs: auth.Read | auth.Update, minor: "patching"}
 
-// operations has those of each version. It follows the routes in server/api/vault.
+// operations has the operations of each KV version. It follows the routes in server/api/vault.
 var operations = map[int][]operation{
 	1: {
 		{capability: canRead, verbs: auth.Read},
@@ -69,7 +70,7 @@ func (m Mount) route(op operation) []string {
 	return append(m.segments(), op.endpoint)
 }
 
-// placeMounts gives each mount its namespace below that of Vault. Like Vault, it refuses a mount inside another.
+// assignNamespaces gives each mount its namespace below that of Vault. Like Vault, it refuses a mount inside another.
 func placeMounts(mounts []Mount, vaultNamespace string) (placed []Mount, _ error) {
 	for _, m := range mounts {
 		m.Path = strings.Trim(m.Path, "/")

@@ -42,7 +42,7 @@ type pattern struct {
 	wildcardAt [2]int
 }
 
-// nowhere is the place of the wildcard in a path without one.
+// noWildcard is the wildcardAt of a path without a wildcard.
 var nowhere = [2]int{math.MaxInt, 0}
 
 func newPattern(b block, vars variables) *pattern {
@@ -118,7 +118,7 @@ func (p *pattern) below(route []string) (rest []part, matches bool) {
 	return p.parts[len(route):], true
 }
 
-// isCertain reports whether a rule can say exactly where and when the pattern holds below a route.
+// isCertain reports whether a rule can express exactly where and when the pattern applies below a route.
 func (p *pattern) isCertain(route []string) bool {
 	inRoute := p.parts[:min(len(route), len(p.parts))]
 	return !p.expires && len(p.unmapped()) == 0 && !hasTemplate(inRoute)

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
-// Limits of one policy.
+// These are the limits of one policy.
 const (
 	maxPolicy = 1 << 20 // bytes
 	maxPaths  = 2000
@@ -36,7 +36,7 @@ const (
 	everything = denied - 1
 )
 
-// capabilities has 0 for those that no route of a KV engine asks for.
+// capabilities maps Vault's names to capabilities. It has 0 for those that no route of a KV engine needs.
 var capabilities = map[string]capability{
 	"create": canCreate, "read": canRead, "update": canUpdate, "patch": canPatch, "delete": canDelete,
 	"list": canList, "scan": canScan, "deny": denied, "sudo": 0, "subscribe": 0, "recover": 0,
@@ -71,7 +71,7 @@ type Policy struct{ blocks []block }
 type block struct {
 	path   string
 	allows capability
-	// bars are the capabilities that the block also takes from other blocks with the same path.
+	// forbids are the capabilities that the block also removes from other blocks with the same path.
 	bars       capability
 	constraint string // one of its keys that is in constraints
 	expires    bool

@@ -38,10 +38,10 @@ func (r *region) subtract(g auth.Glob) {
 // regions is the union of its elements.
 type regions []region
 
-// maxPatches bounds how many regions in a row may make up for each other's exceptions in covers.
+// maxCoverDepth bounds how many regions in a row may make up for each other's exceptions in covers.
 const maxPatches = 3
 
-// covers reports whether rs has every secret of r. In doubt it says no.
+// covers reports whether rs has every secret of r. If it cannot decide, it returns false.
 func (rs regions) covers(r region) bool { return rs.coversPart(r, r.base, maxPatches) }
 
 func (rs regions) coversPart(r region, part auth.Glob, patches int) bool {
@@ -70,7 +70,7 @@ func (rs regions) coversPart(r region, part auth.Glob, patches int) bool {
 	return fewest != nil && patches > 0 && !slices.ContainsFunc(fewest, isOpen)
 }
 
-// touches reports whether rs has a secret of g. In doubt it says yes.
+// touches reports whether rs has a secret of g. If it cannot decide, it returns true.
 func (rs regions) touches(g auth.Glob) bool {
 	return slices.ContainsFunc(rs, func(r region) bool {
 		both, some := r.base.Overlap(g)
@@ -78,7 +78,7 @@ func (rs regions) touches(g auth.Glob) bool {
 	})
 }
 
-// beyond returns those of rs that others do not cover.
+// notCoveredBy returns the regions of rs that others do not cover.
 func (rs regions) beyond(others regions) regions {
 	return slices.DeleteFunc(slices.Clone(rs), others.covers)
 }

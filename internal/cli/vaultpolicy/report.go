@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-// The kinds of excess that are not named after a verb.
+// These are the kinds of excess that are not named after a verb.
 const (
 	excessKubernetes  = "kubernetes"
 	excessIdentity    = "identity"
@@ -38,7 +38,7 @@ type Finding struct {
 	Detail string `json:"detail"`
 }
 
-// Report tells how an access file differs from its source.
+// Report describes how an access file differs from its source.
 type Report struct {
 	Omitted  []Finding `json:"omitted"`  // Vault has it, and the file does not.
 	Notes    []Finding `json:"notes"`    // The file has it in another way.
@@ -75,7 +75,7 @@ func (r *Report) Kinds() []string {
 	return sortedSet(lists.Map(r.Excesses, func(f Finding) string { return f.Kind }))
 }
 
-// Print writes the report for people.
+// Print writes the report as readable text.
 func (r *Report) Print(w io.Writer) {
 	printSection(w, "Left out", r.Omitted)
 	printSection(w, "To check", r.Notes)

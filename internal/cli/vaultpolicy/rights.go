@@ -12,7 +12,7 @@ import (
 
 // rights is what some policies allow together, in DSV's verbs.
 type rights struct {
-	earning map[operation]regions // where Vault allows each operation that earns a verb
+	earning map[operation]regions // where Vault allows each operation that is not minor
 	granted map[auth.Verb]regions
 	excess  map[auth.Verb]regions // where a verb does more than the policies allow
 	lost    []string              // what the policies allow, and no verb does
@@ -76,7 +76,7 @@ func (r *rights) add(patterns []*pattern, mount Mount) {
 	}
 }
 
-// allowed returns where Vault allows an operation, as far as rules can say it.
+// allowed returns where Vault allows an operation, as far as rules can express it.
 func (r *rights) allowed(patterns []*pattern, mount Mount, op operation) regions {
 	return r.allowedBy(matchesOf(patterns, mount, op), mount, op)
 }
@@ -130,8 +130,8 @@ func (r *rights) lose(format string, args ...any) {
 	r.lost = append(r.lost, fmt.Sprintf(format, args...))
 }
 
-// includes reports whether r allows all that other does. It compares operations, since a verb that has lost one of
-// its two stays the same, but has an excess.
+// includes reports whether r allows all that other does. It compares operations and not verbs: a verb that has lost one
+// of its two operations is still granted, only with an excess.
 func (r *rights) includes(other *rights) bool {
 	for op, where := range other.earning {
 		if len(where.beyond(r.earning[op])) > 0 {

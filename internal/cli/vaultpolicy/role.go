@@ -104,7 +104,7 @@ func (t *translation) reportRole(policies, names []string, r *rights) {
 	}
 }
 
-// divide puts valid rules into roles that keep to the limits.
+// splitRules splits valid rules into roles that keep to the limits.
 func divide(rules []policyfile.RuleSpec) (roles []policyfile.RoleSpec) {
 	for len(rules) > 0 {
 		n := min(len(rules), auth.MaxRules)
@@ -121,7 +121,7 @@ func divide(rules []policyfile.RuleSpec) (roles []policyfile.RoleSpec) {
 
 var notInName = regexp.MustCompile(`[^a-z0-9._-]+`)
 
-// longestStem leaves room for a number in a name.
+// maxStemLength leaves room for a number in a name.
 const longestStem = 58
 
 // asName returns a text without the characters that no name may have.
@@ -129,7 +129,7 @@ func asName(text string) string {
 	return strings.TrimLeft(notInName.ReplaceAllString(text, "-"), "._-")
 }
 
-// freeName returns a name for a role of some policies that no role has, and no other policy.
+// freeName returns a name for the role of some policies. No existing role has that name, and no other policy.
 func (t *translation) freeName(policies []string) string {
 	named := slices.DeleteFunc(slices.Clone(policies), func(p string) bool { return p == defaultPolicy })
 	stem := cmp.Or(strings.Join(named, "."), defaultPolicy)

@@ -102,7 +102,7 @@ func (m *method) read(ctx context.Context, server *vault.Client) (err error) {
 	return err
 }
 
-// readAppRoles only notes a refusal, since an AppRole restricts nothing in the access file.
+// readAppRoles only records a denied read, since an AppRole restricts nothing in the access file.
 func (m *method) readAppRoles(ctx context.Context, server *vault.Client) error {
 	roles, err := readAll[appRole](ctx, server, "auth/"+m.path+"/role")
 	if dsv.KindOf(err) == dsv.KindDenied {

@@ -26,7 +26,7 @@ type Source struct {
 	mfa        []string // the names of login enforcements
 }
 
-// Options add what a source does not tell.
+// Options supply what a source lacks.
 type Options struct {
 	Sets      [][]string        // policies that tokens have together
 	Variables map[string]string // the template that each variable stands for
