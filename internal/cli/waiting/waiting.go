@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// patience is how long a command may take before it says that it waits.
+// noticeDelay is how long a command may take before it tells the user that it is waiting.
 const patience = 800 * time.Millisecond
 
-// Notice says once that a command takes long. The time in which the command waits for its input does not
-// count. The nil Notice says nothing.
+// Notice tells the user once that a command takes long. The time in which the command waits for its input does not count.
+// The nil Notice does nothing.
 type Notice struct {
 	mu    sync.Mutex
 	timer *time.Timer
@@ -21,8 +21,8 @@ type Notice struct {
 
 type noticeKey struct{}
 
-// Start begins to count, and calls say if the command takes long. The context that it returns carries the
-// notice to [Await] and [Pause].
+// Start starts the timer, and calls notify if the command takes long.
+// The context that it returns carries the notice to [Await] and [Pause].
 func Start(ctx context.Context, say func()) (context.Context, *Notice) {
 	w := &Notice{}
 	w.timer = time.AfterFunc(patience, func() {
@@ -36,7 +36,7 @@ func Start(ctx context.Context, say func()) (context.Context, *Notice) {
 	return context.WithValue(ctx, noticeKey{}, w), w
 }
 
-// End keeps the notice from coming: the command has its result, or hands over to a program.
+// Stop cancels the notice, because the command has its result, or hands over to a program.
 func (w *Notice) End() {
 	if w == nil {
 		return
@@ -47,7 +47,7 @@ func (w *Notice) End() {
 	w.timer.Stop()
 }
 
-// Pause stops the count. It begins anew with resume.
+// Pause stops the timer. resume restarts it from zero.
 func Pause(ctx context.Context) (resume func()) {
 	w, ok := ctx.Value(noticeKey{}).(*Notice)
 	if !ok {
@@ -60,8 +60,8 @@ func Pause(ctx context.Context) (resume func()) {
 // ErrInterrupted says that the user has ended a wait for input. It needs no message.
 var ErrInterrupted = errors.New("interrupted")
 
-// Await runs read, which waits for a file or a person. Where ctx ends first, it
-// leaves read behind and returns ErrInterrupted.
+// Await runs read, which waits for a file or a user.
+// If ctx is done first, it leaves read running and returns ErrInterrupted.
 func Await[T any](ctx context.Context, read func() (T, error)) (T, error) {
 	resume := Pause(ctx)
 	defer resume()
