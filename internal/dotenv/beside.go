@@ -10,27 +10,27 @@ import (
 	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
-// A secret next to other text may only have characters that no program treats specially. Otherwise
-// whoever may write that secret could change the rest: a host, another parameter, a command.
+// safeInText matches a secret that may be embedded in other text: it has only characters that no program treats specially.
+// Otherwise whoever may write that secret could change the rest: a host, another parameter, a command.
 var fitsText = regexp.MustCompile(`^\w[\w.-]*$`)
 
-// FitsAnywhere reports whether a value may stand beside any text.
+// FitsAnywhere reports whether a value is safe to embed in any text.
 func FitsAnywhere(value []byte) bool { return fitsText.Match(value) }
 
-// urlencode() takes other secrets too. It stands for a whole part of a URL that programs decode:
-// a user, a password, a parameter or, in http, a piece of the path.
+// urlencode() accepts any other secret too, but only as a whole part of a URL that programs decode: a user, a password,
+// a parameter or, in http, a segment of the path.
 var (
-	inURL = lazy.Regexp(`^(?i:` + // with a NUL for it, and an x for other secrets and variables
+	inURL = lazy.Regexp(`^(?i:` + // NUL stands for that secret, and x for other secrets and variables.
 		`[a-z][a-z0-9+.-]*://(\x00(:[^/?#@]*)?|[^/?#:]*:\x00)@[^/?#@(]*([/?#].*)?|` +
 		`[a-z][a-z0-9+.-]*://[^?#]+\?([^#]*&)?[^&=#]+=\x00([&#].*)?|` +
 		`https?://[^/?#]+/([^?#]*/)?\x00([/?#].*)?)$`)
-	upward = regexp.MustCompile(`(^|[/\\])\.+([/\\]|$)`) // no escape hides that in a path
+	upward = regexp.MustCompile(`(^|[/\\])\.+([/\\]|$)`) // No escape makes that harmless in a path.
 
-	// expanded is a variable in any form that some program fills in, in any quotes.
+	// anyVariable matches a variable in any form that some program expands, in any quotes.
 	expanded = regexp.MustCompile(`\$(?:\{((\w+)[\w.-]*)[^${}]*\}?|(\w+))`)
 )
 
-// A value that is longer than maxURL is no URL.
+// A value that is longer than maxURL is not treated as a URL.
 const maxURL = 64 << 10
 
 func (f *File) fitsURL(secret, value []byte, at span) bool {
@@ -42,7 +42,7 @@ func (f *File) fitsURL(secret, value []byte, at span) bool {
 	return !strings.ContainsAny(shape, " \t\r\n\"'`<>\\;|") && inURL().MatchString(shape)
 }
 
-// base is text with the value of the variable that it begins with, as in ${API_URL}/x, if one line sets it.
+// withBaseURL returns text with its leading variable expanded, as in ${API_URL}/x, if exactly one line sets that variable.
 func (f *File) base(text []byte) string {
 	m := expanded.FindSubmatch(text)
 	if m == nil || !bytes.HasPrefix(text, m[0]) {
@@ -56,8 +56,8 @@ func (f *File) base(text []byte) string {
 	return string(first.value) + string(text[len(m[0]):])
 }
 
-// beside has a fault for each line with a secret, by itself or in a variable, that does not fit
-// beside the other text there.
+// embeddingFaults returns a fault for each line in which a secret, directly or through a variable, is not safe to embed
+// in the surrounding text.
 func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) {
 	type use struct {
 		item  int
@@ -65,7 +65,7 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 		at    span // of the variable in value
 	}
 	uses := map[string][]use{}  // by variable
-	odd := map[string]Ref{}     // by name: a secret in its value that fits beside no text
+	odd := map[string]Ref{}     // by name: a secret in its value that is not safe in any text
 	misfits := map[int]string{} // by item
 	var next []string
 	spread := func(name string, r Ref) {
@@ -81,7 +81,7 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 		read, at := it.fill(f, func(int) []byte { return []byte{'x'} })
 		for n, r := range it.refs {
 			v, _ := lookup(r)
-			plain := r.AsFile || fitsText.Match(v.Reveal()) // No writer of a secret chooses the path of its file.
+			plain := r.AsFile || fitsText.Match(v.Reveal()) // The writer of a secret cannot choose the path of its file.
 			fits := plain && !r.Encoded || r.Encoded && f.fitsURL(v.Reveal(), read.value, at[n])
 			if !fits && !it.oneRef() && (r.Filter == "" || !f.fitsFiltered(r, read.value, at, it.refs, at[n])) {
 				misfits[i] = r.misfit(it.name, v.Reveal(), f.fitsURL(v.Reveal(), read.value, at[n]))
@@ -106,7 +106,7 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 			if misfits[u.item] == "" && (u.at.from > 0 || u.at.to < len(u.value) && !f.extendsURL(next[0], u.item, u.at.to, lookup)) {
 				v, _ := lookup(r)
 				misfits[u.item] = r.misfit(f.items[u.item].name, v.Reveal(), f.fitsURL(v.Reveal(), u.value, u.at))
-				f.meter.pass([]byte(misfits[u.item]), "") // it repeats text of another line
+				f.meter.pass([]byte(misfits[u.item]), "") // The advice repeats text of another line.
 			}
 			spread(f.items[u.item].name, r)
 		}
@@ -137,10 +137,11 @@ func (f *File) extendsURL(name string, item, from int, lookup func(Ref) (dsv.Sec
 	return true
 }
 
-// encoded is in a value that somebody has made ready for a URL.
+// percentEscape matches in a value that is already URL-encoded.
 var encoded = regexp.MustCompile(`%[0-9A-Fa-f]{2}`)
 
-// misfit says what to do. It names urlencode() only where that would be taken.
+// embeddingAdvice explains why a secret cannot be embedded, and what to do.
+// It suggests urlencode() only where that would be accepted.
 func (r Ref) misfit(name string, value []byte, encodable bool) string {
 	text := "has other text beside " + r.String()
 	again := r

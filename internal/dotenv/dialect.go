@@ -10,31 +10,31 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Dialect is a reader to render for. The zero Dialect is smart.
+// Dialect is an output format, named after the program that will read it. The zero Dialect is smart.
 type Dialect struct {
 	d    *dialect
 	name string // of a k8s Secret
 }
 
-// dialect is how to write for one reader, and how it reads.
+// dialect describes how to write for one reader, and how that reader parses.
 type dialect struct {
 	name    string
-	read    func(text []byte) ([]entry, []dsv.Fault) // nil: see write
+	read    func(text []byte) ([]entry, []dsv.Fault) // nil for a dialect that has write
 	forms   []form                                   // tried in this order for a whole value
-	escapes string                                   // what "..." needs a back-slash before; "" = no such quotes
+	escapes string                                   // the bytes that need a back-slash in "..."; "" if there are no such quotes
 	lineEnd bool                                     // "..." has \n and \r for line ends
 	folds   bool                                     // CR LF in quotes is read as LF
-	raw     bool                                     // quotes hold everything but themselves, as it stands
-	bare    func(value []byte, export bool) bool     // may this stand without quotes
+	raw     bool                                     // quotes have no escapes, and hold everything but the quote itself
+	bare    func(value []byte, export bool) bool     // reports whether a value may stand without quotes
 	fills   string                                   // what begins an active part: any of these bytes, or "${" as a whole
-	alone   bool                                     // takes a name alone
-	exports bool                                     // takes export before a name
-	utf8    bool                                     // refuses other bytes
-	write   func(name string, all []entry) []byte    // a document, which is no .env file; name is that of a k8s Secret
-	names   func(string) bool                        // that it can hold; nil: all
+	alone   bool                                     // accepts a name without a value
+	exports bool                                     // accepts export before a name
+	utf8    bool                                     // refuses invalid UTF-8
+	write   func(name string, all []entry) []byte    // writes a document that is no .env file; name is that of a k8s Secret
+	names   func(string) bool                        // reports whether a name is allowed; nil allows all
 }
 
-// form is one way to write a value.
+// quoting is one way to quote a value.
 type form struct {
 	quote byte
 	clean bool // only where nothing but line ends would need an escape; they stay literal
@@ -123,7 +123,7 @@ func Dialects() []string {
 
 func (d Dialect) of() *dialect { return cmp.Or(d.d, smart) }
 
-// subdomain is one of DNS-1123, as names of Secrets are.
+// subdomain matches a DNS-1123 subdomain, which the name of a Secret must be.
 var subdomain = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
 
 // Read returns the variables of a .env file as the dialect's program reads them. It looks for no references.

@@ -7,9 +7,8 @@
 //
 // # The text
 //
-// A file is lines of NAME=value, NAME alone, comments and blank lines. The
-// reading is the one that the common parsers share; what they do not share is
-// read like this:
+// A file is lines of NAME=value, NAME alone, comments and blank lines. Below, a reader is a program that parses such files.
+// This package follows the common readers where they agree. Where they differ, it reads like this:
 //
 //   - A byte order mark, blanks before a name, "export " and blanks around "="
 //     are allowed. A name is of [A-Za-z0-9._-] and brackets. NAME alone
@@ -25,9 +24,9 @@
 //   - Only a comment may follow a closing quote.
 //   - The last assignment of a name counts.
 //
-// No command is ever run: $(x) and `x` are text, and so are $X and ${X}, but where
-// File.WithVariables fills them in. They are recognised, so that a value never becomes
-// one: outside single quotes they are active, which means that some reader expands them.
+// No command is ever run: $(x) and `x` are text, and so are $X and ${X}, except where File.WithVariables expands them.
+// They are recognised, so that a value never becomes one: outside single quotes they are active, which means that some
+// reader expands them.
 //
 // # References
 //
@@ -48,25 +47,23 @@
 // is active, is a fault: a shell that sources the file could run its value. So is ${secret(NAME)}
 // in any quotes, of which the braces would become part of the value.
 //
-// Beside other text a secret() has only letters, digits and . _ - and begins with no . or -.
-// urlencode() takes any text, but stands only for a whole user, password or parameter of a URL,
-// or between two / of an http path. Else Render and Variables have a fault. That holds for
-// ${NAME}, too, where NAME has a secret in its value; a URL in NAME may go on after it. What a program makes of such a word is
-// up to the text around it: in YAML null and 0123 are text only in quotes.
+// A secret() that is embedded in other text may have only letters, digits and . _ - and must not begin with . or -.
+// urlencode() accepts any value, but only as a whole user, password or parameter of a URL, or between two / of an http
+// path. Otherwise Render and Variables report a fault. The same holds for ${NAME} if NAME has a secret in its value,
+// except that more text may follow a URL in NAME. How a program interprets such a value still depends on the text
+// around it: in YAML, null and 0123 are strings only in quotes.
 //
 // # Dialects
 //
-// Render fills in values for the reader that will read the file. It writes a
-// value in place, escaped for the quotes around it, if the dialect then reads
-// what is meant; otherwise it writes the whole value anew, in the first of the
-// dialect's forms that is read so; otherwise the whole line, its comment above it;
-// otherwise that line is a fault. Then the whole file is read once more and compared, but for
-// dialects that are no .env file.
+// Render fills in values for the reader that will read the file. For each line it takes the first of these that the
+// dialect reads back correctly: the value in place, escaped for the quotes around it; the whole value rewritten in one
+// of the dialect's quotings; the whole line rewritten, with its comment above it. If none works, that line is a fault.
+// Finally Render parses the whole output and compares it, unless the dialect is no .env format.
 //
 //	smart       bare if it is safe everywhere, also when sourced by a shell;
 //	            else 'x'; else "x" with \ " $ ` and line ends escaped. An
 //	            unquoted value of many lines that needs no escape gets "x".
-//	            Lines without a reference are not touched; see Unlike.
+//	            Lines without a reference are not touched; see Incompatible.
 //	node        node --env-file: bare, or in quotes of a kind that the value lacks
 //	dotenv      the same for the npm package
 //	next        the same for Next.js: no variables are left to it, and each $ is \$
@@ -84,17 +81,14 @@
 //	k8s         a Secret manifest, named by "k8s:NAME"
 //	github      the file that GITHUB_ENV names
 //
-// All but smart write the literal lines too as they are read here. The ones that are
-// no .env file have neither comments nor names alone.
+// All dialects but smart also rewrite the lines without references, so that their readers get the values that this
+// package reads. The dialects that are no .env format have neither comments nor names without a value.
 //
 // # Round trip
 //
-// Where the plaintext of enc(NAME) is taken from an assignment of the file,
-// that assignment becomes a reference in the quoting (none, single, double)
-// under which smart writes back the bytes that were there. There is one for
-// values as people write them: bare words and URLs, quoted strings with or
-// without escapes, keys of many lines. Where there is none (a bare value with
-// blanks, "#", "&" or "$", needless escapes), the value is the same to every
-// reader that agreed on the old bytes, but is written with other quotes; Plan
-// and Marked name these.
+// Where the plaintext of enc(NAME) is taken from an assignment of the file, that assignment becomes a reference in the
+// quoting (none, single, double) under which smart writes back the bytes that were there. Such a quoting exists for the
+// usual values: bare words and URLs, quoted strings with or without escapes, keys of many lines. Where none exists (a
+// bare value with blanks, "#", "&" or "$", needless escapes), the value is the same to every reader that agreed on the
+// old bytes, but is written with other quotes; Plan and Marked name these.
 package dotenv

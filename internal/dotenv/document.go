@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// document writes all assignments as a json, yaml or k8s document, or as a script. Names alone
-// are left out, the last of several assignments counts.
+// document writes all assignments as a json, yaml or k8s document, or as a script. Names without a value are left out.
+// Of several assignments to one name, the last counts.
 func (to Dialect) document(f *File) ([]byte, []dsv.Fault) {
 	d := to.of()
 	all := f.filled()
@@ -30,13 +30,13 @@ func (to Dialect) document(f *File) ([]byte, []dsv.Fault) {
 	return d.write(to.name, all), nil
 }
 
-// mapping is a document of names and strings: one line for each assignment. NAME in
-// it is the name of a Kubernetes Secret.
+// mapping is the layout of a document of names and strings, with one line for each assignment.
+// NAME in it stands for the name of a Kubernetes Secret.
 type mapping struct {
 	head, indent, comma, tail string
-	empty                     string // the whole document without an assignment
-	yaml                      bool   // a name that no YAML reads as anything but a string needs no quotes
-	base64                    bool   // so are the values
+	empty                     string // the whole document if there is no assignment
+	yaml                      bool   // a name needs no quotes if every YAML parser reads it as a string
+	base64                    bool   // the values are encoded in base64
 }
 
 const k8sHead = "apiVersion: v1\nkind: Secret\nmetadata:\n  name: NAME\ntype: Opaque\n"
@@ -73,14 +73,14 @@ func (l *mapping) write(name string, all []entry) []byte {
 	return append(out, l.tail...)
 }
 
-// yamlString reports a name that every YAML takes for a string.
+// yamlString reports whether every YAML parser reads name as a string.
 func yamlString(name string) bool {
 	words := " y n yes no on off true false null "
 	return shellName(name) && name != "_" && !strings.Contains(words, " "+strings.ToLower(name)+" ")
 }
 
-// appendJSON writes a string of JSON that is one of YAML too: what YAML does
-// not print is \u and four digits. encoding/json would go through a Go string.
+// appendJSON appends a JSON string that is valid YAML too: what YAML considers unprintable becomes \u and four digits.
+// It avoids encoding/json, which would copy the secret into a Go string.
 func appendJSON(out, b []byte) []byte {
 	out = append(out, '"')
 	for len(b) > 0 { // a string would be a copy that nobody wipes
@@ -115,7 +115,7 @@ func apply(text []byte, edits []edit) []byte {
 		pieces = append(pieces, text[at:e.from], e.with)
 		at = e.to
 	}
-	return bytes.Join(append(pieces, text[at:]), nil) // it allocates once: growing would leave copies behind
+	return bytes.Join(append(pieces, text[at:]), nil) // Join allocates once. Growing a slice would leave copies of secrets behind.
 }
 
 func byLine(faults []dsv.Fault) []dsv.Fault {
@@ -123,10 +123,9 @@ func byLine(faults []dsv.Fault) []dsv.Fault {
 	return faults
 }
 
-// reference returns the quotes to put around a reference that takes the place
-// of a plain value, and whether smart then writes back the bytes that were
-// there. If no quotes do that it is none, where there can be none: smart then
-// chooses what most readers agree on.
+// referenceQuotes returns the quotes to put around a reference that replaces a plain value, and whether smart then
+// writes back the original bytes. If no quotes achieve that, it returns the fewest possible, and smart then chooses
+// what most readers agree on.
 func (f *File) reference(it *item, value []byte) (quotes string, exact bool) {
 	was := it.all.of(f.text)
 	own := string(f.text[it.outer.from:it.value.from]) // the quote that it has, if any
@@ -145,8 +144,8 @@ func (f *File) reference(it *item, value []byte) (quotes string, exact bool) {
 	return f.fewestQuotes(it), false
 }
 
-// fewestQuotes returns the quotes that a reference needs in the place of it: none,
-// unless a "#" follows at once, which would become part of an unquoted value.
+// fewestQuotes returns the quotes that a reference needs as the value of an item: none, unless a "#" follows at once,
+// which would become part of an unquoted value.
 func (f *File) fewestQuotes(it *item) string {
 	if it.outer.to < len(f.text) && f.text[it.outer.to] == '#' {
 		return `"`

@@ -12,21 +12,21 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// doubt is one way in which readers differ about a plain value.
+// ambiguity is one way in which readers disagree about a plain value.
 type doubt struct {
 	ways string // both readings, ours first
-	cure string // how to choose
-	firm bool   // --literal does not settle it
+	cure string // how the user can choose one
+	firm bool   // --literal does not resolve it
 }
 
 const twoWaysText = "is read in two ways: "
 
-// describe names the readings of all doubts about one value.
+// describeAmbiguities names the readings of all ambiguities of one value.
 func describe(doubts []doubt) string {
 	return twoWaysText + strings.Join(lists.Map(doubts, func(d doubt) string { return d.ways }), "; also ")
 }
 
-// doubts lists all that readers differ about in a plain value.
+// ambiguities lists everything that readers disagree about in a plain value.
 func (f *File) doubts(it *item, read reading) (all []doubt) {
 	raw := it.masked(f)
 	defer clear(raw)
@@ -49,7 +49,7 @@ func (f *File) doubts(it *item, read reading) (all []doubt) {
 	if bare && has(`\$`) {
 		add(`with \$ for a $, or for two characters`, "if it is a $, give --literal, else put the value in single quotes")
 	}
-	if single && has(`\$`) { // Next.js wants it there.
+	if single && has(`\$`) { // Next.js needs that escape even in single quotes.
 		add(`with \$ for two characters, or for a $`, "if it is two, give --literal, else write the $ alone")
 	}
 	if !single && has("$$") {
@@ -87,8 +87,8 @@ func (f *File) doubts(it *item, read reading) (all []doubt) {
 	return all
 }
 
-// masked returns a copy of the value's text in which a letter stands for each reference. No reader sees the signs
-// inside one, such as the # before a field.
+// masked returns a copy of the value's text in which a letter stands for each reference.
+// No reader sees the characters inside a reference, such as the # before a field.
 func (it *item) masked(f *File) []byte {
 	if it.literal {
 		return bytes.Clone(it.value.of(f.text))
@@ -96,8 +96,8 @@ func (it *item) masked(f *File) []byte {
 	return bytes.Join(it.texts(f), []byte("x"))
 }
 
-// judge decides about a value that leaves the file, so that nobody can look at its line again. If readers
-// differ about it, the result is a fault, or a note of all that literal has settled.
+// checkAmbiguity checks a value that is about to be moved out of the file, after which nobody can check its line again.
+// If readers disagree about the value, the result is a fault. If literal resolves the ambiguity, it is a note instead.
 func (f *File) judge(it *item, read reading, literal bool) (faults, settled []dsv.Fault) {
 	raw := it.value.of(f.text)
 	doubts := f.doubts(it, read)
@@ -129,7 +129,7 @@ func (f *File) judge(it *item, read reading, literal bool) (faults, settled []ds
 	return []dsv.Fault{invalid(it.line, it.name, describe(doubts)+"; "+doubts[0].cure)}, nil
 }
 
-// keptEscapes names a back-slash that most readers keep, as it is kept here, and that some take for an escape.
+// keptEscapes returns a note for a back-slash that this package and most readers keep, but that some take for an escape.
 func (it *item) keptEscapes(raw []byte) []dsv.Fault {
 	var other string
 	switch bare := it.quote == 0; {
@@ -149,24 +149,24 @@ func (it *item) keptEscapes(raw []byte) []dsv.Fault {
 	return []dsv.Fault{invalid(it.line, it.name, twoWaysText+"with a back-slash as text, or "+other+". The first is stored, which single quotes make clear")}
 }
 
-// isWrittenInOneLine reports a key or a JSON document that is whole only if each \n in it is a line end.
+// hasEscapedLineEnds reports whether value is a key or a JSON document that is valid only if each \n in it is a line end.
 func isWrittenInOneLine(value []byte) bool {
 	lines := bytes.ReplaceAll(value, []byte(`\n`), []byte("\n"))
 	defer clear(lines)
 	return len(lines) < len(value) && !json.Valid(value) && isDocument(lines)
 }
 
-// isDocument reports a JSON document or a key in PEM, whose escapes make sense in one way only.
+// isDocument reports whether value is a JSON document or a key in PEM, whose escapes make sense in one way only.
 func isDocument(value []byte) bool {
 	return json.Valid(value) && bytes.ContainsAny(value[:1], "{[") || bytes.HasPrefix(value, []byte("-----BEGIN "))
 }
 
-// byDotenvx matches a value that dotenvx has encrypted. An empty one takes 97 bytes before base64.
+// dotenvxCiphertext matches a value that dotenvx has encrypted. Even an empty value takes 97 bytes before base64.
 var byDotenvx = lazy.Regexp(`^encrypted:[A-Za-z0-9+/]{100}`)
 
-// inShell finds what is written for a shell: a ; at the end, another assignment, quotes inside the first word, or
-// a back-slash before what only a shell would take for something else. It takes these without a
-// word, while it complains of My Shop or has no value at all for http://h/?a=1&b=2.
+// shellSyntax and escaped match a value that was written for a shell: a ; at the end, another assignment, quotes inside
+// the first word, or a back-slash before a character that is special only to a shell. A shell accepts these silently.
+// Other values need no check, since a shell complains about My Shop, and sets no value at all for http://h/?a=1&b=2.
 var (
 	inShell   = regexp.MustCompile("^[^;]*;[ \t]*$|^\\S*[ \t;&]*[ \t][A-Z][A-Z0-9_]*=|[;&][ \t]*export[ \t]|^[ \t]*[^\\s\"'[{][^\\s\"']*(\"[^\"]*\"|'[^'\\s]*')")
 	escaped   = regexp.MustCompile("\\\\([ \t;&|<>()\"'#!*?~`]|$)|[\\w:]\\\\\\\\")
@@ -181,7 +181,7 @@ func (f *File) forShell(it *item, raw []byte) bool {
 	return inShell.Match(behind) || escaped.Match(raw) && !inWindows.Match(raw) || it.export && bytes.ContainsAny(raw, " \t;")
 }
 
-// tilde is where a shell puts a home directory.
+// tilde matches where a shell would insert a home directory.
 var tilde = regexp.MustCompile(`(^|:)~[\w.+-]*([/:]|$)`)
 
 // These match escapes that not every reader knows in double quotes: anyEscape all of them, and escape
@@ -190,21 +190,20 @@ var (
 	escape    = regexp.MustCompile(`\\[\\t]`)
 	anyEscape = regexp.MustCompile("\\\\[\\\\$`\"'abfnrtv\n]")
 
-	// unknownEscape matches a back-slash that stands for itself there.
+	// unknownEscape matches a back-slash that stands for itself in double quotes.
 	unknownEscape = regexp.MustCompile("(^|[^\\\\])(\\\\\\\\)*\\\\[^\\\\nrt\"$`]")
 )
 
-// namesOther reports a ${NAME} whose NAME another line sets: half of the readers fill it in
-// in single quotes too.
+// refersToOtherLine reports whether raw has a ${NAME} whose NAME another line sets.
+// Half of the readers expand that even in single quotes.
 func (f *File) namesOther(it *item, raw []byte) bool {
 	return slices.ContainsFunc(written.FindAllSubmatch(raw, -1), func(m [][]byte) bool {
 		return string(m[1]) != it.name && f.assigned(string(m[1]))
 	})
 }
 
-// TwoWays lists the values, but for those in references, that readers take in two ways,
-// unless the reader of to gets what it makes of the line by itself. Detail names both
-// ways, and the one that it gets.
+// Ambiguous lists the values whose text outside of references is ambiguous. It leaves out a value if the reader of to
+// would parse the original line as this package does. Detail names both readings, and the one that the reader gets.
 func (f *File) TwoWays(to Dialect) (out []dsv.Fault) {
 	d := to.of()
 	for _, it := range f.items {
@@ -214,7 +213,7 @@ func (f *File) TwoWays(to Dialect) (out []dsv.Fault) {
 		read := it.own(f)
 		rest := read
 		if vars := f.variables(it); len(vars) > 0 && !slices.ContainsFunc(vars, func(m [][]byte) bool { return !d.fillsIn(m[0]) }) {
-			rest.active = nil // variables that d fills in by itself
+			rest.active = nil // d expands these variables itself.
 		}
 		if doubts := f.doubts(it, rest); len(doubts) > 0 && (rest.expands() || d.read == nil || !d.reads(f, it, edit{it.outer, it.outer.of(f.text)}, read)) {
 			out = append(out, invalid(it.line, it.name, describe(doubts)+f.which(it, rest, d)))
@@ -224,7 +223,7 @@ func (f *File) TwoWays(to Dialect) (out []dsv.Fault) {
 	return out
 }
 
-// which says which of two ways d gets, and how to write the other.
+// explainReading says which of two readings d gets, and how to write the other.
 func (f *File) which(it *item, read reading, d *dialect) string {
 	const fill = `; "${NAME}" expands a variable`
 	switch {

@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 )
 
-// safe reports bytes that every reader takes as they are without quotes, a
-// shell that sources the file too. After export a shell also expands braces
-// and patterns. zsh puts the path of a command for "=ls", also after a colon.
+// isSafeBare reports whether every reader takes b literally without quotes, including a shell that sources the file.
+// After export, a shell also expands braces and patterns.
+// zsh replaces "=ls" with the path of that command, also after a colon.
 func safe(b []byte, export bool) bool {
 	const patterns = "*?!{}[]"
 	if !utf8.Valid(b) || bytes.HasPrefix(b, []byte("=")) || bytes.Contains(b, []byte(":=")) || export && bytes.ContainsAny(b, patterns) {
@@ -23,11 +23,12 @@ func safe(b []byte, export bool) bool {
 	})
 }
 
-// plain is safe for readers that are no shell: a back-slash is itself without quotes.
+// isSafeOutsideShell is like isSafeBare for readers other than shells, to which an unquoted back-slash
+// is an ordinary character.
 func plain(b []byte, export bool) bool { return safe(bytes.ReplaceAll(b, []byte{'\\'}, nil), export) }
 
-// append writes b between such quotes. keep are active parts of b, which stay
-// as they are. false if this form cannot hold b.
+// append appends b, escaped for the quoting f. The active parts of b in keep stay as they are.
+// It returns false if the quoting cannot hold b.
 func (d *dialect) append(dst, b []byte, f form, keep []span, crlf bool) ([]byte, bool) {
 	if d.raw {
 		if f.quote != 0 && (bytes.IndexByte(b, f.quote) >= 0 || bytes.HasSuffix(b, []byte{'\\'}) || f.quote == '"' && bytes.IndexByte(b, '\\') >= 0) {

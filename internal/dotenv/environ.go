@@ -13,12 +13,12 @@ import (
 // Variable is an assignment with its value filled in.
 type Variable struct {
 	Name  string
-	Value dsv.Secret // in memory of its own
+	Value dsv.Secret // a copy that shares no memory
 }
 
-// Variables returns the environment that f describes, in its order; of several
-// assignments of a name the last counts, and names alone are left out. f comes from
-// WithVariables. What no environment can hold is a fault.
+// Variables returns the environment that f describes, in its order. f must come from WithVariables.
+// Of several assignments to one name the last counts, and names without a value are left out.
+// A value that no environment can hold is a fault.
 func (f *File) Variables() (out []Variable, faults []dsv.Fault) {
 	if len(f.faults) > 0 {
 		return nil, slices.Clone(f.faults)
@@ -34,8 +34,8 @@ func (f *File) Variables() (out []Variable, faults []dsv.Fault) {
 
 var glued = regexp.MustCompile(`\w(secret|urlencode)\([\w./:@#%-]+( *\|[^)]*)?\)`)
 
-// Glued lists what looks like a reference and is text, because a letter, digit or _ stands
-// before it. In single quotes it is meant.
+// GluedReferences lists text that looks like a reference but is none, because a letter, digit or _ precedes it.
+// In single quotes, that counts as intended.
 func (f *File) Glued() (out []dsv.Fault) {
 	for _, it := range f.items {
 		if m := glued.Find(it.value.of(f.text)); m != nil && it.quote != '\'' && !it.literal {
@@ -45,8 +45,8 @@ func (f *File) Glued() (out []dsv.Fault) {
 	return out
 }
 
-// filled lists the assignments with the references replaced by values. Of several
-// with one name the last counts, in the place of the first.
+// filled lists the assignments with the references replaced by values.
+// Of several assignments to one name the last counts, at the position of the first.
 func (f *File) filled() []entry {
 	var all []entry
 	places := make(map[string]int)
@@ -66,9 +66,9 @@ func (f *File) filled() []entry {
 	return all
 }
 
-// Only is f with the assignments of these names alone. It is for References,
-// Assignments and Variables: its text stays whole. A secret that does not fit beside other text stays
-// a fault, since the line of another name may take that value over.
+// Only returns f with only the assignments of these names.
+// The result is for References, Assignments and Variables, since its text stays complete.
+// A secret that is unsafe to embed stays a fault even in a dropped line, since the line of another name may use that value.
 func (f *File) Only(names []string) *File {
 	out := *f
 	kept := lists.Set(names)
@@ -87,8 +87,9 @@ func (f *File) PlainValues() map[string][]byte {
 	return out
 }
 
-// Dropped lists the names that have a value in the text before, and none in after or in the template that
-// after is made from. It skips lines that it cannot read, unless both texts have such: then they are no .env files.
+// Dropped lists the names that have a value in the text before, but none in after or in the template from
+// which after was rendered. It skips lines that it cannot parse. If both texts have such lines, they are not
+// .env files, and it returns nil.
 func Dropped(before, after, template []byte) (names []string) {
 	before = regexp.MustCompile(`(?ms)^([^=#\n]*=[ \t]*)(?:('[^']*'|"(?:\\.|[^"\\])*")|(\x60)[^\x60]+(\x60))`).ReplaceAll(before, []byte("$1$2$3$4")) // lines within back-ticks are a value, and must not be shown
 	old, oldFaults := templateGrammar.scan(before)

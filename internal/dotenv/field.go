@@ -19,8 +19,8 @@ var (
 	errFieldNoText = errors.New("cannot take this field, because JSON holds only text in UTF-8: encode it, as with base64")
 )
 
-// Fields returns the wanted fields of a value that is a JSON object, each in memory of its own. A string
-// gives its text, and any other field its JSON as it is stored. A field that is null counts as absent.
+// Fields returns the wanted fields of a value that is a JSON object, each as a separate copy.
+// A string gives its text, and any other field its JSON as it is stored. A field that is null counts as absent.
 func Fields(value dsv.Secret, wanted func(name string) bool) (map[string]dsv.Secret, error) {
 	text := bytes.NewBuffer(bytes.TrimPrefix(value.Reveal(), []byte(bom))) // The decoder reads a Buffer in place.
 	d := jsontext.NewDecoder(text, jsontext.AllowDuplicateNames(true))
@@ -97,7 +97,7 @@ func IsObject(value dsv.Secret) bool {
 }
 
 // SelectFields adds the fields that refs name to known, where [Lookup] finds them. It parses each secret once.
-// It passes over secrets that known lacks, and missing fields that have a default.
+// It skips secrets that known lacks, and missing fields that have a default.
 func SelectFields(refs []Ref, ns dsv.Namespace, at time.Time, known map[string]dsv.Secret) (faults []dsv.Fault) {
 	var ids []string
 	bySecret := map[string][]Ref{}

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Limits of a file.
+// These are the limits of a file.
 const (
 	MaxEnc    = 256   // enc() references
 	MaxSecret = 2_000 // secret() references
@@ -26,7 +26,7 @@ type File struct {
 	crlf  bool               // lines end with CR LF
 	meter Meter
 
-	faults []dsv.Fault // set by WithVariables: secrets that are missing, or do not fit beside other text
+	faults []dsv.Fault // set by WithVariables: secrets that are missing, or unsafe to embed
 }
 
 // item is one statement with the references in its value.
@@ -49,7 +49,8 @@ type Assignment struct {
 // is in use.
 func Parse(text []byte) (*File, []dsv.Fault) { return Meter(nil).Parse(text) }
 
-// Parse is Parse with a meter, which also counts what File.Template and Render do with the file.
+// Parse is like the function Parse, but charges its work to m.
+// File.Template and Render also charge their work on the file to m.
 func (m Meter) Parse(text []byte) (*File, []dsv.Fault) {
 	m.pass(text, "\n(")
 	statements, faults := templateGrammar.scan(text)
@@ -75,9 +76,8 @@ func (m Meter) Parse(text []byte) (*File, []dsv.Fault) {
 	return f, nil
 }
 
-// continues reports a line that is no assignment of its own but the rest of a key or
-// token without quotes, as openssl and base64 break them. Every reader ends the value
-// above at its line end.
+// continues reports whether st is not really an assignment, but the next line of an unquoted key or token that openssl
+// or base64 has wrapped. Every reader would cut the previous value off at its line end.
 func (st statement) continues(before statement, text []byte) bool {
 	long := before.value.of(text)
 	return st.line == before.line+1 && !before.alone && before.quote == 0 && !st.export &&
@@ -86,8 +86,8 @@ func (st statement) continues(before statement, text []byte) bool {
 		(st.alone || st.quote == 0 && len(bytes.Trim(st.value.of(text), "=")) == 0 && (st.outer.to-st.all.from)%4 == 0) // base64 ends with = there
 }
 
-// wraps reports a line that looks like a variable, and yet fits behind long: that is as wide as xxd, openssl, base64
-// and base32 make their lines, and the same alphabet goes on.
+// wraps reports whether st, although it looks like a variable, could continue the value long: long has the line width
+// of xxd, openssl, base64 or base32, and st continues in the same alphabet.
 func (st statement) wraps(long []byte) bool {
 	const hex = "0123456789abcdefABCDEF"
 	if len(bytes.Trim(long, hex)) == 0 && (!st.alone || strings.Trim(st.name, hex) != "") {
@@ -96,8 +96,8 @@ func (st statement) wraps(long []byte) bool {
 	return (len(long) == 60 || len(long) == 64 || len(long) == 76) && long[len(long)-1] != '=' && !strings.Contains(st.name, "_")
 }
 
-// crlf looks at the first line end that is not inside a value: a template has
-// the same one.
+// crlf reports whether the first line end outside a value is CR LF. A template that is made from the file has the
+// same first line end.
 func crlf(text []byte, statements []statement) bool {
 	from := 0
 	for _, st := range statements {
@@ -146,7 +146,7 @@ func (f *File) item(st statement) (*item, []dsv.Fault) {
 	return it, faults
 }
 
-// What nobody means as a value, or inside one.
+// These match malformed references, which nobody means as a value or as part of one.
 var (
 	misspelt = regexp.MustCompile(`^((?i:enc|encrypt|secert)|secret )\([\w./:@#%-]+\)$`)
 	wrapped  = regexp.MustCompile(`(\$|\{)\{\s*(secret|urlencode|enc)\([\w./:@#%-]+( *\|[^)]*)?\)\s*\}`)
@@ -166,11 +166,10 @@ func (it *item) texts(f *File) [][]byte {
 	return append(out, f.text[at:it.value.to])
 }
 
-// oneRef reports a value that is one reference and nothing else. A literal is none.
+// isSingleRef reports whether the value is one reference and nothing else. A literal does not count.
 func (it *item) oneRef() bool { return len(it.refs) == 1 && it.refs[0].at == it.value }
 
-// fill returns the value with the references replaced, its active parts, and
-// where the references came to stand.
+// fill returns the value with the references replaced, with its active parts, and the spans of the replacements.
 func (it *item) fill(f *File, with func(n int) []byte) (reading, []span) {
 	var value []byte
 	var candidates []int
@@ -192,20 +191,20 @@ func (it *item) fill(f *File, with func(n int) []byte) (reading, []span) {
 	return reading{value, expansions(value, candidates)}, filled
 }
 
-// values lists what stands in the place of each reference, after WithVariables.
+// values returns the value of each reference. It is valid after WithVariables.
 func (it *item) values() [][]byte { return lists.Map(it.refs, Ref.fill) }
 
-// own is the value without its references.
+// withoutRefs returns the value with its references removed.
 func (it *item) own(f *File) reading {
 	read, _ := it.fill(f, func(int) []byte { return nil })
 	return read
 }
 
-// opens is what makes a variable or a command of the text after it, if a program fills in the
-// value once more: HOME after a $, in single quotes too.
+// expansionStart matches what turns the following text into a variable or a command if a program expands the value a
+// second time. For example, HOME after a $ does that, even in single quotes.
 var opens = regexp.MustCompile("(\\$[{(]?|`)$")
 
-// swallowed lists the references that stand inside an expansion, or would become one.
+// refsInExpansions lists the references that are inside an expansion, or would become one.
 func (it *item) swallowed(f *File) (out []Ref) {
 	read, filled := it.fill(f, func(n int) []byte { return it.refs[n].at.of(f.text) })
 	active := read.active
@@ -220,10 +219,10 @@ func (it *item) swallowed(f *File) (out []Ref) {
 	return out
 }
 
-// plain reports a value without references.
+// isPlain reports whether the item has a value without references.
 func (it *item) plain() bool { return !it.alone && len(it.refs) == 0 }
 
-// read is the value of a plain item, in memory of its own.
+// read returns a copy of the value of a plain item.
 func (it *item) read(text []byte) reading {
 	return it.grammar().read(it.value.of(text), it.quote)
 }
@@ -250,9 +249,8 @@ func (f *File) Assignments() []Assignment {
 	})
 }
 
-// CheckLimits refuses a file with more references than MaxEnc or MaxSecret,
-// with a *dsv.Error of KindTooLarge. Parse and Render do not ask it: a
-// template that came out of a file within the limits may be over them.
+// CheckLimits refuses a file with more references than MaxEnc or MaxSecret, with a *dsv.Error of KindTooLarge.
+// Parse and Render do not call it, since a template that was made from a file within the limits may exceed them.
 func (f *File) CheckLimits() error { return CheckLimits(f.References()) }
 
 // CheckLimits is File.CheckLimits for the references of any text.

@@ -15,7 +15,7 @@ import (
 // Filter encodes or quotes the value of a reference. The empty Filter leaves it as it is.
 type Filter string
 
-// The filters. A .env file has only the first two, because its dialect does the quoting.
+// These are the filters. A .env file allows only the first two, because its dialect does the quoting.
 const (
 	Base64 Filter = "b64"
 	JSON   Filter = "json" // a string, with its quotes
@@ -26,7 +26,8 @@ const (
 	TOML   Filter = "toml" // a basic string, with its quotes
 )
 
-// These filters name the program that reads a template. What they write depends on the place, so Apply ignores them.
+// These filters name the program that reads a template.
+// Their output depends on the context in the template, so Apply ignores them.
 const (
 	Text         Filter = "text" // any program that takes the string literally
 	Compose      Filter = "compose"
@@ -60,7 +61,7 @@ func (f Filter) Apply(value []byte) (_ []byte, ok bool) {
 	return value, true
 }
 
-// filtersAt is what may follow the name in secret(). It takes maxFilters bytes at most.
+// filtersAt matches what may follow the name in secret(). It is applied to at most maxFilters bytes.
 var filtersAt = lazy.Regexp(`^(?: *\| *default +("[^"$\\\r\n]*"|'[^'$\\\r\n]*'))?` +
 	`(?: *\| *(b64|json|yaml|xml|shell|sh|raw|toml|text|compose|properties|mysql|php|git|configparser|goini))?` +
 	`(?: *\| *(urlencode|file))? *\)`)
@@ -81,7 +82,7 @@ func (r *Ref) setFilters(match [][]byte) {
 	r.AsFile = string(match[3]) == "file"
 }
 
-// filters is their text.
+// filters returns the filters of r as they are written in a file.
 func (r Ref) filters() (text string) {
 	if r.HasDefault {
 		text = fmt.Sprintf(" | default %q", r.fallback)

@@ -56,7 +56,7 @@ func render(t testing.TB, f *File, values map[string]dsv.Secret, dialect string)
 	return out
 }
 
-// quoted is Render without a judgement of secrets that stand beside other text.
+// quoted is Render without the check of secrets that are embedded in other text.
 func quoted(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
 	full := f.WithVariables(lookup, func(string) (string, bool) { return "", false })
 	if faults := f.withValues(lookup).faults; len(faults) > 0 {

@@ -12,21 +12,21 @@ import (
 type Marked struct {
 	Text     []byte                // the file, the values of the marked assignments replaced by enc(NAME)
 	Values   map[string]dsv.Secret // of each, for Template or the request
-	Left     []dsv.Fault           // assignments that were asked for and left as they are, and why
-	Settled  []dsv.Fault           // values that readers differ about, and that were taken as they are written
+	Left     []dsv.Fault           // selected assignments that were left as they are, and why
+	Settled  []dsv.Fault           // ambiguous values that were taken as they are written
 	Requoted []string              // names whose value will be rendered with other quotes than the file had
 }
 
-// Mark turns NAME=value into NAME=enc(NAME) for every assignment that pick takes
-// (nil takes all), and hands out the values: what `dsvctl env encrypt` does with a
-// file that holds plain values. Parse Marked.Text and go on with Template.
+// Mark turns NAME=value into NAME=enc(NAME) for every assignment that pick selects (nil selects all), and
+// returns the values. This is what `dsvctl env encrypt` does with a file of plain values. To continue, parse
+// Marked.Text and call Template.
 //
-// Lines with a reference, names alone and the names in except are skipped silently. Left reports the
-// other skipped lines: empty values, names that no key can have, and, if pick is nil, values that are
-// made of other variables of the file, like "${APP_NAME}/x". The caller shows Left.
+// Lines with a reference, names without a value and the names in except are skipped silently. Marked.Skipped reports
+// the other skipped lines, for the caller to show: empty values, names that no key can have, and, if pick is nil,
+// values that are made of other variables of the file, like "${APP_NAME}/x".
 //
-// Faults are a name that is assigned twice with different values, and a value that
-// readers take in two ways, unless literal says that it is meant as it is written.
+// A name that is assigned twice with different values is a fault.
+// So is an ambiguous value, unless literal says that it is meant as it is written.
 func (f *File) Mark(pick func(name string) bool, literal bool, except ...string) (Marked, []dsv.Fault) {
 	m := Marked{Values: make(map[string]dsv.Secret)}
 	var edits []edit
@@ -43,7 +43,7 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 			why = "is empty"
 		case noKey != nil:
 			why = "cannot be the name of a secret: write enc(OTHER_NAME) in the place of its value, and give that with --value OTHER_NAME=@FILE"
-		case pick == nil && len(f.variables(it)) > 0: // to store it would cut it off from them
+		case pick == nil && len(f.variables(it)) > 0: // Once stored, it would no longer follow those variables.
 			why = "is made of other variables"
 		}
 		if why != "" {
@@ -77,8 +77,8 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 	return m, nil
 }
 
-// filledIn is a variable that nobody takes for a part of a password: ${NAME}, with what
-// stands for an empty one, $HOME and the like, or the name of one in the file.
+// wholeVariable matches a text that is exactly one variable: ${NAME}, with an optional operator and default, or $NAME.
+// The form $NAME could also be part of a password, unless NAME is in the file or matches alwaysSet.
 var filledIn = regexp.MustCompile(`^\$(?:\{([A-Za-z_]\w*)(?:(:?[-=?+])([^{}]*))?\}|(\w+))$`)
 
 var alwaysSet = regexp.MustCompile(`^(HOME|PWD|USER|npm_package_\w+)$`)

@@ -109,7 +109,7 @@ func matrix(t *testing.T, dialect string, shapes []struct{ line, want string }, 
 	}
 }
 
-// untold are the nasty values in smart, without the lines for which Unlike names reader; "" is any.
+// unreported are the nasty values in smart, without the lines for which Incompatible names reader; "" is any.
 func untold(t *testing.T, reader string) rendering {
 	r := renderAll(t, "smart", nasty(), contexts[:1])
 	for _, u := range Unlike(r.text) {

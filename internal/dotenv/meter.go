@@ -2,17 +2,18 @@ package dotenv
 
 import "bytes"
 
-// Meter is told of the work on a file before it is done. A step is one byte that is looked at; time and memory grow
-// no faster than the steps (TestStepsBoundTimeAndMemory). An error ends the work, which must run inside Metered.
-// The nil Meter counts nothing.
+// Meter is called with the cost of work on a file before that work is done. A step is one byte that is examined.
+// Time and memory grow no faster than the steps (TestStepsBoundTimeAndMemory).
+// An error aborts the work, which must run inside Metered. The nil Meter counts nothing.
 type Meter func(steps int) error
 
-// pieceSteps is what a line, a reference or a variable counts beside its bytes: each gets records of its own.
+// stepsPerToken is what a line, a reference or a variable costs in addition to its bytes, since each needs
+// its own data structures.
 const pieceSteps = 128
 
 type stopped struct{ error }
 
-// Metered runs work with m. It returns the error of work, or the one with which m has ended it.
+// Metered runs work with m. It returns the error of work, or the error with which m has aborted it.
 func Metered(work func(Meter) error, m Meter) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -25,7 +26,7 @@ func Metered(work func(Meter) error, m Meter) (err error) {
 	return work(m)
 }
 
-// pass counts one look at b, in which each of the bytes in starts may begin a piece.
+// charge charges one scan of b, in which each of the bytes in starts may begin a token.
 func (m Meter) pass(b []byte, starts string) {
 	if m == nil {
 		return

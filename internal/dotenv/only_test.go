@@ -6,7 +6,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// With dsvctl run --only, a secret beside other text is judged as without it.
+// With dsvctl run --only, a secret that is embedded in other text is checked as without that flag.
 func TestOnlyKeepsTheRuleForOtherText(t *testing.T) {
 	for _, c := range []struct {
 		text, value string

@@ -17,12 +17,11 @@ var (
 	reference = regexp.MustCompile(`(secret|urlencode)\([\w./:@#%-]+( *\| *\w+)* *\)`)
 	disabled  = lazy.Regexp(`^[#\s]+(?:export\s+)?([A-Z][A-Z0-9_]*|[a-z][a-z_.]*)\s*=.*[\pL\pN]`)
 	word      = lazy.Regexp(`[\pL\pN]`)
-	inherited = regexp.MustCompile(`^(_?[A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$`) // as names alone are written
+	inherited = regexp.MustCompile(`^(_?[A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$`) // how a name without a value is usually spelt
 )
 
-// Plain lists, with their lines, what can still be read in the file: each value that has text
-// of its own beside references and variables, and each comment. Which of that is secret is for a
-// person to say.
+// ReadableParts lists, with their lines, what stays readable in the file: each comment, and each value that has text
+// besides references and variables. The user must decide whether any of that is secret.
 func (f *File) Plain() []string {
 	var out []string
 	tell := func(what string, line int) { out = append(out, fmt.Sprintf("%s (line %d)", what, line)) }
@@ -72,7 +71,8 @@ func lineRange(run [2]int) string {
 	return fmt.Sprintf("%d-%d", run[0], run[1])
 }
 
-// ownText reports text in a value beside references and variables, in ${NAME:-text}, or in a default.
+// hasLiteralText reports whether a value has text besides references and variables, including text in
+// ${NAME:-text} or in a default.
 func (f *File) ownText(it *item) bool {
 	own := it.own(f)
 	clear(own.value)

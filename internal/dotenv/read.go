@@ -48,8 +48,8 @@ func readDocker(text []byte) (out []entry, faults []dsv.Fault) {
 	return out, faults
 }
 
-// readSystemd reads as EnvironmentFile= does: the machine of
-// src/basic/env-file.c of systemd, which never fails but on names.
+// readSystemd reads as EnvironmentFile= does.
+// It follows the state machine in src/basic/env-file.c of systemd, which fails only on names.
 func readSystemd(text []byte) (out []entry, faults []dsv.Fault) {
 	r := systemdReader{cursor{text: text, line: 1}}
 	for r.more() {
@@ -127,10 +127,10 @@ func (r *systemdReader) quoted(out []byte) []byte {
 	return out
 }
 
-// shellName reports a name that a shell and systemd take.
+// shellName reports whether a shell and systemd accept a name.
 var shellName = regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString
 
-// What python-dotenv 1 reads: a blank or comment line, or an assignment.
+// These match what python-dotenv 1 reads: a blank or comment line, or an assignment.
 var (
 	pyNothing = regexp.MustCompile(`^[^\S\n]*(?:#[^\n]*)?(?:\n|$)`)
 	pyLine    = regexp.MustCompile(`^\s*(?:export[^\S\n]+)?(?:'([^']+)'|([^=#\s]+))[^\S\n]*(=[^\S\n]*(?:'((?:\\'|[^'])*)'|"((?:\\"|[^"])*)"|([^'"\n][^\n]*)?))?(?:[^\S\n]*#[^\n]*)?[^\S\n]*(?:\n|$)`)
@@ -177,14 +177,14 @@ func readPython(text []byte) ([]entry, []dsv.Fault) {
 // dialects write.
 type jsGrammar struct {
 	node  bool // as node itself, to which \r is two characters
-	fills bool // as dotenvx: all but single quotes are looked into for $
-	next  bool // as Next.js: it fills variables in whatever the quotes, and in what it has filled in, but for \$
+	fills bool // as dotenvx, which expands $ everywhere but in single quotes
+	next  bool // as Next.js, which expands variables in any quotes and recursively, except after \$
 }
 
 var nextDollar = regexp.MustCompile(`\\?\$`)
 var lookedUp = regexp.MustCompile(`^(encrypted:|op://|bw://)`) // by dotenvx, which may then run what it finds
 
-// jsLine is the expression of dotenv 18 itself.
+// jsLine is the regular expression that dotenv 18 itself uses.
 var jsLine = regexp.MustCompile("(?m)^\\s*(?:export\\s+)?([\\w.-]+)(?:\\s*=\\s*?|:\\s+?)(\\s*'(?:\\\\'|[^'])*'|\\s*\"(?:\\\\\"|[^\"])*\"|\\s*`(?:\\\\`|[^`])*`|[^#\\r\\n]+)?\\s*(?:#.*)?$")
 
 func (g jsGrammar) entries(text []byte) (out []entry, _ []dsv.Fault) {

@@ -19,7 +19,7 @@ func readSh(text []byte) (out []entry, faults []dsv.Fault) {
 			continue
 		}
 		e, fault := r.statement()
-		if fault != "" { // where the next statement begins is not known
+		if fault != "" { // It is unknown where the next statement begins.
 			return out, []dsv.Fault{invalid(e.line, "", fault)}
 		}
 		out = append(out, e)
@@ -62,8 +62,8 @@ func (r *shReader) value(export bool) (reading, string) {
 	const unclosed = "it has a quote that is never closed"
 	value := []byte{}
 	var places []int    // of $ and back-ticks
-	var patterns []span // and ~
-	double := false     // inside such quotes
+	var patterns []span // spans of glob patterns and ~
+	double := false     // inside double quotes
 	for r.more() && (double || r.peek() != '\n' && !blank(r.peek())) {
 		switch c := r.peek(); {
 		case c == '"':
@@ -106,9 +106,8 @@ func (r *shReader) value(export bool) (reading, string) {
 	return reading{value, active}, ""
 }
 
-// expansion takes a $ or back-tick and what belongs to it as it stands. It does
-// not look at quotes inside: Parse lets no reference stand after a command, so
-// the worst is a line of the template that is refused.
+// expansion consumes a $ or back-tick and the expansion that it begins, unchanged. It ignores quotes inside.
+// Parse allows no reference after a command, so at worst a line of the template is refused.
 func (r *shReader) expansion() []byte {
 	switch rest := r.text[r.pos:]; {
 	case rest[0] == '`':

@@ -18,7 +18,7 @@ import (
 // Kind says what a reference asks for.
 type Kind uint8
 
-// The kinds.
+// These are the kinds of references.
 const (
 	Secret  Kind = iota + 1 // secret(...): the value of a secret that exists
 	Enc                     // enc(NAME): stores a new secret
@@ -29,7 +29,7 @@ const (
 // for Enc and Literal. At most one of Version and At is set.
 type Ref struct {
 	Kind         Kind
-	Line         int // where it stands, from 1
+	Line         int // the line number, from 1
 	NS           dsv.Namespace
 	Key          dsv.Key
 	Version      uint64     // 0: not asked for
@@ -46,9 +46,8 @@ type Ref struct {
 	value        dsv.Secret // set by WithVariables; a variable that is no secret has neither Kind nor Key
 }
 
-// ID is the canonical form of what is named: "ns:KEY@3", without the parts that
-// are not given. Two references with one ID and one meaning of "own namespace"
-// name one version of one secret.
+// ID returns the canonical name of the secret, like "ns:KEY@3", without the parts that are not given.
+// Within one request, two references with the same ID name the same version of the same secret.
 func (r Ref) ID() string {
 	s := r.Key.String()
 	if !r.NS.IsZero() {
@@ -74,10 +73,10 @@ func (r Ref) ValueID() string {
 	return r.ID() + "#" + string(URLEncode([]byte(r.Field)))
 }
 
-// Span returns the bytes that r takes in its text, without the one at to.
+// Span returns the half-open range of bytes that r occupies in its text.
 func (r Ref) Span() (from, to int) { return r.at.from, r.at.to }
 
-// String is the reference as it is written in a file, but for a literal.
+// String returns the reference as it is written in a file. A literal is shown as enc(NAME).
 func (r Ref) String() string {
 	if r.ownNS {
 		r.NS = dsv.Namespace{}
@@ -94,7 +93,7 @@ func (r Ref) String() string {
 	return "enc(" + r.ID() + ")"
 }
 
-// fill is what stands in the place of r.
+// fill returns the bytes that replace r.
 func (r Ref) fill() []byte {
 	if r.Encoded {
 		return URLEncode(r.value.Reveal())
@@ -110,22 +109,22 @@ func URLEncode(value []byte) []byte {
 const encodes = "urlencode("
 
 var (
-	// refStart is a reference up to the end of the name in it. Behind a letter, digit or _ it is text.
+	// refStart matches a reference up to the end of the name in it. After a letter, digit or _, it is ordinary text.
 	refStart = regexp.MustCompile(`\b((?:secret|urlencode|enc)\()[\w./:@+#%-]*`)
 	heads    = map[string]Kind{"secret(": Secret, encodes: Secret, "enc(": Enc}
 )
 
-// refSyntax is what the references of one kind of file may be.
+// refSyntax describes the references that one kind of file allows.
 type refSyntax struct {
 	start   *regexp.Regexp // like refStart
 	filters []Filter
-	order   string // of its filters, for a fault
+	order   string // of its filters, for the text of a fault
 }
 
 var (
 	inEnvFile = refSyntax{refStart, []Filter{"", Base64, JSON}, "| b64 or | json, | urlencode or | file"}
 	inAnyText = refSyntax{
-		start:   regexp.MustCompile(`(?:\b|\\[nrt])((?:secret|urlencode)\()[\w./:@+#%-]*`), // An escape is no letter.
+		start:   regexp.MustCompile(`(?:\b|\\[nrt])((?:secret|urlencode)\()[\w./:@+#%-]*`), // A reference may directly follow an escape such as \n.
 		filters: []Filter{"", Base64, JSON, YAML, XML, Shell, Raw, TOML, Text, Compose, Properties, MySQL, PHP, Git, ConfigParser, GoINI},
 		order:   "one of | json, | yaml, | sh, | text, | b64 and the others of dsvctl render --help, | urlencode",
 	}
@@ -137,7 +136,8 @@ func ReferencesIn(text []byte) ([]Ref, []dsv.Fault) {
 	return refs, append(faults, fileFaults(refs)...)
 }
 
-// fileFaults refuses the filter file where no program is run, whose end would remove the file.
+// fileFaults refuses the filter file.
+// It works only when a program is run, since the file is removed when that program exits.
 func fileFaults(refs []Ref) (faults []dsv.Fault) {
 	for _, r := range refs {
 		if r.AsFile {
@@ -147,8 +147,8 @@ func fileFaults(refs []Ref) (faults []dsv.Fault) {
 	return faults
 }
 
-// refs returns the references in raw and what is wrong with others. at is the
-// place of raw in the text, line the line it begins on.
+// refs returns the valid references in raw, and faults for the malformed ones.
+// at is the offset of raw in the text, and line the line on which it begins.
 func (s refSyntax) refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 	for pos := 0; ; {
 		found := s.start.FindSubmatchIndex(raw[pos:])
@@ -246,12 +246,12 @@ func (r *Ref) setWhen(when string) error {
 	return nil
 }
 
-// wordByte is a byte of an identifier.
+// wordByte reports whether c may be part of an identifier.
 func wordByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '_'
 }
 
-// nameByte is a byte of the name of an assignment.
+// nameByte reports whether c may be part of the name of an assignment.
 func nameByte(c byte) bool {
 	return wordByte(c) || c == '.' || c == '-' || c == '[' || c == ']'
 }

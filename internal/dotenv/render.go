@@ -14,17 +14,15 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Render fills in the values of all references and writes the file for a
-// dialect, see the package comment. lookup is asked once for every reference,
-// also for Enc and Literal ones; false means that there is no value.
+// Render fills in the values of all references and writes the file for a dialect, see the package comment.
+// lookup is called once for every reference, also for Enc and Literal ones; false means that there is no value.
 //
 // For a reader that fills in no variables, "${APP_NAME}" becomes its value or is a fault, see WithVariables.
 //
-// All faults are listed, by line, and with a fault there is no output: no
-// value (CodeNotFound), a value that this dialect cannot hold, a line that it
-// cannot read (CodeUnprocessable). No fault holds a part of a value. Rendering
-// is deterministic, but for the end mark of a value for GitHub that has the usual one in it. The values are only read; the caller wipes them and the
-// output.
+// All faults are listed, by line, and with a fault there is no output: no value (CodeNotFound), a value that this
+// dialect cannot hold, a line that it cannot read (CodeUnprocessable). No fault holds a part of a value. Rendering is
+// deterministic, except for the random delimiter that GitHub's format needs if a value contains the usual one. The
+// values are only read; the caller wipes them and the output.
 func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
 	if faults := fileFaults(f.References()); len(faults) > 0 {
 		return nil, faults
@@ -48,11 +46,12 @@ func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, [
 	return write(full, to)
 }
 
-// write writes what WithVariables has returned. It takes the variables that the reader fills in out of f again.
+// write renders a file that WithVariables has returned.
+// First it removes from f the references for variables that the reader expands itself.
 func write(f *File, to Dialect) ([]byte, []dsv.Fault) {
 	d := to.of()
 	variable := func(r Ref) bool { return f.text[r.at.from] == '$' }
-	ours := func(r Ref) bool { // a variable that the reader does not fill in, or wrongly: dotenvx looks into its value again
+	ours := func(r Ref) bool { // We expand a variable that the reader does not expand, or expands wrongly, as dotenvx does by expanding its value again.
 		return variable(r) && (!d.fillsIn(r.at.of(f.text)) || d == dotenvx && bytes.ContainsRune(r.value.Reveal(), '$'))
 	}
 	for _, it := range f.items {
@@ -97,8 +96,8 @@ func (d *dialect) render(f *File) ([]byte, []dsv.Fault) {
 	return out, nil
 }
 
-// leaves reports whether a line stays untouched. One with \' does not: a shell would take the quotes of
-// all later lines the wrong way round, and run their values.
+// skips reports whether a line stays untouched.
+// A line with \' never does: a shell would pair the quotes of all later lines wrongly, and run their values.
 func (d *dialect) leaves(it *item) bool { return d == smart && len(it.refs) == 0 && !it.apostrophes }
 
 // renderItem returns the replacement of one value.
@@ -109,7 +108,7 @@ func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fau
 		return edit{}, new(cannotWrite(it.line, it.name, d, text))
 	} else if d == dotenvx && len(it.refs) > 0 && lookedUp.Match(want.value) {
 		return edit{}, new(cannotWrite(it.line, it.name, d, "it would decrypt this value, or look it up elsewhere"))
-	} else if d == smart && refStart.Match(want.value) { // else whoever writes one secret could name others
+	} else if d == smart && refStart.Match(want.value) { // Otherwise whoever writes one secret could make the file refer to others.
 		return edit{}, new(cannotWrite(it.line, it.name, d, "DSV would take this value for a reference, like secret(), on reading. If it is right, choose a --format and keep that file from DSV"))
 	}
 	for _, whole := range []bool{false, true} {
@@ -133,8 +132,8 @@ func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fau
 	return edit{}, new(cannotWrite(it.line, it.name, d, ""))
 }
 
-// line writes the whole line anew, for readers that take no blanks, export or comment
-// in it. A comment goes to a line of its own.
+// rewriteLine rewrites the whole line, for readers that accept no blanks, export or comment in it.
+// A comment moves to a line of its own.
 func (d *dialect) line(f *File, it *item, value []byte) edit {
 	rest := f.text[it.outer.to:it.all.to]
 	comment := bytes.TrimSpace(rest)
@@ -152,7 +151,7 @@ func (d *dialect) line(f *File, it *item, value []byte) edit {
 	return edit{it.all, out}
 }
 
-// filledIn is the value with the references replaced by values.
+// filledIn returns the value with the references replaced by values.
 func (it *item) filledIn(f *File, values [][]byte) reading {
 	if it.literal {
 		return reading{value: bytes.Clone(values[0])}
@@ -168,7 +167,7 @@ func (it *item) filledIn(f *File, values [][]byte) reading {
 	return want
 }
 
-// refuses names what no form of the dialect can hold.
+// rejectReason says why no quoting of the dialect can hold a name or value, or returns "".
 func (d *dialect) refuses(name string, value []byte) string {
 	switch {
 	case d.names != nil && !d.names(name):
@@ -187,7 +186,7 @@ func (d *dialect) refuses(name string, value []byte) string {
 	return ""
 }
 
-// ways lists how to write the value: in place first, then whole.
+// encoders lists the ways to write the value: first in place, and then rewritten in each quoting.
 func (d *dialect) ways(f *File, it *item, values [][]byte, want reading) []func() ([]byte, bool) {
 	out := []func() ([]byte, bool){func() ([]byte, bool) { return d.inPlace(f, it, values, want) }}
 	for _, form := range d.forms {
@@ -196,7 +195,7 @@ func (d *dialect) ways(f *File, it *item, values [][]byte, want reading) []func(
 	return out
 }
 
-// inPlace keeps the literal parts byte for byte, and the quotes.
+// inPlace replaces only the references. It keeps the quotes and the literal parts byte for byte.
 func (d *dialect) inPlace(f *File, it *item, values [][]byte, want reading) ([]byte, bool) {
 	how := form{quote: it.quote}
 	if it.literal || it.apostrophes || it.quote == '"' && d.escapes == "" || !d.endIsClear(how, want.value) {
@@ -219,7 +218,7 @@ func (d *dialect) inPlace(f *File, it *item, values [][]byte, want reading) ([]b
 	return append(out, f.text[it.value.to:it.outer.to]...), true
 }
 
-// whole writes the value anew in a form.
+// rewriteValue rewrites the whole value in a quoting.
 func (d *dialect) whole(f *File, it *item, how form, want reading) ([]byte, bool) {
 	if !d.endIsClear(how, want.value) || how.quote == 0 && !d.bare(want.value, it.export) {
 		return nil, false
@@ -245,7 +244,7 @@ func (d *dialect) endIsClear(how form, value []byte) bool {
 	return !bytes.HasSuffix(value, []byte{'\\'}) || !(how.quote == '\'' && d.lineEnd || how.quote == '"' && d == python)
 }
 
-// reads reports whether the dialect takes the line with the edit as it is meant.
+// roundTrips reports whether the dialect parses the edited line to the intended value.
 func (d *dialect) reads(f *File, it *item, e edit, want reading) bool {
 	line := apply(it.all.of(f.text), []edit{{span{e.from - it.all.from, e.to - it.all.from}, e.with}})
 	defer clear(line)
@@ -255,13 +254,13 @@ func (d *dialect) reads(f *File, it *item, e edit, want reading) bool {
 	return len(faults) == 0 && len(got) == 1 && d.same(got[0], it, want)
 }
 
-// Unlike lists the lines of what smart has written that a common reader takes in
-// another way, or not at all. Detail names these readers.
+// Incompatible lists the lines of smart's output that a common reader parses differently, or not at all.
+// Detail names these readers.
 func Unlike(text []byte) []dsv.Fault {
 	return unlike(text, node, npm, next, dotenvx, python, compose, sh)
 }
 
-// UnlikeInServices is Unlike for docker --env-file and systemd. Docker differs about every quote.
+// IncompatibleInServices is like Incompatible for docker --env-file and systemd. Docker parses every quote differently.
 func UnlikeInServices(text []byte) []dsv.Fault { return unlike(text, docker, systemd) }
 
 var variableName = regexp.MustCompile(`\w+`)
@@ -284,7 +283,7 @@ func unlike(text []byte, readers ...*dialect) []dsv.Fault {
 		dollars[it.name] = again || !want.expands() && bytes.ContainsRune(want.value, '$')
 		for _, d := range readers {
 			if d == next && want.expands() && !slices.ContainsFunc(want.active, func(a span) bool { return bytes.ContainsAny(a.of(want.value), ":-=?+`(") }) {
-				continue // it fills ${NAME} in, too, but takes x for ${NAME:-x} even if the file sets NAME
+				continue // Next.js expands ${NAME} too, but takes x for ${NAME:-x} even if the file sets NAME.
 			}
 			ignored := func(a span) bool { return !d.fillsIn(a.of(want.value)) }
 			if d == python && !d.endIsClear(form{quote: it.quote}, want.value) {
@@ -301,27 +300,27 @@ func unlike(text []byte, readers ...*dialect) []dsv.Fault {
 	return out
 }
 
-// same reports whether the entry that was read is what was to be written. The same
-// parts of the value must be active, so none inside a value that was filled in.
+// same reports whether the parsed entry is what was to be written.
+// The same parts of the value must be active, which excludes any part of a filled-in value.
 func (d *dialect) same(got entry, it *item, want reading) bool {
 	return got.name == it.name && !got.alone && bytes.Equal(got.value, want.value) &&
 		slices.Equal(d.activeAt(got.reading), d.activeAt(want))
 }
 
-// fillsIn reports whether the dialect puts the value of variable in its place. Python's
-// knows no more than ${NAME}: it takes an empty one for set in ${NAME:-x}.
+// expands reports whether the dialect's reader expands variable correctly.
+// python-dotenv does so only for ${NAME}: in ${NAME:-x} it treats an empty variable as set.
 func (d *dialect) fillsIn(variable []byte) bool {
 	return d.fills != "" && (d.fills != "${" || bytes.HasPrefix(variable, []byte("${")) && !bytes.ContainsAny(variable, ":-=?+"))
 }
 
-// activeAt lists where the parts begin that are active in this dialect.
+// activeAt returns the start of each part that is active in this dialect.
 func (d *dialect) activeAt(r reading) []int {
 	return lists.Pick(r.active, func(a span) (int, bool) {
 		return a.from, strings.IndexByte(d.fills, r.value[a.from]) >= 0 && (d.fills != "${" || bytes.HasPrefix(r.value[a.from:], []byte(d.fills)))
 	})
 }
 
-// verify reads the whole output again.
+// verify parses the whole output again, and checks that it has the intended values.
 func (d *dialect) verify(f *File, out []byte) []dsv.Fault {
 	f.meter.pass(out, "$")
 	got, faults := d.read(out)

@@ -140,7 +140,7 @@ func TestRenderRefuses(t *testing.T) {
 	}
 }
 
-// TestUnlike: smart says which lines of people not every program reads alike.
+// TestIncompatible checks that smart reports which hand-written lines not every program reads alike.
 func TestUnlike(t *testing.T) {
 	var got []string
 	for _, u := range Unlike([]byte("A=1\nB='x y'\nC=a#b\nD=a b\nE=${A}\nF=\"a\\tb\"\nG=`x`\nI=${A:-x}\nJ=x$A\nK=\"a\\\\\"\nH")) {

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// In returns r in a request to the namespace ns for the time at, which is zero for now.
+// In returns r with the defaults of a request filled in: the namespace ns, and the time at, which is zero for now.
 func (r Ref) In(ns dsv.Namespace, at time.Time) Ref {
 	if r.NS.IsZero() {
 		r.NS, r.ownNS = ns, true
@@ -36,8 +36,9 @@ func Lookup(ns dsv.Namespace, at time.Time, known map[string]dsv.Secret) func(Re
 	}
 }
 
-// fitsFiltered reports whether what b64 or json makes of any secret is harmless at its place in a value.
-// Base64 is, except in a URL or path, where / and + mean something. A string of JSON is, where JSON has a value.
+// fitsFiltered reports whether the output of b64 or json is harmless at its place in a value, whatever the secret is.
+// Base64 is harmless except in a URL or path, where / and + have a meaning.
+// A JSON string is harmless where JSON expects a value.
 func (f *File) fitsFiltered(r Ref, value []byte, places []span, refs []Ref, at span) bool {
 	f.meter.pass(value, "")
 	switch {
@@ -74,7 +75,7 @@ func RenderTemplate(template []byte, lookup func(Ref) (dsv.Secret, bool), to Dia
 	return rendered, faults
 }
 
-// Names returns a file that has the references and nothing else, each on the line where it stood.
+// ReferencesOnly returns a file that has the references and nothing else, each on its original line.
 // A node needs no more, so it sees no comment and no plain value.
 func Names(refs []Ref) []byte {
 	var text []byte
@@ -90,8 +91,8 @@ func Names(refs []Ref) []byte {
 	return text
 }
 
-// Opened returns the text of f for a person to edit: each line NAME=secret(NAME) has its value, if
-// Mark would take that value from there again. It also returns the names of these lines.
+// ForEditing returns the text of f for the user to edit. Each line NAME=secret(NAME) shows its value, provided that
+// Mark would read the same value back. It also returns the names of these lines.
 func (f *File) Opened(lookup func(Ref) (dsv.Secret, bool)) (text []byte, names []string) {
 	var edits []edit
 	for _, it := range f.items {
@@ -112,8 +113,8 @@ func (f *File) Opened(lookup func(Ref) (dsv.Secret, bool)) (text []byte, names [
 // NothingStored ends the text of every Refusal.
 const NothingStored = "nothing was stored or written"
 
-// Refusal returns one error for all faults of a file, each once and sorted by line. The gravest fault sets its kind:
-// first an invalid file, then missing rights, then a missing secret, then a secret that exists.
+// Refusal returns one error for all faults of a file, each once and sorted by line. The most severe fault sets its
+// kind: first an invalid file, then missing rights, then a missing secret, then a secret that exists.
 func Refusal(name string, faults []dsv.Fault) *dsv.Error {
 	told := map[dsv.Fault]bool{}
 	faults = slices.DeleteFunc(slices.Clone(faults), func(f dsv.Fault) bool {

@@ -13,12 +13,12 @@ type span struct{ from, to int }
 
 func (s span) of(b []byte) []byte { return b[s.from:s.to] }
 
-// grammar is how a line is read: smart, its template form, or compose.
+// grammar has the options for parsing a line. There is one for smart, one for its templates, and one for compose.
 type grammar struct {
 	template     bool   // enc("...") is a value of its own
 	tabComment   bool   // a tab before # begins a comment, not only a space
 	hashValue    bool   // "A= # x" is "# x", not empty
-	bareDollar   bool   // \$ without quotes is a $ that nobody fills in
+	bareDollar   bool   // \$ without quotes is a literal $
 	singleEscape bool   // \' inside single quotes is a quote
 	dollarPair   bool   // $$ outside single quotes is one $
 	noTicks      bool   // back-ticks are never active
@@ -44,13 +44,13 @@ type statement struct {
 	name   string // never empty
 	export bool
 	equals bool // it has a =
-	alone  bool // it has none, and nothing else
+	alone  bool // it has neither = nor a value
 	quote  byte // 0, ' or "
 	outer  span // the value with its quotes
-	value  span // the value without
-	// literal: the value is enc("..."): outer is all of it, value and quote those of the literal
+	value  span // the value without its quotes
+	// literal means that the value is enc("..."). Then outer is all of that, and value and quote are those of the literal.
 	literal bool
-	// apostrophes: the value has \' in single quotes, as python-dotenv writes an apostrophe
+	// apostrophes means that the value has \' in single quotes, which is how python-dotenv writes an apostrophe.
 	apostrophes bool
 }
 
@@ -61,7 +61,7 @@ func (st statement) grammar() grammar {
 	return g
 }
 
-// cursor is a place in a text.
+// cursor is a position in a text.
 type cursor struct {
 	text      []byte
 	pos, line int
@@ -69,7 +69,7 @@ type cursor struct {
 
 func (c *cursor) more() bool { return c.pos < len(c.text) }
 
-// peek is the next byte, or a line end at the end.
+// peek returns the next byte, or a line end at the end of the text.
 func (c *cursor) peek() byte {
 	if c.more() {
 		return c.text[c.pos]
@@ -87,7 +87,7 @@ func (c *cursor) take(n int) []byte {
 
 func (c *cursor) next() byte { return c.take(1)[0] }
 
-// through reads up to end and that byte too, or all of the rest if there is none.
+// through consumes up to and including the byte end, or all the rest if there is none.
 func (c *cursor) through(end byte) (before []byte, found bool) {
 	before, after, found := bytes.Cut(c.text[c.pos:], []byte{end})
 	c.take(len(c.text) - c.pos - len(after))
@@ -96,7 +96,7 @@ func (c *cursor) through(end byte) (before []byte, found bool) {
 
 func (c *cursor) blanks() { c.word(blank) }
 
-// word reads the bytes that are part of one.
+// word consumes bytes as long as part reports true, and returns them.
 func (c *cursor) word(part func(byte) bool) string {
 	from := c.pos
 	for c.more() && part(c.text[c.pos]) {
@@ -138,7 +138,7 @@ func (g grammar) scan(text []byte) ([]statement, []dsv.Fault) {
 	return s.out, s.faults
 }
 
-// nextLine refuses a CR alone, where some programs begin a line and others read on.
+// nextLine skips to the next line. It refuses a lone CR, which only some programs treat as a line end.
 func (s *scanner) nextLine() {
 	line, _, _ := bytes.Cut(s.text[s.pos:], []byte{'\n'})
 	if i := bytes.IndexByte(line, '\r'); i >= 0 && i < len(line)-1 {
@@ -166,7 +166,7 @@ func (s *scanner) statement() {
 			st.name = "" // it may be a line of a secret value that lost its quotes
 		}
 		s.faults = append(s.faults, invalid(st.line, st.name, text))
-		if s.line == st.line { // else it is after a value of many lines that was read
+		if s.line == st.line { // Otherwise a value of several lines was read, and scanning resumes after it.
 			s.pos = st.all.from
 		}
 	}
@@ -192,7 +192,7 @@ func (s *scanner) name() (name string, export bool) {
 	return name, false
 }
 
-// assignment reads from the end of the name up to the line end; "" or the fault.
+// assignment reads from the end of the name up to the line end. It returns the text of a fault, or "".
 func (s *scanner) assignment(st *statement) string {
 	name := s.pos
 	s.blanks()
@@ -322,8 +322,7 @@ func (s *scanner) literal(st *statement) string {
 
 func blank(c byte) bool { return c == ' ' || c == '\t' }
 
-// atEnd reports the end of the line: LF, CR LF, a CR that ends the text, or
-// the end of the text.
+// atEnd reports whether the scanner is at the end of a line: LF, CR LF, a CR that ends the text, or the end of the text.
 func (s *scanner) atEnd() bool {
 	rest := s.text[s.pos:]
 	return len(rest) == 0 || rest[0] == '\n' || rest[0] == '\r' && (len(rest) == 1 || rest[1] == '\n')

@@ -9,12 +9,12 @@ import (
 	"unicode/utf8"
 )
 
-// script is a program of assignments for a shell, with every value in single quotes.
+// script is the layout of a shell script of assignments, with every value in single quotes.
 type script struct {
 	head, equals string // before a name, and between it and the value
-	quotes       string // what ends a value, if nothing stands before it
-	escape       string // what that is; "" = the same quote once more
-	bom          bool   // without it, other characters than those of ASCII are misread
+	quotes       string // the characters that must be escaped in a value
+	escape       string // what precedes them; "" doubles the character
+	bom          bool   // without a byte order mark, non-ASCII characters are misread
 }
 
 var (
@@ -50,7 +50,7 @@ func writeGitHub(_ string, all []entry) []byte {
 	for _, e := range all {
 		end := "DSV_END"
 		for bytes.Contains(e.value, []byte(end)) {
-			end += "_" + rand.Text() // whoever chose the value cannot make this go on
+			end += "_" + rand.Text() // The suffix is random, so no value can be crafted to prolong this loop.
 		}
 		out = append(append(out, e.name+"<<"+end+"\n"...), e.value...)
 		out = append(out, "\n"+end+"\n"...)
@@ -58,7 +58,7 @@ func writeGitHub(_ string, all []entry) []byte {
 	return out
 }
 
-// githubName reports a name that a step may set.
+// githubName reports whether a step of a GitHub workflow may set a name.
 func githubName(s string) bool {
 	return !strings.HasPrefix(s, "GITHUB_") && !strings.HasPrefix(s, "RUNNER_") && s != "NODE_OPTIONS"
 }

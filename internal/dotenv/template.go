@@ -13,12 +13,12 @@ type Store struct {
 	Key   dsv.Key
 	Line  int // of the first enc() that asks for it
 	Value dsv.Secret
-	given bool // Value is the one that was handed in; else it comes from the file, and is in memory of its own
+	given bool // Value is the caller's; otherwise it is a copy from the file
 }
 
 // Plan is what the enc()s of a file ask for.
 type Plan struct {
-	Stores   []Store     // one a name, in the order of the file
+	Stores   []Store     // one for each name, in the order of the file
 	Missing  []Ref       // the enc()s (first of each name) that no source has a plaintext for
 	Template []byte      // the file with only secret()s left; nil while something is missing
 	Settled  []dsv.Fault // as in Marked
@@ -38,11 +38,10 @@ func (p Plan) Wipe() {
 // be kept: enc(NAME) becomes secret(NAME), and so does the assignment NAME=...
 // that supplied the plaintext. All else is kept byte for byte.
 //
-// What is missing is not a fault: a caller with other sources (an environment,
-// a prompt) asks them and calls again. Faults, all of them, by line: values
-// for a name that no enc() asks for; a literal whose name has a value too; a
-// name with two different plaintexts; a plaintext that
-// readers take in two ways, unless literal says that it is meant as it is written.
+// A missing plaintext is not a fault: a caller with other sources, such as an environment or a prompt, gets it from
+// there and calls again. All faults are returned, sorted by line. They are a value for a name that no enc() asks for; a
+// literal whose name has a value too; a name with two different plaintexts; and an ambiguous plaintext, unless literal
+// says that it is meant as it is written.
 func (f *File) Template(values map[string]dsv.Secret, literal bool) (Plan, []dsv.Fault) {
 	t := templater{file: f, values: values, literal: literal, stores: make(map[string]int)}
 	t.literals()
@@ -86,7 +85,7 @@ func (t *templater) store(name string, s Store) {
 	t.plan.Stores = append(t.plan.Stores, s)
 }
 
-// literals go first, so that an enc(NAME) elsewhere finds them.
+// literals stores each enc("literal"). It runs first, so that an enc(NAME) elsewhere finds them.
 func (t *templater) literals() {
 	f := t.file
 	for _, it := range f.items {

@@ -157,7 +157,7 @@ func TestMark(t *testing.T) {
 	}
 }
 
-// What other values are made of is stored, however harmless it looks, unless a person says otherwise.
+// What other values are made of is stored, however harmless it looks, unless the user says otherwise.
 func TestMarkGuessesNothing(t *testing.T) {
 	in := "APP_URL=http://shop.example\nASSETS=\"${APP_URL}/assets\"\nNAME='My Shop'\nMAIL=\"$NAME\"\nPASSWORD_RESET=$APP_URL/reset\nUSERNAME=app\n" +
 		"DB_PASSWORD=a!b\nPIN=c!d\nDB=postgres://${USERNAME}:${DB_PASSWORD}@db/app\nCREDS=me:s3cret\nBOTH=me:12345\nY=http://${BOTH}@h/\nDBPASS=e!f\nDSN=host=db password=${DBPASS}\nX=https://$CREDS@h/\nREDIS=redis://:$PIN@${RHOST}/0\nRHOST=redis:6379\nHOOK=https://chat.example/1/Zm9vYmFyYmF6cXV4\nSAY=$HOOK/text\n" +

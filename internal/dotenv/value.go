@@ -8,15 +8,14 @@ import (
 	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
-// reading is what a reader makes of a value: its bytes, and the parts of them
-// that are active, ascending and apart.
+// parsedValue is a value as a reader parses it: its bytes, and its active parts, which are sorted and do not overlap.
 type reading struct {
 	value  []byte
 	active []span
 }
 
-// decode reads raw, the text between such quotes. candidates are the places in
-// the value of $ and back-ticks that nothing protects.
+// decode decodes raw, the text inside the given quotes.
+// candidates are the offsets in the value of each $ and back-tick that is neither escaped nor quoted.
 func (g grammar) decode(raw []byte, quote byte) (value []byte, candidates []int) {
 	value = make([]byte, 0, len(raw))
 	for i := 0; i < len(raw); i++ {
@@ -58,9 +57,9 @@ func (g grammar) read(raw []byte, quote byte) reading {
 	return reading{value, expansions(value, candidates)}
 }
 
-// expansions are the parts of value that some reader would replace, if the $
-// and back-ticks at these places are not protected. Where only a shell could
-// tell how far one goes (commands, quotes inside braces), it goes to the end.
+// expansions returns the parts of value that some reader would expand, given the offsets of each unprotected $ and
+// back-tick. If only a shell could find the end of an expansion (commands, quotes inside braces), it extends to
+// the end of the value.
 func expansions(value []byte, candidates []int) []span {
 	var out []span
 	behind := 0
@@ -78,8 +77,8 @@ func expansions(value []byte, candidates []int) []span {
 
 const wordBytes = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 
-// expansionEnd is where the expansion that begins with the $ or back-tick at i
-// ends; i if the $ is just a $ to every reader.
+// expansionEnd returns the end of the expansion that begins with the $ or back-tick at i.
+// It returns i if no reader expands that $.
 func expansionEnd(b []byte, i int) int {
 	if b[i] == '`' {
 		return len(b)
@@ -103,11 +102,11 @@ func expansionEnd(b []byte, i int) int {
 	return i
 }
 
-// hash is where a password hash begins, like $2b$12$…, $argon2id$… or Django's
-// pbkdf2_sha256$…: its $ are part of it, whatever follows them.
+// passwordHash matches the start of a password hash, like $2b$12$…, $argon2id$… or Django's pbkdf2_sha256$…. Each $ in
+// it is literal, whatever follows.
 var hash = lazy.Regexp(`(^|[^\w$])((pbkdf2_sha\d+|bcrypt_sha256|argon2|scrypt)\$|\$(1|2[abxy]?|5|6|7|y|gy|md5|sha1|apr1|P|H|S|scrypt|argon2[a-z]*|bcrypt[a-z0-9-]*|pbkdf2[a-z0-9-]*)\$)`)
 
-// expands reports whether some reader puts something else in the place of a part.
+// expands reports whether some reader expands a part of the value. A password hash does not count.
 func (r reading) expands() bool {
 	if len(r.active) == 0 {
 		return false

@@ -11,17 +11,17 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// written is a variable in the text of a value, or one that a back-slash protects.
+// variableInText matches a variable in the text of a value, including one that a back-slash escapes.
 var written = regexp.MustCompile(`\\?\$(?:\{([A-Za-z_]\w*)(?:(:?[-=?+])([^{}]*))?\}|(\w+))`)
 
-// maxFilled limits the bytes of all values with variables in one file: more than an
-// environment holds, less than what values that double from line to line would take.
+// maxFilled limits the total size of all values with variables in one file.
+// It is more than an environment holds, and stops values that double from line to line.
 const maxFilled = 4 << 20
 
-// WithVariables is f with the values of lookup, and with a reference in the place of each variable that
-// programs fill in, like "${APP_NAME}": all that holds for secrets in a value
-// holds for them. Their values come from the lines above, or from getenv if f does not assign them. A value stays
-// as it is written if one of its variables is not set, or if its $ may be part of a password.
+// WithVariables returns f with the values from lookup. It also turns each variable that programs expand, like
+// "${APP_NAME}", into a reference, so all rules for secrets in a value apply to variables too. A variable's value comes
+// from the lines above, or from getenv if f does not assign it. A value stays as it is written if one of its variables
+// is not set, or if its $ may be part of a password.
 func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(string) (string, bool)) *File {
 	out := f.withValues(lookup)
 	if len(out.faults) > 0 {
@@ -88,16 +88,16 @@ func (f *File) Needs(names []string) []string {
 	return out
 }
 
-// variables lists the variables of it as filledIn takes them apart; none if one of them is not
-// certain: a $ may be part of a password, but not ${NAME}, nor $NAME where the file has a NAME
-// and no letter or digit stands before it.
+// variables returns the matches of wholeVariable for the variables of an item. It returns none if any of them could be
+// part of a password instead. ${NAME} is certainly a variable, and so is $NAME if the file assigns NAME and no letter
+// or digit precedes the $.
 func (f *File) variables(it *item) [][][]byte {
 	own := it.own(f) // empty for a name alone, and for a literal
 	if !own.expands() {
 		return nil
 	}
 	var out [][][]byte
-	behind := 0 // the variable before
+	behind := 0 // the end of the previous variable
 	for _, a := range own.active {
 		m := filledIn.FindSubmatch(a.of(own.value))
 		if m == nil || len(m[4]) > 0 && (!f.assigned(string(m[4])) && !alwaysSet.Match(m[4]) || a.from > behind && wordByte(own.value[a.from-1]) && own.value[a.from-1] != '_') {
@@ -112,13 +112,13 @@ func (f *File) variables(it *item) [][][]byte {
 type variables struct {
 	*File
 	getenv func(string) (string, bool)
-	above  map[string][]byte // values of the lines before; nil: one that is not filled in
-	refs   map[string]Ref    // of those that are one secret
-	seen   map[string]int    // lines before, by name
-	left   int               // of maxFilled
+	above  map[string][]byte // the values of earlier lines; nil for a value that is not expanded
+	refs   map[string]Ref    // for those values that are a single secret
+	seen   map[string]int    // how many earlier lines have each name
+	left   int               // what remains of maxFilled
 }
 
-// find returns a reference for each variable of it. It is not ok if one has no value.
+// find returns a reference for each variable of an item. ok is false if a variable has no value.
 func (v *variables) find(it *item) (found []Ref, ok bool) {
 	want := v.variables(it)
 	if len(want) == 0 {
@@ -151,8 +151,8 @@ func (v *variables) find(it *item) (found []Ref, ok bool) {
 	return found, len(found) == len(want)
 }
 
-// value finds a variable in it. or is what stands before the text for an empty one: of all
-// that a shell knows there, other readers know only :-.
+// value looks up a variable of an item. operator and text are the parts of ${NAME:-text}. Of the shell's operators only
+// :- is supported, since other readers know no other.
 func (v *variables) value(it *item, name, or string, text []byte) (value []byte, ref Ref, ok bool) {
 	value, above := v.above[name]
 	switch {
@@ -161,7 +161,7 @@ func (v *variables) value(it *item, name, or string, text []byte) (value []byte,
 			v.above[name] = nil // a shell assigns it, others do not
 		}
 		return nil, Ref{}, false
-	case above && (name == it.name || v.seen[name] == len(v.names[name])): // else readers differ about which is meant
+	case above && (name == it.name || v.seen[name] == len(v.names[name])): // Otherwise readers disagree about which line is meant.
 		ref, ok = v.refs[name], value != nil
 	case v.assigned(name) && name != it.name:
 		return nil, Ref{}, false
@@ -174,10 +174,10 @@ func (v *variables) value(it *item, name, or string, text []byte) (value []byte,
 	if or == "" || len(value) > 0 || above && !ok {
 		return value, ref, ok
 	}
-	return text, Ref{}, !bytes.ContainsAny(text, "$`") && (it.quote != 0 || !bytes.ContainsAny(text, `"'\\`)) // else readers differ
+	return text, Ref{}, !bytes.ContainsAny(text, "$`") && (it.quote != 0 || !bytes.ContainsAny(text, `"'\\`)) // Otherwise readers disagree.
 }
 
-// Unfilled has a fault for each value in which WithVariables has left a ${NAME}. A program would take
+// UnexpandedFaults returns a fault for each value in which WithVariables has left a ${NAME}. A program would take
 // that text for the value.
 func (f *File) Unfilled() (faults []dsv.Fault) {
 	for _, it := range f.items {
@@ -213,8 +213,8 @@ var (
 	nestedOrDefault = lazy.Regexp(nestedVariable + `|^\$\{[A-Za-z_]\w*:?[-=?+][^}]*\}`)
 )
 
-// defaultFaults has a fault for each value of that form, which is plainly meant to be expanded, but which
-// [File.variables] cannot take apart.
+// defaultFaults returns a fault for each value that matches form, and so is clearly meant to be expanded, but that
+// [File.variables] cannot parse.
 func (f *File) defaultFaults(form *regexp.Regexp) (faults []dsv.Fault) {
 	for _, it := range f.items {
 		if !bytes.Contains(it.value.of(f.text), []byte("${")) {
@@ -231,7 +231,7 @@ func (f *File) defaultFaults(form *regexp.Regexp) (faults []dsv.Fault) {
 	return faults
 }
 
-// TooEarly has a fault for each variable that only a later line sets. Most readers fill in nothing for it.
+// ForwardReferenceFaults returns a fault for each variable that only a later line sets. Most readers expand it to nothing.
 func (f *File) TooEarly() (faults []dsv.Fault) {
 	for _, it := range f.items {
 		for _, m := range f.variables(it) {
