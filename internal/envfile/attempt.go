@@ -59,8 +59,8 @@ func (a *attempt) run(ctx context.Context) error {
 	return a.store(ctx)
 }
 
-// authorize reports whether the caller has verbs on a secret. It keeps a refusal that no right would mend, such as
-// that of a protected prefix, so that the caller learns its reason.
+// authorize reports whether the caller has verbs on a secret. It keeps a refusal that more rights would not fix, such
+// as that of a protected prefix, so that the caller learns its reason.
 func (a *attempt) authorize(verbs auth.Verb, p dsv.Path) bool {
 	err := a.caller.Authorize(verbs, p)
 	if a.refused == nil && dsv.CodeOf(err) != dsv.CodeDenied {

@@ -1,6 +1,6 @@
 // Package envfile serves a .env file in a gateway or an end-to-end client: it stores the file's enc() values and reads
 // its secret() references, all or none. Start at [Process]. Package dotenv has the syntax, and [Secrets] does every
-// read and write, so a file tells a caller nothing that single requests would not.
+// read and write, so a file reveals nothing to a caller that single requests would not.
 //
 // A file is parsed once (parse.go). An attempt (attempt.go) then reads the secrets that the file names
 // (read.go), decides what each reference needs (resolve.go), renders the answer (render.go) and writes one

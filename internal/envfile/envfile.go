@@ -11,7 +11,7 @@ import (
 // Request is a .env file, and what to do with it.
 type Request struct {
 	dsv.EnvRequest
-	Namespace dsv.Namespace // takes the enc() values, and is the default for references
+	Namespace dsv.Namespace // stores the enc() values, and is the default for references
 	Meta      request.Meta  // of the write; Process sets its preconditions
 	MaxValue  int           // bytes of an enc() value; 0 means dsv.MaxValue
 	Quota     Quota         // nil if the process serves no other caller
@@ -30,10 +30,10 @@ var (
 
 // Process stores the enc() values of a file and reads its secret() references, all or none.
 //
-// Each namespace is read as of one point in the log. What is read in the request's own namespace is a
-// precondition of the write, so those reads and the write are one point. An enc() whose secret already has
-// the value changes nothing, so a request can be repeated. Both need the verb read on all secrets that the file
-// stores. The caller wipes the values in the result.
+// Each namespace is read as of one point in the log.
+// What is read in the request's own namespace is a precondition of the write, so those reads and the write are atomic.
+// An enc() whose secret already has the value changes nothing, so a request can be repeated.
+// Both need the verb read on all secrets that the file stores. The caller wipes the values in the result.
 func Process(ctx context.Context, secrets Secrets, req Request) (dsv.Env, error) {
 	f := &file{Request: req, secrets: secrets}
 	err := f.parse(ctx)

@@ -17,9 +17,9 @@ var errTooMuchWork = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge,
 	"the file has too many lines, variables, references or bytes of values for a node: "+
 		"split it, or use dsvctl env render")
 
-// metered runs work in the caller's turn at the processor. It stops the work when ctx ends, after maxSteps,
-// or when the caller's quota of memory is used up. reserved counts the steps whose memory is reserved
-// already, so that work which is repeated is charged once.
+// metered runs work when it is the caller's turn to use the processor.
+// It aborts the work when ctx is done, after maxSteps, or when the caller's quota of memory is used up.
+// reserved counts the steps whose memory is already reserved, so that repeated work is charged once.
 func (f *file) metered(ctx context.Context, reserved *int, work func(dotenv.Meter) error) error {
 	if f.Quota != nil {
 		end, err := f.Quota.Turn(ctx)

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 )
 
-// The limits of a file.
+// These are the limits of a file.
 const (
 	MaxText  = 1 << 20 // bytes
 	maxLines = 50_000
@@ -97,8 +97,8 @@ func textTooLarge(limit int, unit string) error {
 	return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "text", Detail: fmt.Sprintf("is larger than %d %s", limit, unit)}
 }
 
-// paths returns each secret that the file names, once. It returns none if the file only reads, since no right then
-// decides how it is served.
+// paths returns each secret that the file names, once.
+// It returns none if the file only reads, since the caller's rights then do not affect how it is processed.
 func (f *file) paths() (all []dsv.Path) {
 	if !slices.ContainsFunc(f.refs, func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret }) {
 		return nil

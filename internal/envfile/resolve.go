@@ -56,7 +56,7 @@ func (a *attempt) stateOf(r dotenv.Ref) string {
 		return dsv.RefFound
 	case r.HasDefault && dsv.CodeOf(err) == dsv.CodeNotFound:
 		return dsv.RefDefault
-	case r.HasDefault && r.Back > 0 && dsv.CodeOf(err) == dsv.CodeDestroyed, // That is how a rotation ends.
+	case r.HasDefault && r.Back > 0 && dsv.CodeOf(err) == dsv.CodeDestroyed, // That is how a rotation retires its previous value.
 		r.HasDefault && r.Back > 0 && dsv.CodeOf(err) == dsv.CodeDeleted,
 		r.HasDefault && err == errEarlierExpired:
 		return dsv.RefDefault
@@ -109,7 +109,7 @@ func lacksOptions(old dsv.Found, given dsv.Op) bool {
 	return given.JSON && !old.JSON || outlives || otherDue
 }
 
-// given returns what the request says about a key beside its text, or the zero Op.
+// givenOp returns the value and options that the request has for a key outside the file's text, or the zero Op.
 func (f *file) given(key dsv.Key) dsv.Op {
 	for _, op := range f.Values {
 		if op.Key == key {

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 )
 
-// Secrets is a cluster as one caller reaches it: in a gateway, or from an end-to-end client.
+// Secrets is one caller's access to a cluster: in a gateway, or from an end-to-end client.
 type Secrets interface {
 	// Read answers all questions as of one point in the log.
 	Read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error)
@@ -16,16 +16,17 @@ type Secrets interface {
 	Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error)
 	// Answered returns the state of one of the caller's idempotency keys.
 	Answered(ctx context.Context, ns dsv.Namespace, key string) (request.KeyState, error)
-	// Caller returns the caller, who is then asked only about these secrets. For a file that only reads there are none.
-	// The caller may then authorize every read, if Read gives the forbidden ones the answer auth.ErrDenied.
+	// Caller returns the caller, for authorizing only these secrets. For a file that only reads there are none.
+	// The Caller may then allow every read, provided that Read answers the forbidden ones with auth.ErrDenied.
 	Caller(ctx context.Context, secrets []dsv.Path) (Caller, error)
 }
 
-// Caller tells which lines of a file are allowed. Each read and write is authorized again where it is served.
+// Caller decides which lines of a file are allowed. Each read and write is authorized again where it is served.
 type Caller interface {
-	// Authorize is asked where a refusal is a fault. One with dsv.CodeDenied concerns its line, and any other the file.
+	// Authorize is called where a refusal is a fault.
+	// A refusal with dsv.CodeDenied concerns only its line, and any other the whole file.
 	Authorize(verbs auth.Verb, p dsv.Path) error
-	// Can is asked where the answer only selects how the file is served.
+	// Can is called where the result only selects how the file is processed.
 	Can(verbs auth.Verb, p dsv.Path) bool
 	String() string
 }

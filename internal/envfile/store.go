@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 )
 
-// maxDerivedKeys bounds the rejected attempts, of all requests together, that one idempotency key outlasts.
+// maxDerivedKeys bounds the rejected attempts under one idempotency key, across all requests.
 const maxDerivedKeys = 512 * maxAttempts
 
 // store writes what resolve has found, or refuses the file for its faults. It must run after the reads,
@@ -37,7 +37,7 @@ func (a *attempt) store(ctx context.Context) error {
 	case len(a.ops) == 0:
 		return a.confirmUnchanged(ctx, m)
 	}
-	if a.compares() { // A write with preconditions cannot be repeated, and only a comparison spares the repetition.
+	if a.compares() { // A write with preconditions cannot be replayed, and only a comparison makes a replay unnecessary.
 		m.Preconditions = a.preconditions
 	}
 	result, err := a.secrets.Batch(ctx, a.Namespace, a.ops, m)
@@ -54,9 +54,9 @@ func (a *attempt) store(ctx context.Context) error {
 	return nil
 }
 
-// confirmUnchanged finishes a file whose enc() values are all stored already. Dishonest holders could hide a
-// write, so the log has to confirm the versions. An update that changes nothing then uses up the idempotency
-// key, so that a repetition of the request cannot undo a later change.
+// confirmUnchanged finishes a file whose enc() values are all stored already. Dishonest holders could hide a write, so
+// the log has to confirm the versions. An update that changes nothing then uses up the idempotency key, so that a retry
+// of the request cannot undo a later change.
 func (a *attempt) confirmUnchanged(ctx context.Context, m request.Meta) error {
 	questions := lists.Map(a.plan.Stores, func(st dotenv.Store) request.Question {
 		return request.Question{Key: st.Key}
@@ -95,8 +95,8 @@ func (a *attempt) confirmUnchanged(ctx context.Context, m request.Meta) error {
 	return nil
 }
 
-// nextKey returns the idempotency key for this attempt, and whether a write under it has taken effect.
-// The log keeps a rejection under its key, so keys are derived from the request's, and an attempt uses the
+// nextKey returns the idempotency key for this attempt, and whether a write under it has taken effect. The log
+// remembers a rejection under its key. So a series of keys is derived from the request's key, and an attempt uses the
 // first that was not rejected. A request without a key gets "".
 func (a *attempt) nextKey(ctx context.Context) (key string, committed bool, err error) {
 	if a.Meta.IdempotencyKey == "" {
@@ -138,8 +138,9 @@ func (f *file) can(verb auth.Verb, key dsv.Key) bool {
 	return f.caller.Can(verb, dsv.Path{NS: f.Namespace, Key: key})
 }
 
-// compares reports whether the enc() values are compared with what is stored. That needs the verb read on all of their
-// keys: if some were compared, a repeated request would have other operations than the first, and be refused.
+// comparesValues reports whether the enc() values are compared with what is stored. That needs the verb read
+// on all of their keys: if only some were compared, a repeated request would have other operations than the
+// first, and be refused.
 func (f *file) compares() bool {
 	return !slices.ContainsFunc(f.plan.Stores, func(st dotenv.Store) bool { return !f.can(auth.Read, st.Key) })
 }
