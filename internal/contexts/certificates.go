@@ -19,10 +19,11 @@ const (
 	maxCertificates  = 16
 )
 
-// Certificates are the authorities that an [Export] trusts. Their text form is PEM. None stands for those of the system.
+// Certificates are the CAs that an [Export] trusts. Their text form is PEM. An empty list means the system's CAs.
 type Certificates []*x509.Certificate
 
-// ReadCertificates returns the certificates of a file, and nothing else of it, such as a key. The path "" has none.
+// ReadCertificates returns the certificates in a file, and ignores anything else, such as a key.
+// For the path "" it returns none.
 func ReadCertificates(path string) (Certificates, error) {
 	if path == "" {
 		return nil, nil
@@ -78,8 +79,8 @@ func (c Certificates) encode() (text []byte) {
 	return text
 }
 
-// SaveCertificates writes certificates beside the file, and returns their path, or "" for none. The path follows from
-// the content, so no context can replace what another one trusts. Call it within [File.Update].
+// SaveCertificates writes certificates beside the file, and returns their path, or "" for none.
+// The path is derived from the content, so no context can replace what another one trusts. Call it within [File.Update].
 func (f File) SaveCertificates(c Certificates) (string, error) {
 	if len(c) == 0 {
 		return "", nil

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// None stands in the place of a name, and turns contexts off.
+// None, used as the name of a context, turns contexts off.
 const None = "-"
 
 // Request is what a command line and a project file say about the cluster. Any part may be empty.
@@ -17,11 +17,11 @@ type Request struct {
 	Project string // the name in the project file
 }
 
-// Choice is the context that counts for a command.
+// Choice is the context that a command uses.
 type Choice struct {
 	Context
-	Name string // "" if no context counts
-	Note string // what the user might not expect of the choice, or ""
+	Name string // "" if no context is used
+	Note string // a note if the choice may surprise the user, or ""
 
 	overrulesEnv bool
 }
@@ -63,7 +63,8 @@ func (f File) Choose(r Request) (Choice, error) {
 	return Choice{Context: c, Name: name}, nil
 }
 
-// withoutCurrent is the choice of a command whose address comes from source. It has a note if that ends end-to-end mode.
+// withoutCurrent returns the choice for a command whose address comes from source, and not from the current context.
+// It has a note if that turns end-to-end mode off.
 func (f File) withoutCurrent(s Set, source string) Choice {
 	if !f.onlyPinIsIn(s.Contexts[s.Current]) {
 		return Choice{}
@@ -71,13 +72,14 @@ func (f File) withoutCurrent(s Set, source string) Choice {
 	return Choice{Note: fmt.Sprintf("this command is not end-to-end, because %s overrides the context %s", source, s.Current)}
 }
 
-// onlyPinIsIn reports whether a command is end-to-end with a context, and not without it.
+// providesFingerprint reports whether only the context has a fingerprint, so that a command is end-to-end
+// with it, and not without it.
 func (f File) onlyPinIsIn(c Context) bool {
 	return c.Fingerprint != "" && f.getenv("DSV_FINGERPRINT") == ""
 }
 
-// ForChildren returns the DSV_CONTEXT for the programs that a command starts, or "" if they need none. It keeps a
-// dsvctl among them from turning to a context that the command has not used.
+// ChildContext returns the DSV_CONTEXT for the programs that a command starts, or "" if they need none.
+// It keeps a nested dsvctl from using a context that the command has not used.
 func (f File) ForChildren(c Choice, project string) string {
 	if c.Name != "" {
 		return c.Name

@@ -8,7 +8,8 @@ import (
 	"strconv"
 )
 
-// AddDev adds or renews the context of the development cluster in c.DevDir. It replaces none that a person has added.
+// AddDev adds or updates the context of the development cluster in c.DevDir.
+// It never replaces a context that the user has added.
 func (f File) AddDev(ctx context.Context, c Context) (name string, isCurrent bool, err error) {
 	err = f.Update(ctx, func(s *Set) error {
 		name = s.devName(c)

@@ -17,23 +17,24 @@ import (
 // MaxExport is the size in bytes that the file of an [Export] may have.
 const MaxExport = 1 << 20
 
-// The limits keep an export small enough for a person to see all that they trust.
+// The limits keep an export small enough for a user to review all that they trust.
 const (
 	maxAddrs  = 64
 	maxScopes = 16
 )
 
-// Export is the part of a context that can go to a colleague. It has no place for a credential, a path or a command.
+// Export is the part of a context that can be shared with a colleague.
+// It has no field for a credential, a path or a command.
 type Export struct {
 	Name string `yaml:"name" json:"name"`
-	// Fingerprint stands before Addr, so that a file which is cut off cannot turn end-to-end mode off.
+	// Fingerprint comes before Addr, so that a truncated file cannot turn end-to-end mode off.
 	Fingerprint string       `yaml:"fingerprint,omitempty" json:"fingerprint,omitempty"`
 	Addr        Addrs        `yaml:"addr" json:"addr"`
 	Login       *Login       `yaml:"login,omitempty" json:"login,omitempty"` // nil for a cluster that takes tokens
 	CA          Certificates `yaml:"ca_pem,omitempty" json:"ca_pem,omitempty"`
 }
 
-// Login names the OpenID provider at which people log in.
+// Login names the OpenID provider at which users log in.
 type Login struct {
 	Provider string       `yaml:"provider" json:"provider"`
 	ClientID string       `yaml:"client_id" json:"client_id"`
@@ -41,7 +42,8 @@ type Login struct {
 	CA       Certificates `yaml:"ca_pem,omitempty" json:"ca_pem,omitempty"`
 }
 
-// ParseExport reads a file that a stranger may have written. It refuses unknown keys, which may ask for a protection.
+// ParseExport reads a file that may come from an untrusted source.
+// It refuses unknown keys, which may request a protection that this release lacks.
 func ParseExport(text []byte) (Export, error) {
 	var e Export
 	var d yamlfile.Decoder
@@ -57,7 +59,7 @@ func (e Export) Text() ([]byte, error) {
 	return append([]byte("# This file names a DSV cluster, and holds no secret. Use it with: dsvctl context add FILE\n"), text...), err
 }
 
-// These admit only visible ASCII, so that a terminal shows a text as what it is.
+// These admit only visible ASCII, so that a terminal cannot show a text as something else.
 var (
 	validAddr        = lazy.Regexp(`^(?i:https://)?[\w.:%\[\]-]{1,260}/?$`)
 	validWord        = lazy.Regexp(`^[!#-&(-\[\]-~]{1,255}$`)

@@ -23,11 +23,11 @@ type Set struct {
 	Current  string             `yaml:"current,omitempty" json:"current,omitempty"`
 	Contexts map[string]Context `yaml:"contexts" json:"contexts"`
 
-	// Automatic says that nobody has chosen Current. It then gives way to a config.yaml that is written later.
+	// Automatic means that the user has not chosen Current. A config.yaml that is written later then takes precedence.
 	Automatic bool `yaml:"automatic,omitempty" json:"-"`
 }
 
-// Use makes a context the current one by the user's choice, or with "" none.
+// Use makes a context the current one by the user's choice. With "", no context is current.
 func (s *Set) Use(name string) {
 	s.Current = name
 	s.Automatic = false
@@ -59,8 +59,8 @@ func For(getenv func(string) string) File {
 	return File{path: userdir.Config(getenv, "contexts.yaml"), getenv: getenv}
 }
 
-// Load reads the file, which need not exist. A key that this release does not know is an error, since it may ask
-// for a protection.
+// Load reads the file, which need not exist.
+// A key that this release does not know is an error, since it may request a protection that this release lacks.
 func (f File) Load() (Set, error) {
 	s := Set{Contexts: map[string]Context{}}
 	d := yamlfile.Decoder{SkipNull: true}
@@ -75,7 +75,7 @@ func (f File) Load() (Set, error) {
 			return Set{}, fmt.Errorf("%s: the context %s has no addr", f.path, name)
 		}
 		for _, path := range c.Files() {
-			if *path != "" && !filepath.IsAbs(*path) { // The working directory may be a stranger's repository.
+			if *path != "" && !filepath.IsAbs(*path) { // The working directory may be an untrusted repository.
 				*path = filepath.Join(filepath.Dir(f.path), *path)
 			}
 		}
@@ -89,7 +89,7 @@ func (f File) Load() (Set, error) {
 
 const heading = "# dsvctl context and dsvnode dev rewrite this file, and keep no comments.\n"
 
-// Update changes the file, while other processes wait. After an error the file is as before.
+// Update changes the file under a lock. After an error the file is unchanged.
 func (f File) Update(ctx context.Context, change func(*Set) error) error {
 	return f.locked(ctx, func() error { return f.update(change) })
 }
@@ -122,13 +122,13 @@ func (f File) update(change func(*Set) error) error {
 		return err
 	}
 	path := f.path
-	if target, err := filepath.EvalSymlinks(path); err == nil { // People link their settings into a repository.
+	if target, err := filepath.EvalSymlinks(path); err == nil { // Users link their settings into a repository.
 		path = target
 	}
 	if err := disk.WritePrivate(path, append([]byte(heading), text...)); err != nil {
 		return err
 	}
-	_ = f.changeLearned(func(l learned) { l.keepOnly(s) }) // The command that needs a faulty file names it.
+	_ = f.changeLearned(func(l learned) { l.keepOnly(s) }) // If learned.yaml is faulty, the next command that needs it reports that.
 	return nil
 }
 
@@ -144,7 +144,7 @@ func (f File) Put(s *Set, name string, c Context) {
 // ConfigPath returns the path of config.yaml, or "" if the user has no home directory.
 func (f File) ConfigPath() string { return userdir.Config(f.getenv, "config.yaml") }
 
-// configNamesCluster reports whether config.yaml may have a setting whose place a current context would take.
+// configNamesCluster reports whether config.yaml may have a setting that a current context would override.
 func (f File) configNamesCluster() bool {
 	var keys map[string]yaml.Node
 	d := yamlfile.Decoder{SkipNull: true}

@@ -16,15 +16,15 @@ import (
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
-// learned is what contexts have found out about their clusters. It has a file of its own, because release 0.4 refuses
-// unknown keys in contexts.yaml.
+// learnedState is what contexts have found out about their clusters.
+// It has a file of its own, because release 0.4 refuses unknown keys in contexts.yaml.
 type learned struct {
-	// Protected goes by canonical address, so that the contexts of one cluster share it.
+	// Protected is keyed by canonical address, so that the contexts of one cluster share it.
 	Protected map[string]dsv.Protected `yaml:"protected,omitempty"`
 	Pins      map[string]pin           `yaml:"fingerprints,omitempty"` // by the name of the context
 }
 
-// pin links the fingerprint that a context has saved by itself to the one that the user gave it.
+// pin links the fingerprint that a context has saved automatically to the one that the user gave it.
 type pin struct {
 	Given string `yaml:"given"`
 	Saved string `yaml:"saved"`
@@ -54,7 +54,7 @@ func (f File) loadLearned() (learned, error) {
 	return l, nil
 }
 
-// changeLearned writes the file if change alters it. The caller holds the lock.
+// updateLearned writes the file if change alters it. The caller holds the lock.
 func (f File) changeLearned(change func(learned)) error {
 	l, err := f.loadLearned()
 	if err != nil {
@@ -88,8 +88,8 @@ func (f File) Protected(at Addrs) (all dsv.Protected, _ error) {
 	return all, err
 }
 
-// LearnProtected adds prefixes for those of the addresses that a context has. It never drops one, since a gateway
-// could deny a protection in order to get a value.
+// LearnProtected adds prefixes for those of the addresses that a context has.
+// It never drops a prefix, since a gateway could conceal a protection in order to get a value.
 func (f File) LearnProtected(ctx context.Context, at Addrs, prefixes dsv.Protected) error {
 	s, err := f.Load()
 	if err != nil {
