@@ -23,7 +23,7 @@ const Path = "/ui/"
 //go:embed static
 var static embed.FS
 
-// mediaTypes does not depend on the machine's tables, as package mime does.
+// mediaTypes is used instead of package mime, which depends on the machine's tables.
 var mediaTypes = map[string]string{
 	".css":  "text/css; charset=utf-8",
 	".html": "text/html; charset=utf-8",
@@ -32,7 +32,7 @@ var mediaTypes = map[string]string{
 	".svg":  "image/svg+xml",
 }
 
-// Settings tell the pages how people sign in. Anybody can read them.
+// Settings tell the pages how users sign in. Anybody can read them.
 type Settings struct {
 	Cluster  string   `json:"cluster,omitempty"`    // its name
 	Relay    bool     `json:"relay,omitempty"`      // dsvctl serves the pages, and keeps the token
