@@ -111,7 +111,7 @@ func (p *running) kill() {
 	}
 }
 
-// end waits for the end, and returns the exit code.
+// wait waits for the process to exit, and returns the exit code.
 func (p *running) end() int {
 	_ = p.Wait()
 	p.ended = true

@@ -73,7 +73,7 @@ func addContext(cmd *cobra.Command, c contexts.Context) {
 	}
 }
 
-// tellEndToEnd says how to reach the protected prefixes.
+// printEndToEndUsage prints how to reach the protected prefixes, and adds a context for them if addsContext is set.
 func tellEndToEnd(cmd *cobra.Command, c *dev.Cluster, addsContext bool) {
 	out := cmd.OutOrStdout()
 	fmt.Fprintf(out, "# protected: %v; for end-to-end mode, add to the exports:\n#   %s\n", c.Protected(), c.EndToEndExport())
@@ -91,7 +91,7 @@ func tellEndToEnd(cmd *cobra.Command, c *dev.Cluster, addsContext bool) {
 func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h hangups, addsContext bool) error {
 	log, level := node.NewLogger(t, cmd.ErrOrStderr())
 	asked := level.Level()
-	if asked == slog.LevelWarn { // until all are up, nodes warn that they reach nobody and are sealed
+	if asked == slog.LevelWarn { // Until all nodes are up, each would warn that it is sealed and reaches no other.
 		level.Set(slog.LevelError)
 	}
 	opt.Logger = log
@@ -134,7 +134,7 @@ func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h han
 	}
 	fmt.Fprintf(out, "# the console is at %s/ui/; dsvctl ui opens it signed in\n", c.Endpoints()[0])
 	fmt.Fprintln(out, "# dsvctl status; Ctrl-C ends the cluster")
-	node.OnHangup(ctx, h, opt.Logger, func() error { return nil }) // its nodes look at their files themselves
+	node.OnHangup(ctx, h, opt.Logger, func() error { return nil }) // The nodes reload their files by themselves.
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping")
 	if asked == slog.LevelWarn { // The nodes would warn that they lose each other.
 		level.Set(slog.LevelError)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestDevPortInUse: who meets a port that is taken, is told what to type, and nothing else.
+// If a port is in use, the error says what to type, and nothing else is printed.
 func TestDevPortInUse(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

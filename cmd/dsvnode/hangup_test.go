@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 }
 
 // TestHangup: a closed terminal sends SIGHUP and takes away what read the
-// output. Every process tells of the signal in one line and goes on, until it is
+// output. Every process reports the signal in one line and goes on, until it is
 // asked to end.
 func TestHangup(t *testing.T) {
 	port := freePorts(t, 3*5+3+1)

@@ -27,7 +27,7 @@ import (
 )
 
 // A keeper that is started without any argument but its address stays within 64 MB under
-// a flood, and answers its nodes. Strangers open connections and say nothing, or show
+// a flood, and answers its nodes. Unauthenticated clients open connections and send nothing, or show
 // certificates of 200 kB; 20 nodes send endless bodies on as many connections as they get.
 func TestKeeperUnderAFlood(t *testing.T) {
 	long.Only(t)
@@ -174,7 +174,7 @@ func wait(ctx context.Context, conn net.Conn) {
 	_ = conn.Close()
 }
 
-// boast shows a giant certificate.
+// sendHugeCertificate connects with the oversized certificate c.
 func boast(ctx context.Context, addr string, c tls.Certificate) {
 	for rest(ctx) {
 		conn, err := dialer("127.0.0.2").DialContext(ctx, "tcp", addr)

@@ -21,8 +21,8 @@ import (
 // Exit codes.
 const (
 	exitOK     = 0
-	exitFailed = 1 // it ran and could not go on
-	exitUsage  = 2 // flags or configuration; or keepers that a new node cannot reach
+	exitFailed = 1 // the process started, and then failed
+	exitUsage  = 2 // bad flags or configuration, or a new node cannot reach its keepers
 )
 
 func main() { os.Exit(run()) }

@@ -53,7 +53,8 @@ func bootstrapCommand() *cobra.Command {
 	})
 }
 
-// onNode makes run the body of c, with what a node is told by the file of --config and by the environment.
+// withNodeConfig adds the flag --config to c, and makes run its body. run gets the node's configuration, loaded from
+// that file and the environment.
 func onNode(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg config.Config, world node.World) error) *cobra.Command {
 	file := c.Flags().String("config", "", "configuration file of the node (YAML)")
 	_ = c.MarkFlagRequired("config")

@@ -11,13 +11,12 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// hangups are the SIGHUPs that this process gets: from log rotation, a service
-// manager's reload, a closed terminal. They never end it: a node or a keeper
-// that ends loses what it holds in memory only.
+// hangups delivers the SIGHUPs that this process gets from log rotation, a service manager's reload or a closed
+// terminal. They never stop the process, because a node or a keeper would lose what it holds only in memory.
 type hangups <-chan os.Signal
 
-// catchHangups starts to catch SIGHUP. It also ignores SIGPIPE: if the reader of the output ends, with
-// the terminal or by itself, writes fail but the process goes on.
+// catchHangups starts to catch SIGHUP. It also ignores SIGPIPE, so that the process keeps running if the terminal or
+// the program that reads its output goes away.
 func catchHangups() hangups {
 	signal.Ignore(syscall.SIGPIPE)
 	c := make(chan os.Signal, 1)
@@ -25,7 +24,7 @@ func catchHangups() hangups {
 	return c
 }
 
-// envOr returns the value of a variable, or otherwise if it is not set.
+// envOr returns the value of an environment variable, or fallback if it is not set.
 func envOr(name, otherwise string) string {
 	if v, ok := os.LookupEnv(name); ok {
 		return v
@@ -33,8 +32,8 @@ func envOr(name, otherwise string) string {
 	return otherwise
 }
 
-// identityFlags reads no variables: DSV_CA belongs to dsvctl, and is often set in the shell
-// that starts a keeper.
+// identityFlags adds the flags for the TLS files. They take no defaults from the environment, because DSV_CA belongs to
+// dsvctl and is often set in the shell that starts a keeper.
 func identityFlags(c *cobra.Command, f *identity.Files) {
 	c.Flags().StringVar(&f.CA, "ca", f.CA, "certificate of the CA (PEM)")
 	c.Flags().StringVar(&f.Cert, "cert", f.Cert, "certificate (PEM)")

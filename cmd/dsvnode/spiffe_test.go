@@ -35,7 +35,7 @@ func TestWorkloadAPI(t *testing.T) {
 	if err := setup.Run(t.Context(), setup.Options{Dir: l.Dir, Topology: top, Offline: true}, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	ca, err := identity.NewCA("prod", time.Hour) // another authority than that of the files
+	ca, err := identity.NewCA("prod", time.Hour) // another CA than that of the files
 	if err != nil {
 		t.Fatal(err)
 	}

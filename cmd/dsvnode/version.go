@@ -20,7 +20,7 @@ func versionCommand() *cobra.Command {
 	}
 }
 
-// versionText has one line about DSV, and one about its storage engine.
+// versionText returns one line about DSV, and one about its storage engine.
 func versionText() string {
 	return version.Software() + "\n" + node.Badger().String()
 }
