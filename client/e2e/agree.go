@@ -10,13 +10,14 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// question is a message that changes nothing, and to which the members must give equal answers.
+// quorumRequest is a message that changes nothing, and to which enough members must give equal answers.
 type question struct {
 	message
-	ns dsv.Namespace // whose holders are asked; zero for all members
-	// complete, if set, reports whether the round has all that a successful answer needs. It sees the shards.
+	ns dsv.Namespace // the request goes to its holders, or to all members if it is zero
+	// complete, if set, reports whether the round has everything that a successful answer needs. It can read the
+	// shards.
 	complete func(agreement) bool
-	// skippingPuts, if set, returns the body with direct.Read.SkipPuts, for holders that cannot reach the log.
+	// skipPutsBody, if set, returns the body with direct.Read.SkipPuts, for holders that cannot reach the log.
 	skippingPuts func() []byte
 }
 
@@ -24,11 +25,11 @@ type question struct {
 type agreement struct {
 	cluster *cluster
 	equal   replies
-	all     replies // of its round
-	weak    bool    // one liar could have hidden a write
+	all     replies // all replies of its round
+	weak    bool    // k answers are equal, but fewer than a quorum, so one lying holder could have hidden a write
 }
 
-// lowest returns the lowest offset of the equal answers, which an honest holder has reached too.
+// lowestOffset returns the lowest offset among the equal answers. An honest holder has reached that offset too.
 func (a agreement) lowest() int64 {
 	return slices.Min(lists.Map(a.equal, func(r *reply) int64 { return r.applied }))
 }
@@ -40,7 +41,7 @@ func (a agreement) decode(message any) error {
 	return nil
 }
 
-// agreed returns the answer of the holders of a namespace to a request.
+// agreed sends a request to the holders of a namespace, and decodes the answer on which they agree.
 func agreed[A any](ctx context.Context, s *session, ns dsv.Namespace, m message) (answer A, _ error) {
 	a, err := s.agree(ctx, question{message: m, ns: ns})
 	if err != nil {
@@ -50,7 +51,7 @@ func agreed[A any](ctx context.Context, s *session, ns dsv.Namespace, m message)
 	return answer, err
 }
 
-// agree asks in rounds until the members agree. A refusal on which they agree is the error.
+// agree repeats a request in rounds until the members agree. If they agree on a refusal, that is the error.
 func (s *session) agree(ctx context.Context, q question) (a agreement, err error) {
 	p := &poll{s: s, question: q, linger: extraWait}
 	err = s.retry(ctx, func(c *cluster) (err error) {
@@ -66,18 +67,19 @@ func (s *session) agree(ctx context.Context, q question) (a agreement, err error
 	return a, ofRequest(err, q.id)
 }
 
-// poll is the state of a question between its rounds. tests/faults/model/e2e_read.pml is its model.
+// poll keeps the state of a quorumRequest between its rounds. tests/faults/model/e2e_read.pml is its model.
 type poll struct {
 	s *session
 	question
 	rounds int
 	linger time.Duration
-	// informed is the id of a CONFIG under which the floor covers a quorum's snapshots, and so every acknowledged write.
+	// coveredConfig is the id of a CONFIG under which a quorum has reported its offsets. minOffset then covers every
+	// acknowledged write, so k equal answers are enough.
 	informed string
 }
 
-// skipPuts returns a poll for one round in which the holders skip staged puts. Its offsets do not cover those puts,
-// so p must not learn from it.
+// skipPuts returns a poll for one round in which the holders skip staged puts. The offsets of that round do not cover
+// those puts, so they must not change p.
 func (p *poll) skipPuts() *poll {
 	second := &poll{s: p.s, question: p.question, rounds: p.rounds, linger: p.linger}
 	second.body = p.skippingPuts()
@@ -87,7 +89,7 @@ func (p *poll) skipPuts() *poll {
 
 func lacksLog(r *reply) bool { return dsv.CodeOf(r.failure) == dsv.CodeLogUnavailable }
 
-// quorum is how many holders include two that have staged any acknowledged write.
+// quorum returns the number of holders among which at least two have staged any acknowledged write.
 func (p *poll) quorum(c *cluster) int {
 	if p.ns.IsZero() {
 		return c.Q.K
@@ -110,7 +112,7 @@ func (p *poll) round(ctx context.Context, c *cluster) (agreement, error) {
 		done: func(got replies) bool {
 			a.all, a.equal = got, got.mostEqual()
 			done = len(a.equal) >= need && p.completes(a)
-			// More answers without the floor are unlikely to be equal, and one of them may never come.
+			// In the first round, further answers are unlikely to be equal without minOffset, and one may never come.
 			split := p.rounds == 0 && len(a.equal) < need && lists.Count(got, (*reply).answered) >= need
 			return done || split || got.outdate(c)
 		},
@@ -150,7 +152,7 @@ func (p *poll) completes(a agreement) bool {
 	return p.complete == nil || !a.equal[0].succeeded() || p.complete(a)
 }
 
-// learn raises the floor to the highest offset of a round's answers.
+// raiseMinOffset ends a round, and raises minOffset to the highest offset among its answers.
 func (p *poll) learn(c *cluster, answers replies) {
 	p.rounds++
 	snapshots := answers.where((*reply).fromSnapshot)

@@ -23,13 +23,13 @@ import (
 )
 
 const (
-	// maxAck bounds an acknowledgement in bytes, so that no holder can make COMMIT too large.
+	// maxAck limits the bytes of an acknowledgement, so that no holder can make COMMIT too large.
 	maxAck = 2 << 10
-	// commitHedge is the least time for which one holder alone has COMMIT. A second record would only be void.
+	// commitHedge is the minimum wait before COMMIT goes to further holders. A second COMMIT record would only be void.
 	commitHedge = 100 * time.Millisecond
 )
 
-// attempt runs a transaction under one id.
+// attempt is one try of a transaction, under its own transaction id.
 type attempt struct {
 	t        *transaction
 	cluster  *cluster
@@ -42,9 +42,10 @@ type attempt struct {
 	acks []*metapb.Ack // by rank; late ones are added while COMMIT is under way
 }
 
-// stage returns nil once w holders have acknowledged. After an error nothing can take effect.
+// prepare sends PREPARE and the shards to the holders and learners. It returns nil once w holders have acknowledged.
+// After an error the attempt cannot take effect.
 func (a *attempt) stage(ctx context.Context, w *request.Write, coordinator dsv.NodeID, begun direct.Begun) error {
-	if ctx.Err() != nil { // A stage would make reads of its secrets use the log until it expires.
+	if ctx.Err() != nil { // A staged write would make reads of its secrets use the log until it expires.
 		return errAgain
 	}
 	c := a.cluster
@@ -85,19 +86,20 @@ func (a *attempt) stage(ctx context.Context, w *request.Write, coordinator dsv.N
 		a.holders = append(slices.DeleteFunc(slices.Clone(holders), func(m member) bool { return slices.Contains(others, m) }), others...)
 		return nil
 	}
-	// A conflict is about the transaction's id, and former holders refuse under another CONFIG.
+	// Two kinds of refusals do not count: a conflict, which is only about this attempt's id, and one under another
+	// CONFIG, as a former holder gives it.
 	current := got.where(func(r *reply) bool { return r.under(c).status != http.StatusConflict })
 	return cmp.Or(current.refusal(c.Q.K), tooFewForWrite(holders, got, c.Q.W))
 }
 
-// seal makes PREPARE, and returns the message for each member with the shards of its rank.
+// seal builds PREPARE, and returns a message for each member with the shards of its rank.
 func (a *attempt) seal(w *request.Write, coordinator dsv.NodeID, basis request.Basis, members []member) ([]message, error) {
 	prepare, shards, err := w.Seal(&a.cluster.Config, a.tx, coordinator, basis)
 	defer crypt.Wipe(slices.Concat(shards...))
 	if err != nil {
 		return nil, err
 	}
-	// Holders would stage what the level in force makes void, and no verdict would come before it expires.
+	// The holders would stage a write that is void at the active level, and it would get no verdict until it expires.
 	if err := request.CheckLevel(meta.ReadPrepare(prepare), a.cluster.Level); err != nil {
 		return nil, err
 	}
@@ -114,7 +116,8 @@ func (a *attempt) seal(w *request.Write, coordinator dsv.NodeID, basis request.B
 	}), nil
 }
 
-// takeAck keeps an acknowledgement under the rank of its connection. Only members know the stores that sign them.
+// saveAck stores an acknowledgement under the rank of the member that sent it. It cannot verify the signature, since
+// only members know the keys of the stores.
 func (a *attempt) takeAck(r *reply) {
 	ack := new(metapb.Ack)
 	if !r.decode(ack) {
@@ -139,8 +142,8 @@ func tooFewForWrite(holders []member, got replies, w int) error {
 	return e
 }
 
-// commit hands COMMIT to one holder, and to the others if that brings no outcome. From here on nothing counts but a
-// verdict that k holders report. Every error is KindUnknownOutcome.
+// commit sends COMMIT to one holder, and to the others if that brings no outcome. From here on, only a verdict that k
+// holders report counts. Every error is KindUnknownOutcome.
 func (a *attempt) commit(ctx context.Context) (verdict direct.Verdict, _ error) {
 	s, k := a.t.s, a.cluster.Q.K
 	outcome := a.t.post(direct.PathOutcome, direct.Outcome{Operation: a.tx.String(), Epoch: a.cluster.Epoch})
@@ -171,7 +174,7 @@ func (a *attempt) commit(ctx context.Context) (verdict direct.Verdict, _ error) 
 	}
 }
 
-// commitMessage returns COMMIT with the acknowledgements that have come by now.
+// commitMessage returns COMMIT with the acknowledgements that have arrived so far.
 func (a *attempt) commitMessage() message {
 	a.mu.Lock()
 	defer a.mu.Unlock()

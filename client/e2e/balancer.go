@@ -11,33 +11,35 @@ import (
 )
 
 const (
-	// headStart is how long only a member's own addresses are tried. A firewall may drop their packets in silence.
+	// headStart is how long only a member's own addresses are tried. A firewall may drop their packets silently.
 	headStart = 100 * time.Millisecond
-	// sameKeyLimit is how many connections with one key show that an endpoint is no balancer.
+	// sameKeyLimit is how many connections with the same key show that an endpoint is not a balancer.
 	sameKeyLimit = 4
-	// triesPerMember bounds a search, so that a balancer that picks at random hides a member in at most one of 400.
+	// triesPerMember limits a search. With it, a search through a balancer that picks at random misses a member at most
+	// once in 400 times.
 	triesPerMember = 6
-	// searchPause follows a search in vain, since the member is then most likely down.
+	// searchBackoff is the wait after a failed search, since the member is then most likely down.
 	searchPause = 2 * time.Second
-	// maxSpare is the number of idle connections up to which a member keeps those that were opened for another.
+	// maxUnusedIdle is the number of idle connections up to which a link accepts those that were opened in search of
+	// another member.
 	maxSpare = 8
 )
 
-// fronts finds out which of the client's endpoints are TCP load balancers.
+// balancerDetector finds out which of the client's endpoints are TCP load balancers.
 type fronts struct {
 	mu        sync.Mutex
 	byAddress map[string]*front
 }
 
-// front is what the connections to one endpoint have shown.
+// endpointHistory is what the connections to one endpoint have shown.
 type front struct {
-	key      string // of the first
+	key      string // of the first connection
 	count    int
-	balances bool // one had another key
-	claimed  bool // the member there calls the address its own
+	balances bool // a later connection had another key
+	claimed  bool // the address is reported as that member's own
 }
 
-// saw notes the key of a connection to an endpoint.
+// observe notes the key of a connection to an endpoint.
 func (f *fronts) saw(address, key string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -50,7 +52,8 @@ func (f *fronts) saw(address, key string) {
 	f.byAddress[address] = known
 }
 
-// claim notes that the member with a key is said to have an address. A second key there outweighs that.
+// claim notes that an address is reported as that of the member with a key. If the address shows a second key, it
+// counts as a balancer anyway.
 func (f *fronts) claim(address, key string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -125,7 +128,8 @@ func (l *link) connectDirectly(ctx context.Context) (_ *conn, first error) {
 	return nil, cmp.Or(first, errNoAddress)
 }
 
-// search connects to the balancers until it meets the member, or another search has met it. It may return nil.
+// search connects to the balancers until it reaches the member, or another search has done so. It returns nil if it
+// fails.
 func (l *link) search(ctx context.Context) *conn {
 	if missed := l.missed.Load(); missed != nil && time.Since(*missed) < searchPause {
 		return nil
@@ -156,7 +160,7 @@ func (l *link) search(ctx context.Context) *conn {
 	return nil
 }
 
-// keepSpare gives an unused connection to the member whose key it has, or closes it.
+// poolUnused adds an unused connection to the link of the member whose key it has, or closes it.
 func (s *session) keepSpare(c *conn) {
 	s.mu.Lock()
 	l := s.links[c.key]

@@ -13,7 +13,7 @@ import (
 // member is a member of one CONFIG, or an endpoint whose member is not known yet.
 type member struct {
 	name    dsv.NodeID
-	rank    int // in the partition that is asked about
+	rank    int // in the partition of the request
 	link    *link
 	address string // only of an endpoint
 }
@@ -26,7 +26,7 @@ func (m member) noteTrouble() {
 	}
 }
 
-// cluster is a CONFIG with the ways to its members. It never changes.
+// cluster is a CONFIG with the links to its members. It is immutable.
 type cluster struct {
 	meta.Config
 	id    string
@@ -41,7 +41,8 @@ func (s *session) clusterOf(conf meta.Config) *cluster {
 	return c
 }
 
-// ranked returns the named members, each with its index as its rank, and the least troubled first. A key counts once.
+// ranked returns the named members, each with its index in names as its rank. Those that were suspected longest ago
+// come first. Members that share a key count once.
 func (c *cluster) ranked(names []dsv.NodeID) []member {
 	members := make([]member, 0, len(names))
 	for rank, name := range names {
@@ -54,7 +55,7 @@ func (c *cluster) ranked(names []dsv.NodeID) []member {
 	return members
 }
 
-// holders returns those of a namespace, or all members for the zero one.
+// holders returns the holders of a namespace, or all members for the zero Namespace.
 func (c *cluster) holders(ns dsv.Namespace) []member {
 	if ns.IsZero() {
 		return c.ranked(c.Members)
@@ -66,8 +67,8 @@ func (c *cluster) partitionOf(ns dsv.Namespace) dsv.Partition {
 	return meta.PartitionOf(ns, c.Partitions)
 }
 
-// refresh returns the CONFIG that k members of the pinned one report as active, unless another call has replaced stale
-// meanwhile. The epoch never falls.
+// refresh returns the CONFIG that k members of the pinned CONFIG report as active. If another call has replaced stale
+// in the meantime, it returns that call's result. The epoch never decreases.
 func (s *session) refresh(ctx context.Context, stale *cluster) (*cluster, error) {
 	select {
 	case s.refreshing <- struct{}{}:

@@ -11,12 +11,12 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 )
 
-// keptUnder returns the verdict under one of the caller's idempotency keys.
+// verdictOfKey returns the verdict that is stored under one of the caller's idempotency keys.
 func (s *session) keptUnder(ctx context.Context, ns dsv.Namespace, key string) (direct.Verdict, error) {
 	return agreed[direct.Verdict](ctx, s, ns, post(direct.PathKey, direct.Key{Namespace: ns.String(), IdempotencyKey: key}))
 }
 
-// answered returns the state of one of the caller's idempotency keys.
+// keyState returns the state of one of the caller's idempotency keys.
 func (s *session) answered(ctx context.Context, ns dsv.Namespace, key string) (request.KeyState, error) {
 	if key == "" {
 		return request.KeyOpen, nil
@@ -25,8 +25,8 @@ func (s *session) answered(ctx context.Context, ns dsv.Namespace, key string) (r
 	return request.KeyStateOf(first.Status), err
 }
 
-// repeat answers a write from the verdict under its idempotency key. As at a gateway, a value is not compared if the
-// caller may not read it, or if it is gone.
+// replay answers a repeated write from the verdict under its idempotency key, after comparing the values. As at a
+// gateway, a value is not compared if the caller may not read it, or if it is gone.
 func (t *transaction) repeat(ctx context.Context, first direct.Verdict) error {
 	valued := lists.Pick(t.Ops, func(op request.Op) (dsv.Path, bool) {
 		return dsv.Path{NS: t.NS, Key: op.Key}, op.Value.Reveal() != nil
@@ -64,8 +64,8 @@ func notCompared(cause error) error {
 	}
 }
 
-// unchanged returns the version that the write would make again, or nil. Whatever [request.ReadToCompare] leaves in doubt
-// counts as different, and the log then decides.
+// findUnchanged returns the current version if the write would only duplicate it, and otherwise nil. Whatever
+// [request.ReadToCompare] leaves in doubt counts as different, and the log then decides.
 func (t *transaction) unchanged(ctx context.Context, begun direct.Begun) (*request.Current, dsv.Position, error) {
 	op := t.Ops[0]
 	if t.compare == request.CompareNothing || begun.PaddedSize != shard.PaddedSize(op.Value.Len()) {

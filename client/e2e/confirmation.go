@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// report tells the program of a CONFIG that the survey has confirmed.
+// report passes a CONFIG that k members have confirmed to Config.Confirmed, or else logs its warning.
 func (v *survey) report(active meta.Config) {
 	pinned := v.s.pinned
 	c := client.Confirmation{Protected: slices.Clone(active.Protected)}

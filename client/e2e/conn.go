@@ -19,12 +19,12 @@ import (
 
 const (
 	dialTimeout = 2 * time.Second // for a connection with its handshake
-	maxHead     = 16 << 10        // bytes of an answer's headers
+	maxHead     = 16 << 10        // in bytes
 	maxAnswer   = 64 << 20
 )
 
-// conn is a connection to a peer that has proved a key. It carries one request at a time. An http.Transport would not
-// do, because it chooses connections by address.
+// conn is a connection to a peer that has proved that it has a key. It carries one request at a time. An http.Transport
+// cannot be used, because it chooses connections by address and not by key.
 type conn struct {
 	tls    *tls.Conn
 	key    string
@@ -55,10 +55,10 @@ func (s *session) dial(ctx context.Context, address string) (*conn, error) {
 	return c, nil
 }
 
-// close does not wait for the peer, which may read nothing.
+// close closes the connection without waiting for the peer, which may never read.
 func (c *conn) close() { c.tls.NetConn().Close() }
 
-// exchange sends a request and reads the whole answer. After an error the connection is closed.
+// exchange sends a request and reads the whole response. After an error the connection is closed.
 func (c *conn) exchange(req *http.Request) (resp *http.Response, err error) {
 	defer func() {
 		if err != nil {
@@ -69,7 +69,7 @@ func (c *conn) exchange(req *http.Request) (resp *http.Response, err error) {
 	if err := c.tls.SetDeadline(deadline); err != nil {
 		return nil, err
 	}
-	// The answer is read even if sending fails, since a member may have refused before it has read the body.
+	// The response is read even if sending fails, since a member may refuse a request before it has read the body.
 	writeErr := req.Write(c.out)
 	flushErr := c.out.Flush()
 	sendErr := cmp.Or(writeErr, flushErr)
@@ -87,12 +87,12 @@ func (c *conn) exchange(req *http.Request) (resp *http.Response, err error) {
 	return resp, err
 }
 
-// wholeBody is a body whose bytes can be taken without a copy.
+// bufferedBody is a response body whose bytes can be taken without a copy.
 type wholeBody struct{ *bytes.Buffer }
 
 func (wholeBody) Close() error { return nil }
 
-// bodyOf returns the body of an answer, which Transport.Wrap may have replaced.
+// bodyOf returns the body of a response. Transport.Wrap may have replaced the bufferedBody.
 func bodyOf(resp *http.Response) ([]byte, error) {
 	defer resp.Body.Close()
 	if whole, ok := resp.Body.(wholeBody); ok {

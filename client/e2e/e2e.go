@@ -1,11 +1,12 @@
-// Package e2e gives a [client.Client] the end-to-end mode, in which no node sees a value or a token. The client splits
-// and combines values itself, speaks to each holder, and believes only what k of them say alike.
+// Package e2e adds end-to-end mode to a [client.Client]. In that mode no node sees a value or a token. The client
+// splits and combines values itself, and talks to each node that holds a shard. It trusts only an answer that k nodes
+// agree on, where k is the number of shards that rebuild a value.
 //
-// Use [New] or [FromEnv] in place of those of package client, with an end-to-end token or login and the cluster's fingerprint.
-// Calls for status, audit and administration need a gateway, and fail with [client.CodeNeedsGateway].
+// Use [New] or [FromEnv] in place of those of package client, with an end-to-end token or login and the cluster's
+// fingerprint. Calls for status, audit and administration are not available, and fail with [client.CodeNeedsGateway].
 //
-// docs/design/end-to-end.md has the protocol. In this package, link.go reaches one member, gather.go asks several,
-// agree.go compares their answers, and survey.go finds out who they are.
+// docs/design/end-to-end.md has the protocol. In this package, link.go connects to one member, gather.go sends a
+// request to several, agree.go compares their answers, and discover.go finds out who the members are.
 package e2e
 
 import (
@@ -34,12 +35,13 @@ func FromEnv() (*client.Client, error) { return client.FromEnvWith(Transport{}.C
 type Transport struct {
 	// Dial, if set, opens the connections below TLS.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Wrap, if set, is called for each request, which then goes through its result. That sees the member's shards.
-	// member is "" where the client asks one of its endpoints who it is.
+	// Wrap, if set, is called for each request, which is then sent through the RoundTripper that it returns. That
+	// RoundTripper sees the member's shards. member is "" while the client asks one of its endpoints which member it
+	// is.
 	Wrap func(member dsv.NodeID, next http.RoundTripper) http.RoundTripper
 }
 
-// Connect is the function for [client.Config.Connect]. It opens no connection yet.
+// Connect is the function for [client.Config.Connect]. It does not open a connection yet.
 func (t Transport) Connect(cfg client.Config) (client.Holders, error) {
 	if t.Dial == nil {
 		t.Dial = dialWithProxy
@@ -71,9 +73,9 @@ type session struct {
 	author    request.Author
 
 	active     atomic.Pointer[cluster] // nil until k members have confirmed one
-	refreshing chan struct{}           // a lock that a context can give up waiting for
-	pinned     *cluster                // nil until a node has supplied it; refreshing guards it
-	usual      atomic.Int64            // a moving average of the time that a round takes
+	refreshing chan struct{}           // a lock; unlike a mutex, waiting for it can be canceled
+	pinned     *cluster                // the CONFIG of the fingerprint; nil until a node has supplied it; refreshing guards it
+	usual      atomic.Int64            // a moving average over the rounds
 	closed     atomic.Bool
 	groups     groups
 	fronts     *fronts // shared with its successors

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 )
 
-// Env processes the file in this process. It works on copies, since envfile wipes the values that it has stored.
+// Env processes the file on the client's side. It works on copies, since envfile wipes the values that it has stored.
 func (s *session) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o client.WriteOptions) (dsv.Env, error) {
 	if _, err := dsv.ParseNamespace(ns.String()); err != nil {
 		return dsv.Env{}, err
@@ -38,14 +38,14 @@ func (s *session) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o
 // envSecrets implements [envfile.Secrets].
 type envSecrets struct {
 	s      *session
-	denied map[dsv.Path]bool // the references that this process has refused
+	denied map[dsv.Path]bool // the references that the client itself has refused
 }
 
 // maxDenied is how many refused references of one file reach the audit log. Each costs a round trip.
 const maxDenied = 16
 
-// recordDenied asks the holders for the refused references, without their values. Holders record only what they refuse
-// themselves.
+// auditDenied reads the refused references from the holders, without their values, so that the refusals reach the audit
+// log. Holders audit only what they refuse themselves.
 func (e envSecrets) recordDenied(ctx context.Context) {
 	for p := range e.denied {
 		_, err := e.s.read(ctx, p.NS, []request.Question{{Key: p.Key}}, dsv.Local)
@@ -55,7 +55,7 @@ func (e envSecrets) recordDenied(ctx context.Context) {
 	}
 }
 
-// Read asks for the caller's rights only after a refusal, to find the questions that have caused it.
+// Read requests the caller's rights only after a refusal, to find the queries that caused it.
 func (e envSecrets) Read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error) {
 	answers, refusal := e.s.read(ctx, ns, asked, how)
 	if dsv.KindOf(refusal) != dsv.KindDenied {
@@ -81,7 +81,7 @@ func (e envSecrets) Read(ctx context.Context, ns dsv.Namespace, asked []request.
 			continue
 		}
 		answers = slices.Insert(answers, i, request.Answer{Err: auth.ErrDenied})
-		if q.Key != asked[first].Key && len(e.denied) < maxDenied { // The holders have recorded the first.
+		if q.Key != asked[first].Key && len(e.denied) < maxDenied { // The holders have audited the first.
 			e.denied[pathOf(q)] = true
 		}
 	}
@@ -110,7 +110,7 @@ func (e envSecrets) Caller(ctx context.Context, secrets []dsv.Path) (envfile.Cal
 		c.verbs[p] = verbs[i]
 	}
 	c.name = sync.OnceValue(func() string {
-		me, _ := e.s.whoami(ctx) // A fault can do without the name.
+		me, _ := e.s.whoami(ctx) // An error message can do without the name.
 		roles := lists.Map(me.Roles, func(role string) auth.RuleSet { return auth.RuleSet{Role: role} })
 		return (&auth.Caller{ID: e.s.author.ID, Name: me.Name, Rights: roles}).String()
 	})
@@ -122,12 +122,12 @@ type envCaller struct {
 	s      *session
 	verbs  map[dsv.Path]auth.Verb
 	denied map[dsv.Path]bool // as in envSecrets
-	name   func() string     // It costs a round trip, and only a fault needs it.
+	name   func() string     // costs a round trip, and only an error message needs it
 }
 
 func (c envCaller) Can(verbs auth.Verb, p dsv.Path) bool { return c.verbs[p].Has(verbs) }
 
-// Authorize also refuses a value outside the protected prefixes, so that a dry run does.
+// Authorize also refuses to write a value outside the protected prefixes, so that a dry run reports that too.
 func (c envCaller) Authorize(verbs auth.Verb, p dsv.Path) error {
 	switch {
 	case len(c.verbs) == 0 && verbs == auth.Read: // The holders decide: see envSecrets.Read.

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// maxCause bounds what an error repeats of one member, in characters.
+// maxCause limits the characters that an error quotes from one member.
 const maxCause = 240
 
 // tooFew returns the error of a round in which fewer than need members have succeeded. It names each of the others
@@ -56,7 +56,8 @@ func tooFew(members []member, got replies, need int) *dsv.Error {
 	return e
 }
 
-// commonFailure returns an error without effect whose code so many members, and more than one, have answered with.
+// commonFailure returns an error whose code at least the given number of members, and at least two, have responded
+// with, or nil. It considers only errors that mean that the request had no effect.
 func commonFailure(got replies, members int) *dsv.Error {
 	counts := map[dsv.Code]int{}
 	for _, r := range got {
@@ -73,8 +74,8 @@ func commonFailure(got replies, members int) *dsv.Error {
 	return nil
 }
 
-// ofRequest adds to an error the id under which the members have logged its request. It leaves alone one that has a
-// cause already, or that says that they were not reached.
+// withRequestID adds to an error the id under which the members have logged the request. It does not change an error
+// that already has a cause, or that is about unreachable members or the fingerprint.
 func ofRequest(err error, id string) error {
 	e, ok := err.(*dsv.Error)
 	if !ok || e.Err != nil || e.Code == client.CodeUnreachable || e.Code == client.CodeFingerprint {
@@ -85,7 +86,7 @@ func ofRequest(err error, id string) error {
 	return &named
 }
 
-// printable makes the text of a single member fit for a terminal.
+// printable makes a text from a single, untrusted member safe for a terminal.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -101,5 +102,5 @@ func wrongFingerprint(cause string) error {
 		cause+". Get the current fingerprint from the operator, whom dsvctl protect --dir DIR shows it")
 }
 
-// errAgreedMalformed is for an answer that k members have given alike.
+// errAgreedMalformed is the error for a malformed answer on which k members agree.
 var errAgreedMalformed = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the nodes' answer does not follow the protocol")

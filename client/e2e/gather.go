@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// A round asks all members once it has taken four times as long as usual, within these bounds.
+	// A round sends to all members once it has taken four times the average latency, within these bounds.
 	minHedge = 25 * time.Millisecond
 	maxHedge = 500 * time.Millisecond
 
@@ -16,15 +16,16 @@ const (
 	extraWait = 250 * time.Millisecond
 )
 
-// round asks some members once.
+// round describes one round of requests, in which each member gets at most one.
 type round struct {
-	members []member                          // in the order in which they are asked
-	first   int                               // how many are asked at once; one more is asked for each that fails
-	hedge   time.Duration                     // until all are asked; 0 goes by the usual time
+	members []member                          // in the order in which they get the request
+	first   int                               // how many get it at once; each failure adds one more
+	hedge   time.Duration                     // the wait until all get it; 0 derives it from the average latency
 	ask     func(index int, to member) *reply // runs on a goroutine that may outlast the round, by AttemptTimeout at most
 	done    func(replies) bool
 
-	// Once all are asked and lingers holds, the others get only the time linger. lingers may be nil.
+	// Once all members have the request and startGrace returns true, the round waits only for the time grace.
+	// startGrace may be nil.
 	lingers func(replies) bool
 	linger  time.Duration
 }
@@ -99,7 +100,7 @@ func (s *session) noteTime(r round, took time.Duration) {
 	}
 }
 
-// missing returns the members that have not replied.
+// notReplied returns the members that have not replied.
 func (all replies) missing(members []member) []member {
 	return slices.DeleteFunc(slices.Clone(members), func(m member) bool {
 		return slices.ContainsFunc(all, func(r *reply) bool { return r.from.String() == m.String() })

@@ -12,31 +12,32 @@ import (
 )
 
 const (
-	// maxGroupedValue is the padded size above which a shared request saves nothing.
+	// maxBatchedValue is the padded size above which a shared request saves nothing.
 	maxGroupedValue = 16 << 10
-	// aloneFor is how long gets go alone after a group has failed, or has met a large value.
+	// batchSuspendTime is how long gets are sent singly after a batch has failed, or has returned a large value.
+	// It is also the timeout of a batch.
 	aloneFor = time.Second
 )
 
-// groups lets concurrent strict gets in a namespace share their requests. A get starts at once if no other is under
-// way. Otherwise it starts when that one has ended, or after minHedge, together with all that came meanwhile. It never
-// joins a request that was sent before its call. The zero value is ready to use.
+// getBatcher lets concurrent strict gets in a namespace share their requests. A get starts at once if no other is under
+// way. Otherwise it starts when that one has ended, or after minHedge, together with all gets that arrived in the
+// meantime. It never joins a request that was sent before its call. The zero value is ready to use.
 type groups struct {
 	mu         sync.Mutex
-	newest     map[dsv.Namespace]*group // until it has ended
+	newest     map[dsv.Namespace]*group // a batch stays here until it has ended
 	aloneUntil time.Time
 }
 
-// group is the gets of one request. The first to join runs it.
+// getBatch is the gets that share one request. The first get to join sends it.
 type group struct {
 	questions []direct.Question
 	started   bool
 
 	ended   chan struct{}
-	answers []request.Answer // nil if each get has to ask alone
+	answers []request.Answer // nil if each get has to send its own request
 }
 
-// get answers a question about the newest state.
+// get makes a strict read of one secret, in a batch with concurrent gets if possible.
 func (s *session) get(ctx context.Context, ns dsv.Namespace, question direct.Question) (request.Answer, error) {
 	alone := direct.Read{Questions: []direct.Question{question}, Labels: true}
 	g, index, before := s.groups.join(ns, question)
@@ -62,7 +63,8 @@ func (s *session) get(ctx context.Context, ns dsv.Namespace, question direct.Que
 	return s.fetchOne(ctx, ns, alone)
 }
 
-// runGroup gives up early, since one secret that is denied, damaged or always changing must not fail the others.
+// runBatch sends the request of a batch. It gives up early, since one secret that is denied, damaged or always changing
+// must not make the other gets fail.
 func (s *session) runGroup(ctx context.Context, ns dsv.Namespace, g *group) {
 	defer s.groups.end(ns, g)
 	ctx, cancel := context.WithTimeout(ctx, aloneFor)
@@ -76,7 +78,7 @@ func (s *session) runGroup(ctx context.Context, ns dsv.Namespace, g *group) {
 	}
 }
 
-// discard wipes the value of a get whose caller has left.
+// discard wipes the value of a get whose caller has stopped waiting.
 func (g *group) discard(index int) {
 	<-g.ended
 	if g.answers != nil {
@@ -84,8 +86,8 @@ func (g *group) discard(index int) {
 	}
 }
 
-// join returns the group of a question and its index there, or nil if it has to go alone. before is the group that a
-// new one waits for, or nil.
+// join adds a query to a batch, and returns the batch and the query's index in it. The batch is nil while batching is
+// suspended. before is the batch that a new one waits for, or nil.
 func (gs *groups) join(ns dsv.Namespace, question direct.Question) (g *group, index int, before *group) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
@@ -104,7 +106,7 @@ func (gs *groups) join(ns dsv.Namespace, question direct.Question) (g *group, in
 	return g, len(g.questions) - 1, before
 }
 
-// start waits for the turn of a group. From then on its questions stay as they are.
+// start waits until g may be sent. From then on, no query joins it.
 func (gs *groups) start(ctx context.Context, g, before *group) {
 	if before != nil {
 		select {

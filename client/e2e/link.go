@@ -22,12 +22,13 @@ var (
 	errOtherKey  = errors.New("answers with another key than the node's")
 )
 
-// link is the way to whoever has one member key. Addresses are only hints: no request goes to another key.
+// link is a pool of connections to the peer that has one member key. Addresses are only hints: no request goes to a
+// peer with another key.
 type link struct {
 	s   *session
 	key string
-	// troubled is when the member was last slow, wrong or unreachable. The lowest are asked first. It begins at random,
-	// which spreads clients over the members.
+	// suspectedAt is when the member was last slow, wrong or unreachable. Members with the lowest values get requests
+	// first. The initial value is random, which spreads clients over the members.
 	troubled atomic.Int64
 	missed   atomic.Pointer[time.Time] // when a search through the balancers last failed
 
@@ -35,7 +36,7 @@ type link struct {
 	addresses []string // the one that has worked last comes first
 	idle      []*conn
 	failure   error // of the last request
-	probing   bool  // a request is under way in spite of failure
+	probing   bool  // a request is under way although the last one has failed
 }
 
 func (s *session) linkTo(key string) *link {
@@ -50,7 +51,7 @@ func (s *session) linkTo(key string) *link {
 
 func (l *link) noteTrouble() { l.troubled.Store(time.Now().UnixNano()) }
 
-// suggest adds an address. If there are too many, the oldest suggestion makes room.
+// addAddressHint adds an address. If there are too many, the oldest hint is dropped.
 func (l *link) suggest(address string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -60,8 +61,8 @@ func (l *link) suggest(address string) {
 	}
 }
 
-// RoundTrip sends a request, which must be safe to repeat. While the member fails, only one request at a time tries
-// it, and the others fail at once.
+// RoundTrip sends a request, which must be safe to repeat. After a failure, only one request at a time probes the
+// member, and the others fail at once.
 func (l *link) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err := l.admit(); err != nil {
 		return nil, err
@@ -107,7 +108,7 @@ func (l *link) send(req *http.Request) (*http.Response, error) {
 	return l.use(fresh, req)
 }
 
-// reached notes that the member has just proved its key at an address.
+// markReached notes that the member has just proved its key at an address.
 func (l *link) reached(address string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,7 +117,7 @@ func (l *link) reached(address string) {
 	l.failure, l.probing = nil, false
 }
 
-// use sends a request on a connection to the member, and keeps that for the next.
+// use sends a request on a connection to the member, and keeps the connection for the next request.
 func (l *link) use(c *conn, req *http.Request) (*http.Response, error) {
 	resp, err := c.exchange(req)
 	if err != nil {
@@ -133,7 +134,7 @@ func (l *link) use(c *conn, req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// keep adds an idle connection, or closes it if there are enough. The caller holds l.mu.
+// putIdle adds an idle connection, or closes it if the link has limit already. The caller holds l.mu.
 func (l *link) keep(c *conn, most int) {
 	if len(l.idle) >= most || l.s.closed.Load() {
 		c.close()
@@ -143,7 +144,7 @@ func (l *link) keep(c *conn, most int) {
 	l.idle = append(l.idle, c)
 }
 
-// take returns the idle connection that was used last, or nil.
+// takeIdle returns the idle connection that was used last, or nil.
 func (l *link) take() *conn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -168,11 +169,12 @@ func (l *link) closeIdle() {
 	l.idle = nil
 }
 
-// endpoint is an address of the client's configuration, for one request that is public.
+// endpoint sends one request to an address from the client's configuration. Any peer may answer there, so the request
+// must not be confidential.
 type endpoint struct {
 	s       *session
 	address string
-	link    *link // of whoever has answered
+	link    *link // of the peer that has answered
 }
 
 func (e *endpoint) RoundTrip(req *http.Request) (*http.Response, error) {

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/jwt"
 )
 
-// spareWait is how long a login waits for more endorsements than k.
+// extraEndorsementWait is how long a login waits for more endorsements than k.
 const spareWait = 100 * time.Millisecond
 
 var errSignature = dsv.LoginRefused(dsv.Fault{Code: dsv.ReasonSignature, Detail: "the JWT's signature is not one of its issuer"})
@@ -55,7 +55,7 @@ func (s *session) Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, cli
 	return made, l.s, nil
 }
 
-// login is one login, through all its tries.
+// login is the state of one login, across all its tries.
 type login struct {
 	s         *session // connects with the key of the pass
 	id        string   // of all its requests
@@ -63,7 +63,7 @@ type login struct {
 	jwt       *jwt.Token
 	signature dsv.Secret
 	passKey   [ed25519.PublicKeySize]byte
-	polls     int // rounds that have asked for the terms
+	polls     int // the number of rounds that have requested the terms
 
 	// Each step sets one of these.
 	issuerKey *jwt.Key
@@ -87,7 +87,8 @@ func (l *login) post(path string, q direct.Login) message {
 	return message{target: path, body: direct.Encode(q), id: l.id, newRoute: true}
 }
 
-// proved returns the request with a proof that is good for nothing but boundTo.
+// withProof returns the request with a proof that the client has the JWT's signature. The proof is valid only for
+// boundTo.
 func (l *login) proved(c *cluster, boundTo []byte) direct.Login {
 	q := l.request
 	q.Key = l.issuerKey.Fingerprint[:]
@@ -95,8 +96,8 @@ func (l *login) proved(c *cluster, boundTo []byte) direct.Login {
 	return q
 }
 
-// findKey takes a key that k members name and that verifies the JWT. The signature never meets any other key, since a
-// liar could choose one to learn something of it.
+// findKey finds an issuer key that k members name and that verifies the JWT. The signature is never checked against any
+// other key, since a lying member could choose one that leaks information about the signature.
 func (l *login) findKey(ctx context.Context, c *cluster) error {
 	m := l.post(direct.PathLoginKeys, l.request)
 	members := c.ranked(c.Members)
@@ -109,7 +110,8 @@ func (l *login) findKey(ctx context.Context, c *cluster) error {
 			l.countKeys(got[len(got)-1], votes, c.Q.K)
 			return l.issuerKey != nil || got.outdate(c)
 		},
-		// An honest member may lack the newest key, so liars must not end the round by agreeing with it.
+		// An honest member may lack the newest key, so lying members must not be able to end the round by agreeing with
+		// it.
 		lingers: func(got replies) bool { return len(got.mostEqual()) >= c.Q.K },
 		linger:  extraWait,
 	})
@@ -202,7 +204,8 @@ func (l *login) collectEndorsements(ctx context.Context, c *cluster) error {
 	return cmp.Or(refused, error(tooFew(members, got, c.Q.K)))
 }
 
-// endorsementIn returns the signature in a reply. The reply becomes a failure unless its member's agreed store has made it.
+// endorsementIn returns the endorsement in a reply. The reply becomes a failure unless it is signed by the store that
+// the agreed terms name for its member.
 func (l *login) endorsementIn(r *reply, c *cluster, pass []byte) (auth.Endorsement, bool) {
 	var signature []byte
 	if !r.decode(&signature) {

@@ -65,7 +65,7 @@ func sendConnect(proxy net.Conn, user *url.Userinfo, address string) error {
 	if err := req.Write(proxy); err != nil {
 		return err
 	}
-	// The buffer takes nothing of the member's, since in TLS the client speaks first.
+	// The buffer cannot swallow any bytes of the member, since in TLS the client sends first.
 	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(proxy, maxHead)), req)
 	if err == nil && resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("it refuses a tunnel to %s with status %d", address, resp.StatusCode)

@@ -30,7 +30,7 @@ func (s *session) Query(ctx context.Context, target string, header http.Header) 
 		return nil, nil, err
 	}
 	m := message{target: target, header: header.Clone(), id: rand.Text()}
-	if ns.String() == "-" { // In a path, this name stands for the header.
+	if ns.String() == "-" { // In a path, "-" stands for this header, so the header must repeat it.
 		m.header.Set("X-DSV-Namespace", "-")
 	}
 	switch route {
@@ -73,7 +73,8 @@ func routeOf(u *url.URL) (route string, ns dsv.Namespace, err error) {
 	return "", ns, client.ErrNeedsGateway
 }
 
-// header returns the headers of the native API, with nothing that one member could have raised to its advantage.
+// header returns the response headers of the native API. It takes the most cautious values, so that no single member
+// can make the answer look fresher than it is.
 func (a agreement) header(ns dsv.Namespace) http.Header {
 	position := a.equal[0].header.Get("Dsv-Position")
 	lag := 0

@@ -20,7 +20,7 @@ func (s *session) Read(ctx context.Context, p dsv.Path, o dsv.ReadOptions, value
 		Consistency: o.Consistency,
 		Labels:      value,
 	}
-	if o.Consistency != dsv.Strict { // That promises more than a position.
+	if o.Consistency != dsv.Strict { // A strict read promises more than a minimum offset.
 		q.MinPosition = o.MinPosition
 	}
 	var answer request.Answer
@@ -44,7 +44,7 @@ func (s *session) fetchOne(ctx context.Context, ns dsv.Namespace, q direct.Read)
 	return got.answers[0], nil
 }
 
-// read answers questions about a namespace as of one point in the order. The caller wipes the values.
+// read serves queries about a namespace from one snapshot. The caller wipes the values.
 func (s *session) read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error) {
 	got, err := s.fetch(ctx, ns, direct.Read{Questions: lists.Map(asked, questionOf), Consistency: how})
 	return got.answers, err
@@ -58,7 +58,7 @@ func questionOf(q request.Question) direct.Question {
 	return out
 }
 
-// reading is one read with its results.
+// readState is one read with its results.
 type reading struct {
 	id        string // of the request
 	ns        dsv.Namespace
@@ -83,7 +83,7 @@ func (s *session) fetch(ctx context.Context, ns dsv.Namespace, q direct.Read) (r
 	return r, cmp.Or(err, r.err)
 }
 
-// complete makes the answers of an agreement, and reports false if it needs more shards.
+// complete builds the results from an agreement, and reports false if it needs more shards.
 func (r *reading) complete(a agreement) bool {
 	r.items = nil
 	if a.decode(&r.items) != nil || len(r.items) != len(r.questions) {
@@ -111,8 +111,8 @@ func (r *reading) complete(a agreement) bool {
 	return true
 }
 
-// combine returns the value of an item, under the name that was asked for. Any holder's shard will do that matches the
-// agreed digest.
+// combine rebuilds the value of an item, bound to the name that was requested. It accepts the shard of any holder if it
+// matches the agreed digest.
 func (r *reading) combine(a agreement, index int) (dsv.Secret, error) {
 	const firstShard = 2 // of the parts
 	item, q := r.items[index], a.cluster.Q
@@ -141,7 +141,7 @@ func (r *reading) combine(a agreement, index int) (dsv.Secret, error) {
 	return value, err
 }
 
-// joinProgress takes the most cautious of what the holders say of their own progress.
+// mergeProgress adds to the results the most cautious of the holders' reports of their own progress.
 func (r *reading) joinProgress(a agreement) {
 	r.pending = a.weak
 	for _, reply := range a.equal {

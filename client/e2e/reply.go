@@ -23,25 +23,26 @@ type message struct {
 	header http.Header // may be nil
 	body   []byte      // nil for a GET
 	id     string      // the same at all members, which repeat it in a refusal
-	floor  int64       // see direct.HeaderFloor
+	floor  int64       // see direct.HeaderMinOffset
 
 	sameOffset bool // answers are equal only if their snapshots have one offset
-	newRoute   bool // members of an earlier release lack its route, and say so without naming their CONFIG
+	newRoute   bool // members of an earlier release lack the route, and return 404 without naming their CONFIG
 }
 
 func post(path string, request any, parts ...[]byte) message {
 	return message{target: path, body: direct.Encode(request, parts...), id: rand.Text()}
 }
 
-// reply is what has come of a message.
+// reply is the result of sending a message to one member.
 type reply struct {
 	from member
-	// failure is why the member has given no answer, and may give one later. A refusal or a "not found" is an answer.
+	// failure is why the member has given no answer, though it may give one later. A refusal or a "not found" is an
+	// answer, and no failure.
 	failure error
 	status  int
 	header  http.Header
 	parts   [][]byte // at least one in an answer
-	applied int64    // the offset of its snapshot, or -1
+	applied int64    // the offset of the snapshot that the answer is from, or -1
 
 	sameOffset, newRoute bool // as in its message
 }
@@ -51,7 +52,7 @@ var (
 	errOtherConfig = errors.New("it uses another cluster configuration")
 )
 
-// ask sends a message to a member. It does not end with ctx, since that would cost the connection.
+// send sends a message to a member. It ignores the cancellation of ctx, since that would close the connection.
 func (s *session) ask(ctx context.Context, to member, m message) *reply {
 	return s.askThrough(ctx, to.link, to, m)
 }
@@ -126,7 +127,7 @@ func (r *reply) refusal() error {
 	return p.AsError(r.status)
 }
 
-// under makes an answer a failure unless it was given under the client's CONFIG.
+// requireConfig turns an answer into a failure unless it was given under the client's CONFIG.
 func (r *reply) under(c *cluster) *reply {
 	lacksRoute := r.newRoute && r.status == http.StatusNotFound
 	if r.answered() && !lacksRoute && r.header.Get(direct.HeaderConfig) != c.id {
@@ -135,8 +136,8 @@ func (r *reply) under(c *cluster) *reply {
 	return r
 }
 
-// decode reads the message of a successful answer that nobody has confirmed, and reports whether there is one.
-// A malformed one becomes a failure.
+// decode decodes a successful answer of one member, which no other has confirmed, and reports whether that worked. A
+// malformed answer becomes a failure.
 func (r *reply) decode(message any) bool {
 	if r.succeeded() && direct.Decode(r.parts[0], message) != nil {
 		r.failure = errMalformed
@@ -164,7 +165,7 @@ func (all replies) where(keep func(*reply) bool) replies {
 	return lists.Pick(all, func(r *reply) (*reply, bool) { return r, keep(r) })
 }
 
-// mostEqual returns the largest set of equal answers.
+// largestEqualSet returns the largest set of equal answers.
 func (all replies) mostEqual() (most replies) {
 	for i, r := range all {
 		if len(all)-i <= len(most) {
@@ -177,7 +178,7 @@ func (all replies) mostEqual() (most replies) {
 	return most
 }
 
-// refusal returns the error with which k members refuse alike, or nil.
+// refusal returns the refusal on which k members agree, or nil.
 func (all replies) refusal(k int) error {
 	if equal := all.where(func(r *reply) bool { return !r.succeeded() }).mostEqual(); len(equal) >= k {
 		return equal[0].refusal()
@@ -185,7 +186,8 @@ func (all replies) refusal(k int) error {
 	return nil
 }
 
-// outdate reports whether k members have another CONFIG than the client, so that a round need wait for no more.
+// showOtherConfig reports whether k members have another CONFIG than the client. A round then need not wait for more
+// replies.
 func (all replies) outdate(c *cluster) bool { return lists.Count(all, hasOtherConfig) >= c.Q.K }
 
 func hasOtherConfig(r *reply) bool { return r.failure == errOtherConfig }

@@ -10,17 +10,17 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// Between two tries the client rests, longer each time.
+// The backoff between two tries triples within these bounds.
 const (
 	firstRest = 10 * time.Millisecond
 	longRest  = 2 * time.Second
 )
 
-// errAgain asks for another try at once, since the last one has made progress.
+// errRetryNow requests another try without a backoff, since the last one has made progress.
 var errAgain = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 	"the nodes do not agree in time: the secrets change all the time, or some nodes lag. Try again, or ask dsvctl status")
 
-// quickTries is how often errAgain gets its way in one call.
+// maxImmediateRetries is how many tries of one call may be followed by a retry without a backoff.
 const quickTries = 8
 
 // retry calls try with the active CONFIG until it succeeds, fails for good, or the time is over. try must return
@@ -34,7 +34,7 @@ func (s *session) retry(ctx context.Context, try func(*cluster) error) error {
 		case !passing(err):
 			return err
 		case ctx.Err() != nil:
-			return cmp.Or(last, err) // A try that was cut off says less.
+			return cmp.Or(last, err) // The error of a try that was cut off is less useful.
 		}
 		last = err
 		if again && n <= quickTries {
@@ -53,7 +53,8 @@ func (s *session) retry(ctx context.Context, try func(*cluster) error) error {
 	}
 }
 
-// tryOnce asks for the active CONFIG before the first try, and after one that has failed.
+// tryOnce calls try once. It fetches the active CONFIG before the first try, and again after a transient failure.
+// retryNow reports whether the next try needs no backoff.
 func (s *session) tryOnce(ctx context.Context, try func(*cluster) error) (again bool, err error) {
 	c := s.active.Load()
 	if c == nil {
@@ -72,7 +73,7 @@ func (s *session) tryOnce(ctx context.Context, try func(*cluster) error) (again 
 	return unconfirmed == nil && now.id != c.id, err
 }
 
-// passing reports whether another try may succeed.
+// isTransient reports whether another try may succeed.
 func passing(err error) bool {
 	kind := dsv.KindOf(err)
 	return kind == dsv.KindTooMany || kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeFingerprint

@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/direct"
 )
 
-// PutSetting succeeds once all but k-1 members, and at least k, have applied a setting. One of them is honest, so the
-// log has it. And every k members include one of them.
+// PutSetting succeeds once all but k-1 members, and at least k, have applied a setting. One of those is honest, so the
+// log has the setting. And any k members include one that has applied it.
 func (s *session) PutSetting(ctx context.Context, setting dsv.Setting) (done dsv.SettingApplied, _ error) {
 	if setting.Type == auth.TokenType && len(setting.Value) > 0 {
 		return done, client.ErrNeedsGateway

@@ -12,11 +12,11 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// shardsWait is how long the other holders get once one has told of its shards.
+// shardsWait is how long the other holders get once one has reported its shards.
 const shardsWait = 2 * time.Second
 
-// shards asks each holder about its own shards of a secret. One answer is enough, because operators ask when holders
-// are missing.
+// shards asks each holder about its own shards of a secret. One answer is enough, because operators make this call when
+// holders are down.
 func (s *session) shards(ctx context.Context, m message, ns dsv.Namespace, key string) (_ http.Header, body []byte, err error) {
 	err = s.retry(ctx, func(c *cluster) (err error) {
 		holders := c.holders(ns)
@@ -48,7 +48,8 @@ func (s *session) shards(ctx context.Context, m message, ns dsv.Namespace, key s
 	return nil, body, ofRequest(err, m.id)
 }
 
-// joinShards returns the versions that at least need holders know, with what each holder says of itself.
+// joinShards returns the versions that at least need holders know, with the state that each holder reports for its own
+// shard.
 func joinShards(told map[dsv.NodeID]dsv.Shards, holders []dsv.NodeID, need int) []dsv.VersionShards {
 	type version struct {
 		set    string

@@ -22,14 +22,14 @@ func (s *session) As(token dsv.Secret) (client.Holders, error) {
 	return next, nil
 }
 
-// successor returns a session that connects with another key. It keeps the confirmed CONFIG, and with it the lowest
-// epoch that the client accepts, and the addresses of the members.
+// successor returns a session that connects with another key. It keeps the addresses of the members and the confirmed
+// CONFIG, and so the lowest epoch that the client accepts.
 func (s *session) successor(key ed25519.PrivateKey) *session {
 	next := s.transport.newSession(s.cfg)
 	next.tls = direct.ClientTLS(key)
 	next.fronts = s.fronts
 	next.usual.Store(s.usual.Load())
-	if active := s.active.Load(); active != nil { // From then on, pinned no longer changes.
+	if active := s.active.Load(); active != nil { // Once active is set, pinned no longer changes.
 		next.pinned = next.clusterOf(s.pinned.Config)
 		next.active.Store(next.clusterOf(active.Config))
 	}
@@ -46,7 +46,8 @@ func (s *session) successor(key ed25519.PrivateKey) *session {
 	return next
 }
 
-// setToken gives a successor the token of its key. Requests of a login may still run, since they name no token.
+// setToken gives a successor the token that belongs to its key. Requests of the login may still be running, which is
+// safe since they do not use the token.
 func (s *session) setToken(token dsv.Secret, signer *auth.Signer) {
 	s.cfg.Token = token
 	s.name = signer.Name()

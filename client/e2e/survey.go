@@ -20,14 +20,14 @@ import (
 
 var errNotPinned = errors.New("it has no CONFIG with this fingerprint")
 
-// survey finds the active CONFIG. It runs under session.refreshing.
+// configDiscovery finds the active CONFIG. Its user holds session.refreshing.
 type survey struct {
 	s        *session
 	reported map[string]meta.Config // by fingerprint; each descends from the pinned one
 	votes    map[*link]string       // the fingerprint that each key has reported
 }
 
-// run asks the endpoints, and then the pinned members unless k of them were among those.
+// run queries the endpoints, and then the pinned members unless k of them have already confirmed a CONFIG.
 func (v *survey) run(ctx context.Context) (meta.Config, error) {
 	s := v.s
 	question := message{target: direct.PathConfig}
@@ -70,7 +70,7 @@ func endpointAt(text string) member {
 	return member{address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443"))}
 }
 
-// take reads the newest reply, and reports whether the active CONFIG is known.
+// addReply counts the newest reply as a vote, and reports whether the active CONFIG is known.
 func (v *survey) take(got replies) bool {
 	r := got[len(got)-1]
 	var told direct.Cluster
@@ -95,7 +95,7 @@ func (v *survey) take(got replies) bool {
 	return v.active().Epoch != 0
 }
 
-// readChain verifies CONFIGs that include the pinned one, and returns the fingerprint of the last.
+// readChain verifies a chain of CONFIGs that includes the pinned one, and returns the fingerprint of the last.
 func (v *survey) readChain(chain [][]byte) (string, error) {
 	configs := make([]*metapb.Config, len(chain))
 	for i, b := range chain {
@@ -166,8 +166,8 @@ func (v *survey) unconfirmed(members []member, got replies) error {
 	return e
 }
 
-// seemsGone reports whether a pinned member has not answered, and a later CONFIG lacks its key. That only chooses the
-// error, since no such CONFIG is confirmed.
+// seemsGone reports whether a pinned member has not answered, and a later CONFIG lacks its key. The result only selects
+// the error, since no such CONFIG is confirmed.
 func (v *survey) seemsGone(m member, got replies) bool {
 	if v.votes[m.link] != "" {
 		return false

@@ -65,8 +65,8 @@ func (s *session) accessor() string {
 	return s.author.Chain.AccessorText()
 }
 
-// about calls do with the accessor of a token, and with a session that may act for it. The text of a token is never
-// sent, so unless it is a child of the client's, it gets a session of its own.
+// withTokenSession calls do with the accessor of a token, and with a session that may act for that token. The text of a
+// token is never sent, so a token that is not a child of the client's gets a session of its own.
 func (s *session) about(ref dsv.TokenRef, do func(as *session, accessor string) error) error {
 	switch {
 	case (ref.Token.Len() == 0) == (ref.Accessor == ""):
@@ -93,7 +93,8 @@ func (s *session) about(ref dsv.TokenRef, do func(as *session, accessor string) 
 	return err
 }
 
-// revoke sends a note to all members. It succeeds once all but k-1 have it, so that every k include one of them.
+// revoke sends a revocation note to all members. It succeeds once all but k-1 have it, so that any k members include
+// one that has it.
 func (s *session) revoke(ctx context.Context, accessor string) error {
 	stored := false // by some member, in any try
 	// A member that has the note of the client's own token refuses that token.
@@ -103,7 +104,7 @@ func (s *session) revoke(ctx context.Context, accessor string) error {
 	err := s.retry(ctx, func(c *cluster) error {
 		note := direct.Token{Accessor: accessor}
 		signer := s.signer(c)
-		if chain, err := signer.ChainOf(accessor); err == nil { // Otherwise the members say what is wrong.
+		if chain, err := signer.ChainOf(accessor); err == nil { // Otherwise the members report what is wrong.
 			note.Revocation = signer.Revocation(chain)
 		}
 		m := post(direct.PathRevoke, note)
@@ -115,7 +116,7 @@ func (s *session) revoke(ctx context.Context, accessor string) error {
 			ask:     func(_ int, to member) *reply { return s.ask(ctx, to, m).under(c) },
 			done: func(got replies) bool {
 				stored = stored || slices.ContainsFunc(got, (*reply).succeeded)
-				return false // Each further member makes up for a liar.
+				return false // Each further member that has the note makes up for one that lies.
 			},
 			lingers: func(got replies) bool { return lists.Count(got, hasNote) >= need || got.refusal(c.Q.K) != nil },
 			linger:  extraWait,

@@ -14,16 +14,16 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 )
 
-// transaction is one write of the caller, through all its attempts. tests/faults/model/e2e_write.pml is its model.
+// transaction is one write of the caller, across all its attempts. tests/faults/model/e2e_write.pml is its model.
 type transaction struct {
 	request.Write
 	s       *session
 	asked   []dsv.Op
 	key     string // the idempotency key as the caller has given it
 	compare request.Comparison
-	doubted []dsv.NodeID // coordinators whose word has led to an invalid PREPARE
+	doubted []dsv.NodeID // holders whose response to Begin has led to an invalid PREPARE
 
-	// These are set by a run that succeeds. A write that is left out has no verdict.
+	// A successful run sets these. A write that is skipped as unchanged has no verdict.
 	written []dsv.Written
 	verdict direct.Verdict
 }
@@ -52,7 +52,7 @@ func (t *transaction) run(ctx context.Context) error {
 	return ofRequest(err, t.RequestID)
 }
 
-// withGone adds to the "not found" of a write what a read tells of that name, if the caller may read it.
+// withGone adds to the "not found" of a write the reason that a read of that name gives, if the caller may read it.
 func (s *session) withGone(ctx context.Context, path dsv.Path, notFound error) error {
 	if mayRead, err := s.allowed(ctx, auth.Read, []dsv.Path{path}); err != nil || !mayRead(path) {
 		return notFound
@@ -66,7 +66,8 @@ func (t *transaction) post(path string, request any, parts ...[]byte) message {
 	return message{target: path, body: direct.Encode(request, parts...), id: t.RequestID}
 }
 
-// begin returns the first holder that tells what PREPARE needs.
+// begin gets the inputs of PREPARE from the first holder that answers, and returns that holder. The attempt names it as
+// its gateway, although the client sends all messages itself.
 func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun direct.Begun, _ error) {
 	m := t.post(direct.PathBegin, direct.Begin{
 		Key: direct.Key{Namespace: t.NS.String(), IdempotencyKey: t.key},
@@ -95,7 +96,7 @@ func (t *transaction) try(ctx context.Context, c *cluster, coordinator dsv.NodeI
 	if err := t.checkProtected(ctx, c); err != nil {
 		return err
 	}
-	expired := t.CheckExpiries() // Only a repetition may have that fault.
+	expired := t.CheckExpiries() // Only a repeated write may have an expiry in the past.
 	if t.key != "" && len(t.Checks) == 0 && (begun.KeyUsed || expired != nil) {
 		first, err := t.s.keptUnder(ctx, t.NS, t.key)
 		if err != nil {
@@ -131,7 +132,8 @@ func (t *transaction) try(ctx context.Context, c *cluster, coordinator dsv.NodeI
 	return t.settle(ctx, verdict)
 }
 
-// doubt returns errAgain for an invalid PREPARE, until k coordinators have led to one. One of them is honest.
+// suspectGateway handles an error of prepare. An invalid PREPARE may be the gateway's fault, so it returns errRetryNow
+// until k gateways, of which one is honest, have led to an invalid PREPARE.
 func (t *transaction) doubt(c *cluster, coordinator dsv.NodeID, refusal error) error {
 	if dsv.KindOf(refusal) != dsv.KindInvalid {
 		return refusal
@@ -143,7 +145,8 @@ func (t *transaction) doubt(c *cluster, coordinator dsv.NodeID, refusal error) e
 	return refusal
 }
 
-// checkProtected refuses a value that a gateway could read, before any shard leaves.
+// checkProtected refuses a value outside the protected prefixes, where a gateway could read it, before any shard is
+// sent.
 func (t *transaction) checkProtected(ctx context.Context, c *cluster) error {
 	refusal := auth.CheckEndToEndValue(c.Protected, t.NS)
 	if refusal == nil || !slices.ContainsFunc(t.asked, dsv.Op.HasValue) {
@@ -155,7 +158,7 @@ func (t *transaction) checkProtected(ctx context.Context, c *cluster) error {
 	return auth.Unmarked(refusal)
 }
 
-// settle ends an attempt with the verdict that k holders have reported.
+// applyVerdict ends an attempt with the verdict that k holders have reported.
 func (t *transaction) settle(ctx context.Context, v direct.Verdict) error {
 	st := v.Status
 	ours := st.Caller == t.Caller && st.Namespace == t.NS.String()

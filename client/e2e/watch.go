@@ -24,7 +24,8 @@ const (
 	maxChanges = 10_000
 )
 
-// hints is one member's answer to a watch of either kind.
+// watchResponse is one member's response to the watch of a namespace or of a tree. Its changes are only hints, since
+// the member may lie.
 type hints struct {
 	Changes []dsv.Name `json:"changes"`
 	AsOf    dsv.Time   `json:"as_of"`
@@ -79,7 +80,8 @@ func (s *session) watchTree(ctx context.Context, m message, below string) (http.
 	return nil, body, err
 }
 
-// pollChanges returns the hints of k members, of which one is honest. accept completes them, or refuses them.
+// pollChanges returns the responses of k members, of which at least one is honest. accept parses the remaining fields
+// of a response, and reports whether it is valid.
 func (s *session) pollChanges(ctx context.Context, m message, ns dsv.Namespace, accept func(*cluster, *reply, *hints) bool) (all []hints, err error) {
 	err = s.retry(ctx, func(c *cluster) error {
 		all = nil
@@ -114,7 +116,7 @@ func (h *hints) read(body []byte) bool {
 	return bytes.Count(body, []byte(",")) <= maxFields*maxChanges && json.Unmarshal(body, h) == nil
 }
 
-// joinChanges returns each secret that any member has named, as most of them have described it.
+// joinChanges returns each secret that any member has named, with the description that most of them have given.
 func joinChanges(all []hints) []dsv.Name {
 	joined := []dsv.Name{}
 	places := map[direct.Name]int{}

@@ -15,12 +15,13 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 )
 
-// metaOf draws no idempotency key: the client tries again only when it knows that nothing took effect.
+// metaOf returns the request.Meta of a write. It generates no idempotency key, since the client retries only when it
+// knows that nothing took effect.
 func metaOf(o client.WriteOptions) request.Meta {
 	return request.Meta{RequestID: rand.Text(), IdempotencyKey: o.IdempotencyKey, RequestedAt: o.RequestedAt}
 }
 
-// byHolders leaves the caller's rights to the holders.
+// deferToHolders allows everything, since the holders check the caller's rights.
 func byHolders(auth.Verb, dsv.Path) error { return nil }
 
 func (s *session) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, o client.WriteOptions) (dsv.Written, error) {
@@ -111,7 +112,8 @@ func (s *session) newTransaction(ctx context.Context, ns dsv.Namespace, ops []ds
 	return &transaction{s: s, Write: request.NewWrite(author, ns, ops, m), asked: ops, key: m.IdempotencyKey}, nil
 }
 
-// authorFor returns the caller of a write that sets max_versions of some paths.
+// authorFor returns the author of a write that sets max_versions on the limited paths. The author knows on which of
+// them the caller has the verb destroy.
 func (s *session) authorFor(ctx context.Context, limited []dsv.Path) (author request.Author, err error) {
 	author = s.author
 	author.MayDestroy, err = s.allowed(ctx, auth.Destroy, limited)
