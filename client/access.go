@@ -7,8 +7,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Who lists the bindings and tokens that have a right to a secret, with the rules that give it. It also lists the
-// administrators who can give one. The secret need not exist. It needs the verb observe.
+// Who lists the bindings and tokens that have a right to a secret, with the rules that grant it. It also lists the
+// admin tokens that can grant one. The secret need not exist. The client's token needs the right observe.
 func (c *Client) Who(ctx context.Context, p dsv.Path) ([]dsv.Rights, error) {
 	all := []dsv.Rights{}
 	for after := ""; ; {
@@ -29,8 +29,8 @@ func (c *Client) Who(ctx context.Context, p dsv.Path) ([]dsv.Rights, error) {
 	}
 }
 
-// Explain says what a subject may do with a secret, and why. The zero Subject is the client itself, and any other needs
-// the verb observe. The secret need not exist.
+// Explain returns what a subject may do with a secret, and why. The zero Subject is the client itself. To ask about any
+// other, the token needs the right observe. The secret need not exist.
 func (c *Client) Explain(ctx context.Context, p dsv.Path, who dsv.Subject) (rights dsv.Rights, err error) {
 	q := askAccess("explain", p)
 	q.param("token", who.Token)

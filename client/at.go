@@ -2,11 +2,11 @@ package client
 
 import "github.com/dsvault/dsv"
 
-// At returns a client of one address that asks once, with the token and the authorities that c has now. If node is not
-// empty, the certificate of another node is refused. The caller closes the client.
+// At returns a client for one address that does not retry. It has the token and the CA certificates that c has now. If
+// node is not empty, the certificate of any other node is refused. The caller closes the client.
 //
-// Whoever answers there gets the token, so do not pass an address on the word of one node: a stolen node keeps a valid
-// certificate. An end-to-end client returns [ErrNeedsGateway].
+// Whoever answers at that address gets the token, so do not pass an address that only one node has reported: a
+// compromised node keeps a valid certificate. An end-to-end client returns [ErrNeedsGateway].
 func (c *Client) At(address string, node dsv.NodeID) (*Client, error) {
 	if c.EndToEnd() {
 		return nil, ErrNeedsGateway
@@ -16,7 +16,8 @@ func (c *Client) At(address string, node dsv.NodeID) (*Client, error) {
 	cfg.Node = node
 	cfg.Once = true
 
-	// The files may be pipes, and a JWT may count for one login only.
+	// The new client must not read the files or log in again: a file may be a pipe, and a JWT may be valid for only one
+	// login.
 	cfg.Token = dsv.SecretOf([]byte(c.token.held()))
 	cfg.TokenFile = ""
 	cfg.Login = nil

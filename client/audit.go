@@ -9,14 +9,15 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// A query of the audit log gets this much on top of the timeouts in Config. Use the context to wait less.
+// A query of the audit log gets this much time on top of the timeouts in Config. Use the context to wait less.
 const (
-	auditPageTime = 10 * time.Second // for members that do not answer
-	auditScanTime = 5 * time.Minute  // to read all records
+	auditPageTime = 10 * time.Second // to wait for members that do not answer
+	auditScanTime = 5 * time.Minute  // to read all audit records
 )
 
-// AuditEvents returns one page of the audit log, the newest event first. after is empty, or the Next of the page
-// before. limit 0 is the server's default. The token sees the namespaces in which it has the verb audit.
+// AuditEvents returns one page of the audit log, the newest event first. after is empty, or the Next of the previous
+// page. A limit of 0 selects the server's default. The result covers the namespaces in which the token has the right
+// audit.
 func (c *Client) AuditEvents(
 	ctx context.Context, f dsv.AuditFilter, after string, limit int,
 ) (page dsv.AuditEvents, err error) {
@@ -24,8 +25,8 @@ func (c *Client) AuditEvents(
 	return page, err
 }
 
-// AuditRecords returns up to limit records of each node, for an export. after is empty, or the Cursor of the last page
-// that was stored. With the same filter, no record is left out and none comes twice.
+// AuditRecords returns up to limit audit records of each node, for an export. after is empty, or the Cursor of the last
+// page that the caller has stored. As long as the filter stays the same, each record is returned exactly once.
 func (c *Client) AuditRecords(
 	ctx context.Context, f dsv.AuditFilter, after string, limit int,
 ) (page dsv.AuditRecords, err error) {
@@ -33,8 +34,8 @@ func (c *Client) AuditRecords(
 	return page, err
 }
 
-// AuditReads sums up who has read which values. The filter may have no Operation and no Outcome. On a large log it can
-// take minutes, whatever the timeouts in Config are.
+// AuditReads sums up who has read which values. The filter must not have an Operation or an Outcome. On a large audit
+// log the call can take minutes, regardless of the timeouts in Config.
 func (c *Client) AuditReads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGrouping) (r dsv.AuditReads, err error) {
 	q := auditCall("reads", f, auditScanTime)
 	q.param("by", string(by))
@@ -42,8 +43,9 @@ func (c *Client) AuditReads(ctx context.Context, f dsv.AuditFilter, by dsv.Audit
 	return r, err
 }
 
-// AuditVerify checks each node's records against the heads that the others keep. What it finds is in the Problems of
-// each chain, and is no error. It needs the verb audit for all namespaces, and can take as long as AuditReads.
+// AuditVerify checks each node's audit records against the signed hashes (heads) that the other nodes keep of them. A
+// mismatch is not an error, but appears in the Problems of that node's chain. The token needs the right audit for all
+// namespaces. The call can take as long as AuditReads.
 func (c *Client) AuditVerify(ctx context.Context) (chains dsv.AuditChains, err error) {
 	_, err = c.fetch(ctx, auditCall("chains", dsv.AuditFilter{}, auditScanTime), &chains)
 	return chains, err

@@ -9,14 +9,15 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// AutoLogin has a client log in with its first call, again after two thirds of each token's life, and whenever a node
-// refuses the token. No goroutine runs for that: an idle client logs in with its next call.
+// AutoLogin makes a client log in on its first call, again after two thirds of each token's lifetime, and whenever a
+// node refuses the token. There is no background goroutine: an idle client logs in on its next call.
 type AutoLogin struct {
 	JWT JWTSource
-	// Binding is ISSUER/NAME, or ISSUER alone. Without a NAME, all bindings that admit the JWT add up.
+	// Binding is ISSUER/NAME, or ISSUER alone. Without a NAME, the token gets the roles of all bindings that admit the
+	// JWT.
 	Binding string
 
-	// Resume is an earlier login, whose token is used for as long as it lasts. It may be zero.
+	// Resume is an earlier login, whose token is used as long as it is valid. It may be zero.
 	Resume dsv.Login
 	// LoggedIn, if set, is called with each new login, so that a program can save it for Resume.
 	LoggedIn func(dsv.Login)
@@ -29,9 +30,10 @@ func (l *AutoLogin) Request(jwt dsv.Secret) dsv.LoginRequest {
 }
 
 const (
-	// loginRest is how long a failed login stands for all calls, so that a busy program does not flood its issuer.
+	// loginRetryInterval is how long all calls get the error of a failed login without a new attempt, so that a busy
+	// program does not flood its issuer.
 	loginRest = time.Second
-	// renewalRest is the longest pause after a failed login while the old token still works.
+	// maxRenewalBackoff is the longest wait after a failed renewal while the old token still works.
 	renewalRest = 30 * time.Second
 )
 
@@ -41,12 +43,12 @@ type loginSource struct {
 	login func(context.Context, dsv.LoginRequest) (dsv.Login, error)
 	lease atomic.Pointer[lease]
 
-	turn     chan struct{} // a lock that a context can give up waiting for; it guards the rest
+	turn     chan struct{} // guards the fields below; unlike a mutex, waiting for it can be canceled
 	failure  error
 	failedAt time.Time
 }
 
-// lease is a token with its times by this machine's clock.
+// lease is a token with the times, by this machine's clock, at which it is due for renewal and expires.
 type lease struct {
 	token        string
 	renewAt, end time.Time
@@ -79,7 +81,7 @@ func (s *loginSource) accepted(string) {}
 
 func (s *loginSource) held() string { return s.lease.Load().token }
 
-// renew logs in ahead of time, unless another call is doing so. After a failure the old token stays in use.
+// renew logs in before the token expires, unless another call is doing so. After a failure the old token stays in use.
 func (s *loginSource) renew(ctx context.Context, held *lease) {
 	select {
 	case s.turn <- struct{}{}:
@@ -91,7 +93,7 @@ func (s *loginSource) renew(ctx context.Context, held *lease) {
 		return
 	}
 	deadline, _ := ctx.Deadline()
-	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/3) // The call itself needs the rest.
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/3) // The call itself needs the remaining time.
 	defer cancel()
 	if s.logIn(ctx) != nil {
 		rest := min(renewalRest, max(loginRest, time.Until(held.end)/4))
@@ -116,15 +118,15 @@ func (s *loginSource) replace(ctx context.Context, refused string) (string, erro
 		if s.failure == nil {
 			return s.lease.Load().token, nil
 		}
-		if ctx.Err() == nil { // The end of one call says nothing about the others.
+		if ctx.Err() == nil { // A call that was canceled or timed out must not make the others fail.
 			s.failedAt = time.Now()
 		}
 	}
-	own := *dsv.AsError(s.failure) // Callers add to their errors.
+	own := *dsv.AsError(s.failure) // Callers modify the errors that they get.
 	return "", &own
 }
 
-// logIn stores a new lease. The caller has the turn.
+// logIn logs in and stores the new lease. The caller holds s.lock.
 func (s *loginSource) logIn(ctx context.Context) error {
 	jwt, err := s.cfg.JWT.Fetch(ctx)
 	if err != nil {

@@ -28,23 +28,23 @@ const (
 	dialTimeout           = 2 * time.Second
 )
 
-// Config says which nodes to speak to and as whom.
+// Config says which nodes a client talks to, and how it authenticates.
 type Config struct {
 	Endpoints      []string       // "https://host:port" or "host:port"; at least one
 	Token          dsv.Secret     // the text of a token; empty for the calls that need none
-	RootCAs        *x509.CertPool // nil, and neither CAFile nor CAPEM: the system's
-	CAFile         string         // PEM, read again when it changes; excludes RootCAs
-	CAPEM          []byte         // the text of such a file; excludes both
-	Timeout        time.Duration  // of a call in all, retries included; 0 = DefaultTimeout
+	RootCAs        *x509.CertPool // the trusted CAs; if it is nil and CAFile and CAPEM are empty, the system's
+	CAFile         string         // a PEM file, read again when it changes; excludes RootCAs
+	CAPEM          []byte         // the text of such a file; excludes RootCAs and CAFile
+	Timeout        time.Duration  // of a whole call, retries included; 0 = DefaultTimeout
 	AttemptTimeout time.Duration  // of one try at one node; 0 = DefaultAttemptTimeout
-	Once           bool           // ask each endpoint once at most, and draw no idempotency keys: for callers that repeat calls themselves
-	Waiting        func(error)    // if set, it is told why before each pause between two rounds of tries; called by several goroutines at once
+	Once           bool           // try each endpoint at most once, and generate no idempotency keys: for callers that retry by themselves
+	Waiting        func(error)    // if set, gets the error so far before each wait between two rounds of tries; may be called concurrently
 	UserAgent      string
-	Node           dsv.NodeID // if set, the certificate of another node is refused; a public certificate names none
+	Node           dsv.NodeID // if set, another node's certificate is refused; one from a public CA names no node, and is accepted
 
-	// TokenFile is a file with the token; it excludes Token. The client reads a regular file again once a
-	// second and whenever a node refuses the token, so the token can be rotated while the program runs.
-	// While the file is missing or holds no token or a part of one, the last token stays in use. A pipe is read once.
+	// TokenFile is a file with the token; it excludes Token. The client reads a regular file again once a second and
+	// whenever a node refuses the token, so the token can be rotated while the program runs. While the file is missing,
+	// or holds no complete token, the last token stays in use. A pipe is read once.
 	TokenFile string
 
 	// HedgeAfter says when a call goes to a second node while the first has not answered.
@@ -53,19 +53,20 @@ type Config struct {
 	//   - Less than 0: never.
 	HedgeAfter time.Duration
 
-	// Login has the client get its tokens by logging in with a JWT. It excludes Token and TokenFile.
+	// Login makes the client get its tokens by logging in with a JWT. It excludes Token and TokenFile.
 	Login *AutoLogin
 
-	// Fingerprint pins the cluster's members, and selects the end-to-end mode: no node gets the token or a value.
-	// It needs package e2e, and an end-to-end token or login. No authority counts then, and HedgeAfter has no effect.
+	// Fingerprint pins the cluster's members, and selects end-to-end mode, in which no node gets the token or a value.
+	// It needs package e2e, and an end-to-end token or login. In that mode the CAs and HedgeAfter have no effect.
 	Fingerprint string
-	// Connect is set by package e2e. It is called once, with the first token in Token, or with none before a login.
+	// Connect is set by package e2e. It is called once. Token is then the first token, or empty before the first login.
 	Connect func(Config) (Holders, error)
 
-	// Confirmed is told whenever an end-to-end client learns the cluster's configuration, and must not use the client.
+	// Confirmed is called whenever an end-to-end client learns the cluster's configuration. It must not use the client.
 	// If it is nil, [Confirmation.Warning] goes to the default logger of package slog.
 	Confirmed func(Confirmation)
-	// BeforeValue, if set, is called before a value for a namespace goes to a gateway. After an error nothing is sent.
+	// BeforeValue, if set, is called before a value for a namespace is sent to a node, except in end-to-end mode. If it
+	// returns an error, nothing is sent.
 	BeforeValue func(context.Context, *Client, dsv.Namespace) error
 
 	// HTTPClient replaces the built-in transport, and with it RootCAs, CAFile and CAPEM. Redirects are
@@ -80,19 +81,18 @@ type Config struct {
 	NoAutoKeys bool
 }
 
-// Client is a client of one cluster, safe for concurrent use. Close it to let
-// idle connections go.
+// Client is a client of one cluster. It is safe for concurrent use. Close releases its idle connections.
 type Client struct {
 	cfg       Config // with its defaults
 	endpoints []string
-	current   atomic.Uint32 // index of the endpoint that answered last
+	current   atomic.Uint32 // index of the endpoint that answered last, where the next call begins
 	detector  *detector     // nil unless calls are hedged by default
 	token     credentials
 	trust     trust
-	connected connected // only with a fingerprint
+	connected connected // used only in end-to-end mode
 }
 
-// New validates cfg. It reports every fault at once, as one KindInvalid error.
+// New returns a client for cfg, without connecting. It reports all faults of cfg at once, as one KindInvalid error.
 func New(cfg Config) (*Client, error) {
 	token, tokenErr := newTokenSource(cfg)
 	return newClient(cfg, token, tokenErr)
@@ -151,7 +151,7 @@ func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, er
 	return c, nil
 }
 
-// Close lets idle connections go. The client stays usable.
+// Close closes the idle connections. The client stays usable.
 func (c *Client) Close() {
 	c.connected.close()
 	c.trust.transport().CloseIdleConnections()
@@ -160,8 +160,8 @@ func (c *Client) Close() {
 	}
 }
 
-// transport keeps many connections per node alive: each carries one request
-// at a time (HTTP/1.1), which is the fastest way under load.
+// newTransport returns a transport that keeps many connections to each node alive. Each carries one request at a time
+// (HTTP/1.1), which is the fastest way under load.
 func transport(roots *x509.CertPool, node dsv.NodeID) *http.Transport {
 	return &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}).DialContext,
@@ -175,8 +175,9 @@ func transport(roots *x509.CertPool, node dsv.NodeID) *http.Transport {
 	}
 }
 
-// isNode refuses the certificate of a broker or a keeper. It is of the same authority, and may name a node's host.
-// Its SPIFFE ID is spiffe://DOMAIN/dsv/CLUSTER/ROLE/NAME.
+// verifyNode returns a check that refuses the certificate of a broker or a keeper, which comes from the same CA and may
+// name a node's host. If node is set, it also refuses the certificates of other nodes. The role and the name are in the
+// SPIFFE ID, spiffe://DOMAIN/dsv/CLUSTER/ROLE/NAME.
 func isNode(node dsv.NodeID) func(tls.ConnectionState) error {
 	return func(s tls.ConnectionState) error {
 		for _, id := range s.PeerCertificates[0].URIs {
@@ -192,10 +193,10 @@ func isNode(node dsv.NodeID) func(tls.ConnectionState) error {
 	}
 }
 
-// trust makes the transport, and reads the file of authorities again. So a program that runs for long
-// takes a new authority, and drops one whose key was stolen.
+// caReloader provides the transport, and replaces it when the CA file changes. So a long-running program picks up a new
+// CA, and stops trusting one that was removed because its key is compromised.
 type trust struct {
-	file string // "" if the authorities never change
+	file string // "" if the CAs never change
 	node dsv.NodeID
 
 	mu     sync.Mutex
@@ -204,7 +205,7 @@ type trust struct {
 	now    *http.Transport
 }
 
-// trustFor is how long the file is not read again.
+// caReloadInterval is the minimum time between two reads of the CA file.
 const trustFor = time.Second
 
 func (t *trust) transport() *http.Transport {
@@ -222,7 +223,7 @@ func (t *trust) transport() *http.Transport {
 	return t.now
 }
 
-// endpoint is s as "https://host:port", or what is wrong with it.
+// parseEndpoint returns s as "https://host:port". Otherwise the second result says what is wrong with s.
 func endpoint(s string) (string, string) {
 	s = strings.TrimSpace(s)
 	if !strings.Contains(s, "://") {
@@ -240,6 +241,7 @@ func endpoint(s string) (string, string) {
 	return "https://" + u.Host, ""
 }
 
+// rootsOf returns the CAs that cfg names, or nil for the system's. Otherwise the second result says what is wrong.
 func rootsOf(cfg Config) (*x509.CertPool, string) {
 	text, from := cfg.CAPEM, "the text given"
 	switch {
@@ -261,7 +263,7 @@ func rootsOf(cfg Config) (*x509.CertPool, string) {
 	return pool, ""
 }
 
-// faultsOf is one error for all faults.
+// joinFaults returns one error that lists all faults.
 func faultsOf(faults []dsv.Fault) error {
 	if len(faults) == 1 {
 		return dsv.Invalid(faults[0].Name, faults[0].Detail)

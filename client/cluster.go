@@ -16,30 +16,31 @@ func (c *Client) Status(ctx context.Context) (s dsv.Status, err error) {
 	return s, err
 }
 
-// Shards asks who holds a shard of each version of a secret.
+// Shards reports which nodes hold a shard of each version of a secret.
 func (c *Client) Shards(ctx context.Context, p dsv.Path) (s dsv.Shards, err error) {
 	_, err = c.fetch(ctx, read("shards", http.MethodGet, p, "/shards", nil), &s)
 	return s, err
 }
 
-// Operation tells what became of an operation, for 24 hours of log time; then
-// it is KindGone with CodeForgotten.
+// Operation returns the outcome of an operation. Nodes keep it for 24 hours by the log's clock. After that, the error
+// is KindGone with CodeForgotten.
 func (c *Client) Operation(ctx context.Context, id dsv.TxID) (o dsv.Outcome, err error) {
 	a, err := c.fetch(ctx, reading("operation", http.MethodGet, id.String(), "/v1/operations/"+id.String()), &o)
 	o.Position = a.position
 	return o, err
 }
 
-// SettingScope tells what a setting has to be signed for. It needs no token.
+// SettingScope returns the ids that the signature of a setting must cover. It needs no token.
 func (c *Client) SettingScope(ctx context.Context) (scope dsv.SettingScope, err error) {
 	_, err = c.fetch(ctx, reading("settings", http.MethodGet, "", "/v1/settings"), &scope)
 	return scope, err
 }
 
-// PutSetting sends a change that an administrator has signed, as dsvctl token does. It can be
-// repeated: what took effect once is KindConflict or KindNotFound then.
+// PutSetting sends a change that an admin token has signed, as dsvctl token does. It is safe to repeat: a change that
+// has already taken effect gives KindConflict or KindNotFound.
 //
-// An end-to-end client has the members confirm it by their keys. A new token cannot be sent twice, so it needs a gateway.
+// An end-to-end client sends the change to the members directly, and identifies those that confirm it by their keys. It
+// cannot create a token that way, because that change cannot be sent twice: the error is [ErrNeedsGateway].
 func (c *Client) PutSetting(ctx context.Context, s dsv.Setting) (done dsv.SettingApplied, err error) {
 	if c.EndToEnd() {
 		return atHolders(ctx, c, s.Type, s.ID, func(ctx context.Context, h Holders) (dsv.SettingApplied, error) {
@@ -56,16 +57,16 @@ func (c *Client) PutSetting(ctx context.Context, s dsv.Setting) (done dsv.Settin
 	return done, err
 }
 
-// ReshareKeepers has the root key of one node split anew for other keepers or another threshold.
-// After an error the old keepers are in force.
+// ReshareKeepers makes one node split its root key again, for other keepers or another threshold. After an error the
+// old keepers stay active.
 func (c *Client) ReshareKeepers(ctx context.Context, k dsv.KeeperSet, sign Signer) error {
 	q := &call{op: "keepers reshare", method: http.MethodPut, url: "/v1/keepers", header: make(http.Header, 4)}
 	q.json(k)
 	return c.command(ctx, q, sign)
 }
 
-// RotateRootKey has one node start again with a new root key and an empty store. It returns when
-// the node has begun with that. It is KindConflict if the cluster cannot do without the node now.
+// RotateRootKey makes one node restart with a new root key and an empty store. It returns once the node has begun. The
+// error is KindConflict if the cluster cannot do without the node now.
 func (c *Client) RotateRootKey(ctx context.Context, sign Signer) error {
 	return c.command(ctx, &call{op: "keys rotate", method: http.MethodPost, url: "/v1/keys/rotate", header: make(http.Header, 4)}, sign)
 }

@@ -16,7 +16,7 @@ import (
 // of that node alone, with no proxy in between.
 type Signer func(cluster string, store, connection, command []byte) string
 
-// command sends a request on a connection of its own, with a signature that counts there only.
+// command sends a request on a dedicated connection, with a signature that is valid only on that connection.
 func (c *Client) command(ctx context.Context, q *call, sign Signer) error {
 	s, err := c.Status(ctx)
 	if err != nil {

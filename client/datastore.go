@@ -12,7 +12,7 @@ import (
 // ListTokens lists all tokens, without their text.
 func (c *Client) ListTokens(ctx context.Context) ([]dsv.Token, error) { return c.FindTokens(ctx) }
 
-// FindTokens lists the tokens for which all conditions hold. [dsv.TokenQuery] has examples.
+// FindTokens lists the tokens that meet all conditions. [dsv.TokenQuery] has examples.
 func (c *Client) FindTokens(ctx context.Context, where ...string) ([]dsv.Token, error) {
 	all := []dsv.Token{}
 	query := dsv.TokenQuery{Where: where}
@@ -40,8 +40,8 @@ func (c *Client) QueryTokens(ctx context.Context, query dsv.TokenQuery) (page ds
 	return page, err
 }
 
-// VerifyStore has one node compare the settings in its memory with its store now, and waits for the report. The client
-// should have the address of that node alone. The error is KindConflict if the store is damaged.
+// VerifyStore makes one node compare the settings in its memory with those in its store, and waits for the report. The
+// client should have the address of that node alone. The error is KindConflict if the store is damaged.
 func (c *Client) VerifyStore(ctx context.Context) (report dsv.StoreReport, err error) {
 	for !report.Done && err == nil {
 		q := reading("store verify", http.MethodPost, "", "/v1/store/verify")

@@ -136,7 +136,7 @@ type TokenRequest struct {
 
 // CreateToken sends nothing and always fails with dsv.KindMethodNotAllowed.
 //
-// Deprecated: Use dsvctl token create. An administrator's token now signs the change locally, because
+// Deprecated: Use dsvctl token create. An admin token now signs the change locally, because
 // a node that received that token could make tokens of its own.
 func (c *Client) CreateToken(_ context.Context, r TokenRequest) (dsv.Token, error) {
 	return dsv.Token{}, needsSignature("token create", r.Name)
@@ -156,8 +156,8 @@ func needsSignature(command, name string) error {
 	return err
 }
 
-// sendWithHTTPClient sends req with Config.HTTPClient under the rules of the built-in transport: no
-// redirect is followed, and only a node gets the token. sent reports whether req may have left.
+// sendWithHTTPClient sends req with Config.HTTPClient under the rules of the built-in transport: no redirect is
+// followed, and only a node gets the token. sent reports whether req may have reached the server.
 func (c *Client) sendWithHTTPClient(req *http.Request) (resp *http.Response, sent bool, err error) {
 	ctx, refuse := context.WithCancelCause(req.Context()) // ends with the attempt's context
 	traced := false

@@ -15,41 +15,43 @@ import (
 )
 
 const (
-	// A node is suspected after twice the usual time of a call, within these bounds.
+	// A node is suspected after twice the average latency of a call, within these bounds.
 	minPatience = 50 * time.Millisecond
 	maxPatience = time.Second
 
-	// handshakePatience is the patience of a new client, which knows no usual time.
+	// initialSuspectDelay applies to a new client, which has not measured any latency yet.
 	handshakePatience = 150 * time.Millisecond
 
 	// probeTimeout is long, because each further node that is probed costs a busy cluster a handshake.
 	probeTimeout = time.Second
 
-	// A node hangs if it stays silent for this many times as long as another one took for a probe.
+	// A node counts as hung if it stays silent this many times as long as another node took to answer a probe.
 	silenceFactor = 3
 
-	// A node can answer probes and be stuck all the same, as when it is cut off from its peers. So a call whose body has
-	// at most smallBody bytes is hedged after stuckFactor times the patience, once in callsPerHedge calls at most.
+	// A node can answer probes and still be stuck, for example when it is cut off from its peers. So a call whose body
+	// has at most smallBody bytes is hedged after stuckFactor times the suspect delay, but only one in callsPerHedge
+	// calls.
 	smallBody     = 8 << 10
 	stuckFactor   = 6
 	callsPerHedge = 20
 )
 
-// detector is the failure detector that decides when a call is hedged. Time alone cannot tell a node that hangs from
-// a busy cluster or a large call, which a second request would make slower still. So it compares nodes by probes.
+// detector is the failure detector that decides when a call is hedged, that is, also sent to a second node. Time alone
+// cannot distinguish a hung node from a busy cluster or a large call, which a second request would only slow down. So
+// the detector compares nodes by probing them.
 type detector struct {
 	c     *Client
 	nodes []nodeState // by endpoint
 
 	mu     sync.Mutex
-	usual  time.Duration // a moving average of the time of a call; 0 before the first
-	credit int           // calls since the last hedge of a stuck one
+	usual  time.Duration // a moving average over the calls; 0 before the first
+	credit int           // the number of calls since a stuck one was last hedged
 }
 
 type nodeState struct {
-	heard     atomic.Uint64 // counts its handshakes and responses
-	probing   chan struct{} // is a lock, so that concurrent calls share one probe
-	hungUntil uint64        // the node counts as hung while heard is below this; probing guards it
+	heard     atomic.Uint64 // counts the node's handshakes and responses
+	probing   chan struct{} // a lock, so that concurrent calls share one probe
+	hungUntil uint64        // the node counts as hung while activity is below this; probing guards it
 }
 
 func newDetector(c *Client) *detector {
@@ -60,7 +62,7 @@ func newDetector(c *Client) *detector {
 	return d
 }
 
-// trace notes the signs of life that a try gets.
+// trace returns hooks that note the progress of a try, and count it as activity of its node.
 func (d *detector) trace(f *flight) *httptrace.ClientTrace {
 	heard := &d.nodes[f.at].heard
 	return &httptrace.ClientTrace{
@@ -77,7 +79,7 @@ func (d *detector) trace(f *flight) *httptrace.ClientTrace {
 	}
 }
 
-// answered notes a call that a node has settled.
+// observeLatency adds a call that got its final response to the average latency and to the budget for hedges.
 func (d *detector) answered(took time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -113,8 +115,8 @@ func (d *detector) spendCredit() bool {
 	return true
 }
 
-// watch returns one of the others as soon as it is a better place for q than the node of f. It looks at growing
-// intervals, and returns false when ctx ends or q cannot move any more.
+// watch waits until one of the other endpoints is more likely to serve q than the endpoint of f, and returns it. It
+// checks at growing intervals, and returns false when ctx ends or q can no longer go to another node.
 func (d *detector) watch(ctx context.Context, q *call, f *flight, others []uint32) (uint32, bool) {
 	node := &d.nodes[f.at]
 	for wait := d.patience(); ; wait *= 2 {
@@ -139,7 +141,7 @@ func (d *detector) watch(ctx context.Context, q *call, f *flight, others []uint3
 	}
 }
 
-// replaceIfHung returns a node that answers while that of f stays silent. Later calls begin there.
+// replaceIfHung returns a node that answers a probe while the node of f stays silent. Later calls begin at that node.
 func (d *detector) replaceIfHung(
 	ctx context.Context, q *call, f *flight, others []uint32, wait time.Duration, silent func() bool,
 ) (uint32, bool) {
@@ -155,7 +157,7 @@ func (d *detector) replaceIfHung(
 	}
 	heard := node.heard.Load()
 	current := d.c.current.Load()
-	if heard < node.hungUntil && slices.Contains(others, current) { // Another call has found it out.
+	if heard < node.hungUntil && slices.Contains(others, current) { // Another call has already found the node hung.
 		return current, true
 	}
 	if f.connected.Load() { // Otherwise the handshake is the probe.
@@ -175,8 +177,8 @@ func (d *detector) replaceIfHung(
 	return at, true
 }
 
-// findReady returns the first of the nodes that can serve q, and how long it took to say so. Each node has twice the
-// time of the one before, so that a busy cluster gets few probes.
+// findReady returns the first of the nodes that is ready to serve q, and how long its probe took. Each node gets twice
+// the timeout of the one before, so that a busy cluster gets few probes.
 func (d *detector) findReady(
 	ctx context.Context, q *call, nodes []uint32, needed func() bool,
 ) (at uint32, took time.Duration, ok bool) {
@@ -201,7 +203,7 @@ func (d *detector) findReady(
 	return 0, 0, false
 }
 
-// probe asks a route that needs no token.
+// probe requests a health route, which needs no token.
 func (d *detector) probe(ctx context.Context, at uint32, route string) *dsv.Error {
 	q := reading("probe", http.MethodGet, "", route)
 	q.header.Set("User-Agent", d.c.userAgent())

@@ -17,66 +17,66 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// CodeUnreachable is the code of an error that no node answered.
+// CodeUnreachable is the code of an error that arose because no node answered.
 const CodeUnreachable dsv.Code = "unreachable"
 
-// maxAnswer bounds what is read of an answer.
+// maxResponseSize is the most bytes that are read of a response body.
 const maxAnswer = 64 << 20
 
-// call is one request, before it is known which node takes it.
+// call is one request, independent of the node that it is sent to.
 type call struct {
-	resent bool // the transport has sent it again by itself, after a kept connection broke
+	resent bool // the transport has resent the request by itself, after a reused connection broke
 
-	op     string // "create": for errors
-	name   string // namespace:key or another name: for errors
+	op     string // such as "create", for errors
+	name   string // namespace:key or another name, for errors
 	method string
 	url    string // path and query
 	header http.Header
 	body   []byte
-	read   bool // it changes nothing
-	once   bool // what is asked for is how things are now: each address is asked once at most
+	read   bool // the call changes nothing
+	once   bool // the call asks for the present state, so each endpoint is tried at most once
 
-	// overlaps says that two nodes may work on the call at once. Of the writes, this holds for single transactions, which
-	// the log decides once for each idempotency key. It does not hold for calls that take long by design.
+	// mayOverlap means that two nodes may work on the call at once. Among the writes, this holds for single
+	// transactions, which the log decides once for each idempotency key. It does not hold for calls that take long by
+	// design.
 	overlaps bool
-	// longPoll says that a node keeps the call until something changes, so its silence is no sign of a fault.
+	// longPoll means that a node delays its response until something changes, so silence is no sign of a fault.
 	longPoll bool
-	// aboutOneNode says that each node answers for itself, so a faster node is no substitute for a slow one.
+	// nodeSpecific means that each node answers about itself, so a faster node is no substitute for a slow one.
 	aboutOneNode bool
-	// forgetsRefusals says that the log keeps no refusal under the idempotency key. So the refusal of one try does not
-	// tell what became of an earlier one.
+	// refusalsNotStored means that the log keeps no refusal under the idempotency key. So the refusal of one try does
+	// not show the outcome of an earlier one.
 	forgetsRefusals bool
 
 	extraTime time.Duration // is added to both timeouts
-	valuesFor dsv.Namespace // is zero unless the body may have a value
+	valuesFor dsv.Namespace // the namespace of the values in the body; zero if it cannot have any
 
 	atHolders func(context.Context, Holders) error // replaces the request for an end-to-end client
 }
 
-// again reports that trying anew is harmless even where the first try may have had
-// its effect.
+// isIdempotent reports whether q is safe to send again even if an earlier try has taken effect.
 func (q *call) again() bool { return q.read || q.header["Idempotency-Key"] != nil }
 
-// reading is a call that changes nothing and can always be tried anew. A POST may still start work at a node, so it
-// overlaps only if its caller says so.
+// newReadCall returns a call that changes nothing, and so can always be retried. A POST may still start work at a node,
+// so the caller has to set mayOverlap for it.
 func reading(op, method, name, url string) *call {
 	q := &call{op: op, name: name, method: method, url: url, header: make(http.Header, 4), read: true}
 	q.overlaps = method != http.MethodPost
 	return q
 }
 
-// answer is a 2xx answer.
+// response is a successful (2xx) response of a node.
 type answer struct {
 	status   int
 	header   http.Header
 	body     []byte
-	position dsv.Position // its offset is -1 if the node has told none
+	position dsv.Position // its offset is -1 if the node sent none
 	lag      time.Duration
 }
 
-// Answered is the cause inside an error that a node answered with, or a proxy.
+// Answered is the cause inside an error that a node or a proxy has responded with. Get it with [errors.As].
 type Answered struct {
-	Endpoint  string // that answered, as "https://host:port"; empty in end-to-end mode, where several have
+	Endpoint  string // the endpoint that responded, as "https://host:port"; empty in end-to-end mode, where several have
 	Status    int
 	RequestID string
 	problem   bool // a node has sent this error, not a proxy
@@ -109,7 +109,7 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 	}
 	if size := int64(len(q.body)); size > 0 {
 		req.Body, req.ContentLength = io.NopCloser(io.NewSectionReader(src, 0, size)), size
-		if q.again() { // lets the transport itself replace a kept connection that had died
+		if q.again() { // This lets the transport itself retry after a reused connection has died.
 			req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(src, 0, size)), nil }
 		}
 	}
@@ -130,7 +130,7 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 // noRedirect keeps the token from going to an address that the caller has not named.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
-// answerOf reads and closes a response. All but a node's 2xx is an error.
+// readResponse reads and closes resp. Anything but a 2xx response from a node is an error.
 func answerOf(q *call, endpoint string, resp *http.Response) (*answer, *dsv.Error) {
 	defer resp.Body.Close()
 	b, err := readAll(resp)
@@ -152,8 +152,8 @@ func newAnswer(status int, header http.Header, body []byte) *answer {
 	return &answer{status, header, body, position, time.Duration(lag) * time.Millisecond}
 }
 
-// refused returns the error that a node answered with. An answer without DSV-Code comes from a proxy,
-// a login page or another server. Whatever its status, it tells nothing about a secret.
+// errorFromResponse returns the error in a response. A response without DSV-Code comes from a proxy, a login page or
+// another server, so its status says nothing about a secret.
 func refused(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Error {
 	h := resp.Header
 	code := dsv.Code(h.Get("DSV-Code"))
@@ -184,8 +184,8 @@ func refused(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Er
 	return e
 }
 
-// unreachable is the error of a node that gave no whole answer. Where a write was
-// sent, its outcome is not known.
+// unreachableError returns the error for a try that got no complete response. If a write was sent, its outcome is
+// unknown.
 func unreachable(q *call, endpoint string, sent bool, cause error) *dsv.Error {
 	e := dsv.E(dsv.KindUnavailable, CodeUnreachable, "no connection to "+endpoint)
 	if sent {
@@ -205,7 +205,7 @@ func unreachable(q *call, endpoint string, sent bool, cause error) *dsv.Error {
 }
 
 func readAll(resp *http.Response) ([]byte, error) {
-	if resp.StatusCode == http.StatusSwitchingProtocols { // the body is the connection itself, which no context ends
+	if resp.StatusCode == http.StatusSwitchingProtocols { // The body is then the connection itself, and no context cancels a read of it.
 		return nil, errors.New("client: it wants to switch protocols")
 	}
 	most := maxAnswer + 1
@@ -219,8 +219,8 @@ func readAll(resp *http.Response) ([]byte, error) {
 	return b.Reveal(), err
 }
 
-// source is a request body that cannot be read after stop. The transport may still hold the body after
-// the answer has arrived, when the owner wipes it.
+// requestBody is a request body that cannot be read after stop. The transport may still hold the body after the
+// response has arrived, while the caller wipes the bytes.
 type source struct {
 	mu sync.Mutex
 	b  []byte
@@ -238,7 +238,7 @@ func (s *source) ReadAt(p []byte, at int64) (int, error) {
 	return bytes.NewReader(s.b).ReadAt(p, at)
 }
 
-// fetch does a call whose 2xx answer is JSON. With an error it returns the zero answer.
+// fetch makes a call and decodes the JSON of its response into v. After an error it returns the zero response.
 func (c *Client) fetch(ctx context.Context, q *call, v any) (answer, error) {
 	a, err := c.do(ctx, q)
 	if err != nil {
@@ -251,7 +251,7 @@ func (c *Client) fetch(ctx context.Context, q *call, v any) (answer, error) {
 	return *a, nil
 }
 
-// malformed returns the error for an answer that does not have the form of the API.
+// malformed returns the error for a response that does not have the form that the API specifies.
 func (q *call) malformed(cause error) error {
 	return &dsv.Error{Kind: dsv.KindInternal, Code: dsv.CodeInternal, Op: q.op, Path: q.name, Detail: "the answer is not what the API says", Err: cause}
 }

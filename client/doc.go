@@ -1,36 +1,35 @@
-// Package client is the Go client of the HTTP API. Start with [New], then
-// [Client.Put] and [Client.Get]. What calls take and return is in package dsv.
+// Package client is the Go client of the HTTP API. Start with [New], then [Client.Put] and [Client.Get]. The types of
+// arguments and results are in package dsv.
 //
-// A [Client] speaks to one or more nodes of one cluster over TLS. It stays
-// with the node that answered last. A call that fails is tried at the next one, and,
-// after a pause that grows, at all of them again until [Config.Timeout] is over,
-// where that cannot change what happens:
+// A [Client] talks to one or more nodes of one cluster over TLS, and stays with the node that answered last. If it is
+// safe, a failed call is retried at the next node, and then at all of them again, with a growing backoff, until
+// [Config.Timeout] is over. Whether it is safe depends on the failure:
 //
-//   - the request never left (no connection, a failed TLS handshake): always;
+//   - the request was never sent (no connection, a failed TLS handshake): always;
 //   - 503 and 429 of a node, which promise "no effect": always;
 //   - a connection that broke after the request was sent, and 429 and 500 to 504 of
 //     a proxy in front: for reads, and for writes that carry an idempotency key.
-//     Every write on secrets gets one by itself unless [Config.Once] is set;
+//     Every write on secrets gets one automatically unless [Config.Once] is set;
 //   - 504 of a node (the outcome is not known): for writes that carry an idempotency key, unless
 //     [Config.Once] is set. If time runs out and only one try may have taken effect, the error
-//     holds its operation's id, which [Client.Operation] settles on any node;
+//     holds its operation's id, whose outcome [Client.Operation] returns from any node;
 //   - everything else: never.
 //
-// If a node is silent for unusually long, the client probes it and another node. If only the other
-// one answers, reads and writes of secrets with an idempotency key go there as well, and later calls begin there.
-// A write still takes effect once. See [Config.HedgeAfter].
+// If a node is silent for unusually long, the client probes it and another node. If only the other one answers, the
+// call is hedged: reads, and writes of secrets with an idempotency key, go to that node as well, and later calls begin
+// there. A write still takes effect only once. See [Config.HedgeAfter].
 //
-// A call whose token a node refuses is sent once more if [Config.TokenFile] has another token by then,
-// or after a new login if [Config.Login] is set.
+// If a node refuses the token, the call is sent once more: with the token in [Config.TokenFile] if that has changed, or
+// after a new login if [Config.Login] is set.
 //
-// [Client.Status] asks each node once, since it tells how things are now.
+// [Client.Status] tries each node only once, since it reports the present state.
 //
-// Errors are *[dsv.Error], decoded from the problem documents of the server by
-// the one table of kinds and statuses. Where several tries failed, the error comes
-// from the last try that was answered, or is dsv.KindUnknownOutcome if any try may have taken effect.
-// An error without an answer has the code [CodeUnreachable].
+// Errors have the type *[dsv.Error], and are decoded from the server's problem documents. If several tries failed, the
+// error is that of the last try that got a response, or dsv.KindUnknownOutcome if any try may have taken effect. An
+// error without a response has the code [CodeUnreachable].
 //
-// With [Config.Fingerprint] and package e2e, the client speaks to the holders itself, and no node sees a value.
+// With [Config.Fingerprint] and package e2e, the client talks directly to the nodes that hold the shards, and no node
+// sees a value.
 //
 // Values are base64 on the wire and leave this package as [dsv.Secret].
 package client

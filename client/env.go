@@ -15,10 +15,10 @@ import (
 	"github.com/dsvault/dsv/internal/carried"
 )
 
-// FromEnv returns a client by the variables that dsvctl reads: DSV_ADDR, DSV_TOKEN or else DSV_TOKEN_FILE,
-// and DSV_CA_PEM or else DSV_CA. The client follows the token file; see [Config.TokenFile].
-// Without a token it logs in by [JWTFromEnv], with DSV_BINDING and DSV_AUDIENCE if they are set.
-// The error is KindInvalid.
+// FromEnv returns a client that is configured by the variables that dsvctl reads: DSV_ADDR, DSV_TOKEN or else
+// DSV_TOKEN_FILE, and DSV_CA_PEM or else DSV_CA. The client follows changes of the token file; see [Config.TokenFile].
+// Without a token it logs in with the JWT of [JWTFromEnv], and uses DSV_BINDING and DSV_AUDIENCE if they are set. Any
+// error is KindInvalid.
 func FromEnv() (*Client, error) { return FromEnvWith(nil) }
 
 // FromEnvWith is FromEnv with a [Config.Connect]. Without one, DSV_FINGERPRINT is refused.
@@ -55,16 +55,18 @@ func FromEnvWith(connect func(Config) (Holders, error)) (*Client, error) {
 	return newClient(cfg, token, err)
 }
 
-// TokenOf is the token in the text of a file, without the byte order mark and line ends that editors add.
-// The text may be UTF-16.
+// TokenOf returns the token in the text of a file, without the byte order mark and line ends that editors add. The text
+// may be UTF-16.
 func TokenOf(text []byte) dsv.Secret {
 	return dsv.SecretOf(bytes.TrimSpace(textfile.Decode(text)))
 }
 
-// Env stores the enc()s of a .env file in a namespace and reads its secret()s, all or none. The error has
-// a Fault for each line that is wrong. A file has 1 MiB, 256 enc() and 2,000 secret() at most. Its refusals are not kept
-// under the idempotency key: after a try without an answer, one is KindUnknownOutcome.
-// JSON, Expires, Due and Metadata of a value go with the version that it makes.
+// Env stores the enc() values of a .env file in a namespace and reads its secret() references, all or none. The error
+// has a Fault for each line that is wrong. A file may have at most 1 MiB, 256 enc() and 2,000 secret(). The JSON,
+// Expires, Due and Metadata of a value apply to the version that it creates.
+//
+// The cluster does not keep a refusal of this call under its idempotency key. So a refusal that follows a try without a
+// response is reported as KindUnknownOutcome.
 func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o *WriteOptions) (dsv.Env, error) {
 	if c.EndToEnd() {
 		return c.envAtHolders(ctx, ns, r, o)
@@ -90,7 +92,7 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 		options, _ := json.Marshal(envOptions(v)) // They always encode.
 		size += 2*v.Value.Len() + 2*dsv.MaxName + len(options)
 	}
-	q.body = append(append(append(make([]byte, 0, size), `{"text":`...), text...), `,"values":{`...) // it never grows, which would leave a copy
+	q.body = append(append(append(make([]byte, 0, size), `{"text":`...), text...), `,"values":{`...) // The buffer must never grow, which would leave a copy of the values.
 	for _, v := range r.Values {
 		q.body = append(q.body, `"`+v.Key.String()+`":`...)
 		q.body = append(dsv.AppendWithValue(q.body, envOptions(v), valueOf(dsv.Op{Kind: dsv.OpPut, Value: v.Value})), ',')
@@ -132,7 +134,7 @@ func (c *Client) envAtHolders(ctx context.Context, ns dsv.Namespace, r dsv.EnvRe
 
 func mayStore(r dsv.EnvRequest) bool { return !r.DryRun && bytes.Contains(r.Text, []byte("enc(")) }
 
-// envOptions returns what counts of a value of an enc(), beside its key and bytes.
+// envOptions returns the fields of v that apply to the value of an enc(), apart from its key and bytes.
 func envOptions(v dsv.Op) dsv.Op {
 	return carried.OfOp(v).Apply(dsv.Op{IfVersion: v.IfVersion, Metadata: v.Metadata})
 }

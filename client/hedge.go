@@ -14,9 +14,9 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// tried is the result of sending a call to one endpoint.
+// tryResult is the result of sending a call to one endpoint.
 type tried struct {
-	at     uint32 // the index of the endpoint
+	at     uint32 // of the endpoint
 	answer *answer
 	err    *dsv.Error
 	resent bool // another copy of the request may have taken effect
@@ -49,7 +49,7 @@ func (c *Client) tryAt(ctx context.Context, q call, at uint32) tried {
 	return tried{at, a, err, q.resent, time.Since(began)}
 }
 
-// hedges reports whether q may go to another node before its try has timed out.
+// hedges reports whether q may go to another node before the current try has timed out.
 func (c *Client) hedges(q *call) bool {
 	if c.cfg.HedgeAfter > 0 {
 		return q.read && !q.longPoll
@@ -57,30 +57,31 @@ func (c *Client) hedges(q *call) bool {
 	return c.detector != nil && q.again() && !q.aboutOneNode
 }
 
-// hedge is one round of a call in which the next try starts when the newest one has failed or is overdue.
+// hedge is one round of a call, in which the next try starts as soon as the newest one has failed or is overdue.
 type hedge struct {
 	c       *Client
 	q       *call
 	untried []uint32
-	open    int // tries whose results were not taken yet
+	open    int // the number of tries whose results have not been received yet
 	results chan tried
 	tasks   sync.WaitGroup
 
-	logBack chan uint32 // gets the endpoint of awaitLog; nil while that does not run
-	awaited *uint32     // Only one endpoint is asked again, so the round ends when the others have answered.
-	settled bool        // No further try may start.
+	logBack chan uint32 // gets the endpoint of awaitLog once that is ready; nil while awaitLog does not run
+	awaited *uint32     // the only endpoint that is retried, so that the round ends when the others have answered
+	settled bool        // no further try may start
 }
 
-// flight is a try that has started.
+// runningTry is a try that has started.
 type flight struct {
 	at        uint32
 	began     time.Time
-	connected atomic.Bool // until then, the node has nothing of the request
+	connected atomic.Bool // until then, no part of the request has reached the node
 	answering atomic.Bool // the response has begun
 	cancel    context.CancelCauseFunc
 }
 
-// run yields results as they arrive. Only the error of a write waits for the other tries, since one of them may succeed.
+// run yields results as they arrive. Only the error of a write is deferred until the other tries have ended, since one
+// of them may succeed.
 func (h *hedge) run(ctx context.Context, yield func(tried) bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer h.wait()
@@ -124,8 +125,8 @@ func (h *hedge) run(ctx context.Context, yield func(tried) bool) {
 	}
 }
 
-// awaitLog has the call go again to a node that lacked the log, as soon as that node is ready. Otherwise a
-// try at a node that has failed together with Kafka's leader would hold the round beyond the failover.
+// awaitLog sends the call again to a node that could not reach the log, as soon as that node is ready. Otherwise a try
+// at a node that has failed together with Kafka's leader would block the round beyond the failover.
 func (h *hedge) awaitLog(ctx context.Context, at uint32) {
 	if h.logBack != nil || h.settled || h.c.detector == nil || !h.q.overlaps {
 		return
@@ -210,7 +211,7 @@ func (h *hedge) next(ctx context.Context, newest *flight) (tried, bool) {
 	return <-h.results, true
 }
 
-// overdue waits until one of the others should be asked, and returns it.
+// overdue waits until the call should also go to one of the other endpoints, and returns that endpoint.
 func (h *hedge) overdue(ctx context.Context, f *flight, others []uint32) (uint32, bool) {
 	if len(others) == 0 {
 		return 0, false
@@ -221,7 +222,7 @@ func (h *hedge) overdue(ctx context.Context, f *flight, others []uint32) (uint32
 	return h.c.detector.watch(ctx, h.q, f, others)
 }
 
-// wait returns when all tries have ended.
+// wait waits until all tries have ended, and wipes the responses that came too late.
 func (h *hedge) wait() {
 	h.tasks.Wait()
 	close(h.results)

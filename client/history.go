@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// NamespaceHistory is one page of the changes of a namespace, newest first and without values. It has the keys on
-// which the token has the verbs list and history.
+// NamespaceHistory returns one page of the changes of a namespace, newest first and without values. It covers the keys
+// on which the token has the rights list and history.
 func (c *Client) NamespaceHistory(ctx context.Context, ns dsv.Namespace, o *dsv.HistoryOptions) (h dsv.NamespaceHistory, err error) {
 	o = cmp.Or(o, &dsv.HistoryOptions{})
 	q := reading("history", http.MethodGet, ns.String(), nsURL(ns)+"/history")
@@ -24,8 +24,8 @@ func (c *Client) NamespaceHistory(ctx context.Context, ns dsv.Namespace, o *dsv.
 	return h, err
 }
 
-// PlanRollback is one page of the steps that would make a namespace as it was at a time. It changes nothing:
-// pass their operations to [Client.Batch]. The token needs the verbs list and history.
+// PlanRollback returns one page of the steps that would restore a namespace to its state at an earlier time. It changes
+// nothing: pass the operations of the steps to [Client.Batch]. The token needs the rights list and history.
 func (c *Client) PlanRollback(ctx context.Context, ns dsv.Namespace, o dsv.RollbackOptions) (p dsv.RollbackPlan, err error) {
 	q := reading("rollback", http.MethodGet, ns.String(), nsURL(ns)+"/rollback")
 	q.param("at", dsv.Time{Time: o.At}.String())
@@ -35,7 +35,8 @@ func (c *Client) PlanRollback(ctx context.Context, ns dsv.Namespace, o dsv.Rollb
 	return p, err
 }
 
-// fetchPast is fetch for these routes. Even an empty namespace has an answer, so "not found" means that the route is missing.
+// fetchHistory is fetch for the two routes above. They succeed even for an empty namespace, so "not found" means that
+// the node lacks the route.
 func (c *Client) fetchPast(ctx context.Context, q *call, into any) (dsv.Position, error) {
 	q.overlaps = false // A second node would take as long to read all versions.
 	a, err := c.fetch(ctx, q, into)

@@ -13,11 +13,12 @@ import (
 // The codes of errors that only an end-to-end client has.
 const (
 	CodeNeedsGateway dsv.Code = "needs_gateway"     // KindInvalid: only a client without a fingerprint can make this call
-	CodeFingerprint  dsv.Code = "wrong_fingerprint" // KindUnavailable: it is of another cluster, or its members are gone
+	CodeFingerprint  dsv.Code = "wrong_fingerprint" // KindUnavailable: the fingerprint is of another cluster, or its members are gone
 )
 
-// Holders makes the calls of one end-to-end token at the members themselves. Package e2e implements it, and programs
-// neither call nor implement it: a later release may add methods. Each retries until its context's deadline.
+// Holders makes the calls of one end-to-end token directly at the nodes that hold the shards. Package e2e implements
+// it. Programs should neither call nor implement it, since a later release may add methods. Each method retries until
+// its context's deadline.
 type Holders interface {
 	Read(ctx context.Context, p dsv.Path, o dsv.ReadOptions, value bool) (dsv.Found, error)
 	Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, o WriteOptions) (dsv.Written, error)
@@ -25,7 +26,7 @@ type Holders interface {
 	Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o WriteOptions) (dsv.Env, error)
 	SetLimits(ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, o WriteOptions) (dsv.NamespaceLimits, error)
 
-	// Query answers a GET of the native API that reads no value. target is its path and query.
+	// Query serves a GET of the native API that reads no value. target is its path and query.
 	Query(ctx context.Context, target string, header http.Header) (http.Header, []byte, error)
 
 	CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login, error)
@@ -33,21 +34,22 @@ type Holders interface {
 	RevokeChild(ctx context.Context, ref dsv.TokenRef) error
 	RevokeSelf(ctx context.Context) error
 
-	// Close lets the connections go. Calls that are under way go on.
+	// Close closes the idle connections. Calls that are under way continue.
 	Close()
 }
 
-// extendedHolders has the further methods of package e2e. In Holders, they would break a program that implements it.
+// extendedHolders has further methods of package e2e. Adding them to Holders would break programs that implement it.
 type extendedHolders interface {
 	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
 
 	// Login gets an end-to-end pass, and returns it with its Holders. It needs no token.
 	Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, Holders, error)
-	// As returns the Holders of another token. Like those of Login, they keep what is known of the cluster.
+	// As returns the Holders of another token. Like the result of Login, it keeps what is known of the cluster.
 	As(token dsv.Secret) (Holders, error)
 }
 
-// ErrNeedsGateway refuses a call that an end-to-end client cannot make. Compare with [errors.Is].
+// ErrNeedsGateway is the error of a call that an end-to-end client cannot make, because a single node (a gateway) would
+// have to carry it out. Compare with [errors.Is].
 var ErrNeedsGateway = dsv.E(dsv.KindInvalid, CodeNeedsGateway,
 	"is not available in end-to-end mode: make this call with an ordinary token, and without the fingerprint")
 
@@ -83,15 +85,15 @@ func tokenFaultIn(endToEnd bool, token string) string {
 	return tokenFault(rest)
 }
 
-// connected has the Holders of the token that was used last. Each comes from the one before, so the client never
-// accepts an older CONFIG because its token has changed.
+// holdersCache keeps the Holders of the token that was used last. Each Holders is derived from the previous one, so a
+// change of token never makes the client accept an older CONFIG.
 type connected struct {
 	mu      sync.Mutex
-	token   string // "" if holders have none, or are closed
+	token   string // "" if holders has no token, or is closed
 	holders Holders
 }
 
-// last returns the Holders that were used last. The first are made for a token, which may be "".
+// lastOrConnect returns the Holders that was used last. If there is none yet, it connects with token, which may be "".
 func (c *connected) last(cfg *Config, endpoints []string, token string) (Holders, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,7 +103,7 @@ func (c *connected) last(cfg *Config, endpoints []string, token string) (Holders
 	return c.connect(cfg, endpoints, token)
 }
 
-// connect replaces the last Holders by ones that know nothing of the cluster yet. The caller holds c.mu.
+// connect replaces the cached Holders with one that knows nothing of the cluster yet. The caller holds c.mu.
 func (c *connected) connect(cfg *Config, endpoints []string, token string) (Holders, error) {
 	own := *cfg
 	own.Endpoints = endpoints
@@ -114,6 +116,7 @@ func (c *connected) connect(cfg *Config, endpoints []string, token string) (Hold
 	return holders, nil
 }
 
+// forToken returns the Holders of a token, and caches it.
 func (c *connected) as(cfg *Config, endpoints []string, token string) (Holders, error) {
 	if _, err := c.last(cfg, endpoints, token); err != nil {
 		return nil, err
@@ -135,7 +138,7 @@ func (c *connected) as(cfg *Config, endpoints []string, token string) (Holders, 
 	return holders, nil
 }
 
-// login keeps the Holders of the new pass, so that its first call finds their connections open.
+// login logs in, and caches the Holders of the new pass, so that its first call finds the connections open.
 func (c *connected) login(ctx context.Context, cfg *Config, endpoints []string, r dsv.LoginRequest) (dsv.Login, error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout)
 	defer cancel()
@@ -159,7 +162,7 @@ func (c *connected) login(ctx context.Context, cfg *Config, endpoints []string, 
 	return login, nil
 }
 
-// replace closes the last Holders. The caller holds c.mu.
+// replace closes the cached Holders, and caches another. The caller holds c.mu.
 func (c *connected) replace(token string, holders Holders) {
 	if c.holders != nil {
 		c.holders.Close()
@@ -174,7 +177,7 @@ func (c *connected) close() {
 	c.replace("", c.holders)
 }
 
-// doAtHolders is doAs for an end-to-end client. No call of such a client gets past it to a gateway.
+// doAtHolders is doAs for an end-to-end client. doAs hands it every call of such a client, so none reaches a gateway.
 func (c *Client) doAtHolders(ctx context.Context, q *call, token string) (_ *answer, err error) {
 	defer func() {
 		if err != nil {

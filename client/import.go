@@ -11,11 +11,12 @@ import (
 	"github.com/dsvault/dsv/internal/carried"
 )
 
-// maxSkipped bounds the versions that ImportHistory makes up for one secret, because each takes a row at every node.
+// maxSkipped limits the placeholder versions that ImportHistory adds to one secret, because each takes a row at every
+// node.
 const maxSkipped = 100_000
 
-// Import adds one version that was written elsewhere. Of op, Import, Value, JSON, Expires, Due, Metadata and IfUnchangedSince count.
-// [Client.ImportHistory] is easier to use.
+// Import adds one version that was written elsewhere. It uses the fields Import, Value, JSON, Expires, Due, Metadata
+// and IfUnchangedSince of op. [Client.ImportHistory] is easier to use.
 func (c *Client) Import(ctx context.Context, p dsv.Path, op dsv.Op, o *WriteOptions) (dsv.Written, error) {
 	op.Kind = dsv.OpImport
 	body := carried.OfOp(op).Apply(dsv.Op{Import: op.Import, Metadata: op.Metadata})
@@ -29,14 +30,14 @@ func (c *Client) Import(ctx context.Context, p dsv.Path, op dsv.Op, o *WriteOpti
 	return c.writeJSON(ctx, q, body, valueOf(op))
 }
 
-// ImportHistory brings the versions of a secret from elsewhere into a name that has none, and returns how many of
-// them it has added. ops are as for [Client.Import], in the order of their versions, without Skipped and Last.
-// Versions that are left out come as destroyed. An open interval ends where the version was deleted or destroyed,
-// or where the next one begins.
+// ImportHistory imports the versions of a secret into a name that has none, and returns how many of them it has added.
+// ops are as for [Client.Import], in the order of their versions, and without Skipped and Last. Versions that are left
+// out are imported as destroyed. An open interval ends where the version was deleted or destroyed, or where the next
+// one begins.
 //
-// The secret is not live before its last version is in. After an error, the same call goes on where this one has
-// stopped. If the import is complete already, it adds nothing. Any other secret of that name gives CodeExists.
-// The token needs the verbs import and history.
+// The secret is not live until its last version is imported. After an error, repeat the call to resume the import. If
+// the import is already complete, the call adds nothing. Any other secret of that name gives CodeExists. The token
+// needs the rights import and history.
 func (c *Client) ImportHistory(ctx context.Context, p dsv.Path, ops []dsv.Op) (imported int, _ error) {
 	ops, err := closedHistory(ops)
 	if err != nil {
@@ -62,8 +63,8 @@ func (c *Client) ImportHistory(ctx context.Context, p dsv.Path, ops []dsv.Op) (i
 	return imported, nil
 }
 
-// importStep returns the import that follows the version have on the way to op. That is op itself, unless more
-// versions lie between than one request may skip.
+// importStep returns the next import on the way from version have to op. That is op itself, unless more versions lie
+// between them than one request may skip.
 func importStep(op dsv.Op, have uint64) dsv.Op {
 	gap := op.Import.Version - have - 1
 	if gap+uint64(len(op.Import.Intervals)) <= dsv.MaxImportedIntervals {
@@ -80,7 +81,7 @@ func importStep(op dsv.Op, have uint64) dsv.Op {
 	}}
 }
 
-// closedHistory checks ops, and returns a copy in which only a live last version has an open interval.
+// closeIntervals checks ops, and returns a copy in which only a live last version has an open interval.
 func closedHistory(ops []dsv.Op) ([]dsv.Op, error) {
 	last := uint64(0)
 	for _, op := range ops {
@@ -110,7 +111,7 @@ func closedHistory(ops []dsv.Op) ([]dsv.Op, error) {
 		case !newest.To.IsZero():
 		case len(ends) > 0:
 			newest.To = slices.MinFunc(ends, func(a, b dsv.Time) int { return a.Compare(b.Time) })
-		case v.Destroyed: // Nobody knows when, but it was before now.
+		case v.Destroyed: // The time is unknown, but it was before now.
 			newest.To = dsv.Time{Time: time.Now()}
 		}
 		ops[i].Import = &v
@@ -118,7 +119,8 @@ func closedHistory(ops []dsv.Op) ([]dsv.Op, error) {
 	return ops, nil
 }
 
-// importedSoFar returns the last version of a secret, if its versions come from an import of ops.
+// importedSoFar returns the last version of a secret, or 0 if it has none. It fails unless the existing versions come
+// from an import of ops.
 func (c *Client) importedSoFar(ctx context.Context, p dsv.Path, ops []dsv.Op) (uint64, error) {
 	h, err := c.History(ctx, p, nil)
 	if dsv.KindOf(err) == dsv.KindNotFound {
@@ -137,7 +139,8 @@ func (c *Client) importedSoFar(ctx context.Context, p dsv.Path, ops []dsv.Op) (u
 	return have, nil
 }
 
-// sameOrigin reports whether a version can be the import of in. Its time is the one given, unless that lay ahead.
+// sameOrigin reports whether v can be the result of importing in. An import keeps the given time, unless that was in
+// the future.
 func sameOrigin(v dsv.Version, in *dsv.ImportedVersion) bool {
 	given := cmp.Or(in.RequestedAt, in.Intervals[0].From)
 	want := min(max(given.UnixMicro(), 1), v.ImportedAt.UnixMicro())

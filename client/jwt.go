@@ -23,26 +23,26 @@ import (
 const (
 	// DefaultAudience is the audience that clients ask for, and that dsvctl gives a binding, unless another is named.
 	DefaultAudience = "dsv"
-	// PodTokenFile is where clients look for a projected service account token. They do not send a pod's default
-	// token unasked, since it also opens the Kubernetes API.
+	// PodTokenFile is where clients look for a projected service account token. They never send a pod's default token
+	// on their own, since it also gives access to the Kubernetes API.
 	PodTokenFile = "/var/run/secrets/dsv/token"
 	// EndToEndPodTokenFile is PodTokenFile for a client with a fingerprint.
 	EndToEndPodTokenFile = "/var/run/secrets/dsv-e2e/token"
 )
 
-// podRoot precedes the paths of a pod's tokens. Only tests set it.
+// podRoot is prepended to the paths of a pod's tokens. Only tests set it.
 var podRoot string
 
 // JWTSource returns a JWT that is valid now. The client calls it for each login, and wipes the result.
 type JWTSource func(ctx context.Context) (dsv.Secret, error)
 
-// JWTText is the source of a JWT that never changes, such as the ID token of a GitLab job.
+// JWTText returns the source of a JWT that never changes, such as the ID token of a GitLab job.
 func JWTText(jwt string) JWTSource {
 	return func(context.Context) (dsv.Secret, error) { return TokenOf([]byte(jwt)), nil }
 }
 
-// JWTFile reads a file for each login, so its JWT can be rotated. A pipe is read once.
-// While the file is empty or has a part of a JWT, the last whole one counts until it expires.
+// JWTFile returns a source that reads a file for each login, so the JWT can be rotated. A pipe is read once. While the
+// file is empty or has only a part of a JWT, the last complete one is used until it expires.
 func JWTFile(name string) JWTSource {
 	path := absolute(name)
 	var last tokenfile.Last
@@ -68,8 +68,8 @@ func JWTFile(name string) JWTSource {
 	}
 }
 
-// GitHubActions asks the runner of a GitHub job for an ID token. The job needs the permission "id-token: write".
-// After a network error, a 429 or a 5xx it asks again, up to ten times in all.
+// GitHubActions returns a source that requests an ID token from the runner of a GitHub job. The job needs the
+// permission "id-token: write". After a network error, a 429 or a 5xx the source retries, up to ten attempts in all.
 func GitHubActions(audience string) JWTSource { return gitHubActions(os.Getenv, audience) }
 
 const (
@@ -106,7 +106,7 @@ func gitHubActions(getenv func(string) string, audience string) JWTSource {
 	}
 }
 
-// askGitHub sends one request for an ID token. transient reports a failure that another attempt may not have.
+// requestGitHubToken sends one request for an ID token. transient reports whether a retry may succeed.
 func askGitHub(req *http.Request) (jwt dsv.Secret, transient bool, err error) {
 	resp, err := (&http.Client{CheckRedirect: noRedirect}).Do(req)
 	if err != nil {
@@ -159,8 +159,8 @@ func jwtFromEnv(getenv func(string) string, audience, podFile string) JWTSource 
 	return nil
 }
 
-// Fetch calls the source, and refuses a text that is no JWT: it may be a key, which no node must see.
-// The error is KindUnauthenticated with [CodeNoJWT].
+// Fetch calls the source. It refuses a text that is not a JWT, because that may be a key, which no node must see. Any
+// error is KindUnauthenticated with [CodeNoJWT].
 func (source JWTSource) Fetch(ctx context.Context) (dsv.Secret, error) {
 	jwt, err := source(ctx)
 	if err == nil && !isJWT(jwt.Reveal()) {

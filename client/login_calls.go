@@ -42,13 +42,13 @@ func (c *Client) LoginAppRole(ctx context.Context, roleID string, secretID dsv.S
 	})
 }
 
-// CreateChildToken returns a token with the client's identity and rights, which ends when the client's token does.
-// It lasts for life, or an hour if that is 0, and for 24 hours at most.
+// CreateChildToken returns a token with the client's identity and rights, which becomes invalid when the client's token
+// does. It expires after ttl, or after an hour if that is 0, and after 24 hours at the latest.
 func (c *Client) CreateChildToken(ctx context.Context, life time.Duration) (dsv.Login, error) {
 	return c.CreateChild(ctx, dsv.ChildRequest{Life: life})
 }
 
-// CreateChild is CreateChildToken for a child that may have fewer roles and verbs.
+// CreateChild is CreateChildToken for a child that may have fewer roles and rights.
 func (c *Client) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login, error) {
 	if r.Life < 0 {
 		return dsv.Login{}, dsv.Invalid("life", "is negative")
@@ -68,7 +68,7 @@ func (c *Client) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login
 }
 
 // LookupChild describes a child of the client's token by its accessor, or any token by its text. The error is
-// KindNotFound if that token has ended, and KindDenied for the accessor of another's child.
+// KindNotFound if that token has expired or was revoked, and KindDenied for the accessor of another token's child.
 func (c *Client) LookupChild(ctx context.Context, ref dsv.TokenRef) (id dsv.Identity, err error) {
 	if c.EndToEnd() {
 		return atHolders(ctx, c, "token lookup", "", func(ctx context.Context, h Holders) (dsv.Identity, error) {
@@ -79,8 +79,8 @@ func (c *Client) LookupChild(ctx context.Context, ref dsv.TokenRef) (id dsv.Iden
 	return id, err
 }
 
-// RevokeChild ends a child of the client's token by its accessor, or any child or login by its text. Its children end
-// too. It can be repeated.
+// RevokeChild revokes a child of the client's token by its accessor, or any child or login token by its text. That
+// token's children are revoked too. The call is safe to repeat.
 func (c *Client) RevokeChild(ctx context.Context, ref dsv.TokenRef) error {
 	if c.EndToEnd() {
 		_, err := c.do(ctx, &call{op: "token revoke", atHolders: func(ctx context.Context, h Holders) error { return h.RevokeChild(ctx, ref) }})
@@ -89,7 +89,7 @@ func (c *Client) RevokeChild(ctx context.Context, ref dsv.TokenRef) error {
 	return c.askAboutToken(ctx, "revoke", ref, nil)
 }
 
-// askAboutToken sends a request that names a token, and reads the answer unless result is nil.
+// postTokenRef sends a request that names a token, and decodes the response into result unless that is nil.
 func (c *Client) askAboutToken(ctx context.Context, action string, ref dsv.TokenRef, result any) (err error) {
 	text := string(ref.Token.Reveal())
 	if fault := tokenFault(text); fault != "" {
@@ -109,7 +109,7 @@ func (c *Client) askAboutToken(ctx context.Context, action string, ref dsv.Token
 	return err
 }
 
-// RevokeSelf ends the client's token and its children. That token must come from a login, or be a child.
+// RevokeSelf revokes the client's token and its children. That token must come from a login, or be a child.
 func (c *Client) RevokeSelf(ctx context.Context) error {
 	if c.EndToEnd() {
 		_, err := c.do(ctx, &call{op: "token revoke", atHolders: func(ctx context.Context, h Holders) error { return h.RevokeSelf(ctx) }})
@@ -119,7 +119,7 @@ func (c *Client) RevokeSelf(ctx context.Context) error {
 	return err
 }
 
-// postCredential sends a login. That stores nothing, so it can be repeated like a read.
+// postCredential sends a login request. A login stores nothing, so it can be retried like a read.
 func (c *Client) postCredential(ctx context.Context, url string, body map[string]string) (dsv.Login, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
@@ -130,7 +130,7 @@ func (c *Client) postCredential(ctx context.Context, url string, body map[string
 	return q.newToken(c.doAs(ctx, q, ""))
 }
 
-// newToken reads the answer to a call that makes a token, or returns err.
+// newToken decodes the response to a call that creates a token, or returns err.
 func (q *call) newToken(a *answer, err error) (dsv.Login, error) {
 	if err != nil {
 		return dsv.Login{}, err

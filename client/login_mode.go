@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// checkOrdinaryJWT refuses a JWT that no gateway may see. It asks a node only if the audience does not tell the mode,
-// as when a provider has assigned it.
+// checkOrdinaryJWT refuses the JWT of an end-to-end issuer, which no gateway may see. It asks a node only if the
+// audience does not show the mode, for example because the identity provider has assigned it.
 func (c *Client) checkOrdinaryJWT(ctx context.Context, jwt dsv.Secret) error {
 	issuer, audience := issuerAndAudience(jwt.Reveal())
 	if audience == "" || audience == DefaultAudience {
@@ -50,7 +50,8 @@ func (c *Client) hasEndToEndIssuer(ctx context.Context, issuer, audience string)
 	return mode.EndToEnd, nil
 }
 
-// lacksRoute reports whether a public request has met an earlier release, or a proxy that passes only that release's routes.
+// lacksRoute reports whether a request that needs no token has reached a node of an earlier release, or a proxy that
+// passes only that release's routes.
 func lacksRoute(err error) bool {
 	at, answered := errors.AsType[*Answered](err)
 	return answered && slices.Contains([]int{
@@ -64,7 +65,7 @@ func issuerAndAudience(text []byte) (issuer, audience string) {
 	encoded, _, _ := bytes.Cut(rest, []byte("."))
 	payload, _ := base64.RawURLEncoding.AppendDecode(nil, encoded)
 	var claims map[string]any
-	_ = json.Unmarshal(payload, &claims) // The node says what is wrong with a malformed one.
+	_ = json.Unmarshal(payload, &claims) // The node reports what is wrong with a malformed JWT.
 	named := claims["aud"]
 	if list, ok := named.([]any); ok && len(list) == 1 {
 		named = list[0]

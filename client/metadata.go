@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Metadata returns the labels, limits and due date of a secret. Only the consistency and the position of the options count.
-// The token needs the verb history.
+// Metadata returns the labels, limits and due date of a secret. Of the options, only Consistency and MinPosition are
+// used. The token needs the right history.
 func (c *Client) Metadata(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (m dsv.Metadata, err error) {
 	a, err := c.fetch(ctx, read("metadata", http.MethodGet, p, "/metadata", o), &m)
 	m.Position = a.position
@@ -19,7 +19,8 @@ func (c *Client) Metadata(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (
 	return m, err
 }
 
-// SetMetadata changes the labels, limits and due date of a secret. It makes no version, and only a due date needs one.
+// SetMetadata changes the labels, limits and due date of a secret. It creates no version. The secret needs to have a
+// version only for a due date.
 func (c *Client) SetMetadata(ctx context.Context, p dsv.Path, change dsv.MetadataChange, o *WriteOptions) (dsv.Written, error) {
 	since := o.addTo(dsv.Op{}).IfUnchangedSince
 	others := *cmp.Or(o, &WriteOptions{})
@@ -69,7 +70,7 @@ func (c *Client) Purge(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.Wr
 	return c.written(ctx, c.change("purge", http.MethodPost, p, "/purge", o))
 }
 
-// Limits returns the limits of a namespace. Only the consistency and the position of the options count.
+// Limits returns the limits of a namespace. Of the options, only Consistency and MinPosition are used.
 func (c *Client) Limits(ctx context.Context, ns dsv.Namespace, o *dsv.ReadOptions) (l dsv.NamespaceLimits, err error) {
 	q := reading("limits", http.MethodGet, ns.String(), nsURL(ns)+"/limits")
 	o = cmp.Or(o, &dsv.ReadOptions{})
@@ -79,8 +80,8 @@ func (c *Client) Limits(ctx context.Context, ns dsv.Namespace, o *dsv.ReadOption
 	return l, err
 }
 
-// SetLimits changes the limits of a namespace. They hold for later writes in and below it.
-// Only the idempotency key of the options counts.
+// SetLimits changes the limits of a namespace. They apply to later writes in and below it. Of the options, only
+// IdempotencyKey is used.
 func (c *Client) SetLimits(
 	ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, o *WriteOptions,
 ) (l dsv.NamespaceLimits, err error) {

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// deleteMountTime is what DeleteMount gets on top of the timeouts in Config.
+// deleteMountTime is the time that DeleteMount gets on top of the timeouts in Config.
 const deleteMountTime = 50 * time.Second
 
 // Mounts returns the enabled mounts at and below a namespace ("" for all) in which the token has a right.
@@ -20,14 +20,14 @@ func (c *Client) Mounts(ctx context.Context, below string) ([]dsv.Mount, error) 
 	return list.Mounts, err
 }
 
-// Mount returns the enabled mount in which a namespace lies, or an error of KindNotFound.
+// Mount returns the enabled mount that contains a namespace, or an error of KindNotFound.
 func (c *Client) Mount(ctx context.Context, ns dsv.Namespace) (m dsv.Mount, err error) {
 	_, err = c.fetch(ctx, reading("mount", http.MethodGet, ns.String(), nsURL(ns)+"/mount"), &m)
 	return m, err
 }
 
-// CreateMount records a mount for Vault's clients. Repeating it succeeds. Like every change of a mount, it needs the
-// verbs read, list, create, update and destroy on all secrets in and below path.
+// CreateMount records a mount for Vault's clients. It is safe to repeat. Like every change of a mount, it needs the
+// rights read, list, create, update and destroy on all secrets in and below path.
 func (c *Client) CreateMount(ctx context.Context, path dsv.Namespace, settings dsv.MountChange) (m dsv.Mount, err error) {
 	q := c.mountCall("create mount", http.MethodPut, path)
 	q.json(settings)
@@ -60,7 +60,8 @@ func (c *Client) Unmount(ctx context.Context, path dsv.Namespace) error {
 	return err
 }
 
-// mountCall is a change of a mount. Each names the state that it wants, so it is retried like a write with a key.
+// mountCall returns a call that changes a mount. Each such call names the state that it wants, so it is retried like a
+// write with an idempotency key.
 func (c *Client) mountCall(op, method string, path dsv.Namespace) *call {
 	q := &call{op: op, name: path.String(), method: method, url: nsURL(path) + "/mount", header: http.Header{}}
 	c.meta(q, nil)

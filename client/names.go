@@ -10,18 +10,18 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// List is one page of the names of a namespace.
+// List returns one page of the names of the secrets in a namespace.
 func (c *Client) List(ctx context.Context, ns dsv.Namespace, o *dsv.ListOptions) (n dsv.Names, err error) {
 	a, err := c.fetch(ctx, listing(ns.String(), nsURL(ns)+"/secrets", "prefix", o), &n)
 	n.Position, n.Lag = a.position, a.lag
-	if o != nil { // A node also reads a label with a comma or an operator in it as a selector, which may find more.
+	if o != nil { // A node reads a label that has a comma or an operator as a selector too, which may match more.
 		n.Names = slices.DeleteFunc(n.Names, func(name dsv.Name) bool { return !name.Labels.Match(o.Labels) })
 	}
 	return n, err
 }
 
-// Namespaces is one page of the namespaces that have secrets and that the token may list: o.Prefix and
-// those below it, or all.
+// Namespaces returns one page of the namespaces that have secrets and that the token may list. With o.Prefix, it
+// returns only that namespace and those below it.
 func (c *Client) Namespaces(ctx context.Context, o *dsv.ListOptions) (n dsv.Namespaces, err error) {
 	_, err = c.fetch(ctx, listing("", "/v1/ns", "below", o), &n)
 	return n, err
@@ -46,11 +46,11 @@ func listing(name, url, prefix string, o *dsv.ListOptions) *call {
 	return q
 }
 
-// Changes waits some seconds for secrets of a namespace to change after from, and returns their names.
-// Call it in a loop, each time with the Position of the answer before. Begin with nil, which returns at
-// once, and read the secrets after that. KindGone means: begin again. The token needs the verb watch.
+// Changes waits some seconds for secrets of a namespace to change after from, and returns their names. Call it in a
+// loop, each time with the Position of the previous result. Begin with nil, which returns at once, and read the secrets
+// after that. After KindGone, begin again with nil. The token needs the right watch.
 //
-// It misses a secret that expires between two calls, which [Client.Watch] does not.
+// Changes misses a secret that expires between two calls. [Client.Watch] does not.
 func (c *Client) Changes(ctx context.Context, ns dsv.Namespace, prefix string, from *dsv.Position) (dsv.Changes, error) {
 	if from == nil {
 		return c.Watch(ctx, ns, prefix, nil)
@@ -58,7 +58,7 @@ func (c *Client) Changes(ctx context.Context, ns dsv.Namespace, prefix string, f
 	return c.Watch(ctx, ns, prefix, &dsv.Changes{Position: *from})
 }
 
-// Watch is Changes for a caller who passes the whole answer before, or nil at first. It reports every expiry.
+// Watch is like Changes, but takes the whole previous result, or nil at first. It reports every expiry.
 func (c *Client) Watch(ctx context.Context, ns dsv.Namespace, prefix string, before *dsv.Changes) (got dsv.Changes, err error) {
 	q := watching(ns.String(), nsURL(ns)+"/watch")
 	q.header["Accept"] = []string{"application/json"}
@@ -72,8 +72,8 @@ func (c *Client) Watch(ctx context.Context, ns dsv.Namespace, prefix string, bef
 	return got, err
 }
 
-// WatchTree is Watch for a namespace and all below it, also those that do not exist yet; "" stands for all namespaces.
-// Begin without a cursor, which returns at once, and then pass the Cursor of the answer before.
+// WatchTree is Watch for a namespace and all below it, including those that do not exist yet; "" stands for all
+// namespaces. Begin without a cursor, which returns at once, and then pass the Cursor of the previous result.
 func (c *Client) WatchTree(ctx context.Context, below, cursor string) (got dsv.TreeChanges, err error) {
 	q := watching(below, "/v1/ns/watch")
 	q.param("below", below)
@@ -82,7 +82,7 @@ func (c *Client) WatchTree(ctx context.Context, below, cursor string) (got dsv.T
 	return got, err
 }
 
-// watching is a read that the node answers once something has changed.
+// newWatchCall returns a long poll: the node responds once something has changed.
 func watching(name, url string) *call {
 	q := reading("watch", http.MethodGet, name, url)
 	q.longPoll = true

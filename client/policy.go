@@ -8,13 +8,13 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// WhoAmI tells who the client is to the cluster, what it may do, and until when.
+// WhoAmI returns the identity of the client's token, its rights and its expiry.
 func (c *Client) WhoAmI(ctx context.Context) (id dsv.Identity, err error) {
 	_, err = c.fetch(ctx, reading("whoami", http.MethodGet, "", "/v1/whoami"), &id)
 	return id, err
 }
 
-// Policy lists all roles, issuers and bindings, sorted by name. It needs the verb observe.
+// Policy lists all roles, issuers and bindings, sorted by name. The token needs the right observe.
 func (c *Client) Policy(ctx context.Context) (dsv.Policy, error) {
 	var all dsv.Policy
 	for after := ""; ; {

@@ -10,9 +10,10 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// Confirmation describes the cluster as k of the members that an end-to-end client has pinned report it.
+// Confirmation describes the cluster as reported by k of the members that an end-to-end client's fingerprint pins. k is
+// the number of shards that rebuild a value.
 type Confirmation struct {
-	Fingerprint string // the cluster's current one
+	Fingerprint string // the cluster's current fingerprint
 	Protected   dsv.Protected
 
 	MembersChanged bool         // the members or their keys differ from the pinned ones
@@ -20,7 +21,7 @@ type Confirmation struct {
 	Spare          int          // how many more pinned members may fail before the client cannot start
 }
 
-// Warning says what the client's old fingerprint costs it, or returns "" if it costs nothing.
+// Warning explains how the client's outdated fingerprint reduces its fault tolerance, or returns "" if it does not.
 func (c Confirmation) Warning() string {
 	if len(c.Gone) == 0 {
 		return ""
@@ -30,7 +31,7 @@ func (c Confirmation) Warning() string {
 		"The nodes confirm the new fingerprint %s", gone, c.Spare, c.Fingerprint)
 }
 
-// maySend asks Config.BeforeValue whether a gateway may get a call with a value for a namespace.
+// checkBeforeValue calls Config.BeforeValue if q would send a value to a gateway.
 func (c *Client) maySend(ctx context.Context, q *call) error {
 	if c.cfg.BeforeValue == nil || c.EndToEnd() || q.valuesFor.IsZero() {
 		return nil
@@ -45,10 +46,10 @@ func (c *Client) maySend(ctx context.Context, q *call) error {
 	return err
 }
 
-// namespaceIn returns the namespace that a path of the native API names, or the zero one.
+// namespaceIn returns the namespace in a path of the native API, or the zero Namespace.
 func namespaceIn(path string) dsv.Namespace {
 	escaped, _, _ := strings.Cut(strings.TrimPrefix(path, "/v1/ns/"), "/")
-	name, _ := url.PathUnescape(escaped) // A faulty name is no namespace.
+	name, _ := url.PathUnescape(escaped) // A malformed name gives the zero Namespace.
 	ns, _ := dsv.ParseNamespace(name)
 	return ns
 }

@@ -17,12 +17,13 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// Between two rounds over the addresses c rests, longer each time.
+// The backoff between two rounds over the endpoints doubles within these bounds.
 const (
 	firstRest = 100 * time.Millisecond
 	longRest  = 2 * time.Second
 
-	// failoverRest replaces these while the log is unavailable. That is no sign of overload, and mostly ends in seconds.
+	// failoverRetryInterval replaces the backoff while the log is unavailable. That is no sign of overload, and usually
+	// ends within seconds.
 	failoverRest = 500 * time.Millisecond
 )
 
@@ -42,11 +43,11 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	if err == nil {
 		c.token.accepted(token)
 	}
-	if dsv.KindOf(err) != dsv.KindUnauthenticated { // after a try that may have taken effect, the kind is another
+	if dsv.KindOf(err) != dsv.KindUnauthenticated { // After a try that may have taken effect, the kind is never this one.
 		return a, err
 	}
 	next, unusable := c.token.replace(ctx, token)
-	if unusable != nil && c.cfg.Login != nil { // Why the login failed says more than that the old token has ended.
+	if unusable != nil && c.cfg.Login != nil { // The login's error is more useful than the refusal of the old token.
 		return nil, unusable
 	}
 	if unusable != nil {
@@ -64,8 +65,8 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	return a, err
 }
 
-// doAs sends q to the current endpoint and, where that is harmless, to the others, in rounds until one
-// answers or the time is over. All tries use one token, because an idempotency key holds for one token only.
+// doAs sends q to the preferred endpoint and, if that is safe, to the others, in rounds until one answers or the time
+// is over. All tries use the same token, because an idempotency key is scoped to one token.
 func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, error) {
 	if c.EndToEnd() {
 		return c.doAtHolders(ctx, q, token)
@@ -109,8 +110,7 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, erro
 
 func (c *Client) userAgent() string { return cmp.Or(c.cfg.UserAgent, "dsv-client") }
 
-// round sends q to each endpoint once, until one answers. more reports that
-// another round is harmless and may help.
+// round sends q to each endpoint once, until one answers. more reports whether another round is safe and may help.
 func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answer, more bool) {
 	first := c.current.Load()
 	end, _ := ctx.Deadline()
@@ -137,7 +137,7 @@ func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answe
 		if err.Code != CodeUnreachable {
 			failed.slowest = max(failed.slowest, result.took)
 		}
-		if failed.hasOperation() && time.Until(end) < failed.slowest { // A try that is cut off would cost the id.
+		if failed.hasOperation() && time.Until(end) < failed.slowest { // A try that is cut off would lose the operation's id.
 			return nil, false
 		}
 		more = more || !permanent(err)
@@ -145,22 +145,22 @@ func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answe
 	return nil, more
 }
 
-// pause waits for d, or for half of the remaining time if that is less. It reports whether there is
-// time for another try that takes as long as need. A write that is cut off may have taken effect.
+// sleepBeforeRetry waits for d, or less if time is short: at most half of what remains after a try that takes as long
+// as need. It reports whether there is time for that try, since a write that is cut off may have taken effect.
 func pause(ctx context.Context, d, need time.Duration) bool {
 	end, _ := ctx.Deadline()
 	d = min(d, (time.Until(end)-need)/2)
 	return d >= firstRest/2 && sleep.For(ctx, d)
 }
 
-// failures are what the tries of one call came to.
+// failures collects the errors of the tries of one call.
 type failures struct {
 	forgetsRefusals bool // as in call
 
 	last        *dsv.Error
-	answered    *dsv.Error // the last that a node or a proxy answered with
-	certificate *dsv.Error // the last try that failed on a certificate: that says more than a node that is off
-	unknown     *dsv.Error // the last try of a write that may have had its effect
+	answered    *dsv.Error // the last error that a node or a proxy responded with
+	certificate *dsv.Error // the last certificate error, which is more useful than that of a node that is down
+	unknown     *dsv.Error // the last error of a write that may have taken effect
 	silent      []string   // the endpoints that gave no answer
 
 	slowest time.Duration // the longest wait for an answer in the newest round
@@ -169,7 +169,7 @@ type failures struct {
 // hasOperation reports whether only one try may have taken effect, and its id is known.
 func (f *failures) hasOperation() bool { return f.unknown != nil && f.unknown.Operation != "" }
 
-// dropOperation removes an id that tells of only one of several tries.
+// dropOperation removes the operation id from err, because it identifies only one of several tries.
 func dropOperation(err *dsv.Error) {
 	err.Operation = ""
 	err.Detail = "it is not known whether the write took effect, in this try or another one"
@@ -182,16 +182,16 @@ func (f *failures) add(err *dsv.Error, again bool) {
 	if f.hasOperation() && err.Kind == dsv.KindInternal {
 		dropOperation(f.unknown)
 	}
-	// These refusals speak of this try alone.
+	// These refusals say nothing about the outcome of an earlier try.
 	passing := f.unknown != nil && (f.forgetsRefusals || slices.Contains([]dsv.Kind{dsv.KindDiskFull, dsv.KindUnauthenticated, dsv.KindDenied, dsv.KindInvalid, dsv.KindTooLarge}, err.Kind))
 	if !again && !passing && err.Code != CodeUnreachable && err.Kind != dsv.KindInternal {
-		*f = failures{} // a node has settled the call, whatever was before
+		*f = failures{} // A node has given the final outcome, so the earlier errors no longer matter.
 	}
 	if _, refused := errors.AsType[*tls.CertificateVerificationError](err); refused {
 		f.certificate = err
 	}
 	f.last = err
-	if err.Code != CodeUnreachable && (f.answered == nil || err.Code != dsv.CodeSealed) { // a sealed node knows of itself alone
+	if err.Code != CodeUnreachable && (f.answered == nil || err.Code != dsv.CodeSealed) { // "Sealed" is about one node alone, so it hides no other error.
 		f.answered = err
 	}
 	if err.Kind == dsv.KindUnknownOutcome {
@@ -199,8 +199,8 @@ func (f *failures) add(err *dsv.Error, again bool) {
 	}
 }
 
-// err picks the error for the caller. An unknown outcome of a write comes first. Next comes an answer,
-// because it says more than a timeout.
+// err picks the error for the caller. An unknown outcome of a write comes first. Next comes an error that was sent in a
+// response, because it is more useful than a timeout.
 func (f *failures) err() error {
 	if f.unknown != nil && f.answered != nil && f.unknown != f.answered {
 		e, cause := *f.unknown, *f.answered
@@ -219,7 +219,7 @@ func (f *failures) err() error {
 	return &e
 }
 
-// harmless reports whether q may be sent again after err.
+// safeToRetry reports whether q may be sent again after err.
 func (c *Client) harmless(q *call, err *dsv.Error) bool {
 	if err.Code == CodeUnreachable {
 		return q.again() || err.Kind == dsv.KindUnavailable
@@ -228,7 +228,7 @@ func (c *Client) harmless(q *call, err *dsv.Error) bool {
 	if !errors.As(err, &a) {
 		return false
 	}
-	if !a.problem { // a proxy's, which promises nothing
+	if !a.problem { // A proxy's error does not promise that the request had no effect.
 		return q.again() && slices.Contains([]int{429, 500, 502, 503, 504}, a.Status)
 	}
 	if err.Kind == dsv.KindUnknownOutcome {
@@ -237,7 +237,7 @@ func (c *Client) harmless(q *call, err *dsv.Error) bool {
 	return err.Kind == dsv.KindUnavailable || err.Kind == dsv.KindTooMany
 }
 
-// permanent reports a fault of an address that time does not mend.
+// isPermanent reports whether err is a fault of an endpoint that will not go away by waiting.
 func permanent(err error) bool {
 	_, refused := errors.AsType[*tls.CertificateVerificationError](err)
 	name, ok := errors.AsType[*net.DNSError](err)

@@ -102,7 +102,7 @@ func TestWhatIsToldWhenTimeIsOver(t *testing.T) {
 	}
 }
 
-// TestWhatTimeDoesNotMend fails at once, and so does a call that was given up.
+// A permanent fault fails a call at once, and so does a canceled context.
 func TestWhatTimeDoesNotMend(t *testing.T) {
 	f := serve(t, good)
 	waited := func(cfg *client.Config) { cfg.Waiting = func(err error) { t.Errorf("it waits after %v", err) } }

@@ -18,16 +18,16 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// WriteOptions of a write; nil is the zero value.
+// WriteOptions are the options of a write. A nil pointer stands for the zero value.
 type WriteOptions struct {
-	IfVersion   *uint64   // the live version must be this; 0 = must not be live. Of a batch, see dsv.Op
-	RequestedAt time.Time // zero = the node's clock; decides nothing
-	// IdempotencyKey makes the same request safe to repeat, for at least 24 hours: it gets the same answer, a refusal too.
-	// Never use one for another request: it may get the first one's answer, and
-	// take no effect. "" = one is drawn, unless Config.Once.
+	IfVersion   *uint64   // the live version must be this; 0 = none may be live. For a batch, see dsv.Op
+	RequestedAt time.Time // is stored for information only; zero = the node's clock
+	// IdempotencyKey makes a request safe to repeat for at least 24 hours: the repetition gets the same result, even a
+	// refusal. Never reuse a key for another request, which may then get the first one's result and take no effect. If
+	// it is empty, the client generates one, unless Config.Once is set.
 	IdempotencyKey string
 
-	// These are as in dsv.Op, where a batch has them.
+	// These are as in dsv.Op. For a batch, set them there.
 	IfLastVersion *uint64
 	JSON          bool
 	Force         bool
@@ -40,7 +40,7 @@ type WriteOptions struct {
 	MovedTo          dsv.Path      // of a purge, as in dsv.Op
 }
 
-// givesOptions reports whether o has fields that only a JSON body can carry.
+// needsJSONBody reports whether o has fields that only a JSON body can carry.
 func (o *WriteOptions) givesOptions() bool {
 	return o != nil && *o != WriteOptions{IfVersion: o.IfVersion, RequestedAt: o.RequestedAt, IdempotencyKey: o.IdempotencyKey}
 }
@@ -55,7 +55,7 @@ func (o *WriteOptions) losesCondition(ops []dsv.Op) bool {
 	})
 }
 
-// addTo returns op with those fields.
+// addTo returns op with those fields of o that only a JSON body can carry.
 func (o *WriteOptions) addTo(op dsv.Op) dsv.Op {
 	if o == nil {
 		return op
@@ -79,7 +79,8 @@ func (o *WriteOptions) addTo(op dsv.Op) dsv.Op {
 	return op
 }
 
-// Create makes a secret that is not live. The value stays the caller's.
+// Create writes a secret that is not live: it does not exist, is deleted or has expired. The caller keeps ownership of
+// the value.
 func (c *Client) Create(ctx context.Context, p dsv.Path, value dsv.Secret, o *WriteOptions) (dsv.Written, error) {
 	return c.write(ctx, "create", http.MethodPost, p, "", value, o)
 }
@@ -89,7 +90,7 @@ func (c *Client) Update(ctx context.Context, p dsv.Path, value dsv.Secret, o *Wr
 	return c.write(ctx, "update", http.MethodPut, p, "?upsert=false", value, o)
 }
 
-// Put creates or updates.
+// Put creates a secret, or updates it if it is live.
 func (c *Client) Put(ctx context.Context, p dsv.Path, value dsv.Secret, o *WriteOptions) (dsv.Written, error) {
 	return c.write(ctx, "put", http.MethodPut, p, "?upsert=true", value, o)
 }
@@ -116,7 +117,7 @@ func (c *Client) writeJSON(ctx context.Context, q *call, op dsv.Op, value dsv.Se
 	return c.written(ctx, q)
 }
 
-// Delete closes the current interval; the history stays.
+// Delete hides a secret by ending the interval of its current version. The history stays.
 func (c *Client) Delete(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.Written, error) {
 	if c.EndToEnd() {
 		return c.writeAtHolders(ctx, "delete", p, o.addTo(dsv.Op{Kind: dsv.OpDelete}), o)
@@ -160,7 +161,7 @@ func ascending(versions []uint64) []uint64 {
 	return slices.Compact(slices.Sorted(slices.Values(versions)))
 }
 
-// change is a write on one secret. It has a body only if o needs one.
+// newSecretWrite returns a call that writes one secret. It has a body only if o needs one.
 func (c *Client) change(op, method string, p dsv.Path, rest string, o *WriteOptions) *call {
 	q := &call{op: op, name: p.String(), method: method, url: secretURL(p) + rest, header: make(http.Header, 8)}
 	q.overlaps = true
@@ -174,7 +175,7 @@ func (c *Client) change(op, method string, p dsv.Path, rest string, o *WriteOpti
 	return q
 }
 
-// meta gives a write its idempotency key and the time of the request.
+// setWriteHeaders gives a write its idempotency key and the time of the request.
 func (c *Client) meta(q *call, o *WriteOptions) {
 	o = cmp.Or(o, &WriteOptions{})
 	key := o.IdempotencyKey
@@ -210,9 +211,8 @@ func (c *Client) written(ctx context.Context, q *call) (w dsv.Written, err error
 	return w, nil
 }
 
-// Batch does all operations or none, at one point in the order: either gets or
-// writes. Of an operation that fails, the error holds the 1-based Index.
-// Conditions belong to the operations, so writes that have one only in o are refused.
+// Batch applies all operations atomically, or none. They must be all gets or all writes. If one fails, the error has
+// its 1-based Index. Conditions belong in the operations, so a batch of writes that has one only in o is refused.
 func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *WriteOptions) (dsv.BatchResult, error) {
 	if o.losesCondition(ops) {
 		return dsv.BatchResult{}, dsv.Invalid("options", "has a condition, which a batch would not check: give it to each operation")
@@ -255,7 +255,7 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 	return r, nil
 }
 
-// valueOf is the value that an operation sends, which may be empty.
+// valueOf returns the value that an operation sends. An empty value is not nil, so that it is encoded.
 func valueOf(o dsv.Op) dsv.Secret {
 	if o.HasValue() && o.Value.Len() == 0 {
 		return dsv.SecretOf([]byte{})
@@ -263,7 +263,7 @@ func valueOf(o dsv.Op) dsv.Secret {
 	return o.Value
 }
 
-// foundWire is a dsv.Found with its value in the clear, as it travels.
+// foundWire is a dsv.Found as it is on the wire, with its value unmasked.
 type foundWire struct {
 	dsv.Found
 	Value []byte `json:"value"`
@@ -274,7 +274,7 @@ func (f foundWire) found() dsv.Found {
 	return f.Found
 }
 
-// Get reads a value. Options that are nil ask for the newest version, strictly.
+// Get reads a value. With nil options, it makes a strict (linearizable) read of the current version.
 func (c *Client) Get(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.Found, error) {
 	if c.EndToEnd() {
 		return c.readAtHolders(ctx, "get", p, o, true)
@@ -288,7 +288,7 @@ func (c *Client) Get(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.F
 	return f.found(), nil
 }
 
-// Head is Get without the value, for existence.
+// Head is Get without the value. Use it to check whether a secret exists.
 func (c *Client) Head(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.Found, error) {
 	if c.EndToEnd() {
 		return c.readAtHolders(ctx, "head", p, o, false)
@@ -313,15 +313,14 @@ func (c *Client) Head(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.
 	return f, nil
 }
 
-// History lists all versions, without values. Only the consistency and the
-// position of the options count.
+// History lists all versions of a secret, without values. Of the options, only Consistency and MinPosition are used.
 func (c *Client) History(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (h dsv.History, err error) {
 	a, err := c.fetch(ctx, read("history", http.MethodGet, p, "/versions", o), &h)
 	h.Position = a.position
 	return h, err
 }
 
-// read is a read of one secret.
+// newSecretRead returns a call that reads one secret.
 func read(op, method string, p dsv.Path, rest string, o *dsv.ReadOptions) *call {
 	q := reading(op, method, p.String(), secretURL(p)+rest)
 	o = cmp.Or(o, &dsv.ReadOptions{})
@@ -362,8 +361,9 @@ func nsURL(ns dsv.Namespace) string {
 	return "/v1/ns/" + url.PathEscape(ns.String())
 }
 
-// ambiguousNamespace returns the namespace of a URL if a node could take it for another, so that a header must repeat it.
-// In a path, "-" stands for that header. And a/secrets leads to the secrets of a if a proxy decodes the slash.
+// ambiguousNamespace returns the namespace of a URL if a node could mistake it for another, so that a header must
+// repeat it. That happens in two cases: in a path, "-" stands for that header, and a/secrets leads to the secrets of a
+// if a proxy decodes the slash.
 func ambiguousNamespace(target string) (dsv.Namespace, bool) {
 	element, _, _ := strings.Cut(strings.TrimPrefix(target, "/v1/ns/"), "/")
 	if element != "-" && !strings.Contains(element, "%2Fsecrets") {

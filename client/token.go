@@ -21,7 +21,7 @@ const (
 	rewriteWait    = time.Second // how long a refused call waits for a token file that is being rewritten
 	rewritePoll    = 50 * time.Millisecond
 	tokenLength    = 64       // of every token that dsvctl token create makes
-	chainPrefix    = "dsv.p." // of the token of a login or a child, which is longer
+	chainPrefix    = "dsv.p." // begins a login token or a child token, which is longer
 	maxTokenFile   = 64 << 10
 	tokenFileField = "token file"
 )
@@ -34,14 +34,14 @@ type credentials interface {
 	get(ctx context.Context) (string, error)
 	// replace returns the token to send after a node has refused one. It may be that same token.
 	replace(ctx context.Context, refused string) (string, error)
-	// accepted notes that a node has taken a token.
+	// noteAccepted notes that a node has accepted a token.
 	accepted(token string)
-	// held returns the token in use without getting one, or "".
+	// peek returns the token in use, or "". It never logs in.
 	held() string
 }
 
-// TokenIsIn reports whether a text contains the token that the client uses at the moment. With it, a program can keep
-// its token from what it passes on.
+// TokenIsIn reports whether text contains the token that the client currently uses. A program can use it to keep its
+// token out of the data that it passes on.
 func (c *Client) TokenIsIn(text string) bool {
 	token := c.token.held()
 	return token != "" && strings.Contains(text, token)
@@ -57,9 +57,9 @@ type tokenSource struct {
 	token  string
 	readAt time.Time
 
-	// The token of a login or a child has no fixed length, so only a node can tell whether it is whole.
-	whole   string // the last token that is known to be whole, unless a node has refused it since
-	doubted string // a text of the file that a node has refused before any had accepted it
+	// A login token or a child token has no fixed length, so only a node can tell whether it is complete.
+	whole   string // the last token that is known to be complete, unless a node has refused it since
+	doubted string // a text from the file that a node has refused before any node accepted it
 }
 
 // newTokenSource reads the first token. A configuration without a token is valid.
@@ -101,7 +101,8 @@ func (s *tokenSource) accepted(token string) {
 	}
 }
 
-// goBack notes that a node has refused a token. If that may be a part of one, it returns the last whole one, and else "".
+// fallBack notes that a node has refused a token. If that token may be incomplete, it returns the last complete one,
+// and otherwise "".
 func (s *tokenSource) goBack(refused string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,7 +153,7 @@ func (s *tokenSource) replace(ctx context.Context, refused string) (string, erro
 	}
 }
 
-// reload takes the file's token, or keeps the last one and says why. The caller holds s.mu.
+// reload adopts the file's token. Otherwise it keeps the last one, and returns the reason. The caller holds s.mu.
 func (s *tokenSource) reload() error {
 	s.readAt = time.Now()
 	if isStream(s.file) {
@@ -168,7 +169,7 @@ func (s *tokenSource) reload() error {
 	bare := strings.TrimPrefix(token, dsv.EndToEndPrefix)
 	tooShort := len(bare) < tokenLength && len(s.token) >= tokenLength
 	begunAgain := len(token) < len(s.token) && strings.HasPrefix(s.token, token)
-	if tooShort || begunAgain || token == s.doubted { // a writer is halfway through
+	if tooShort || begunAgain || token == s.doubted { // The file is only half written.
 		return errors.New("has only a part of a token")
 	}
 	s.token = token
@@ -192,7 +193,7 @@ func readTokenFile(name string) (string, error) {
 	return token, nil
 }
 
-// tokenFault says why a text must not be sent to a node. It returns "" for a token and for no text.
+// tokenFault returns why a text must not be sent to a node. It returns "" for a token and for the empty text.
 func tokenFault(token string) string {
 	switch {
 	case strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r > '~' }):

@@ -200,7 +200,7 @@ func TestTokenFromAPipeIsReadOnce(t *testing.T) {
 	}
 }
 
-// Only a node can tell whether the token of a login or a child is whole.
+// Only a node can tell whether the token of a login or a child is complete.
 func TestNoPartOfALongTokenReplacesAWholeOne(t *testing.T) {
 	long := func(letter string) string { return chainPrefix + strings.Repeat(letter, 300) }
 	for _, first := range []string{testToken("a"), long("a")} {

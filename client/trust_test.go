@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// A client that runs takes a new authority, and drops an old one with all its connections.
+// A running client picks up a new CA, and drops an old one with all its connections.
 func TestAuthoritiesChange(t *testing.T) {
 	n := serve(t, good)
 	file := filepath.Join(t.TempDir(), "ca.crt")

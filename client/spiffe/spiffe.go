@@ -1,4 +1,5 @@
-// Package spiffe lets the client log in with a JWT-SVID. It stands apart so that only its users depend on gRPC.
+// Package spiffe lets the client log in with a JWT-SVID. It is a separate package so that only its users depend on
+// gRPC.
 package spiffe
 
 import (
@@ -13,8 +14,8 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// JWT asks the Workload API at an address like unix:///run/spire/agent.sock for a JWT-SVID. The empty address is that
-// of SPIFFE_ENDPOINT_SOCKET, and the empty audience is [client.DefaultAudience].
+// JWT returns a source that requests a JWT-SVID from the Workload API at an address like unix:///run/spire/agent.sock.
+// An empty address stands for SPIFFE_ENDPOINT_SOCKET, and an empty audience for [client.DefaultAudience].
 func JWT(address, audience string) client.JWTSource {
 	var options []workloadapi.ClientOption
 	if address != "" {
