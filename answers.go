@@ -2,19 +2,18 @@ package dsv
 
 import "time"
 
-// Time is an instant as requests and answers write it: RFC 3339, UTC, with
-// microseconds. The zero Time is null.
+// Time is an instant in the format of requests and responses: RFC 3339, UTC, with microseconds. The zero Time is null
+// in JSON.
 type Time struct{ time.Time }
 
 const timeLayout = "2006-01-02T15:04:05.000000Z"
 
-// TimeOf is the instant of a log clock, in microseconds since 1970. 0 is the
-// zero Time.
+// TimeOf converts microseconds since 1970, as the log's clocks count them, to a Time. 0 gives the zero Time.
 func TimeOf(micros int64) Time {
 	if micros == 0 {
 		return Time{}
 	}
-	const last = 253402300799 * MicrosPerSecond // of the year 9999: RFC 3339 has no later one
+	const last = 253402300799 * MicrosPerSecond // the end of the year 9999, the latest time in RFC 3339
 	return Time{time.UnixMicro(min(micros, last)).UTC()}
 }
 
@@ -34,8 +33,8 @@ func (t Time) String() string {
 	return t.UTC().Format(timeLayout)
 }
 
-// Interval is a time in which a version was current, without its end. A zero
-// To is open.
+// Interval is a period in which a version was current, from From up to but excluding To. A zero To means that it has
+// not ended.
 type Interval struct {
 	From        Time   `json:"valid_from"`
 	To          Time   `json:"valid_to"`
@@ -43,7 +42,7 @@ type Interval struct {
 	DeletedBy   string `json:"deleted_by,omitempty"`   // who ended it by a delete or destroy
 }
 
-// Written is the answer of a write.
+// Written is the result of a write.
 type Written struct {
 	Namespace       string `json:"namespace,omitempty"`
 	Key             string `json:"key,omitempty"`
@@ -52,8 +51,8 @@ type Written struct {
 	PreviousValidTo Time   `json:"previous_valid_to"`   // end of the interval that a delete or destroy closed
 	Unchanged       bool   `json:"unchanged,omitempty"` // the value was current already
 	Operation       string `json:"operation,omitempty"`
-	// Position is the place of the decision in the log. Sent back as
-	// ReadOptions.MinPosition it gives read-your-writes on any node.
+	// Position is the offset in the log at which the write was decided. Pass it as ReadOptions.MinPosition to read your
+	// own write on any node.
 	Position Position `json:"-"`
 
 	Expires Time   `json:"expires,omitzero"` // of the version that was written or undeleted
@@ -63,17 +62,16 @@ type Written struct {
 	Replaced Replaced `json:"replaced,omitzero"` // of a write of a value
 }
 
-// Replaced is what the version had whose place a new one has taken. A new version inherits none of it.
+// Replaced holds the attributes of the version that a write has replaced. The new version does not take them over.
 type Replaced struct {
 	JSON    bool `json:"json,omitempty"`
 	Expires Time `json:"expires,omitzero"`
 	Due     Time `json:"due,omitzero"`
 
-	Moved bool `json:"moved,omitempty"` // the secret of this name was moved away, so the write has begun another
+	Moved bool `json:"moved,omitempty"` // the earlier secret of this name was moved away, so the write has created a new one
 }
 
-// BatchResult answers a batch in the order of its operations: Written for
-// writes, Found for gets.
+// BatchResult has the results of a batch in the order of its operations: Written for writes, Found for gets.
 type BatchResult struct {
 	Written  []Written
 	Found    []Found
@@ -99,18 +97,18 @@ type Version struct {
 	DestroyedAt Time       `json:"destroyed_at,omitzero"`
 
 	JSON       bool   `json:"json,omitempty"`      // as in Op
-	Expires    Time   `json:"expires,omitzero"`    // it is not current from then on
+	Expires    Time   `json:"expires,omitzero"`    // from then on, the version is not current
 	Due        Time   `json:"due,omitzero"`        // as in Op
 	DeletedAt  Time   `json:"deleted_at,omitzero"` // since then, OpDeleteVersions hides its value
 	DeletedBy  string `json:"deleted_by,omitempty"`
-	ImportedAt Time   `json:"imported_at,omitzero"` // times and authors before this are what the importer said
+	ImportedAt Time   `json:"imported_at,omitzero"` // times and authors before this are as the importer gave them
 	ImportedBy string `json:"imported_by,omitempty"`
-	Stolen     bool   `json:"stolen,omitempty"` // as in Name
+	Stolen     bool   `json:"stolen,omitempty"` // the version is exposed by compromised nodes, as in Name
 
-	Exposure Exposure `json:"exposure,omitempty"` // with Stolen, from records of level 7 on
+	Exposure Exposure `json:"exposure,omitempty"` // set with Stolen, from format level 7 on
 
-	// WasStolen says of a destroyed version that it is older than the thefts that would have made it Stolen. It is set
-	// from records of level 7 on.
+	// WasStolen is Stolen for a destroyed version: compromised nodes would expose it if it still existed. It is set
+	// from format level 7 on.
 	WasStolen bool `json:"was_stolen,omitempty"`
 }
 
@@ -119,12 +117,12 @@ type History struct {
 	Namespace string            `json:"namespace"`
 	Key       string            `json:"key"`
 	Versions  []Version         `json:"versions"`
-	Authors   map[string]string `json:"authors,omitempty"` // the names of their tokens, also of revoked ones
+	Authors   map[string]string `json:"authors,omitempty"` // the token name of each author, even if the token was revoked
 	Position  Position          `json:"-"`
 }
 
-// Found is the answer of a read: one version, and the interval that answers
-// the question. Value is empty where only existence was asked for.
+// Found is the result of a read: one version, and its interval that matches the request. Value is empty if the read
+// only checked for existence.
 type Found struct {
 	Namespace   string `json:"namespace"`
 	Key         string `json:"key"`
@@ -136,7 +134,7 @@ type Found struct {
 	Author      string `json:"author"`
 	PaddedSize  int    `json:"padded_size"`
 	State       string `json:"state"`               // VersionCurrent, …
-	NotFinal    bool   `json:"not_final,omitempty"` // the log's time has not passed the instant asked for
+	NotFinal    bool   `json:"not_final,omitempty"` // the log's clock has not passed the requested time, so the result may still change
 
 	// FromHint marks a local answer that a node of release 0.4 or earlier has based on the reports of other nodes.
 	//
@@ -144,15 +142,15 @@ type Found struct {
 	FromHint bool `json:"from_hint,omitempty"`
 
 	Position Position      `json:"-"`
-	Lag      time.Duration `json:"-"` // of the node's reading of the log, for local answers
+	Lag      time.Duration `json:"-"` // how far the node is behind the log, for local reads
 
 	JSON    bool   `json:"json,omitempty"`   // as in Op
 	Expires Time   `json:"expires,omitzero"` // as in Version
 	Labels  Labels `json:"labels,omitzero"`  // of the secret, as they are now; not in a batch
 	Due     Time   `json:"due,omitzero"`     // as in Op
 
-	// TTLSeconds is the limit that has set Expires, or 0 if none has. Such an expiry does not belong to the value:
-	// leave it out of the next write, which then gets the whole time again.
+	// TTLSeconds is the limit that has set Expires, or 0 if no limit has. Such an expiry does not belong to the value:
+	// leave it out of the next write, which then gets the full time to live again.
 	TTLSeconds int64 `json:"ttl_seconds,omitempty"`
 }
 
@@ -162,7 +160,7 @@ type Name struct {
 	Key       string `json:"key"`
 	Version   uint64 `json:"version"`
 	Deleted   bool   `json:"deleted,omitempty"`
-	Stolen    bool   `json:"stolen,omitempty"` // thieves have at least k-1 shards of it: it needs a new value
+	Stolen    bool   `json:"stolen,omitempty"` // attackers have at least k-1 of its shards from compromised nodes, so it needs a new value
 
 	Expires Time   `json:"expires,omitzero"` // of its last version; with Deleted, it has expired
 	Labels  Labels `json:"labels,omitzero"`  // not in Changes
@@ -184,7 +182,7 @@ type Names struct {
 	Position  Position      `json:"-"`
 	Lag       time.Duration `json:"-"`
 
-	// Moves comes with ListOptions.SyncMarks, from records of level 7 on. It has the new names that the caller may see.
+	// Moves comes with ListOptions.SyncMarks, from format level 7 on. It has the new names that the caller may see.
 	Moves []Move `json:"moves,omitempty"`
 }
 
@@ -198,7 +196,7 @@ type Namespaces struct {
 // order of their newest changes.
 type Changes struct {
 	Changes  []Name   `json:"changes"`
-	Position Position `json:"-"`              // from which to ask next
+	Position Position `json:"-"`              // where the next call continues
 	AsOf     Time     `json:"as_of,omitzero"` // expiries up to this instant are reported
 }
 
@@ -206,7 +204,7 @@ type Changes struct {
 // namespace are in the order of their newest changes.
 type TreeChanges struct {
 	Changes []Name `json:"changes"`
-	Cursor  string `json:"cursor"` // from which to ask next, at any node
+	Cursor  string `json:"cursor"` // where the next call continues, at any node
 }
 
 // States of a reference in a .env file. One with a fault has the fault's Code instead.
@@ -218,7 +216,7 @@ const (
 	RefChanged = "changed" // enc(): it gets a new version
 )
 
-// Reference is one secret() or enc() of a .env file, and what became of it.
+// Reference is one secret() or enc() of a .env file, with its result.
 type Reference struct {
 	Line      int    `json:"line"`
 	Reference string `json:"reference"`
@@ -237,14 +235,15 @@ type Reference struct {
 	MovedTo string `json:"moved_to,omitempty"`
 }
 
-// Env is the answer to a .env file.
+// Env is the result of processing a .env file.
 type Env struct {
 	Template   string      `json:"template"`             // only secret() is left in it
 	Rendered   string      `json:"rendered,omitempty"`   // with AnswerRendered
 	References []Reference `json:"references,omitempty"` // in the order of the text
 	Faults     []Fault     `json:"faults,omitempty"`     // of a dry run
 
-	// Position is that of the reads in the request's own namespace. It is zero without any, and from a node of release 0.4.
+	// Position is the offset of the reads in the request's own namespace. It is zero if there were none, or if the node
+	// runs release 0.4.
 	Position Position `json:"-"`
 }
 
@@ -256,7 +255,7 @@ const (
 	Expired   = "expired"
 )
 
-// Outcome is what became of an operation.
+// Outcome is the state of an operation, with its results.
 type Outcome struct {
 	Operation string    `json:"operation"`
 	State     string    `json:"state"`          // Pending, …
@@ -287,12 +286,12 @@ type Token struct {
 	Text Secret `json:"-"`
 }
 
-// SettingApplied says where a setting does not hold yet.
+// SettingApplied lists the members at which a setting is not in effect yet.
 type SettingApplied struct {
 	Missing []NodeID `json:"missing"` // members that have not applied it; they do when they are back
 
-	// K is how many members can serve a read by themselves. A revoked token may go on reading while so many are
-	// Missing. It is 0 from a node of release 0.4 or earlier, and in end-to-end mode, where that case is an error.
+	// K is how many members can serve a read by themselves. A revoked token may still be able to read while at least K
+	// are Missing. K is 0 from a node of release 0.4 or earlier, and in end-to-end mode, where that case is an error.
 	K int `json:"k,omitempty"`
 }
 
@@ -305,7 +304,7 @@ const (
 	ActionUpdated   Action = "updated"
 	ActionDeleted   Action = "deleted"
 	ActionUndeleted Action = "undeleted"
-	ActionHidden    Action = "hidden" // OpDeleteVersions has taken a version that was not live
+	ActionHidden    Action = "hidden" // OpDeleteVersions has hidden a version that was not live
 	ActionDestroyed Action = "destroyed"
 	ActionImported  Action = "imported" // also by a move to this name
 	ActionPurged    Action = "purged"
@@ -354,7 +353,7 @@ type HistoryEntry struct {
 type KeyChange struct {
 	Key     string `json:"key"`
 	Action  Action `json:"action"`
-	Version uint64 `json:"version,omitempty"` // the highest, if it took several
+	Version uint64 `json:"version,omitempty"` // the highest, if the change affected several
 }
 
 // RollbackOptions select a page of a [RollbackPlan].
@@ -365,7 +364,8 @@ type RollbackOptions struct {
 	MinPosition *Position // as in ReadOptions
 }
 
-// RollbackPlan is one page of the steps that make a namespace as it was at a time, in byte order of their keys.
+// RollbackPlan is one page of the steps that restore a namespace to its state at an earlier time, in byte order of
+// their keys.
 type RollbackPlan struct {
 	Namespace string         `json:"namespace"`
 	At        Time           `json:"at"`
@@ -375,21 +375,21 @@ type RollbackPlan struct {
 	Position  Position       `json:"-"`                 // for Op.IfUnchangedSince
 }
 
-// RollbackStep says what a rollback does with a key that is not as it was.
+// RollbackStep says what a rollback does with a key that has changed since that time.
 type RollbackStep struct {
 	Key     string     `json:"key"`
 	Action  StepAction `json:"action"`
 	Version uint64     `json:"version,omitempty"` // that was live at the time
 	Current uint64     `json:"current,omitempty"` // that is live now
 
-	// Op carries the step out. That of StepRestore still needs the value of Version.
+	// Op carries the step out. For StepRestore, the caller must add the value of Version to it.
 	Op         *Op  `json:"op,omitempty"`
 	PaddedSize int  `json:"padded_size,omitempty"` // of that value
 	Compare    bool `json:"compare,omitempty"`     // the step is needless if Current has the same value
 
-	// A step without an Op has these. One with an Op may have a warning as its Detail.
+	// A step without an Op has a Reason and a Detail. A step with an Op may have a warning as its Detail.
 	Reason Obstacle `json:"reason,omitempty"`
-	Detail string   `json:"detail,omitempty"` // for people
+	Detail string   `json:"detail,omitempty"` // for display
 }
 
 // StepAction is the kind of a [RollbackStep].
@@ -401,7 +401,7 @@ const (
 	StepUndelete StepAction = "undelete"
 	StepDelete   StepAction = "delete"
 	StepSkip     StepAction = "skip"    // the key stays as it is, and the rollback goes on
-	StepBlocked  StepAction = "blocked" // nothing is to be written unless the user leaves the key out
+	StepBlocked  StepAction = "blocked" // nothing should be written unless the user excludes the key
 )
 
 // Obstacle says why a step is skipped or blocked. A later release may add obstacles.
@@ -412,7 +412,7 @@ const (
 	ObstacleRotated     Obstacle = "rotated"
 	ObstacleDestroyed   Obstacle = "destroyed"
 	ObstacleExpired     Obstacle = "expired"
-	ObstacleStolen      Obstacle = "stolen"
+	ObstacleStolen      Obstacle = "stolen" // the old version had shards on compromised nodes
 	ObstacleHidden      Obstacle = "hidden"
 	ObstacleDenied      Obstacle = "denied"
 	ObstaclePurged      Obstacle = "purged"

@@ -13,7 +13,7 @@ type AuditOp string
 const (
 	AuditRead      AuditOp = "read"     // of a value
 	AuditCompare   AuditOp = "compare"  // a write fetched the value to see whether it changes; the caller did not get it
-	AuditMetadata  AuditOp = "metadata" // a look at a secret or its history, without a value
+	AuditMetadata  AuditOp = "metadata" // a read of a secret's metadata or history, without a value
 	AuditList      AuditOp = "list"
 	AuditWatch     AuditOp = "watch"
 	AuditCreate    AuditOp = "create"
@@ -28,11 +28,11 @@ const (
 	AuditLogin     AuditOp = "login"
 	AuditAdmin     AuditOp = "admin"   // a signed setting or command
 	AuditQuery     AuditOp = "audit"   // a read of the audit log
-	AuditBackup    AuditOp = "backup"  // a node gave a backup
-	AuditRepair    AuditOp = "repair"  // a node gave parts with which another repairs its shards
+	AuditBackup    AuditOp = "backup"  // a node served a backup
+	AuditRepair    AuditOp = "repair"  // a node helped another to repair its shards
 	AuditUnseal    AuditOp = "unseal"  // a key custodian gave a share
-	AuditStart     AuditOp = "start"   // a node began to record
-	AuditStop      AuditOp = "stop"    // a node stopped in good order
+	AuditStart     AuditOp = "start"   // a node began to write audit records
+	AuditStop      AuditOp = "stop"    // a node stopped cleanly
 	AuditRequest   AuditOp = "request" // any other request; the detail names its route
 )
 
@@ -49,20 +49,21 @@ func AuditOps() []AuditOp {
 // The outcome of an event is AuditOK, AuditSuperseded or the [Code] of an error.
 const (
 	AuditOK = "ok"
-	// AuditSuperseded means that the gateway fetched shards of a version, and then learned of a newer one.
+	// AuditSuperseded means that the gateway, which is the node that served the request, fetched shards of a version
+	// and then learned of a newer one.
 	AuditSuperseded = "superseded"
 	// AuditFailed is for filters only. It matches every outcome but AuditOK.
 	AuditFailed = "failed"
 )
 
-// The marks of a read that only its holders tell of.
+// The marks of a read that only the holders of its shards have recorded, and not its gateway.
 const (
-	// AuditUnreported means that the gateway answered the query, and has no record of the fetch.
+	// AuditUnreported means that the gateway answered the query, and has no audit record of the fetch.
 	AuditUnreported = "unreported"
-	// AuditGatewaySilent means that the gateway did not answer the query, or is a former member whose
-	// records nobody has.
+	// AuditGatewaySilent means that the gateway did not answer the query, or is a former member whose audit records
+	// nobody has.
 	AuditGatewaySilent = "gateway_silent"
-	// AuditGatewayGap means that the gateway's records of that time are gone: see AuditCoverage.Gaps.
+	// AuditGatewayGap means that the gateway's audit records of that time are gone: see AuditCoverage.Gaps.
 	AuditGatewayGap = "gateway_gap"
 )
 
@@ -73,7 +74,7 @@ type AuditFilter struct {
 	Caller    string // an id such as "token:0123456789abcdef", or the name of a token or login
 	Operation AuditOp
 	Outcome   string
-	Since     time.Time // counts from the beginning of its minute, since repetitions are folded
+	Since     time.Time // counts from the beginning of its minute, since repetitions within a minute are merged
 	Until     time.Time // exclusive
 }
 
@@ -106,7 +107,7 @@ func (f AuditFilter) Check() error {
 	return nil
 }
 
-// AuditFacts are the fields that events and records have in common.
+// AuditFacts are the fields that events and audit records have in common.
 type AuditFacts struct {
 	Time       Time    `json:"time"`  // of the first occurrence
 	Last       Time    `json:"last"`  // of the last one, which is in the same minute
@@ -122,38 +123,38 @@ type AuditFacts struct {
 	Address    string  `json:"address,omitempty"`    // of the client, as the gateway saw it
 	RequestID  string  `json:"request_id,omitempty"` // of the first occurrence
 	Detail     string  `json:"detail,omitempty"`
-	// Summed means that the caller was over its budget, so only a count was kept. It may concern any secret of
-	// Namespace, or without a namespace any secret at all.
+	// Summed means that the caller exceeded its budget of audit records, so only a count was kept. The count may
+	// concern any secret of Namespace, or any secret at all if Namespace is empty.
 	Summed bool `json:"summed,omitempty"`
 }
 
-// AuditEvent is what the records of all nodes say of one action and its repetitions within a minute.
+// AuditEvent joins the audit records of all nodes about one action and its repetitions within a minute.
 type AuditEvent struct {
 	AuditFacts
-	Holders []NodeID `json:"holders,omitempty"` // that gave a shard
+	Holders []NodeID `json:"holders,omitempty"` // the nodes that gave a shard
 	Mark    string   `json:"mark,omitempty"`    // AuditUnreported, AuditGatewaySilent or AuditGatewayGap
 }
 
-// AuditCoverage says what an answer may lack.
+// AuditCoverage says what the result of a query may lack.
 type AuditCoverage struct {
 	// Complete means that the audit log has no gap in the time that the answer covers. Otherwise Gaps lists them.
 	// Nodes of earlier releases leave Complete and ReadsComplete false, and Gaps nil.
 	Complete bool `json:"complete"`
-	// ReadsComplete means that every read of a value in that time shows, since fewer than k nodes lack their records.
+	// ReadsComplete means that every read of a value in that time appears, since fewer than k nodes lack their audit
+	// records.
 	ReadsComplete bool       `json:"reads_complete"`
 	Gaps          []AuditGap `json:"gaps"`
 
 	Silent  []NodeID `json:"silent"`  // members that did not answer
-	Damaged []NodeID `json:"damaged"` // members that could not read some of their records
-	// CompleteSince is the time from which on no record is missing. It is zero if one is silent or
-	// damaged.
+	Damaged []NodeID `json:"damaged"` // members that could not read some of their audit records
+	// CompleteSince is the time since which no audit record is missing. It is zero if any member is Silent or Damaged.
 	CompleteSince Time `json:"complete_since"`
-	// ReadsCompleteSince is the time from which on fewer than k members lack records, so that every read of a value
-	// shows. It is zero if there is no such time.
+	// ReadsCompleteSince is the time since which fewer than k members lack audit records, so that every read of a value
+	// appears. It is zero if there is no such time.
 	ReadsCompleteSince Time `json:"reads_complete_since"`
 }
 
-// AuditGap is a time of which records of a node are missing.
+// AuditGap is a period for which audit records of a node are missing.
 type AuditGap struct {
 	Node  NodeID `json:"node"`
 	Kind  string `json:"kind"`  // AuditEnded, AuditLost, AuditExpired, AuditChanged, AuditSilent, AuditUnrecorded or AuditMoved
@@ -190,8 +191,8 @@ type AuditUse struct {
 	Count      uint64 `json:"count"`
 	Summed     bool   `json:"summed,omitempty"` // see AuditFacts
 	Mark       string `json:"mark,omitempty"`   // see AuditEvent
-	// Other counts the fetches that gateways call comparisons or failures. Only they can know that the caller got no
-	// value. If Count is 0, First and Last are of these. AuditBySecret leaves them out.
+	// Other counts the fetches that their gateways report as comparisons or failures. Only a gateway can know that the
+	// caller got no value. If Count is 0, First and Last refer to these fetches. AuditBySecret leaves them out.
 	Other uint64 `json:"other_fetches,omitempty"`
 	// MovedTo is NAMESPACE:KEY of the secret that has the version now, and State is its state there. Both are empty
 	// if it has moved to a name that the caller may not audit.
@@ -204,17 +205,18 @@ type AuditReads struct {
 	AuditCoverage
 }
 
-// The roles in which a node makes a record.
+// The roles in which a node writes an audit record.
 const (
 	AuditGateway = "gateway" // it served the request
 	AuditHolder  = "holder"  // it gave a shard to the gateway
 )
 
-// AuditRecord is one record of one node. A read has one of its gateway, and one of each holder that gave a shard.
+// AuditRecord is one audit record of one node. A read has one from its gateway, and one from each holder that gave a
+// shard.
 type AuditRecord struct {
 	ID       string `json:"id"` // the same in every export, and unique
 	Node     NodeID `json:"node"`
-	Sequence uint64 `json:"sequence"` // in the node's chain
+	Sequence uint64 `json:"sequence"` // in the node's audit chain
 	Role     string `json:"role"`
 	Repeats  uint64 `json:"repeats,omitempty"` // the sequence of the record whose further occurrences this one counts
 	AuditFacts
@@ -232,8 +234,8 @@ type AuditRecords struct {
 // The kinds of an [AuditProblem] and of an [AuditGap].
 const (
 	AuditChanged = "changed" // records are not as they were written
-	AuditLost    = "lost"    // records that are younger than audit.keep are gone
-	AuditEnded   = "ended"   // a chain has ended or was set back, and its last records may be gone
+	AuditLost    = "lost"    // records are gone although they are younger than audit.keep
+	AuditEnded   = "ended"   // an audit chain has ended or was rolled back, and its last records may be gone
 	AuditExpired = "expired" // records were older than audit.keep; only for gaps
 	AuditSilent  = "silent"  // the node did not answer
 
@@ -241,7 +243,7 @@ const (
 	AuditMoved      = "moved"      // a secret had a name that the caller may not audit; only for gaps, which then have no node
 )
 
-// AuditProblem is one thing that is wrong with a node's records.
+// AuditProblem is one thing that is wrong with a node's audit records.
 type AuditProblem struct {
 	Node   NodeID `json:"node"`
 	Kind   string `json:"kind"`
@@ -249,16 +251,16 @@ type AuditProblem struct {
 	Detail string `json:"detail"`
 }
 
-// AuditChain is the result of verifying the records of one node.
+// AuditChain is the result of verifying the audit records of one node, which are linked by hashes.
 type AuditChain struct {
 	Node      NodeID         `json:"node"`
-	Records   uint64         `json:"records"`   // that were read
-	Since     Time           `json:"since"`     // from when on the node has kept its records
-	Witnesses []NodeID       `json:"witnesses"` // members that keep a head which matches the chain
+	Records   uint64         `json:"records"`   // how many were read
+	Since     Time           `json:"since"`     // since when the node has kept its records
+	Witnesses []NodeID       `json:"witnesses"` // members that keep a signed hash (head) which matches the chain
 	Problems  []AuditProblem `json:"problems"`
 }
 
-// AuditChains has the chain of each member, and of each former member whose records or heads are still kept.
+// AuditChains has the audit chain of each member, and of each former member whose records or heads are still kept.
 type AuditChains struct {
 	Chains []AuditChain `json:"chains"`
 }

@@ -28,7 +28,7 @@ func NewStoreID() StoreID {
 
 // NewTxID returns an id with a random nonce.
 //
-// Deprecated: Use [TxIDOf]. Nodes commit only transactions whose id is bound to its coordinator.
+// Deprecated: Use [TxIDOf]. Nodes commit only transactions whose id is bound to their gateway.
 func NewTxID(p Partition, t0 int64) TxID {
 	id := TxID{Partition: p, T0: t0}
 	_, _ = rand.Read(id.Nonce[:]) // never fails

@@ -1,9 +1,8 @@
 // Package dsv holds the types that all other packages share. It does no I/O and imports nothing of DSV.
 //
-// To read and write secrets from a Go program, start with package client. What
-// it sends is in requests.go, what it returns in answers.go and status.go: the
-// server uses the same types. Names are in names.go, ids and the quorum in dsv.go,
-// the one error type is in errors.go, and [Secret] holds secret bytes.
+// To read and write secrets from a Go program, start with package client. Its requests are in requests.go, and its
+// results in answers.go, status.go, policy.go and audit.go. The server uses the same types. Names are in names.go, ids
+// and the quorum in dsv.go, and the one error type in errors.go. [Secret] holds secret bytes.
 package dsv
 
 import (
@@ -44,12 +43,11 @@ func ParseNodeID(s string) (NodeID, error) {
 	return NodeID(s), nil
 }
 
-// StoreID names one life of one store: made with its directory and made anew
-// after any loss. It is the public key with which that store signs (Ed25519).
-// The zero value is no store.
+// StoreID identifies a node's store. It is created with the store's directory, and replaced after any loss of data. It
+// is the Ed25519 public key with which the store signs. The zero value is no store.
 type StoreID [32]byte
 
-// Incarnation names one life of one process.
+// Incarnation identifies one run of a process.
 type Incarnation [16]byte
 
 func (s StoreID) String() string     { return hex.EncodeToString(s[:]) }
@@ -61,11 +59,11 @@ func NewIncarnation() (i Incarnation) { _, _ = rand.Read(i[:]); return i }
 // Partition is a partition of the log.
 type Partition uint16
 
-// LogPlaces is how many offsets each log has. A log that is made anew begins at the next multiple of
-// LogPlaces, so its offsets are higher than the offsets of all earlier logs.
+// LogPlaces is how many offsets each log has. A rebuilt log begins at the next multiple of LogPlaces, so its offsets
+// are higher than those of all earlier logs.
 const LogPlaces = 1 << 40
 
-// Position is a place in the log. Offset -1 is before the first record.
+// Position is an offset in one partition of the log. Offset -1 is before the first log record.
 type Position struct {
 	Partition Partition
 	Offset    int64
@@ -87,8 +85,8 @@ func ParsePosition(s string) (Position, error) {
 	return Position{Partition(part), off}, nil
 }
 
-// TxID names a transaction: its partition, the log clock it was begun at
-// (T0, microseconds of E) and 128 bits that nobody else can choose (see TxIDOf).
+// TxID identifies a transaction by its partition, the time at which it began (T0, in microseconds of the log's clock
+// E), and 128 bits that nobody else can choose (see [TxIDOf]).
 type TxID struct {
 	Partition Partition
 	T0        int64
@@ -98,9 +96,9 @@ type TxID struct {
 // TxIDSize is the length of a binary TxID in bytes.
 const TxIDSize = 26
 
-// TxIDOf returns the id of a coordinator's transaction. The nonce is 2 bytes of the SHA-256 of the coordinator's
-// name and 14 bytes of the SHA-256 of preimage. The coordinator draws 32 random bytes as preimage and reveals them
-// in COMMIT. So nobody else can commit the transaction first, or stage another transaction under its id.
+// TxIDOf returns the id of a transaction that a gateway carries out. The nonce is 2 bytes of the SHA-256 of the
+// gateway's name and 14 bytes of the SHA-256 of preimage. The gateway draws 32 random bytes as preimage and reveals
+// them in COMMIT. So nobody else can commit the transaction first, or prepare another transaction under its id.
 func TxIDOf(p Partition, t0 int64, coordinator NodeID, preimage []byte) TxID {
 	t := TxID{Partition: p, T0: t0}
 	name, sum := sha256.Sum256([]byte(coordinator)), sha256.Sum256(preimage)
@@ -108,7 +106,7 @@ func TxIDOf(p Partition, t0 int64, coordinator NodeID, preimage []byte) TxID {
 	return t
 }
 
-// Of reports whether t can be the id of a coordinator's transaction.
+// Of reports whether t can be the id of a transaction of that gateway.
 func (t TxID) Of(coordinator NodeID) bool {
 	name := sha256.Sum256([]byte(coordinator))
 	return t.Nonce[0] == name[0] && t.Nonce[1] == name[1]
@@ -147,8 +145,8 @@ func ParseTxID(s string) (TxID, error) {
 // IsZero reports whether t is the zero value.
 func (t TxID) IsZero() bool { return t == TxID{} }
 
-// ShareSet names the n shards of one split: an operation of a transaction.
-// Shards of two share sets are never combined.
+// ShareSet identifies the n shards of one value by the transaction and the operation that wrote them. Shards of two
+// share sets are never combined.
 type ShareSet struct {
 	Tx TxID
 	Op uint16
@@ -179,8 +177,8 @@ func (s ShareSet) String() string { return s.Tx.String() + "/" + strconv.Itoa(in
 // IsZero reports whether s is the zero value.
 func (s ShareSet) IsZero() bool { return s == ShareSet{} }
 
-// Quorum is the arithmetic of a cluster: threshold K, shards N, write quorum W.
-// The zero value is invalid on purpose.
+// Quorum has the parameters of a cluster's shards: the threshold K, the number of shards N, and the write quorum W. The
+// zero value is invalid on purpose.
 type Quorum struct {
 	N int `json:"n" yaml:"n"` // Shards per version, one each at the n holders of a namespace. At most the number of members.
 	K int `json:"k" yaml:"k"` // Threshold: k shards rebuild a value, fewer tell nothing. At least 2.
@@ -204,12 +202,11 @@ func (q Quorum) Validate() error {
 	return nil
 }
 
-// AdminPrefix begins the text of an administrator's token, which signs changes and is never sent.
+// AdminPrefix begins the text of an admin token, which signs changes and is never sent.
 const AdminPrefix = "admin."
 
-// Secret is a value, a data key or a token's secret. It masks itself in fmt,
-// slog and encodings, compares in constant time and can be wiped. It owns its
-// bytes: whoever hands a slice to SecretOf does not use it again.
+// Secret is a value, a data key or a token's secret. It masks itself in fmt, slog and encodings, compares in constant
+// time and can be wiped. It owns its bytes: after passing a slice to SecretOf, do not use the slice again.
 //
 // The zero Secret is empty. Copies share the bytes.
 type Secret struct{ b []byte }
@@ -219,12 +216,11 @@ const mask = "[secret]"
 // SecretOf takes ownership of b.
 func SecretOf(b []byte) Secret { return Secret{b} }
 
-// firstRead is the first buffer of ReadSecret: most secrets fit it.
+// initialBufferSize is the size of the first buffer of ReadSecret. Most secrets fit into it.
 const firstRead = 16 << 10
 
-// ReadSecret reads r to its end, up to the limit most. The buffer grows only as bytes arrive, so the
-// limit may be a length that an untrusted sender announced. Outgrown buffers are wiped, and so are the
-// bytes read before an error.
+// ReadSecret reads r to its end, but at most limit bytes. The buffer grows only as bytes arrive, so the limit may be a
+// length that an untrusted sender announced. Outgrown buffers are wiped, and so are the bytes read before an error.
 func ReadSecret(r io.Reader, most int) (Secret, error) {
 	b := make([]byte, 0, min(most, firstRead))
 	for len(b) < most {

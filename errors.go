@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Kind classes an error. Server and client share the one table to HTTP status.
+// Kind is the class of an error. Each kind has one HTTP status, on which server and client agree.
 type Kind uint8
 
 // The kinds. The zero kind is an internal error.
@@ -63,7 +63,7 @@ func (k Kind) Status() int {
 // KindOfStatus is the inverse of Status; an unknown status is KindInternal.
 func KindOfStatus(status int) Kind { return Kind(max(slices.Index(statuses[:], status), 0)) }
 
-// Code is the stable word of an error, `code` in a problem document.
+// Code is the stable identifier of an error, `code` in a problem document.
 type Code string
 
 // The codes.
@@ -106,8 +106,8 @@ const (
 
 	CodeLocked Code = "locked" // 403: the namespace has Limits.NoDestroy
 
-	// CodePathDecoded is a 404 for a path whose namespace has a plain "/", as a proxy leaves it that decodes %2F.
-	// It tells nothing about a secret, so package client reports it with KindInternal.
+	// CodePathDecoded is a 404 for a path whose namespace has a plain "/", which happens when a proxy decodes %2F. It
+	// says nothing about a secret, so package client reports it with KindInternal.
 	CodePathDecoded Code = "path_decoded"
 
 	CodeLogClockAhead Code = "log_clock_ahead" // 422: the log is dated in the future, so the result would be wrong
@@ -132,8 +132,8 @@ const (
 	PhaseWriting  = "writing"  // too few holders stored the write; nothing took effect
 )
 
-// Error is the one error type. Only Kind, Code and Gone decide anything; the other
-// fields tell a person. It never holds a value, a key or a token.
+// Error is the one error type. Programs should decide only by Kind, Code and Gone; the other fields are for display. An
+// Error never holds a value, a key or a token.
 type Error struct {
 	Kind       Kind
 	Code       Code
@@ -143,7 +143,7 @@ type Error struct {
 	Detail     string        // a sentence, without the field
 	Phase      string        // PhaseOrdering, PhaseWriting or ""
 	RetryAfter time.Duration // > 0 where a retry can help
-	Operation  string        // TxID.String() where an outcome can be asked for
+	Operation  string        // the TxID, as text, if the operation's outcome can be looked up
 	Index      int           // 1-based operation of a batch, 0 = none
 	Have, Need int           // shards or acknowledgements
 	Silent     []string      // holders that did not answer
@@ -172,23 +172,24 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// Is reports equality of kind and code, so that errors.Is works on templates.
+// Is reports whether target has the same kind, and the same code unless its code is empty. So errors.Is can match an
+// error against a template.
 func (e *Error) Is(target error) bool {
 	t, ok := target.(*Error)
 	return ok && t.Kind == e.Kind && (t.Code == "" || t.Code == e.Code)
 }
 
-// Invalid is bad input: field names it, detail says what to do.
+// Invalid returns the error for bad input. field names the input, and detail says what to do.
 func Invalid(field, detail string) *Error {
 	return &Error{Kind: KindInvalid, Code: CodeInvalid, Field: field, Detail: detail}
 }
 
-// E makes an error of a kind and code with a sentence.
+// E returns an error with a kind, a code and a sentence as its detail.
 func E(kind Kind, code Code, detail string) *Error {
 	return &Error{Kind: kind, Code: code, Detail: detail}
 }
 
-// AtIndex is err with the 1-based operation of a batch that it is about.
+// AtIndex returns a copy of err with the 1-based index of the batch operation that it is about.
 func AtIndex(err error, index int) error {
 	e := *AsError(err)
 	e.Index = index
@@ -210,11 +211,11 @@ func AsError(err error) *Error {
 // CodeOf is AsError(err).Code, "" for nil.
 func CodeOf(err error) Code { return cmp.Or(AsError(err), &Error{}).Code }
 
-// KindOf is AsError(err).Kind; ask it only of a non-nil error.
+// KindOf is AsError(err).Kind. Use it only on an error that is not nil, since nil gives KindInternal.
 func KindOf(err error) Kind { return cmp.Or(AsError(err), &Error{}).Kind }
 
-// ErrBootstrapKeeperUnreachable: a node without a root key did not reach all of its
-// keepers in time, so it did not make one. `dsvnode` then ends with exit code 2.
+// ErrBootstrapKeeperUnreachable means that a node without a root key did not reach all of its keepers in time, so it
+// did not create one. dsvnode then exits with code 2.
 var ErrBootstrapKeeperUnreachable = errors.New("the node has no root key yet, and cannot make one without all of its keepers")
 
 // ProblemType is the media type of an error.
@@ -241,7 +242,7 @@ type Problem struct {
 	MovedTo    string   `json:"moved_to,omitempty"`
 }
 
-// titles by code; any other code has its status text.
+// titles has the title of each code. Any other code has the text of its HTTP status.
 var titles = map[Code]string{
 	CodeInvalid:          "The request is not well-formed",
 	CodeUnauthenticated:  "No usable identity",
@@ -270,7 +271,7 @@ var titles = map[Code]string{
 	CodePathDecoded:      "The namespace in the path is not encoded",
 }
 
-// Problem is e as a caller gets it: without operation, path and cause.
+// Problem returns e as a client gets it: without Op, Path and Err.
 func (e *Error) Problem(requestID string) Problem {
 	p := Problem{
 		Type: "urn:dsv:problem:" + string(e.Code), Title: cmp.Or(titles[e.Code], http.StatusText(e.Kind.Status())), Status: e.Kind.Status(), Code: e.Code,
@@ -287,7 +288,7 @@ func (e *Error) Problem(requestID string) Problem {
 	return p
 }
 
-// AsError is the error that was answered with an HTTP status.
+// AsError converts a problem document that came with an HTTP status to an Error.
 func (p Problem) AsError(status int) *Error {
 	e := &Error{
 		Kind: KindOfStatus(status), Code: p.Code, Field: p.Field, Detail: p.Detail, Phase: p.Phase,
@@ -303,8 +304,8 @@ func (p Problem) AsError(status int) *Error {
 	return e
 }
 
-// Gone says why a name that had a value has none. It goes with CodeNotFound, from records of level 7 on, and is empty
-// for a secret that never existed or was only deleted. A later release may add reasons.
+// Gone says why a name that had a value no longer has one. It goes with CodeNotFound, from format level 7 on, and is
+// empty for a secret that never existed or was only deleted. A later release may add reasons.
 type Gone string
 
 // The reasons. For a read at an earlier time, the first two are about the secret that had a value then.
@@ -328,11 +329,11 @@ type Move struct {
 	To  string `json:"to"` // NAMESPACE:KEY, after all its moves
 }
 
-// Exposure says how far thefts have exposed a version.
+// Exposure says how far compromised nodes have exposed a version.
 type Exposure string
 
 // The exposures. The empty one is none.
 const (
-	ExposureNear Exposure = "near" // thieves lack one shard
-	ExposureRead Exposure = "read" // they have enough shards to read it
+	ExposureNear Exposure = "near" // attackers lack only one shard to read it
+	ExposureRead Exposure = "read" // attackers have enough shards to read it
 )

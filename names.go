@@ -231,8 +231,8 @@ func inAlphabet(r rune) bool {
 // isDots reports whether a name is one of the two that clients and proxies remove from a URL.
 func isDots(name string) bool { return name == "." || name == ".." }
 
-// EndToEndPrefix begins the text of an end-to-end token. Its bearer proves to each holder that it has the token, and
-// never sends it.
+// EndToEndPrefix begins the text of an end-to-end token. A client never sends such a token, but proves to each node
+// that it has it.
 const EndToEndPrefix = "e2e."
 
 // MaxProtected is how many protected prefixes a cluster can have.
@@ -267,7 +267,7 @@ func (p Protected) With(prefixes ...string) (joined Protected) {
 	return joined
 }
 
-// String lists the prefixes for people, with / for the one that covers all.
+// String lists the prefixes for display, with / for the one that covers all.
 func (p Protected) String() string {
 	names := make([]string, len(p))
 	for i, prefix := range p {

@@ -21,8 +21,8 @@ type PolicyItem struct {
 	UpdatedBy string `json:"updated_by"`
 }
 
-// Rule allows verbs on some secrets. Prefix is a namespace with all below it, or a pattern such as shop:DB, shop/*/dev
-// or shop except shop/prod.
+// Rule grants rights (Verbs) on some secrets. Prefix is a namespace with all below it, or a pattern such as shop:DB,
+// shop/*/dev or shop except shop/prod.
 type Rule struct {
 	Prefix string   `json:"prefix"` // "" for all namespaces
 	Verbs  []string `json:"verbs"`
@@ -60,8 +60,8 @@ type Issuer struct {
 // EndToEndAudience is the audience of an end-to-end issuer, and the one that its clients ask for, unless another is named.
 const EndToEndAudience = "dsv-e2e"
 
-// IsEndToEndAudience reports whether an audience is [EndToEndAudience], or ends in a dot and that. Clients give no
-// gateway a JWT that has only such an audience.
+// IsEndToEndAudience reports whether an audience is [EndToEndAudience], or ends in a dot followed by it. Clients never
+// send a JWT whose only audience is such a one to a node.
 func IsEndToEndAudience(audience string) bool {
 	return strings.HasSuffix("."+audience, "."+EndToEndAudience)
 }
@@ -75,7 +75,7 @@ type Binding struct {
 	PolicyItem
 	Issuer        string              `json:"issuer"`
 	IssuerID      string              `json:"issuer_id"`
-	Role          string              `json:"role"` // the role, or a text for people with all Roles and Variables
+	Role          string              `json:"role"` // the role, or a text for display with all Roles and Variables
 	RoleID        string              `json:"role_id"`
 	Roles         []string            `json:"roles"`                     // Their rights add up.
 	RoleIDs       []string            `json:"role_ids"`                  // one for each of Roles
@@ -85,15 +85,16 @@ type Binding struct {
 	NameClaim     string              `json:"name_claim,omitempty"`      // names the caller; "" for sub
 	TTLSeconds    int64               `json:"ttl_seconds"`               // how long a login lasts
 	MaxAgeSeconds int64               `json:"max_age_seconds,omitempty"` // of a JWT; 0 means 2 h for Kubernetes, and else any age
-	// MaxTTLSeconds is how long after a login renewals can keep its token valid. Without it or a period, the end is fixed.
+	// MaxTTLSeconds is how long after a login renewals can keep its token valid. Without it or PeriodSeconds, the
+	// expiry is fixed.
 	MaxTTLSeconds int64 `json:"max_ttl_seconds,omitempty"`
-	// PeriodSeconds takes the place of TTLSeconds, and lets renewals go on for ever unless MaxTTLSeconds is set.
+	// PeriodSeconds replaces TTLSeconds, and allows renewals without limit unless MaxTTLSeconds is set.
 	PeriodSeconds int64 `json:"period_seconds,omitempty"`
 }
 
 // Identity describes the caller of a request.
 type Identity struct {
-	Caller   string   `json:"caller"` // as histories name it
+	Caller   string   `json:"caller"` // the id under which histories list the caller
 	Name     string   `json:"name"`
 	Role     string   `json:"role,omitempty"` // the role, if Roles has only one
 	Roles    []string `json:"roles,omitempty"`
@@ -122,17 +123,17 @@ type Rights struct {
 	ID      string              `json:"id"`
 	Name    string              `json:"name"`             // ISSUER/NAME for a binding
 	Verbs   []string            `json:"verbs"`            // those of all rules with the effect RuleAllows
-	Rules   []RuleEffect        `json:"rules"`            // those that bear on the secret, and a few others
+	Rules   []RuleEffect        `json:"rules"`            // those that concern the secret, and a few others
 	Omitted int                 `json:"omitted"`          // how many more rules there are
 	Claims  map[string][]string `json:"claims,omitempty"` // that a binding demands of a JWT
-	Notes   []string            `json:"notes,omitempty"`  // what else counts, for people
+	Notes   []string            `json:"notes,omitempty"`  // anything else that matters, for display
 	Expires Time                `json:"expires"`
 }
 
 // The effects that a rule can have on a secret.
 const (
 	RuleAllows    = "allows"
-	RuleExcepts   = "excepts"   // An exception has the secret.
+	RuleExcepts   = "excepts"   // An exception in the rule covers the secret.
 	RuleUnfilled  = "unfilled"  // Nothing fills one of its variables, so it allows nothing.
 	RuleElsewhere = "elsewhere" // It is about other secrets.
 )
@@ -143,10 +144,10 @@ type RuleEffect struct {
 	Role   string `json:"role,omitempty"` // "" for a token's own prefixes
 	Number int    `json:"number"`         // of the rule in its role, from 1
 	Effect string `json:"effect"`
-	Detail string `json:"detail,omitempty"` // for people: the exception, or the claims on which the effect depends
+	Detail string `json:"detail,omitempty"` // for display: the exception, or the claims on which the effect depends
 }
 
-// Subject names whose [Rights] are asked for. At most one field is set, and none stands for the caller.
+// Subject names whose [Rights] are requested. At most one field is set. The zero Subject stands for the caller.
 type Subject struct {
 	Token   string // an id
 	Binding string // ISSUER/NAME
@@ -163,11 +164,11 @@ type LoginRequest struct {
 	JWT     Secret
 }
 
-// Login describes a token, and has the token itself where a login has just made it.
+// Login describes a token. It has the token itself if that was just created.
 type Login struct {
 	Token    Secret `json:"-"`
 	Accessor string `json:"accessor"` // identifies this one token, and is no secret
-	Caller   string `json:"caller"`   // as history has it; the same for all logins of one name through one binding
+	Caller   string `json:"caller"`   // the id in histories; the same for all logins of one name through one binding
 	Name     string `json:"name"`
 	Role     string `json:"role,omitempty"` // the role, if Roles has only one
 	Issuer   string `json:"issuer,omitempty"`
@@ -194,7 +195,7 @@ const (
 	ReasonAlgorithm      Code = "unsupported_algorithm"
 	ReasonUnknownIssuer  Code = "unknown_issuer"
 	ReasonUnknownBinding Code = "unknown_binding"
-	ReasonAmbiguous      Code = "ambiguous_binding" // the bindings that admit the JWT cannot add up: name one
+	ReasonAmbiguous      Code = "ambiguous_binding" // the bindings that admit the JWT cannot be combined: name one
 	ReasonIssuer         Code = "wrong_issuer"
 	ReasonKey            Code = "unknown_key"
 	ReasonSignature      Code = "wrong_signature"
@@ -204,7 +205,7 @@ const (
 	ReasonAudience       Code = "wrong_audience"
 	ReasonClaimMissing   Code = "claim_missing"
 	ReasonClaim          Code = "claim_mismatch"
-	ReasonLoggedOut      Code = "logged_out"        // an administrator has logged the caller out since the JWT was issued
+	ReasonLoggedOut      Code = "logged_out"        // an admin has logged the caller out since the JWT was issued
 	ReasonCredentials    Code = "wrong_credentials" // of AppRole
 )
 
@@ -219,12 +220,12 @@ type ChildRequest struct {
 	Life time.Duration
 	// Roles are those of the parent's roles that the child keeps. Without any, it keeps all.
 	Roles []string
-	// Verbs are the only verbs that the child's rules allow. Without any, they allow the same as the parent's.
+	// Verbs are the only rights that the child's rules grant. Without any, they grant the same as the parent's.
 	Verbs []string
 }
 
-// TokenRef names a token by exactly one of its fields. Whoever has the text may act for the token. An accessor serves
-// only the token itself and its parent.
+// TokenRef names a token by exactly one of its fields. Whoever has the text may act for the token. Only the token
+// itself and its parent can use the accessor.
 type TokenRef struct {
 	Token    Secret
 	Accessor string

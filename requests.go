@@ -14,10 +14,10 @@ import (
 	"unicode/utf8"
 )
 
-// OpKind is the verb of an operation.
+// OpKind says what an operation does.
 type OpKind string
 
-// The verbs of operations.
+// The kinds of operations.
 const (
 	OpGet      OpKind = "get"
 	OpCreate   OpKind = "create" // 409 where the secret is live
@@ -50,22 +50,24 @@ type Op struct {
 	Force         bool             `json:"force,omitempty"`           // a new version is made even if the value is current already
 	Expires       Time             `json:"expires,omitzero"`          // when the version that is written or undeleted expires
 	TTLSeconds    int64            `json:"ttl_seconds,omitempty"`     // the same, counted from the write
-	Due           Time             `json:"due,omitzero"`              // by when the value needs a successor; reads go on after it
+	Due           Time             `json:"due,omitzero"`              // the date by which the value should be replaced; reads still work after it
 	Metadata      *MetadataChange  `json:"metadata,omitempty"`        // of set_metadata; a create, update, put or import may have it too
 	Import        *ImportedVersion `json:"import,omitempty"`          // of an import
 
-	// MovedTo is NAMESPACE:KEY of an imported copy of the secret that a purge removes. A restore from backups of both
-	// sides of the purge then keeps the secret. It needs IfUnchangedSince and the verb history on the copy, and no batch takes it.
+	// MovedTo is NAMESPACE:KEY of an imported copy of the secret that a purge removes. A restore from backups that were
+	// made on both sides of the purge then keeps the secret. It needs IfUnchangedSince and the right history on the
+	// copy, and is not allowed in a batch.
 	MovedTo string `json:"moved_to,omitempty"`
 
-	// IfUnchangedSince is the Position of a read, as text. A write with it is refused if anything of the secret
-	// has changed since, or if the log was rebuilt. Unlike IfVersion, it also notices another secret under the same name.
-	// It needs records of level 7, or of level 6 for a delete, for a purge and with SyncMark.
+	// IfUnchangedSince is the Position of a read, as text. A write with it is refused if anything of the secret has
+	// changed since, or if the log was rebuilt. Unlike IfVersion, it also notices another secret under the same name.
+	// It needs format level 7, or level 6 for a delete, for a purge and with SyncMark.
 	IfUnchangedSince string `json:"if_unchanged_since,omitempty"`
 
-	// SyncMark makes an import, destroy, purge or set_metadata of a batch a step in keeping a copy of a secret elsewhere. It is a
-	// text of the importer's choice, which the secret keeps until any write without one. Only a secret that has a mark, or
-	// does not exist, takes such a step. It may have IfUnchangedSince, and needs the verb import and records of level 6.
+	// SyncMark marks an import, destroy, purge or set_metadata in a batch as a step that keeps a copy up to date with a
+	// secret elsewhere. It is a text of the importer's choice, which the secret keeps until any write without one. Such
+	// a step is allowed only on a secret that has a mark or does not exist. It may have IfUnchangedSince, and needs the
+	// right import and format level 6.
 	SyncMark string `json:"sync_mark,omitempty"`
 }
 
@@ -77,10 +79,9 @@ func (o Op) HasValue() bool {
 	return o.Kind == OpCreate || o.Kind == OpUpdate || o.Kind == OpPut
 }
 
-// AppendWithValue appends the JSON of v with its value as
-// one more field, "value" in base64, unless that is the zero Secret. Only the result holds the value: a buffer
-// that was too small is wiped, and the caller wipes the result after use. A few
-// more bytes always fit, such as the end of an array.
+// AppendWithValue appends the JSON of v, with value in base64 as the additional field "value" unless it is the zero
+// Secret. Only the result holds the value: a buffer that was too small is wiped, and the caller wipes the result after
+// use. The result has room for a few more bytes, such as the end of an array.
 func AppendWithValue[T Op | Found | Reference](b []byte, v T, value Secret) []byte {
 	object, _ := json.Marshal(v) // plain fields always encode
 	const more = len(`{"value":"",`) + len("]}")
@@ -100,7 +101,7 @@ func AppendWithValue[T Op | Found | Reference](b []byte, v T, value Secret) []by
 	return append(b, object[1:]...)
 }
 
-// AppendList appends a JSON array, each item as AppendWithValue does. One more byte always fits.
+// AppendList appends a JSON array, each item as AppendWithValue does. The result has room for one more byte.
 func AppendList[T Op | Found | Reference](b []byte, list []T, value func(T) Secret) []byte {
 	b = append(b, '[')
 	for _, v := range list {
@@ -109,23 +110,23 @@ func AppendList[T Op | Found | Reference](b []byte, list []T, value func(T) Secr
 	return append(bytes.TrimSuffix(b, []byte(",")), ']')
 }
 
-// Consistency of a read.
+// Consistency says how fresh the result of a read must be.
 type Consistency string
 
 // The consistencies. The empty one is Strict.
 const (
 	Strict Consistency = "strict" // linearizable
-	Index  Consistency = "index"  // up to the log's end as one broker tells it
-	Local  Consistency = "local"  // the node's own state; neither log nor other nodes are asked
+	Index  Consistency = "index"  // up to the log's end as one broker reports it
+	Local  Consistency = "local"  // the node's own state, without asking the log or other nodes
 )
 
-// ReadOptions say which version of a secret to read, and how fresh it must be.
-// The zero value is the newest version, strictly.
+// ReadOptions say which version of a secret to read, and how fresh it must be. The zero value makes a strict read of
+// the newest version.
 type ReadOptions struct {
 	Version     uint64    // 0 = not by number
 	At          time.Time // the version valid then; zero = not by time. Excludes Version
 	Consistency Consistency
-	MinPosition *Position // wait until the node has applied this, then read locally
+	MinPosition *Position // wait until the node has applied the log up to this offset, then read locally
 }
 
 // Check refuses options that contradict each other.
@@ -138,10 +139,10 @@ func (o ReadOptions) Check() error {
 
 // ListOptions say which names of a namespace to list, or which namespaces.
 type ListOptions struct {
-	Prefix      string // of keys; of namespaces: in whole segments
+	Prefix      string // of keys; for a list of namespaces, it matches whole segments
 	After       string // Names.Next of the page before
 	Limit       int    // 1 to MaxList; 0 = DefaultList
-	Deleted     bool   // also secrets that are not live; namespaces that have no others
+	Deleted     bool   // also secrets that are not live, or namespaces that have only such secrets
 	Consistency Consistency
 	MinPosition *Position // as in ReadOptions
 
@@ -149,7 +150,7 @@ type ListOptions struct {
 	ExpiresBy time.Time // only secrets that expire or are due by then, also expired ones that are not deleted; zero = all
 	SyncMarks bool      // secrets come with Changed and SyncMark; with Deleted, purged ones count too
 
-	LastChange bool // secrets on which the caller has the verb history come with it; it needs nodes of release 0.5
+	LastChange bool // secrets on which the caller has the right history come with LastChange; needs nodes of release 0.5
 }
 
 // Page sizes of a list.
@@ -158,47 +159,48 @@ const (
 	MaxList     = 1000
 )
 
-// What the answer to a .env file has beside its template.
+// What the result for a .env file contains besides its template.
 const (
 	AnswerRendered = "rendered" // the file with its values
 	AnswerValues   = "values"   // the value of each reference
 	AnswerNothing  = "nothing"  // no value is read, except to compare it
 )
 
-// EnvRequest has the enc()s of a .env file stored and its secret()s read: all or none.
+// EnvRequest asks to store the enc() values of a .env file and to read its secret() references, all or none.
 type EnvRequest struct {
 	Text        []byte
-	Values      []Op      // plaintexts of enc(): Key, Value, IfVersion, JSON, Expires, Due and Metadata count
+	Values      []Op      // plaintexts of enc(); Key, Value, IfVersion, JSON, Expires, Due and Metadata are used
 	Update      bool      // an enc() may change a secret that exists
 	DryRun      bool      // nothing is stored, and faults of references are part of the answer
 	Answer      string    // "" = AnswerRendered
-	Dialect     string    // for that; "" = smart
+	Dialect     string    // of the rendered file; "" = smart
 	At          time.Time // for each secret() that names no version or time; zero = now
 	Consistency Consistency
 }
 
-// Setting is a change of what holds for the whole cluster, such as a token. An administrator
-// signs it; whoever passes it on cannot change it.
+// Setting is a change that applies to the whole cluster, such as a new token. An admin token signs it, so whoever
+// passes it on cannot change it.
 type Setting struct {
 	Type      string `json:"type"`
 	ID        string `json:"id"`
-	Revision  uint64 `json:"revision"`        // one above the last of this id, so 1 makes it
+	Revision  uint64 `json:"revision"`        // one above the last revision of this id, so 1 creates the item
 	Value     []byte `json:"value,omitempty"` // none: the item is removed for good
-	Author    string `json:"author"`          // the id of the administrator's token
+	Author    string `json:"author"`          // the id of the admin token
 	Signature []byte `json:"signature"`
 }
 
-// SettingScope is what settings are signed for. Anybody may know it.
+// SettingScope has the ids that the signature of a setting covers. They are not secret.
 type SettingScope struct {
 	Cluster string `json:"cluster"` // its id, for a revocation
-	Config  string `json:"config"`  // the id of its CONFIG in force, for a new token
+	Config  string `json:"config"`  // the id of its active configuration, for a new token
 
-	// Practice means that the cluster was restored for practice. Sign nothing for it: the live cluster could accept that.
+	// Practice means that the cluster was restored for practice. Sign nothing for it, since the live cluster could
+	// accept that signature.
 	Practice bool `json:"practice,omitempty"`
 }
 
-// CommandExporter names what the signature of a command takes from its TLS connection (RFC 8446,
-// 7.5). So nobody can send the command again on another one.
+// CommandExporter is the label of the keying material that the signature of a command takes from its TLS connection
+// (RFC 8446, 7.5). So nobody can replay the command on another connection.
 const CommandExporter = "EXPORTER-dsv-command"
 
 // KeeperSet says who keeps the shares of a node's root key. In configuration files it is the
@@ -228,8 +230,8 @@ const (
 // MaxLabeledOps is how many operations of one batch may set labels.
 const MaxLabeledOps = 8
 
-// Labels is an immutable, well-formed set of names with values, which == compares. The zero value is empty.
-// Labels are not secret: every node has them whole.
+// Labels is an immutable, well-formed set of names with values. It can be compared with ==. The zero value is empty.
+// Labels are not secret: they are not split into shards, and every node can read them.
 //
 // No label of a secret has an empty value. In a MetadataChange, an empty value removes the label.
 // In ListOptions, it matches any value.
@@ -258,7 +260,8 @@ func LabelsOf(m map[string]string) (Labels, error) {
 	return Labels{b.String()}, nil
 }
 
-// plainText does not ask whether characters are printable: that changes with Unicode, and all nodes must agree.
+// plainText reports whether s is UTF-8 without control characters. It does not check that characters are printable,
+// since that changes with Unicode, and all nodes must agree.
 func plainText(s string) bool {
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
 }
@@ -307,7 +310,7 @@ func (l Labels) Equal(other Labels) bool { return l == other }
 // IsZero reports whether there are no labels.
 func (l Labels) IsZero() bool { return l.s == "" }
 
-// String is "name=value,name=value", for people.
+// String returns "name=value,name=value", for display.
 func (l Labels) String() string {
 	var pairs []string
 	for name, value := range l.All() {
@@ -329,8 +332,8 @@ func (l *Labels) UnmarshalJSON(b []byte) (err error) {
 	return err
 }
 
-// RenewedByLabel names the program that gives a secret its new values. The metrics count the due date of a secret with
-// this label only once it has passed, since nobody has to act before.
+// RenewedByLabel is the label that names the program which gives a secret its new values. The metrics count the due
+// date of a secret with this label only once it has passed, since nobody has to act before.
 const RenewedByLabel = "renewed-by"
 
 // MaxTTLSeconds is the longest time to live of a version: 100 years.
@@ -343,7 +346,8 @@ type Limits struct {
 	TTLSeconds  int64 `json:"ttl_seconds"`  // a new version expires after this time at the latest; 0 = not set
 	CASRequired bool  `json:"cas_required"` // an update or put must have IfVersion or IfLastVersion
 
-	// NoDestroy locks a namespace: destroys and purges are refused, and MaxVersions trims nothing. A secret only inherits it.
+	// NoDestroy locks a namespace: destroys and purges are refused, and MaxVersions trims nothing. It cannot be set on
+	// a single secret.
 	NoDestroy bool `json:"no_destroy,omitempty"`
 }
 
@@ -356,15 +360,15 @@ type Metadata struct {
 	Effective     Limits `json:"effective"`           // together with those of its namespaces
 	Revision      uint64 `json:"revision"`            // how often labels, limits or the due date were set
 	LastVersion   uint64 `json:"last_version"`        // live or not; 0 = there is none
-	OldestVersion uint64 `json:"oldest_version"`      // the first that MaxVersions has left; 0 before it has taken any
-	Importing     bool   `json:"importing,omitempty"` // an import has begun, and its last version is not in
+	OldestVersion uint64 `json:"oldest_version"`      // the oldest that MaxVersions has kept; 0 until that has destroyed any
+	Importing     bool   `json:"importing,omitempty"` // an import has begun, and its last version has not arrived
 	Created       Time   `json:"created"`
 	Updated       Time   `json:"updated"`             // when it was last written, deleted, undeleted, labeled or limited
 	Due           Time   `json:"due,omitzero"`        // of its last version, unless it is deleted
 	SyncMark      string `json:"sync_mark,omitempty"` // as in Op
 
 	Position Position `json:"-"`
-	Level    uint32   `json:"-"` // of the records that are in force for it; 0 if the node is too old to tell
+	Level    uint32   `json:"-"` // the format level that is active for the secret; 0 if the node is too old to report it
 }
 
 // NamespaceLimits are the limits of a namespace.
@@ -379,14 +383,15 @@ type NamespaceLimits struct {
 	Position Position `json:"-"`
 }
 
-// LimitsChange sets the fields of Limits that are not nil. To change MaxVersions or NoDestroy, a caller needs the verb destroy.
+// LimitsChange sets the fields of Limits that are not nil. To change MaxVersions or NoDestroy, a caller needs the right
+// destroy.
 type LimitsChange struct {
 	MaxVersions *int64 `json:"max_versions,omitempty"`
 	TTLSeconds  *int64 `json:"ttl_seconds,omitempty"`
 	CASRequired *bool  `json:"cas_required,omitempty"`
-	NoDestroy   *bool  `json:"no_destroy,omitempty"` // only of a namespace; it needs records of level 7
+	NoDestroy   *bool  `json:"no_destroy,omitempty"` // only of a namespace; it needs format level 7
 
-	// SyncMark is for the limits of a namespace what Op.SyncMark is for a secret. It needs records of level 7.
+	// SyncMark is for the limits of a namespace what Op.SyncMark is for a secret. It needs format level 7.
 	SyncMark string `json:"sync_mark,omitempty"`
 }
 
@@ -411,8 +416,8 @@ const (
 	MaxSyncOps           = 64   // operations of a batch in which one has a SyncMark
 )
 
-// ImportedVersion is a version that was written elsewhere. Versions are imported in order, from 1 on.
-// A time that is out of order or lies ahead is moved to the nearest one that is not.
+// ImportedVersion is a version that was written elsewhere. Versions are imported in order, from 1 on. A time that is
+// out of order or in the future is moved to the nearest valid one.
 type ImportedVersion struct {
 	Version uint64 `json:"version"`
 	// Intervals has at least one. Only the last interval of the Last version may be open: the secret is live then.
@@ -424,14 +429,15 @@ type ImportedVersion struct {
 	Destroyed   bool       `json:"destroyed,omitempty"` // it comes without a value
 	DestroyedAt Time       `json:"destroyed_at,omitzero"`
 	DestroyedBy string     `json:"destroyed_by,omitempty"`
-	Skipped     uint64     `json:"skipped,omitempty"` // so many versions just before it are unknown, and come as destroyed
+	Skipped     uint64     `json:"skipped,omitempty"` // how many versions just before it are unknown; they are imported as destroyed
 	Last        bool       `json:"last,omitempty"`    // it ends the import
 
-	// Amend changes a version that is in already, and needs Last and Op.SyncMark. Intervals begins with the newest one
-	// that it has. Only those, DeletedAt, DeletedBy, Exposure, Op.Expires and Op.Due are taken over.
+	// Amend changes a version that was already imported, and needs Last and Op.SyncMark. Intervals begins with the
+	// newest interval that the stored version has. Only Intervals, DeletedAt, DeletedBy, Exposure, Op.Expires and
+	// Op.Due are applied.
 	Amend bool `json:"amend,omitempty"`
 
-	Exposure Exposure `json:"exposure,omitempty"` // as in Version; it needs records of level 7
+	Exposure Exposure `json:"exposure,omitempty"` // as in Version; it needs format level 7
 }
 
 // MaxMountDescription is the longest description of a mount, in bytes.
@@ -447,7 +453,7 @@ type Mount struct {
 
 	// Adopted says that the secrets do not belong to the mount, so disabling it never destroys them.
 	Adopted bool `json:"adopted"`
-	// Disabled says that the mount has ended. Clients are still told its path, or they would write into its parent.
+	// Disabled says that the mount was disabled. Clients still get its path, or they would write into its parent.
 	Disabled bool `json:"disabled,omitempty"`
 	// ImplicitVersion says that the mount has version 1 because a client of Vault named none. It then shows no options.
 	ImplicitVersion bool `json:"implicit_version,omitempty"`
@@ -455,7 +461,7 @@ type Mount struct {
 	Warnings []string `json:"warnings,omitempty"` // only in the answer that creates it
 }
 
-// MountChange sets the fields of a Mount that it has.
+// MountChange sets those fields of a Mount for which it has a value.
 type MountChange struct {
 	Version             int64   `json:"version,omitempty"` // can only rise; 0 = as it is, or 2 for a new mount
 	Description         *string `json:"description,omitempty"`

@@ -5,23 +5,23 @@ import "time"
 // States of a cluster.
 const (
 	Healthy     = "healthy"
-	Degraded    = "degraded"    // it serves everything, but can lose less than it should
+	Degraded    = "degraded"    // it serves everything, but tolerates fewer failures than it should
 	ReadOnly    = "read-only"   // some secrets have fewer than w holders that answer, or the log does not answer
-	KeyAtRisk   = "key-at-risk" // no keeper of a node's root key is spare: after one restart, only people can open that node
+	KeyAtRisk   = "key-at-risk" // a node's root key has no spare keeper: after one restart, only key custodians can unseal that node
 	Unavailable = "unavailable" // some secrets have fewer than k holders that answer, or that have their shards
 )
 
-// Nobody is MemberStatus.People of a node that no people can open.
+// Nobody is the value of MemberStatus.People for a node that no key custodians can unseal.
 const Nobody = "nobody"
 
 // Status is the cluster as one node sees it. A count of -1 and a zero time or
 // duration are unknown.
 type Status struct {
 	Cluster  string   `json:"cluster"`
-	Node     NodeID   `json:"node"`  // that answered
+	Node     NodeID   `json:"node"`  // the node that answered
 	Store    string   `json:"store"` // the id of its store
 	Software string   `json:"software"`
-	Level    int      `json:"level"` // of records that the nodes may write
+	Level    int      `json:"level"` // the format level, which says what log records the nodes may write
 	State    string   `json:"state"` // Healthy, …
 	Why      []string `json:"why"`
 	Quorum
@@ -32,10 +32,10 @@ type Status struct {
 	Log        LogStatus         `json:"log"`
 	Partitions []PartitionStatus `json:"partitions"`
 	Alarms     []string          `json:"alarms"`   // divergence, clock, damaged rows
-	Warnings   []string          `json:"warnings"` // what will hurt later: certificates that end, files that a node refuses
+	Warnings   []string          `json:"warnings"` // what will cause trouble later: certificates that expire, files that a node refuses
 
 	Findings     []Finding     `json:"findings,omitempty"`     // each cause once, the worst first, and its effects after it
-	Certificates []Certificate `json:"certificates,omitempty"` // of this node, and of those that it has lately spoken to
+	Certificates []Certificate `json:"certificates,omitempty"` // of this node, and of its recent peers
 	Backup       BackupStatus  `json:"backup,omitzero"`        // zero from earlier releases
 
 	// Domains has the zones and the shared database servers, with what the loss of each would cost now.
@@ -48,7 +48,7 @@ type Status struct {
 	WriteMargin *int `json:"write_margin,omitempty"`
 }
 
-// BackupStatus tells of the backups that dsvctl backup has stored. Nodes cannot see whether the files still exist.
+// BackupStatus describes the backups that dsvctl backup has stored. Nodes cannot see whether the files still exist.
 type BackupStatus struct {
 	Restorable Time   `json:"restorable"` // up to when the newest set that can be restored has all writes; zero if none is known
 	MaxAge     Millis `json:"max_age_ms"` // an older set is a finding
@@ -63,7 +63,7 @@ type Finding struct {
 
 	Since    Time   `json:"since,omitzero"`      // when the node that answered first saw it
 	Next     string `json:"next,omitempty"`      // the one step to take now
-	Subject  string `json:"subject,omitempty"`   // whom it is about, such as "n4, n5"
+	Subject  string `json:"subject,omitempty"`   // what it is about, such as "n4, n5"
 	CausedBy string `json:"caused_by,omitempty"` // the ID of the finding of which this one is an effect
 	Alarm    bool   `json:"alarm,omitempty"`     // it is among Status.Alarms
 }
@@ -81,39 +81,39 @@ type MemberStatus struct {
 	State        string `json:"state"` // alive stopping diskless suspect dead left unknown
 	Sealed       bool   `json:"sealed"`
 	Software     string `json:"software"`
-	Level        int    `json:"level"`    // of records that it understands, 0 if it has not told
+	Level        int    `json:"level"`    // the highest format level that it understands; 0 if it has not reported one
 	Position     int64  `json:"position"` // sum of the offsets applied
-	Lag          int64  `json:"lag"`      // records behind the log's end
+	Lag          int64  `json:"lag"`      // log records behind the log's end
 	RTT          Millis `json:"rtt_ms"`
 	LastSeen     Time   `json:"last_seen"`
-	Owns         int    `json:"owns"`     // partitions whose shards it holds
-	Inherits     int    `json:"inherits"` // partitions whose shards it is to take over from another member
+	Owns         int    `json:"owns"`     // the number of partitions whose shards it holds
+	Inherits     int    `json:"inherits"` // the number of partitions of which it is a learner: it will take over their shards from another member
 	Shards       int64  `json:"shards"`
-	Holes        int64  `json:"holes"`   // versions without their shard there
-	Whole        bool   `json:"whole"`   // it has read the log and checked its disk, and misses no shard
+	Holes        int64  `json:"holes"`   // missing shards: versions whose shard it should have and lacks
+	Whole        bool   `json:"whole"`   // in sync: it has read the log and checked its disk, and misses no shard
 	Stalled      bool   `json:"stalled"` // it acknowledges no writes: it cannot follow the log, or waits until others know of a new store or member
 	Staged       int64  `json:"staged"`
 	KeyAtRisk    bool   `json:"key_at_risk"`   // see the state KeyAtRisk
-	StaleKeepers bool   `json:"stale_keepers"` // its configuration file names other keepers than those in force
-	People       string `json:"people"`        // who can open it, like "2 of 3, keys 1a2b3c4d5e6f7a8b"; or Nobody; "" if it has not told
-	Keepers      string `json:"keepers"`       // in force, like "2 of k1=a:8410,k2=b:8410,k3=c:8410"; "" if it has not told
-	Trusts       string `json:"-"`             // its certificate authorities; Why tells if they differ
-	KeeperAlarm  bool   `json:"-"`             // Why tells
-	AuditFailing bool   `json:"-"`             // it cannot write its audit log, and so gives readers no shards; Why tells
-	Unreadable   int64  `json:"-"`             // holes that all holders which answer could not fill; Alarms tell
+	StaleKeepers bool   `json:"stale_keepers"` // its configuration file names other keepers than the active ones
+	People       string `json:"people"`        // the key custodians who can unseal it, like "2 of 3, keys 1a2b3c4d5e6f7a8b", or Nobody; "" if not reported
+	Keepers      string `json:"keepers"`       // the active keepers, like "2 of k1=a:8410,k2=b:8410,k3=c:8410"; "" if not reported
+	Trusts       string `json:"-"`             // the CAs that it trusts; Status.Why reports differences
+	KeeperAlarm  bool   `json:"-"`             // a keeper held a share that the node never gave it; see Status.Why
+	AuditFailing bool   `json:"-"`             // it cannot write its audit log, and so gives readers no shards; see Status.Why
+	Unreadable   int64  `json:"-"`             // missing shards that the holders which answer could not repair; see Status.Alarms
 	DiskFree     int64  `json:"disk_free_bytes"`
 	DiskFloor    int64  `json:"disk_floor_bytes"` // with less free space the node takes no new shards
 
-	Store       string `json:"store,omitempty"` // its store.driver; "" if it has not told
-	StoreServer string `json:"-"`               // identifies its database server, if it has one; Warnings tell if many share it
-	StoreAway   bool   `json:"-"`               // its database does not answer; Why tells
+	Store       string `json:"store,omitempty"` // its store.driver; "" if not reported
+	StoreServer string `json:"-"`               // identifies its database server, if it has one; Status.Warnings reports if many share it
+	StoreAway   bool   `json:"-"`               // its database does not answer; see Status.Why
 
 	LastBackup Time `json:"last_backup,omitzero"` // when its newest complete backup began
 
-	// RootKey tells its root key from all others. Only the node that answered has it, from release 0.5 on.
+	// RootKey identifies the node's root key. It is set only for the node that answered, from release 0.5 on.
 	RootKey string `json:"root_key,omitempty"`
 
-	Stopped []Partition `json:"-"`        // of which it gives no shards: it reads them no more, or judges no caller; Why tells
+	Stopped []Partition `json:"-"`        // partitions whose shards it does not serve: it no longer reads them, or cannot authorize callers; see Status.Why
 	MustRun []string    `json:"must_run"` // why this node may not be stopped now, nor its machine replaced; empty if it may
 
 	Zone             string   `json:"zone,omitempty"`
@@ -125,36 +125,37 @@ type KeeperStatus struct {
 	Keeper     NodeID `json:"keeper"`
 	Addr       string `json:"addr"`
 	Reachable  bool   `json:"reachable"`
-	Holds      bool   `json:"holds"` // a good share of this node, when last asked
+	Holds      bool   `json:"holds"` // it had a valid share of this node's root key when last asked
 	Generation uint64 `json:"generation"`
 	LastSeen   Time   `json:"last_seen"`
-	Problem    string `json:"problem,omitempty"` // follows "keeper k1 "
-	Trusts     string `json:"-"`                 // its certificate authorities; Why tells if they differ
+	Problem    string `json:"problem,omitempty"` // completes a sentence that begins with "keeper k1 "
+	Trusts     string `json:"-"`                 // the CAs that it trusts; Status.Why reports differences
 	Zone       string `json:"zone,omitempty"`
 }
 
-// LogStatus is the ordered log.
+// LogStatus describes the Kafka log.
 type LogStatus struct {
 	Brokers    []string `json:"brokers"`
 	Available  bool     `json:"available"`
 	Good       bool     `json:"good"`
 	OldestWait Millis   `json:"oldest_wait_ms"`
-	Void       uint64   `json:"void"`    // records that had no effect: copies, late ones, or those of strangers
-	Records    int64    `json:"records"` // that are in the log and that this node has applied
+	Void       uint64   `json:"void"`    // log records that had no effect: duplicates, late ones, or unauthenticated ones
+	Records    int64    `json:"records"` // how many records are in the log and applied by this node
 
-	// RestsOnService says which promises rest on a managed Kafka, because it fixes settings of the topics.
+	// RestsOnService lists the guarantees that depend on a managed Kafka, because that service fixes settings of the
+	// topics.
 	RestsOnService []string `json:"rests_on_service,omitempty"`
 }
 
 // PartitionStatus is one partition of the log on the node that answered.
 type PartitionStatus struct {
 	Partition Partition `json:"partition"`
-	Begin     int64     `json:"begin"`   // offset of the oldest record in the log, as last heard: those before are deleted
+	Begin     int64     `json:"begin"`   // offset of the oldest record in the log, as last reported; earlier ones are deleted
 	Applied   int64     `json:"applied"` // offset of the newest record applied
 	End       int64     `json:"end"`     // offset that the next record will have
 	T         Time      `json:"t"`       // log clock
 	Digest    string    `json:"digest"`
-	Diverged  string    `json:"diverged,omitempty"` // why it stopped
+	Diverged  string    `json:"diverged,omitempty"` // why the node has stopped this partition
 
 	// Pending counts the transactions that are staged on the node and not decided yet.
 	Pending int `json:"pending"`
@@ -166,8 +167,7 @@ type Millis float64
 // MillisOf converts a duration.
 func MillisOf(d time.Duration) Millis { return Millis(d) / Millis(time.Millisecond) }
 
-// Shards tells who holds a shard of each version of a secret that is not
-// destroyed.
+// Shards lists the nodes that hold a shard of each version of a secret that is not destroyed.
 type Shards struct {
 	Namespace string          `json:"namespace"`
 	Key       string          `json:"key"`
@@ -181,7 +181,7 @@ type VersionShards struct {
 	Holders  []HolderShard `json:"holders"`
 }
 
-// HolderShard is what one holder says of its shard.
+// HolderShard is the state that one holder reports for its shard.
 type HolderShard struct {
 	Node  NodeID `json:"node"`
 	Rank  int    `json:"rank"`
@@ -196,8 +196,8 @@ const (
 
 // What the loss of a failure domain can cost.
 const (
-	CostWrites     = "writes"      // Some secrets cannot be written while the domain is away.
-	CostReads      = "reads"       // Some secrets cannot be read while it is away.
+	CostWrites     = "writes"      // Some secrets cannot be written while the domain is down.
+	CostReads      = "reads"       // Some secrets cannot be read while it is down.
 	CostUnsealing  = "unsealing"   // A node that restarts meanwhile needs the key custodians.
 	CostRecentData = "recent-data" // Acknowledged writes that have not reached all holders can be lost with its disks.
 	CostData       = "data"        // Secrets of any age can be lost with its disks.
@@ -221,7 +221,7 @@ type Domain struct {
 }
 
 // StoreReport is the outcome of a reload, in which a node compares the settings in its memory, and their indexes, with
-// those in its store. The node has mended all differences.
+// those in its store. The node has corrected all differences.
 type StoreReport struct {
 	Node   NodeID `json:"node"`
 	Reload uint64 `json:"reload"` // The number of the reload since the node's start.
