@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 )
 
-// Reading is what a read has learned about the shards of one version. The repairer keeps neither field.
+// ReadResult is what a read has learned about the shards of one version. The repairer keeps neither field.
 type Reading struct {
 	Version *meta.Version
 	States  map[int]state.ShardState // by rank, of the holders that have answered
@@ -25,15 +25,15 @@ func (r Reading) sawLoss() bool {
 	return false
 }
 
-// shortage is a version whose holders were asked to repair a loss that a read has seen.
+// shortage is a version whose holders were asked for a repair because a read found a shard missing.
 type shortage struct {
-	good    int // shards that the read has seen
+	good    int // good shards: those that the read has seen, and those repaired since
 	asked   int
 	answers chan error
 }
 
 // Observe takes all values that one request has read, and starts the repair of the latest versions whose shards are
-// low. Where the request saw a loss, it waits until more than k shards are good, for Config.Deadline in all.
+// low. Where the request found a shard missing, it waits until more than k shards are good, for Config.Deadline in all.
 func (r *Repairer) Observe(ctx context.Context, readings ...Reading) {
 	shortages := r.request(readings)
 	if len(shortages) == 0 {
@@ -58,8 +58,9 @@ func (r *Repairer) Observe(ctx context.Context, readings ...Reading) {
 // Trigger is Observe without the wait.
 func (r *Repairer) Trigger(readings ...Reading) { r.request(readings) }
 
-// request queues the repairs that readings call for, and returns those that are worth a wait. A holder's word that it
-// is repairing never is, so a false one delays nobody.
+// enqueue queues the repair requests that results call for, and returns the versions that are worth waiting for: those
+// of which the read itself found a shard missing. A holder's report that it is repairing causes no wait, so a false
+// report delays nobody.
 func (r *Repairer) request(readings []Reading) (shortages []shortage) {
 	repairing := r.inspector.RepairingNodes()
 	for _, reading := range readings {
@@ -85,9 +86,9 @@ func (r *Repairer) request(readings []Reading) (shortages []shortage) {
 	return shortages
 }
 
-// doubtful returns the holders to ask for a repair, and how many holders have shown a good shard. It returns none
-// unless the version is the latest and its shards are low. After a loss it names all that did not show a good shard,
-// and otherwise only those of them that are repairing.
+// holdersToRepair returns the holders to ask for a repair, and how many holders have shown a good shard. It returns
+// none unless the version is the latest and its shards are low. If the read found a shard missing, it returns all
+// reachable holders that did not show a good shard, and otherwise only those of them that are repairing.
 func (r *Repairer) doubtful(reading Reading, repairing []dsv.NodeID) (ask []dsv.NodeID, good int) {
 	v := reading.Version
 	if !v.Live() || r.parts.Age(r.parts.PartitionOf(v.Path.NS), v.ShareSetE) < onItsWay {

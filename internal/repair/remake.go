@@ -16,31 +16,31 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 )
 
-// maxChoices bounds the choices of helpers for one page.
+// maxChoices is how many choices of helpers are tried for one group of shards at most.
 const maxChoices = 64
 
 var msgUnrepairable = health.Unreadable.Newf("a lost shard cannot be made again: too few other holders have good " +
 	"ones that belong together. This node tries again later, and at its next start").Error()
 
-// job is a lost shard that is made again.
+// job is the repair of one missing shard.
 type job struct {
 	state.MissingShard
-	lacks []int   // helpers that are not asked again now: most have lost theirs, too
-	wrong [][]int // choices of helpers whose parts did not fit, or of which one refused
-	later bool    // a helper could not tell, or refused: it is worth another try soon
+	lacks []int   // helpers not to ask again in this round; most of them miss their own shard
+	wrong [][]int // choices whose parts gave a wrong shard, or in which a helper refused
+	later bool    // a helper refused or gave no clear response, so a retry may succeed
 
-	unreadable bool // all that answer were asked, and too few have a shard
+	unreadable bool // all reachable holders were asked, and too few have a shard
 }
 
-// repair makes shards of this node in one partition again. It returns how many it has repaired, and those
-// for which too few of the holders that answer have a good shard.
+// repair repairs missing shards of this node, all in one partition. It returns how many it has repaired, and those for
+// which too few of the holders that answer have a good shard.
 func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (made int, unreadable []state.ShardRef) {
 	ctx, cancel := context.WithTimeout(ctx, repairFor)
 	defer cancel()
 	jobs := lists.Map(missing, func(h state.MissingShard) *job { return &job{MissingShard: h} })
 	p := missing[0].Set.Tx.Partition
 	for conf := r.parts.ConfigOf(p); conf.Epoch > 0 && len(jobs) > 0; {
-		n := 0 // how many go into one question
+		n := 0 // how many jobs fit into one request
 		for size := 0; n < len(jobs) && size <= replica.HelpBytes>>r.slow.Load(); n++ {
 			size += shard.EncodedSize(jobs[n].PaddedSize, r.member.Quorum.K)
 		}
@@ -51,24 +51,25 @@ func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (ma
 	return made, unreadable
 }
 
-// repairGroup tries one choice of helpers after the other, until all shards are made again. A helper is an index
-// of holders: the n owners by rank, and then their learners, who may have the k-th shard.
+// repairGroup tries one choice of helpers after the other, until all shards are repaired or no choice is left. A helper
+// is an index into holders, which lists the n holders by rank and then their learners. The learners are included
+// because one of them may have the k-th shard.
 func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs []*job) (made int) {
 	own, err := r.parts.Rank(jobs[0].Path.NS)
 	if err != nil {
 		return 0
 	}
-	var others, doubted, twin []int                    // twin is the other holder of this rank: the owner or its heir
-	q, away, wait := r.member.Quorum, false, unfixable // away: a holder that may have shards does not answer
+	var others, doubted, twin []int                    // sameRank is the other node with this rank: its holder or its learner
+	q, away, wait := r.member.Quorum, false, unfixable // unreachable: a holder that may have shards does not answer
 	p := jobs[0].Set.Tx.Partition
 	for i, h := range holders {
 		store := r.parts.StoreOf(p, h)
 		joined := store.ID != dsv.StoreID{}
 		switch _, doubt := r.doubted.Load(h); {
 		case h == "" || h == r.member.Node:
-		case store.Ended, i >= q.N && !joined: // as after a theft; an heir that has not started has nothing
+		case store.Ended, i >= q.N && !joined: // It has no shards: its store was retired, or it is a learner that has not started.
 			wait = storeless
-		case !joined || !r.cfg.Peers.Reachable(h): // after a restore, an owner may still bring its backup
+		case !joined || !r.cfg.Peers.Reachable(h): // After a restore, a holder may still bring its backup.
 			away = true
 		case i%q.N == own:
 			twin = []int{i}
@@ -84,7 +85,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	for tries := 0; len(jobs) > 0 && ctx.Err() == nil; {
 		choice := jobs[0].helpers(others, q)
 		if choice == nil || tries == maxChoices {
-			jobs[0].later = jobs[0].later || choice != nil && len(jobs[0].wrong) == 0 // its turn did not come
+			jobs[0].later = jobs[0].later || choice != nil && len(jobs[0].wrong) == 0 // maxChoices was reached before its turn.
 			jobs[0].unreadable = owner && !jobs[0].later && len(jobs[0].lacks) > 0
 			failed, jobs = append(failed, jobs[0]), jobs[1:]
 			continue
@@ -112,7 +113,9 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	}
 	var lost []state.MissingShard
 	for _, j := range jobs {
-		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) { // else the owner of this rank can still help those who lack theirs
+		// A learner postpones a shard only after wrong parts, and not while holders of other ranks miss theirs: the
+		// holder of its own rank can still help those.
+		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) {
 			lost = append(lost, j.MissingShard)
 			v := r.versionOf(j.ShardRef)
 			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "version", v.Public(), "again_in", wait, "author", v.Author)
@@ -126,15 +129,15 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	return made
 }
 
-// helpers returns the next k to ask, nil if there are none. Holders without a part to give are
-// left out. The first choices differ by one helper each, so a single one that lies does not spoil
-// all of them, and blame finds it. After them comes every choice.
+// nextHelpers returns the next k helpers to try, or nil if no choice is left. It leaves out the excluded helpers. The
+// first choices differ by one helper each, so that a single lying helper does not spoil all of them, and blame can
+// identify it. After those, every other choice is tried.
 func (j *job) helpers(others []int, q dsv.Quorum) []int {
 	others = slices.DeleteFunc(slices.Clone(others), func(helper int) bool { return slices.Contains(j.lacks, helper) })
 	if len(others) < q.K {
 		return nil
 	}
-	untried := func(choice []int) bool { // in any order, and with no rank twice
+	untried := func(choice []int) bool { // The order does not matter, and no rank may occur twice.
 		return !slices.ContainsFunc(choice, func(i int) bool { return slices.Contains(choice, i+q.N) }) && !slices.ContainsFunc(j.wrong, func(w []int) bool {
 			return !slices.ContainsFunc(w, func(helper int) bool { return !slices.Contains(choice, helper) })
 		})
@@ -147,7 +150,7 @@ func (j *job) helpers(others []int, q dsv.Quorum) []int {
 	return firstChoice(nil, others, q.K, untried)
 }
 
-// firstChoice goes through every way to fill chosen up to k with helpers of rest, and returns the first that is good.
+// firstChoice enumerates the ways to extend chosen to k helpers from rest, and returns the first that good accepts.
 func firstChoice(chosen, rest []int, k int, good func([]int) bool) []int {
 	if len(chosen) == k && good(chosen) {
 		return chosen
@@ -160,7 +163,7 @@ func firstChoice(chosen, rest []int, k int, good func([]int) bool) []int {
 	return nil
 }
 
-// try makes shards again with one choice of helpers, and returns what is left.
+// tryHelpers repairs shards with one choice of helpers, and returns the jobs that are not done.
 func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choice []int, jobs []*job) (left []*job) {
 	q := replica.HelpRequest{Rank: own, Stores: map[int]dsv.StoreID{}}
 	for _, helper := range choice {
@@ -168,7 +171,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	}
 	for _, j := range jobs {
 		if q.Lost = append(q.Lost, j.ShardRef); len(j.wrong) > 0 {
-			q.Lost[len(q.Lost)-1].Set = dsv.ShareSet{} // so each helper checks its own shard against its digest
+			q.Lost[len(q.Lost)-1].Set = dsv.ShareSet{} // This makes each helper check its own shard against its digest.
 		}
 	}
 	h, err := shard.NewHelpers(r.member.Quorum, own, q.Stores)
@@ -176,7 +179,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		return jobs
 	}
 	answers, refused := make([][]*replica.Part, len(choice)), make([]bool, len(choice))
-	asking, cancel := context.WithTimeout(ctx, repairFor/4) // so that there is time for others if one is silent
+	asking, cancel := context.WithTimeout(ctx, repairFor/4) // This leaves time for other helpers if one does not respond.
 	defer cancel()
 	began, took := time.Now(), make([]time.Duration, len(choice))
 	lists.AtOnce(choice, func(i, helper int) {
@@ -185,7 +188,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		took[i] = time.Since(began)
 		if err != nil {
 			r.cfg.Logger.Debug("no help with lost shards", "from", holders[helper], "err", err)
-			answers[i] = make([]*replica.Part, len(jobs)) // nothing is known of its shards
+			answers[i] = make([]*replica.Part, len(jobs)) // Nothing is known of this helper's shards.
 			_, refused[i] = errors.AsType[*dsv.Error](err)
 		}
 		if err == nil || refused[i] {
@@ -201,7 +204,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		parts, lacks := map[int][]byte{}, len(j.lacks)
 		for at, helper := range choice {
 			switch found := state.ShardState(answers[at][i].GetState()); {
-			case refused[at]: // maybe because it does not know the store of another helper
+			case refused[at]: // It may not know the store of another helper yet.
 				j.later = true
 			case found == state.ShardGood:
 				parts[helper%r.member.Quorum.N] = answers[at][i].Part
@@ -244,8 +247,8 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	return left
 }
 
-// pace learns from how long the helpers took. One that is much slower than another comes last from now on. While
-// slow ones are needed, questions get smaller, so that their answers come in time.
+// adaptToLatency reacts to how long the helpers took. A helper that was much slower than the fastest is tried last from
+// now on. While slow helpers are needed, requests get smaller, so that the responses arrive in time.
 func (r *Repairer) pace(holders []dsv.NodeID, choice []int, took []time.Duration) {
 	fastest, slowest := slices.Min(took), slices.Max(took)
 	for i, helper := range choice {
@@ -260,10 +263,11 @@ func (r *Repairer) pace(holders []dsv.NodeID, choice []int, took []time.Duration
 	}
 }
 
-// blame names the helpers that were in every choice that failed and are not in the one that
-// worked. Others come first from then on: each wrong part can take as long as no answer.
+// blame logs the helpers that were in every failed choice and are not in the one that worked. They are tried last from
+// now on, because a wrong part can cost as much time as a timeout.
 func (r *Repairer) blame(holders []dsv.NodeID, worked []int, j *job) {
-	if len(j.wrong) == 0 || j.later || len(worked) == 1 { // a copy proves nothing of the parts: the writer may have spoiled it
+	// A copy from the same rank proves nothing about the parts: the writer may have spoiled the shard.
+	if len(j.wrong) == 0 || j.later || len(worked) == 1 {
 		return
 	}
 	for _, helper := range j.wrong[0] {

@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 )
 
-// Config of a repairer.
+// Config configures a Repairer.
 type Config struct {
 	// These are parts of the node's replica.
 	Member     replica.Member
@@ -28,13 +28,13 @@ type Config struct {
 	Shards     *replica.Shards
 	Inspector  *replica.Inspector
 
-	Peers         *peer.Peers   // New sets its Repair
+	Peers         *peer.Peers   // New sets Peers.Repair
 	TriggerBuffer int           // see the package comment
 	Deadline      time.Duration // how long a read waits for the repair that it began; 0 is 50 ms
 	Logger        *slog.Logger
 }
 
-// Repairer makes the lost shards of one node again.
+// Repairer repairs the missing shards of one node.
 type Repairer struct {
 	cfg       Config
 	member    replica.Member
@@ -46,16 +46,16 @@ type Repairer struct {
 
 	tasks   *replica.Tasks
 	started time.Time
-	first   chan struct{} // full while maxFirst shards are made again for reads
+	first   chan struct{} // a semaphore that limits the repairs for reads to maxReadRepairs
 
-	requests requests           // of this node's reads, to all holders
+	requests requests           // what this node's reads ask of the holders
 	asked    singleflight.Group // by version, because several nodes may ask for the same shard at once
 
-	doubted sync.Map // nodes that gave no answer, a slow or a wrong one, when they were asked for help last: others come first
+	doubted sync.Map // helpers to try last: their last response was absent, slow or wrong
 
-	slow atomic.Int32 // how often the size of a question is halved: see pace
+	slow atomic.Int32 // how many times the size of a request is halved; see adaptToLatency
 
-	Done, Failed atomic.Int64             // shards of this node, since its start
+	Done, Failed atomic.Int64             // repairs of this node's shards since its start
 	unreadable   []atomic.Pointer[losses] // shards that no helpers could repair, by partition, as of its last scan
 }
 
@@ -63,12 +63,12 @@ const (
 	readWait  = 50 * time.Millisecond // the default of Config.Deadline
 	repairFor = 10 * time.Second      // bounds the work for one page of shards
 	maxFirst  = 8
-	onItsWay  = 2 * time.Second  // after its COMMIT a missing shard may still arrive
-	unfixable = 24 * time.Hour   // until a shard is tried again that no helpers could make
+	onItsWay  = 2 * time.Second  // how long after its COMMIT a missing shard may still arrive
+	unfixable = 24 * time.Hour   // the wait after no choice of helpers could repair a shard
 	storeless = 10 * time.Minute // the same while a holder has no store: it may come back with a new key
 )
 
-// New makes a repairer; Start begins the loop, Close ends everything.
+// New returns a Repairer. Call Start to begin the background loop, and Close to stop all work.
 func New(cfg Config) *Repairer {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &Repairer{
@@ -96,12 +96,12 @@ func (r *Repairer) Start() { r.tasks.Go(r.loop) }
 // Close ends all work.
 func (r *Repairer) Close() { r.tasks.Close() }
 
-// repairForRead makes one shard of this node again for a read, if it is lost.
+// repairForRead repairs this node's shard of one version on behalf of a read, if that shard is missing.
 func (r *Repairer) repairForRead(ctx context.Context, l state.ShardRef) error {
 	select {
 	case r.first <- struct{}{}:
 		defer func() { <-r.first }()
-	case <-time.After(readWait): // the read has ended, and requests that wait here would fill the link
+	case <-time.After(readWait): // The read has ended, and requests that wait here would clog the connection.
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node is busy with other lost shards")
 	}
 	if err := r.health.Refusal(health.StopsApplying, health.DiskLow); err != nil {

@@ -21,10 +21,10 @@ const (
 	retryAfter    = time.Second      // the same after a failure
 )
 
-// request asks a holder to repair its shard of a version, if that is lost.
+// request asks a holder to repair its shard of a version, if that shard is missing.
 type request struct {
 	ref    state.ShardRef
-	answer chan<- error // must have room
+	answer chan<- error // receives the outcome; must have buffer space for it
 }
 
 // requests sends the repair requests of reads. Each holder has a queue of its own, so a slow one delays no other.

@@ -19,15 +19,15 @@ const (
 	scanEvery   = time.Second
 	longestRest = 30 * time.Second // between two scans
 	pageSize    = 256              // missing shards
-	// fillFor is how long a new disk with most of its shards may get no fuller before it counts as filled. A holder
-	// that restarts is back by then. One that is dead, or a damaged part of the log, must not keep this node from
-	// its work.
+	// fillStallTimeout is how long a new store that has most of its shards may make no progress before it counts as
+	// filled. A holder that restarts is back by then. A dead holder, or a damaged partition, must not keep this node
+	// from its work for ever.
 	fillFor = 5 * time.Minute
 )
 
 // loop repairs the missing shards that are due, and ends the filling of a new store.
 func (r *Repairer) loop() {
-	wait := rand.N(scanEvery) // The nodes of a cluster that starts as a whole take turns.
+	wait := rand.N(scanEvery) // The jitter spreads the scans of nodes that start together.
 	fewest, fewestSince := int64(math.MaxInt64), time.Now()
 	for sleep.For(r.tasks.Ctx, wait) {
 		began := time.Now()
@@ -67,11 +67,11 @@ func (r *Repairer) endFilling() {
 	}
 }
 
-// pagesAtOnce is how many pages are repaired at a time, so that the helpers read the next while this node stores one.
-// They are of different partitions, if there are several.
+// concurrentPages is how many pages are repaired at a time, so that the helpers read the next while this node stores
+// one. They are of different partitions, if there are several.
 const pagesAtOnce = 2
 
-// scanAll is scan for all partitions.
+// scanAll scans all partitions. It returns how many due shards it found, and how many it repaired.
 func (r *Repairer) scanAll() (found, made int) {
 	var f, m atomic.Int64
 	r.shards.Survey(func() (first replica.FirstDue) {
@@ -138,8 +138,9 @@ func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) (first repli
 	}
 }
 
-// postponed reports whether this process has put off the repair of a shard, which is due after wait. In the last
-// minute it says no, so that the shard is tried, and counted if that fails. It also says no if the clock was set back.
+// postponed reports whether this process has postponed the repair of a shard, which is due after wait. During the last
+// minute of the wait it reports false, so that the shard is retried, and counted as unreadable if that fails. It also
+// reports false if the clock was set back.
 func (r *Repairer) postponed(m state.MissingShard, wait time.Duration) bool {
 	byEarlierProcess := m.Due.Before(r.started.Add(storeless)) || wait > storeless && m.Due.Before(r.started.Add(unfixable))
 	return time.Minute < wait && wait <= unfixable && !byEarlierProcess

@@ -12,9 +12,9 @@ import (
 // maxNamed is how many unreadable versions of a partition are remembered by name.
 const maxNamed = 100
 
-// losses are the shards of one partition that a scan could not repair.
+// unreadableShards are the shards of one partition that a scan could not repair.
 type losses struct {
-	mu    sync.Mutex // guards add, which ends with the scan
+	mu    sync.Mutex // guards add; nothing changes once the scan has ended
 	count int64
 	first []state.ShardRef
 }
@@ -26,7 +26,7 @@ func (l *losses) add(shards ...state.ShardRef) {
 	l.first = append(l.first, shards[:min(len(shards), maxNamed-len(l.first))]...)
 }
 
-// Unreadable counts the shards that all holders which answer could not repair together. Nobody can read these
+// Unreadable counts the shards that could not be repaired even with all reachable holders. Nobody can read these
 // versions now.
 func (r *Repairer) Unreadable() (n int64) {
 	for p := range r.unreadable {
@@ -54,8 +54,8 @@ func (r *Repairer) UnreadableVersions() (versions []meta.Version) {
 	return versions
 }
 
-// versionOf returns the version of a shard, or the zero Version if the store does not tell. Messages need it because
-// a ShardRef has the stored number, and after a purge callers know the version by another one.
+// versionOf returns the version of a shard, or the zero Version if the lookup fails. Messages need it because a
+// ShardRef has the stored number, and after a purge callers know the version by another one.
 func (r *Repairer) versionOf(ref state.ShardRef) meta.Version {
 	v, _ := replica.Read(r.db, func(tx store.Txn) (meta.Version, error) {
 		v, _, err := meta.LookupVersion(tx, r.parts.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
