@@ -12,34 +12,34 @@ import (
 )
 
 const (
-	// signAtOnce is how many stages one signature acknowledges. Every node verifies each signature, which costs
+	// maxSignBatch is how many PREPAREs one signature acknowledges. Every node verifies each signature, which costs
 	// more than any other step of a write.
 	signAtOnce = 8
-	// signWait is how long a stage that is on the disk waits for others at most.
+	// maxSignDelay is the longest that a durable PREPARE waits for others to share its signature.
 	signWait = 25 * time.Millisecond
 )
 
-// signer acknowledges several stages with one signature, over the root of a Merkle tree of their PREPAREs.
-// A group brings its tree along. Stages that come alone, since no group may have them, wait here for each other.
+// signer acknowledges several PREPAREs with one signature, over the root of their Merkle tree. The PREPAREs of a group
+// already form such a batch. Those that arrive alone wait here for each other.
 type signer struct {
 	keys  proof.Store
-	roots *roots // is told what is signed here, so that it need not verify it
+	roots *roots // learns the roots that are signed here, so that they need no verification
 
 	mu     sync.Mutex
-	stages int // under way, including those that wait for a signature
+	stages int // calls of Prepare under way, including those that wait for a signature
 	leaves [][32]byte
 	waits  []chan *metapb.Ack
-	timer  *time.Timer // of the oldest stage that waits
+	timer  *time.Timer // fires when the oldest waiter has waited for maxSignDelay
 }
 
-// begin notes that a stage is under way. The caller must end it with acknowledge or giveUp.
+// begin notes that a call of Prepare is under way. The caller must end it with acknowledge or cancel.
 func (s *signer) begin() {
 	s.mu.Lock()
 	s.stages++
 	s.mu.Unlock()
 }
 
-// giveUp ends a stage that is not acknowledged.
+// cancel ends a call of Prepare that gets no acknowledgement.
 func (s *signer) giveUp() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,8 +47,8 @@ func (s *signer) giveUp() {
 	s.signIfReady()
 }
 
-// acknowledge ends a stage whose rows are on the disk. A lone stage is signed at once, and concurrent
-// ones wait for each other.
+// acknowledge returns the acknowledgement of a PREPARE whose rows are on the disk. A lone PREPARE is signed at once,
+// and concurrent ones wait for each other.
 func (s *signer) acknowledge(prepare [32]byte) *metapb.Ack {
 	c := make(chan *metapb.Ack, 1)
 	s.mu.Lock()
@@ -68,14 +68,14 @@ func (s *signer) signOverdue() {
 	s.sign()
 }
 
-// signIfReady signs if enough stages wait, or all that are under way. The caller holds s.mu.
+// signIfReady signs if a full batch is waiting, or all PREPAREs that are under way. The caller holds s.mu.
 func (s *signer) signIfReady() {
 	if len(s.waits) >= min(signAtOnce, s.stages) {
 		s.sign()
 	}
 }
 
-// sign acknowledges all stages that wait. The caller holds s.mu.
+// sign acknowledges all waiting PREPAREs. The caller holds s.mu.
 func (s *signer) sign() {
 	if len(s.waits) == 0 {
 		return
@@ -99,7 +99,7 @@ func (s *signer) signTree(prepares [][32]byte) []*metapb.Ack {
 // rememberedRoots is how many checked signatures are remembered.
 const rememberedRoots = 8192
 
-// roots remembers which signatures of acknowledgements are valid. The coordinator and the applier both need to know,
+// rootCache remembers which signatures of acknowledgements are valid. The gateway and the applier both need to know,
 // and so each signature is verified only once.
 type roots struct {
 	cluster string
@@ -111,7 +111,7 @@ func newRoots(cluster string) *roots {
 	return &roots{cluster: cluster, good: good}
 }
 
-// signed reports whether a root is validly signed.
+// verify reports whether a root is validly signed.
 func (r *roots) signed(root meta.Root) bool {
 	good, known := r.good.Get(root)
 	if !known {

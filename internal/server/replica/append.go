@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 )
 
-// ErrLogSilent refuses a request that needs the log while the log does not answer.
+// ErrLogUnresponsive refuses a request that needs the log while the log does not answer.
 var ErrLogSilent = &dsv.Error{
 	Kind:       dsv.KindUnavailable,
 	Code:       dsv.CodeLogUnavailable,
@@ -77,8 +77,8 @@ func (a *Appender) Append(p dsv.Partition, rec *metapb.Record, done func(int64, 
 
 // send appends a record and waits for its offset. A record that was sent may be in the log in spite of an error.
 //
-// If the record lands where k other holders have applied records already, the log has lost those, and the partition
-// stops.
+// If the record gets an offset that k other holders have applied already, the log has lost their records, and this node
+// stops the partition.
 func (a *Appender) send(ctx context.Context, p dsv.Partition, rec *metapb.Record) (offset int64, sent bool, err error) {
 	applied := a.parts.Applied(p)
 	ahead := a.parts.part(p).ahead.Load()

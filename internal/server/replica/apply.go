@@ -21,7 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// logEvery is after how many attempts the applier logs again why it applies no record.
+// retriesPerLogLine is how many retries lie between two log lines about a blocked applier.
 const logEvery = 60
 
 // applier reads the log, applies its records to the store, and publishes their effects to the other parts.
@@ -45,7 +45,7 @@ type applier struct {
 	blocked   atomic.Pointer[error] // why no record is applied for now, or nil
 }
 
-// entry is a record of the log and what it says.
+// entry is a log record with its decoded body.
 type entry struct {
 	commitlog.Record
 	m       *metapb.Record // nil if the record cannot be decoded, which makes it void
@@ -53,14 +53,14 @@ type entry struct {
 	pulled  bool           // it comes from other members, and not from Kafka
 }
 
-// applied collects what one store transaction changes. publish makes it visible after the commit.
+// batchEffects collects what one store transaction changes. publish makes it visible after the commit.
 type applied struct {
 	shards   shardChanges
 	confs    map[dsv.Partition]meta.Config
 	records  []commitlog.Record
 	heads    []meta.Head     // after each record
 	joins    []dsv.Partition // where the current stores may have changed
-	newRanks []dsv.Partition // where this node has got a rank
+	newRanks []dsv.Partition // where this node has become a holder or a learner
 	events   []Event
 	fatal    error // stops the replica once the rest is published
 
@@ -68,7 +68,7 @@ type applied struct {
 }
 
 // run applies the log until ctx ends or the replica fails. It does not wait for the disk, except after a setting. So
-// after a crash of the machine the store can have an earlier position, and the log is read again from there.
+// after a crash of the machine the store can have an earlier offset, and the log is read again from there.
 func (a *applier) run(ctx context.Context) {
 	f := &feed{log: a.log, puller: a.puller, decode: a.decode, onDiverged: a.stopDiverged}
 	for ctx.Err() == nil {
@@ -121,8 +121,8 @@ func (a *applier) applyBatch(ctx context.Context, records []entry) error {
 	return nil
 }
 
-// applySome applies records in one transaction. It halves them if that is too big, takes too long, or has a record
-// that this version does not understand.
+// applySplitting applies records in one transaction. It splits them in halves if that transaction is too big, takes too
+// long, or has a record that this release does not understand.
 func (a *applier) applySome(ctx context.Context, records []entry) error {
 	err := a.applyWithRetry(ctx, records)
 	fewerMayPass := errors.Is(err, store.ErrTxnTooBig) || errors.Is(err, store.ErrExpired) || errors.Is(err, meta.ErrTooOld)
@@ -136,8 +136,8 @@ func (a *applier) applySome(ctx context.Context, records []entry) error {
 	return a.applySome(ctx, records[half:])
 }
 
-// applyWithRetry tries again every second while the disk is full, or if the transaction of a single record has
-// expired because the process was paused. It never gets past a record that only a later version understands.
+// applyWithRetry tries again every second while the disk is full, or if the transaction of a single record has expired
+// because the process was paused. It never gets past a record that only a later release understands.
 func (a *applier) applyWithRetry(ctx context.Context, records []entry) error {
 	for tries := 0; ; tries++ {
 		err := a.applyLatched(ctx, records)
@@ -209,7 +209,7 @@ func (a *applier) applyLatched(ctx context.Context, records []entry) error {
 	return out.fatal
 }
 
-// applyTxn applies records, and stores their positions, in one store transaction.
+// applyTxn applies records, and stores their offsets, in one store transaction.
 func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, error) {
 	tx, err := a.db.store.Begin(ctx, store.ReadWriteReserve)
 	if err != nil {
@@ -258,7 +258,7 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	return out, nil
 }
 
-// ended is partitions.Ended with the CONFIGs in out, which are applied but not published yet.
+// logClosed is like Partitions.LogClosed, but also considers the CONFIGs in out, which are not published yet.
 func (a *applier) ended(p dsv.Partition, out *applied) bool {
 	if conf, ok := out.confs[p]; ok {
 		return a.parts.closesLog(&conf)
@@ -270,7 +270,7 @@ func (a *applier) ended(p dsv.Partition, out *applied) bool {
 const epochRowSize = 4 + 16
 
 // putEpoch stores the leader epoch and the topic of a partition's newest record. A pulled record keeps the stored
-// topic, because Kafka may not have told its own yet, or may have a new one by that name.
+// topic, because Kafka may not have reported the topic's id yet, or may have a new topic of that name.
 func (a *applier) putEpoch(tx store.Txn, rec entry) error {
 	key := state.EpochKey(rec.Partition)
 	row := make([]byte, epochRowSize)
@@ -299,7 +299,7 @@ func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 			if err != nil {
 				return err
 			}
-			if len(row) == epochRowSize { // There is no row if the state came from a checkpoint.
+			if len(row) == epochRowSize { // There is no row if the partition was installed from a checkpoint.
 				c.Epoch = int32(binary.BigEndian.Uint32(row))
 				copy(c.TopicID[:], row[4:])
 			}
@@ -362,7 +362,7 @@ func (a *applier) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 	return err
 }
 
-// followCommits acts on the verdict of each COMMIT in a record.
+// handleCommits acts on the result of each COMMIT in a record.
 func (a *applier) followCommits(tx store.Txn, rec entry, eff *meta.Effects, out *applied) error {
 	pos := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
 	budget := hook.Override(hook.ClearBatch, clearAtOnce)
@@ -382,13 +382,14 @@ func (a *applier) followCommits(tx store.Txn, rec entry, eff *meta.Effects, out 
 	return nil
 }
 
-// followConfig acts on a CONFIG that has taken effect in a partition.
+// handleConfig acts on a CONFIG that has taken effect in a partition.
 func (a *applier) followConfig(tx store.Txn, rec entry, eff meta.Effects, out *applied) error {
 	p, conf := rec.Partition, *eff.Config
 	if err := a.parts.checkConfig(conf); err != nil {
 		return err
 	}
-	// An old CONFIG may name an old key. Only a change while this node follows the log stops it.
+	// An old CONFIG may name an old member key. So a mismatch stops the replica only if the key changes after this node
+	// has caught up with the log.
 	mismatch := a.identity.checkMemberKey(conf)
 	if mismatch != nil && a.parts.part(p).complete.Load() && conf.Epoch >= a.parts.Config().Epoch {
 		out.fatal = mismatch
@@ -407,7 +408,7 @@ func (a *applier) followConfig(tx store.Txn, rec entry, eff meta.Effects, out *a
 	return control.NoteConfig(tx, conf.Epoch, rec.m.GetConfig())
 }
 
-// followJoin acts on a JOIN that has taken effect.
+// handleJoin acts on a JOIN that has taken effect.
 func (a *applier) followJoin(tx store.Txn, rec entry, eff meta.Effects, out *applied) error {
 	join := eff.Join
 	out.joins = append(out.joins, rec.Partition)
@@ -436,7 +437,7 @@ func (a *applier) publish(out *applied) {
 		a.parts.part(p).newRank.Store(true)
 	}
 
-	// The stores come first, then the CONFIGs, then the heads. ownerTracker.poll reads them in reverse order.
+	// The stores come first, then the CONFIGs, then the heads. holderTracker.poll reads them in reverse order.
 	for _, p := range out.joins {
 		out.fatal = cmp.Or(a.reloadStores(p), out.fatal)
 	}
@@ -446,7 +447,7 @@ func (a *applier) publish(out *applied) {
 	if len(out.confs) > 0 {
 		a.announceConfig()
 	}
-	a.notifier.noteCommits(out.events) // Whoever has seen a head may ask Touched.
+	a.notifier.noteCommits(out.events) // This comes first, because a caller that has seen a head may call LastChange.
 	for _, h := range out.heads {
 		a.parts.part(h.Partition).setHead(h)
 		a.owners.headApplied(h)
@@ -459,7 +460,8 @@ func (a *applier) publish(out *applied) {
 	}
 }
 
-// reloadStores reads the stores of a partition, again if the transaction expires because the process was paused.
+// reloadStores reads the current stores of a partition into memory. It retries if the transaction expires because the
+// process was paused.
 func (a *applier) reloadStores(p dsv.Partition) error {
 	for {
 		err := a.db.View(func(tx store.Txn) error { return a.identity.loadStores(tx, p) })

@@ -169,15 +169,14 @@ func TestWaitersEnd(t *testing.T) {
 				t.Errorf("%v is of kind %d: it must be a 503", err, k)
 			}
 		}
-		<-rep.Lifecycle.Stopped() // which coordinators wait for beside their events
+		<-rep.Lifecycle.Stopped() // which gateways wait for beside their events
 		if len(events) > 0 {
 			t.Error("an event of a stopped replica")
 		}
 	})
 }
 
-// A coordinator has a holder judge one transaction and commits another under its id. The
-// holder has no shard of that.
+// A gateway has a holder authorize one transaction and commits another under its id. The holder has no shard of that.
 func TestCommitOfOtherBytes(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]

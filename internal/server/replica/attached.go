@@ -12,7 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// AttachedTo returns the secret that a record is attached to in a snapshot, and false for any other path.
+// AttachedTo returns the secret to which the rotation record at path is attached, as tx sees it. It returns false if
+// path is not an attached rotation record.
 func (s *Shards) AttachedTo(tx store.Txn, path dsv.Path) (dsv.Path, bool, error) {
 	if _, may := s.db.attached.namespaces.Load(path.NS); !may {
 		return dsv.Path{}, false, nil
@@ -22,7 +23,8 @@ func (s *Shards) AttachedTo(tx store.Txn, path dsv.Path) (dsv.Path, bool, error)
 	return secret, isAttached, err
 }
 
-// checkAttached refuses the shards of attached records to a caller who may not read their secrets through a gateway.
+// checkRotationRecords refuses the shards of an attached rotation record, unless the caller may read the secret that it
+// is attached to through a gateway.
 func (s *Shards) checkAttached(tx store.Txn, q FetchRequest) error {
 	if q.Caller == nil || q.Probe {
 		return nil
@@ -45,8 +47,9 @@ func (s *Shards) checkAttached(tx store.Txn, q FetchRequest) error {
 	return check(q.Path)
 }
 
-// attachedIndex has the namespaces that may have an attached record, so that reads elsewhere need no row of labels.
-// A namespace enters before its row is committed, and stays until the node restarts. So no snapshot has more.
+// rotationRecordIndex lists the namespaces that may have an attached rotation record, so that reads in other namespaces
+// need not look up labels. A namespace is added before its row is committed, and stays until the node restarts. So the
+// index covers whatever a store transaction can see.
 type attachedIndex struct{ namespaces sync.Map }
 
 func (x *attachedIndex) note(row store.Row) {
@@ -62,7 +65,8 @@ func (x *attachedIndex) load(tx store.Txn, p dsv.Partition) error {
 	})
 }
 
-// indexingStore shows an attachedIndex every row that is written, whether it comes from a record or from a checkpoint.
+// indexingStore passes every written row to a rotationRecordIndex, whether it comes from a log record or from a
+// checkpoint.
 type indexingStore struct {
 	store.Store
 	index *attachedIndex

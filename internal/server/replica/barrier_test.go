@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
-// A TICK that another topic of the same name took says nothing about the log.
+// A BARRIER that another topic of the same name took says nothing about the log.
 func TestBarrierInAnotherTopic(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		faults.SwallowProduce(c.Broker, 0)
@@ -182,8 +182,8 @@ func TestPutSettingOutcome(t *testing.T) {
 	})
 }
 
-// A node that was away takes stages before it has read the records that their
-// coordinators took T0 from: it waits for those.
+// A node that was away gets PREPAREs before it has read the records that their gateways took T0 from: it waits for
+// those.
 func TestFirstStageAfterAnAbsence(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 )
 
-// driftShown is how long a difference stays a finding after it was mended.
+// driftFindingTTL is how long drift in the settings cache stays a finding after it was corrected.
 const driftShown = time.Hour
 
 var errCacheStale = retryLater("this node has not heard from its store for 10 s, " +

@@ -24,18 +24,18 @@ import (
 )
 
 const (
-	// trimEvery is the longest pause between two looks at the partitions.
+	// maxTrimInterval is the longest interval between two checks of the partitions.
 	trimEvery = time.Minute
 	// trimFor bounds one request to delete records.
 	trimFor = 5 * time.Second
 	// minNewRecords is how many new records it takes to justify a checkpoint.
 	minNewRecords = 100
-	// markAgain is how long a checkpoint may stall before it is given up because its writer is away.
+	// checkpointStallTimeout is how long a checkpoint may make no progress before its writer is presumed dead.
 	markAgain = 5 * time.Minute
-	// chunkRest is the pause after a chunk, as a multiple of the time that the chunk took.
+	// chunkSleepFactor is the sleep after a chunk, as a multiple of the time that the chunk took.
 	chunkRest = 4
-	// paceSumFor is how long the summing of a snapshot rests at all. The log shows no progress meanwhile, so it should
-	// end well within markAgain.
+	// maxSumThrottle is how long the hashing of a snapshot is throttled; after that it runs at full speed. The log
+	// shows no progress meanwhile, so the hashing should end well within checkpointStallTimeout.
 	paceSumFor = markAgain / 5
 )
 
@@ -43,8 +43,8 @@ const (
 //
 // One member asks for a checkpoint with a MARK. Each holder confirms the sum of its snapshot at the MARK, and the
 // member that asked appends the chunks. Once the checkpoint is older than keepLog, the members delete the records
-// before the MARK, and make the next checkpoint. Each goes by its own clock: by a broker's clock that jumps, records
-// would be deleted at once, or never.
+// before the MARK, and make the next checkpoint. Each member uses its own clock, because a jump of a broker's clock
+// would have records deleted at once, or never.
 type checkpointer struct {
 	*env
 	tasks    *Tasks
@@ -101,9 +101,9 @@ func (c *checkpointer) follows(p *part) bool {
 	return joined && !c.health.Has(health.StopsApplying) && !c.log.Silent(p.id)
 }
 
-// isWitness reports whether this node takes part in the checkpoints of a partition: it is a holder, and has its
-// shards. The brokers could show any past to a new disk. And writes go on without a node that owns nothing, so the
-// brokers could hold back any number of those.
+// participates reports whether this node takes part in the checkpoints of a partition, for which it must be a holder
+// that has its shards. A new store does not qualify, because the brokers could show it any history. Nor does a spare:
+// writes go on without spares, so the brokers could hold back any number of them.
 func (c *checkpointer) isWitness(p dsv.Partition) bool {
 	return c.parts.Config().Owns(int(p), c.node) && c.identity.joined(p) && !c.health.Has(health.StoreFilling)
 }
@@ -183,8 +183,8 @@ func (c *checkpointer) detectTrimRefused() *health.Finding {
 	return health.TrimRefused.Newf("%s: %w", msgTrimRefused, *refusal)
 }
 
-// markDue reports whether this node should ask for a checkpoint. It says so one time in three, so that not all nodes
-// ask at once. It ignores the MARKs of earlier logs.
+// markDue reports whether this node should ask for a checkpoint. It reports true only one time in three, so that not
+// all nodes ask at once. It ignores the MARKs of earlier logs.
 func (c *checkpointer) markDue(p *part, row *metapb.CheckpointRow, expired bool) bool {
 	progress := &c.progress[p.id]
 	if progress.moved != row.GetMoved() {
@@ -206,7 +206,7 @@ func (c *checkpointer) markDue(p *part, row *metapb.CheckpointRow, expired bool)
 	return due && rand.IntN(3) == 0
 }
 
-// truncated reports whether a partition lacks its first records, and has no checkpoint in their place.
+// truncated reports whether a partition lacks its first records, and has no checkpoint that covers them.
 func (c *checkpointer) truncated(p dsv.Partition, row *metapb.CheckpointRow) bool {
 	begin := c.log.LastBegin(p)
 	return begin > c.log.First() && row.GetWhole() < begin
@@ -258,14 +258,14 @@ func (c *checkpointer) markApplied(ctx context.Context, mark entry) error {
 	return nil
 }
 
-// takePart confirms the snapshot that tx sees, and writes it into the log if this process has asked for it.
+// participate confirms the snapshot that tx sees, and writes it into the log if this process has asked for it.
 func (c *checkpointer) takePart(ctx context.Context, tx store.Txn, mark entry) error {
 	p := mark.Partition
 	sums, err := c.sum(ctx, tx, p)
 	if err != nil {
 		return err
 	}
-	if err := c.db.sync(ctx); err != nil { // What others are told of must be on the disk.
+	if err := c.db.sync(ctx); err != nil { // The snapshot must be durable before it is confirmed.
 		return err
 	}
 	confirm := meta.NewConfirm(c.clusterID, p, c.node, mark.Offset, sums[0], c.identity.member)
@@ -295,14 +295,14 @@ func (c *checkpointer) sum(ctx context.Context, tx store.Txn, p dsv.Partition) (
 	defer cancel()
 	c.summing.Lock()
 	defer c.summing.Unlock()
-	rest := pacer(paced) // The wait for the lock is no work, and earns no rest.
+	rest := pacer(paced) // The wait for the lock does not count as work.
 	return state.SnapshotSums(tx, p, func() error {
-		_ = rest() // Only the rests end with paced.
+		_ = rest() // When paced ends, only the throttling stops.
 		return ctx.Err()
 	})
 }
 
-// pacer returns a function that rests chunkRest times as long as has passed since its last call.
+// newThrottle returns a function that sleeps chunkSleepFactor times as long as has passed since its last call.
 func pacer(ctx context.Context) (rest func() error) {
 	began := time.Now()
 	return func() error {

@@ -12,13 +12,13 @@ import (
 // maxBehind is how long a node that has read the log once may be behind others.
 const maxBehind = 5 * time.Second
 
-// goal is an offset that has to be reached by some time. The zero goal is never missed.
+// offsetDeadline is an offset that has to be reached by some time. The zero value is never missed.
 type goal struct {
 	offset int64
 	by     time.Time
 }
 
-// renew sets the next goal, if the present one is reached.
+// renew moves on to the offset next, with a new deadline, if the present offset is reached or none is set.
 func (g *goal) renew(reached, next int64, within time.Duration) {
 	if g.by.IsZero() || reached >= g.offset {
 		*g = goal{next, time.Now().Add(within)}
@@ -36,30 +36,30 @@ type electorate struct {
 	self   int // 1 if this node is a holder, and else 0
 }
 
-// comparison is what one partition knows of the copies of the other holders. It is guarded by part.mu.
+// comparison is what one partition knows of the copies of the other holders. It is guarded by partitionState.mu.
 //
-// The node is in sync while it misses none of three goals: toApply, toMatch and toAgree.
+// The node is in sync while it misses none of applyDeadline, matchDeadline and agreeDeadline.
 type comparison struct {
 	last []*wire.Position // their latest reports, which this node may have caught up with since
 
-	// agreed is an offset at which k holders had this node's state. Until the state is confirmed, it also takes
-	// all but k-1 of those that answered.
+	// agreed is an offset at which k holders had this node's state. Until the state is confirmed, all but k-1 of those
+	// that answered must have had it too.
 	agreed int64
-	// byMost is an offset at which all but k-1 of the holders had this node's state.
+	// agreedByMost is an offset at which all but k-1 of the holders had this node's state.
 	byMost int64
 
 	toApply goal // This node has to apply what k others have applied.
 	toMatch goal // It has to apply what all but k-2 of those that answer have applied.
 	toAgree goal // agreed has to reach what this node has applied.
 
-	begun   bool      // toAgree has had its first goal, which has no grace period.
-	first   int64     // That first goal.
-	toSweep meta.Head // Once byMost reaches this head, its clock E becomes the partition's confirmedE.
+	begun   bool      // agreeDeadline has had its first target, which has no grace period.
+	first   int64     // The offset of that first target.
+	toSweep meta.Head // Once agreedByMost reaches this head, its clock E becomes the partition's confirmedE.
 }
 
 func (c *comparison) confirmed() bool { return c.begun && c.byMost >= c.first }
 
-// observe takes the positions of the other holders that have answered, and reports whether they outvote this node.
+// observe takes the statuses of the other holders that have answered, and reports whether they outvote this node.
 // recognized reports whether the others know this store; it is called with p.mu held.
 func (p *part) observe(others []*wire.Position, e electorate, recognized func() bool) (outvoted bool) {
 	offsets := lists.Map(others, (*wire.Position).GetOffset)
@@ -138,7 +138,7 @@ func (p *part) match(o *wire.Position) (at int64, differs bool) {
 	return at, [32]byte(theirs) != own
 }
 
-// doubtful reports whether this node misses a goal: it lacks records that enough others had applied some seconds
+// outOfSync reports whether this node misses a deadline: it lacks records that enough others had applied some seconds
 // ago, or has a state that too few others confirm. It cannot know then which shards it lacks.
 func (p *part) doubtful() bool {
 	p.mu.Lock()

@@ -41,8 +41,8 @@ func (t fadingTxn) commit(f func() error) error {
 	return f()
 }
 
-// After whichever transaction of its store a node crashes while it applies writes, it starts again
-// and reaches the state of the others: the position is stored together with the effect.
+// After whichever transaction of its store a node crashes while it applies writes, it starts again and reaches the
+// state of the others: the offset is stored together with the effect.
 func TestCrashAfterEachCommit(t *testing.T) {
 	const plenty = 1 << 40
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {

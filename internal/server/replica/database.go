@@ -47,7 +47,7 @@ func (db *Database) transact(ctx context.Context, mode store.Mode, commit commit
 	return db.clientError(store.Transact(ctx, db.store, mode, commit, f))
 }
 
-// update is a transact that returns when all that f wrote and read is on the disk.
+// update is like transact, and returns once everything that f wrote or read is on the disk.
 func (db *Database) update(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
 	return db.transact(ctx, mode, withSync, f)
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// sweepAtOnce is how many staged transactions one store transaction removes at most.
+// expireBatchSize is how many staged transactions one store transaction removes at most.
 const sweepAtOnce = 64
 
-// clearAtOnce is how many versions one store transaction removes the shards of, at most.
+// clearBatchSize is the most versions whose shards one store transaction removes.
 const clearAtOnce = 1000
 
 // bytesPerClear is about what the removal of one shard adds to a store transaction.
@@ -24,9 +24,9 @@ const bytesPerClear = 64
 // lateShardGrace is how long after its COMMIT a shard may still be on its way.
 const lateShardGrace = 2 * time.Second
 
-// decide changes this node's rows for a decided transaction. Its staged shards stay if it committed, and are removed
-// otherwise. The shards of the versions that it destroys are removed, or kept for backups. A shard that this node
-// should hold now, and has not staged, is noted as missing. All transactions of a record share one budget: see
+// applyDecision changes this node's rows for a decided transaction. Its staged shards stay if it committed, and are
+// removed otherwise. The shards of the versions that it destroys are removed, or kept for backups. A shard that this
+// node should hold now, and has not staged, is noted as missing. All transactions of a record share one budget: see
 // dropDestroyedBy.
 func (s *Shards) decide(tx store.Txn, d *meta.Decision, budget *int, out *shardChanges) error {
 	committed := d.Status.State == meta.TxCommitted
@@ -68,8 +68,8 @@ func (s *Shards) decide(tx store.Txn, d *meta.Decision, budget *int, out *shardC
 	return nil
 }
 
-// repairDue returns when to repair a shard that did not come with its COMMIT. While this node reads what it missed,
-// no shard is on its way.
+// repairDue returns when to repair a shard that did not come with its COMMIT. While this node is catching up with the
+// log, no shard is on its way, so the repair is due at once.
 func (s *Shards) repairDue(p dsv.Partition) time.Time {
 	if !s.parts.part(p).complete.Load() {
 		return time.Now()
@@ -116,7 +116,7 @@ func dropShards(tx store.Txn, out *shardChanges, sets ...dsv.ShareSet) error {
 	return nil
 }
 
-// sweep removes the staged transactions that can no longer commit. It goes by a clock that other members have
+// expireStaged removes the staged transactions that can no longer commit. It uses a log time that other members have
 // confirmed, because k of them may have applied a COMMIT that the brokers have lost, or withhold from this node.
 func (s *Shards) sweep(ctx context.Context, p *part) error {
 	for {
@@ -140,7 +140,7 @@ func sweepSome(tx store.Txn, late []dsv.TxID, out *shardChanges) error {
 	if hook.FailPoint(hook.BeforeExpire) {
 		return hook.ErrDropped
 	}
-	out.unstaged = late // This includes those of which a failed write has left no row.
+	out.unstaged = late // This includes transactions whose write failed, and which have no row.
 	for _, t := range late {
 		st, err := dropStagedRow(tx, t, out)
 		if err != nil {
@@ -196,7 +196,7 @@ func (s *Shards) dropDestroyedBy(tx store.Txn, d *meta.Decision, i int, budget *
 		return err
 	}
 	overtakesMove := !keeps && o.MovedOffset != 0 && versions.After < o.PurgedTo
-	if overtakesMove { // A name has one range, so the shards that its move had yet to keep go too.
+	if overtakesMove { // A path has one range, so the shards that its move had yet to keep are removed too.
 		err := s.changeTrims(tx, versions.Partition, func(trims *state.Coverage) error {
 			trims.AddGap(state.Gap{To: o.MovedOffset})
 			return nil
@@ -247,7 +247,7 @@ func dropDestroyed(tx store.Txn, set dsv.ShareSet, out *shardChanges) error {
 	return err
 }
 
-// clearSome removes or keeps the shards of as many destroyed versions as budget allows, and stores the range that
+// clearBatch removes or keeps the shards of as many destroyed versions as budget allows, and stores the range that
 // remains.
 func (s *Shards) clearSome(tx store.Txn, versions state.Destroyed, budget *int, out *shardChanges) error {
 	mayBeKept := s.keepsAny(out)
@@ -309,13 +309,13 @@ func refsOf(tx store.Txn, versions state.Destroyed, n int) (refs []state.ShardRe
 	return refs, nil
 }
 
-// mayHaveDestroyed reports whether the store may have the shard of a destroyed version. Ask before the transaction
+// mayHaveDestroyed reports whether the store may have the shard of a destroyed version. Call it before the transaction
 // that reads a shard begins.
 func (s *Shards) mayHaveDestroyed() bool {
 	return s.clearing.Load() || s.clearingNow.Load() || s.kept.bytes.Load() > 0 || !s.checked.Load()
 }
 
-// clearDestroyed removes the shards of destroyed versions that decide has left.
+// clearDestroyed removes the shards of destroyed versions that applyDecision has left.
 func (s *Shards) clearDestroyed(ctx context.Context) error {
 	s.clearingNow.Store(s.clearing.Load())
 	for s.clearingNow.Load() && s.clearing.Swap(false) {

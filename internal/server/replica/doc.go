@@ -1,23 +1,35 @@
-// Package replica keeps this node's copy of the cluster's data. It applies the records of the log to the store,
-// stores and returns this node's shards, and tells callers when a record is applied. It never dials another node.
+// Package replica keeps this node's copy of the cluster's data: the metadata, which every node derives from the log,
+// and the shards that this node holds. It never dials another node. In this package a bare "record" is a log record.
 //
-// Begin with [New], [Replica.Start] and [Replica.ReadLog]. Package state lists the rows of the store.
+// # A write and a read
+//
+// A write is a two-phase commit that the log decides. The gateway sends each holder a PREPARE with that holder's
+// shards. [Shards.Prepare] stores them durably, after which the transaction is "staged", and returns a signed
+// acknowledgement. With w acknowledgements the gateway appends a COMMIT to the log. Every node applies that record
+// by the same rules (package meta), and so reaches the same decision. A holder then keeps or removes its staged
+// shards, or notes that it misses them, for package repair. A staged transaction that gets no COMMIT expires.
+//
+// A read calls [Shards.Fetch] at several holders. Besides its shard, each reports what it has applied and what it
+// has staged, from which the gateway can tell whether it has missed a write.
+//
+// Start reading at [New], [Replica.Start] and [Replica.ReadLog]. Then follow a write through prepare.go, apply.go and
+// decide.go, and a read through fetch.go. Package state lists the rows of the store.
 //
 // # Parts
 //
 // A [Replica] only assembles its parts and runs them. Other packages take the parts that they use, never the whole:
 //
 //	Member      names this node, its cluster and the quorum
-//	Lifecycle   says whether the replica has stopped, and why
+//	Lifecycle   reports whether the replica has stopped, and why
 //	Database    runs store transactions, and turns their errors into those for clients
 //	Partitions  holds what is applied in memory: heads, CONFIGs, stores and tokens
-//	Appender    appends records, and runs barriers (append.go, tick.go)
+//	Appender    appends records, and runs barriers (append.go, barrier.go)
 //	Notifier    tells gateways and watchers what was applied
 //	Shards      stages, serves and removes shards, and knows which are missing
 //	Identity    holds the keys by which peers know this store
 //	Sync        compares this copy with those of the peers
 //	Freshness   reports how up to date this copy is
-//	Clock       refuses what would go by a wrong time of the log (log_time.go)
+//	Clock       refuses requests that a wrong log time would falsify (log_time.go)
 //	Settings    changes the settings, and verifies the signatures of admins
 //	Inspector   reports what this copy holds (report.go)
 //	Recent      keeps the newest records for peers that pull
@@ -25,27 +37,27 @@
 //
 // These parts work in the background, and no other package sees them:
 //
-//	applier       reads the log and applies it (feed.go, apply.go)
-//	puller        gets records from peers while Kafka delivers none (pull.go, tally.go)
-//	scrubber      compares the stored shards with the versions
-//	joiner        makes this store the current one of its node
-//	ownerTracker  learns when enough peers have applied a change of holders
-//	checkpointer  writes checkpoints into the log, and trims it
-//	upkeep        removes what has expired, and finishes changes of the members
+//	applier        reads the log and applies it (feed.go, apply.go)
+//	puller         gets records from peers while Kafka delivers none (pull.go, tally.go)
+//	scrubber       compares the stored shards with the versions
+//	joiner         makes this store the current one of its node
+//	holderTracker  learns when enough peers have applied a holder change
+//	checkpointer   writes checkpoints into the log, and trims it
+//	upkeep         removes what has expired, and finishes membership changes
 //
 // findings.go lists the detectors behind Replica.Health.
 //
 // # Applying the log
 //
-// One store transaction applies many records, and stores their positions too. Its effects become visible in memory
+// One store transaction applies many records, and stores their offsets too. Its effects become visible in memory
 // only after the commit.
 //
-// A shard must not be staged after its transaction was decided. So [Shards.Stage] and the applier both hold the
-// transaction's latch. Only transactions that expire are decided without the latch, and a sweep removes what is left
+// A shard must not be staged after its transaction was decided. So [Shards.Prepare] and the applier both hold the
+// transaction's latch. Only transactions that expire are decided without the latch, and upkeep removes what is left
 // of them within a second.
 //
 // # After an unclean close
 //
 // The store gets a new id, because it may have lost what it acknowledged. New verifies the metadata, and the scrubber
-// then looks for every shard. See docs/design/protocol-recovery.md.
+// then checks every shard. See docs/design/protocol-recovery.md.
 package replica

@@ -16,8 +16,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// The disk of a node with an empty directory may not be mounted. So it takes the place of the store before
-// only while k others have their shards, or when the operator has given the node another key since.
+// The disk of a node with an empty directory may not be mounted. So it replaces the previous store only while k others
+// have their shards, or when the operator has given the node another key since.
 func TestEmptyDirectoryWaits(t *testing.T) {
 	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
@@ -51,7 +51,7 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 		n.Crash()
 		filled = nil
 		c.Must(n.Open(config()))
-		n.Ready() // this directory was in force
+		n.Ready() // this directory was active
 
 		before = n.Rep.Identity.ID()
 		n.Wipe()

@@ -92,7 +92,8 @@ func TestADiskFailsAfterASetting(t *testing.T) {
 	})
 }
 
-// A node whose disk hangs takes no stage. It leaves the load balancer only if others still take writes, once they have had time to notice.
+// A node whose disk hangs accepts no PREPARE. It leaves the load balancer only if others still take writes, once they
+// have had time to notice.
 func TestADiskThatHangsAlone(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		var hangs atomic.Bool

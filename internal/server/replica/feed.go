@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	// applyAtOnce is how many records one store transaction applies at most.
+	// maxBatchRecords is how many records one store transaction applies at most.
 	applyAtOnce = 1024
-	// decodeAtOnce is how many bytes of records are decoded at a time, besides the last record. Whoever has the
-	// log key can write records that take seventy times as much memory once they are decoded.
+	// maxBatchBytes is how many bytes of records are decoded at a time, besides the last record. Whoever has the log
+	// key can write records that take seventy times as much memory once they are decoded.
 	decodeAtOnce = 1 << 20
-	// maxPause is the longest pause between two transactions. A pause is as long as the transaction before it
-	// took, so a busy machine makes fewer and larger transactions, which cost less.
+	// maxBatchDelay is the longest delay between two transactions. Up to this limit, the delay is as long as the
+	// previous transaction took, so a busy machine makes fewer and larger transactions, which cost less.
 	maxPause = 10 * time.Millisecond
-	// lastPoll is how long the end of a pause waits for a fetch that is under way.
+	// finalPollTimeout is how long a batch waits, after its delay, for a fetch that is under way.
 	lastPoll = time.Millisecond
 )
 
@@ -43,7 +43,7 @@ func (f *feed) next(ctx context.Context) ([]entry, error) {
 	f.fillBatch()
 	for len(f.entries) == 0 {
 		if f.pulledLast {
-			f.log.Wake() // Kafka has its turn, but the puller may have more.
+			f.log.Wake() // Kafka is polled next, but must not block: the puller may have more.
 		} else {
 			f.fillPulled()
 		}
@@ -59,7 +59,7 @@ func (f *feed) next(ctx context.Context) ([]entry, error) {
 		if !sleep.For(ctx, left) {
 			return nil, ctx.Err()
 		}
-		// Two fetches have what came meanwhile: the one that was under way, and the next one.
+		// The records that arrived meanwhile are in two fetches: the one that was under way, and the next.
 		for range 2 {
 			if err := f.poll(ctx, lastPoll); err != nil {
 				return nil, err
@@ -102,8 +102,8 @@ func (f *feed) fillPulled() {
 	}
 }
 
-// batchFull reports whether the batch takes no more records. A MARK ends a batch, because a checkpoint needs the
-// state as of that record.
+// batchFull reports whether the batch takes no more records. A MARK ends a batch, because a checkpoint needs a snapshot
+// as of that record.
 func (f *feed) batchFull() bool {
 	endsWithMark := len(f.entries) > 0 && f.entries[len(f.entries)-1].m.GetMark() != nil
 	return endsWithMark || len(f.entries) >= applyAtOnce || f.size >= decodeAtOnce

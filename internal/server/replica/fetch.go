@@ -18,50 +18,52 @@ type FetchRequest struct {
 	Path dsv.Path
 	// Set, unless it is zero, asks for the holder's shard of that share set too.
 	Set dsv.ShareSet
-	// Version is the version that has Set, as the asker knows it.
+	// Version is the number of the version that has Set, according to the requester.
 	Version uint64
 	// Probe asks only for the state of the shard, and not for its bytes.
 	Probe bool
-	// Local says that only the shard counts, because the asker knows the version already or may return an older
-	// one. Then even a store that has not joined answers.
+	// Local means that only the shard matters, because the requester knows the version already or may return an older
+	// one. Then even a store that has not joined responds.
 	Local bool
-	// Next says that the asker has applied all records before this offset.
+	// Next means that the requester has applied all records before this offset.
 	Next int64
-	// Mounts narrows a question about a namespace to the mounts that begin with it. So no write of a secret delays it.
+	// Mounts narrows a request about a namespace to the mounts that begin with it, so that no write of a secret delays
+	// the read.
 	Mounts bool
-	// Describe asks for Answer.Effects.
+	// Describe asks for FetchResponse.Effects.
 	Describe bool
-	// EndToEnd is as in a StageRequest.
+	// EndToEnd has the same meaning as in PrepareRequest.
 	EndToEnd bool
 	// Batch, in a local request about a namespace, asks for several shards of that namespace.
 	Batch []state.ShardRef
-	// Caller is whom another node asks for, as this holder has judged the proof. It is nil in this node's own requests,
-	// whose coordinator has decided about attached records.
+	// Caller is the client on whose behalf another node asks, as this holder has authenticated it from the proof. It is
+	// nil in this node's own requests, for which the gateway has already authorized access to rotation records.
 	Caller *auth.Caller
 }
 
 // MaxBatchShard is the size of the largest shard that a batch may ask for, in bytes.
 const MaxBatchShard = 8 << 10
 
-// MaxStaged is how many transactions an Answer names at most.
+// MaxStaged is how many transactions a FetchResponse names at most.
 const MaxStaged = 256
 
-// Answer is a holder's answer to a FetchRequest. All of it is as of a time after the request came.
+// FetchResponse is a holder's response to a FetchRequest. All of it reflects a time after the request arrived.
 type Answer struct {
 	Store dsv.StoreID
 	// Decided is the offset of the newest change of the secret that the holder has applied, or -1 if there is
 	// none. For a namespace, and if the holder has applied nothing from Next on, it is the offset of the newest
 	// applied record.
 	Decided int64
-	// OwnersChangedAt is the offset of the newest change of holders that the holder has applied, or 0.
+	// HoldersChangedAt is the offset of the newest holder change that the holder has applied, or 0.
 	OwnersChangedAt int64
-	// Staged are the undecided transactions that would change the secret. With MaxStaged there may be more.
+	// Staged are the undecided transactions that would change the secret. If it has MaxStaged entries, there may be
+	// more.
 	Staged []dsv.TxID
 	// Effects describe the first transactions of Staged. A holder of an earlier release describes none.
 	Effects []Effect
 	State   state.ShardState
 	Shard   []byte
-	// Batch has the shards of FetchRequest.Batch. One that the holder does not give is empty.
+	// Batch has the shards of FetchRequest.Batch. One that the holder does not serve is empty.
 	Batch [][]byte
 }
 
@@ -120,7 +122,7 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	return a, err
 }
 
-// give reads a shard for a reader, and reports it if it is lost.
+// serveShard reads a shard for a Fetch. If the shard is missing or damaged, it reports that for repair.
 func (s *Shards) give(
 	tx store.Txn, p dsv.Partition, q state.ShardRef, rank int, mayHaveDestroyed bool,
 ) (state.ShardState, []byte, error) {
@@ -133,7 +135,7 @@ func (s *Shards) give(
 	if err != nil || found == state.ShardGood {
 		return found, b, err
 	}
-	// Only the shard of a true version is reported, or anybody could fill the queue of reports.
+	// Only the shard of an existing version is reported. Otherwise anybody could fill the queue of reports.
 	v, ok, err := meta.LookupVersion(tx, p, q.Path, q.Version)
 	if ok && !v.Destroyed && v.ShareSet == q.Set {
 		s.reportLost(tx, v)
@@ -141,7 +143,7 @@ func (s *Shards) give(
 	return found, nil, err
 }
 
-// giveBatch returns Answer.Batch, which the caller wipes also after an error.
+// serveBatch returns FetchResponse.Batch. The caller must wipe it, even after an error.
 func (s *Shards) giveBatch(
 	tx store.Txn, p dsv.Partition, batch []state.ShardRef, rank int, mayHaveDestroyed bool,
 ) (shards [][]byte, err error) {
@@ -158,8 +160,8 @@ func (s *Shards) giveBatch(
 	return shards, nil
 }
 
-// mayServe reports whether the share set that is asked for is certainly not that of a destroyed version. The asker
-// may lie about the version that has it.
+// mayServe reports whether the requested share set certainly does not belong to a destroyed version. The requester may
+// lie about the version that has it.
 func (s *Shards) mayServe(tx store.Txn, p dsv.Partition, q state.ShardRef) (bool, error) {
 	if s.checked.Load() { // Then the shards of versions that were destroyed by number are gone.
 		secret, _, err := meta.LookupSecret(tx, p, q.Path)
@@ -174,12 +176,12 @@ func (s *Shards) mayServe(tx store.Txn, p dsv.Partition, q state.ShardRef) (bool
 	if ok && v.ShareSet == q.Set {
 		return !v.Destroyed, nil
 	}
-	staged, err := state.ReadStaged(tx, q.Set.Tx) // The asker may have applied a COMMIT that this node has not.
+	staged, err := state.ReadStaged(tx, q.Set.Tx) // The requester may have applied a COMMIT that this node has not.
 	return staged != nil, err
 }
 
-// decidedAt returns Answer.Decided. The secret's row may have to come from the disk, so it is read only if it could
-// tell the asker something new.
+// decidedAt returns FetchResponse.Decided. The secret's row may have to come from the disk, so it is read only if it
+// could tell the requester something new.
 func decidedAt(tx store.Txn, p dsv.Partition, q FetchRequest) (int64, error) {
 	if q.Mounts {
 		return meta.MountsChangedAt(tx, p)
@@ -219,7 +221,7 @@ func (s *Shards) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank i
 // this node should have no shard.
 //
 // It is also ShardNotAsked if the shard is as it was stored, but differs from a digest out of an earlier log. That
-// digest may come from a forged snapshot, and a repair would then put a forged shard in the place of the true one.
+// digest may come from a forged snapshot, and a repair would then replace the genuine shard with a forged one.
 func (s *Shards) readVerified(tx store.Txn, v meta.Version) (state.ShardState, []byte, error) {
 	rank, err := s.parts.Rank(v.Path.NS)
 	if errors.Is(err, ErrNotHolder) || rank >= len(v.Digests) {

@@ -9,8 +9,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// A late stage of a committed transaction fills the hole that it left, and
-// nothing else.
+// A late PREPARE of a committed transaction stores the missing shard, and nothing else.
 func TestLateFill(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]
@@ -56,7 +55,7 @@ func TestLateFill(t *testing.T) {
 	})
 }
 
-// A damaged shard is a hole that a late stage heals too, without counting twice.
+// A damaged shard counts as missing, and a late PREPARE repairs it too, without counting twice.
 func TestLateFillHealsDamage(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]

@@ -192,8 +192,8 @@ func (j *joiner) detectStarting() *health.Finding {
 	return nil
 }
 
-// StartPosition returns a number that changes while this node applies records of the partitions that it has not yet
-// read to their ends.
+// StartupProgress returns a number that changes whenever this node applies a record of a partition that it has not
+// caught up with yet.
 func (ps *Partitions) StartPosition() (sum int64) {
 	for _, p := range ps.all {
 		if !p.complete.Load() {
@@ -203,8 +203,8 @@ func (ps *Partitions) StartPosition() (sum int64) {
 	return sum
 }
 
-// detectSettingsDiverged finds out whether the control topic has stopped here, while a token may be revoked
-// elsewhere. Where fewer than k other copies go on, none can be revoked, and the cluster keeps serving.
+// detectSettingsDiverged finds out whether the control topic has stopped here, while a token may be revoked elsewhere.
+// If fewer than k other nodes still apply that topic, no token can be revoked, and the cluster keeps serving.
 func (se *Settings) detectSettingsDiverged() *health.Finding {
 	stop := se.parts.StopOf(commitlog.Control)
 	if !stop.Stopped() {
@@ -219,7 +219,7 @@ func (se *Settings) detectSettingsDiverged() *health.Finding {
 		"this node's copy of the settings no longer matches the log: "+stop.Detail))
 }
 
-// hearsNoRevocations reports whether this node has a new disk or key, with which it cannot know of revocations yet.
+// mayMissRevocations reports whether this node has a new disk or key, with which it cannot know of revocations yet.
 func (se *Settings) hearsNoRevocations() bool {
 	filling := se.shards.Filling()
 	recognized := func(p *part) bool { return se.identity.recognized(p.id) }
@@ -231,8 +231,9 @@ func (se *Settings) hearsNoRevocations() bool {
 	return conf.Generation < se.env.log.Generation() && (filling || se.identity.checkMemberKey(*conf) != nil)
 }
 
-// detectMissedSetting finds out whether a fault of this node keeps it from applying a setting that another node has.
-// It does not wait for k others, because so many may have the same fault, and then have enough shards for a reader.
+// detectMissedSetting finds out whether a fault of this node keeps it from applying a setting that another node has. It
+// does not wait until k others have the setting, because k nodes may share the fault, and would then have enough shards
+// for a reader.
 func (se *Settings) detectMissedSetting() *health.Finding {
 	heard := se.sync.view()
 	if heard.missedRevision <= se.parts.Tokens().Revision() {
@@ -243,7 +244,8 @@ func (se *Settings) detectMissedSetting() *health.Finding {
 	return health.TokensStale.Because(&refusal).WithNext("Make room on this node's disk, or mend the other fault that it names.")
 }
 
-// tokensStale reports whether other nodes have newer settings than this node may lag behind.
+// tokensStale reports whether other nodes have newer settings, and this node may not go on without them: it is still
+// starting, or has lacked them for maxBehind.
 func (se *Settings) tokensStale() bool {
 	heard, own := se.sync.view(), se.parts.Tokens().Revision()
 	if heard.startRevision > own && !se.parts.control.complete.Load() {

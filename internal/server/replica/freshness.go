@@ -14,7 +14,7 @@ import (
 const (
 	// isolatedAfter is how long too few peers may vouch for the settings before CheckIsolation asks the log.
 	isolatedAfter = time.Minute
-	// freshWithin is how long Fresh takes at most.
+	// freshWithin is how long ProbeFresh takes at most.
 	freshWithin = 10 * time.Second
 )
 
@@ -31,9 +31,9 @@ type Freshness struct {
 	puller   *puller
 }
 
-// Whole reports whether this node has all its shards, as far as it knows: it keeps up with the log, has looked for
-// its shards after an unclean close, and misses none. While a part of the log is damaged no node is whole, because
-// a replacement could not read that part.
+// InSync reports whether this node has all its shards, as far as it knows: it keeps up with the log, has scrubbed its
+// shards after an unclean close, and misses none. While a partition is damaged no node is in sync, because a
+// replacement could not read that partition.
 func (f *Freshness) Whole() bool {
 	if !f.shards.knowsMissing() || f.shards.counts.missing.Load() != 0 {
 		return false
@@ -53,11 +53,13 @@ func (f *Freshness) Current() bool {
 	return f.sync.inSync()
 }
 
-// Fresh reports whether this node gets, within ten seconds, all that is in the log now.
+// ProbeFresh reports whether this node applies, within ten seconds, everything that is in the log now.
 //
-// A deposed leader reports an old end, but takes no barrier, and a forged log takes a barrier too. So a barrier must
-// pass in each partition, and other holders must confirm the state after it. With spare, a quiet log stays as it is:
-// a barrier runs only where something is staged, since w holders have staged each write, and needs no confirmation.
+// A stale leader reports an old end offset, but accepts no barrier. A forged log does accept one. So a barrier must
+// pass in each partition, and other holders must confirm the state after it.
+//
+// With skipQuiet, nothing is appended to a quiet partition. A barrier then runs only where something is staged, which
+// suffices because w holders have staged each write, and it needs no confirmation.
 func (f *Freshness) Fresh(spare bool) bool {
 	ctx, cancel := context.WithTimeout(f.life.tasks.Ctx, freshWithin)
 	defer cancel()
@@ -113,8 +115,8 @@ func (f *Freshness) CheckIsolation() error {
 	defer cancel()
 	end, err := f.env.log.EndOffset(ctx, commitlog.Control)
 	if err == nil && f.parts.Idle(0) >= isolatedAfter {
-		// A deposed leader reports its old end, but takes no record. The TICK goes to partition 0, because the
-		// control topic has no tail.
+		// A stale leader reports its old end offset, but accepts no record. The BARRIER goes to partition 0, because
+		// the control topic has no tail.
 		_, err = f.appender.Barrier(ctx, 0)
 	}
 	followsLog := err == nil && !f.parts.anyEnded() && !f.parts.control.stopped()

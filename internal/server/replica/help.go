@@ -13,25 +13,25 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// HelpRequest asks a holder for its parts of shards that another holder has lost.
+// RepairRequest asks a helper for its parts of the shards that the requester is missing.
 type HelpRequest struct {
 	Rank   int                 // of the node that asks
 	Stores map[int]dsv.StoreID // of the helpers, by rank
 	Lost   []state.ShardRef
 }
 
-// Part is what a helper gives for one lost shard. Its State is that of the helper's own shard, and it has bytes only
-// with ShardGood. A nil Part is ShardNotAsked, which means that the helper cannot tell.
+// RepairPart is a helper's contribution to one missing shard. Its State is that of the helper's own shard, and it has
+// bytes only with ShardGood. A nil RepairPart stands for ShardNotAsked: the helper cannot tell.
 type Part = wire.Part
 
-// HelpBytes is how many bytes a helper gives at once, besides one part. Further parts are nil.
+// MaxRepairBytes bounds the parts in one response, not counting the last one. Further parts are nil.
 const HelpBytes = 1 << 20
 
-// Help returns this node's part of each shard that the node from has lost.
+// HelpRepair returns this node's part of each shard that the node from is missing.
 //
 // Only the holder or the learner of a rank gets the shards of that rank repaired. All helpers must be the current
-// stores of holders or learners, because the parts are masked with secrets that only those stores share. The other
-// node with that very rank gets the shard as it is.
+// stores of holders or learners, because the parts are masked with secrets that only those stores share. A helper that
+// has the requester's own rank instead returns a plain copy of its shard.
 func (s *Shards) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*Part, error) {
 	helpers, err := shard.NewHelpers(s.quorum, q.Rank, q.Stores)
 	if err != nil {
@@ -64,7 +64,7 @@ func (s *Shards) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*P
 				}
 			}
 			if mayHaveDestroyed {
-				ref.Set = dsv.ShareSet{} // This forces a look at the version.
+				ref.Set = dsv.ShareSet{} // This forces a lookup of the version.
 			}
 			parts[i], err = s.partOf(tx, helpers, ref, secrets[p])
 			if err != nil {
@@ -105,7 +105,7 @@ func (s *Shards) authorizeHelp(p dsv.Partition, from dsv.NodeID, q HelpRequest) 
 			return nil, ErrNotJoined
 		}
 		if helper == s.node {
-			if id != s.identity.ID() { // Before its JOIN, the masks of this store fit nobody's.
+			if id != s.identity.ID() { // Before its JOIN, this store's masks match those of no other helper.
 				return nil, ErrNotJoined
 			}
 			continue
@@ -119,7 +119,7 @@ func (s *Shards) authorizeHelp(p dsv.Partition, from dsv.NodeID, q HelpRequest) 
 	return shared, nil
 }
 
-// partOf returns this node's part of one lost shard.
+// partOf returns this node's part of one missing shard.
 func (s *Shards) partOf(tx store.Txn, h *shard.Helpers, ref state.ShardRef, shared map[int][]byte) (*Part, error) {
 	found, b, err := s.readCommitted(tx, ref)
 	defer clear(b)
@@ -135,7 +135,7 @@ func (s *Shards) partOf(tx store.Txn, h *shard.Helpers, ref state.ShardRef, shar
 }
 
 // readCommitted reads this node's shard of a version that is not destroyed. A shard that is here and is not staged
-// belongs to such a version, so the version is looked up only in doubt. See
+// belongs to such a version, so the version is looked up only if no such shard is found. See
 // docs/decisions/0012-a-lost-shard-is-made-again.md.
 func (s *Shards) readCommitted(tx store.Txn, ref state.ShardRef) (state.ShardState, []byte, error) {
 	rank, err := s.parts.Rank(ref.Path.NS)

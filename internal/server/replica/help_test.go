@@ -16,8 +16,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// A holder helps the owner of a rank with its own shards, for versions that exist, beside
-// stores in force; nobody else, and with nothing else.
+// A helper helps the holder of a rank to repair that rank's shards, for versions that exist, and together with active
+// stores. It helps nobody else, and with nothing else.
 func TestHelp(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v"), create("GONE", "v"), create("LOST", "v"))

@@ -168,7 +168,7 @@ func TestRevocationIsDurable(t *testing.T) {
 	})
 }
 
-// holeless is a store that has no room for the next rows of holes.
+// noRoomForMissing is a store that has no room for the next notes of missing shards.
 type holeless struct {
 	store.Store
 	refuse atomic.Int64
@@ -191,8 +191,8 @@ func (t *holelessTxn) Put(key, value []byte) error {
 	return t.Txn.Put(key, value)
 }
 
-// A check of the shards that fails is made again. A node whose check has not ended does not say
-// that it has all: another machine would be replaced then.
+// A check of the shards that fails is retried. A node whose check has not ended does not say that it has all: another
+// machine would be replaced then.
 func TestFailedAuditIsMadeAgain(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]

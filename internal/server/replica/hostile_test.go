@@ -212,7 +212,7 @@ func (r *reader) founding() *metapb.Record {
 	return &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}
 }
 
-// Nobody makes himself the first administrator, whoever comes first.
+// Nobody becomes the first admin by signing their own token, whoever comes first.
 func TestNoTokenSignsItself(t *testing.T) {
 	r := newReader(t)
 	own := r.founding()

@@ -23,7 +23,7 @@ import (
 const (
 	// maxSeeds is how many ids of one data directory are remembered, the present one included.
 	maxSeeds = 4
-	// previousFor is how long other nodes may take to read this store's JOIN.
+	// previousIDGrace is how long other nodes may take to read this store's JOIN.
 	previousFor = 10 * time.Second
 )
 
@@ -40,7 +40,7 @@ type StoreIdentity struct {
 	member    ed25519.PrivateKey
 	keys      proof.Store
 	former    []proof.Store // earlier keys of this directory, which may still be current at other nodes
-	exclusive []proof.Store // keys, and those of former that no other process can have
+	exclusive []proof.Store // the present keys, and those former ones that no other process can have
 	clean     bool          // the store has lost nothing since it last ran
 	rekeyed   bool          // the node has another member key than before
 	installed bool          // the store has a snapshot from elsewhere, which may give a former id to another node
@@ -162,8 +162,8 @@ func (id *StoreIdentity) retire(tx store.Txn, p dsv.Partition) error {
 func (id *StoreIdentity) ID() dsv.StoreID { return id.keys.ID }
 
 // OwnStores returns the stores for which a caller's statement counts here: this one, and for a short time after its
-// JOIN the previous one of the same directory. Older ones do not count, because whoever has controlled this node
-// has statements for them.
+// JOIN the previous one of the same directory. Older ones do not count, because an attacker who once controlled this
+// node has statements for them.
 func (id *StoreIdentity) OwnStores(p dsv.Partition) []dsv.StoreID {
 	own := []dsv.StoreID{id.keys.ID}
 	if previous := id.previous[p].Load(); previous != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 )
 
-// stagedIndex finds the staged transactions of one partition by key and by age. A scan
-// of the rows 'x' would be slow: the store keeps removed rows until it compacts.
+// stagedIndex finds the staged transactions of one partition by key and by age. A scan of the staged rows would be
+// slow: the store keeps removed rows until it compacts.
 //
 // The index always has at least the transactions that have a row. One is added before
 // its row is written, and removed after the removal of the row is committed. So a read
@@ -33,7 +33,7 @@ func newStagedIndex() *stagedIndex {
 	return &stagedIndex{txs: map[dsv.TxID]*stagedEntry{}, byPath: map[dsv.Path][]dsv.TxID{}}
 }
 
-// begin adds a transaction whose rows are about to be written.
+// beginWrite adds a transaction whose rows are about to be written.
 func (x *stagedIndex) begin(t dsv.TxID, row *state.Staged, paths []dsv.Path, since time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -46,7 +46,7 @@ func (x *stagedIndex) begin(t dsv.TxID, row *state.Staged, paths []dsv.Path, sin
 	}
 }
 
-// written ends the write that begin has announced. If that has failed, the transaction is removed.
+// endWrite ends the write that beginWrite has announced. If that has failed, the transaction is removed.
 func (x *stagedIndex) written(t dsv.TxID, succeeded bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -93,14 +93,14 @@ func (x *stagedIndex) contains(t dsv.TxID) bool {
 	return x.txs[t] != nil
 }
 
-// has reports whether a transaction is staged for exactly this path.
+// hasPath reports whether a transaction is staged for exactly this path.
 func (x *stagedIndex) has(p dsv.Path) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return len(x.byPath[p]) > 0
 }
 
-// exactly returns up to MaxStaged transactions that are staged for exactly this path.
+// lookupExact returns up to MaxStaged transactions that are staged for exactly this path.
 func (x *stagedIndex) exactly(p dsv.Path) []dsv.TxID {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -108,8 +108,8 @@ func (x *stagedIndex) exactly(p dsv.Path) []dsv.TxID {
 	return slices.Clone(list[:min(len(list), MaxStaged)])
 }
 
-// of returns transactions that are staged for a key, or for a namespace if p has no key:
-// all, or MaxStaged of them.
+// lookup returns the transactions that are staged for a key, or for a namespace if p has no key: all, or MaxStaged of
+// them.
 func (x *stagedIndex) of(p dsv.Path) []dsv.TxID {
 	if !p.Key.IsZero() {
 		return x.exactly(p)
@@ -128,8 +128,7 @@ func (x *stagedIndex) of(p dsv.Path) []dsv.TxID {
 	return out
 }
 
-// older returns up to limit transactions with an earlier T0 than t0, without those
-// whose rows are being written.
+// olderThan returns up to limit transactions with an earlier T0 than t0, without those whose rows are being written.
 func (x *stagedIndex) older(t0 int64, limit int) (out []dsv.TxID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -16,8 +16,8 @@ import (
 // ErrLimits refuses a write that carries other limits than this holder knows for its namespace.
 var ErrLimits = dsv.E(dsv.KindUnavailable, "limits", "the limits of the namespace are changing; try again")
 
-// limitsEvery is how often a stage looks whether it has applied a change of limits. The change may lie in any of
-// several partitions.
+// limitsPollInterval is how often Prepare checks whether this node has applied a change of limits. The change may lie
+// in any of several partitions.
 const limitsEvery = 5 * time.Millisecond
 
 // InheritedLimits returns the limits that a write to a namespace has to carry, as far as this node has applied them.
@@ -25,11 +25,11 @@ func (s *Shards) InheritedLimits(ns dsv.Namespace) (*metapb.Limits, error) {
 	return Read(s.db, func(tx store.Txn) (*metapb.Limits, error) { return meta.InheritedLimits(tx, len(s.staged), ns) })
 }
 
-// checkLimits refuses a write that does not carry the limits of its namespace. The log cannot check them, and a
-// coordinator could otherwise destroy versions for a caller who may only write.
+// checkLimits refuses a write that does not carry the limits of its namespace. The log cannot check them, and a gateway
+// could otherwise destroy versions for a caller who may only write.
 //
-// It waits a moment for a change that this node has staged, or that only the coordinator has applied. If a staged
-// change stays undecided, only a write that carries a limit on versions is refused.
+// It waits a moment for a change that this node has staged, or that only the gateway has applied. If a staged change
+// stays undecided, only a write that carries a limit on versions is refused.
 func (s *Shards) checkLimits(ctx context.Context, q StageRequest, level uint32) error {
 	if level < meta.OptionsLevel || !slices.ContainsFunc(q.Msg.GetOps(), meta.ObeysLimits) {
 		return nil
@@ -54,7 +54,7 @@ func (s *Shards) checkLimits(ctx context.Context, q StageRequest, level uint32) 
 	}
 }
 
-// hasLimitsOf reports whether checkLimits has answered for q too when it accepted other.
+// sharesLimitsCheck reports whether checkLimits would accept q for the same reasons for which it accepted other.
 func (q StageRequest) hasLimitsOf(other *stage) bool {
 	return q.NS == other.NS && q.Msg.GetEpoch() == other.Msg.GetEpoch() &&
 		slices.ContainsFunc(other.Msg.GetOps(), meta.ObeysLimits) &&

@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 )
 
-// joinEvery is how often the joiner looks at the partitions.
+// joinInterval is how often the joiner checks the partitions.
 const joinEvery = 200 * time.Millisecond
 
 // joiner makes this store the current one of its node in every partition. It waits until the log is applied to its
@@ -33,7 +33,7 @@ type joiner struct {
 
 	wrongKey      atomic.Bool // the log, read to its end, has named another member key
 	waitsForPeers atomic.Bool // see EmptyDisk
-	wasReplaced   atomic.Bool // this store has taken its place back from another data directory
+	wasReplaced   atomic.Bool // this store has rejoined after it was replaced by another data directory
 }
 
 // run returns when every partition is read and joined, or has stopped.
@@ -60,8 +60,8 @@ func (j *joiner) run(ctx context.Context) {
 	}
 }
 
-// askEnds adds the ends of the partitions that ends lacks. It leaves one out if the log has lost records that this
-// node has applied, because appending to such a log could hide the loss.
+// fetchEndOffsets adds the end offsets of the partitions that ends lacks. It leaves one out if the log has lost records
+// that this node has applied, because appending to such a log could hide the loss.
 func (j *joiner) askEnds(ctx context.Context, ends map[dsv.Partition]int64) {
 	var lacking []meta.Head
 	for _, p := range j.parts.all {
@@ -80,7 +80,7 @@ func (j *joiner) askEnds(ctx context.Context, ends map[dsv.Partition]int64) {
 	}
 }
 
-// complete marks a partition that is applied to its end, and joins it unless it is joined already.
+// markCaughtUp marks a partition as applied to its end, and joins it unless it is joined already.
 func (j *joiner) complete(p *part, joined bool) {
 	if mismatch := j.identity.checkMemberKey(j.parts.Config()); mismatch != nil {
 		// The node keeps running: dsvctl log rebuild may need its state, and a newer log may have its key.
@@ -90,9 +90,9 @@ func (j *joiner) complete(p *part, joined bool) {
 		return
 	}
 	p.complete.Store(true)
-	// The last JOIN may be applied at any moment, so the stores are read before joined is asked again. Another
-	// JOIN on top of the stores from before that moment is void. On top of later ones, it would replace this store
-	// by itself.
+	// This store's last JOIN may be applied at any moment, so the stores are read before joined is checked again. A
+	// further JOIN that builds on the stores from before that moment is void, which is harmless. One that built on
+	// later stores would replace this store with itself.
 	stores := p.stores.Load()
 	if !joined && stores != nil && !j.identity.joined(p.id) {
 		j.join(p, (*stores)[j.node])
@@ -107,7 +107,8 @@ func (j *joiner) finish(ctx context.Context) {
 	}
 }
 
-// join appends a JOIN with which this store follows before, unless one is under way or the store must not join.
+// join appends a JOIN by which this store succeeds the store before, unless a JOIN is under way or this store must not
+// join.
 func (j *joiner) join(p *part, before meta.Store) {
 	conf := p.conf.Load()
 	if conf == nil || j.identity.checkMemberKey(*conf) != nil || j.identity.replaced[p.id].Load() {
@@ -147,7 +148,7 @@ func (j *joiner) join(p *part, before meta.Store) {
 	}
 }
 
-// mayReplace reports whether this store may take the place of the one that the node had before. See EmptyDisk.
+// mayReplace reports whether this store may replace the one that the node had before. See EmptyDisk.
 func (j *joiner) mayReplace(before meta.Store) bool {
 	empty := j.shards.Filling() && j.shards.counts.shards.Load() <= 0
 	unexplained := before.Number > 0 && !j.identity.rekeyed && !j.identity.isFormer(before.ID)
@@ -184,7 +185,8 @@ func (j *joiner) detectWrongKey() *health.Finding {
 	return j.identity.checkMemberKey(j.parts.Config())
 }
 
-// detectReplaced finds the trace of a thief who had this node's shards repaired onto another disk, and has left.
+// detectReplaced reports that another data directory had joined as this node. An attacker may have had this node's
+// shards repaired onto that disk.
 func (j *joiner) detectReplaced() *health.Finding {
 	if !j.wasReplaced.Load() {
 		return nil

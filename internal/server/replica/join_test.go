@@ -66,8 +66,8 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 	})
 }
 
-// Who starts from a copy of a directory, or has a volume that another machine had, cannot know that the
-// process before has ended. So its store is a new owner.
+// Who starts from a copy of a directory, or has a volume that another machine had, cannot know that the process before
+// has ended. So its store counts as a holder change.
 func TestCopyOfADirectoryIsANewOwner(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
@@ -175,8 +175,8 @@ func TestRowsDoNotMove(t *testing.T) {
 	})
 }
 
-// A store that is empty again replays everything; what it held are holes, and
-// it answers no reader before its own JOIN.
+// A store that is empty again replays everything; the shards that it held are missing, and it answers no reader before
+// its own JOIN.
 func TestEmptyStoreReplays(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// Nodes take a state as it is. So whoever sends it to dsvctl puts no keys into it that nobody signed.
+// Nodes take a snapshot as it is. So whoever sends it to dsvctl puts no keys into it that nobody signed.
 func TestKeysInAState(t *testing.T) {
 	c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}})
 	n := c.Nodes[0]

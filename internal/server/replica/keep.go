@@ -19,13 +19,13 @@ import (
 )
 
 const (
-	// keepTrimmedFor is how long a shard is kept, and evictEvery how much longer it may take to remove it.
+	// trimmedRetention is how long a shard is kept, and evictInterval how much longer it may take to remove it.
 	keepTrimmedFor = time.Hour
 	evictEvery     = 5 * time.Minute
 	// defaultKeptBytes is the most bytes of kept shards. Each counts for at least minKeptBytes, which bounds their number.
 	defaultKeptBytes = 256 << 20
 	minKeptBytes     = 1 << 10
-	// evictAtOnce is how many kept shards one store transaction looks at.
+	// evictBatchSize is how many kept shards one store transaction checks.
 	evictAtOnce = 256
 )
 
@@ -34,7 +34,8 @@ type keptShards struct {
 	maxBytes int64
 	bytes    atomic.Int64
 	lastTrim atomic.Int64 // µs
-	// unseen has for each partition the offset of a trim for which this store has kept nothing and noted no gap, or 0.
+	// unseenTrims has for each partition the offset of a trim for which this store has kept nothing and noted no gap,
+	// or 0.
 	unseen []int64
 
 	evicting sync.Mutex
@@ -129,7 +130,7 @@ func dropMaybeKept(tx store.Txn, ref state.ShardRef, out *shardChanges) error {
 	return dropDestroyed(tx, ref.Set, out)
 }
 
-// evictKept removes the kept shards whose time is over, and the oldest ones if their room is nearly used up.
+// evictKept removes the kept shards that have expired, and the oldest ones if their quota is nearly used up.
 func (s *Shards) evictKept(ctx context.Context, now time.Time) error {
 	s.kept.evicting.Lock()
 	defer s.kept.evicting.Unlock()
@@ -169,7 +170,7 @@ func (s *Shards) evictKept(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// oldestBeyondRoom returns the time up to which kept shards must go, so that a quarter of their room is free.
+// evictionCutoff returns the time up to which kept shards must be evicted to free a quarter of their quota.
 func (s *Shards) oldestBeyondRoom(tx store.Txn) (time.Time, error) {
 	type entry struct{ since, bytes int64 }
 	var all []entry
@@ -193,7 +194,7 @@ func (s *Shards) oldestBeyondRoom(tx store.Txn) (time.Time, error) {
 	return time.Time{}, nil
 }
 
-// evictIn removes the kept shards of a partition for which goes is true.
+// evictIn removes the kept shards of a partition for which shouldEvict is true.
 func (s *Shards) evictIn(ctx context.Context, p dsv.Partition, goes func(state.KeptShard) bool) error {
 	page := store.Page{Limit: evictAtOnce}
 	for more := true; more; {
@@ -239,8 +240,8 @@ func (s *Shards) evictSome(
 	})
 }
 
-// evict removes a kept shard, unless its version is back. An earlier release leaves the note when it installs the
-// older snapshot of a rebuilt log.
+// evict removes a kept shard, unless its version is no longer destroyed. That can happen because an earlier release
+// leaves the note when it installs the older snapshot of a rebuilt log.
 func evict(tx store.Txn, k state.KeptShard, out *shardChanges) error {
 	if err := unkeep(tx, k, out); err != nil {
 		return err

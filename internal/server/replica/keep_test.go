@@ -27,7 +27,7 @@ func withTrimming(t *testing.T, f func(t *testing.T, c *trimming)) {
 	})
 }
 
-// do commits operations, and returns their transaction and offset. Without stageAt, all nodes stage it.
+// do commits operations, and returns their transaction and offset. Without stageAt, all nodes prepare it.
 func (c *trimming) do(ops []core.Op, stageAt ...int) (*core.Hand, int64) {
 	for i := range ops {
 		if ops[i].Kind == metapb.OpKind_PUT {

@@ -6,8 +6,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// latches are locks, one for each transaction. Stage, Abort and the applier hold the latch of a transaction while they
-// change its rows. Callers get a latch in the order in which they came, so no flood of requests keeps the applier
+// latches are locks, one for each transaction. Prepare, Abort and the applier hold the latch of a transaction while
+// they change its rows. Callers get a latch in the order in which they came, so no flood of requests keeps the applier
 // waiting. The applier queues for all its latches in one step, so there is no deadlock.
 type latches struct {
 	mu   sync.Mutex

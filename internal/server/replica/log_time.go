@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	// sameClocks is by how much two clocks may differ and still agree.
+	// clockTolerance is by how much two clocks may differ and still agree.
 	sameClocks = 10 * time.Second
-	// appendTimeAge is how long the newest record of a partition tells what its broker's clock shows.
+	// appendTimeAge is how long the append time of a partition's newest record counts as its broker's present time.
 	appendTimeAge = time.Second
 )
 
-// othersLead returns how far the median of all nodes' clocks is ahead of this node's. Of two in the middle it takes the
-// later one, by which less is refused.
+// peerClockLead returns how far the median of all nodes' clocks is ahead of this node's clock. Of two middle values it
+// takes the later one, which leads to fewer refusals.
 func othersLead(reports []*wire.Info) time.Duration {
 	leads := []time.Duration{0}
 	for _, report := range reports {
@@ -40,7 +40,8 @@ func othersLead(reports []*wire.Info) time.Duration {
 	return median
 }
 
-// LogClock compares the log's time with the clocks of the nodes, and refuses what would be wrong by it.
+// LogClock compares the log's time with the clocks of the nodes, and refuses requests whose result would be wrong
+// because the log's time is ahead.
 type LogClock struct {
 	db       *Database
 	parts    *Partitions
@@ -61,8 +62,8 @@ func (c *LogClock) ClockAhead(t int64) time.Duration {
 	return lead
 }
 
-// learnAppendTime appends a TICK to a quiet partition, since only a record shows that a broker's clock has jumped.
-// If none comes soon, the caller goes by the last record.
+// refreshAppendTime runs a barrier in a quiet partition, since only a new record shows that a broker's clock has
+// jumped. If the barrier does not pass soon, the caller uses the time of the last record.
 func (c *LogClock) learnAppendTime(ctx context.Context, p dsv.Partition) {
 	if c.parts.Idle(p) < appendTimeAge {
 		return
@@ -72,12 +73,13 @@ func (c *LogClock) learnAppendTime(ctx context.Context, p dsv.Partition) {
 	_, _ = c.appender.Barrier(ctx, p)
 }
 
-// CheckWriteTime refuses a write to which the log's time would give a wrong expiry or verdict.
+// CheckWriteTime refuses a write to which the log's time would give a wrong expiry or outcome.
 func (c *LogClock) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
 	misjudgedAt := func(t int64) (dsv.Key, error) {
 		return Read(c.db, func(tx store.Txn) (dsv.Key, error) { return p.MisjudgedKey(tx, c.agreedNow(), t) })
 	}
-	if c.parts.Idle(p.Tx.Partition) >= appendTimeAge { // A jump may be unseen, which matters if any jump would harm this write.
+	// The clock may have jumped unnoticed. That matters only if a jump would affect this write.
+	if c.parts.Idle(p.Tx.Partition) >= appendTimeAge {
 		key, err := misjudgedAt(math.MaxInt64)
 		if err != nil || key.IsZero() {
 			return err
@@ -104,7 +106,7 @@ func (c *LogClock) CheckReadTime(tx store.Txn, path dsv.Path, at time.Time) erro
 	return request.ClockAhead("it is not known which version " + path.Key.String() + " had at that time")
 }
 
-// CheckHistoryTime refuses a question about what has changed in a partition since some time, while its time is ahead.
+// CheckHistoryTime refuses a query for what has changed in a partition since some time, while its time is ahead.
 func (c *LogClock) CheckHistoryTime(tx store.Txn, p dsv.Partition) error {
 	head, err := meta.ReadHead(tx, p)
 	if err != nil || !meta.IsAhead(head.T, c.agreedNow()) {

@@ -14,7 +14,7 @@ func (id *StoreIdentity) Endorse(pass []byte) []byte {
 	return proof.Sign(id.keys.Sign, proof.Pass, id.clusterID, pass)
 }
 
-// EndorseRenewal signs a token's accessor and new end with the key of this store.
+// EndorseRenewal signs a token's accessor and new expiry with the key of this store.
 func (id *StoreIdentity) EndorseRenewal(renewal []byte) []byte {
 	return proof.Sign(id.keys.Sign, proof.Renewal, id.clusterID, renewal)
 }
@@ -37,7 +37,7 @@ func (ps *Partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {
 	return settled
 }
 
-// PutOwn durably writes rows that are this node's own, and follow from no record.
+// PutLocal durably writes rows that belong to this node alone, and are not derived from the log.
 func (db *Database) PutOwn(ctx context.Context, rows ...store.Row) error {
 	return db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
 		for _, row := range rows {
@@ -49,7 +49,7 @@ func (db *Database) PutOwn(ctx context.Context, rows ...store.Row) error {
 	})
 }
 
-// DeleteOwn removes rows of PutOwn, also on a full disk. A power cut may bring them back.
+// DeleteLocal removes rows that PutLocal wrote, even on a full disk. A power cut may bring them back.
 func (db *Database) DeleteOwn(ctx context.Context, keys ...[]byte) error {
 	return db.transact(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
 		for _, key := range keys {

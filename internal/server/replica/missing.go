@@ -10,14 +10,15 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// maxReported is how many reports of lost shards can wait. A report that does not fit is repeated by the next read.
+// maxReported is how many reports of missing shards can wait. A report that does not fit is repeated by the next read.
 const maxReported = 256
 
 func refOf(v meta.Version) state.ShardRef {
 	return state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}
 }
 
-// reportLost has this node's shard of a version noted as missing, unless it is already. It does not block.
+// reportMissing queues this node's shard of a version to be noted as missing, unless it is noted already. It does not
+// block.
 func (s *Shards) reportLost(tx store.Txn, v meta.Version) {
 	if !state.Absent(tx, state.MissingKey(v.ShareSet)) {
 		return
@@ -28,7 +29,7 @@ func (s *Shards) reportLost(tx store.Txn, v meta.Version) {
 	}
 }
 
-// noteMissingLoop stores what reportLost reports.
+// noteMissingLoop stores what reportMissing has queued.
 func (s *Shards) noteMissingLoop(ctx context.Context) {
 	for {
 		select {
@@ -74,7 +75,7 @@ func (s *Shards) putMissing(tx store.Txn, m state.MissingShard, out *shardChange
 	return tx.Put(state.MissingKey(m.Set), m.Encode())
 }
 
-// lookFor looks for this node's shard of a version. It returns the zero MissingShard if the shard is good, or should
+// inspectShard checks this node's shard of a version. It returns the zero MissingShard if the shard is good, or should
 // not be here. Otherwise noted reports whether the loss is stored already.
 func (s *Shards) lookFor(tx store.Txn, ref state.ShardRef) (m state.MissingShard, noted bool, err error) {
 	v, ok, err := meta.LookupVersion(tx, s.parts.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
@@ -108,7 +109,7 @@ func (s *Shards) lookFor(tx store.Txn, ref state.ShardRef) (m state.MissingShard
 	}, false, nil
 }
 
-// DueForRepair returns this node's shard of a version if that is lost and its repair is due.
+// DueForRepair returns this node's shard of a version if that shard is missing and its repair is due.
 func (s *Shards) DueForRepair(ref state.ShardRef) (m state.MissingShard, due bool, err error) {
 	err = s.db.View(func(tx store.Txn) (err error) {
 		m, _, err = s.lookFor(tx, ref)
@@ -161,7 +162,7 @@ func (s *Shards) Postpone(ctx context.Context, wait time.Duration, missing ...st
 	})
 }
 
-// Repaired is a lost shard of this node that was regenerated.
+// Repaired is a shard of this node that was missing, with its recovered bytes.
 type Repaired struct {
 	state.ShardRef
 	Shard []byte
@@ -196,7 +197,7 @@ func putRepaired(tx store.Txn, ref state.ShardRef, row []byte, out *shardChanges
 		return err
 	}
 	out.missing -= int64(notes)
-	// The note goes when the shards of a destroyed version go. So only without a note must the version be checked.
+	// The note is removed when a version is destroyed. So the version must be checked only if there was no note.
 	if notes == 0 {
 		v, ok, err := meta.LookupVersion(tx, ref.Set.Tx.Partition, ref.Path, ref.Version)
 		if err != nil || !ok || v.Destroyed {

@@ -12,11 +12,11 @@ import (
 const (
 	// eventBuffer has room for all events of one transaction: some void COMMITs, and the decision.
 	eventBuffer = 8
-	// touchCounters is how many counters the namespaces of a partition share. A cluster may have only one partition.
+	// changeSlots is how many slots the namespaces of a partition share. A cluster may have only one partition.
 	touchCounters = 4096
 )
 
-// Event tells a coordinator what an applied record did to its transaction.
+// Event tells a gateway what an applied record did to its transaction.
 type Event struct {
 	Tx       dsv.TxID
 	Decided  *meta.Decision // nil if the COMMIT was void
@@ -42,8 +42,8 @@ func newNotifier(parts *Partitions) *Notifier {
 	}
 }
 
-// Follow returns the events of one transaction from now on, until stop is called. Only the transaction's coordinator
-// may call it. If the channel is full, events are dropped, but never the decision.
+// Subscribe returns the events of one transaction from now on, until stop is called. Only the transaction's gateway may
+// call it. If the channel is full, events are dropped, but never the decision.
 func (n *Notifier) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
 	c := make(chan Event, eventBuffer)
 	n.mu.Lock()
@@ -56,7 +56,7 @@ func (n *Notifier) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
 	}
 }
 
-// deliver passes events to their followers. It does not block.
+// deliver passes events to their subscribers. It does not block.
 func (n *Notifier) deliver(events []Event) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -81,15 +81,16 @@ func (n *Notifier) noteCommits(events []Event) {
 	}
 }
 
-// Touched returns an offset after which this node has applied no change of a namespace. It reads no row.
+// LastChange returns an offset after which this node has applied no change of a namespace. It reads no row.
 func (n *Notifier) Touched(ns dsv.Namespace) int64 {
 	return max(n.touchedAt(ns).Load(), n.parts.part(n.parts.PartitionOf(ns)).first)
 }
 
-// touchSeed is random, so that nobody can choose a namespace whose watch shows the writes to a foreign one.
+// changeSeed is random, so that nobody can choose a namespace whose watch reveals the writes to somebody else's.
 var touchSeed = maphash.MakeSeed()
 
-// touchedAt returns a counter that some namespaces of one partition share.
+// changeSlot returns the slot with the offset of a namespace's last change. Several namespaces of a partition may share
+// it.
 func (n *Notifier) touchedAt(ns dsv.Namespace) *atomic.Int64 {
 	return &n.touched[n.parts.PartitionOf(ns)][maphash.String(touchSeed, ns.String())%touchCounters]
 }

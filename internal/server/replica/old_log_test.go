@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// The log was made anew on other brokers while this node and the old ones were off. A revocation
-// through it would be lost, so it must refuse callers. Fewer than k others could lie.
+// The log was rebuilt on other brokers while this node and the old ones were off. A revocation through it would be
+// lost, so it must refuse callers. Fewer than k others could lie.
 func TestANodeOnAnOldLogRefuses(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		rep, later := c.Nodes[0].Rep, &wire.Info{Positions: []*wire.Position{{Offset: dsv.LogPlaces + 7}}}

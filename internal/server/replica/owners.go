@@ -18,20 +18,22 @@ import (
 )
 
 const (
-	// While a change is not confirmed, the pause between two polls doubles from askAgain up to askRarely.
+	// While a change is not confirmed, the backoff between two polls doubles from minBackoff up to maxBackoff.
 	askAgain  = 50 * time.Millisecond
 	askRarely = time.Second
-	// askFor is how long a member may take to answer. That pause is added, because the member may be far away.
+	// pollTimeout is how long a member may take to respond. The current backoff is added to it, because the member may
+	// be far away.
 	askFor = 300 * time.Millisecond
-	// ownersWait is how long a stage waits for the confirmation at most.
+	// confirmTimeout is the longest that Prepare waits for a holder change to be confirmed.
 	ownersWait = time.Second
 )
 
-// ErrOwners refuses to acknowledge a stage while a change of holders is not confirmed.
+// ErrHoldersUnconfirmed refuses to acknowledge a PREPARE while a holder change is not confirmed.
 var ErrOwners = retryLater("a disk, a member or a key has changed, and too few nodes have confirmed that: " +
 	"dsvctl status shows which are off or slow. Start those, or replace them")
 
-// ownerTracker learns when enough members have applied a change of a partition's holders or of their stores.
+// holderTracker learns when enough members have applied a holder change: a change of a partition's holders, or of their
+// stores.
 //
 // The process of a replaced store may run on for a while, and answer readers that have not seen the replacement
 // either. So after a change a store acknowledges nothing until the change is confirmed: at most k-1 of the stores
@@ -44,7 +46,7 @@ type ownerTracker struct {
 	identity *StoreIdentity
 
 	confirmed []atomic.Int64 // by partition: all changes up to this offset are confirmed
-	changed   chan struct{}  // has an element after a change
+	changed   chan struct{}  // is signaled after a change
 }
 
 func newOwnerTracker(e *env, tasks *Tasks, db *Database, parts *Partitions, identity *StoreIdentity) *ownerTracker {
@@ -133,7 +135,7 @@ func (o *ownerTracker) run(ctx context.Context, peers Peers) {
 	}
 }
 
-// ownersPoll is the question about one partition: its newest change, and the holders and stores after that change.
+// holderPoll is the state of a poll for one partition: its newest change, and the holders and stores after that change.
 // A holder that leaves during the poll still counts in it.
 type ownersPoll struct {
 	newest  int64
@@ -208,8 +210,8 @@ func (o *ownerTracker) report() []*wire.Owners {
 	return report
 }
 
-// Unjoined reports whether a member says that a partition lacks the JOIN of its store, as it does after a crash. It
-// then neither confirms reads nor acknowledges writes there. The report may be nil.
+// Unjoined reports whether a member has reported that a partition lacks the JOIN of its store, as it does after a
+// crash. It then neither confirms reads nor acknowledges writes there. The report may be nil.
 func Unjoined(report *wire.Info, p dsv.Partition) bool {
 	owners := report.GetOwners()
 	return int(p) < len(owners) && owners[p].GetApplied() < 0
@@ -249,12 +251,12 @@ func (o *ownerTracker) storeConfirmed(ctx context.Context, polls []ownersPoll) e
 // member reports the newest change as confirmed, that is enough. Otherwise it counts the stores that could still
 // answer a read without naming the change:
 //
-// A holder is "behind" if it has not reported the newest change. A store is "replaced" if it was ended or replaced
+// A holder is "behind" if it has not reported the newest change. A store is "replaced" if it was retired or replaced
 // after the last confirmed change: its process may still run and cannot be asked, and its successor cannot speak for
 // it. While that successor has not reported later changes, the holder counts as behind instead.
 //
-// The change is confirmed if the two counts add up to less than k. It is also confirmed if no holder is behind, or
-// replacing k stores at once would block writes for ever.
+// The change is confirmed if the two counts add up to less than k. It is also confirmed if no holder is behind, because
+// otherwise replacing k stores at once would block writes for ever.
 func (q ownersPoll) confirmedUpTo(known int64, members []dsv.NodeID, k int) int64 {
 	for _, m := range members {
 		known = max(known, q.answers[m].GetKnown())

@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// digestEvery is the distance between the offsets at which nodes that are far apart compare their digests.
-	// As many of the newest digests are kept for nodes that are near.
+	// digestInterval is the distance between the offsets at which a node keeps a digest, to compare itself with nodes
+	// that are far behind or ahead. For nodes that are close, it also keeps the digests of the newest digestInterval
+	// offsets.
 	digestEvery = 256
-	// keepDigests is how many of those distant digests are kept, so that a node that is behind can be compared.
+	// keepDigests is how many of the periodic digests are kept, so that a node that is behind can be compared.
 	keepDigests = 16
 )
 
@@ -25,7 +26,8 @@ var (
 		"if the log has a checkpoint, this node takes it by itself"}
 )
 
-// part is the state of one partition in memory. All of it can be read again from the store, the log and the peers.
+// partitionState is the state of one partition in memory. All of it can be read again from the store, the log and the
+// peers.
 type part struct {
 	id       dsv.Partition
 	conf     atomic.Pointer[meta.Config]               // nil before the first CONFIG
@@ -46,7 +48,7 @@ type part struct {
 	first     int64         // the offset of the head at the start; constant afterwards
 	next      chan struct{} // is closed with the next head; nil while nobody waits
 	others    comparison
-	recent    [digestEvery]digestAt // the digests of the newest offsets, each at its remainder
+	recent    [digestEvery]digestAt // the digests of the newest offsets, indexed modulo digestInterval
 	digestAt  int64                 // the newest applied offset that is divisible by digestEvery
 	digests   map[int64][32]byte    // the digests of the newest keepDigests such offsets
 }

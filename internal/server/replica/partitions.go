@@ -75,7 +75,7 @@ func (ps *Partitions) PartitionOf(ns dsv.Namespace) dsv.Partition {
 // Tokens returns the active tokens.
 func (ps *Partitions) Tokens() *auth.TokenSet { return ps.cache.Settings() }
 
-// Head returns the position and the clocks of a partition.
+// Head returns the offset and the clocks of a partition.
 func (ps *Partitions) Head(p dsv.Partition) meta.Head { return ps.part(p).headNow() }
 
 // Applied returns the newest applied offset of a partition, which is -1 before the first record.
@@ -93,7 +93,7 @@ func (ps *Partitions) WaitApplied(ctx context.Context, pos dsv.Position) error {
 // maxSettingsWait is how long AwaitSettings waits at most.
 const maxSettingsWait = 5 * time.Second
 
-// AwaitSettings waits until this node has a revision of the settings that another node has gone by.
+// AwaitSettings waits until this node has a revision of the settings that another node has used.
 func (ps *Partitions) AwaitSettings(ctx context.Context, revision uint64) error {
 	if err := ps.health.CanAuthenticate(); err != nil || ps.Tokens().Revision() >= revision {
 		return err
@@ -161,7 +161,7 @@ func (ps *Partitions) ConfigOf(p dsv.Partition) *meta.Config {
 	return cmp.Or(ps.part(p).conf.Load(), &noConfig)
 }
 
-// ControlEpoch returns the epoch of the CONFIG that is in force in the control topic.
+// ControlEpoch returns the epoch of the active CONFIG of the control topic.
 func (ps *Partitions) ControlEpoch() uint64 { return ps.ConfigOf(commitlog.Control).Epoch }
 
 // Config returns the newest CONFIG of any partition, which is the zero Config before the first one.
@@ -266,8 +266,8 @@ func (ps *Partitions) stopForPeers(p *part, stop state.Stop) {
 	}
 }
 
-// Ended reports whether this node has applied a partition to the end of a closed log. Later records are in
-// another log.
+// LogClosed reports whether this node has applied a partition to the end of a closed log. Later records are in another
+// log.
 func (ps *Partitions) Ended(p dsv.Partition) bool { return ps.closesLog(ps.ConfigOf(p)) }
 
 // closesLog reports whether a CONFIG is the last record of the log that this node reads.
@@ -287,14 +287,14 @@ func (ps *Partitions) readsKafka(p *part) bool {
 	return p.complete.Load() && !p.stopped() && !ps.env.log.Silent(p.id)
 }
 
-// logLost reports whether this process is done with its log: the topics are gone, or every partition has stopped
-// or ended.
+// logLost reports whether this process is done with its log: the topics are gone, or every partition has stopped or is
+// closed.
 func (ps *Partitions) logLost() bool {
 	running := func(p *part) bool { return !p.stopped() && !ps.Ended(p.id) }
 	return ps.env.log.Gone() != "" || !slices.ContainsFunc(ps.all, running)
 }
 
-// leaveIfClosed leaves a closed log once every partition has ended or stopped. From then on it is as if the topics
+// leaveIfClosed leaves a closed log once every partition is closed or has stopped. From then on it is as if the topics
 // were gone.
 func (ps *Partitions) leaveIfClosed() {
 	if ps.logLost() && ps.anyEnded() {
@@ -302,7 +302,7 @@ func (ps *Partitions) leaveIfClosed() {
 	}
 }
 
-// ReadingBacklog reports whether the log is giving this node records that it had before the start.
+// ReadingBacklog reports whether this node is still receiving records that were in the log before it started.
 func (ps *Partitions) ReadingBacklog() bool {
 	return slices.ContainsFunc(ps.all, func(p *part) bool {
 		return !p.complete.Load() && !ps.env.log.Silent(p.id) && !ps.Ended(p.id)

@@ -9,14 +9,14 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// placement is one result of meta.PartitionOf.
+// cachedPartition is one result of meta.PartitionOf.
 type placement struct {
 	namespace  string
 	partitions int
 	partition  dsv.Partition
 }
 
-// placements caches recent results, since each layer that a request passes asks again.
+// partitionCache holds recent results, since each layer that a request passes asks again.
 var placements [1024]atomic.Pointer[placement]
 
 // cachedPartitionOf is meta.PartitionOf.

@@ -10,7 +10,7 @@ import (
 // rememberedPrepares is how many of the newest PREPAREs are kept. Each has meta.MaxGroupedPrepare bytes at most.
 const rememberedPrepares = 512
 
-// prepares keeps the PREPAREs of staged groups, so that the applier need not decode and hash them again.
+// prepareCache keeps the PREPAREs of staged groups, so that the applier need not decode and hash them again.
 type prepares struct {
 	byBytes *lru.Cache[string, *meta.Prepare]
 }
@@ -21,7 +21,7 @@ func newPrepares() prepares {
 
 func (ps prepares) remember(p *meta.Prepare) { ps.byBytes.Add(string(p.Bytes), p) }
 
-// read is meta.ReadPrepare. The result may be shared, and must not be changed.
+// read is meta.ReadPrepare with the cache in front. The result may be shared, and must not be changed.
 func (ps prepares) read(b []byte) *meta.Prepare {
 	if p, ok := ps.byBytes.Peek(string(b)); ok {
 		return p

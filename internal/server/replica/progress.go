@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// ProgressGossip tells gossip how far this node has applied the log, and keeps what gossip says of the voters. Any
-// member can forge gossip, so it only starts pulls.
+// ProgressGossip supplies gossip with how far this node has applied the log, and keeps what gossip reports about the
+// voters. Any member can forge gossip, so it serves only to start pulls.
 type ProgressGossip struct {
 	parts *Partitions
 
@@ -32,7 +32,7 @@ func (g *ProgressGossip) Progress() []*wire.Progress {
 	})
 }
 
-// HearProgress takes what a member has gossiped about some partitions. It does not block.
+// ObserveProgress takes what a member has gossiped about some partitions. It does not block.
 func (g *ProgressGossip) HearProgress(from dsv.NodeID, progress []*wire.Progress) {
 	for _, at := range progress {
 		if p := g.parts.find(at.GetPartition()); p != nil {
@@ -61,7 +61,7 @@ func (g *ProgressGossip) hear(p dsv.Partition, from dsv.NodeID, at *wire.Progres
 	}
 }
 
-// of returns the highest offset of p that k voters have applied or -1, and how many voters read p from Kafka.
+// summary returns the highest offset of p that k voters have applied or -1, and how many voters read p from Kafka.
 func (g *ProgressGossip) of(p dsv.Partition) (ahead int64, readers int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

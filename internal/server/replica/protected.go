@@ -19,8 +19,9 @@ func (ps *Partitions) Protected() dsv.Protected {
 	return newest.Protected
 }
 
-// checkProtection refuses a stage on the wrong side of the protected prefixes. conf is the CONFIG of the stage's epoch.
-// This cannot be decided with the caller's rights, because the holder may reach that epoch only afterwards.
+// checkProtection refuses an ordinary write under a protected prefix, and an end-to-end write of a value outside of
+// one. conf is the CONFIG of the PREPARE's epoch. This cannot be checked together with the caller's rights, because the
+// holder may reach that epoch only afterwards.
 func (s *Shards) checkProtection(q StageRequest, conf *meta.Config) error {
 	check, protected := checkOrdinaryOp, s.parts.Protected()
 	if q.EndToEnd {
@@ -63,7 +64,7 @@ func movedTo(o *metapb.Op) dsv.Namespace {
 }
 
 // checkFetcher refuses an ordinary caller under a protected prefix. Call it after the snapshot is taken: a shard that
-// was staged under the protection is then never judged by the list from before it.
+// was staged under the protection is then never checked against an older list of prefixes.
 func (s *Shards) checkFetcher(q FetchRequest) error {
 	aboutMounts := q.Mounts && q.Path.Key.IsZero()
 	if q.EndToEnd || aboutMounts {

@@ -16,16 +16,16 @@ import (
 )
 
 const (
-	// pullEvery is how often the puller decides which partitions to pull, and the pause after a failed pull.
+	// pullInterval is how often the puller decides which partitions to pull, and how long it waits after a failed pull.
 	pullEvery = 200 * time.Millisecond
 	// firstPullAfter gives a starting node the time to connect to Kafka.
 	firstPullAfter = 2 * time.Second
-	// kafkaFirst is how long a Kafka that answers may take to deliver a record that k voters have.
+	// kafkaGrace is how long a Kafka that answers may take to deliver a record that k voters have.
 	kafkaFirst = time.Second
 	// pullTimeout bounds one pull, which may have to cross a slow link.
 	pullTimeout = 5 * time.Second
-	// shortPullWait is the wait of a pull that lacks the room for some records, and the least time between two pulls
-	// that bring none.
+	// shortPullWait is how long a voter may hold a pull that has no room for the records of some partition. It is also
+	// the least time between two pulls that return no records.
 	shortPullWait = 50 * time.Millisecond
 	// maxAgreedBytes is how many bytes of records may wait for the applier before the puller asks for no more.
 	maxAgreedBytes = 8 << 20
@@ -50,7 +50,7 @@ type puller struct {
 	health   *health.Monitor
 	progress *ProgressGossip
 
-	active atomic.Bool // pulls is not empty; a healthy node's feed looks at nothing else
+	active atomic.Bool // pulls is not empty; on a healthy node the feed checks nothing else
 
 	mu     sync.Mutex
 	pulls  map[dsv.Partition]*pull
@@ -75,7 +75,7 @@ type pull struct {
 	tally
 	voters  []dsv.NodeID
 	answers map[dsv.NodeID]pullAnswer
-	offered goal // Kafka's time to deliver the first agreed record
+	offered goal // by when Kafka must deliver the first agreed record
 }
 
 // run starts and ends the pulls until ctx ends.
@@ -94,8 +94,8 @@ func (pl *puller) run(ctx context.Context, peers Peers) {
 	}
 }
 
-// needsPull reports whether other members may have records of p that Kafka does not deliver. starving is the time
-// for the next record while k voters are ahead, which the caller keeps between calls.
+// needsPull reports whether other members may have records of p that Kafka does not deliver. nextRecord is the deadline
+// for the next record while k voters are ahead. The caller keeps it between calls.
 func (pl *puller) needsPull(p *part, starving *goal) bool {
 	if !pl.mayPull(p) {
 		return false
@@ -176,7 +176,7 @@ func (pl *puller) isEligible(in *pull, v *voter) bool {
 	return slices.Contains(in.voters, v.node) && slices.ContainsFunc(v.stores, isCurrent)
 }
 
-// askVoter pulls from one member, for as long as that votes in a partition that is being pulled.
+// pollVoter pulls from one member, for as long as that member is a voter in a partition that is being pulled.
 func (pl *puller) askVoter(ctx context.Context, node dsv.NodeID, peers Peers) {
 	for turn := 0; ctx.Err() == nil; turn++ {
 		q := pl.nextRequest(node, turn)
@@ -232,7 +232,7 @@ func (pl *puller) nextRequest(node dsv.NodeID, turn int) *wire.Pull {
 	return q
 }
 
-// take counts a voter's answer to q, and reports whether that has brought new votes.
+// handleResponse counts a voter's response to q, and reports whether that has brought new votes.
 func (pl *puller) take(by *voter, q *wire.Pull, answer *wire.Pulled) (voted bool) {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// answerCountsFor is how long a voter's answer shows that this node keeps up.
+// pullStatusTTL is how long a voter's response counts as evidence that this node keeps up.
 const answerCountsFor = 3 * time.Second
 
 // Why a node that does not read Kafka cannot keep up through its peers.
@@ -23,11 +23,11 @@ var (
 // errThroughPeers is the cause of health.LogThroughPeers.
 var errThroughPeers = errors.New("this node does not read Kafka, and keeps up through its peers; other nodes take the writes")
 
-// pullAnswer is what a voter's last answer says about a partition.
+// pullStatus summarizes a voter's last response for one partition.
 type pullAnswer struct {
 	at       time.Time
 	evicted  bool
-	supplies bool // it reads Kafka at or past this node's position, and can send what follows
+	supplies bool // it reads Kafka at or past this node's offset, and can send what follows
 }
 
 func pullAnswerOf(wanted *wire.PullRange, got *wire.PulledRange) pullAnswer {
@@ -83,8 +83,8 @@ func (pl *puller) lostInKafka(p *part) bool {
 	return (trimmed || p.lossReported.Load()) && pl.obstacle(p) != nil
 }
 
-// Stalled reports whether a member says that it acknowledges no writes. One that pulls does acknowledge them. It sets
-// the field all the same, so that nodes of release 0.4 do not rely on it.
+// Stalled reports whether a member says that it acknowledges no writes. One that pulls does acknowledge them. Such a
+// member sets Info.Stalled all the same, so that nodes of release 0.4 do not rely on it.
 func Stalled(report *wire.Info) bool { return report.GetStalled() && !report.GetThroughPeers() }
 
 // Pulling reports whether a partition keeps up through the peers, while this node cannot read it from Kafka or
@@ -100,8 +100,8 @@ func (f *Freshness) throughPeers() bool {
 	return slices.ContainsFunc(f.parts.all, pulling) && !slices.ContainsFunc(f.parts.all, stuck)
 }
 
-// watchCut notes since when p gets records neither from Kafka nor from the peers, although k voters read it from
-// Kafka. It goes only by what they say on the peer connections, because gossip can be forged.
+// trackCutOff notes since when p gets records neither from Kafka nor from the peers, although k voters read it from
+// Kafka. It relies only on what they report over the peer connections, because gossip can be forged.
 func (pl *puller) watchCut(p *part) {
 	starved := p.behind() && pl.parts.Idle(p.id) >= maxBehind && !pl.health.Has(health.StopsApplying)
 	alone := (starved || pl.log.Silent(p.id)) && int(p.readers.Load()) >= pl.quorum.K

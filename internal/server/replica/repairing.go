@@ -28,12 +28,12 @@ func (f *FirstDue) Merge(other FirstDue) {
 	}
 }
 
-// dueTracker knows when the first missing shard is due. It is in memory, because Info must answer while the disk
-// hangs. The time is too early once that shard has come, until the next survey or until none is missing.
+// dueTracker knows when the first missing shard is due. It is in memory, because Info must answer while the disk hangs.
+// Once that shard is repaired, the time stays too early until the next RescanDue, or until no shard is missing.
 type dueTracker struct {
 	mu          sync.Mutex
 	first       FirstDue
-	sinceSurvey FirstDue // of the shards that were noted since the last survey began
+	sinceSurvey FirstDue // of the shards that were noted since the last RescanDue began
 }
 
 // countMissing changes the number of missing shards. noted has the times of the new ones.
@@ -50,8 +50,8 @@ func (s *Shards) countMissing(change int64, noted FirstDue) {
 	}
 }
 
-// Survey runs scan, which goes through all missing shards, and learns from it when the first is due. Only one may run
-// at a time.
+// RescanDue runs scan, which goes through all missing shards, and learns from it when the first is due. Only one may
+// run at a time.
 func (s *Shards) Survey(scan func() FirstDue) {
 	s.due.mu.Lock()
 	s.due.sinceSurvey = FirstDue{}

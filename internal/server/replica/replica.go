@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Config configures a Replica. The functions, Home, KeepLog and Logger are optional.
+// Config configures a Replica. The functions, LocationID, LogRetention and Logger are optional.
 type Config struct {
 	Node        dsv.NodeID
 	ClusterID   string
@@ -31,7 +31,7 @@ type Config struct {
 	RowKey    dsv.Secret // 32 bytes, derived from the node's root key, that encrypt the shards
 	MemberKey dsv.Secret // the 32-byte seed of the key that CONFIG has for this node
 
-	// StagedBytes is the most bytes of staged shards. Further stages are refused.
+	// StagedBytes is the most bytes of staged shards. Further PREPAREs are refused.
 	StagedBytes int64
 	// KeptBytes is the most bytes of trimmed shards that are kept for backups. With 0 it is 256 MiB.
 	KeptBytes int64
@@ -43,20 +43,21 @@ type Config struct {
 	// Clean means that the store is new or was closed cleanly. Otherwise it gets a new id, and all its rows are
 	// checked.
 	Clean bool
-	// Home says where the store lies. If Home has changed and the store is not Clean, a process may still run on
-	// the directory that this one was copied from.
+	// LocationID identifies where the store lies. If it has changed and the store is not Clean, a process may still run
+	// on the directory that this one was copied from.
 	Home string
-	// Checked is called when all rows are checked. Until then the store must not count as Clean, however often it
-	// is opened and closed.
+	// OnChecked is called when all rows are checked. Until then the store must not count as Clean, however often it is
+	// opened and closed.
 	Checked func()
 
-	// Changed is called with the CONFIG that the store has, and then with each newer one. It must not block.
+	// OnConfig is called with the CONFIG that the store has, and then with each newer one. It must not block.
 	Changed func(meta.Config)
-	// Room reports whether the disk has space for new writes, and for the records that come until those end.
+	// HasRoom reports whether the disk has space for new writes, and for the records that arrive until those writes are
+	// decided.
 	Room func() bool
-	// Hangs reports whether a write has waited seconds for the disk.
+	// DiskStalled reports whether a write has waited seconds for the disk.
 	Hangs func() bool
-	// Filled returns the other members that have their shards, as far as this node has heard. If it is nil, an
+	// FilledPeers returns the other members that have their shards, as far as this node has heard. If it is nil, an
 	// empty store joins without waiting for them. See EmptyDisk.
 	Filled func() []dsv.NodeID
 }
@@ -154,7 +155,7 @@ func New(cfg Config) (*Replica, error) {
 	return r, nil
 }
 
-// assemble makes the parts that stand on the partitions and the identity. Each depends only on earlier ones.
+// assemble makes the parts that depend on the partitions and the identity. Each depends only on earlier ones.
 func (r *Replica) assemble(cfg Config) {
 	e, life, db, parts := r.env, r.Lifecycle, r.Database, r.Partitions
 	r.Appender = newAppender(e, life, parts, r.Health)

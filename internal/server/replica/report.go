@@ -25,7 +25,7 @@ type Stats struct {
 type PartitionStats struct {
 	Partition dsv.Partition
 	Head      meta.Head
-	Begin     int64 // the offset of the oldest record in the log, as last heard
+	Begin     int64 // the offset of the oldest record in the log, as Kafka last reported it
 	Stop      state.Stop
 	Staged    int   // transactions that are staged here and not decided yet
 	DigestAt  int64 // the offset of Digest

@@ -15,17 +15,17 @@ import (
 const (
 	// scrubEvery is how often all shards are read although nothing has happened, because disks lose data silently.
 	scrubEvery = 7 * 24 * time.Hour
-	// scrubAgain is the pause after a failed scrub at the start, for example because the disk was full.
+	// scrubRetryInterval is the wait after a failed scrub at the start, for example because the disk was full.
 	scrubAgain = 10 * time.Second
 	// scrubAtOnce is how many versions are checked in one store transaction.
 	scrubAtOnce = 256
 )
 
-// pace is how many times as long as a page took a scrub rests after it.
+// pace throttles a scrub: after each page, it sleeps this many times as long as the page took.
 type pace int
 
 const (
-	fullSpeed  pace = 0 // A scrub at full speed also skips the search for stray shards.
+	fullSpeed  pace = 0 // A scrub at full speed also skips the search for orphan shards.
 	background pace = 10
 )
 
@@ -52,7 +52,7 @@ func (s *scrubber) run(ctx context.Context) {
 		}
 	}
 	s.shards.checked.Store(true)
-	// The first wait is random, so that a node that restarts often has its turn too.
+	// The first wait is random, so that a node that restarts often is scrubbed too.
 	for wait := rand.N(scrubEvery); sleep.For(ctx, wait); {
 		wait = scrubEvery
 		if !s.scrub(ctx, background) {

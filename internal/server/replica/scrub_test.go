@@ -136,7 +136,7 @@ func TestWalkKeepsStraysForAWhile(t *testing.T) {
 	})
 }
 
-// A change of the version while the audit notes a hole must not lose the hole.
+// A change of the version while the scrub notes a missing shard must not lose that note.
 func TestAuditBesideUpdates(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
@@ -177,8 +177,8 @@ func TestAuditBesideUpdates(t *testing.T) {
 	})
 }
 
-// A shard that is asked for and is not there becomes a hole, without a restart;
-// one that is there does not, whoever says so.
+// A shard that is asked for and is not there is noted as missing, without a restart; one that is there does not,
+// whoever says so.
 func TestFetchFindsHoles(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
@@ -202,7 +202,7 @@ func TestFetchFindsHoles(t *testing.T) {
 				}
 			}
 		}
-		// What was never this node's is no hole.
+		// What was never this node's is not missing.
 		_, err := n.Rep.Shards.Fetch(context.Background(), replica.FetchRequest{Path: core.Path("app", "A"), Set: c.Begin("app", create("A", "v")).Set(0)})
 		c.Must(err)
 		c.Eventually(time.Second, func() error {
@@ -212,7 +212,7 @@ func TestFetchFindsHoles(t *testing.T) {
 			return nil
 		})
 		holes, _, _ := n.Rep.Shards.Missing(0, nil, 10)
-		states := map[dsv.ShareSet]state.ShardState{} // holes come in the order of their share sets, which is random here
+		states := map[dsv.ShareSet]state.ShardState{} // missing shards come in the order of their share sets, which is random here
 		for _, h := range holes {
 			states[h.Set] = h.State
 		}

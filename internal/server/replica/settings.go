@@ -31,7 +31,7 @@ type Settings struct {
 	clock     *LogClock
 }
 
-// SettingScope returns what settings have to be signed for now.
+// SettingScope returns the scope for which settings must currently be signed.
 func (se *Settings) SettingScope() (dsv.SettingScope, error) {
 	conf := se.parts.control.conf.Load()
 	if conf == nil {
@@ -40,8 +40,7 @@ func (se *Settings) SettingScope() (dsv.SettingScope, error) {
 	return conf.Scope(), se.health.CanAuthenticate()
 }
 
-// VerifyAdmin returns nil if this node may verify tokens, id is an active token of an administrator, and signed
-// accepts its key.
+// VerifyAdmin returns nil if this node may verify tokens, id is an active admin token, and signed accepts its key.
 func (se *Settings) VerifyAdmin(id string, signed func(key []byte) bool) error {
 	if err := se.mayVerify(); err != nil {
 		return err

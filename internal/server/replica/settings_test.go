@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
-// record is one that makes a token, which the administrator has signed.
+// record is one that makes a token, which the admin has signed.
 func record(c *core.Cluster, tok auth.Token, r auth.Request) *metapb.Record {
 	s, err := auth.Issue(tok, r)
 	c.Must(err)
@@ -62,8 +62,8 @@ func TestCopiesOfOldTokenRecords(t *testing.T) {
 	})
 }
 
-// A setting counts only with the signature of an administrator whose token was in force where it
-// stands in the log, over exactly what it says. So whoever has the log key makes no token with it.
+// A setting counts only with the signature of an admin whose token was active where it stands in the log, over exactly
+// what it says. So whoever has the log key makes no token with it.
 func TestSettingsNeedAnAdministrator(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
@@ -116,8 +116,7 @@ func TestSettingsNeedAnAdministrator(t *testing.T) {
 	})
 }
 
-// Anybody may send settings. Who is no administrator does not learn from the answer which tokens
-// there are, or were.
+// Anybody may send settings. A caller who is no admin does not learn from the answer which tokens there are, or were.
 func TestStrangersLearnOfNoToken(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		_, there := c.Grant("there", auth.Read, "app")
@@ -141,8 +140,7 @@ func TestStrangersLearnOfNoToken(t *testing.T) {
 	})
 }
 
-// Where the last administrator's token is lost, a key of the operator makes a new one. A key that
-// CONFIG has replaced does not.
+// Where the last admin's token is lost, a key of the operator makes a new one. A key that CONFIG has replaced does not.
 func TestOperatorStandsAboveTokens(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
@@ -219,8 +217,8 @@ func TestSettingsReadFewRows(t *testing.T) {
 	})
 }
 
-// A cluster that was restored, or whose log was made anew, has another CONFIG, and may have forgotten a token and
-// its revocation. The old record of that token does not count there. A revocation counts under any CONFIG.
+// A cluster that was restored, or whose log was rebuilt, has another CONFIG, and may have forgotten a token and its
+// revocation. The old record of that token does not count there. A revocation counts under any CONFIG.
 func TestATokenIsSignedForOneConfig(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, tok := c.Nodes[0], auth.NewToken()
@@ -241,7 +239,7 @@ func TestATokenIsSignedForOneConfig(t *testing.T) {
 	})
 }
 
-// A stranger cannot have a node make a long list of faults.
+// An unauthenticated client cannot have a node make a long list of faults.
 func TestUnsignedSettingIsNotRead(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		stranger := auth.NewToken()
@@ -255,11 +253,12 @@ func TestUnsignedSettingIsNotRead(t *testing.T) {
 	})
 }
 
-// A thief has revoked all tokens, and a node restarts. It must open, so that a key of the operator can make a new one.
+// An attacker has revoked all tokens, and a node restarts. It must open, so that a key of the operator can make a new
+// one.
 func TestANodeOpensWithoutAnyToken(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		for _, id := range append([]string{c.Signer(c.Token).ID}, inspect.TokenIDs(n.Rep.Partitions.Tokens())...) { // the administrator's own one last
+		for _, id := range append([]string{c.Signer(c.Token).ID}, inspect.TokenIDs(n.Rep.Partitions.Tokens())...) { // the admin's own one last
 			c.RevokeToken(id)
 		}
 		time.Sleep(time.Second)

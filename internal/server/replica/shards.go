@@ -20,9 +20,9 @@ import (
 // Shards stages, serves and removes the shards of this node, and knows which of them are missing. It is safe for
 // concurrent use.
 //
-// A shard is staged (stage.go), kept or removed when its transaction is decided (decide.go), and fetched by reads
-// (fetch.go). One that is lost is noted (missing.go), and repaired with the help of other holders (help.go). That of a
-// trimmed version stays a while for backups (keep.go).
+// A shard is staged (prepare.go), kept or removed when its transaction is decided (decide.go), and fetched by reads
+// (fetch.go). A missing shard is noted (missing.go), and repaired with the help of other holders (repair_help.go). The
+// shard of a trimmed version stays a while for backups (keep.go).
 type Shards struct {
 	*env
 	db       *Database
@@ -43,8 +43,8 @@ type Shards struct {
 	kept      keptShards
 	due       dueTracker
 
-	reported chan state.ShardRef // lost shards that reads have found, for noteMissingLoop
-	helping  limit.Queue         // one call of Help for each member at a time
+	reported chan state.ShardRef // missing shards that reads have found, for noteMissingLoop
+	helping  limit.Queue         // one call of HelpRepair for each member at a time
 
 	clearing    atomic.Bool // there may be work for clearDestroyed
 	clearingNow atomic.Bool // clearDestroyed has taken that work, and not finished it
@@ -55,7 +55,7 @@ type Shards struct {
 // counters are the figures of Stats.
 type counters struct {
 	shards, missing, staged, damaged atomic.Int64
-	// stagedBytes is divided by coordinator, so that one that stages without end cannot keep others from writing.
+	// stagedBytes has a quota for each gateway, so that one that prepares without end cannot keep others from writing.
 	stagedBytes limit.Quota
 }
 
@@ -113,7 +113,7 @@ func (s *Shards) load(tx store.Txn) error {
 	s.filled.Store(filled != nil)
 	s.counts.shards.Store(int64(shards))
 	s.counts.missing.Store(int64(missing))
-	if missing > 0 { // They count as due until the first survey.
+	if missing > 0 { // They count as due until the first RescanDue.
 		s.due.first.Add(time.Now())
 	}
 	if err := s.loadKept(tx); err != nil {
@@ -139,8 +139,8 @@ func (s *Shards) loadStaged(t dsv.TxID, st *state.Staged) error {
 	return nil
 }
 
-// change runs f in a transaction, and publishes what f notes in out after the commit. A change that concerns only
-// lost or repaired shards need not wait for the disk, because all shards are scrubbed after a power cut.
+// update runs f in a transaction, and publishes what f notes in out after the commit. A change that concerns only
+// missing or repaired shards need not wait for the disk, because all shards are scrubbed after a power cut.
 func (s *Shards) change(
 	ctx context.Context, mode store.Mode, commit commitFunc, f func(tx store.Txn, out *shardChanges) error,
 ) error {
@@ -184,7 +184,7 @@ func (s *Shards) knowsMissing() bool {
 	})
 }
 
-// Filling reports whether this store is new, and has not had its shards yet.
+// Filling reports whether this store is new, and has not finished the first repair of its shards yet.
 func (s *Shards) Filling() bool { return !s.filled.Load() }
 
 // EndFilling durably notes that this store has had its shards, except for those that could not be repaired. It does
@@ -201,7 +201,7 @@ func (s *Shards) EndFilling(ctx context.Context) error {
 	return nil
 }
 
-// Overdue returns a transaction because of which Stage refuses others with ErrOverdue, if there is one.
+// Overdue returns a transaction because of which Prepare refuses others with ErrOverdue, if there is one.
 func (s *Shards) Overdue() (dsv.TxID, bool) {
 	for _, index := range s.staged {
 		if t, ok := index.anyOverdue(); ok {

@@ -18,16 +18,17 @@ import (
 )
 
 const (
-	// maxRecordsWait is how long a stage waits for records at most.
+	// catchUpTimeout is the longest that a request waits for records that this node has yet to apply.
 	maxRecordsWait = 500 * time.Millisecond
-	// opBytes is what a staged operation counts besides its shard, because it takes memory until it is decided.
+	// opBytes is what a staged operation is charged besides its shard, because it takes memory until it is decided.
 	opBytes = 300
-	// abortWithin bounds the age of a stage that may be aborted. A coordinator gives up within seconds. Whoever
-	// takes it over later could otherwise destroy an acknowledged write at holders that have not read its COMMIT.
+	// abortWindow is how long after its PREPARE a transaction may be aborted. A gateway gives up within seconds.
+	// Without the limit, an attacker who compromises the gateway later could destroy an acknowledged write at holders
+	// that have not read its COMMIT.
 	abortWithin = time.Minute
 )
 
-// Errors of Stage, Fetch, Help and Abort.
+// Errors of Prepare, Fetch, HelpRepair and Abort.
 var (
 	ErrNotHolder  = dsv.E(dsv.KindInvalid, "not_holder", "this node does not hold shards of the namespace")
 	ErrNotGateway = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another gateway")
@@ -63,10 +64,11 @@ type StageRequest struct {
 	From   dsv.NodeID // the node that asks
 	Shards [][]byte   // one for each operation; empty where the operation writes no value
 
-	// EndToEnd says that an end-to-end caller asks, on a connection of its own. No message of a node can set it.
+	// EndToEnd means that the request comes from an end-to-end client, on a connection of its own. No message from a
+	// node can set it.
 	EndToEnd bool
-	// Account is that caller's, and owns the stage in place of From. So it pays for the room, and since no node has such
-	// a name, nobody can abort the stage.
+	// Account identifies that client, and is stored as the transaction's gateway instead of From. So the staged bytes
+	// count against its quota, and since no node has such a name, nobody can abort the transaction.
 	Account string
 }
 
@@ -87,16 +89,17 @@ func (s *Shards) ReadPrepare(b []byte) (*meta.Prepare, error) {
 	return p, nil
 }
 
-// Stage stores this node's part of a transaction. When that is durable, it returns an acknowledgement that this store
-// has signed. It can be repeated. For a transaction that has committed already, it stores the late shards and returns
-// no acknowledgement.
+// Prepare is a holder's side of the first phase of a write: it stages this node's part of a transaction. When that is
+// durable, it returns an acknowledgement that this store has signed. It can be repeated. For a transaction that has
+// committed already, it stores the late shards and returns no acknowledgement.
 //
 // The caller must have authorized the request.
 func (s *Shards) Stage(ctx context.Context, q StageRequest) (*metapb.Ack, error) {
 	s.signer.begin()
 	durable, err := s.stage(ctx, q)
 	if durable {
-		// The wait comes after the write: reads must see the stage before this store applies another change.
+		// The wait comes after the write: reads must see the staged transaction before this store applies another
+		// holder change.
 		err = s.owners.await(ctx, q.Tx.Partition)
 	}
 	if durable && hook.FailPoint(hook.BeforeSignature) {
@@ -113,20 +116,20 @@ func (s *Shards) Stage(ctx context.Context, q StageRequest) (*metapb.Ack, error)
 	return ack, nil
 }
 
-// Acknowledged reports whether an acknowledgement of the PREPARE with this digest is validly signed.
+// VerifyAck reports whether an acknowledgement of the PREPARE with this digest is validly signed.
 func (s *Shards) Acknowledged(a *metapb.Ack, prepare [32]byte) bool {
 	root, ok := meta.RootOf(a, prepare)
 	return ok && s.roots.signed(root)
 }
 
-// stage is a request that has passed check.
+// checkedPrepare is a request that has passed checkPrepare, with the rows to store for it.
 type stage struct {
 	StageRequest
 	rank   int
 	staged *state.Staged
 	rows   []store.Row
 
-	skipped error // why store has not written the rows
+	skipped error // why storePrepares has not written the rows
 }
 
 func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err error) {
@@ -148,8 +151,8 @@ func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err e
 	return err == nil, err
 }
 
-// check refuses a request that this node must not store, and else makes its rows. If ctx has ended, it waits for
-// no record. passed are the earlier requests of the same message.
+// checkPrepare refuses a request that this node must not store, and otherwise builds its rows. If ctx has ended, it
+// does not wait for any record. passed has the earlier requests of the same group that were accepted.
 func (s *Shards) check(ctx context.Context, q StageRequest, passed []*stage) (*stage, error) {
 	if string(q.From) != q.Msg.GetCoordinator() || !q.Tx.Of(q.From) {
 		return nil, ErrNotGateway
@@ -197,8 +200,8 @@ func (s *Shards) check(ctx context.Context, q StageRequest, passed []*stage) (*s
 	return &stage{StageRequest: q, rank: rank, staged: st, rows: rows}, nil
 }
 
-// catchUp waits a moment for the records that the coordinator has applied and this node has not. After a quiet time
-// the request can arrive before them.
+// catchUp waits a moment for the records that the gateway has applied and this node has not. After a quiet time the
+// request can arrive before them.
 func (s *Shards) catchUp(ctx context.Context, q StageRequest) {
 	p := s.parts.part(q.Tx.Partition)
 	deadline := time.Now().Add(maxRecordsWait)
@@ -217,8 +220,8 @@ func (s *Shards) tooEarly(t dsv.TxID) bool {
 	return t.T0 > s.parts.EstimateE(t.Partition)+meta.MaxSkew
 }
 
-// lacksVersion reports whether a DESTROY knows of a version that this node has not applied. Its coordinator may read
-// a forged log, and in the true log a later write would get that version's number.
+// lacksVersion reports whether a DESTROY knows of a version that this node has not applied. Its gateway may read a
+// forged log, and in the true log a later write would get that version's number.
 func (s *Shards) lacksVersion(q StageRequest) bool {
 	for i, o := range q.Msg.GetOps() {
 		if o.KnownVersion == nil {
@@ -275,9 +278,8 @@ func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Stage
 	return st, append(rows, store.Row{Key: state.StagedKey(q.Tx), Value: wire.Marshal(st)}), nil
 }
 
-// Abort removes the shards of a transaction for which its coordinator, from, has handed no COMMIT to the log and
-// never will. Reads still name the transaction until it expires, because a compromised coordinator could commit it
-// all the same.
+// Abort removes the shards of a transaction for which its gateway, from, has handed no COMMIT to the log and never
+// will. Reads still name the transaction until it expires, because a compromised gateway could commit it all the same.
 func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 	if int(t.Partition) >= len(s.staged) {
 		return dsv.Invalid("txid", "names a partition that does not exist")

@@ -10,9 +10,9 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// StageGroup is Stage for several transactions, with one sync and one signature. It returns an acknowledgement for
-// each request, or nil where Stage would do anything but acknowledge a new transaction at once. So no request delays
-// or fails another, and the coordinator learns the cause by sending that one alone.
+// PrepareGroup is Prepare for several transactions, with one sync and one signature. It returns an acknowledgement for
+// each request, or nil where Prepare would do anything but acknowledge a new transaction at once. So no request delays
+// or fails another, and the gateway learns the cause by sending that one alone.
 //
 // A request without a PREPARE is skipped. The caller must have authorized all others.
 func (s *Shards) StageGroup(ctx context.Context, requests []StageRequest) ([]*metapb.Ack, error) {
@@ -35,7 +35,7 @@ func (s *Shards) StageGroup(ctx context.Context, requests []StageRequest) ([]*me
 		return nil, err
 	}
 	durable := slices.DeleteFunc(checked, func(st *stage) bool {
-		return st.skipped != nil || s.owners.await(sleep.Never, st.Tx.Partition) != nil // As in Stage, after the write.
+		return st.skipped != nil || s.owners.await(sleep.Never, st.Tx.Partition) != nil // As in Prepare, after the write.
 	})
 	if len(durable) > 1 && hook.FailPoint(hook.GroupBeforeSignature) {
 		return nil, hook.ErrDropped

@@ -16,15 +16,15 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// These reasons to skip a stage are no refusals, and do not leave the package.
+// These reasons to skip a request are not refusals, and do not leave the package.
 var (
 	errCommitted = errors.New("replica: the transaction has committed already")
 	errRepeated  = errors.New("replica: the transaction is staged already")
 )
 
-// store durably writes the stages that are new and have room, in one transaction, and sets skipped of all others.
-// It also stores the shards of transactions that have committed already. The transactions must be distinct.
-// After an error, no stage may be acknowledged.
+// storePrepares durably writes, in one transaction, the requests that are new and within the quota. It sets skipped on
+// all others. It also stores the late shards of transactions that have committed already. The transactions must be
+// distinct. After an error, no request may be acknowledged.
 func (s *Shards) store(ctx context.Context, stages ...*stage) error {
 	defer s.latch.lock(lists.Map(stages, func(st *stage) dsv.TxID { return st.Tx })...)()
 	late, err := s.skipKnown(stages)
@@ -51,8 +51,8 @@ func (s *Shards) store(ctx context.Context, stages ...*stage) error {
 	return s.write(ctx, reserved...)
 }
 
-// skipKnown sets skipped of the stages whose transaction is decided or staged already, and returns the shards of those
-// that have committed. The caller holds their latches.
+// skipKnown sets skipped on the requests whose transaction is decided or staged already, and returns the shards of
+// those that have committed. The caller holds their latches.
 func (s *Shards) skipKnown(stages []*stage) (late []Repaired, _ error) {
 	err := s.db.View(func(tx store.Txn) error {
 		for _, st := range stages {
@@ -87,7 +87,8 @@ func (s *Shards) readProgress(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.S
 	return status, staged, err
 }
 
-// reserve takes room for a new transaction, and indexes it. Unless it fails, the caller must call write.
+// reserve charges a new transaction to its gateway's quota, and indexes it. Unless it fails, the caller must call
+// writePrepares.
 func (s *Shards) reserve(st *stage) error {
 	if s.tooEarly(st.Tx) {
 		return ErrTooEarly
@@ -108,7 +109,7 @@ func (s *Shards) reserve(st *stage) error {
 	return nil
 }
 
-// write durably stores the rows of all stages, or of none.
+// writePrepares durably stores the rows of all requests, or of none.
 func (s *Shards) write(ctx context.Context, stages ...*stage) error {
 	err := s.db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
 		if hook.FailPoint(hook.BeforeStore) {

@@ -36,8 +36,7 @@ func update(key, value string) core.Op {
 	return core.Op{Kind: metapb.OpKind_UPDATE, Key: key, Value: value}
 }
 
-// quiet is a replica without staged rows and bytes, with that many shards and
-// holes.
+// quiet is a replica without staged rows and bytes, with that many stored and missing shards.
 func quiet(t *testing.T, n *core.Node, shards, holes int64) {
 	t.Helper()
 	st := n.Rep.Inspector.Stats()
@@ -163,7 +162,7 @@ func TestStageTwice(t *testing.T) {
 		if st.Staged != 1 || st.Shards != 3 {
 			t.Fatalf("staged %d, shards %d after three stages of one transaction", st.Staged, st.Shards)
 		}
-		// Another coordinator who saw the id cannot get an acknowledgement for what it did not store.
+		// Another gateway who saw the id cannot get an acknowledgement for what it did not store.
 		q := h.StageRequest(0)
 		q.From = "n5"
 		if _, err := c.Nodes[0].Rep.Shards.Stage(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
@@ -224,7 +223,7 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 	})
 }
 
-// What a decision does to the rows: live, gone, or a hole.
+// What a decision does to the rows: live, gone, or missing.
 func TestDecisionMovesRows(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, other := c.Nodes[0], c.Nodes[4]
@@ -254,7 +253,7 @@ func TestDecisionMovesRows(t *testing.T) {
 		c.Settled(time.Minute)
 		quiet(t, n, 1, 0)
 
-		// A destroy takes shards and holes.
+		// A destroy removes shards, and the notes of missing ones.
 		d := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true})
 		d.Stage(0, 1, 2, 3)
 		off = d.Commit()
@@ -265,8 +264,7 @@ func TestDecisionMovesRows(t *testing.T) {
 	})
 }
 
-// A stage and its decision at one moment: whatever comes first, no row is left
-// over and none is lost.
+// A PREPARE and its decision at one moment: whatever comes first, no row is left over and none is lost.
 func TestStageRacesDecision(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]
@@ -305,7 +303,7 @@ func TestStageRacesDecision(t *testing.T) {
 	})
 }
 
-// A stage whose caller is gone: the rows are either counted or not there.
+// A PREPARE whose caller is gone: the rows are either counted or not there.
 func TestStageWhoseCallerLeaves(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]

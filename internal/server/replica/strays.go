@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// strayFor is how long a shard stays that belongs to no version. After a log was rebuilt without its newest
-	// records, such shards may be all that is left of a secret.
+	// orphanRetention is how long an orphan is kept. An orphan is a shard that belongs to no version. After a log was
+	// rebuilt without its newest records, such shards may be all that is left of a secret.
 	strayFor = 30 * 24 * time.Hour
-	// straysAtOnce is how many shards are read in one store transaction to find the strays.
+	// straysAtOnce is how many shards are read in one store transaction to find the orphans.
 	straysAtOnce = 64
 )
 
@@ -27,7 +27,7 @@ type knownShards struct {
 	readAt int64    // the log's clock E before the versions were read
 }
 
-// tagOf returns a part of what is random in a share set.
+// tagOf returns a short hash of a share set, made of its random nonce and the number of its operation.
 func tagOf(s dsv.ShareSet) uint64 { return binary.BigEndian.Uint64(s.Tx.Nonce[:]) + uint64(s.Op) }
 
 // mayHave reports whether a share set may belong to a version. A young one may belong to a version that was
@@ -37,7 +37,7 @@ func (k knownShards) mayHave(set dsv.ShareSet) bool {
 	return found || set.Tx.T0 >= k.readAt-meta.MaxSkew
 }
 
-// strays is what one page of shards needs.
+// orphans lists the changes that one page of shards needs.
 type strays struct {
 	found   []dsv.ShareSet // belong to no version, and are not noted yet
 	expired []dsv.ShareSet // have belonged to no version for strayFor

@@ -41,14 +41,14 @@ type peerView struct {
 	// missedRevision is the newest revision that any other has reported while this node was stuck, and 0 if it is
 	// not stuck. So one liar can stop only a node whose own fault keeps it from reading the settings.
 	missedRevision uint64
-	stuckBy        *health.Finding // that fault
+	stuckBy        *health.Finding // the fault that keeps it stuck
 	// isolatedSince is since when fewer than k-1 others have vouched for this node's settings, or zero.
 	isolatedSince time.Time
 
 	diskHangs  bool // this node's disk hangs
 	hangsAlone bool // and k others take writes
 
-	othersLead time.Duration // see the function
+	othersLead time.Duration // the result of the function peerClockLead
 
 	repairing []dsv.NodeID // the others that report wire.Info.Repairing
 }
@@ -95,7 +95,7 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 	s.heard.Store(&next)
 }
 
-// positionsOf returns the ith position of those members that have reported one.
+// statusesOf returns the ith partition status of those members that have reported one.
 func positionsOf(members []dsv.NodeID, reports map[dsv.NodeID]*wire.Info, i int) []*wire.Position {
 	var reported []*wire.Position
 	for _, m := range members {
@@ -106,8 +106,8 @@ func positionsOf(members []dsv.NodeID, reports map[dsv.NodeID]*wire.Info, i int)
 	return reported
 }
 
-// reportsKafka reports whether a member reads the partition of its ith position from Kafka. A node of release 0.4
-// tells that only for all partitions together.
+// reportsKafka reports whether a member reads the partition of its ith status from Kafka. A node of release 0.4 tells
+// that only for all partitions together.
 func reportsKafka(report *wire.Info, i int) bool {
 	positions := report.GetPositions()
 	readsAll := report.GetWhole() && !report.GetStalled()
@@ -169,7 +169,7 @@ func (s *SyncMonitor) findStuck() *health.Finding {
 	return s.health.Find(health.StopsApplying)
 }
 
-// compare checks a partition against the positions of the other holders that have answered.
+// compare checks a partition against the statuses of the other holders that have answered.
 func (s *SyncMonitor) compare(p *part, others []*wire.Position, e electorate) {
 	lost := lists.Count(others, func(at *wire.Position) bool {
 		return at.GetLost() && generationOf(at.GetOffset()) == int64(s.log.Generation())
@@ -190,7 +190,7 @@ func (s *SyncMonitor) inReportOrder() []*part {
 	return append(slices.Clip(s.parts.data), s.parts.control)
 }
 
-// Positions returns how far this node is in each partition, and then in the control topic.
+// PartitionStatuses returns how far this node is in each partition, and then in the control topic.
 func (s *SyncMonitor) Positions() []*wire.Position {
 	var positions []*wire.Position
 	for _, p := range s.inReportOrder() {
@@ -227,7 +227,7 @@ func (s *SyncMonitor) Differs(at *wire.Position) bool {
 	return differs
 }
 
-// Behind reports whether this node lacks what k others had applied some seconds ago, as it does at a deposed leader.
+// Behind reports whether this node lacks what k others had applied some seconds ago, as it does at a stale leader.
 func (s *SyncMonitor) Behind(id dsv.Partition) bool { return s.parts.part(id).behind() }
 
 // Confirmed reports whether so many holders have confirmed this store's state that any k others include one of them.
@@ -240,7 +240,7 @@ func (s *SyncMonitor) Confirmed() bool {
 	})
 }
 
-// inSync reports whether, in every partition, k-1 others have answered and show this node to be up to date. A
+// peersShowCurrent reports whether, in every partition, k-1 others have answered and show this node to be up to date. A
 // partition that has stopped passes only if the log has lost records that this node has.
 func (s *SyncMonitor) inSync() bool {
 	for _, p := range s.parts.all {
@@ -260,7 +260,7 @@ func (s *SyncMonitor) inSync() bool {
 var errLeftBehind = dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,
 	"the others follow a newer log than this node. Its own log lines say what keeps it back; else check log.brokers")
 
-// turnWithin is how long the members take at most to restart in turn for a new log.
+// restartWindow is how long the members take at most to restart in turn for a new log.
 const turnWithin = 10 * time.Second
 
 // leftBehind reports whether k others have reported a later log.

@@ -54,7 +54,7 @@ func (t *tally) restart(head meta.Head) {
 	t.votes = map[dsv.NodeID]*votes{}
 }
 
-// follow drops the records that are applied, and the votes of those who are no longer eligible. If the remaining
+// advance drops the records that are applied, and the votes of those who are no longer eligible. If the remaining
 // records do not follow from head, or rest on such a vote, it restarts.
 func (t *tally) follow(head meta.Head, eligible func(*voter) bool) {
 	for len(t.agreed) > 0 && t.agreed[0].Offset <= head.Offset {
@@ -84,7 +84,7 @@ func (t *tally) moveTo(next int64, digest [32]byte) {
 	t.digest = digest
 }
 
-// wanted returns the records to ask of a voter: those after its votes, as far as there is room for more.
+// nextRange returns the records to ask of a voter: those after its votes, as far as there is room for more.
 func (t *tally) wanted(node dsv.NodeID) *wire.PullRange {
 	cast := 0
 	if v := t.votes[node]; v != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// barrierLife is how long a barrier waits for its TICK to be applied. Kafka may have lost the TICK, and the
+	// barrierTimeout is how long a barrier waits for its record to be applied. Kafka may have lost the record, and the
 	// next barrier must get its turn.
 	barrierLife = 30 * time.Second
 	// silenceCheck is how often Barrier checks whether the log still answers.
@@ -24,26 +24,26 @@ const (
 
 // barrierQueue has the barriers of one partition. One is under way at a time, and at most one more waits.
 type barrierQueue struct {
-	nonce  atomic.Uint64 // of the TICK under way; 0 once that is applied
+	nonce  atomic.Uint64 // of the BARRIER under way; 0 once that is applied
 	synced atomic.Bool   // SyncClock has applied what was in the log at the start
 
 	mu     sync.Mutex
 	newest *barrier
 }
 
-// barrier is a TICK that several calls of Barrier wait for.
+// barrier is one BARRIER record, for which several calls of Barrier may wait.
 type barrier struct {
-	sent atomic.Bool   // later calls need another TICK
+	sent atomic.Bool   // later calls need another BARRIER
 	done chan struct{} // is closed when pos and err are set
 	pos  dsv.Position
 	err  error
 }
 
-// Barrier appends a TICK and waits until it is applied here. Then all records that were in the log when Barrier was
-// called are applied. Calls that come while a TICK is under way share the next one.
+// Barrier appends a BARRIER record and waits until it is applied here. Then all records that were in the log when
+// Barrier was called are applied. Calls that come while a BARRIER is under way share the next one.
 //
-// Barrier returns ErrLogSilent if the log takes no TICK. While this node applies no records, it returns the cause
-// of that and appends nothing.
+// Barrier returns ErrLogUnresponsive if the log accepts no BARRIER. While this node applies no records, it returns the
+// cause of that and appends nothing.
 func (a *Appender) Barrier(ctx context.Context, p dsv.Partition) (_ dsv.Position, err error) {
 	span := tracing.FromContext(ctx).Child("log barrier")
 	defer func() { span.End(err) }()
@@ -70,7 +70,7 @@ func (a *Appender) Barrier(ctx context.Context, p dsv.Partition) (_ dsv.Position
 	}
 }
 
-// nextBarrier returns a barrier whose TICK is not appended yet. It is appended once the barrier before has ended.
+// nextBarrier returns a barrier whose BARRIER is not appended yet. It is appended once the barrier before has ended.
 func (a *Appender) nextBarrier(p dsv.Partition) *barrier {
 	q := a.barriers[p]
 	q.mu.Lock()
@@ -94,7 +94,7 @@ func (a *Appender) nextBarrier(p dsv.Partition) *barrier {
 }
 
 func (a *Appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
-	// The barrier before may have found a loss, and more TICKs would hide that loss from other nodes.
+	// The barrier before may have found a loss, and more BARRIERs would hide that loss from other nodes.
 	if err := a.health.CanRead(p); err != nil {
 		return dsv.Position{}, err
 	}
@@ -125,13 +125,13 @@ func (a *Appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 	return dsv.Position{}, ErrLogSilent
 }
 
-// tickApplied notes that a TICK was read, which may be that of the barrier under way.
+// tickApplied notes that a BARRIER was read, which may be that of the barrier under way.
 func (a *Appender) tickApplied(p dsv.Partition, nonce uint64) {
 	a.barriers[p].nonce.CompareAndSwap(nonce, 0)
 }
 
-// SyncClock runs a barrier once after the start, and whenever k other holders are ahead. A coordinator calls it before
-// it writes: holders refuse a start time from an old clock, and a write into a log that has lost records is lost.
+// SyncClock runs a barrier once after the start, and whenever k other holders are ahead. A gateway calls it before it
+// writes: holders refuse a start time from an old clock, and a write into a log that has lost records is lost.
 func (a *Appender) SyncClock(ctx context.Context, p dsv.Partition) error {
 	if a.ClockSynced(p) {
 		return nil

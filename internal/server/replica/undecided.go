@@ -18,7 +18,7 @@ type Effect struct {
 	MaxVersions uint32
 }
 
-// With these limits, an Answer with effects is no larger than a gateway accepts.
+// With these limits, a FetchResponse with effects is no larger than a gateway accepts.
 const (
 	MaxEffects        = MaxStaged / 2
 	MaxEffectKeyBytes = 4 << 10 // of all keys together
@@ -66,7 +66,7 @@ func (x *stagedIndex) effect(t dsv.TxID, key dsv.Key) Effect {
 	return Effect{}
 }
 
-// onlyAdds reports whether an operation has the Effect of that name. An import has not, because it changes the past.
+// onlyAdds reports whether an operation qualifies for Effect.OnlyAdds. An import does not, because it changes the past.
 func onlyAdds(o *metapb.Op) bool {
 	switch o.GetKind() {
 	case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT:

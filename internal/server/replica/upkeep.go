@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// settleEvery is how often settleLoop looks at all partitions.
+	// gcInterval is how often gcLoop checks all partitions.
 	settleEvery = time.Second
-	// quietFor is how long a partition has no record before a TICK moves its clock. One record moves the clock
-	// by no more than that.
+	// quietFor is how long a partition has no record before a BARRIER moves its clock. One record moves the clock by no
+	// more than that.
 	quietFor = time.Duration(meta.MaxStep) * time.Microsecond
 
-	// membersEvery is how often membersLoop looks at all partitions.
+	// membersEvery is how often membersLoop checks all partitions.
 	membersEvery = 200 * time.Millisecond
 	// roundsPerTurn is how many rounds of membersLoop lie between the turns of two members.
 	roundsPerTurn = int(time.Second / membersEvery)
@@ -38,8 +38,8 @@ type upkeep struct {
 	scrubber *scrubber
 }
 
-// settleLoop removes the remaining shards of destroyed versions, and staged transactions that can no longer commit.
-// It also appends TICKs to quiet partitions: without records the log's clock stands still, and a staged transaction
+// settleLoop removes the remaining shards of destroyed versions, and staged transactions that can no longer commit. It
+// also appends BARRIERs to quiet partitions: without records the log's clock stands still, and a staged transaction
 // would never expire.
 func (u *upkeep) settleLoop(ctx context.Context) {
 	for sleep.For(ctx, settleEvery) {
@@ -58,14 +58,14 @@ func (u *upkeep) settleLoop(ctx context.Context) {
 					"partition", p.id, "err", err)
 			}
 			if u.needsTick(p) || u.standsBehind(p) {
-				u.appender.nextBarrier(p.id) // A plain TICK could take the offset of a lost record unnoticed.
+				u.appender.nextBarrier(p.id) // Unlike a plain Append, this notices if the record takes the offset of a lost one.
 			}
 		}
 	}
 }
 
-// needsTick reports whether this node should append a TICK now. It says so one time in three, so that not all nodes
-// append one at once.
+// needsTick reports whether this node should append a BARRIER now. It reports true only one time in three, so that not
+// all nodes append one at once.
 func (u *upkeep) needsTick(p *part) bool {
 	waiting := !u.shards.staged[p.id].empty() && u.parts.Idle(p.id) >= quietFor
 	return waiting && !u.env.log.Blocked(p.id) && rand.IntN(3) == 0
@@ -78,8 +78,8 @@ func (u *upkeep) standsBehind(p *part) bool {
 	return behind && u.parts.Idle(p.id) >= settleEvery && !u.sync.leftBehind()
 }
 
-// membersLoop finishes changes of the members. It looks for the missing shards in partitions where this node got a
-// rank, and appends a CONFIG to the partitions that an interrupted dsvctl has not reached.
+// membersLoop finishes membership changes. It looks for the missing shards in partitions where this node got a rank,
+// and appends a CONFIG to the partitions that an interrupted dsvctl has not reached.
 func (u *upkeep) membersLoop(ctx context.Context) {
 	late := make([]int, len(u.parts.data)) // for how many rounds each partition has had an older CONFIG than the control topic
 	for sleep.Tick(ctx, membersEvery) {

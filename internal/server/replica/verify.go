@@ -42,7 +42,7 @@ func (r *Replica) verify() error {
 	return nil
 }
 
-// verifyLoop verifies the whole store while the node runs, and stops the replica on damage. It rests a hundred times
+// verifyLoop verifies the whole store while the node runs, and stops the replica on damage. It sleeps a hundred times
 // as long as it has worked, and at least a minute.
 func (r *Replica) verifyLoop(ctx context.Context) {
 	var took time.Duration
