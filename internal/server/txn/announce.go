@@ -7,8 +7,9 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 )
 
-// Announce says that a request with one value will probably be run after one read. The next group then waits for it,
-// as it would have had the request without that read. The caller must call Withdraw, which Run may do earlier.
+// Announce tells the runner that a request with one value will probably be run after one read. The next group then
+// waits for the request, so that the read does not make it miss that group. The caller must call Withdraw, even though
+// Run may do so earlier.
 //
 // If the request needs the log whatever the read finds, the log is probed during the read.
 func (r *Runner) Announce(req *Request) {
@@ -32,8 +33,9 @@ func (req *Request) Withdraw() {
 	}
 }
 
-// announce reports whether the next group waits for one more write. After its lingering it does so only up to its
-// expected size, so that a stream of updates that change nothing does not keep it waiting.
+// announce counts an announced write, and reports whether the next group will wait for it. Once the linger time is
+// over, the group accepts announcements only up to its expected size. Otherwise a stream of updates that change nothing
+// could keep it waiting.
 func (q *queue) announce() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
-// silenceCheck is how often an attempt checks whether the log still answers.
+// logCheckInterval is how often an attempt checks whether the log still responds.
 const silenceCheck = 25 * time.Millisecond
 
 type ackMsg struct {
@@ -21,54 +21,54 @@ type ackMsg struct {
 	err  error
 }
 
-// attempt runs one transaction under one txid. Only the goroutine of run uses its fields, except while
-// the attempt is a member of a group.
+// attempt is one try of a transaction, under one transaction id. Only the goroutine that calls run uses its fields,
+// except while the attempt is a member of a group.
 type attempt struct {
 	r        *Runner
 	req      *Request
 	tx       dsv.TxID
-	preimage []byte        // of tx; nobody may see it before COMMIT
+	preimage []byte        // the secret from which tx is derived; nobody may see it before the COMMIT
 	prepare  *meta.Prepare // what the holders and the log get
 	holders  []dsv.NodeID
-	heirs    []dsv.NodeID // by rank: who is to take over; their acknowledgements do not count
+	heirs    []dsv.NodeID // by rank; their acknowledgements do not count
 	need     int
 	shards   [][][]byte    // by operation and rank
-	giveUps  []peer.GiveUp // of the stages at other nodes
+	giveUps  []peer.GiveUp // one for each PREPARE that was sent to another node
 	phases   phases
 
-	acks    chan ackMsg   // has room for each holder, since holders can answer after the end
-	log     chan error    // what it said of the TICK of askLog
-	acked   []*metapb.Ack // well signed ones, by rank
-	good    []*metapb.Ack // those of acked that count
-	refused []int         // ranks
-	failed  error         // of a holder; one that the caller can use comes first
-	by      dsv.NodeID    // that holder
-	full    []string      // holders that have no room
-	locked  bool          // a holder has refused it for a lock
-	resent  []int         // ranks that did not take it in a group
+	acks    chan ackMsg   // has room for every holder, since a holder may reply after the attempt has ended
+	log     chan error    // receives the result of the probe of the log; see probeLog
+	acked   []*metapb.Ack // acknowledgements with a valid signature, by rank
+	good    []*metapb.Ack // the verified acknowledgements that come from active stores
+	refused []int         // of the holders that refused the PREPARE or failed
+	failed  error         // the error of one holder, preferably one that is meant for the caller
+	by      dsv.NodeID    // the holder that returned holderErr
+	full    []string      // holders whose disk is full
+	locked  bool          // a holder has refused the write because of a lock
+	resent  []int         // of the holders that did not accept the PREPARE in a group, and got it again alone
 
-	released chan struct{} // is closed when its group gives it back
-	wake     chan struct{} // of its group; nil if it never had one
+	released chan struct{} // is closed when the group releases the attempt
+	wake     chan struct{} // wakes the attempt's group; nil if it never had one
 
 	step   step
 	probe  probe
-	logErr error // why the log did not take the TICK, if probe is probeFailed
+	logErr error // why the log did not accept the BARRIER, if probe is probeFailed
 }
 
 // step is how far an attempt has come.
 type step uint8
 
 const (
-	stepUnstaged   step = iota // no holder was asked
-	stepStaging                // the holders were asked, and the log has no COMMIT
-	stepCommitting             // the newest COMMIT is with the log, and has not been applied yet
-	stepRecommit               // the newest COMMIT was void for its acknowledgements, so another one is due
+	stepUnstaged   step = iota // no PREPARE was sent yet
+	stepStaging                // the PREPAREs were sent, but no COMMIT yet
+	stepCommitting             // the newest COMMIT was sent to the log, and has not been applied yet
+	stepRecommit               // the newest COMMIT was void because of its acknowledgements, so another is needed
 )
 
-// handed reports whether a COMMIT was handed to the log. From then on the transaction can take effect.
+// commitSent reports whether a COMMIT was sent to the log. From then on the transaction can take effect.
 func (a *attempt) handed() bool { return a.step >= stepCommitting }
 
-// probe is the state of the TICK with which an attempt sees whether the log answers.
+// probeState is the state of the BARRIER with which an attempt checks that the log responds.
 type probe uint8
 
 const (
@@ -93,7 +93,7 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 		g := q.enter(a)
 		a.req.Withdraw()
 		g.await(ctx, a)
-		if a.step == stepUnstaged && ctx.Err() != nil { // A stage would make reads of its secrets use the log until it expires.
+		if a.step == stepUnstaged && ctx.Err() != nil { // A staged write would force reads of its secrets to use the log until it expires.
 			return Result{Tx: a.tx}, quorumError(0, a.need, nil, nil)
 		}
 	}
@@ -109,7 +109,8 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 	return a.await(ctx, events)
 }
 
-// await takes an attempt whose holders were asked to its end.
+// awaitOutcome drives an attempt from the moment that its PREPAREs are sent: it collects acknowledgements, sends the
+// COMMIT, and waits until this node has applied the decision.
 func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Result, error) {
 	if hook.FailPoint(hook.AfterPrepare) {
 		return a.giveUp(a.noQuorum(true))
@@ -159,14 +160,14 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 	}
 }
 
-// askLog asks for a TICK if the log may be failing. COMMIT then waits until the log has
-// answered: once it is handed over, nobody can say any more that nothing took effect.
+// probeLog appends a BARRIER unless the log is known to be healthy. The COMMIT then waits for the log's response,
+// because once a COMMIT is sent, the caller can no longer be told that nothing took effect.
 func (a *attempt) askLog() error {
 	if a.probe != probeNone || a.r.log.Good() {
 		return nil
 	}
 	a.probe = probeSent
-	log := a.log // the prober keeps the function for as long as the log is away, and a has the caller's key
+	log := a.log // The prober may keep the callback through a long outage, so it must not capture a, which has the caller's key.
 	if err := a.r.prober.ask(a.tx.Partition, func(err error) { log <- err }); err != nil {
 		return replica.LogError(err)
 	}
@@ -181,7 +182,7 @@ func (a *attempt) onProbe(err error) {
 	}
 }
 
-// stageAll sends every holder its part. An heir gets the same as the holder.
+// prepareAll sends every holder the PREPARE and its shards. A learner gets the same as the holder that it replaces.
 func (a *attempt) stageAll() {
 	if hook.FailPoint(hook.BeforePrepare) {
 		return
@@ -230,8 +231,8 @@ func (a *attempt) onAck(m ackMsg) {
 	a.acked[m.rank] = m.ack
 }
 
-// countAcks counts the acknowledgements of holders' current stores. An acknowledgement of another
-// store may count later, if this node has not read its JOIN yet.
+// countAcks collects the acknowledgements of the holders' active stores in countedAcks. One from another store may
+// count later, since this node may not have applied that store's JOIN yet.
 func (a *attempt) countAcks() {
 	a.good = a.good[:0]
 	for rank, ack := range a.acked {
@@ -241,8 +242,8 @@ func (a *attempt) countAcks() {
 	}
 }
 
-// commitIfReady hands COMMIT to the log once enough holders have acknowledged. It returns an
-// error if that is no longer possible.
+// commitIfReady sends the COMMIT to the log once a write quorum of holders has acknowledged. It returns an error if
+// that is no longer possible.
 func (a *attempt) commitIfReady() error {
 	if a.step == stepCommitting {
 		return nil

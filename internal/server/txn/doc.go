@@ -1,11 +1,18 @@
-// Package txn runs transactions for the coordinator. Start with New and
-// Runner.Run.
+// Package txn runs the gateway's side of a write: a two-phase commit in which the Kafka log takes the decision. Start
+// at [Runner.Run], and then read attempt.go.
 //
-// A transaction sends each holder PREPARE and its shards. Holders judge, store and acknowledge.
-// Once w of them have, it hands COMMIT to the log: one record that carries PREPARE and the
-// acknowledgements. Only then can the transaction take effect, and only the applied record
-// decides. So an error before COMMIT means that nothing took effect, and holders are asked to
-// drop what they stored. Afterwards the outcome is what the log says, or unknown for now.
+// In the first phase, the gateway splits each value into shards, and sends every holder a PREPARE with that holder's
+// shards. A holder validates the request, stores it durably (it is then "staged"), and returns a signed
+// acknowledgement.
 //
-// Transactions that wait at one node share these steps: queue.go forms groups, and group.go runs them.
+// In the second phase, once w holders (the write quorum) have acknowledged, the gateway appends a COMMIT to the log.
+// That is one log record with the PREPARE and the acknowledgements. Every node applies it and reaches the same
+// decision, and the gateway learns the outcome by applying the record like any other node.
+//
+// So an error before the COMMIT is sent means that nothing took effect, and the gateway asks the holders to abort.
+// After that, the outcome is either what the log says or unknown for now (outcome.go). To keep unknown outcomes rare,
+// the gateway first probes the log with a BARRIER, unless the log is known to be healthy (prober.go).
+//
+// Transactions that wait at the same gateway share their messages and log records: queue.go forms such groups, and
+// group.go runs them.
 package txn

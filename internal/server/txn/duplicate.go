@@ -15,8 +15,8 @@ import (
 // duplicateTimeout is how long an attempt may outlast its caller in finishDuplicate.
 const duplicateTimeout = 500 * time.Millisecond
 
-// Answered finds the transaction that answered the request's idempotency key, in what this node has applied.
-// An outcome is final, so finding it is enough; not finding it decides nothing.
+// LookupIdempotencyKey returns the transaction whose outcome is stored under the request's idempotency key, as far as
+// this node has applied the log. An outcome is final, so a hit is reliable. A miss proves nothing.
 func (r *Runner) Answered(req *request.Write) (first dsv.TxID, ok bool, err error) {
 	if req.IdempotencyKey == "" {
 		return first, false, nil
@@ -28,14 +28,17 @@ func (r *Runner) Answered(req *request.Write) (first dsv.TxID, ok bool, err erro
 	return first, ok, err
 }
 
-// mayBeDuplicate reports whether the caller may have left this staged attempt because another node has answered it.
+// mayBeDuplicate reports whether the caller may have canceled this uncommitted attempt because another node has already
+// answered the same request.
 func (a *attempt) mayBeDuplicate(ctx context.Context) bool {
 	return errors.Is(ctx.Err(), context.Canceled) && a.req.IdempotencyKey != "" && !a.handed()
 }
 
-// finishDuplicate lets the log reject an attempt whose idempotency key has an outcome, and gives up any other.
-// Without a verdict, holders report the attempt until it expires. Reads of its secrets would need the log meanwhile,
-// and an update to the same value would make a version.
+// finishDuplicate goes on to commit an attempt whose idempotency key already has an outcome, so that the log rejects it
+// as a duplicate. It fails any other attempt.
+//
+// Without a decision, the holders would report the attempt as staged until it expires. Meanwhile reads of its secrets
+// would need the log, and an update to the same value would create a version.
 func (a *attempt) finishDuplicate(ctx context.Context, events <-chan replica.Event) (Result, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), duplicateTimeout)
 	defer cancel()

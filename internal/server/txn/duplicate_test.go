@@ -21,7 +21,7 @@ func keyed(c *core.Cluster, key string) *txn.Request {
 	return req
 }
 
-// abandon stages a write at three holders, calls meanwhile, cancels the write, and lets it reach the other two.
+// abandon prepares a write at three holders, calls meanwhile, cancels the write, and lets it reach the other two.
 func abandon(c *core.Cluster, key string, meanwhile func()) dsv.TxID {
 	c.Cut(0, 3)
 	c.Cut(0, 4)

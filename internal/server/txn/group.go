@@ -19,20 +19,20 @@ import (
 // groupTimeout is how long a group waits for the holders and the log. Then its members go on alone.
 const groupTimeout = 500 * time.Millisecond
 
-// errAlone is a holder's answer for a stage that it takes only outside a group.
+// errResendAlone stands for the reply of a holder that did not accept a PREPARE as part of a group.
 var errAlone = errors.New("txn: the stage has to be sent alone")
 
-// group takes several attempts through their first steps together: one message to each holder, and one record for
-// each partition. It decides no outcome. A member is released once its COMMIT is handed to the log, or as soon as
-// anything else happens to it, and goes on alone from where it is.
+// group runs the first steps of several attempts together: it sends one message to each holder, and one log record to
+// each partition. It decides no outcome. A member is released once its COMMIT is sent to the log, or as soon as
+// anything else happens to it. It then continues on its own goroutine from the step that it has reached.
 type group struct {
 	r    *Runner
-	wake chan struct{} // has an element after an answer
+	wake chan struct{} // is signaled when a reply has arrived
 
 	mu      sync.Mutex // also guards all fields of the members
 	members []*attempt // not released yet, in the order in which they came
 
-	answers sync.Mutex // is held while one answer is passed to all attempts, so that the group sees it for all or none
+	answers sync.Mutex // is held while a reply is delivered, so that the group sees it for all members or for none
 }
 
 func newGroup(r *Runner) *group { return &group{r: r, wake: make(chan struct{}, 1)} }
@@ -47,7 +47,7 @@ func (g *group) add(a *attempt) {
 	g.members = append(g.members, a)
 }
 
-// await returns when an attempt belongs to its own goroutine again.
+// awaitRelease blocks until the group has released an attempt, which then belongs to its own goroutine again.
 func (g *group) await(ctx context.Context, a *attempt) {
 	select {
 	case <-a.released:
@@ -60,7 +60,7 @@ func (g *group) await(ctx context.Context, a *attempt) {
 	g.release(func(member *attempt) bool { return member == a })
 }
 
-// release gives the chosen members back. The caller holds g.mu.
+// release removes the chosen members from the group, and lets their goroutines continue. The caller holds g.mu.
 func (g *group) release(chosen func(*attempt) bool) {
 	var staying []*attempt
 	for _, a := range g.members {
@@ -75,7 +75,7 @@ func (g *group) release(chosen func(*attempt) bool) {
 
 func everyMember(*attempt) bool { return true }
 
-// start returns the members, and does not block.
+// start runs the group in the background, and returns its members. A single member is released at once.
 func (g *group) start() []*attempt {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -106,7 +106,7 @@ func (g *group) run() {
 	g.release(everyMember)
 }
 
-// answer calls deliver, which must not block, and wakes the group.
+// deliverReplies calls deliver, which must not block, and wakes the group.
 func (g *group) answer(deliver func()) {
 	g.answers.Lock()
 	defer g.answers.Unlock()
@@ -122,7 +122,7 @@ func notify(wake chan<- struct{}) {
 	}
 }
 
-// askLog is attempt.askLog with one TICK for each partition.
+// probeLog is attempt.probeLog with one BARRIER for each partition.
 func (g *group) askLog() {
 	if !g.r.log.Good() {
 		g.probe()
@@ -184,7 +184,8 @@ func (g *group) stageAll() {
 	}
 }
 
-// stage sends one holder its parts of all members. Each gets the answer, even if it was released meanwhile.
+// sendPrepare sends one holder the PREPAREs and shards of all members in one message. Each member gets its reply, even
+// if it was released meanwhile.
 func (g *group) stage(to dsv.NodeID) {
 	var requests []replica.StageRequest
 	var proofs []peer.Proof
@@ -219,7 +220,8 @@ func (g *group) stage(to dsv.NodeID) {
 	}
 }
 
-// shareGiveUp returns a GiveUp that takes effect at its n-th call, since the others still wait for the answer.
+// shareAbandon returns a function that abandons a request shared by n attempts. It takes effect only at the n-th call,
+// since until then some attempt still waits for the reply.
 func shareGiveUp(giveUp peer.GiveUp, n int) peer.GiveUp {
 	var mu sync.Mutex
 	all := make([]func(), 0, n)
@@ -238,7 +240,7 @@ func shareGiveUp(giveUp peer.GiveUp, n int) peer.GiveUp {
 	}
 }
 
-// takeAnswers lets each member act on the answers that have come.
+// processReplies lets each member handle the replies and the probe result that have arrived.
 func (g *group) takeAnswers() {
 	g.answers.Lock()
 	arrived := lists.Map(g.members, func(a *attempt) int { return len(a.acks) })
@@ -250,15 +252,15 @@ func (g *group) takeAnswers() {
 	g.answers.Unlock()
 	for i, a := range g.members {
 		a.countAcks()
-		for n := arrived[i]; n > 0 && len(a.good) < a.need; n-- { // A spare signature would only cost time.
+		for n := arrived[i]; n > 0 && len(a.good) < a.need; n-- { // Verifying more signatures would only cost time.
 			a.onAck(<-a.acks)
 			a.countAcks()
 		}
 	}
 }
 
-// commitReady hands the COMMITs of all members that are ready to the log. It releases those, and the members that
-// cannot become ready by the answers to the group.
+// commitReady sends the COMMITs of all members that are ready to the log, and releases those members. It also releases
+// the members that the replies to the group can no longer make ready.
 func (g *group) commitReady() {
 	g.release(func(a *attempt) bool { return a.probe == probeFailed || a.holdersInGroup() < a.need })
 	logGood := g.r.log.Good()

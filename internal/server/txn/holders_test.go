@@ -100,7 +100,7 @@ func TestHoldersJudge(t *testing.T) {
 	})
 }
 
-// An acknowledgement under a store id that the coordinator has not read the
+// An acknowledgement under a store id that the gateway has not read the
 // JOIN of yet counts once it has.
 func TestAckBeforeItsJoinIsRead(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
@@ -127,7 +127,7 @@ func TestAckBeforeItsJoinIsRead(t *testing.T) {
 	})
 }
 
-// An acknowledgement under a replaced store id does not count: the coordinator
+// An acknowledgement under a replaced store id does not count: the gateway
 // waits for another one instead of a COMMIT that the log would refuse.
 func TestAckOfAReplacedStore(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
@@ -145,7 +145,7 @@ func TestAckOfAReplacedStore(t *testing.T) {
 	})
 }
 
-// A holder that was away gets its shard afterwards, without a record.
+// A holder that was unreachable gets its shard afterwards, without a record.
 func TestLateFill(t *testing.T) {
 	for name, d := range map[string]time.Duration{"slow": time.Second, "cut off": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -183,8 +183,8 @@ func TestLateFill(t *testing.T) {
 	}
 }
 
-// A CONFIG comes between the acknowledgements and COMMIT, or while the coordinator does not know it
-// yet. The write begins anew by itself, and takes effect once.
+// A CONFIG comes between the acknowledgements and COMMIT, or while the gateway does not know it
+// yet. The write starts again by itself, and takes effect once.
 func TestConfigDuringAWrite(t *testing.T) {
 	for name, known := range map[string]bool{"before COMMIT": false, "only the coordinator is behind": true} {
 		t.Run(name, func(t *testing.T) {

@@ -92,7 +92,7 @@ func TestDeadlineAfterCommit(t *testing.T) {
 				var err error
 				var wg sync.WaitGroup
 				wg.Go(func() { res, err = run(c.Nodes[0], 4*time.Second, request(c, "K", "v")) })
-				time.Sleep(250 * time.Millisecond) // the TICK is acknowledged at 200 ms, COMMIT arrives at 300 ms
+				time.Sleep(250 * time.Millisecond) // the BARRIER is acknowledged at 200 ms, COMMIT arrives at 300 ms
 				c.CutLog(0)
 				if lost {
 					c.ResetLog(0)
@@ -169,7 +169,7 @@ func TestLateCommit(t *testing.T) {
 	}
 }
 
-// While the log is known to be good COMMIT does not wait for it; else a TICK has to be
+// While the log is known to be healthy, COMMIT does not wait for it; else a BARRIER has to be
 // acknowledged first.
 func TestCommitDoesNotWaitOnAGoodLog(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
-// settle returns the result for an applied decision.
+// onDecision returns the result for a decision that this node has applied.
 func (a *attempt) settle(e replica.Event) (Result, error) {
 	s := e.Decided.Status
 	res := Result{Tx: a.tx, Status: s, Position: e.Position}
@@ -25,8 +25,8 @@ func (a *attempt) settle(e replica.Event) (Result, error) {
 	return res, a.req.Rejection(s)
 }
 
-// noQuorum returns an error with the holders that refused and, if the time is over, those
-// that have not answered.
+// noQuorumError returns the error for a missed write quorum. It names the holders that refused and, after a timeout,
+// those that have not answered.
 func (a *attempt) noQuorum(timeout bool) error {
 	var silent []string
 	for rank, h := range a.holders {
@@ -44,7 +44,8 @@ func (a *attempt) noQuorum(timeout bool) error {
 	return err
 }
 
-// giveUp ends an attempt. Unless its COMMIT was handed over, it has no effect, and cause is its error.
+// fail ends an attempt without a decision. If a COMMIT was sent, the outcome is unknown. Otherwise the attempt is
+// aborted, has no effect, and fails with cause.
 func (a *attempt) giveUp(cause error) (Result, error) {
 	if a.handed() {
 		return Result{Tx: a.tx}, request.UnknownOutcome(a.tx)
@@ -56,8 +57,7 @@ func (a *attempt) giveUp(cause error) (Result, error) {
 	return Result{Tx: a.tx}, cause
 }
 
-// deadline ends an attempt when the caller's time is over, unless the decision has arrived
-// by now.
+// onContextDone ends an attempt whose context has ended. If the decision has arrived by now, it returns that.
 func (a *attempt) deadline(events <-chan replica.Event) (Result, error) {
 	for len(events) > 0 {
 		if e := <-events; e.Decided != nil {
@@ -73,7 +73,7 @@ func (a *attempt) deadline(events <-chan replica.Event) (Result, error) {
 // errStopped ends an attempt because the replica has stopped.
 var errStopped = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Phase: dsv.PhaseOrdering, Detail: "this node has stopped; nothing took effect", Err: replica.ErrStopped}
 
-// revoke asks every holder to remove what it staged. It does not wait for them.
+// abort asks every holder and learner to remove what it has staged. It does not wait for them.
 func (a *attempt) revoke() {
 	if hook.FailPoint(hook.BeforeAbort) {
 		return

@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
-// prober appends the TICKs that show whether the log takes records. Writes share the TICK that is under way in their
-// partition: a broker gets one request at a time, so a second TICK would hold up their COMMITs.
+// prober appends the BARRIERs that show whether the log accepts records. Writes share the BARRIER that is in flight in
+// their partition: a broker gets one request at a time, so a second BARRIER would delay their COMMITs.
 type prober struct {
 	log      *commitlog.Log
 	appender *replica.Appender
@@ -23,7 +23,8 @@ func newProber(log *commitlog.Log, appender *replica.Appender) *prober {
 	return &prober{log: log, appender: appender, waiting: map[dsv.Partition][]func(error){}}
 }
 
-// ask has done called with the log's next answer to a TICK, unless it returns an error. done must not block.
+// probe calls done with the log's response to the BARRIER in flight, and appends one if there is none. If probe returns
+// an error, done is not called. done must not block.
 func (pr *prober) ask(p dsv.Partition, done func(error)) error {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
@@ -36,11 +37,11 @@ func (pr *prober) ask(p dsv.Partition, done func(error)) error {
 	return nil
 }
 
-// askEarly starts the TICK that a write is about to need. It appends none while SyncClock has a barrier to run, since
-// the TICK could fill the offset at which that barrier would find a loss.
+// probeEarly starts the probe that a write is about to need. It does nothing while SyncClock still has to run its own
+// barrier, since the probe could fill the offset at which that barrier would detect lost log records.
 func (pr *prober) askEarly(p dsv.Partition) {
 	if pr.appender.ClockSynced(p) && !pr.log.Good() {
-		_ = pr.ask(p, func(error) {}) // After a failure the log is still not good, so the write asks again.
+		_ = pr.ask(p, func(error) {}) // After a failure the log is still not healthy, so the write probes again.
 	}
 }
 

@@ -15,14 +15,15 @@ const (
 	// A write waits for earlier ones twice as long as those usually take, within these bounds.
 	minQueueWait = 20 * time.Millisecond
 	maxQueueWait = time.Second
-	// maxUnfinished is the most that writes count for in that usual time while none of them has ended: they may be stuck.
+	// maxUnfinishedLatency caps how far writes can raise queue.avgLatency while none of them has ended, since they may
+	// be stuck.
 	maxUnfinished = 250 * time.Millisecond
 	// maxLinger is the longest that a group waits for the callers of the group before it.
 	maxLinger = 20 * time.Millisecond
-	// maxAnnounced is the longest that it waits for writes that are announced.
+	// maxAnnouncedWait is the longest that a group waits for announced writes.
 	maxAnnounced = 100 * time.Millisecond
 
-	// A write is small, large, or never grouped, by the bytes of the shards that each holder gets.
+	// The bytes of shards that each holder gets make a write small, large, or too large for a group.
 	maxSmallBytes = 8 << 10
 	maxLargeBytes = 128 << 10
 	// maxGroupBytes bounds the shards of a group for each holder, which must fit one transaction of its store.
@@ -32,9 +33,9 @@ const (
 // queues decide which writes form a group. A write starts at once if no other is under way. Otherwise it waits until
 // those have ended, and starts together with all that came meanwhile. So groups grow with the load.
 //
-// Callers who write again as soon as they have their answer would just miss the next group, and so wait for two. Hence
-// that group lingers until it has as many writes as there were at once, for a quarter of a write's time at most.
-// For writes that are announced it waits up to a whole write's time.
+// A caller that writes again as soon as it has its answer would just miss the next group, and so wait for two groups.
+// Therefore the next group lingers until it has as many writes as were under way at once, but for at most a quarter of
+// a write's average latency. For announced writes it waits up to the whole average latency.
 type queues struct {
 	mu    sync.Mutex
 	byKey map[queueKey]*queue
@@ -54,7 +55,7 @@ type queue struct {
 	since   time.Time             // when they were started
 	usual   time.Duration         // a moving average of the time until the first of them ends
 
-	expected    int // the size at which next lingers no more
+	expected    int // the size at which the next group stops lingering
 	lingerUntil time.Time
 
 	announced      int // see Runner.Announce
@@ -62,7 +63,7 @@ type queue struct {
 
 	next  *group      // nil if no write waits
 	timer *time.Timer // starts next
-	// These are of next. The bytes are those for each holder.
+	// These are the totals of the next group. The bytes are those for each holder.
 	writes, ops, bytes int
 }
 
@@ -73,7 +74,7 @@ func (a *attempt) groupable(conf *meta.Config) bool {
 	return conf.Level >= meta.GroupLevel && !changing && small && a.prepare.Groupable()
 }
 
-// shardBytes returns how much each holder gets.
+// shardBytes returns how many bytes of shards each holder gets.
 func (a *attempt) shardBytes() (n int) {
 	for _, shards := range a.shards {
 		if shards != nil {
@@ -83,7 +84,7 @@ func (a *attempt) shardBytes() (n int) {
 	return n
 }
 
-// of returns the queue for a groupable write that gives each holder so many bytes.
+// queueFor returns the queue for a groupable write that sends each holder shardBytes bytes.
 func (qs *queues) of(holders []dsv.NodeID, shardBytes int) *queue {
 	names := lists.Map(holders, func(h dsv.NodeID) string { return string(h) })
 	slices.Sort(names)
@@ -96,7 +97,8 @@ func (qs *queues) of(holders []dsv.NodeID, shardBytes int) *queue {
 	return qs.byKey[key]
 }
 
-// enter returns the group that an attempt has joined. The caller must call leave when the attempt has ended.
+// join adds an attempt to the next group, and returns that group. The caller must call leave when the attempt has
+// ended.
 func (q *queue) enter(a *attempt) *group {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -134,7 +136,7 @@ func (q *queue) leave(a *attempt) {
 	}
 }
 
-// schedule starts the writes that wait, now or by the timer.
+// schedule starts the next group, either now or when its timer fires.
 func (q *queue) schedule() {
 	linger := time.Until(q.lingerUntil)
 	patience := time.Until(q.since.Add(min(max(2*q.usual, minQueueWait), maxQueueWait)))
@@ -165,7 +167,7 @@ func (q *queue) startAfter(wait time.Duration) {
 	})
 }
 
-// startNext starts the writes that wait. Later ones wait only for these, so a write that is stuck delays one group.
+// startNext starts the next group. Later writes wait only for this group, so a stuck write delays just one group.
 func (q *queue) startNext() {
 	if len(q.started) > 0 && len(q.started) == q.size { // None has ended, so they take at least this long.
 		q.usual = max(q.usual, min(time.Since(q.since), maxUnfinished))

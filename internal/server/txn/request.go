@@ -9,16 +9,16 @@ import (
 	"github.com/dsvault/dsv/internal/server/peer"
 )
 
-// Request is a write that this node coordinates.
+// Request is a write for which this node is the gateway.
 type Request struct {
 	request.Write
 	Proof peer.Proof
-	Sent  *sync.WaitGroup // after Run, it counts the stages that still take room on links
+	Sent  *sync.WaitGroup // after Run, counts the PREPAREs that still take up room on connections
 
-	withdraw func() // nil unless a group waits for it
+	withdraw func() // nil unless a group waits for the request; see Runner.Announce
 }
 
-// Result of a transaction that committed, or that repeats an earlier one.
+// Result is the outcome of a transaction that has committed, or that repeats an earlier one.
 type Result struct {
 	Tx       dsv.TxID      // of this attempt
 	Status   meta.TxStatus // its DuplicateOf is the earlier transaction with this idempotency key

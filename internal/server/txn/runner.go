@@ -82,13 +82,14 @@ func New(cfg Config) *Runner {
 // Close returns when all goroutines of the runner have ended.
 func (r *Runner) Close() { r.tasks.Close() }
 
-// errAgain means that the transaction has to be tried again under a new txid.
+// errRetry means that the transaction has to be tried again under a new transaction id.
 var errAgain = errors.New("txn: the txid was refused")
 
-// errLimits is errAgain because the holders know other limits of the namespace.
+// errStaleLimits is an errRetry for which the cause is that the holders know other limits of the namespace.
 var errLimits = fmt.Errorf("%w for its limits", errAgain)
 
-// errLocked is errLimits because a holder knows a lock. It may have been lifted, so this node catches up before it agrees.
+// errLocked is an errStaleLimits for which the cause is that a holder knows of a lock. The lock may have been lifted,
+// so this node catches up with the log before it reports the lock to the caller.
 var errLocked = fmt.Errorf("%w, which lock it", errLimits)
 
 // Run runs one transaction until it is decided or ctx ends. Errors are *dsv.Error. After
@@ -118,7 +119,9 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 	}
 }
 
-// catchUp applies what an attempt that ended with cause has lacked: the log's clock and CONFIG, or limits.
+// catchUp brings this node up to date after an attempt that failed with cause. It waits for a barrier in the
+// namespace's partition, which updates the log's clock and the CONFIG. For stale limits, it also does so in the
+// partitions of the parent namespaces.
 func (r *Runner) catchUp(ctx context.Context, ns dsv.Namespace, cause error) error {
 	partitions := []dsv.Partition{r.parts.PartitionOf(ns)}
 	if errors.Is(cause, errLimits) {
@@ -194,8 +197,8 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err err
 	return a.run(ctx, conf)
 }
 
-// seal encrypts every value, splits it into shards, and makes PREPARE, which stays the same for all
-// holders and for the log.
+// buildPrepare encrypts every value, splits it into shards, and builds the PREPARE, which is the same for all holders
+// and for the log.
 func (a *attempt) seal(conf *meta.Config) error {
 	basis, err := replica.Read(a.r.db, func(tx store.Txn) (request.Basis, error) { return a.req.ReadBasis(tx, conf) })
 	if err != nil {
@@ -211,7 +214,8 @@ func (a *attempt) seal(conf *meta.Config) error {
 	return request.CheckLevel(a.prepare, conf.Level)
 }
 
-// stage sends one node the part of a rank and calls done with the answer, once at most. It does not block.
+// sendPrepare sends a node the PREPARE with the shards of a rank, and calls done with the reply, at most once. It does
+// not block.
 func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
 	r := a.r
 	q := a.stageRequest(to, rank)
@@ -224,7 +228,8 @@ func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) 
 	}
 }
 
-// stageRequest returns the part of a rank. This node gets copies of the shards, since its stage can outlast the attempt.
+// prepareRequest returns the PREPARE with the shards of a rank. A request to this node gets copies of the shards, since
+// it can outlast the attempt, which wipes the originals.
 func (a *attempt) stageRequest(to dsv.NodeID, rank int) replica.StageRequest {
 	q := replica.StageRequest{Prepare: a.prepare, From: a.r.member.Node, Shards: make([][]byte, len(a.shards))}
 	for i, shards := range a.shards {
@@ -239,7 +244,8 @@ func (a *attempt) stageRequest(to dsv.NodeID, rank int) replica.StageRequest {
 	return q
 }
 
-// stageHere runs send on a goroutine of its own, unless the runner is closed, and then wipes the requests.
+// prepareLocally runs send, a PREPARE to this node, on a new goroutine, and then wipes the requests' shards. If the
+// runner is closed, it only wipes them, and returns false.
 func (r *Runner) stageHere(send func() peer.GiveUp, requests ...replica.StageRequest) bool {
 	wipe := func() {
 		for _, q := range requests {

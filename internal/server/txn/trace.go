@@ -16,7 +16,7 @@ const (
 	phaseCommit = "log commit"
 )
 
-// errRetried is how errAgain appears in a trace.
+// errRetried is how errRetry appears in a trace.
 var errRetried = dsv.E(dsv.KindConflict, "retried", "")
 
 // phases gives each phase of an attempt a span. It does nothing unless the request is traced.

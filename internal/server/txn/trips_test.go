@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// After pause, the log is no longer known to be good, and the node's second idle fetch waits at the broker.
+	// After pause, the log is no longer known to be healthy, and the node's second idle fetch waits at the broker.
 	pause = 400 * time.Millisecond
 	// moment lets an acknowledgement be taken that arrives at the same instant as its record.
 	moment = time.Millisecond
@@ -72,7 +72,7 @@ func TestRoundTripsOfALoneWrite(t *testing.T) {
 	})
 }
 
-// On a long line, a group that started beside the one before would wait for its record, and then for a TICK.
+// On a long line, a group that started beside the one before would wait for its record, and then for a BARRIER.
 func TestRoundTripsOfGroupsOnALongLine(t *testing.T) {
 	const trip = 100 * time.Millisecond
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {

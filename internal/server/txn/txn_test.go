@@ -60,7 +60,7 @@ func TestDeadlineBeforeCommit(t *testing.T) {
 						t.Errorf("%s: %v", n.ID, s)
 					}
 				}
-				c.AllHold(core.Path("app", "K").NS, 1) // a stage that its revoke overtook goes by the clock
+				c.AllHold(core.Path("app", "K").NS, 1) // a PREPARE that its abort overtook expires by the clock
 			})
 		})
 	}
@@ -85,7 +85,7 @@ func TestCommitComesLast(t *testing.T) {
 	})
 }
 
-// A coordinator dies when holders have staged and the log has heard nothing: the
+// A gateway dies when holders have staged and the log has heard nothing: the
 // staged rows go by the log's clock, and nothing took effect.
 func TestCrashBeforeCommit(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
@@ -132,7 +132,7 @@ func TestRequestThatIsAlwaysVoid(t *testing.T) {
 }
 
 // Whoever knows a transaction's id and its acknowledgements cannot commit it before its
-// coordinator does: the log wants the bytes behind the id.
+// gateway does: the log wants the bytes behind the id.
 func TestForeignCommit(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		warm(t, c, 0)
