@@ -1,4 +1,5 @@
-// Package gatewayenv runs package envfile in a gateway, with the rights and the quota of one session.
+// Package gatewayenv renders and applies .env files on a gateway. Package envfile does the work, and knows nothing of
+// sessions. [Process] binds it to one session, so that every read and write has that caller's rights and quota.
 package gatewayenv
 
 import (
@@ -11,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-// Secrets is what Process needs of [coordinator.Secrets].
+// Secrets is what Process needs of [gateway.Secrets].
 type Secrets interface {
 	Read(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error)
 	Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error)
@@ -27,7 +28,7 @@ func Process(ctx context.Context, secrets Secrets, s *coordinator.Session, req e
 	return envfile.Process(ctx, c, req)
 }
 
-// caller implements the interfaces of package envfile for one session.
+// sessionAdapter implements the interfaces of package envfile for one session.
 type caller struct {
 	secrets Secrets
 	session *coordinator.Session
