@@ -45,12 +45,12 @@ func OnNamespace(verbs auth.Verb, ns dsv.Namespace) Access {
 }
 
 // AnyOnNamespace describes an access to a namespace for which one of the verbs on one key is enough.
-// What it reaches must then be decided key by key.
+// Each key that the request touches must then be authorized separately.
 func AnyOnNamespace(verbs auth.Verb, ns dsv.Namespace) Access {
 	return Access{Scope: ScopeNamespaceAny, Verbs: verbs, Path: dsv.Path{NS: ns}}
 }
 
-// OnCluster describes a look at the state of the cluster.
+// OnCluster describes an access to the status of the cluster.
 func OnCluster() Access {
 	return Access{Scope: ScopeCluster, Verbs: auth.Observe}
 }
@@ -63,8 +63,8 @@ func OnWholeTree(verbs auth.Verb, tree auth.Prefix) Access {
 // OnEverything describes an access that needs all of the verbs on all namespaces.
 func OnEverything(verbs auth.Verb) Access { return OnWholeTree(verbs, auth.Everything) }
 
-// onMetadata describes an access to the labels and limits of a secret. Without a key those are the limits of the
-// namespace, which all below it inherit.
+// onMetadata describes an access to the labels and limits of a secret. A path without a key stands for the limits of
+// the namespace, which also apply to all namespaces below it.
 func onMetadata(verbs auth.Verb, path dsv.Path) Access {
 	if path.Key.IsZero() {
 		return OnWholeTree(verbs, auth.PrefixOf(path.NS))
@@ -72,7 +72,7 @@ func onMetadata(verbs auth.Verb, path dsv.Path) Access {
 	return OnSecret(verbs, path)
 }
 
-// place returns the secret or the namespace that an access names.
+// target returns the secret or the namespace that an access names.
 func (a Access) place() dsv.Path {
 	if a.Path.NS.IsZero() {
 		return dsv.Path{NS: a.Tree.Namespace()}
@@ -89,7 +89,7 @@ func (s *Session) Authorize(a Access) error {
 	return s.explain(a, err)
 }
 
-// explain has a denial name the caller, the verbs and the namespace.
+// explainDenial replaces a plain denial by one that names the caller, the verbs and the namespace.
 func (s *Session) explain(a Access, err error) error {
 	switch {
 	case dsv.CodeOf(err) != dsv.CodeDenied:
@@ -113,13 +113,14 @@ func (s *Session) decide(a Access) error {
 	return s.decideByProtection(a)
 }
 
-// decideByProtection keeps an ordinary caller from the protected prefixes. A list or a watch above one may begin, and
-// leaves it out. A mount above one may change, since its row governs no secret.
+// decideByProtection denies the protected prefixes to a caller that is not end-to-end. A list or a watch that starts
+// above such a prefix is allowed, and omits the prefix. So is a change of a mount above one, since a mount's row
+// governs no secret.
 func (s *Session) decideByProtection(a Access) error {
 	switch {
 	case len(s.Protected) == 0, s.Caller.EndToEnd, a.Verbs&auth.SecretVerbs == 0:
 		return nil
-	case a == InMount(a.Tree.Namespace()): // Without its mount, a path of Vault would be refused for a wrong reason.
+	case a == InMount(a.Tree.Namespace()): // Otherwise a request of Vault's API would miss its mount, and be refused for the wrong reason.
 		return nil
 	case a.Scope == ScopeWholeTree && a != OnMount(a.Tree.Namespace()):
 		return auth.CheckOrdinaryTree(s.Protected, a.Tree)
@@ -151,8 +152,8 @@ func (s *Session) decideByRights(a Access) error {
 	return auth.ErrDenied
 }
 
-// Listable authorizes a listing of the namespaces at and below one ("" for all). It returns the prefixes
-// under which the listing can find something.
+// AuthorizeListing authorizes a listing of the namespaces at and below a given one ("" for all). It returns the
+// prefixes under which the listing can find something.
 func (s *Session) Listable(below string) ([]auth.Prefix, error) {
 	tree, err := auth.ParsePrefix(below)
 	if err != nil {
@@ -164,7 +165,8 @@ func (s *Session) Listable(below string) ([]auth.Prefix, error) {
 	return s.Reach(auth.List, tree), nil
 }
 
-// Reach returns where under a prefix the caller's rules with one of the verbs begin. It allows nothing.
+// RuleRoots returns the prefixes within tree at which the caller's rules with one of the verbs begin. It only narrows a
+// search, and authorizes nothing.
 func (s *Session) Reach(verbs auth.Verb, tree auth.Prefix) []auth.Prefix {
 	return s.Caller.Roots(verbs, tree)
 }
@@ -177,13 +179,13 @@ func (s *Session) authorizeKeys(verbs auth.Verb, ns dsv.Namespace, keys []dsv.Ke
 	return s.Authorize(AnyOnNamespace(verbs, ns))
 }
 
-// hides returns a function that reports whether the caller lacks a verb on a key of a namespace.
+// keyHider returns a function that reports whether the caller lacks a verb on a key of a namespace.
 func (s *Session) hides(verb auth.Verb, ns dsv.Namespace) func(dsv.Key) bool {
 	return func(key dsv.Key) bool { return !s.Can(OnSecret(verb, dsv.Path{NS: ns, Key: key})) }
 }
 
-// mayLearnOfLoss reports whether a status may name an unreadable version of a secret. Only ordinary callers get a
-// status, and under a protected prefix audit is the one verb that shows them names.
+// mayNameUnreadable reports whether a status may name an unreadable version of a secret to this caller. Only ordinary
+// callers get a status, and under a protected prefix audit is the only verb that shows them names.
 func (s *Session) mayLearnOfLoss(path dsv.Path) bool {
 	if s.Protected.Covers(path.NS.String()) {
 		return s.Can(OnSecret(auth.Audit, path))
@@ -191,11 +193,11 @@ func (s *Session) mayLearnOfLoss(path dsv.Path) bool {
 	return s.Can(OnSecret(auth.List, path))
 }
 
-// authorizeBearer refuses a caller whose token must not have been sent to this node.
+// authorizeBearer refuses a caller whose token must never be sent to a gateway.
 func authorizeBearer(caller *auth.Caller) error { return caller.AllowGateway() }
 
-// reauthorize is Authorize after a wait, in which the token may have ended or its rights changed. It returns the
-// session with the rights of now.
+// reauthorize is Authorize after a wait, during which the token may have expired, been revoked, or had its rights
+// changed. It returns a session with the current rights, which is s itself if nothing has changed.
 func (au *Authenticator) reauthorize(ctx context.Context, s *Session, a Access) (*Session, error) {
 	caller, err := au.callerOf(ctx, s.Signer, s.Signer.Chain)
 	if err != nil {
@@ -214,10 +216,10 @@ func (au *Authenticator) reauthorize(ctx context.Context, s *Session, a Access) 
 	return nil, now.Authorize(a)
 }
 
-// Command is an administrator's request to one node. It is signed for that node's store and for one
+// Command is an admin's request to one node. It is signed for that node's store and for one
 // connection, so it cannot be replayed.
 type Command struct {
-	Author     string // the id of the administrator's token
+	Author     string // the id of the admin token
 	Signature  []byte
 	Connection []byte // 32 bytes of keying material, exported from the TLS connection
 	Text       []byte // what is to be done

@@ -21,7 +21,7 @@ type AccessAdmin struct {
 
 	peers   *peer.Peers
 	timeout time.Duration      // of one request
-	polling singleflight.Group // by member: see hasSettings
+	polling singleflight.Group // by member: see awaitSettings
 }
 
 func newAccessAdmin(cfg Config) *AccessAdmin {
@@ -38,7 +38,8 @@ func newAccessAdmin(cfg Config) *AccessAdmin {
 	}
 }
 
-// admit returns nil if a caller may see everybody's access, and reserves so many bytes for the answer.
+// authorizeAndReserve checks that a caller may see everybody's access and that this node is not isolated, and reserves
+// memory for the response.
 func (a *AccessAdmin) admit(s *Session, bytes int) error {
 	if err := s.Authorize(OnCluster()); err != nil {
 		return err

@@ -58,7 +58,7 @@ func TestAuthorizeAndCanAgree(t *testing.T) {
 	}
 }
 
-// No code of the gateway but access.go may ask an auth.Caller for its rights, or verify an administrator.
+// No code of the gateway but access.go may ask an auth.Caller for its rights, or verify an admin.
 func TestOneFileDecidesAccess(t *testing.T) {
 	const decider = "../coordinator/access.go"
 	files := token.NewFileSet()

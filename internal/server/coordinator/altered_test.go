@@ -21,7 +21,7 @@ import (
 )
 
 // Rows of tokens and metadata have no tag under Badger's encryption, so whoever may write to a disk can alter them. He
-// widens his token at n1, and marks a version as destroyed there. n1 believes it, and he gains nothing: the others judge for themselves.
+// widens his token at n1, and marks a version as destroyed there. n1 believes it, and he gains nothing: the others decide for themselves.
 func TestAlteredRows(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]

@@ -9,7 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// attachmentGuard decides whether a caller gets the values of attached records. Holders decide again.
+// attachmentGuard decides whether a caller may read a rotation record. Such a record contains the passwords of the
+// secret that it is attached to, so the caller must be allowed to read that secret too. Holders check this again.
 type attachmentGuard struct {
 	shards *replica.Shards
 	by     *Session

@@ -18,7 +18,8 @@ type moveFinder struct {
 	tracker meta.Tracker
 }
 
-// Follow takes what it cannot read as moved to an unknown place, so that no leaked value is called destroyed in error.
+// Follow returns where a version has moved to. If the store cannot be read, it reports a move to an unknown
+// destination, so that a leaked value is never wrongly reported as destroyed.
 func (f moveFinder) Follow(path dsv.Path, set dsv.ShareSet) (now auditquery.MovedVersion, moved bool) {
 	err := f.db.View(func(tx store.Txn) error {
 		left, err := f.tracker.Departures(tx, path)
@@ -39,7 +40,7 @@ func (f moveFinder) Follow(path dsv.Path, set dsv.ShareSet) (now auditquery.Move
 	return now, moved
 }
 
-// describe returns only the name while this node has not applied the whole copy.
+// describe returns the version at a location, or only its path while this node has not applied the whole copy.
 func (f moveFinder) describe(tx store.Txn, at meta.Location) (auditquery.MovedVersion, error) {
 	p := f.parts.PartitionOf(at.Path.NS)
 	out := auditquery.MovedVersion{Path: at.Path}
@@ -55,8 +56,9 @@ func (f moveFinder) describe(tx store.Txn, at meta.Location) (auditquery.MovedVe
 	return out, err
 }
 
-// Into reads the rows of all secrets, since only the old name notes a move. For one secret that no import has brought,
-// it reads nothing more.
+// Into returns the moves that have brought secrets to the names that a filter selects. It scans the rows of all
+// secrets, since a move is stored only under the old name. It skips the scan if the filter names a single secret that
+// was not imported.
 func (f moveFinder) Into(filter dsv.AuditFilter) ([]auditquery.Move, error) {
 	return replica.Read(f.db, func(tx store.Txn) (found []auditquery.Move, _ error) {
 		if path, err := dsv.ParsePath(filter.Namespace, filter.Key); err == nil {

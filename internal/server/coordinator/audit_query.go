@@ -16,13 +16,13 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// AuditTimeout is how long a query of the audit log may take, since it may read all records of all nodes.
+// AuditTimeout is how long a query of the audit log may take, since it may read all audit records of all nodes.
 const AuditTimeout = auditquery.Timeout
 
-// auditsAtOnce bounds the queries of one account.
+// maxConcurrentAudits bounds the concurrent queries of one account.
 const auditsAtOnce = 2
 
-// AuditReader answers queries of the audit log from the records of all members.
+// AuditReader answers queries of the audit log from the audit records of all members.
 type AuditReader struct {
 	member    replica.Member
 	db        *replica.Database
@@ -30,7 +30,7 @@ type AuditReader struct {
 	freshness *replica.Freshness
 
 	peers   *peer.Peers
-	keep    time.Duration // as Config.AuditKeep
+	keep    time.Duration // as Config.AuditRetention
 	queries limit.Queue   // by account
 }
 
@@ -73,7 +73,7 @@ func (r *AuditReader) AuditRecords(
 	})
 }
 
-// AuditVerify checks the chain of each node. It needs the verb audit for all namespaces.
+// AuditVerify checks the audit chain of each node. It needs the verb audit for all namespaces.
 func (r *AuditReader) AuditVerify(ctx context.Context, s *Session) (dsv.AuditChains, error) {
 	if err := s.Authorize(OnEverything(auth.Audit)); err != nil {
 		return dsv.AuditChains{}, err
@@ -132,7 +132,7 @@ func queryAudit[T any](
 	return answer, err
 }
 
-// auditSubjectsSince returns when the caller and the secret of a filter came to be. A time is 0 where that is not
+// auditSubjectsSince returns when the caller and the secret of a filter were created. A time is 0 if that is not
 // certain, so that the query covers all time.
 func (r *AuditReader) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int64) {
 	_ = r.db.View(func(tx store.Txn) error {
@@ -156,8 +156,8 @@ func (r *AuditReader) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int6
 	return notInFuture(caller), notInFuture(secret)
 }
 
-// notInFuture returns 0 for a log time that lies ahead. Audit records have the times of the nodes, so a query that
-// began there would miss them.
+// notInFuture returns t, or 0 if that log time lies in the future. Audit records are dated by the nodes' clocks, so a
+// query that started at such a time would miss them.
 func notInFuture(t int64) int64 {
 	if t > time.Now().UnixMicro() {
 		return 0
@@ -178,7 +178,8 @@ type foundVersion struct {
 	state  string
 }
 
-// find reads a secret's whole history only if the hint is wrong. For a version that this node does not know yet, it
+// find returns the number and state of the version with a share set. It tries the version number in hint first, and
+// reads the secret's whole history only if the hint is wrong. For a version that this node does not know yet, it
 // returns the hint and no state.
 func (f versionFinder) find(path dsv.Path, set dsv.ShareSet, hint uint64) (number uint64, state string) {
 	_, known := f.known[set]
@@ -195,8 +196,9 @@ func (f versionFinder) find(path dsv.Path, set dsv.ShareSet, hint uint64) (numbe
 	return hint, ""
 }
 
-// auditState is stateOf, but only a version that was replaced is past. The last one is deleted or expired: an undelete
-// brings its value back, and a thief must not get it off the list by deleting it.
+// auditState is like stateOf, but only a version that was replaced counts as past. The last version is reported as
+// deleted or expired instead: an undelete brings its value back, so an attacker must not be able to get it off the list
+// by deleting it.
 func auditState(v meta.Version, last uint64) string {
 	now := time.Now().UnixMicro()
 	state := stateOf(v.At(now))

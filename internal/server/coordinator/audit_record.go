@@ -1,6 +1,7 @@
 package coordinator
 
-// This file makes the gateway's audit records. The API's pipeline records each request of which these do not tell all.
+// This file writes the gateway's audit records. The API's pipeline adds one for each request that these do not fully
+// describe.
 
 import (
 	"cmp"
@@ -35,7 +36,8 @@ var verbOperations = map[auth.Verb]dsv.AuditOp{
 	auth.Audit:                dsv.AuditQuery,
 }
 
-// recordAccess records a denial. Of an access that is allowed it only takes note, since its outcome is still open.
+// auditAccess writes an audit record for a denial. For an allowed access it only annotates the request, since the
+// outcome is still open.
 func (s *Session) recordAccess(a Access, denial error) {
 	e := audit.Entry{Operation: verbOperations[a.Verbs], Path: a.place()}
 	if a.isSearch() && s.Trail != nil {
@@ -53,7 +55,7 @@ func (s *Session) recordAccess(a Access, denial error) {
 	s.Trail.Record(e)
 }
 
-// recordFetch records what became of the shards that the holders were last asked for, if there were any.
+// auditFetch writes an audit record with the outcome of the last request for shards, if there was one.
 func (r *quorumRead) recordFetch(err error) {
 	if r.asked.Set.IsZero() {
 		return
@@ -87,7 +89,7 @@ var kindOperations = map[metapb.OpKind]dsv.AuditOp{
 	metapb.OpKind_IMPORT_DESTROYED:  dsv.AuditImport,
 }
 
-// recordWrites records each operation of a transaction.
+// auditWrites writes an audit record for each operation of a transaction.
 func (s *Session) recordWrites(req *txn.Request, written []dsv.Written, err error) {
 	for i, op := range req.Ops {
 		e := audit.Entry{
@@ -123,8 +125,8 @@ func (s *Session) recordWrites(req *txn.Request, written []dsv.Written, err erro
 	}
 }
 
-// describeSetting tells the request's trail of a signed setting. Anybody can send one, so its author and its contents
-// count only once this node has verified them and sent it to the log.
+// auditSetting annotates the request's audit record with a signed setting. Anybody can send a setting, so its author
+// and contents are included only once this node has verified them and sent it to the log.
 func (a *AccessAdmin) describeSetting(ctx context.Context, set *metapb.Setting, err error) {
 	e := audit.Entry{Operation: dsv.AuditAdmin, Detail: "setting"}
 	if err == nil || dsv.KindOf(err) == dsv.KindUnknownOutcome {
@@ -134,7 +136,7 @@ func (a *AccessAdmin) describeSetting(ctx context.Context, set *metapb.Setting, 
 	audit.TrailOf(ctx).Describe(e)
 }
 
-// admitCommand authorizes a command, and tells the request's trail of it.
+// authorizeAndAuditCommand authorizes a command, and annotates the request's audit record with it.
 func (c *Cluster) admitCommand(ctx context.Context, m Command, name string) error {
 	e := audit.Entry{Operation: dsv.AuditAdmin, Detail: name}
 	err := c.authorizeCommand(m)
@@ -152,9 +154,9 @@ func authorOf(db *replica.Database, id string) audit.Caller {
 	return author
 }
 
-// RefusedCaller returns whom to record for a token that Authenticate has refused. That is nobody unless the token is
-// genuine, since anybody can present the id of another. Its records have a budget of their own, so that a revoked child
-// cannot use up that of its parent.
+// RefusedCaller returns the caller to name in the audit log for a token that Authenticate has refused. It returns the
+// zero Caller unless the token is genuine, since anybody can present somebody else's id. The audit records of refused
+// callers have a separate budget, so that a revoked child cannot use up its parent's.
 func (au *Authenticator) RefusedCaller(token dsv.Secret) audit.Caller {
 	signer, err := auth.ParseSigner(au.member.ClusterID, token.Reveal())
 	if err != nil {
@@ -181,8 +183,8 @@ func (au *Authenticator) refusedSigner(signer *auth.Signer) audit.Caller {
 	return caller
 }
 
-// describeLogin tells the request's trail of a login. Of a refusal it takes only the reason's code and the name of the
-// claim, since its text may quote the JWT.
+// auditLogin annotates the request's audit record with a login. For a refusal it includes only the reason's code and
+// the name of the claim, since the error's text may quote the JWT.
 func describeLogin(ctx context.Context, method string, l dsv.Login, err error) {
 	e := audit.Entry{
 		Operation: dsv.AuditLogin,

@@ -16,14 +16,14 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// isSearch reports whether the place of an access only narrows an answer.
+// isSearch reports whether the target of an access only filters a result, and so may be any text that was searched for.
 func (a Access) isSearch() bool {
 	listsHistory := a.Verbs == auth.History && a.Scope != ScopeSecret
 	return listsHistory || a.Verbs == auth.Audit || a.Verbs == auth.List || a.Verbs == auth.Watch
 }
 
-// knownPart returns a path if a secret has or had it, and otherwise the nearest namespace with a secret in or below
-// it. What cannot be looked up counts as unknown.
+// knownPrefix returns path if a secret has or had that name, and otherwise the nearest namespace that has a secret in
+// or below it. Whatever cannot be looked up counts as unknown.
 func knownPart(db *replica.Database, parts *replica.Partitions, path dsv.Path) (known dsv.Path) {
 	if db == nil || path.NS.IsZero() {
 		return known
@@ -66,7 +66,7 @@ func hasSecretsBelow(parts *replica.Partitions, tx store.Txn, ns dsv.Namespace) 
 	return false
 }
 
-// namesToken reports whether a caller is the id of a token, or the name of one that is not revoked.
+// isKnownToken reports whether a caller is the id of a token, or the name of one that is not revoked.
 func namesToken(db *replica.Database, caller string) (found bool) {
 	_ = db.View(func(tx store.Txn) error {
 		if id, isID := strings.CutPrefix(caller, "token:"); isID && auth.IsID(id) {
@@ -82,8 +82,8 @@ func namesToken(db *replica.Database, caller string) (found bool) {
 	return found
 }
 
-// showsCaller reports whether the answer to a query has a caller's id or name. That it has rows is not enough, since
-// the sum for an account matches any name.
+// resultHasCaller reports whether the result of a query contains a caller's id or name. It is not enough that the
+// result has rows, since the summary for an account matches any name.
 func showsCaller(answer any, caller string) bool {
 	is := func(id, name string) bool { return id == caller || name == caller }
 	switch a := answer.(type) {
@@ -97,7 +97,8 @@ func showsCaller(answer any, caller string) bool {
 	return false
 }
 
-// queryDetail returns the detail of the record of a query.
+// queryDetail returns the detail for the audit record of a query. It includes the caller that was searched for only if
+// that caller exists.
 func queryDetail(db *replica.Database, name, caller string, answer any) string {
 	switch {
 	case caller == "":

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// The API logs an internal error as the coordinator returns it.
+// The API logs an internal error as the gateway returns it.
 func TestErrorsOfSearchesLackTheirText(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		const pasted = "sk_pasted"

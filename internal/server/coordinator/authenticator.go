@@ -19,7 +19,8 @@ import (
 const (
 	// maxSigners is how many signers are cached at a time.
 	maxSigners = 4096
-	// keepSigners is how long a signer is cached at most. Whoever compromises a node can act for its callers.
+	// signerCacheTTL is the longest that a signer is cached. It is short, because an attacker who compromises a node
+	// can act for the callers in this cache.
 	keepSigners = time.Minute
 )
 
@@ -78,7 +79,7 @@ func (au *Authenticator) Authenticate(ctx context.Context, token dsv.Secret) (*S
 	return &Session{Caller: caller, Signer: signer, Protected: au.parts.Protected(), level: au.parts.Config().Level, db: au.db, parts: au.parts}, nil
 }
 
-// callerOf returns the caller of a chain, or without one that of the signer's static token.
+// callerOf authenticates a token chain, or the signer's static token if chain is nil.
 func (au *Authenticator) callerOf(ctx context.Context, signer *auth.Signer, chain *auth.Chain) (*auth.Caller, error) {
 	if chain != nil {
 		return au.loginService.Authenticate(ctx, chain)

@@ -15,11 +15,11 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 )
 
-// batchHedge is how long a batch waits for a reply before it asks the other holders.
+// batchHedgeDelay is how long a batch waits for a reply before it asks the other holders.
 const batchHedge = time.Second / 4
 
-// batchRead reads small values of one namespace with one message to each holder. Their versions are known, so it
-// confirms nothing.
+// batchRead reads small values of one namespace with one message to each holder. Their versions are already known, so
+// unlike a quorumRead it does not confirm that this node is up to date.
 type batchRead struct {
 	secrets *Secrets
 	by      *Session
@@ -30,10 +30,10 @@ type batchRead struct {
 
 	gathering *peer.Gathering
 	replies   []replica.Answer // own the bytes of the shards
-	failed    error            // of a holder; a denial takes precedence
+	failed    error            // the error of one holder; a denial takes precedence
 }
 
-// readTogether fills in up to peer.MaxBatch small values. answered is as for readValues.
+// readBatched fills in up to peer.MaxBatch small values. answered is as for readValues.
 func (sec *Secrets) readTogether(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
 	ns := wanted[0].version.Path.NS
 	holders, err := sec.parts.Holders(ns)
@@ -72,7 +72,8 @@ func (r *batchRead) reauthorize(ctx context.Context) error {
 	return nil
 }
 
-// ask asks k holders if so many have just answered, and otherwise one more, so that no single one delays the read.
+// sendRequests asks k holders if at least k have just answered. Otherwise it asks k+1, so that no single slow holder
+// delays the read.
 func (r *batchRead) ask(ctx context.Context, ns dsv.Namespace, answered map[int]state.ShardState) {
 	batch := lists.Map(r.wanted, func(w wantedValue) state.ShardRef {
 		return state.ShardRef{Path: w.version.Path, Version: w.version.Number, Set: w.version.ShareSet}
@@ -120,7 +121,7 @@ func (r *batchRead) gather(ctx context.Context) {
 	}
 }
 
-// take passes the shards of a reply on to the combiners, and reports whether all are good.
+// handleReply passes the shards of a reply on to the combiners, and reports whether all of them are good.
 func (r *batchRead) take(reply peer.Reply) (whole bool) {
 	r.replies = append(r.replies, reply.Answer)
 	if r.failed == nil || isDenial(reply.Err) {
@@ -145,7 +146,7 @@ func (r *batchRead) take(reply peer.Reply) (whole bool) {
 	return whole
 }
 
-// combineAll fills in the values, records the outcome of each, and returns the first error.
+// combineAll fills in the values, writes an audit record for each, and returns the first error.
 func (r *batchRead) combineAll(ctx context.Context) (first error) {
 	entries := make([]audit.Entry, len(r.wanted))
 	for i, w := range r.wanted {
@@ -178,7 +179,8 @@ func (r *batchRead) combine(ctx context.Context, i int) (dsv.Secret, error) {
 	return dsv.Secret{}, cmp.Or(err, single.match.err, single.tooFew(shards.count()))
 }
 
-// single returns the read of one value alone as it would stand now, so that both fail with the same errors.
+// asQuorumRead returns a quorumRead of value i in the batch's current state, so that batched and single reads fail with
+// the same errors.
 func (r *batchRead) single(i int) *quorumRead {
 	single := r.secrets.newQuorumRead(r.secrets.queryOf(r.by, r.wanted[i]), r.holders)
 	single.gathering = r.gathering

@@ -17,13 +17,14 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// getsAtOnce bounds the reads of one batch that are under way together.
+// maxConcurrentGets bounds the concurrent reads of one batch.
 const getsAtOnce = 16
 
-// maxPadded bounds the values of one batch of gets, padded. All that one batch can write fits.
+// maxBatchPaddedBytes bounds the total padded size of the values in one batch of gets. Everything that one batch can
+// write fits within it.
 const maxPadded = 2 * dsv.MaxBatchBytes
 
-// batchGet reads many secrets as of one point in the order. All must exist.
+// batchGet reads many secrets as of one offset of the log. All must exist.
 func (sec *Secrets) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (dsv.BatchResult, error) {
 	answers, err := sec.Read(ctx, s, ns, request.QuestionsOf(ops), dsv.Strict)
 	if err != nil {
@@ -32,7 +33,7 @@ func (sec *Secrets) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, 
 	return request.BatchOf(ns, ops, answers)
 }
 
-// Read answers one or more questions about a namespace as of one point in the order: a snapshot says which
+// Read answers one or more queries about a namespace as of one offset of the log: a single snapshot determines which
 // versions to read. The caller wipes the values.
 func (sec *Secrets) Read(
 	ctx context.Context, s *Session, ns dsv.Namespace, asked []Question, how dsv.Consistency,
@@ -118,7 +119,7 @@ func (sec *Secrets) Read(
 	return out, nil
 }
 
-// confirmEach returns once this node has applied every acknowledged write that could change an answer.
+// confirmEach returns once this node has applied every acknowledged write that could change the result of a query.
 func (sec *Secrets) confirmEach(ctx context.Context, s *Session, ns dsv.Namespace, asked []Question) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(getsAtOnce)
@@ -138,19 +139,19 @@ func (sec *Secrets) confirmEach(ctx context.Context, s *Session, ns dsv.Namespac
 	return group.Wait()
 }
 
-// batchTransit is the least that each read of a batch counts against maxTransit, because a holder takes
-// only so many requests from one node.
+// minBatchTransit is the least that each read of a batch counts against maxTransit, because a holder accepts only a
+// limited number of requests from one node.
 const batchTransit = maxTransit / 128
 
 // wantedValue is a value that a batch has to read.
 type wantedValue struct {
 	version *meta.Version
 	into    *dsv.Secret
-	reading *repair.Reading // takes the states of its shards
-	index   int             // of its question, from 1
+	reading *repair.Reading // receives the states of the value's shards
+	index   int             // of its query, counted from 1
 }
 
-// failure returns the batch's error for that of this value.
+// batchError turns an error in reading this value into the error of the whole batch.
 func (w wantedValue) failure(err error) error {
 	if dsv.KindOf(err) == dsv.KindGone { // There may be a newer version.
 		err = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "a version was destroyed while it was read: ask again")
@@ -158,8 +159,8 @@ func (w wantedValue) failure(err error) error {
 	return dsv.AtIndex(request.WithOp(err, "batch", w.version.Path.String()), w.index)
 }
 
-// readValues fills in values of one namespace: the small ones together, and each other one alone. answered has the ranks
-// of the holders that have just answered.
+// readValues fills in values of one namespace. It reads the small ones in batches, and each other one by itself.
+// answered has the ranks of the holders that have just answered.
 func (sec *Secrets) readValues(
 	ctx context.Context, s *Session, p dsv.Partition, wanted []wantedValue, answered map[int]state.ShardState,
 ) error {

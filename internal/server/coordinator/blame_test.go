@@ -43,7 +43,7 @@ type sharedBuffer struct {
 
 func (b *sharedBuffer) Write(p []byte) (int, error) { b.Lock(); defer b.Unlock(); return b.b.Write(p) }
 
-// A hole that is put off for ten minutes, since a holder has no store, is not tried each second.
+// A repair that is postponed for ten minutes, since a holder has no store, is not tried each second.
 func TestPutOff(t *testing.T) {
 	long.Only(t)
 	log := new(sharedBuffer)

@@ -17,7 +17,7 @@ var (
 	errPeriodLevel = dsv.Invalid("period", "needs level 6: upgrade all nodes, then run dsvctl log upgrade")
 )
 
-// CreateChild returns a new token with the caller's identity, and with all or some of its rights. Its end is fixed.
+// CreateChild returns a new token with the caller's identity, and with all or some of its rights. Its expiry is fixed.
 // The caller wipes it.
 func (lg *Logins) CreateChild(ctx context.Context, s *Session, q dsv.ChildRequest) (dsv.Login, error) {
 	return lg.CreateChildFor(ctx, s, ChildSpec{Life: auth.Lifetime{TTL: q.Life}, Roles: q.Roles, Verbs: q.Verbs})
@@ -30,7 +30,7 @@ type ChildSpec struct {
 	Label        string // as in an auth.Link; it is dropped below level 6
 }
 
-// CreateChildFor is CreateChild for a ChildSpec.
+// CreateChildFromSpec is CreateChild for a ChildSpec.
 func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (dsv.Login, error) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
 	if q.Life.TTL < 0 {
@@ -69,8 +69,8 @@ func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (ds
 	return l, nil
 }
 
-// childEnds returns a link with the first end and the lease of a new child. A fixed end lies no later than the parent's
-// present one, and a hard end no later than the parent's hard end.
+// childExpiry returns a link with the initial expiry and the lease of a new child. A fixed expiry is no later than the
+// parent's current expiry, and a hard expiry is no later than the parent's hard expiry.
 func (lg *Logins) childEnds(s *Session, life auth.Lifetime) (link auth.Link, _ error) {
 	life.TTL = min(cmp.Or(life.TTL, auth.DefaultTTL), auth.MaxTTL)
 	parentEnd := s.Caller.ExpiresMicros
@@ -89,7 +89,8 @@ func (lg *Logins) childEnds(s *Session, life auth.Lifetime) (link auth.Link, _ e
 	return link, nil
 }
 
-// LookupToken describes a valid token: any by its text, and by its accessor the session's own or one of its children.
+// LookupToken describes a valid token. Any token can be named by its text. An accessor works only for the session's own
+// token and its children.
 func (lg *Logins) LookupToken(ctx context.Context, s *Session, ref dsv.TokenRef) (Bearer, error) {
 	ctx, cancel := context.WithTimeout(ctx, lg.timeout)
 	defer cancel()
@@ -104,8 +105,8 @@ func (lg *Logins) LookupToken(ctx context.Context, s *Session, ref dsv.TokenRef)
 	return s.bearerOf(caller, signer, chain), err
 }
 
-// RevokeToken ends a pass or a child that LookupToken finds, and all its children. It also succeeds for one that has
-// ended already.
+// RevokeToken revokes a pass or a child that LookupToken finds, and all its children. It also succeeds for a token that
+// is already expired or revoked.
 func (lg *Logins) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef) error {
 	ctx, cancel := context.WithTimeout(ctx, lg.timeout)
 	defer cancel()
@@ -122,18 +123,20 @@ func (lg *Logins) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef)
 		return errStaticToken
 	case err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated:
 		return err
-	case err != nil && chain != nil && lg.loginService.MayBeRenewed(chain): // Only a note makes sure that it has ended.
+	case err != nil && chain != nil && lg.loginService.MayBeRenewed(chain): // Only a revocation note rules out a renewal.
 	case err != nil && lg.hasLapsed(ref, chain):
 		return nil
 	case err != nil && (chain == nil || !lg.loginService.HasNote(chain)):
 		return request.ErrNoToken
 	}
-	// A note that this node has is sent again, since an earlier try may have reached too few members.
+	// If this node already has the revocation note, it sends it again, since an earlier try may have reached too few
+	// members.
 	s.describeRevocation(chain)
 	return lg.loginService.Revoke(ctx, signer, chain)
 }
 
-// callerOfRef is callerOf for what resolve has returned. The text of an end-to-end token is exposed in a body too.
+// callerOfRef is callerOf for the result of resolveTokenRef. An end-to-end token whose text arrives in a request body
+// is reported as exposed, just as if it had been the request's own token.
 func (lg *Logins) callerOfRef(ctx context.Context, ref dsv.TokenRef, signer *auth.Signer, chain *auth.Chain) (*auth.Caller, error) {
 	caller, err := lg.authn.callerOf(ctx, signer, chain)
 	if err == nil && caller.EndToEnd && ref.Token.Len() > 0 {
@@ -142,15 +145,15 @@ func (lg *Logins) callerOfRef(ctx context.Context, ref dsv.TokenRef, signer *aut
 	return caller, err
 }
 
-// resolve returns the chain of the token that ref names, which is nil for a static one, and the signer that may act
-// for it. It verifies no signature.
+// resolveTokenRef returns the chain of the token that ref names, which is nil for a static token, and the signer that
+// may act for it. It verifies no signature.
 func (lg *Logins) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth.Chain, error) {
 	switch {
 	case (ref.Token.Len() == 0) == (ref.Accessor == ""):
 		return nil, nil, request.ErrTokenRef
 	case s.Signer.Chain == nil && ref.Accessor == s.Signer.ID:
 		return s.Signer, nil, nil
-	case auth.IsID(ref.Accessor): // It is that of another static token.
+	case auth.IsID(ref.Accessor): // It is the accessor of another static token.
 		return nil, nil, auth.ErrNotParent
 	case ref.Accessor != "":
 		chain, err := s.Signer.ChainOf(ref.Accessor)
@@ -163,8 +166,9 @@ func (lg *Logins) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth.Cha
 	return signer, signer.Chain, nil
 }
 
-// hasLapsed reports whether the time or the settings have ended a token that is refused. A mistyped text is refused
-// too, while its token lives on, so the text must be genuine. An accessor has been checked by its hash.
+// isExpiredOrInvalidated reports whether a refused token has expired, or was invalidated by the settings. A mistyped
+// text is refused too while the real token stays valid, so the text must be genuine. An accessor has already been
+// checked by its hash.
 func (lg *Logins) hasLapsed(ref dsv.TokenRef, chain *auth.Chain) bool {
 	if ref.Accessor == "" && lg.authn.RefusedCaller(ref.Token).ID == "" {
 		return false

@@ -41,7 +41,7 @@ func TestSpoiledRevocation(t *testing.T) {
 	})
 }
 
-// A node reaches the others but not Kafka. It sees no hole, yet it lacks shards and soon takes no writes.
+// A node reaches the others but not Kafka. It sees no missing shard, yet it lacks shards and soon takes no writes.
 func TestNodeWithoutLogSavesNothing(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
@@ -75,7 +75,7 @@ func TestNodeWithoutLogSavesNothing(t *testing.T) {
 }
 
 // The broker spoils a write for a node with an empty disk, and shows it records that the others do not
-// get, so that the heads never meet. The node must not count as whole.
+// get, so that the heads never meet. The node must not count as in sync.
 func TestSpoiledAndPadded(t *testing.T) {
 	for _, pad := range []int{1, 300} {
 		synctest.Test(t, func(t *testing.T) {
@@ -132,7 +132,7 @@ func TestNotCurrentRightAfterHeal(t *testing.T) {
 }
 
 // The broker also spoils the old JOINs, so that the empty disk takes itself for the first one of its node. It must not
-// count as whole for a moment, nor after a restart: dsvctl keys rotate would delete the old store then.
+// count as in sync for a moment, nor after a restart: dsvctl keys rotate would delete the old store then.
 func TestASpoiledLogWithoutTheOldJoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true, Repair: true, Partitions: 2})
@@ -168,7 +168,7 @@ func TestASpoiledLogWithoutTheOldJoins(t *testing.T) {
 	})
 }
 
-// Two of four nodes fill empty disks from the same spoiled log. That they agree makes neither whole. And where they
+// Two of four nodes fill empty disks from the same spoiled log. That they agree makes neither in sync. And where they
 // hear only each other, an old store must stay.
 func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
 	long.Only(t)
@@ -203,7 +203,7 @@ func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
 	}
 }
 
-// Two of four nodes are cut from Kafka, and still answer. The other two were confirmed before, and stay whole.
+// Two of four nodes are cut from Kafka, and still answer. The other two were confirmed before, and stay in sync.
 func TestNodesThatLagLeaveTheOthersWhole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Repair: true, Nodes: 4, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}})

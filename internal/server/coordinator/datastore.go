@@ -77,8 +77,8 @@ func parseTokenQuery(q dsv.TokenQuery, now time.Time) (datastore.Query, error) {
 	return query, nil
 }
 
-// VerifyStore has this node reload its settings now. If that takes longer than a request may, the report is not Done:
-// call again with its Reload, which is 0 at first.
+// VerifyStore makes this node reload its settings now. Pass 0 as reload at first. If the reload takes longer than a
+// request may, the report is not Done: call again with the report's Reload.
 func (a *AccessAdmin) VerifyStore(ctx context.Context, s *Session, reload uint64) (dsv.StoreReport, error) {
 	if err := s.Authorize(OnCluster()); err != nil {
 		return dsv.StoreReport{}, err

@@ -20,7 +20,7 @@ func hearNobody(n *core.Node, seconds int) {
 	}
 }
 
-// A lone node reads a revocation while the command of that administrator waits.
+// A lone node reads a revocation while the command of that admin waits.
 func TestACommandIsJudgedAfterTheWait(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]
@@ -58,7 +58,7 @@ func TestALiarAndADeposedLeaderLoseNoUpdate(t *testing.T) {
 		c.HealLog(2)
 		c.Net.Delay(c.Nodes[1].Host, n.Host, func() time.Duration { return 300 * time.Millisecond })
 		c.Nodes[3].Lie.Set(hideWrites)
-		for range 15 { // the liar echoes the reader's positions
+		for range 15 { // the liar echoes the reader's offsets
 			time.Sleep(time.Second)
 			honest, _ := n.Peers.Info(ctx, c.Nodes[1].ID)
 			n.Tell(&wire.Info{SettingsStopped: true}, honest, &wire.Info{Positions: n.Rep.Sync.Positions()})

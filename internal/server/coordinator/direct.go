@@ -23,14 +23,14 @@ import (
 	"github.com/dsvault/dsv/internal/server/txn"
 )
 
-// Direct is the request of an end-to-end client, which compares the answers of several members itself. So this node
-// asks no other, and cannot sign for the caller.
+// DirectRequest is the request of an end-to-end client, which compares the responses of several members itself. So this
+// node asks no other node, and cannot sign for the caller.
 type Direct struct {
 	Caller string            // see auth.Signer.Name
 	Key    ed25519.PublicKey // of the connection
-	Floor  int64             // an offset that a read waits for, or else for a barrier
+	Floor  int64             // a read waits until this offset is applied, or else for a barrier
 
-	// These say what state the answer comes from.
+	// The gateway sets these, to tell the client which state the response comes from.
 	Config   [sha256.Size]byte
 	Snapshot *meta.Head // nil unless the answer comes from a snapshot of one partition
 }
@@ -81,7 +81,8 @@ func newEndToEnd(cfg Config, authn *Authenticator, secrets *Secrets, logins *Log
 	}
 }
 
-// AuthenticateDirect is Authenticate for an end-to-end client. It tells the trail of a genuine token that it refuses.
+// AuthenticateDirect is Authenticate for an end-to-end client. If it refuses a genuine token, it names the token in the
+// request's audit record.
 func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *Direct, trail *audit.Trail) (*Session, error) {
 	if d.Snapshot == nil {
 		d.Config = e.parts.Config().Sum
@@ -116,7 +117,7 @@ type Holder struct {
 	s      *Session
 }
 
-// Holder returns this node as it serves a session of AuthenticateDirect.
+// Holder returns this node's holder side for a session from AuthenticateDirect.
 func (e *EndToEnd) Holder(s *Session) Holder { return Holder{e, s} }
 
 var errTooManyQuestions = request.BatchTooLarge(fmt.Sprintf("ask about more than %d secrets", direct.MaxQuestions))

@@ -10,13 +10,14 @@ import (
 	"github.com/dsvault/dsv/internal/server/login"
 )
 
-// DirectLogin serves the steps of an end-to-end login, and tells the request's trail of each that ends it.
+// DirectLogin serves the steps of an end-to-end login. A step that completes the login or fails is noted in the
+// request's audit record.
 type DirectLogin struct {
 	server *EndToEnd
 	steps  login.Direct
 }
 
-// DirectLogin returns this node as it serves an end-to-end client that has no token yet.
+// DirectLogin returns the login steps for an end-to-end client that has no token yet.
 func (e *EndToEnd) DirectLogin(d *Direct, address string) (DirectLogin, error) {
 	d.Config = e.parts.Config().Sum
 	return DirectLogin{e, e.loginService.Direct(d.Key, address)}, e.health.CanAuthenticate()
@@ -44,7 +45,8 @@ func (l DirectLogin) Endorse(ctx context.Context, q direct.Login) ([]byte, error
 	return signature, nil
 }
 
-// failure records the error of a step, and returns it as the client gets it. It returns nil for nil.
+// auditFailure notes the error of a step in the audit record, and returns the error for the client. It returns nil for
+// nil.
 func (l DirectLogin) failure(ctx context.Context, known dsv.Login, err error) error {
 	if err == nil {
 		return nil

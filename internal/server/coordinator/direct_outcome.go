@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Outcome waits for the verdict of one of the caller's transactions, for half the time of a request at most.
+// Outcome waits for the outcome of one of the caller's transactions, for half the time of a request at most.
 func (h Holder) Outcome(ctx context.Context, q direct.Outcome) (direct.Verdict, error) {
 	t, err := dsv.ParseTxID(q.Operation)
 	if err != nil || int(t.Partition) >= h.server.parts.Count() {
@@ -37,7 +37,8 @@ func (h Holder) awaitVerdict(ctx context.Context, t dsv.TxID, epoch uint64) (dir
 	}
 }
 
-// verdict returns what this node has applied of a transaction whose PREPARE has an epoch.
+// appliedOutcome returns the outcome of a transaction, as far as this node has applied the log. epoch is that of the
+// transaction's PREPARE, or 0 if it is unknown.
 func (h Holder) verdict(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
 	// The epoch is read first. A COMMIT that the later snapshot lacks then comes after that CONFIG, and is void.
 	superseded := epoch != 0 && h.server.parts.ConfigOf(t.Partition).Epoch > epoch
@@ -70,7 +71,7 @@ func (h Holder) verdict(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
 	return v, err
 }
 
-// Key strictly reads the verdict that is kept under one of the caller's idempotency keys.
+// Key strictly reads the outcome that is stored under one of the caller's idempotency keys.
 func (h Holder) Key(ctx context.Context, q direct.Key) (direct.Verdict, error) {
 	w, err := h.writeUnder(q)
 	if err != nil {

@@ -22,8 +22,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// runAlone is run for an end-to-end client. The only evidence is this holder's own: it waits for the verdicts of what
-// it has staged and for the client's floor, or else for a barrier. It combines no value.
+// runLocal is run for an end-to-end client, and uses only this holder's own evidence. It waits until the writes that it
+// has staged are decided and the client's MinOffset is applied, or else for a barrier. It combines no value.
 func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
 	d := r.q.by.Direct
 	r.ownersChangedAt = r.secrets.parts.Head(r.partition).OwnersChangedAt
@@ -53,22 +53,22 @@ func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
 	if head.OwnersChangedAt != r.ownersChangedAt { // What was staged before the change proves nothing after it.
 		return result{}, replica.ErrEpoch
 	}
-	if skipped && head.Offset != countedAt { // A later record may have set a limit, by which the puts trim.
+	if skipped && head.Offset != countedAt { // A later log record may have set a limit, under which the skipped puts trim versions.
 		return result{}, request.ErrLate
 	}
 	d.Snapshot = &head
 	return r.result(dsv.Secret{})
 }
 
-// Holding is a holder's answer to a read.
+// HolderReadResult is a holder's response to an end-to-end read.
 type Holding struct {
 	Items    []direct.Item
 	Progress direct.Progress
 	Shards   [][]byte // by item; empty where there is none
 }
 
-// Read answers questions from one snapshot, and records each shard that it gives. The caller wipes the shards, also
-// after an error.
+// Read answers queries from one snapshot, and writes an audit record for each shard that it returns. The caller wipes
+// the shards, even after an error.
 func (h Holder) Read(ctx context.Context, q direct.Read) (out Holding, _ error) {
 	ns, keys, err := parseRead(q)
 	if err != nil {
@@ -127,7 +127,7 @@ func readOptionsOf(q direct.Question) dsv.ReadOptions {
 	return o
 }
 
-// look finds the version of each question, and fills in progress.
+// lookupAll finds the version for each query, and fills in progress.
 func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys []dsv.Key, progress *direct.Progress) ([]match, error) {
 	p := h.server.parts.PartitionOf(ns)
 	if err := h.s.Reserve(len(keys) * 2 * versionBytes); err != nil {
@@ -194,9 +194,9 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 	return matches, err
 }
 
-// item returns the answer to the question at an index.
+// buildItem returns the result of the query at an index.
 func (h Holder) item(path dsv.Path, q direct.Read, index int, m match) (direct.Item, error) {
-	if m.err == nil && m.version.Deleted != nil { // A question by Number must not reveal what a delete hides.
+	if m.err == nil && m.version.Deleted != nil { // A query by Number must not reveal what a delete hides.
 		m.err = errDeleted
 	}
 	if dsv.KindOf(m.err) == dsv.KindNotFound || m.err != nil && q.Questions[index].Number != 0 {
@@ -224,7 +224,7 @@ func (h Holder) item(path dsv.Path, q direct.Read, index int, m match) (direct.I
 	return item, err
 }
 
-// shards returns this holder's shard of each item that names a share set.
+// collectShards returns this holder's shard of each item that names a share set.
 func (h Holder) shards(ctx context.Context, items []direct.Item, matches []match) ([][]byte, error) {
 	size := 0
 	for _, item := range items {
@@ -256,8 +256,8 @@ func (h Holder) shards(ctx context.Context, items []direct.Item, matches []match
 	return shards, nil
 }
 
-// triggerRepair reports this holder's own shards, as it sees no others. It does not wait for a repair: the client
-// needs this answer to turn to another holder.
+// triggerRepair reports the state of this holder's own shards to the repairer, since it sees no others. It does not
+// wait for a repair: the client needs this response in order to try another holder.
 func (h Holder) triggerRepair(items []direct.Item, matches []match, shards [][]byte) {
 	first := slices.IndexFunc(items, func(item direct.Item) bool { return item.ShareSet != nil })
 	if first < 0 || h.server.repair == nil {

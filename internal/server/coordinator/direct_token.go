@@ -32,7 +32,7 @@ func (h Holder) Lookup(ctx context.Context, q direct.Token) (dsv.Identity, error
 	return found.Identity(), nil
 }
 
-// Revoke stores at this node a revocation that the client has signed. It also succeeds for a child that has ended.
+// Revoke stores at this node a revocation that the client has signed. It also succeeds for a child that is no longer valid.
 func (h Holder) Revoke(ctx context.Context, q direct.Token) (ended bool, _ error) {
 	ref := dsv.TokenRef{Accessor: q.Accessor}
 	_, chain, err := h.server.logins.resolve(h.s, ref)

@@ -82,7 +82,7 @@ func (h Holder) authorizeBegin(q direct.Begin) (*request.Write, error) {
 	return w, nil
 }
 
-// writeUnder returns a write of the caller that has no operations yet.
+// newWrite returns a write of the caller, under an idempotency key, that has no operations yet.
 func (h Holder) writeUnder(key direct.Key) (*request.Write, error) {
 	m := Meta{IdempotencyKey: key.IdempotencyKey}
 	ns, err := dsv.ParseNamespace(key.Namespace)
@@ -101,7 +101,7 @@ func (h Holder) probeLog(ctx context.Context, p dsv.Partition) error {
 	return err
 }
 
-// Copy returns what the log is to note of the copy that a purge names.
+// Copy returns what the log has to store about the copy that the purge of a move names.
 func (h Holder) Copy(ctx context.Context, q direct.Move) (*metapb.Copy, error) {
 	from, err := q.From.Path()
 	if err != nil {
@@ -111,8 +111,8 @@ func (h Holder) Copy(ctx context.Context, q direct.Move) (*metapb.Copy, error) {
 	return h.server.secrets.findCopy(ctx, h.s, from, q.Options)
 }
 
-// Stage durably stores this holder's part of a write, after the checks of a gateway and those of a holder. maxValue is
-// the size of the largest value that this node accepts.
+// Prepare durably stores this holder's part of a write, after making both a gateway's checks and a holder's. maxValue
+// is the size of the largest value that this node accepts.
 func (h Holder) Stage(ctx context.Context, q direct.Stage, prepare []byte, shards [][]byte, maxValue int) (*metapb.Ack, error) {
 	p, err := h.readPrepare(ctx, prepare)
 	if err != nil {
@@ -134,8 +134,8 @@ func (h Holder) Stage(ctx context.Context, q direct.Stage, prepare []byte, shard
 	})
 }
 
-// readPrepare returns a PREPARE of the caller, who has the rights for it. It decodes one of each caller at a time,
-// because a forged one takes much time and memory.
+// readPrepare decodes a PREPARE, and checks that it is the caller's and that the caller has the rights for it. It
+// decodes only one at a time for each caller, because a forged one can take much time and memory.
 func (h Holder) readPrepare(ctx context.Context, b []byte) (*meta.Prepare, error) {
 	unlock, err := h.server.secrets.cpu.Lock(ctx, h.s.Caller.Account+" prepares")
 	if err != nil {
@@ -183,8 +183,8 @@ func (h Holder) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) err
 	return h.server.clock.CheckWriteTime(ctx, p)
 }
 
-// Commit appends the COMMIT of an undecided transaction if it would count, and is Outcome from then on. The holder that
-// appends records the write, as a gateway does.
+// Commit appends the COMMIT of an undecided transaction if that COMMIT would be valid, and then waits like Outcome. The
+// holder that appends the COMMIT writes the audit records, as a gateway does.
 func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (direct.Verdict, error) {
 	p, err := h.readPrepare(ctx, prepare)
 	if err != nil {
@@ -206,12 +206,12 @@ func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (di
 	if err := h.server.appender.Append(p.Tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}, nil); err != nil {
 		return direct.Verdict{}, replica.LogError(err)
 	}
-	v, err := h.awaitVerdict(context.WithoutCancel(ctx), p.Tx, p.Msg.GetEpoch()) // A client that leaves is recorded too.
+	v, err := h.awaitVerdict(context.WithoutCancel(ctx), p.Tx, p.Msg.GetEpoch()) // The write is audited even if the client disconnects.
 	h.recordCommit(p, v)
 	return v, err
 }
 
-// verifyCommit returns a COMMIT with w acknowledgements that the holders' current stores have signed.
+// verifyCommit returns a COMMIT with w acknowledgements that the holders' active stores have signed.
 func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, error) {
 	holders, err := h.server.parts.Holders(p.NS)
 	if err != nil {
@@ -228,7 +228,7 @@ func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, 
 		if signed && h.server.parts.CurrentStore(p.Tx.Partition, holder, dsv.StoreID(q.Acks[i].GetStoreId())) {
 			commit.Acks = append(commit.Acks, q.Acks[i])
 		}
-		if len(commit.Acks) == h.server.member.Quorum.W { // Every node would have to verify a spare one.
+		if len(commit.Acks) == h.server.member.Quorum.W { // Every node would have to verify any further one.
 			return commit, nil
 		}
 	}

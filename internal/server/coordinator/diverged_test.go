@@ -53,7 +53,7 @@ func TestLogGone(t *testing.T) {
 	})
 }
 
-// Who has not gone over to a log that was made anew does not know the newest state.
+// A node that has not switched to a rebuilt log does not know the newest state.
 func TestHoldersFollowANewerLog(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
@@ -224,7 +224,7 @@ func TestLostRecordsWereReplaced(t *testing.T) {
 	})
 }
 
-// Settings that have stopped judge nobody while k others read on: a token revoked since would be good
+// Settings that have stopped authorize nobody while k others read on: a token revoked since would be good
 // for ever. If they have stopped for all nodes, nobody can revoke one, and everything but that goes on.
 func TestDivergedSettings(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {

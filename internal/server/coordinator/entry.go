@@ -16,8 +16,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Entry is a version as Vault's KV v2 sees it. There, a deleted or expired version is described, but has no value
-// even for who names its number. A version that fell to a limit does not exist.
+// Entry is a version as Vault's KV v2 sees it. There, a deleted or expired version is described, but has no value even
+// if it is requested by number. A version that a limit has trimmed does not exist.
 type Entry struct {
 	dsv.Version
 	Value        dsv.Secret
@@ -76,7 +76,8 @@ func (sec *Secrets) WriteEntry(
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
 
-	// This node may be behind. The log checks what it assumes, or else it has to catch up first.
+	// This node may be behind, and so be wrong about whether the secret is plain. If the format level allows it, the
+	// log checks that assumption. Otherwise this node has to catch up first.
 	p := sec.parts.PartitionOf(ns)
 	hasPlain := plain.Reveal() != nil
 	checked := hasPlain && sec.parts.ConfigOf(p).Level >= meta.IfPlainLevel

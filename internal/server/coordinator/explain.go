@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// Who returns one page of the bindings and tokens that have a right to a secret, whether it exists or not. next is the
-// after of the next page, "" on the last.
+// WhoCanAccess returns one page of the bindings and tokens that have a right to a secret, whether it exists or not.
+// Pass next as after to get the next page; it is "" on the last one.
 func (a *AccessAdmin) Who(_ context.Context, s *Session, path dsv.Path, after string) (_ []dsv.Rights, next string, _ error) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.db, a.parts, path), Detail: "who has access"})
 	if err := a.admit(s, 4*policyPageSize); err != nil {
@@ -55,7 +55,7 @@ func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who 
 	return a.withProtection(rights, path), nil
 }
 
-// withProtection takes from an explanation the verbs that a protected prefix refuses.
+// withProtection removes from an explanation the verbs that a protected prefix refuses.
 func (a *AccessAdmin) withProtection(rights dsv.Rights, path dsv.Path) dsv.Rights {
 	if !a.parts.Protected().Covers(path.NS.String()) {
 		return rights

@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// steal has n5, with its own keys and the log key only, take the next COMMITs of n1. The function that
+// interceptCommits has n5, with its own keys and the log key only, take the next COMMITs of n1. The function that
 // it returns commits the first of them.
 func steal(c *core.Cluster, times int) (play func()) {
 	n5 := c.Nodes[4]
@@ -77,7 +77,7 @@ func steal(c *core.Cluster, times int) (play func()) {
 	}
 }
 
-// A hostile holder voids a COMMIT, and forges another that is void for its epoch. If the coordinator started
+// A hostile holder voids a COMMIT, and forges another that is void for its epoch. If the gateway started
 // over for that, the holder could commit the first one later.
 func TestForgedVoid(t *testing.T) {
 	for _, name := range []string{"refused", "revive", "destroy"} {

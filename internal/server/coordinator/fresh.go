@@ -8,9 +8,9 @@ import (
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
-// waitFresh waits until this node has applied as much of a partition as a read
-// asks for. It returns false for a strict read, for which no position is known
-// to be enough: that one needs the holders' answers or a barrier.
+// waitFresh waits until this node has applied as much of a partition as a read asks for, and reports whether that is
+// enough. It returns false for a strict read, for which no offset is known to be enough: such a read needs the holders'
+// replies or a barrier.
 func (sec *Secrets) waitFresh(
 	ctx context.Context, p dsv.Partition, how dsv.Consistency, from *dsv.Position,
 ) (bool, error) {
@@ -44,12 +44,12 @@ func (sec *Secrets) waitApplied(ctx context.Context, pos dsv.Position) error {
 	}
 }
 
-// waitEnd waits for everything that a broker says is in the log now. It fails if k other nodes have read further.
-// It asks for the end unless ends has it.
+// waitLogEnd waits until this node has applied a partition up to the end that a broker reports now. It takes that end
+// from ends, or else asks the broker. It fails if k other nodes have read further.
 func (sec *Secrets) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv.Partition]int64) (err error) {
 	end, told := ends[p]
 	if !told {
-		if end, err = sec.log.EndOffset(ctx, p); err != nil { // it fails at once if the log is silent
+		if end, err = sec.log.EndOffset(ctx, p); err != nil { // it fails at once if the log is unresponsive
 			e := *dsv.AsError(replica.LogError(err))
 			if e.Code == dsv.CodeLogUnavailable {
 				e.Detail = mayLackState

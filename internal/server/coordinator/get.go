@@ -23,8 +23,8 @@ func (sec *Secrets) Head(ctx context.Context, s *Session, path dsv.Path, o dsv.R
 	return sec.get(ctx, s, path, o, false)
 }
 
-// clockEvery is how often questions about an instant may move the clock of a partition that
-// gets no records. However many ask, the log grows no faster.
+// minClockAdvanceInterval is how often reads of a point in time may advance the clock of an idle partition. It bounds
+// how fast such reads make the log grow, however many there are.
 const clockEvery = time.Second
 
 func (sec *Secrets) get(
@@ -69,21 +69,20 @@ func (sec *Secrets) get(
 
 func asksForLatest(o dsv.ReadOptions) bool { return o.Version == 0 && o.At.IsZero() }
 
-// moveClock appends a TICK if the log clock has not passed the instant that a read asks for.
+// advanceLogClock appends a BARRIER if the log clock has not passed the instant that a read asks for.
 func (sec *Secrets) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
 	if sec.notFinal(o, sec.parts.Head(p)) && sec.parts.Idle(p) >= clockEvery {
 		_, _ = sec.appender.Barrier(ctx, p)
 	}
 }
 
-// notFinal reports whether a read asks for an instant that the log clock, as
-// applied here, has not passed: its answer may still change. While that clock is wrong, none is
-// final.
+// notFinal reports whether the result of a read may still change, because it asks for an instant that the log clock has
+// not passed at this node. While the log clock runs ahead of real time, no such read is final.
 func (sec *Secrets) notFinal(o dsv.ReadOptions, head meta.Head) bool {
 	return !o.At.IsZero() && (o.At.UnixMicro() >= head.T || sec.clock.ClockAhead(head.T) > 0)
 }
 
-// version is the lookup of the version that o asks for.
+// versionLookup returns a lookup of the version that o asks for.
 func (sec *Secrets) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(store.Txn) (match, error) {
 	p := sec.parts.PartitionOf(path.NS)
 	return func(tx store.Txn) (m match, err error) {
@@ -114,7 +113,7 @@ func (sec *Secrets) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(s
 	}
 }
 
-// stored is the lookup of a version that was found before, by its meta.Version.Number.
+// storedVersionLookup returns a lookup of a version that was found before, by its meta.Version.Number.
 func (sec *Secrets) stored(path dsv.Path, number uint64) func(store.Txn) (match, error) {
 	return func(tx store.Txn) (match, error) {
 		v, ok, err := meta.LookupVersion(tx, sec.parts.PartitionOf(path.NS), path, number)
@@ -134,8 +133,8 @@ var (
 	errDestroyed = dsv.E(dsv.KindGone, dsv.CodeDestroyed, "the version was destroyed")
 )
 
-// found is the answer without its value: the version with the interval that
-// covers an instant, or with its last one.
+// foundOf returns the result of a read without its value. It has the version's interval that covers at, or else its
+// last interval.
 func found(path dsv.Path, v meta.Version, at time.Time) dsv.Found {
 	f := dsv.Found{
 		Namespace:   path.NS.String(),

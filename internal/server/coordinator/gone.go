@@ -12,8 +12,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// whereabouts tells one caller what became of the secrets that had a name. It tells nothing below meta.GoneLevel, because
-// an end-to-end client needs equal answers, also from nodes of an earlier release.
+// absenceExplainer explains to one caller what became of the secrets that once had a name. It explains nothing below
+// meta.GoneLevel, because an end-to-end client needs equal responses from all nodes, including those of an earlier
+// release.
 type whereabouts struct {
 	db    *replica.Database
 	parts *replica.Partitions
@@ -24,7 +25,7 @@ func (w whereabouts) tells(ns dsv.Namespace) bool {
 	return w.parts.ConfigOf(w.parts.PartitionOf(ns)).Level >= meta.GoneLevel
 }
 
-// shown returns a name as text, or "" if the caller may not know of it.
+// visibleName returns a name as text, or "" if the caller may not know of it.
 func (w whereabouts) shown(path dsv.Path) string {
 	allows := func(verb auth.Verb) bool { return w.to.Can(OnSecret(verb, path)) }
 	if path.NS.IsZero() || !slices.ContainsFunc([]auth.Verb{auth.Read, auth.List, auth.History}, allows) {
@@ -33,8 +34,8 @@ func (w whereabouts) shown(path dsv.Path) string {
 	return path.String()
 }
 
-// explain adds to notFound why a name has no value now, or none at a time that is not zero. The reason is only an aid,
-// so notFound stays as it is if that cannot be read.
+// explain adds to notFound the reason why a name had no value at a time, or has none now if at is zero. The reason is
+// only an aid, so notFound is returned unchanged if the reason cannot be read.
 func (w whereabouts) explain(tx store.Txn, notFound error, path dsv.Path, at time.Time) error {
 	if !w.tells(path.NS) {
 		return notFound
@@ -69,7 +70,7 @@ func (w whereabouts) explainRejection(write *request.Write, err error) error {
 	return err
 }
 
-// movesFrom returns where the secrets are that have left the names of a list.
+// movesFrom returns the current names of the secrets that have moved away from the listed names.
 func (w whereabouts) movesFrom(tx store.Txn, ns dsv.Namespace, names []meta.Listed) (moves []dsv.Move, _ error) {
 	for _, name := range names {
 		if !name.Moved || !w.tells(ns) {

@@ -63,7 +63,7 @@ func TestAnAnswerThatDoesNotCountStillWarns(t *testing.T) {
 	})
 }
 
-// Two holders name places of a log that the reader does not follow. The word of the third is not enough then.
+// Two holders name offsets of a log that the reader does not follow. The word of the third is not enough then.
 func TestANewerLogWarnsAReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}})
@@ -172,7 +172,7 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 				t.Errorf("the update to %q: %v", value, err)
 			}
 		}
-		// A place that no log has makes the comparison append a TICK first. It must not forget the destroy over that.
+		// An offset that no log has makes the comparison append a BARRIER first. It must not forget the destroy over that.
 		for _, far := range c.Nodes[2:] {
 			c.Net.DelayBoth(far.Host, n.Host, 2*time.Millisecond)
 		}

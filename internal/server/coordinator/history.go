@@ -43,14 +43,15 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 		out.Versions[i] = describe(v.At(now))
 		out.Versions[i].Stolen = sec.isExposed(v.Stolen)
 		out.Versions[i].Exposure = exposureOf(v, conf)
-		// Below that level some members may not tell, and an end-to-end client needs equal answers.
+		// Below that level some members may not report it, and an end-to-end client needs equal answers.
 		out.Versions[i].WasStolen = conf.Level >= meta.ExposureLevel && sec.isExposed(v.WasStolen)
 		noteAuthors(out.Authors, out.Versions[i])
 	}
 	return out, sec.nameAuthors(sec.parts.PartitionOf(path.NS), out.Authors)
 }
 
-// exposureOf returns no exposure while an import could not take it.
+// exposureOf rates a version by how many of its shards are compromised. It returns "" below meta.ExposureLevel, where
+// an import could not carry the exposure along.
 func exposureOf(v meta.Version, conf *meta.Config) dsv.Exposure {
 	switch {
 	case conf.Level < meta.ExposureLevel, v.Stolen < conf.Q.K-1:
@@ -89,7 +90,7 @@ func describe(v meta.Version) dsv.Version {
 	return out
 }
 
-// noteAuthors adds those who did something to a version in this cluster. Whoever an importer names is left out.
+// collectAuthors adds those who changed a version in this cluster. It omits the authors that only an import has named.
 func noteAuthors(authors map[string]string, v dsv.Version) {
 	authors[cmp.Or(v.ImportedBy, v.Author)] = ""
 	note := func(author string, at dsv.Time) {
@@ -106,7 +107,7 @@ func noteAuthors(authors map[string]string, v dsv.Version) {
 	delete(authors, "")
 }
 
-// nameAuthors sets the value of each author in the map to the name of the author's token or login.
+// resolveAuthorNames sets the value of each author in the map to the name of the author's token or login.
 func (sec *Secrets) nameAuthors(p dsv.Partition, authors map[string]string) error {
 	return sec.db.View(func(tx store.Txn) error {
 		for author := range authors {
@@ -136,7 +137,7 @@ const (
 
 // chargeVersions returns a function that charges the caller for the memory of each version of a history.
 func chargeVersions(s *Session) func(meta.Version) error {
-	charged := uint64(0) // A read may look several times, and each version is charged once.
+	charged := uint64(0) // A read may run its lookup several times, and each version is charged once.
 	return func(v meta.Version) error {
 		if v.Number <= charged {
 			return nil
@@ -146,8 +147,8 @@ func chargeVersions(s *Session) func(meta.Version) error {
 	}
 }
 
-// versions reads every version of a secret, the oldest first. With an error, it still returns the versions
-// that this node knows, if it has read them all.
+// readVersions reads every version of a secret, the oldest first. Even with an error, it returns the versions that this
+// node knows, provided that it has read them all.
 func (sec *Secrets) versions(
 	ctx context.Context, s *Session, path dsv.Path, fresh bool,
 ) (list []meta.Version, _ dsv.Position, _ error) {

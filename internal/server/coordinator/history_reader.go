@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// HistoryReader answers questions about the past of a whole namespace, by the rules of package history. It reads no value.
+// HistoryReader answers queries about the past of a whole namespace, by the rules of package history. It reads no value.
 type HistoryReader struct {
 	parts *replica.Partitions
 	clock *replica.LogClock
@@ -99,7 +99,7 @@ func (h *HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Nam
 	return out, request.WithOp(err, "rollback", "")
 }
 
-// scan calls look with a snapshot of a namespace, maybe more than once. The verb history alone reveals no names, so
+// scan calls visit with a snapshot of a namespace, maybe more than once. The verb history alone reveals no names, so
 // the caller needs list too.
 func (h *HistoryReader) scan(
 	ctx context.Context, s *Session, ns dsv.Namespace, how dsv.Consistency, from *dsv.Position, look func(*historyScan) error,
@@ -145,7 +145,8 @@ func newHistoryScan(sec *Secrets, s *Session, tx store.Txn, ns dsv.Namespace) *h
 	}
 }
 
-// each visits the names after a key on which the caller has the verbs, also purged ones, until visit returns false.
+// each visits the names that sort after a key and on which the caller has the verbs, including purged ones, until visit
+// returns false.
 func (h *historyScan) each(verbs auth.Verb, after string, visit func(dsv.Path, *metapb.SecretRow) (bool, error)) error {
 	q := meta.ListQuery{NS: h.ns, After: after, Limit: dsv.MaxList, Deleted: true, Purged: true, Hides: h.by.hides(verbs, h.ns)}
 	for {
@@ -171,7 +172,7 @@ func (h *historyScan) each(verbs auth.Verb, after string, visit func(dsv.Path, *
 }
 
 const (
-	sortedAtOnce  = 16 << 10 // names that fill holds at a time
+	sortedAtOnce  = 16 << 10 // names that fillPage holds at a time
 	namedRowBytes = 256      // of memory for each
 )
 
@@ -181,7 +182,7 @@ type namedRow struct {
 	row  *metapb.SecretRow
 }
 
-// fill gives a page the changes that the caller may see.
+// fillPage adds the changes that the caller may see to a page.
 func (h *historyScan) fill(page *history.Page) error {
 	var secrets []namedRow
 	charged := 0
@@ -252,7 +253,7 @@ func (h *historyScan) describe(versions []meta.Version) []dsv.Version {
 	return out
 }
 
-// changes returns what was done under a name, and is exact from a time on. A purge has removed all before it.
+// changes returns the changes under a name. The list is complete from since on. A purge removes all changes before it.
 func (h *historyScan) changes(path dsv.Path, row *metapb.SecretRow, since time.Time) ([]history.Change, error) {
 	versions, err := h.versionsSince(path, since)
 	if err != nil {

@@ -217,7 +217,7 @@ func TestBatchGetBesideRotation(t *testing.T) {
 	})
 }
 
-// A thief takes a node's place while that is off after a crash, and leaves. A mere crash, or a new disk, warns of nothing.
+// An attacker impersonates a node while that is off after a crash, and leaves. A mere crash, or a new disk, warns of nothing.
 func TestThiefIsSeen(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")

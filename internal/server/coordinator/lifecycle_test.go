@@ -83,7 +83,7 @@ func TestExpiryHoldsWithoutTheLog(t *testing.T) {
 	})
 }
 
-// The coordinator of a write has not heard of the newest limit, which lies in another partition.
+// The gateway of a write has not heard of the newest limit, which lies in another partition.
 func TestAWriteObeysTheNewestLimit(t *testing.T) {
 	// The last holder refuses a write that reaches it only after the limit has changed, and then needs repair.
 	bubble(t, core.Options{Partitions: 4, Repair: true}, func(t *testing.T, c *core.Cluster) {
@@ -140,7 +140,7 @@ func TestRightsOfLimitsAndImports(t *testing.T) {
 		_, err := n.Gateway.Secrets.SetLimits(t.Context(), writer, path("K").NS, keep(1).Metadata.LimitsChange, coordinator.Meta{})
 		kind(t, "the limit of a namespace", err, dsv.KindDenied)
 
-		// Holders decide for themselves, whatever rights the coordinator grants.
+		// Holders decide for themselves, whatever rights the gateway grants.
 		generous := *writer
 		generous.Caller = new(*writer.Caller)
 		generous.Caller.Rights = n.Session().Caller.Rights

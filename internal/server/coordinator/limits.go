@@ -14,7 +14,7 @@ const (
 	// maxTransit is how many bytes one caller may have in transit to each holder, and as many from it.
 	// It is half of what the queue of a connection takes.
 	maxTransit = 8 << 20
-	// maxRest bounds the pause between two turns of one caller.
+	// maxCPUCooldown bounds the wait between two CPU-heavy tasks of one caller.
 	maxRest = 2 * time.Second
 )
 
@@ -35,14 +35,14 @@ func acquireTransit(ctx context.Context, direction *limit.Queue, s *Session, byt
 	return release, nil
 }
 
-// Turn waits until the caller may do CPU-heavy work. Call end when the work is done. The token's next turn
-// begins after a pause as long as this turn, in whole milliseconds and 2 s at most. So a token gets about
+// AcquireCPU waits until the caller may do CPU-heavy work. Call release when the work is done. The token's next task
+// starts only after a cooldown as long as this task took, in whole milliseconds and 2 s at most. So a token gets about
 // half a processor, and never more than one.
 func (sec *Secrets) Turn(ctx context.Context, s *Session) (end func(), _ error) {
 	return sec.turn(ctx, s.Caller.Account)
 }
 
-// turn is Turn for a named queue. With an error, end does nothing.
+// acquireCPUQueue is AcquireCPU for a named queue. After an error, release does nothing.
 func (sec *Secrets) turn(ctx context.Context, queue string) (end func(), _ error) {
 	unlock, err := sec.cpu.Lock(ctx, queue)
 	if err != nil {
@@ -55,8 +55,8 @@ func (sec *Secrets) turn(ctx context.Context, queue string) (end func(), _ error
 	}, nil
 }
 
-// view calls f with a snapshot of the store. The first freeScans scans run at once. Later scans run in a
-// turn of the named queue, and fail with request.ErrLate once ctx has ended.
+// throttledView calls f with a snapshot of the store. The first freeScans scans run at once. Later scans count as
+// CPU-heavy work in the named queue, and fail with request.ErrTimeout once ctx has ended.
 func (sec *Secrets) view(ctx context.Context, queue string, freeScans int, f func(store.Txn) error) error {
 	end := func() {}
 	defer func() { end() }()
@@ -74,7 +74,7 @@ func (sec *Secrets) view(ctx context.Context, queue string, freeScans int, f fun
 	})
 }
 
-// pacedTxn is a transaction whose scans beforeScan can delay or refuse.
+// throttledTxn is a store transaction that calls beforeScan before each scan, which can delay or refuse it.
 type pacedTxn struct {
 	store.Txn
 	beforeScan func() error

@@ -82,7 +82,7 @@ func (sec *Secrets) name(n meta.Listed) dsv.Name {
 	}
 }
 
-// isExposed reports whether a version needs a successor if thieves have so many of its shards.
+// isExposed reports whether a version has to be replaced when attackers have that many of its shards.
 func (sec *Secrets) isExposed(stolen int) bool { return stolen >= sec.member.Quorum.K-1 }
 
 // Namespaces returns one page of the namespaces in which the caller may list a secret. o.Limit must be set.
@@ -154,9 +154,9 @@ func namespacesOf(
 	return found, nil
 }
 
-// snapshot looks up something about a whole namespace, and returns the log position of the
-// state where it found that. It is the newest state, which the holders confirm as for one secret;
-// with fresh, this node's own is recent enough. lookup may be called more than once.
+// readNamespace runs a lookup about a whole namespace, and returns the offset of the snapshot that it ran on. The
+// holders confirm that the snapshot is the newest, as they do for one secret, unless fresh says that this node's state
+// is recent enough. lookup may be called more than once.
 func (sec *Secrets) snapshot(
 	ctx context.Context, s *Session, verb auth.Verb, ns dsv.Namespace, fresh bool,
 	lookup func(store.Txn) (match, error),

@@ -83,7 +83,7 @@ func (lg *Logins) LoginAppRole(ctx context.Context, roleID string, secretID dsv.
 	return lg.CreateChildFor(ctx, s, ChildSpec{Life: life})
 }
 
-// RevokeSelf ends the session's pass or child, and all its children. Other logins of the same caller go on.
+// RevokeSelf revokes the session's pass or child, and all its children. Other logins of the same caller stay valid.
 func (lg *Logins) RevokeSelf(ctx context.Context, s *Session) error {
 	if s.Signer.Chain == nil {
 		return errStaticToken
@@ -120,7 +120,7 @@ type Bearer struct {
 	Chain    *auth.Chain // nil for a static token
 }
 
-// bearerOf returns the bearer of a chain, or without one that of the signer's static token.
+// bearerOf returns the bearer of a token chain, or of the signer's static token if chain is nil.
 func (s *Session) bearerOf(caller *auth.Caller, signer *auth.Signer, chain *auth.Chain) Bearer {
 	if chain == nil {
 		return Bearer{caller, signer.ID, nil}

@@ -35,7 +35,7 @@ func (memberList) Copy(dsv.NodeID) divergence.Copy             { return divergen
 func (memberList) Start(dsv.NodeID) status.Start               { return status.Start{} }
 func (memberList) Self() dsv.MemberStatus                      { return dsv.MemberStatus{} }
 
-// firstOfFive returns a coordinator of n1 that knows of n2 to n5.
+// firstOfFive returns a gateway of n1 that knows of n2 to n5.
 func firstOfFive(n *core.Node) *coordinator.Gateway {
 	return coordinator.New(n.GatewayConfig(memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}))
 }
@@ -212,7 +212,7 @@ func TestStatusNamesOtherVersions(t *testing.T) {
 	})
 }
 
-// Shards that cannot be made again are an alarm. One other node alone cannot make the cluster unavailable with it.
+// Shards that cannot be repaired are an alarm. One other node alone cannot make the cluster unavailable with it.
 func TestStatusOfUnreadableVersions(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
@@ -226,7 +226,7 @@ func TestStatusOfUnreadableVersions(t *testing.T) {
 	})
 }
 
-// Nodes that agree on their people are sound, unless they agree that nobody can open them.
+// Nodes that agree on their custodians are sound, unless they agree that nobody can unseal them.
 func TestStatusOfNodesThatNobodyCanOpen(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		for people, want := range map[string]string{"2 of 3": dsv.Healthy, dsv.Nobody: dsv.Degraded} {

@@ -21,7 +21,7 @@ func (sec *Secrets) Metadata(
 	return sec.readMetadata(ctx, s, path, o, nil)
 }
 
-// readMetadata is Metadata. It calls also, unless that is nil, to read more from the same snapshot.
+// readMetadata is Metadata. If readMore is not nil, it is called to read more from the same snapshot.
 func (sec *Secrets) readMetadata(
 	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, also func(store.Txn, *metapb.SecretRow) error,
 ) (out dsv.Metadata, err error) {
@@ -97,7 +97,7 @@ func limitsOf(l *metapb.Limits) dsv.Limits {
 	return dsv.Limits{MaxVersions: int64(l.GetMaxVersions()), TTLSeconds: int64(l.GetTtlS()), CASRequired: l.GetCasRequired(), NoDestroy: l.GetNoDestroy()}
 }
 
-// limitTTL returns the time to live of the limit that has set a version's expiry, or 0 if no limit in force has.
+// limitTTL returns the time to live of the limit that has set a version's expiry, or 0 if no current limit has.
 func (sec *Secrets) limitTTL(v meta.Version) int64 {
 	if v.Expires == 0 || len(v.Intervals) == 0 {
 		return 0
@@ -121,7 +121,7 @@ func (sec *Secrets) withLabels(lookup func(store.Txn) (match, error)) func(store
 	}
 }
 
-// written returns the answers of a committed request. That of a single write has the secret's labels.
+// writeResults returns the results of a committed request. That of a single write has the secret's labels.
 func (sec *Secrets) written(req *txn.Request, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) []dsv.Written {
 	out := request.Results(req.NS, st, tx, pos)
 	if len(out) == 1 && st.Results[0].GetLabeled() {

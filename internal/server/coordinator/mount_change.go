@@ -106,7 +106,7 @@ func (t *MountTable) TuneMount(ctx context.Context, s *Session, path dsv.Namespa
 	})
 }
 
-// mountAfter returns a copy of old with a change.
+// applyMountChange returns a copy of old with a change applied.
 func mountAfter(old *metapb.Mount, change dsv.MountChange) (*metapb.Mount, error) {
 	row := proto.CloneOf(old)
 	row.Version = cmp.Or(change.Version, old.Version)
@@ -126,8 +126,8 @@ func mountAfter(old *metapb.Mount, change dsv.MountChange) (*metapb.Mount, error
 	return row, nil
 }
 
-// setMount replaces the row of a mount by what next makes of it, and begins again if another change comes between.
-// next gets nil if there is no row, and returns its argument to change nothing.
+// setMount replaces the row of a mount by the result of update, and retries if another change comes in between. update
+// gets nil if there is no row, and returns its argument to change nothing.
 func (t *MountTable) setMount(
 	ctx context.Context, s *Session, path dsv.Namespace, m Meta, next func(old *metapb.Mount) (*metapb.Mount, error),
 ) (dsv.Mount, error) {
@@ -183,7 +183,7 @@ func (t *MountTable) awaitMembers(ctx context.Context, p dsv.Partition) {
 	})
 }
 
-// isBehind reports whether a member answers, and has not applied a position.
+// isBehind reports whether a member answers, and has not applied an offset.
 func (t *MountTable) isBehind(ctx context.Context, member dsv.NodeID, pos dsv.Position) bool {
 	info, err := t.peers.Info(ctx, member)
 	if err != nil {

@@ -18,12 +18,12 @@ const (
 	// DisableTimeout is the time for one request that disables a mount. Vault's clients wait for a minute.
 	DisableTimeout = 50 * time.Second
 
-	purgeBatch   = 64 // secrets in one transaction, and namespaces between two looks at the mount
+	purgeBatch   = 64 // secrets in one transaction, and namespaces between two checks of the mount
 	purgeWorkers = 8  // namespaces at a time
 )
 
 // DisableMount purges the secrets of a mount with the caller's rights, and then marks it as disabled. That is not
-// atomic, and a repetition goes on where it has failed. An adopted or unrecorded mount must be empty already.
+// atomic, and a retry continues where it has failed. An adopted or unrecorded mount must be empty already.
 // With keepSecrets, only the mark is set.
 func (t *MountTable) DisableMount(ctx context.Context, s *Session, path dsv.Namespace, keepSecrets bool, m Meta) error {
 	m = Meta{RequestID: m.RequestID} // One idempotency key cannot serve several transactions.

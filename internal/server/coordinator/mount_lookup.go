@@ -21,7 +21,7 @@ const (
 	mountBytes = 2 << 10
 )
 
-// cachedMount is an answer of AppliedMount. It holds until the next record of its partition.
+// cachedMount is an answer of AppliedMount. It holds until the next log record of its partition.
 type cachedMount struct {
 	applied int64
 	mount   dsv.Mount
@@ -152,7 +152,7 @@ func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, how d
 	return mounts, nil
 }
 
-// Unmounted returns a namespace at or below root that lies in no enabled mount, and has a secret which the caller
+// FindUnmounted returns a namespace at or below root that lies in no enabled mount, and has a secret which the caller
 // may list. It returns "" if this node knows none.
 func (t *MountTable) Unmounted(ctx context.Context, s *Session, root dsv.Namespace) (string, error) {
 	if !s.Can(Access{Scope: ScopeTree, Verbs: auth.List, Tree: auth.PrefixOf(root)}) {

@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// findCopy returns the secret that the moved_to of a purge names, as the log notes it. Backups count only if they
-// reach the offset in it, so that is never the caller's word.
+// findCopy looks up the secret that the moved_to of a purge names, and returns it in the form that the log stores. The
+// result has an offset that backups must reach in order to count, so it is never taken from the caller.
 func (sec *Secrets) findCopy(ctx context.Context, s *Session, from dsv.Path, o *metapb.OpOptions) (*metapb.Copy, error) {
 	to, err := dsv.ParsePath(o.GetMovedTo().GetNamespace(), o.GetMovedTo().GetKey())
 	switch {

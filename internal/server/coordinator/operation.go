@@ -15,10 +15,10 @@ import (
 var errOutcomeForgotten = dsv.E(dsv.KindGone, dsv.CodeForgotten,
 	"the operation is older than outcomes are kept; this does not mean that it had no effect")
 
-// Operation tells what became of a write. Only the write's caller and callers with the right
-// observe may ask; for anybody else it does not exist. If the write is undecided, this node first
-// applies what is in the log, so "pending" means: not decided when the question was asked. The
-// question itself writes nothing: anybody can ask about ids that never existed.
+// Operation returns the outcome of a write. Only the write's caller and callers with the verb observe may ask; for
+// anybody else it does not exist. If the write is undecided, this node first applies what is in the log, so "pending"
+// means that it was undecided when the request arrived. The request itself appends nothing to the log, since anybody
+// can ask about ids that never existed.
 func (sec *Secrets) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.Outcome, error) {
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
@@ -65,8 +65,8 @@ func (sec *Secrets) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.
 	return out, nil
 }
 
-// mayHaveWritten reports whether a write is the caller's. A child with fewer rights has its parent's id, so it must
-// also be able to write in that namespace.
+// isOwnWrite reports whether a write is the caller's. A child with fewer rights has its parent's id, so it must also be
+// allowed to write in that namespace.
 func (s *Session) mayHaveWritten(st meta.TxStatus) bool {
 	if st.Caller != s.Caller.ID {
 		return false

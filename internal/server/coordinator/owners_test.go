@@ -287,7 +287,7 @@ func TestAnOwnerLeavesDuringTheQuestion(t *testing.T) {
 	})
 }
 
-// A member that owns nothing can leave while another one is off: no reader asks it.
+// A member that holds nothing can leave while another one is off: no reader asks it.
 func TestASpareLeaves(t *testing.T) {
 	bubble(t, core.Options{Nodes: 5, Quorum: tight.Quorum}, func(t *testing.T, c *core.Cluster) {
 		if owns, _ := c.Config().Work("n5"); owns > 0 {

@@ -13,7 +13,8 @@ import (
 // policyPageSize is the size in bytes at which a page of the policy ends.
 const policyPageSize = 256 << 10
 
-// ListPolicy returns one page of the bindings, issuers and roles. next is the after of the next page, "" on the last.
+// ListPolicy returns one page of the bindings, issuers and roles. Pass next as after to get the next page; it is "" on
+// the last one.
 func (a *AccessAdmin) ListPolicy(_ context.Context, s *Session, after string) (_ dsv.Policy, next string, _ error) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Detail: "roles, issuers and bindings"})
 	if err := a.admit(s, 4*policyPageSize); err != nil {
@@ -62,13 +63,13 @@ func addToPage[T any](page *policyPage, list *[]T, cursor string, describe func(
 	}
 }
 
-// HasIssuer reports whether this node knows an issuer of that name. A refused login tells anybody as much.
+// HasIssuer reports whether this node knows an issuer of that name. That is no secret: a refused login reveals it too.
 func (a *AccessAdmin) HasIssuer(name string) bool {
 	return a.parts.Tokens().Policy().IssuerNamed(name) != nil
 }
 
-// HasEndToEndIssuer reports whether JWTs with these claims are for an end-to-end issuer. A refused login tells anybody
-// as much.
+// HasEndToEndIssuer reports whether JWTs with these claims are for an end-to-end issuer. That is no secret: a refused
+// login reveals it too.
 func (a *AccessAdmin) HasEndToEndIssuer(iss, audience string) (bool, error) {
 	if err := a.health.CanAuthenticate(); err != nil {
 		return false, err

@@ -15,10 +15,11 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// rotatedSecret is a secret and the record that is attached to it.
+// rotatedSecret is a secret and the rotation record that is attached to it.
 type rotatedSecret struct{ secret, record dsv.Path }
 
-// runWithRecords is run for the request of some operations. It purges the records of the secrets that they purge.
+// runWithRotationRecords runs the transaction for ops and audits it, like runAudited. If it purges secrets, it then
+// purges their rotation records too.
 func (sec *Secrets) runWithRecords(
 	ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op, compare request.Comparison,
 ) ([]dsv.Written, dsv.Position, error) {
@@ -42,7 +43,8 @@ func (sec *Secrets) runWithRecords(
 	return written, position, err
 }
 
-// recordOf returns the record that a secret's labels name, and false unless that is attached to it.
+// rotationRecordOf returns the rotation record that a secret's labels name. found is false unless that record is
+// attached to the secret.
 func (sec *Secrets) recordOf(secret dsv.Path) (record dsv.Path, found bool, err error) {
 	err = sec.db.View(func(tx store.Txn) error {
 		labels, err := meta.LookupLabels(tx, sec.parts.PartitionOf(secret.NS), secret)
@@ -56,12 +58,14 @@ func (sec *Secrets) recordOf(secret dsv.Path) (record dsv.Path, found bool, err 
 	return record, found, err
 }
 
-// isPlainPurge is false for a move or a synchronization, which treats the record as it does the secret.
+// isPlainPurge reports whether op is a purge that is not part of a move or a synchronization. Those treat the rotation
+// record like any other secret.
 func isPlainPurge(op dsv.Op) bool {
 	return op.Kind == dsv.OpPurge && op.MovedTo == "" && op.SyncMark == ""
 }
 
-// recordsToPurge returns the rotated secrets that some operations purge. It refuses if a record would have to stay.
+// rotationRecordsToPurge returns the secrets that ops purge and that have a rotation record. It fails if such a record
+// could not be purged too.
 func (sec *Secrets) recordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (rotated []rotatedSecret, _ error) {
 	for _, op := range ops {
 		if !isPlainPurge(op) {
@@ -88,8 +92,9 @@ func (sec *Secrets) recordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (
 	return rotated, nil
 }
 
-// purgeRecords purges the records of secrets that are purged now, even if the caller has left. They come second,
-// because a condition may keep the secret. Its error is one that no client retries, as a retry would find no secret.
+// purgeRotationRecords purges the rotation records of secrets that have just been purged, even if the caller has
+// disconnected. The records come second, because a condition may keep the secret from being purged. Clients do not
+// retry the error that it returns, since a retry would find no secret.
 func (sec *Secrets) purgeRecords(ctx context.Context, s *Session, rotated []rotatedSecret, m Meta) error {
 	var left []dsv.Path
 	var cause error
@@ -111,8 +116,9 @@ func (sec *Secrets) purgeRecords(ctx context.Context, s *Session, rotated []rota
 		"the purge took effect, but the passwords may be left in %v: purge that too. The cause: %s", left, dsv.AsError(cause).Detail))
 }
 
-// purgesRecordsAgain reports whether each operation purges a record in its default place that is purged already, as is its
-// secret. That succeeds, because scripts for release 0.4 purge records in a step of their own, after their secrets.
+// repeatsRotationRecordPurge reports whether every operation purges a rotation record at its default path, where both
+// the record and its secret are already purged. Such a request succeeds, because scripts written for release 0.4 purge
+// rotation records in a separate step after their secrets.
 func (sec *Secrets) purgesRecordsAgain(s *Session, ns dsv.Namespace, ops []dsv.Op) bool {
 	var paths []dsv.Path
 	for _, op := range ops {

@@ -21,22 +21,22 @@ type query struct {
 	by     *Session
 	verb   auth.Verb
 	lookup func(store.Txn) (match, error) // finds the answer in a snapshot of this node's state
-	value  bool                           // the value is wanted too
+	value  bool                           // the read needs the value, and not only its metadata
 	fresh  bool                           // this node's state is recent enough; else the holders must confirm it
 	mounts bool                           // it is about the mounts that begin with the namespace, and not about its secrets
 
-	hold       func(bytes int) error // charges the memory for shards and value; nil if that is done already
+	hold       func(bytes int) error // charges the caller for the memory of shards and value; nil if that is done already
 	minTransit int                   // the least that the read counts against maxTransit, in bytes
 	onlySize   int                   // if positive, only a value of this padded size is combined
 
 	version      uint64      // if positive, the answer depends only on the version with this public number, and on labels
-	ignoreStaged bool        // the answer may lack writes whose verdict no holder that answers has applied
+	ignoreStaged bool        // the answer may lack writes whose decision no holder that answers has applied
 	onlyKeys     []dsv.Key   // narrow an end-to-end query about a namespace
 	onlyVersions []uint64    // nil, or the version for each of onlyKeys; see direct.Read.SkipPuts
-	purpose      dsv.AuditOp // of the value, if the caller does not get it
+	purpose      dsv.AuditOp // what the value is read for, if it is not returned to the caller
 }
 
-// access returns the least that the caller of a query needs.
+// access returns the minimum access that the caller of a query needs.
 func (q *query) access() Access {
 	if q.mounts {
 		return InMount(q.path.NS)
@@ -50,7 +50,7 @@ func (q *query) access() Access {
 // lookupNothing is the lookup of a query that only wants this node's state to be confirmed.
 func lookupNothing(store.Txn) (match, error) { return match{}, nil }
 
-// match is what a lookup finds. Its err is an answer too: 404 or 410.
+// match is what a lookup finds. Its err (404 or 410) is a valid result too, and needs confirmation like any other.
 type match struct {
 	version meta.Version
 	labels  dsv.Labels // only withLabels finds them
@@ -73,7 +73,7 @@ type result struct {
 	states    map[int]state.ShardState // what the holders reported of their shards, by rank
 	position  dsv.Position
 	pending   bool // see confirmation.pending
-	undecided bool // pending has no other cause than a write, which will be decided or expire
+	undecided bool // pending is set only because of a write, which will be decided or expire
 }
 
 // quorumRead is one read in progress. It asks the holders for two things at once: shards, which go to its
@@ -90,30 +90,31 @@ type quorumRead struct {
 	applied int64 // offset applied here before match was looked up
 	held    int   // bytes of value that were charged to the caller
 
-	asked     replica.FetchRequest // of the holders, in this round
+	asked     replica.FetchRequest // what the holders were asked in this round
 	gathering *peer.Gathering
 	rounds    int   // how often the share set has changed under this read
-	failed    error // of a holder; a denial takes precedence
-	ahead     error // a holder knows something that this node's log lacks
+	failed    error // the error of one holder; a denial takes precedence
+	ahead     error // set if a holder knows something that this node's log lacks
 
 	confirmation
 	shards combiner
 }
 
-// bytesPerByte is how much memory a read takes for each byte of its value: as a value, and in shards.
+// memoryPerValueByte is how many bytes of memory a read needs for each byte of its value, including the shards.
 const bytesPerByte = 3
 
-// notLooked is below every offset.
+// noLookupYet is the value of quorumRead.applied before the first lookup. It is below every offset.
 const notLooked = -2
 
 // maxRounds bounds how often the share set may change under one read.
 const maxRounds = 8
 
-// smallRead is the size of a shard up to which a read does not count against maxTransit. The limit on a
-// caller's requests bounds such reads.
+// maxSmallShard is the shard size up to which a read does not count against maxTransit. The limit on a caller's
+// requests already bounds such reads.
 const smallRead = 4 << 10
 
-// read answers a query. With an error that is a 404 or 410, the result has the position.
+// read answers a query: it looks up the version, confirms that it is the newest if the query needs that, and combines
+// the value. The result has its position set even if the error is a 404 or 410.
 func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
 	p := sec.parts.PartitionOf(q.path.NS)
 	err := sec.health.CanRead(p)
@@ -126,7 +127,7 @@ func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
 	if q.path.Extended() && sec.parts.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
 		return result{}, request.ErrLevel
 	}
-	if _, err := sec.authn.reauthorize(ctx, q.by, q.access()); err != nil { // The request may have waited for a position.
+	if _, err := sec.authn.reauthorize(ctx, q.by, q.access()); err != nil { // The request may have waited for an offset.
 		return result{}, err
 	}
 	holders, err := sec.parts.Holders(q.path.NS)
@@ -180,7 +181,7 @@ func (r *quorumRead) close() {
 	}
 }
 
-// look evaluates the query on a new snapshot.
+// lookup evaluates the query on a new snapshot.
 func (r *quorumRead) look(ctx context.Context) error {
 	r.applied = r.secrets.parts.Applied(r.partition)
 	queue := r.q.by.Caller.Account
@@ -277,7 +278,7 @@ func (r *quorumRead) result(value dsv.Secret) (result, error) {
 	}, r.match.err
 }
 
-// tooFew is the error of a read that cannot be answered. It names the holders that did not answer.
+// notEnoughShardsError returns the error of a read that cannot be answered. It names the holders that did not answer.
 func (r *quorumRead) tooFew(have int) error {
 	if err := r.noFallback(); err != nil {
 		return err
@@ -304,7 +305,7 @@ func (r *quorumRead) tooFew(have int) error {
 	return e
 }
 
-// errOldLog refuses a read that needs the newest state.
+// errLogRebuilt refuses a strict read at a node that still follows the log from before a rebuild.
 var errOldLog = &dsv.Error{
 	Kind:       dsv.KindUnavailable,
 	Code:       dsv.CodeLogUnavailable,
@@ -312,7 +313,7 @@ var errOldLog = &dsv.Error{
 	RetryAfter: time.Second,
 }
 
-// noFallback returns why a barrier in the log cannot replace the holders' answers, nil if it can.
+// barrierObstacle returns why a barrier in the log cannot replace the holders' replies, or nil if it can.
 func (r *quorumRead) noFallback() error {
 	switch {
 	case isDenial(r.failed):

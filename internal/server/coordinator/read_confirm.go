@@ -17,15 +17,15 @@ const (
 	pullWait     = time.Second / 2       // for all that a read lacks, where records come from peers and no barrier can help
 )
 
-// confirmation is the evidence that a read collects of whether this node's state is the newest.
+// confirmation is the evidence that a read collects about whether this node's state is the newest.
 type confirmation struct {
 	confirmed bool // the match is the newest state, or as fresh as the query asks for
 
-	ownersChangedAt int64        // the newest change of holders applied here before they were asked
+	ownersChangedAt int64        // the offset of the newest holder change applied here before the holders were asked
 	replies         int          // holders whose answers count
-	decided         int64        // the largest offset of a decision or change of holders in any answer
+	decided         int64        // the largest offset of a decision or holder change in any answer
 	staged          stagedWrites // transactions that holders have staged
-	unnamed         bool         // a holder has staged more transactions than it has named
+	unnamed         bool         // a holder has staged more transactions than its reply could list
 	behind          bool         // a holder has a log or a store that this node does not know
 	pullUntil       time.Time    // the end of pullWait; zero until the read waits for pulled records
 
@@ -34,20 +34,20 @@ type confirmation struct {
 	pending bool
 }
 
-// count records what a holder's answer says of the newest state.
+// countReply adds what a holder's reply says about the newest state to the confirmation.
 func (r *quorumRead) count(a replica.Answer) {
 	r.replies++
 	r.unnamed = r.unnamed || len(a.Staged) >= replica.MaxStaged
 	r.staged.add(a, r.secrets.identity.ID())
 }
 
-// toleratesLiar reports whether one of the replies may be false: any n-w+2 holders include two that have
-// staged an acknowledged write.
+// toleratesFalseReply reports whether there are enough replies that one of them may be false: any n-w+2 holders include
+// two that have staged an acknowledged write.
 func (r *quorumRead) toleratesLiar() bool {
 	return r.replies >= len(r.holders)-r.secrets.member.Quorum.W+2
 }
 
-// enough reports whether the replies can confirm a state. Where k replies tolerate no false one, as with four
+// hasEnoughReplies reports whether the replies can confirm a state. Where k replies tolerate no false one, as with four
 // or seven nodes, they are enough only if no other comes in time and none has shown that this node is behind.
 func (r *quorumRead) enough(began time.Time) bool {
 	switch {
@@ -67,7 +67,7 @@ func (r *quorumRead) enough(began time.Time) bool {
 // write, staged or decided. So once this node has applied up to the largest offset that k holders call
 // decided, and knows the decision of every transaction that they have staged, its own state at that moment
 // is the newest. The read waits first and looks up afterwards. If a transaction stays undecided, the read
-// waits for one barrier instead. It also needs a barrier if this node has applied a change of holders since
+// waits for one barrier instead. It also needs a barrier if this node has applied a holder change since
 // they were asked, because the answer of a replaced store proves nothing.
 func (r *quorumRead) confirm(ctx context.Context) error {
 	simple := len(r.staged) == 0 && r.decided <= r.applied
@@ -87,7 +87,7 @@ func (r *quorumRead) confirm(ctx context.Context) error {
 	return r.lookAgain(ctx)
 }
 
-// settle waits until this node knows everything that the holders named, as far as it could change the answer.
+// catchUp waits until this node has applied everything that the holders named, as far as it could change the answer.
 func (r *quorumRead) settle(ctx context.Context) error {
 	if err := r.waitDecided(ctx); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (r *quorumRead) settle(ctx context.Context) error {
 		r.pending = true
 		clear(r.staged)
 	}
-	// A partition that has ended decides nothing more.
+	// A partition of a closed log decides nothing more.
 	known := !r.unnamed && (r.secrets.parts.Ended(r.partition) || r.awaitDecisions(ctx))
 	if known && r.secrets.parts.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
 		return nil
@@ -107,8 +107,8 @@ func (r *quorumRead) settle(ctx context.Context) error {
 // errPending ends a comparison that has met a pending write. A barrier would not make it count.
 var errPending = dsv.E(dsv.KindConflict, "pending", "another write to the secret is under way")
 
-// barrier appends a record to the log and waits until it is applied here. Staged transactions no longer
-// matter then: each is either decided here, or was not acknowledged when the read began.
+// barrier appends a BARRIER to the log and waits until it is applied here. Staged transactions no longer matter then:
+// each is either decided here, or was not acknowledged when the read began.
 func (r *quorumRead) barrier(ctx context.Context) error {
 	if r.q.purpose == dsv.AuditCompare && !r.confirmed && len(r.staged) > 0 {
 		return errPending
@@ -123,7 +123,8 @@ func (r *quorumRead) barrier(ctx context.Context) error {
 	return nil
 }
 
-// limitWait bounds a wait for records. While they come from peers, all waits of a read share pullWait instead.
+// limitWait bounds a wait for log records. While this node pulls them from peers, all waits of a read share pullWait
+// instead.
 func (r *quorumRead) limitWait(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	if !r.secrets.freshness.Pulling(r.partition) {
 		return context.WithTimeout(ctx, limit)
@@ -134,9 +135,8 @@ func (r *quorumRead) limitWait(ctx context.Context, limit time.Duration) (contex
 	return context.WithDeadline(ctx, r.pullUntil)
 }
 
-// waitDecided waits until this node has applied the largest offset that a holder has named. It
-// does not wait long, because a holder may name an offset that no log has: a barrier proves as
-// much.
+// waitDecided waits until this node has applied the largest offset that a holder has named. A dishonest holder may name
+// an offset that no log has, so after a short wait it falls back to a barrier, which proves just as much.
 func (r *quorumRead) waitDecided(ctx context.Context) error {
 	if r.secrets.parts.Applied(r.partition) >= r.decided {
 		return nil

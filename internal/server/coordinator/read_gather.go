@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 )
 
-// ask starts asking the holders. It requests shards only if the version that was found has a value.
+// sendRequests starts a round of requests to the holders. It requests shards only if the matched version has a value.
 func (r *quorumRead) ask(ctx context.Context) {
 	r.close() // the round before, if there was one
 	r.recordFetch(nil)
@@ -38,7 +38,7 @@ func (r *quorumRead) ask(ctx context.Context) {
 	}
 }
 
-// next waits for one more reply and asks more holders where it takes too long.
+// awaitReply waits for one more reply. If that takes too long, it asks the remaining holders.
 func (r *quorumRead) next(ctx context.Context) error {
 	reply, ok := r.gathering.Next(ctx, r.gathering.Hedge())
 	switch {
@@ -54,8 +54,8 @@ func (r *quorumRead) next(ctx context.Context) error {
 	return nil
 }
 
-// take passes a reply on to the confirmation and the combiner. For a reply that is of no use, it asks one
-// more holder.
+// handleReply passes a reply on to the confirmation and the combiner. For a reply that is of no use, it asks one more
+// holder.
 func (r *quorumRead) take(reply peer.Reply) {
 	if r.shards.answered(reply.Rank) {
 		return // The k replies must come from k different holders.
@@ -116,10 +116,9 @@ func errDivergedAt(holder dsv.NodeID) error {
 		" says that the part of the log that this namespace lies in is damaged; `dsvctl status` says what to do")
 }
 
-// exhausted decides what to do once every holder has answered or failed. A
-// version that was replaced under this read is looked up again, and a
-// read without a value is answered after a barrier. Anything else is a 503,
-// never an older version.
+// onHoldersExhausted decides what to do once every holder has answered or failed. A version that was replaced during
+// this read is looked up again, and a read without a value is answered after a barrier. Anything else is a 503, never
+// an older version.
 func (r *quorumRead) exhausted(ctx context.Context) error {
 	if !r.confirmed && (!r.q.value || r.match.shareSet().IsZero()) {
 		if err := r.noFallback(); err != nil {
@@ -140,8 +139,7 @@ func (r *quorumRead) exhausted(ctx context.Context) error {
 	return r.tooFew(r.shards.count())
 }
 
-// lookAgain looks the answer up again. If it has other shards now, the holders
-// are asked for those.
+// refreshMatch runs the lookup again. If the match has other shards now, it asks the holders for those.
 func (r *quorumRead) lookAgain(ctx context.Context) error {
 	before := r.match.shareSet()
 	if err := r.look(ctx); err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // combiner verifies the shards of one version and combines them into its value. It knows nothing of where
-// the shards come from. Any k of its shards are the secret, so its owner must call wipe.
+// the shards come from. Any k of its shards are the secret, so its user must call wipe.
 type combiner struct {
 	good   map[int]shard.Verified   // the shards that match their digests, by rank
 	states map[int]state.ShardState // of every holder that has answered, by rank

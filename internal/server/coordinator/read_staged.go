@@ -13,13 +13,13 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// stagedWrites are the transactions that holders have named to a read. They tell whether the read must wait, and for
-// which key.
+// stagedWrites are the staged transactions that holders have reported to a read. They determine whether the read must
+// wait, and for which key.
 type stagedWrites map[dsv.TxID]stagedWrite
 
 type stagedWrite struct {
 	// effect is zero unless all holders that name the transaction describe it alike. One of them may lie, and a
-	// hostile gateway may have staged different writes under one id.
+	// compromised gateway may have prepared different writes under one id.
 	effect  replica.Effect
 	first   dsv.StoreID // the first store that has named it
 	vouched bool        // this node has named it, or two others have
@@ -44,7 +44,7 @@ func (w stagedWrites) add(a replica.Answer, own dsv.StoreID) {
 	}
 }
 
-// undecided returns the writes whose verdict a snapshot lacks.
+// undecided returns the writes that are not decided in a snapshot.
 func (w stagedWrites) undecided(tx store.Txn) (writes []stagedWrite, _ error) {
 	for t, write := range w {
 		status, err := meta.LookupTx(tx, t)
@@ -59,7 +59,7 @@ func (w stagedWrites) undecided(tx store.Txn) (writes []stagedWrite, _ error) {
 }
 
 // unaffected reports whether a numbered version stays as this node has it, whichever of the staged writes commit, and
-// in whatever order. The last version never does, because a put ends its interval.
+// in whatever order. That is never true of the last version, because a put ends its interval.
 func (r *quorumRead) unaffected(path dsv.Path, number uint64, staged stagedWrites) bool {
 	if number == 0 || len(staged) == 0 {
 		return false
@@ -85,8 +85,8 @@ func (r *quorumRead) unaffected(path dsv.Path, number uint64, staged stagedWrite
 	return stays && err == nil
 }
 
-// countOwn counts what this holder has staged for an end-to-end query. It reports whether it has left out puts that
-// do not affect the versions in query.onlyVersions.
+// countOwnStaged adds what this holder has staged to the confirmation of an end-to-end query. It reports whether it has
+// skipped puts that do not affect the versions in query.onlyVersions.
 func (r *quorumRead) countOwn() (skipped bool) {
 	keys := r.q.onlyKeys
 	if len(keys) == 0 {
@@ -114,13 +114,13 @@ func (r *quorumRead) countOwn() (skipped bool) {
 	return skipped
 }
 
-// These texts give the way out of a read that needs the log.
+// These hints tell the caller what to do about a read that needs the log while the log is unavailable.
 const (
 	orLocal      = ", or accept an older state with consistency=local (docs/runbooks/kafka-down.md)"
 	mayLackState = "the log does not answer, and this node may lack the newest state. Use another node" + orLocal
 )
 
-// explain gives the error of a barrier a text that says why the read needs the log, and what the caller can do.
+// explainBarrierError rewords the error of a barrier, to say why the read needs the log and what the caller can do.
 func (r *quorumRead) explain(ctx context.Context, err error) error {
 	if dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 		return err
@@ -144,8 +144,8 @@ func (r *quorumRead) explain(ctx context.Context, err error) error {
 	return &e
 }
 
-// blockingKey returns the first key of the writes that the caller may see, or the zero Key. One other holder's word is
-// not enough, because a holder must not choose what the caller is told.
+// blockingKey returns the first key of the writes that the caller may see, or the zero Key. It ignores a write that
+// only one other holder has reported, because a holder must not choose what the caller is told.
 func (r *quorumRead) blockingKey(ctx context.Context, writes []stagedWrite) (first dsv.Key) {
 	if !r.q.path.Key.IsZero() {
 		return r.q.path.Key

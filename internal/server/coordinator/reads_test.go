@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// Reads by position, index and local.
+// Reads by offset, index and local.
 func TestWeakerReads(t *testing.T) {
 	bubble(t, core.Options{Partitions: 2}, func(t *testing.T, c *core.Cluster) {
 		a, b := c.Nodes[0], c.Nodes[1]
@@ -143,7 +143,7 @@ func TestListsAndBatchReads(t *testing.T) {
 	})
 }
 
-// The names that one node has listed are there for who goes on at another, with the position of
+// The names that one node has listed are there for who goes on at another, with the offset of
 // that answer.
 func TestListGoesOnElsewhere(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {

@@ -21,8 +21,8 @@ func Unauthenticated(cause string) *dsv.Error {
 	return e
 }
 
-// ExplainRefusal says why Authenticate has refused a token. Only who has the whole token learns what became of it.
-// So the answer does not tell whether an id exists.
+// ExplainRefusal says why Authenticate has refused a token. Only a caller who has the whole token learns what became of
+// it, so the explanation does not reveal whether an id exists.
 func (au *Authenticator) ExplainRefusal(token dsv.Secret) string {
 	signer, err := auth.ParseSigner(au.member.ClusterID, token.Reveal())
 	switch {

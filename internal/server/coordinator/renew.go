@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 )
 
-// RenewToken extends the token with a text, or the session's own if the text is empty. increment is how long it should
-// last from now on, or 0 for its TTL. A token with a fixed end is only described.
+// RenewToken extends the token in text, or the session's own token if text is empty. increment is how long it should
+// last from now on, or 0 for its TTL. A token with a fixed expiry is only described.
 func (lg *Logins) RenewToken(ctx context.Context, s *Session, text dsv.Secret, increment time.Duration) (Bearer, error) {
 	if increment < 0 {
 		return Bearer{}, dsv.Invalid("increment", "is negative")
@@ -31,7 +31,7 @@ func (lg *Logins) RenewToken(ctx context.Context, s *Session, text dsv.Secret, i
 	return s.bearerOf(&renewed, own.Signer, chain), err
 }
 
-// sessionOf returns the session of the token with a text, or s if the text is empty.
+// sessionOf returns the session of the token in text, or s if text is empty.
 func (lg *Logins) sessionOf(ctx context.Context, s *Session, text dsv.Secret) (*Session, error) {
 	if text.Len() == 0 {
 		return s, nil

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/txn"
 )
 
-// Answered returns the state of one of the caller's idempotency keys, as far as this node has applied the log.
+// IdempotencyKeyState returns the state of one of the caller's idempotency keys, as far as this node has applied the log.
 func (sec *Secrets) Answered(s *Session, ns dsv.Namespace, key string) (request.KeyState, error) {
 	first, ok, err := sec.runner.Answered(&request.Write{NS: ns, Caller: s.Caller.ID, IdempotencyKey: request.ScopedKey(s.Signer.Chain, key)})
 	if !ok {
@@ -20,8 +20,8 @@ func (sec *Secrets) Answered(s *Session, ns dsv.Namespace, key string) (request.
 	return request.KeyStateOf(st), err
 }
 
-// repeat answers a repeated request from the outcome of the first. Both must have the same operations, and
-// the same values as far as the caller may read them and they can be read in time.
+// replayOutcome answers a repeated request with the outcome of the first one. Both must have the same operations. Their
+// values must be equal too, as far as the caller may read them and they can be read in time.
 func (sec *Secrets) repeat(
 	ctx context.Context, s *Session, req *txn.Request, first dsv.TxID,
 ) ([]dsv.Written, dsv.Position, error) {
@@ -39,8 +39,8 @@ func (sec *Secrets) repeat(
 	return sec.written(req, st, first, pos), pos, nil
 }
 
-// valueToCompare returns the value of a version. It returns none if the caller may not read it, or if it cannot be
-// read in time, unless the caller's own limits were the cause.
+// valueToCompare returns the value of a version. It returns the zero Secret if the caller may not read the value, or if
+// it cannot be read in time. It fails only if the caller's own limits prevent the read.
 func (sec *Secrets) valueToCompare(ctx context.Context, s *Session, path dsv.Path, version uint64) (dsv.Secret, error) {
 	if !s.Can(OnSecret(auth.Read, path)) {
 		return dsv.Secret{}, nil

@@ -94,7 +94,7 @@ func TestDeniedBeforeAnyLookup(t *testing.T) {
 	})
 }
 
-// A holder judges by itself: a coordinator that lies about the verbs, or that
+// A holder authorizes by itself: a gateway that lies about the verbs, or that
 // comes with a revoked token, gets nothing.
 func TestHoldersJudgeTheCaller(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6}, func(t *testing.T, c *core.Cluster) {
@@ -176,7 +176,7 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 			t.Errorf("a probe for who may see the history: %v", got)
 		}
 
-		// Stages.
+		// PREPAREs.
 		h := c.BeginAs(liar.ID, "app", core.Op{Kind: metapb.OpKind_PUT, Key: "K", Value: "w"})
 		to := 0
 		for i, n := range c.Nodes {
@@ -214,7 +214,7 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 	})
 }
 
-// A caller's token is judged at the revision that the coordinator judged it by:
+// A caller's token is checked at the revision at which the gateway checked it:
 // a holder that lags waits for that.
 func TestHoldersWaitForTheRevision(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
@@ -265,7 +265,7 @@ func TestKeysOfCallersAreForgotten(t *testing.T) {
 	})
 }
 
-// An administrator who is dismissed can neither make his successor nor hide his tokens.
+// An admin who is dismissed can neither make his successor nor hide his tokens.
 func TestAnAdministratorCanBeDismissed(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
@@ -295,7 +295,7 @@ func TestAnAdministratorCanBeDismissed(t *testing.T) {
 	})
 }
 
-// A caller who waits for a place in the log is judged again when it has come.
+// A caller who waits for an offset of the log is authorized again when it has come.
 func TestRevokedWhileItWaits(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]

@@ -50,7 +50,7 @@ func slowed(n *core.Node) *slowNames {
 	return s
 }
 
-// rob gives the ranks of a stolen node to its heir, in these partitions.
+// replaceCompromised gives the ranks of a compromised node to its learner, in these partitions.
 func rob(c *core.Cluster, old, heir int, in ...dsv.Partition) {
 	next, _, err := c.Config().Appoint(c.Nodes[old].ID, c.Nodes[heir].ID)
 	c.Must(err)

@@ -277,7 +277,7 @@ func TestLargestMessages(t *testing.T) {
 	})
 }
 
-// Two nodes have stopped the settings, and so refuse every stage: no write succeeds.
+// Two nodes have stopped the settings, and so refuse every PREPARE: no write succeeds.
 func TestSettingsStoppedOnTwo(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]

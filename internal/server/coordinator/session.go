@@ -21,13 +21,13 @@ type Session struct {
 	// Protected are the prefixes under which an ordinary caller has no verb but audit.
 	Protected dsv.Protected
 
-	// Hold charges bytes of memory to the caller before a large answer takes them, and may refuse.
+	// ChargeMemory charges bytes of memory to the caller before a large answer takes them, and may refuse.
 	// It may be nil.
 	Hold func(bytes int) error
 
 	level uint32 // of the cluster, which decides the form of accessors
 
-	// These tell which names of a search the trail may keep.
+	// These serve to look up which names of a search may go into the audit log; see knownPrefix.
 	db    *replica.Database
 	parts *replica.Partitions
 }

@@ -16,8 +16,7 @@ import (
 // SettingScope returns what settings have to be signed for. It needs no token, as all tokens may be lost.
 func (a *AccessAdmin) SettingScope() (dsv.SettingScope, error) { return a.settings.SettingScope() }
 
-// settingWait is how long PutSetting waits for members that answer and have not applied the
-// setting.
+// propagationTimeout is how long a change of a setting or a mount waits for reachable members to apply it.
 const settingWait = 2 * time.Second
 
 // PutSetting appends a signed setting to the log. Every node verifies the signature when it applies the
@@ -59,8 +58,8 @@ func (a *AccessAdmin) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	return out, nil
 }
 
-// hasSettings waits until a member has a revision of the settings. It returns false if the member
-// cannot be reached or ctx ends. All callers share one poll, because anybody can replay an old revocation.
+// awaitSettings waits until a member has applied a revision of the settings. It returns false if the member cannot be
+// reached or ctx ends. All callers share one poll, because anybody can replay an old revocation.
 func (a *AccessAdmin) hasSettings(ctx context.Context, m dsv.NodeID, revision uint64) bool {
 	for ctx.Err() == nil {
 		said, err, _ := a.polling.Do(string(m), func() (any, error) {

@@ -14,11 +14,11 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 )
 
-// holderWait is how long Shards waits for a holder that does not answer.
+// probeTimeout is how long Shards waits for a holder that does not answer.
 const holderWait = time.Second
 
-// Shards tells, for every version of a secret, what each holder says of its
-// shard. It combines no value. An end-to-end client is told only of this holder, and asks the others itself.
+// Shards returns, for every version of a secret, the state that each holder reports for its shard. It combines no
+// value. An end-to-end client gets only this holder's state, and asks the others itself.
 func (sec *Secrets) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.Shards, error) {
 	out := dsv.Shards{Namespace: path.NS.String(), Key: path.Key.String(), Versions: []dsv.VersionShards{}}
 	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// A node hears only one other owner and a spare member, who may all read a false log. That is no confirmation, neither
-// after its start nor later. With two owners it is.
+// A node hears only one other holder and a spare member, who may all read a fork. That is no confirmation, neither
+// after its start nor later. With two holders it is.
 func TestASpareMemberConfirmsNobody(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}, Partitions: 1}, func(t *testing.T, c *core.Cluster) {
 		time.Sleep(5 * time.Second)

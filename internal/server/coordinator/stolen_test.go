@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// Machines are stolen one after the other. Status counts the secrets that need a new value, and a list
+// Machines are compromised one after the other. Status counts the secrets that need a new value, and a list
 // names them. The shards of a successor are those of the one before it.
 func TestStolenMachines(t *testing.T) {
 	bubble(t, core.Options{Nodes: 8, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true}, func(t *testing.T, c *core.Cluster) {

@@ -175,7 +175,7 @@ func TestReplacedStoreIsNotHeard(t *testing.T) {
 }
 
 // M7: a write that stays undecided is passed by a barrier: the answer is the
-// state there, in one log round trip, whatever the coordinator does.
+// state there, in one log round trip, whatever the gateway does.
 func TestUndecidedWriteIsPassedByABarrier(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
@@ -338,7 +338,7 @@ func TestHedge(t *testing.T) {
 	})
 }
 
-// A holder that tells a position that no log has costs a barrier, not the read.
+// A holder that reports an offset that no log has costs a barrier, not the read.
 func TestLyingPosition(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")

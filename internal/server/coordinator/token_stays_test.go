@@ -48,7 +48,7 @@ func TestHoldersNeverSeeAToken(t *testing.T) {
 	})
 }
 
-// A list shows what its position promises, also while the node is between a change and its note of the position.
+// A list shows what its offset promises, also while the node is between a change and its note of the offset.
 func TestAListIsAsNewAsItsPosition(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]

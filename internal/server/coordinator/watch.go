@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	watchEvery = 200 * time.Millisecond // a watcher looks for changes, in memory
+	watchEvery = 200 * time.Millisecond // how often a watch checks for changes, in memory
 	maxChanged = 10_000                 // secrets in one answer
 )
 
@@ -54,21 +54,23 @@ func newWatcher(cfg Config, authn *Authenticator, secrets *Secrets) *Watcher {
 	}
 }
 
-// Changes is Watch for a caller who is told only of the expiries during this request.
+// Changes is Watch with a zero asOf, so it reports only the expiries that occur during this request.
 func (wt *Watcher) Changes(
 	ctx context.Context, s *Session, ns dsv.Namespace, prefix string, from *dsv.Position,
 ) (dsv.Changes, error) {
 	return wt.Watch(ctx, s, ns, prefix, from, time.Time{})
 }
 
-// Watch waits for secrets of a namespace to change after from, for half the time of a request at most.
-// It tells only of keys on which the caller has the verb watch, and ends when there is none any more.
-// With from nil it returns the present position at once. No changes are kept for it: each secret's
-// row has the offset of its newest one. A position in an earlier log is KindGone, since a new log may
-// have older values; so is one after which more than 10,000 secrets have changed.
+// Watch waits for secrets of a namespace to change after the offset from, for at most half the time of a request. It
+// reports only keys on which the caller has the verb watch, and fails once there is no such key. If from is nil, it
+// returns the current offset at once.
 //
-// An expiry has no position. It counts as a change once this node's clock has reached it, if it comes after asOf:
-// the AsOf of the answer before, or zero for now.
+// No list of changes is kept: each secret's row has the offset of its newest change. An offset from before a log
+// rebuild fails with KindGone, since the rebuilt log may have older values. So does an offset after which more than
+// 10,000 secrets have changed.
+//
+// An expiry has no offset. It counts as a change once this node's clock has reached it, if it comes after asOf. Pass
+// the AsOf of the previous response as asOf, or zero for now.
 func (wt *Watcher) Watch(
 	ctx context.Context, s *Session, ns dsv.Namespace, prefix string, from *dsv.Position, asOf time.Time,
 ) (out dsv.Changes, err error) {
@@ -142,8 +144,8 @@ func (wt *Watcher) Watch(
 	return out, nil
 }
 
-// presentPosition returns where a new watch begins. A write that the log leaves undecided does not block that: its
-// record comes after the position, so the watch will report it.
+// currentPosition returns the offset at which a new watch begins. An undecided write does not block it: that write's
+// log record will have a later offset, so the watch will report it.
 func (wt *Watcher) presentPosition(ctx context.Context, s *Session, ns dsv.Namespace) (dsv.Position, error) {
 	q := query{path: dsv.Path{NS: ns}, by: s, verb: auth.Watch, lookup: lookupNothing}
 	r, err := wt.secrets.read(ctx, &q)
@@ -154,7 +156,8 @@ func (wt *Watcher) presentPosition(ctx context.Context, s *Session, ns dsv.Names
 	return r.position, err
 }
 
-// changesQuery selects the secrets that have changed after the offset since, or have expired after told and by now.
+// changesQuery selects the secrets that have changed after the offset since, or have expired between reportedUntil and
+// now.
 func changesQuery(s *Session, ns dsv.Namespace, since, told, now int64) meta.ListQuery {
 	return meta.ListQuery{
 		NS:           ns,

@@ -15,7 +15,7 @@ import (
 )
 
 // WatchTree is Watch for a namespace and all below it, or with "" for all namespaces. These lie in all partitions, so
-// a cursor takes the place of a position. Without one, it returns the present one at once.
+// it takes a cursor instead of an offset. If cursor is empty, it returns the current cursor at once.
 func (wt *Watcher) WatchTree(ctx context.Context, s *Session, below, cursor string) (dsv.TreeChanges, error) {
 	tree, err := auth.ParsePrefix(below)
 	if err != nil {
@@ -57,8 +57,8 @@ type treeChange struct {
 	meta.Listed
 }
 
-// begin sets the cursor to the end of the log. A node that pulls begins at what it has, and so may also report a
-// change of the moment before.
+// begin sets the cursor to the end of the log. A node that pulls log records from peers begins at what it has applied,
+// and so may also report a change from just before the request.
 func (w *treeWatch) begin(ctx context.Context) error {
 	w.cursor = request.TreeCursor{AsOf: time.Now().UnixMicro(), First: w.watcher.log.First()}
 	ends := w.watcher.log.Ends(ctx)
@@ -108,7 +108,7 @@ func (w *treeWatch) wait(ctx context.Context) error {
 	return w.watcher.freshness.CheckIsolation()
 }
 
-// advance scans each partition that has new records, or an expiry that has come.
+// advance scans each partition that has new log records, or an expiry that has come.
 func (w *treeWatch) advance(ctx context.Context) (err error) {
 	if w.s, err = w.watcher.authn.reauthorize(ctx, w.s, w.access); err != nil {
 		return err
@@ -131,8 +131,8 @@ func (w *treeWatch) advance(ctx context.Context) (err error) {
 	return nil
 }
 
-// scan collects the changes of a partition up to the offset applied. The snapshot may have later ones, which Touched
-// need not know yet, so those are left to the next scan.
+// scan collects the changes of a partition up to the offset applied. The snapshot may have later ones, which
+// Notifier.LastChange need not know yet, so those are left to the next scan.
 func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) error {
 	since := w.cursor.Offsets[p]
 	spaces, err := w.namespaces(tx, p)
@@ -172,8 +172,9 @@ func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) erro
 	return nil
 }
 
-// add collects a change. A secret that has only metadata or an unfinished import would look as if it were removed,
-// so it is left out. If its name was purged before, that is told instead, since the watcher may not know it yet.
+// add collects a change. It omits a secret that has only metadata or an unfinished import, which would look as if it
+// had been removed. If that name was purged before, it reports the purge instead, since the caller may not know of it
+// yet.
 func (w *treeWatch) add(tx store.Txn, p dsv.Partition, change treeChange) error {
 	if !change.Live {
 		row, _, err := meta.LookupSecret(tx, p, dsv.Path{NS: change.ns, Key: change.Key})
@@ -211,7 +212,7 @@ func (w *treeWatch) namespaces(tx store.Txn, p dsv.Partition) (found []dsv.Names
 	return found, nil
 }
 
-// answer returns the changes that the caller may still see, since a scan may have waited.
+// response returns the changes that the caller may still see, since a scan may have waited.
 func (w *treeWatch) answer(ctx context.Context) (dsv.TreeChanges, error) {
 	if err := w.s.Reserve(len(w.changes) * 8 * dsv.MaxKey); err != nil {
 		return dsv.TreeChanges{}, err

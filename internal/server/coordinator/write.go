@@ -40,8 +40,8 @@ func (sec *Secrets) Write(ctx context.Context, s *Session, ns dsv.Namespace, op 
 	return out[0], nil
 }
 
-// Batch does all operations or none, at one point in the order: either writes
-// or gets. Values are not compared with the current ones.
+// Batch performs all operations or none, at one offset of the log. They are either all writes or all gets. Unlike
+// Write, it does not compare values with the current ones.
 func (sec *Secrets) Batch(
 	ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta,
 ) (out dsv.BatchResult, err error) {
@@ -66,7 +66,7 @@ func (sec *Secrets) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) 
 	return &txn.Request{Write: request.NewWrite(s.author(), ns, ops, m), Proof: s.proof(0), Sent: new(sync.WaitGroup)}
 }
 
-// run is transact with its records in the audit log.
+// runAudited calls transact, and writes an audit record for each operation.
 func (sec *Secrets) run(
 	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
 ) ([]dsv.Written, dsv.Position, error) {
@@ -75,11 +75,11 @@ func (sec *Secrets) run(
 	return written, position, err
 }
 
-// transact runs a transaction, unless its idempotency key is answered already. With compare, an update to the
-// value that the secret has writes nothing, except for the answer that an idempotency key keeps.
+// transact runs a transaction, unless its idempotency key already has an outcome. If compare asks for it, an update to
+// the value that the secret already has writes nothing, except for the outcome that an idempotency key has to keep.
 //
-// A request with preconditions never gets the answer of an earlier try, because it may have read older
-// versions than that try did. It gets request.ErrReused, and its caller reads again.
+// A request with preconditions never gets the outcome of an earlier try, because it may have read older versions than
+// that try did. It gets request.ErrIdempotencyKeyReused, and its caller reads again.
 func (sec *Secrets) transact(
 	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
 ) (_ []dsv.Written, _ dsv.Position, err error) {
@@ -148,7 +148,8 @@ func (sec *Secrets) transitSize(req *txn.Request) int64 {
 	return min(size, maxTransit)
 }
 
-// afterSending defers release until the shards of an abandoned write have left this node, without blocking.
+// releaseAfterSending returns a function that calls release in the background, once the shards of an abandoned write
+// have left this node.
 func afterSending(sent *sync.WaitGroup, release func()) func() {
 	return func() {
 		go func() {
@@ -158,12 +159,13 @@ func afterSending(sent *sync.WaitGroup, release func()) func() {
 	}
 }
 
-// unchanged returns the version whose value an update would write again, the zero one if the newest one has
-// another value. It is a strict read before the write begins, so that nothing is stored for an
-// update that changes nothing. Only a caller who may read the value is told. A value that cannot
-// be read in time, or is not of the version that if_version names, counts as different: the log
-// then decides. So does one with another write pending, which may come much later (see replica.ErrOverdue).
-// request.ReadToCompare says what is in time.
+// findUnchanged returns the newest version if an update would only write its value again, and otherwise the zero
+// Version. It makes a strict read before the write begins, so that nothing is stored for an update that changes
+// nothing. It compares only for a caller who may read the value.
+//
+// In case of doubt the value counts as different, and the log decides. That is so if the value cannot be read in time
+// (see request.ReadToCompare), if it is not of the version that if_version names, or if another write is pending, which
+// may be decided much later (see replica.ErrOverdue).
 func (sec *Secrets) unchanged(
 	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
 ) (meta.Version, dsv.Position, error) {
