@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 )
 
-// assessEvery is how often a node looks for findings while nobody asks.
+// assessInterval is how often a node checks for findings between status requests.
 const assessEvery = 2 * time.Second
 
 // watchFindings keeps the assessment up to date and logs its changes, until the node stops.
@@ -36,7 +36,7 @@ func (n *Node) assessment() []dsv.Finding {
 	return n.start.assessment.Update(now, append(n.raised(), f))
 }
 
-// raised returns what background work has found, whether the node is sealed or not.
+// backgroundFindings returns the findings that background work has raised, whether the node is sealed or not.
 func (n *Node) raised() []*health.Finding {
 	found := n.alarms.All()
 	if o := n.opened.Load(); o != nil {

@@ -52,16 +52,18 @@ func (n *Node) openAudit(ctx context.Context, root *keeper.Root, st store.Store)
 	n.audit.Open(key)
 }
 
-// auditCluster returns the way to the other members for this node itself, which reads none of their records.
+// auditCluster returns this node's own client for the audit logs of the other members. It has no right to read their
+// audit records.
 func (n *Node) auditCluster() audit.Cluster { return n.peers.AuditCluster(peer.Proof{}, audit.Scope{}) }
 
-// detached reports whether the node must write no files. One whose directory was deleted or mounted over may have the
-// last shards of some secrets, so it has to go on giving them.
+// detached reports whether the node must write no files. A node whose directory was deleted or mounted over may have
+// the last shards of some secrets, so it has to go on serving them.
 func (n *Node) detached() bool {
 	return n.dir.memory || n.diskless() || errors.Is(n.dir.sameDisk(), errOtherDisk)
 }
 
-// hasRoomForAudit keeps the audit log well above the floor, so that reads never make a node refuse writes.
+// hasRoomForAudit reports whether the free space is well above the floor. The audit log grows only then, so that reads
+// never make a node refuse writes.
 func (d *dataDir) hasRoomForAudit() bool {
 	free, floor := d.space()
 	return free < 0 || free >= floor+floor/2
@@ -71,8 +73,8 @@ func (n *Node) recordUnseal(custodian string) {
 	n.audit.RecordSealed(audit.Entry{Operation: dsv.AuditUnseal, Caller: audit.Named("custodian", custodian)})
 }
 
-// auditDropping returns the finding about records that are gone before their time, or nil. Its cause is in words that
-// follow the node's name.
+// auditDropping returns the finding about audit records that were deleted before audit.keep had passed, or nil. Its
+// cause is worded to follow the node's name.
 func auditDropping(s audit.Status) *health.Finding {
 	if !s.Dropping {
 		return nil
@@ -81,7 +83,7 @@ func auditDropping(s audit.Status) *health.Finding {
 		"Raise audit.max_bytes, or free disk space", s.Since.UTC().Format(time.RFC3339))
 }
 
-// auditUncopied returns the finding about records that would be lost with this node's disk, or nil.
+// auditUncopied returns the finding about audit records that would be lost with this node's disk, or nil.
 func auditUncopied(s audit.Status) *health.Finding {
 	switch {
 	case s.Copying:
@@ -92,7 +94,7 @@ func auditUncopied(s audit.Status) *health.Finding {
 	return nil
 }
 
-// auditFindings returns the warnings about this node's records.
+// auditFindings returns the warnings about this node's audit records.
 func (n *Node) auditFindings() []*health.Finding {
 	s := n.audit.Status()
 	found := []*health.Finding{auditDropping(s), auditUncopied(s)}
@@ -104,7 +106,7 @@ func (n *Node) describeAudit(info *wire.Info) {
 	info.AuditFailing = s.Failure != nil
 	if f := auditUncopied(s); f != nil {
 		addWarning(info, f)
-		if s.Copying { // This makes may-stop say no, at nodes of any release.
+		if s.Copying { // A Warning makes `dsvctl nodes may-stop` refuse, at nodes of any release.
 			info.Warning = cmp.Or(info.Warning, f.Error())
 		}
 	}

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// connectWithin bounds one attempt to connect to a database and check its settings.
+	// databaseConnectTimeout bounds one attempt to connect to a database and check its settings.
 	connectWithin = 30 * time.Second
-	// databaseRetry is the pause after a failed attempt on a database.
+	// databaseRetryInterval is the wait after a database operation has failed.
 	databaseRetry = 2 * time.Second
 )
 
@@ -37,7 +37,7 @@ type backend struct {
 	log     *slog.Logger
 }
 
-// newBackend contacts no database.
+// newBackend returns the backend that the configuration names. It does not contact a database.
 func (n *Node) newBackend() (*backend, error) {
 	name := n.cfg.Store.Name()
 	b := &backend{
@@ -56,7 +56,7 @@ func (n *Node) newBackend() (*backend, error) {
 	return b, nil
 }
 
-// String says where the store is, in words that follow "in".
+// String returns the location of the store, worded to follow "in".
 func (b *backend) String() string {
 	switch {
 	case b.dir.store.OnServer():
@@ -67,7 +67,8 @@ func (b *backend) String() string {
 	return b.dir.localStore()
 }
 
-// open sets o.store, and o.database if the store is in a database. It waits for one that is away or full.
+// open sets o.store, and also o.database if the store is in a database. It waits while the database is unreachable or
+// the disk is full.
 func (b *backend) open(ctx context.Context, root *keeper.Root, o *opened) (err error) {
 	if b.connect == nil {
 		o.store, err = b.dir.openStore(ctx, root)
@@ -101,7 +102,7 @@ func (b *backend) open(ctx context.Context, root *keeper.Root, o *opened) (err e
 	return err
 }
 
-// withDatabase connects and calls use, which owns the connection. It repeats both after errors that can pass.
+// withDatabase connects and calls use, which takes ownership of the connection. It retries both after transient errors.
 func (b *backend) withDatabase(ctx context.Context, use func(driver.DB) error) error {
 	var last lastError
 	for {
@@ -135,8 +136,9 @@ func needsOperator(err error) bool {
 	return unreadable || foreign || errors.Is(err, driver.ErrUnfit)
 }
 
-// dropEarlier waits until the replica has all its shards. Then it deletes the stores of other drivers in the data
-// directory, and the database's rows under other root keys. A node in memory deletes nothing. The end of ctx is no error.
+// dropOldStores waits until the replica has all its shards. Then it deletes the stores of other drivers in the data
+// directory, and the database's rows under other root keys. A node in memory deletes nothing. It returns nil if ctx
+// ends first.
 func (b *backend) dropEarlier(ctx context.Context, o *opened) error {
 	dirs := b.dir.earlierStores()
 	if len(dirs) == 0 && o.database == nil {
@@ -180,6 +182,6 @@ func awaitRepair(ctx context.Context, rep *replica.Replica) bool {
 	return true
 }
 
-// holds reports whether the directory still belongs to the open store. If not, an earlier store in it may be the only
-// good one of this node, and must stay.
+// containsStore reports whether the directory still belongs to the open store. If not, an old store in it may be the
+// only good one of this node, and must not be deleted.
 func (d *dataDir) holds(o *opened) bool { return d.sameDisk() == nil && !o.store.Gone() }

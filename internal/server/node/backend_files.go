@@ -18,10 +18,11 @@ import (
 	"github.com/dsvault/dsv/internal/store/sealed"
 )
 
-// copiedFiles hold no secret. They are restored in this order, so that a start can go on after a crash at any point.
+// copiedFiles are the files that the database has copies of. They contain no secret. They are restored in this order,
+// so that a start can resume after a crash at any point.
 var copiedFiles = []string{keepersName, sharesName, checkName, retiredName + "/" + sharesName, retiredName + "/" + checkName}
 
-// fileCopies has the contents of files by their names. A missing file has none.
+// fileCopies maps the names of files to their contents. The content of a missing file is nil.
 type fileCopies = map[string][]byte
 
 // saveFiles copies the files to the database, unless they equal saved. It returns what is saved now.
@@ -37,7 +38,7 @@ func (b *backend) saveFiles(ctx context.Context, db *sealed.Store, saved fileCop
 		}
 		files[name] = content
 	}
-	// The copies must outlast the loss of the directory, and another disk in its place.
+	// Keep the saved copy of a missing file, because the copies must survive the loss or replacement of the directory.
 	for _, name := range []string{checkName, sharesName} {
 		if len(files[name]) == 0 {
 			files[name] = saved[name]
@@ -55,8 +56,8 @@ func (b *backend) saveFiles(ctx context.Context, db *sealed.Store, saved fileCop
 	return files, nil
 }
 
-// restoreFiles fills a data directory that remembers no root key from the database, for which it waits.
-// It reports whether it has written a file.
+// restoreFiles copies the files from the database into a data directory that has no trace of a root key. It waits until
+// the database is reachable, and reports whether it has written a file.
 func (b *backend) restoreFiles(ctx context.Context) (restored bool, err error) {
 	d := b.dir
 	traces := []string{d.checkFile(), d.retiredDir(), d.movingDir(), d.backupFile()}
@@ -73,7 +74,7 @@ func (b *backend) restoreFiles(ctx context.Context) (restored bool, err error) {
 		return false, err
 	}
 	if shares, err := os.ReadFile(d.sharesFile()); err == nil && !bytes.Equal(shares, files[sharesName]) {
-		return false, nil // They may be the only shares of another key.
+		return false, nil // The local shares may be the only ones of another key.
 	}
 	for _, name := range copiedFiles {
 		path := filepath.Join(d.path, name)

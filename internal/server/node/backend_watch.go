@@ -17,10 +17,10 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// saveFilesEvery is how soon a change of copiedFiles reaches the database.
+// saveFilesInterval is how soon a change of copiedFiles reaches the database.
 const saveFilesEvery = 500 * time.Millisecond
 
-// watchDatabase keeps the copies of the node's files up to date, and ends the node when its store fails.
+// watchDatabase keeps the copies of the node's files up to date, and stops the node when its store fails.
 func (n *Node) watchDatabase(ctx context.Context, o *opened) {
 	var last lastError
 	for {
@@ -44,7 +44,8 @@ func (n *Node) watchDatabase(ctx context.Context, o *opened) {
 
 func (o *opened) databaseAway() bool { return o.database != nil && o.database.Away() != nil }
 
-// detectDatabaseAway leaves the driver's error to the log, since callers get the finding before they authenticate.
+// detectDatabaseUnreachable returns a finding while the database does not respond. The finding omits the driver's
+// error, which is only logged, because callers get the finding before they authenticate.
 func (o *opened) detectDatabaseAway() *health.Finding {
 	if !o.databaseAway() {
 		return nil
@@ -53,7 +54,7 @@ func (o *opened) detectDatabaseAway() *health.Finding {
 		"the database of this node does not answer; use another node"))
 }
 
-// describeStore tells other nodes where this one has its rows. It leaves out the default.
+// describeStore adds to info which driver and database server this node uses. The default, Badger, is omitted.
 func (n *Node) describeStore(info *wire.Info) {
 	if n.cfg.Store.Name() != config.Badger {
 		info.Store = n.cfg.Store.Driver
@@ -64,8 +65,8 @@ func (n *Node) describeStore(info *wire.Info) {
 	}
 }
 
-// reopensStore reports whether a node that has failed with err goes on by starting again: its database has gone back
-// in time, or was away at a step that cannot wait.
+// needsStoreReopen reports whether a node that has failed with err can recover by restarting: its database was rolled
+// back, or was unreachable at a step that cannot wait.
 func reopensStore(err error) bool {
 	return errors.Is(err, sealed.ErrRolledBack) || errors.Is(err, store.ErrAway)
 }

@@ -20,15 +20,16 @@ import (
 )
 
 const (
-	// ledgerName is the file of the backupLedger in the data directory. Its loss costs only what status shows.
+	// ledgerName is the file of the backupLedger in the data directory. Its loss affects only what status shows.
 	ledgerName = "backups.json"
-	// maxBackupLead is how far ahead of this node's clock a backup may be dated. A later date would hide that backups
-	// have stopped.
+	// maxBackupClockLead is how far ahead of this node's clock a backup may be dated. A later date would hide that
+	// backups have stopped.
 	maxBackupLead = 5 * time.Minute
 )
 
-// backupLedger remembers the newest complete backup of each member, also of one that is down. Each member speaks only
-// for itself, so it takes k of them to make a set look recent. It is safe for concurrent use after init.
+// backupLedger remembers the newest complete backup of each member, also of one that is down. Each member reports only
+// its own backups, so it takes k members to make a set of backups look recent. It is safe for concurrent use after
+// init.
 type backupLedger struct {
 	mu       sync.Mutex
 	content  ledgerContent
@@ -38,19 +39,20 @@ type backupLedger struct {
 
 type ledgerContent struct {
 	Nodes map[dsv.NodeID]storedBackup `json:"nodes"`
-	// Restorable outlasts the entries of its set, which newer backups of another era replace one by one.
+	// Restorable is the time of the newest set of backups that can be restored. It is stored, and not derived from
+	// Nodes, because backups made under another membership replace the entries of that set one by one.
 	Restorable time.Time `json:"restorable"`
 	// Seen is the time of the newest backup that was known when Restorable was found.
 	Seen time.Time `json:"seen,omitzero"`
-	// Protected has the prefixes that a whole set is known to have.
+	// Protected lists the protected prefixes that a complete set of backups is known to contain.
 	Protected dsv.Protected `json:"protected,omitempty"`
 }
 
 type storedBackup struct {
 	Micros   int64  `json:"time_us"`
-	Era      uint64 `json:"era"`                // see recovery.Era
+	Era      uint64 `json:"era"`                // see recovery.MembershipHash
 	Coverage []byte `json:"coverage,omitempty"` // see recovery.Header
-	// Protection is that of recovery.Protection, or 0 if a node of release 0.4 has noted the backup.
+	// ProtectionHash is the result of recovery.ProtectionHash, or 0 if a node of release 0.4 has recorded the backup.
 	Protection uint64 `json:"protection,omitempty"`
 }
 
@@ -82,7 +84,7 @@ func (l *backupLedger) of(node dsv.NodeID) storedBackup {
 	return l.content.Nodes[node]
 }
 
-// note keeps a backup if it is the newest of its node.
+// add stores a backup if it is the newest of its node.
 func (l *backupLedger) note(node dsv.NodeID, b storedBackup) {
 	if b.Micros <= 0 || inFuture(time.UnixMicro(b.Micros)) {
 		return
@@ -96,7 +98,7 @@ func (l *backupLedger) note(node dsv.NodeID, b storedBackup) {
 	}
 }
 
-// noteTrim tells the ledger after which time max_versions has destroyed nothing.
+// setLastTrim records the time since which max_versions has destroyed no version.
 func (l *backupLedger) noteTrim(last time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -133,7 +135,8 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 		}
 		l.markChanged()
 	}
-	// While a round of backups is under way, its files need not fit those of the round before.
+	// While a round of backups is under way, its files need not fit those of the round before. So NoSet is reported
+	// only once k holders have made new backups.
 	var since []dsv.NodeID
 	for node, b := range ofEra {
 		if b.Time.After(l.content.Seen) && b.Time.After(l.content.Restorable) {
@@ -144,13 +147,13 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 	return status.Backups{Newest: newest, Restorable: l.content.Restorable, NoSet: noSet, Unprotected: l.unprotected(conf, ofEra)}
 }
 
-// unprotected returns the protected prefixes that no set is known to have. The caller holds l.mu.
+// unprotected returns the protected prefixes that no set of backups is known to contain. The caller holds l.mu.
 func (l *backupLedger) unprotected(conf meta.Config, ofEra map[dsv.NodeID]recovery.Complete) dsv.Protected {
 	now := recovery.Protection(conf)
 	current := map[dsv.NodeID]recovery.Complete{}
 	for node, complete := range ofEra {
 		b := l.content.Nodes[node]
-		if b.Protection == 0 { // It may have the present prefixes, and cannot have later ones.
+		if b.Protection == 0 { // Assume the current prefixes: the backup cannot have later ones.
 			b.Protection = now
 			l.content.Nodes[node] = b
 			l.markChanged()
@@ -171,7 +174,7 @@ func (l *backupLedger) unprotected(conf meta.Config, ofEra map[dsv.NodeID]recove
 // openBackupLedger reads the ledger, and saves its changes until ctx ends.
 func (n *Node) openBackupLedger(ctx context.Context) {
 	if n.dir.memory {
-		_ = n.backups.init(nil) // Only a text can be wrong.
+		_ = n.backups.init(nil) // An empty text cannot fail.
 		return
 	}
 	file := filepath.Join(n.dir.path, ledgerName)
@@ -182,7 +185,8 @@ func (n *Node) openBackupLedger(ctx context.Context) {
 	n.wg.Go(func() { n.saveBackupLedger(ctx, file) })
 }
 
-// saveBackupLedger has a goroutine of its own, so that a disk that hangs keeps no status waiting.
+// saveBackupLedger writes the ledger to file after each change. It runs on its own goroutine, so that a hung disk does
+// not block status requests.
 func (n *Node) saveBackupLedger(ctx context.Context, file string) {
 	var last lastError
 	for {
@@ -201,7 +205,7 @@ func (n *Node) saveBackupLedger(ctx context.Context, file string) {
 	}
 }
 
-// noteBackup implements recovery.Source.Stored.
+// onBackupStored implements recovery.Source.Stored.
 func (n *Node) noteBackup(h recovery.Header) {
 	if conf, err := h.Config(); err == nil && h.Gap() == "" {
 		n.backups.note(h.Node, storedBackup{

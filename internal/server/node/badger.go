@@ -33,7 +33,7 @@ func (b BadgerBuild) String() string {
 	return fmt.Sprintf("badger %s, %s", cmp.Or(b.Version, "of an unknown version"), patch)
 }
 
-// errUnpatched is the cause of health.BadgerUnpatched, in words that follow the name of a node.
+// errUnpatched is the cause of health.BadgerUnpatched, worded to follow the name of a node.
 var errUnpatched = errors.New("runs a Badger that is not patched, and can lose data when its disk fails or fills up. " +
 	"Install a patched build")
 

@@ -13,7 +13,7 @@ import (
 // existingKeyTimeout is how long Bootstrap asks the keepers for a root key that exists already.
 const existingKeyTimeout = 5 * time.Second
 
-// Bootstrap makes the root key of a new node, gives every keeper its share, and returns. It writes no file, but for
+// Bootstrap creates the root key of a new node, gives every keeper its share, and returns. The only files it writes are
 // those that it restores from a database. It changes nothing if the node has a root key, so it may run before each
 // start of `dsvnode serve`. It fails with dsv.ErrBootstrapKeeperUnreachable if it does not reach every keeper.
 func Bootstrap(ctx context.Context, cfg config.Config, world World) error {
@@ -53,7 +53,8 @@ func Bootstrap(ctx context.Context, cfg config.Config, world World) error {
 	return err
 }
 
-// The variables of BootstrapLimits. Where DSV's is not set, that of SPIKE (github.com/spiffe/spike) is used.
+// These are the environment variables that BootstrapLimits reads. Where DSV's variable is not set, that of SPIKE
+// (github.com/spiffe/spike) is used.
 var (
 	timeoutVariables  = []string{"DSV_BOOTSTRAP_KEEPER_TIMEOUT", "SPIKE_BOOTSTRAP_KEEPER_TIMEOUT"}
 	attemptsVariables = []string{"DSV_BOOTSTRAP_KEEPER_MAX_RETRIES", "SPIKE_BOOTSTRAP_KEEPER_MAX_RETRIES"}

@@ -14,8 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// RunBroker runs the embedded broker until ctx ends. It reloads its certificates at each
-// hangup.
+// RunBroker runs the embedded broker until ctx ends. It reloads its certificates at each SIGHUP.
 func RunBroker(ctx context.Context, cfg config.BrokerConfig, hangups <-chan os.Signal) error {
 	log, _ := NewLogger(cfg.Telemetry, os.Stderr)
 	logWarnings(log, cfg.Warnings)
@@ -60,10 +59,10 @@ func StartBroker(id *identity.Identity, bc commitlog.BrokerConfig) (*commitlog.B
 	return commitlog.StartBroker(bc)
 }
 
-// brokerFloor is the free space below which the embedded broker takes no records.
+// brokerFloor is the free space below which the embedded broker accepts no log records.
 const brokerFloor = 16 << 20
 
-// brokerRoom tells whether dir has room for records, and logs when that changes.
+// brokerRoom returns a function that reports whether dir has room for log records, and logs when that changes.
 func brokerRoom(dir string, log *slog.Logger) func() bool {
 	var full atomic.Bool
 	return func() bool {

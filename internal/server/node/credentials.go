@@ -19,7 +19,7 @@ import (
 // credentials are the certificates and keys with which a node proves who it is. The fields never change; an
 // identity renews its certificate itself.
 type credentials struct {
-	id    *identity.Identity   // toward nodes and keepers; nil with World.Insecure
+	id    *identity.Identity   // toward nodes and keepers; nil with Environment.Insecure
 	apiID *identity.Identity   // toward clients; often the same as id
 	ids   []*identity.Identity // id, apiID and those for an external Kafka and a database, without duplicates or nil
 
@@ -30,8 +30,8 @@ type credentials struct {
 	memberKey dsv.Secret
 }
 
-// loadCredentials reads the certificates and keys that cfg names, unless world supplies them. It also returns how
-// to reach Kafka with them. The error lists every fault.
+// loadCredentials reads the certificates and keys that cfg names, unless env supplies them. It also returns the
+// configuration of a Kafka client that uses them. The error lists every fault.
 func loadCredentials(cfg config.Config, world World) (*credentials, commitlog.Config, error) {
 	c := &credentials{}
 	var idErr, apiErr error
@@ -103,8 +103,8 @@ func (c *credentials) apiTLS(cfg config.Config) *tls.Config {
 	return forClients
 }
 
-// allowTLS12 returns a copy of a server's configuration that takes TLS 1.2 with forward secrecy and AEAD ciphers.
-// It resumes no session, because in that version the key of a ticket also opens the recorded connection.
+// allowTLS12 returns a copy of a server's configuration that accepts TLS 1.2 with forward secrecy and AEAD ciphers. It
+// disables session resumption, because in TLS 1.2 a ticket key also decrypts recorded traffic.
 func allowTLS12(server *tls.Config) *tls.Config {
 	server = server.Clone()
 	server.MinVersion = tls.VersionTLS12

@@ -17,14 +17,14 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// custodians keeps the key custodians' shares of the root key up to date. With those shares they unseal a node whose
-// keepers have lost theirs. The shares lie encrypted beside the store, and are part of its backups.
+// custodians keeps the key custodians' shares of the root key up to date. With those shares the custodians unseal a
+// node whose keepers have lost theirs. The shares are stored encrypted next to the store, and are part of its backups.
 type custodians struct {
 	cluster   string
 	node      dsv.NodeID
 	groupFile string // keys.people: the custodians' public keys; may be empty
 	dir       *dataDir
-	gate      *people.Gate // takes the shares that custodians hand in
+	gate      *people.Gate // accepts the shares that custodians submit
 	log       *slog.Logger
 
 	group   atomic.Value // a string, see activeGroup
@@ -53,7 +53,7 @@ func (c *custodians) activeGroup() string {
 // that backup's root key. It makes opt and the gate expect that key. Without such a backup it does nothing.
 func (c *custodians) importShares(opt *keeper.ObtainOptions) error {
 	if c.dir.memory || exists(c.dir.checkFile()) {
-		return nil // The node has a root key, and the shares that it has are the ones that open its store.
+		return nil // The node has a root key, and its own shares are the ones that decrypt its store.
 	}
 	backup := c.dir.backupFile()
 	f, err := os.Open(backup)
@@ -75,7 +75,7 @@ func (c *custodians) importShares(opt *keeper.ObtainOptions) error {
 
 	have, _ := os.ReadFile(c.dir.sharesFile())
 	if bytes.Equal(have, header.Shares) {
-		return nil // A second import would make the gate forget what custodians have handed in since the first.
+		return nil // A second import would make the gate forget the shares submitted since the first.
 	}
 	if err := identity.WriteWhole(c.dir.sharesFile(), header.Shares, 0o600); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (c *custodians) importShares(opt *keeper.ObtainOptions) error {
 	return err
 }
 
-// exportShares returns the shares for a backup. It refuses shares with which nobody could open that backup.
+// exportShares returns the shares for a backup. It fails if no group of custodians could decrypt the backup with them.
 func (c *custodians) exportShares() ([]byte, error) {
 	shares, err := people.ReadFile(c.dir.sharesFile())
 	if errors.Is(c.dir.sameDisk(), errOtherDisk) {
@@ -97,9 +97,9 @@ func (c *custodians) exportShares() ([]byte, error) {
 	return shares, err
 }
 
-// issueShares writes the shares of root before the node serves. known is the key that the data directory remembers.
-// If it is nil, the shares are required, since nothing else could unseal the node: issueShares then waits for room
-// on the disk, and returns any other failure.
+// issueShares writes the shares of root before the node serves. known is the check of the root key that the data
+// directory has stored. If known is nil, the shares are required, since nothing else could unseal the node: issueShares
+// then waits for room on the disk, and returns any other failure.
 func (c *custodians) issueShares(ctx context.Context, known *keeper.Check, root *keeper.Root) error {
 	switch {
 	case c.dir.memory:

@@ -21,7 +21,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
-// withPeople returns a configuration with two people.
+// withPeople returns a configuration with two custodians.
 func withPeople(t *testing.T) config.Config {
 	group := people.Group{Need: 2}
 	for _, name := range []string{"a", "b"} {
@@ -47,7 +47,7 @@ func withPeople(t *testing.T) config.Config {
 }
 
 // A node that lost root.check takes no other root key from its keepers than the one that its
-// people have shares of. It would give the people shares of that one, and nobody could ever
+// custodians have shares of. It would give the custodians shares of that one, and nobody could ever
 // open its store again.
 func TestLostCheckFile(t *testing.T) {
 	cfg := withPeople(t)
@@ -76,7 +76,7 @@ func TestLostCheckFile(t *testing.T) {
 			err = n.unseal(ctx, opt)
 			cancel()
 			n.wg.Wait()
-			if n.key.root != nil { // a node that cannot open its store may go on, and renew the people's shares
+			if n.key.root != nil { // a node that cannot open its store may go on, and renew the custodians' shares
 				n.custodians.refresh(n.key.root)
 				n.key.root.Derive("it panics if the key is wiped").Wipe()
 			}
@@ -103,7 +103,7 @@ func TestLostCheckFile(t *testing.T) {
 		if err := start(dir); dsv.CodeOf(err) != dsv.CodeSealed {
 			t.Errorf("got %v, want a node that waits for its own key", err)
 		}
-		// A new node that cannot store its people's shares remembers no key: else it would be
+		// A new node that cannot store its custodians' shares remembers no key: else it would be
 		// sealed for ever if the keepers lost theirs now.
 		dir = t.TempDir()
 		if err := os.MkdirAll(filepath.Join(dir, "people.shares", "no file"), 0o700); err != nil {

@@ -18,7 +18,7 @@ import (
 const (
 	storeName   = "store"              // of the driver badger
 	sqliteName  = "sqlite"             // of the driver sqlite
-	noteName    = "store.note"         // records a clean stop on a database
+	noteName    = "store.note"         // marks a clean stop on a database
 	checkName   = config.RootCheckFile // identifies the root key, and reveals nothing of it
 	sharesName  = "people.shares"      // the custodians' encrypted shares of the root key
 	keepersName = config.KeepersFile   // the keepers of the last `dsvctl keepers reshare`
@@ -26,18 +26,18 @@ const (
 	movingName  = "retired.part"       // the same while they are moved there
 )
 
-// dataDir lays out a node's data directory, and guards the writes to it against a full disk and against another
-// disk that is mounted in its place.
+// dataDir defines the layout of a node's data directory. It guards writes against a full disk, and against another disk
+// that is mounted in the directory's place.
 type dataDir struct {
 	path    string
 	store   config.StoreConfig
-	memory  bool  // the node has no directory, see World.Memory
+	memory  bool  // the node has no directory, see Environment.Memory
 	floor   int64 // free bytes below which the node takes no new writes
 	ballast int64 // bytes that the store reserves for a full disk
-	seal    *seal // tells callers when the node waits for room
+	seal    *seal // shows callers when the node waits for free space
 	log     *slog.Logger
 
-	key *keeper.Check // of the root key in use; nil before bind
+	key *keeper.Check // of the root key in use; nil before setRootKey
 }
 
 func (d *dataDir) storeDir() string    { return filepath.Join(d.path, storeName) }
@@ -81,8 +81,8 @@ func (d *dataDir) obtainOptions() (keeper.ObtainOptions, error) {
 	}
 	opt.NewDirectory = len(entries) == 0 && !exists(d.backupFile()) && !d.hasSQLiteRows()
 	if opt.Known == nil && !opt.NewDirectory {
-		// The custodians' shares identify the key, too. Without them the node could take another key from the
-		// keepers, and overwrite the only shares that open its store.
+		// The custodians' shares identify the key, too. Without this check the node could accept another key from the
+		// keepers, and overwrite the only shares that decrypt its store.
 		opt.Known, err = people.RootCheck(d.sharesFile())
 		return opt, err
 	}
@@ -102,15 +102,15 @@ func (d *dataDir) retiredKey() (*keeper.Check, error) {
 	return &check, nil
 }
 
-// errOtherDisk keeps a node from writing its root key over the only files that open a store.
+// errOtherDisk stops a node from overwriting the key files of another store, which could not be decrypted without them.
 var errOtherDisk = health.OtherDisk.Newf("node.data_dir now has the files of another root key, " +
 	"as when a disk is mounted there too late. Do not restart this node yet")
 
-// bind tells sameDisk which root key the node uses. It must be called before other goroutines use the key.
+// setRootKey sets the root key that checkSameDisk compares with. It must be called before other goroutines use the key.
 func (d *dataDir) bind(key keeper.Check) { d.key = &key }
 
-// sameDisk returns errOtherDisk if the directory now belongs to another root key than the one in use, and another
-// error if it cannot tell. Before bind it returns nil.
+// checkSameDisk returns errOtherDisk if the directory now belongs to another root key than the one in use, and another
+// error if that cannot be determined. Before setRootKey it returns nil.
 func (d *dataDir) sameDisk() error {
 	if d.key == nil {
 		return nil

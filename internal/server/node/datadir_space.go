@@ -37,11 +37,11 @@ func (d *dataDir) isFull() bool {
 	return free >= 0 && free < floor/2
 }
 
-// roomRetry is the pause between two attempts while the disk is full.
+// diskFullRetryInterval is the wait between two attempts while the disk is full.
 const roomRetry = 10 * time.Second
 
-// withRoom calls write, and repeats that while it fails because the disk is full. It is for a node that starts,
-// since it seals the node while it waits. If sameDisk fails, write is not called.
+// retryWhileFull calls write, and retries while it fails because the disk is full. Use it only during the start, since
+// it seals the node while it waits. If checkSameDisk fails, write is not called.
 func (d *dataDir) withRoom(ctx context.Context, write func() error) error {
 	for {
 		err := d.sameDisk()
@@ -59,7 +59,7 @@ func (d *dataDir) withRoom(ctx context.Context, write func() error) error {
 	}
 }
 
-// needsRoom reports whether free space would fix err. It does not fix a store that has failed.
+// isDiskFull reports whether free space would fix err. That is not so once the store has failed.
 func needsRoom(err error) bool {
 	if errors.Is(err, store.ErrFailed) {
 		return false

@@ -35,7 +35,8 @@ func (d *dataDir) storeInMemory() bool { return d.memory || d.store.Driver == co
 // hasSQLiteRows reports whether an SQLite store needs the node's root key. A rotation leaves that store in its place.
 func (d *dataDir) hasSQLiteRows() bool { return exists(d.sqliteDir()) && !exists(d.retiredDir()) }
 
-// earlierStores returns the directories of other drivers, unless the store in use does not last.
+// oldStores returns the directories that other drivers have left behind. It returns none if the store in use is in
+// memory.
 func (d *dataDir) earlierStores() (dirs []string) {
 	for _, dir := range []string{d.storeDir(), d.sqliteDir()} {
 		if !d.storeInMemory() && dir != d.localStore() && exists(dir) {

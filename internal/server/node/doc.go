@@ -1,16 +1,19 @@
-// Package node assembles the processes of a cluster, and runs them from start to end: a node ([Serve]), a keeper
-// ([RunKeeper]) and the embedded broker ([RunBroker]).
+// Package node assembles the processes of a cluster, and runs them from start to stop: a node ([Serve]), a keeper
+// ([RunKeeper]) and the embedded broker ([RunBroker]). Start reading at Node.unseal in unseal.go, which lists the steps
+// of a node's start.
 //
-// A [Node] starts sealed: its ports are open, and it answers every request with the reason why it cannot serve yet.
-// It then collects its root key, opens its store with that key, reads the log, and becomes ready. A Node never goes
-// back to an earlier step. To follow a rebuilt log, to get a new root key, or when its database has gone back in time,
-// it fails, and Serve starts another Node in the same process.
+// A node's store is encrypted under a root key that is never on its disk in the clear. So a [Node] starts sealed: its
+// ports are open, and it answers every request with the reason why it cannot serve yet. It then collects the root key
+// from its keepers or the key custodians, opens its store with that key, catches up with the Kafka log, compares its
+// state with the other members, and becomes ready. A Node never goes back to an earlier step. To follow a rebuilt log,
+// to get a new root key, or when its database was rolled back, it fails, and Serve starts another Node in the same
+// process.
 //
-// Node only connects the parts and orders their start and end. These parts do the work:
+// Node only connects the parts, and orders their start and stop. These parts do the work:
 //
 //   - credentials has the certificates and the shared keys.
-//   - dataDir lays out the data directory, and guards the writes to it.
-//   - backend opens the store that store.driver names, and removes earlier ones.
+//   - dataDir defines the layout of the data directory, and guards the writes to it.
+//   - backend opens the store that store.driver names, and removes old ones.
 //   - rootKey collects the root key, keeps the keepers supplied with shares of it, and rotates it.
 //   - custodians keeps the key custodians' shares of the root key up to date.
 //   - membership knows the members and their addresses.

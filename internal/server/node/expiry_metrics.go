@@ -28,8 +28,8 @@ type expiryCounts struct {
 	expiring [len(expiryDays)]int
 }
 
-// report adds the metrics, or none if the store cannot be read. A count is used for 100 times as long as it took,
-// so scrapes cost at most 1% of a processor.
+// report adds the metrics, or none if the store cannot be read. A count is cached for 100 times as long as it took, so
+// scrapes cost at most 1% of a processor.
 func (m *expiryMetrics) report(add api.AddMetric, rep *replica.Replica) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -63,7 +63,7 @@ func countExpiries(tx store.Txn, partitions int, now time.Time) (counts expiryCo
 	return counts, nil
 }
 
-// add counts a secret that has so much time left.
+// add counts a secret that expires after left.
 func (c *expiryCounts) add(left time.Duration) {
 	if left <= 0 {
 		c.expired++
@@ -76,7 +76,7 @@ func (c *expiryCounts) add(left time.Duration) {
 	}
 }
 
-// addDue counts a secret with a due date wherever add does not count it for its expiry.
+// addDue counts a secret that has a due date. It skips the horizons in which add has counted the secret for its expiry.
 func (c *expiryCounts) addDue(tx store.Txn, p dsv.Partition, path dsv.Path, due int64, now time.Time) error {
 	left := time.UnixMicro(due).Sub(now)
 	if !within(left, expiryDays[len(expiryDays)-1]) {

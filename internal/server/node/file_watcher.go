@@ -35,11 +35,11 @@ type fileWatcher struct {
 	// participates reports whether the node takes part in the cluster, which proves that its keys are right.
 	participates func() bool
 
-	wake        chan struct{} // has an element if run is to check at once
+	wake        chan struct{} // makes run check at once
 	nextStart   lastError     // the outcome of checkNextStart
 	rosterSaved lastError     // the outcome of saveRoster
 
-	fileZones atomic.Pointer[placement.Zones] // nil until the file is read again
+	fileZones atomic.Pointer[placement.Zones] // nil until the file is reread
 }
 
 // zones returns the zones of the newest configuration file that had no fault.
@@ -141,8 +141,8 @@ func (w *fileWatcher) sameFixedSettings(a, b config.Config) bool {
 	return sameCluster && a.Node.ID == b.Node.ID
 }
 
-// checkKeyFile refuses a file with another key than the one in use. It accepts any key while the node does not
-// participate, since the new key may be the fix. A file that cannot be read is left to readConfig.
+// checkKeyFile returns an error if the file has another key than the one in use. It accepts any key while the node does
+// not participate, since the new key may be the fix. It leaves it to readConfig to report a file that cannot be read.
 func (w *fileWatcher) checkKeyFile(path string, inUse dsv.Secret) error {
 	key, err := identity.ReadKeyFile(path)
 	defer key.Wipe()

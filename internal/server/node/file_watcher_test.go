@@ -11,7 +11,7 @@ import (
 )
 
 // At a hangup a node looks at its configuration file: at the faults that its next start would
-// meet, and at the keepers, which status compares with those in force.
+// meet, and at the keepers, which status compares with the active ones.
 func TestReloadReadsTheConfiguration(t *testing.T) {
 	cfg, err := config.Parse([]byte(configtest.Good()), t.TempDir(), nil)
 	if err != nil {

@@ -44,7 +44,8 @@ func (n *Node) startGossip(ctx context.Context) error {
 	return nil
 }
 
-// logCopy returns how this node relates to its log. A sealed node has yet to find out whether it can follow it.
+// logStance returns the generation of this node's log and its divergence.Stance, for gossip. A sealed node does not
+// report Follows, because it has yet to find out whether it can follow the log.
 func (n *Node) logCopy() (generation, stance uint32) {
 	o := n.opened.Load()
 	if o == nil {
@@ -70,7 +71,7 @@ func (n *Node) hearProgress(from dsv.NodeID, progress []*wire.Progress) {
 	}
 }
 
-// empty reports whether this node began with an empty disk, and does not have its shards yet.
+// isEmpty reports whether this node began with an empty disk, and does not have its shards yet.
 func (n *Node) empty() bool {
 	o := n.opened.Load()
 	sealed := n.seal.isSet()
@@ -85,7 +86,7 @@ func (n *Node) empty() bool {
 	return !sealed && (o.rep.Shards.Filling() || mostlyMissing)
 }
 
-// filled returns the other members that serve and have their shards.
+// filledMembers returns the other members that serve and have their shards.
 func (n *Node) filled() []dsv.NodeID {
 	return n.aliveMembers(func(m gossip.Member) bool { return m.Current && !m.Sealed && !m.Empty })
 }
@@ -101,8 +102,8 @@ func (n *Node) aliveMembers(match func(gossip.Member) bool) []dsv.NodeID {
 // leaveTimeout is how long leave waits for the other nodes.
 const leaveTimeout = time.Second
 
-// leave tells the other nodes that this one stops on purpose, so that they show it as left. After a failure it says
-// nothing, and they show the node as dead.
+// leave announces a graceful stop, so that the other nodes show this one as left. After a failure it announces nothing,
+// and they show the node as dead.
 func (n *Node) leave() {
 	if n.Err() != nil || n.gossip == nil {
 		return

@@ -17,7 +17,8 @@ import (
 )
 
 // checks returns the checks that /readyz shows. They fail only if this node cannot serve reads, has lost its store,
-// waits for its disk or for records while others do not, or must finish something before another machine is replaced.
+// waits for its disk or for log records while others do not, or must finish something before another machine is
+// replaced.
 //
 // A missing log, missing nodes and full disks can affect all nodes at once, and a load balancer would then drop every
 // node. So they fail a check only if need is "read" or "write".
@@ -53,7 +54,8 @@ func (n *Node) shardsCheck(rep *replica.Replica) api.Check {
 	if n.diskless() {
 		failure = health.StoreDeleted.Newf("the store was deleted, moved or mounted over. Do not restart this node yet")
 	}
-	// Missing shards fail no check: a compromised node can make all others miss some, and would then get every caller.
+	// Missing shards do not fail the check. A compromised node could otherwise make all other nodes miss some, and the
+	// load balancer would then send it every caller.
 	var remark *health.Finding
 	if rep.Inspector.Stats().Missing > 0 {
 		remark = health.MissingShards.Newf("this node misses shards: dsvctl status counts them")
@@ -72,7 +74,7 @@ func (n *Node) certificateCheck() api.Check {
 	return newCheck("certificate", failure, nil)
 }
 
-// quorumCheck says whether this node could serve a "read" or a "write" of every secret now.
+// quorumCheck checks whether this node could serve a "read" or a "write" of every secret now.
 func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 	conf := rep.Partitions.Config()
 	holders := n.fewestHolders(rep)
@@ -91,8 +93,9 @@ func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 	return newCheck(need, failure, nil)
 }
 
-// fewestHolders counts, for each partition, the holders that are connected, accept callers and have joined it. It
-// returns the smallest count. Nobody can join a partition that has stopped, which is a finding of its own.
+// minAvailableHolders counts, for each partition, the holders that are connected, accept callers and have joined it,
+// and returns the smallest count. In a stopped partition all count as joined, since nobody can join it and another
+// finding reports it.
 func (n *Node) fewestHolders(rep *replica.Replica) int {
 	conf := rep.Partitions.Config()
 	fewest := conf.Q.N
@@ -110,8 +113,8 @@ func (n *Node) fewestHolders(rep *replica.Replica) int {
 	return fewest
 }
 
-// startObstacle returns why this node might not start again, or nil. The cause is in words that follow the node's
-// name. It leaves the fault in a file to the log, because that fault may quote the file.
+// startObstacle returns why this node might not start again, or nil. The cause is worded to follow the node's name. The
+// details of a faulty file are only logged, because they may quote the file.
 func (n *Node) startObstacle() *health.Finding {
 	var refused []string
 	if slices.ContainsFunc(n.creds.ids, (*identity.Identity).Refuses) {
@@ -199,21 +202,22 @@ func (n *Node) exposedCredentials() []*health.Finding {
 	return o.logins.Exposed()
 }
 
-// settled reports whether this node may call itself whole: it has compared its state with the others, and is not
-// about to stop, or to give up its store.
+// mayReportInSync reports whether this node may report itself as in sync: it has compared its state with the other
+// members, reaches its database, and is not about to stop or to give up its store.
 func (n *Node) settled() bool {
 	leaving := n.key.rotating.Load() || n.stopping.Load() || n.diskless()
 	return !n.seal.isSet() && !leaving && !n.parts().databaseAway()
 }
 
-// diskless reports whether the store was deleted or moved. Its open files serve on, until the process ends.
+// diskless reports whether the store was deleted or moved. The node can still use the open files until the process
+// ends.
 func (n *Node) diskless() bool {
 	o := n.opened.Load()
 	return o != nil && !n.key.rotating.Load() && o.store.Gone()
 }
 
-// certificateEnds returns when certificates expire: those of this node, and those that other processes have shown it
-// in the last minutes.
+// certificateExpiries returns when certificates expire: those of this node, and those that other processes have
+// presented to it in the last minutes.
 func (n *Node) certificateEnds() []identity.End {
 	return slices.Concat(lists.Map(n.creds.ids, (*identity.Identity).Ends)...)
 }

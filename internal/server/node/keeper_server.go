@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/keeper"
 )
 
-// RunKeeper runs a keeper until ctx ends. It reloads its certificates at each hangup.
+// RunKeeper runs a keeper until ctx ends. It reloads its certificates at each SIGHUP.
 func RunKeeper(ctx context.Context, cfg config.KeeperConfig, hangups <-chan os.Signal) error {
 	log, _ := NewLogger(cfg.Telemetry, os.Stderr)
 	logWarnings(log, cfg.Warnings)
@@ -40,7 +40,7 @@ func RunKeeper(ctx context.Context, cfg config.KeeperConfig, hangups <-chan os.S
 	return k.Run(ctx)
 }
 
-// NewKeeper returns a keeper that listens with TLS. It has no list of members, and lets every node in.
+// NewKeeper returns a keeper that listens with TLS. It has no list of members, and accepts every node.
 func NewKeeper(id *identity.Identity, listen, insecureShares string, log *slog.Logger) (*keeper.Server, error) {
 	l, err := net.Listen("tcp", listen)
 	if err != nil {

@@ -2,8 +2,8 @@ package node
 
 import "sync/atomic"
 
-// lastError remembers the outcome of a check that is repeated, so that a lasting failure is logged only once. It
-// does not give the text back: an error about a file may quote the file, and status must not show that.
+// lastError remembers the outcome of a repeated check, so that a lasting failure is logged only once. It has no getter
+// for the text on purpose: an error about a file may quote the file, and status must not show that.
 type lastError struct {
 	text atomic.Pointer[string]
 }

@@ -50,7 +50,7 @@ func (n *Node) startPeers(ctx context.Context) error {
 	return nil
 }
 
-// startAPI serves the API port. A node without a certificate, see World.Insecure, has none.
+// startAPI serves the API port. A node without a certificate (see Environment.Insecure) has no API port.
 func (n *Node) startAPI() error {
 	if n.creds.apiID == nil {
 		return nil

@@ -22,12 +22,12 @@ import (
 )
 
 const (
-	// logRetry is the pause between two attempts to reach the log.
+	// logRetryInterval is the wait between two attempts to reach the log.
 	logRetry = 500 * time.Millisecond
 	// connectTimeout bounds one attempt.
 	connectTimeout = 10 * time.Second
-	// inspectEvery is how often the settings of the topics are checked. A retention that somebody sets loses the log
-	// only after a while.
+	// inspectInterval is how often the settings of the topics are checked. This is often enough, because a wrong
+	// retention setting deletes log records only after a while.
 	inspectEvery = 2 * time.Minute
 )
 
@@ -37,7 +37,7 @@ type logFollower struct {
 	client commitlog.Config // how to reach Kafka, as configured when the node started
 	// readClient returns how to reach Kafka according to the configuration file as it is now.
 	readClient func() (commitlog.Config, error)
-	expectNew  bool // see World.NewLog
+	expectNew  bool // see Environment.NewLog
 	partitions *partitionCount
 	dir        *dataDir
 	members    *membership
@@ -59,9 +59,9 @@ func (f *logFollower) clientFor(g state.Generation) commitlog.Config {
 	return client
 }
 
-// chooseGeneration returns the generation of the log that st follows. An empty store adopts the newest log. A store
-// whose change to another log was interrupted is unusable until it has that log's snapshot, so chooseGeneration waits
-// for the log then.
+// chooseGeneration returns the generation of the log that st follows. An empty store adopts the newest log. If a switch
+// to another log was interrupted, the store is unusable until it has that log's snapshot, so chooseGeneration then
+// waits for the log.
 func (f *logFollower) chooseGeneration(ctx context.Context, st store.Store) (state.Generation, error) {
 	g, hasConfig, err := storedGeneration(ctx, st)
 	if err != nil {
@@ -87,9 +87,9 @@ func storedGeneration(ctx context.Context, st store.Store) (g state.Generation, 
 	return g, hasConfig, err
 }
 
-// adoptNewest loads the snapshot at the start of the newest log into st, and retries until that succeeds. If st had
-// a state before and still has all of it, adoptNewest does not wait for a log that is unreachable or has no snapshot:
-// the node serves what it has, and watchGenerations looks again later.
+// adoptNewest loads the snapshot at the start of the newest log into st, and retries until that succeeds. If st had a
+// state before and that is still complete, adoptNewest does not wait for a log that is unreachable or has no snapshot:
+// the node serves what it has, and watchGenerations tries again later.
 func (f *logFollower) adoptNewest(ctx context.Context, st store.Store, hadState bool) (g state.Generation, err error) {
 	const waiting = "this node waits for a log that it can follow"
 	f.noLog.Store(true)
@@ -122,7 +122,7 @@ func (f *logFollower) adoptNewest(ctx context.Context, st store.Store, hadState 
 	}
 }
 
-// adviseOnLog turns err into a finding if only an operator can end the wait for a log.
+// adviseOnLog turns err into a finding if the node would wait for a log until an operator acts.
 func adviseOnLog(err error) error {
 	if errors.Is(err, recovery.ErrRestoredWithoutLog) {
 		return health.StartStalled.Because(err).WithNext("If this is a restore, go on with dsvctl log rebuild.")
@@ -197,7 +197,7 @@ func (f *logFollower) connect(
 				f.alarms.Clear(health.TopicsUnusable, health.LogUnreached)
 			} else {
 				unusable := unusableTopics(err, missing)
-				err = unusable // So the seal shows a fault, and no step of the start.
+				err = unusable // The seal then shows a fault instead of a step of the start.
 				f.alarms.Raise(unusable)
 				f.alarms.Clear(health.TopicsMissing, health.LogUnreached)
 			}
@@ -216,7 +216,7 @@ func (f *logFollower) connect(
 func (f *logFollower) watchTopics(ctx context.Context, l *commitlog.Log) {
 	for wait := time.Duration(0); sleep.For(ctx, wait); wait = inspectEvery {
 		attempt, cancel := context.WithTimeout(ctx, connectTimeout)
-		_ = l.Inspect(attempt) // The assessment takes the result from l.Wrong.
+		_ = l.Inspect(attempt) // The assessment takes the result from l.ConfigProblem.
 		cancel()
 	}
 }

@@ -15,20 +15,20 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 )
 
-// errNewLog ends a node that has to start again, because the log was rebuilt, or has a snapshot in place of records
-// that the node lacks.
+// errLogReplaced stops a node so that Serve restarts it. Either the log was rebuilt, or a snapshot has replaced log
+// records that the node lacks.
 var errNewLog = errors.New("the log has another beginning than this node knows: it starts again to follow it")
 
 const (
-	// searchEvery is how often a node that has lost the log searches for a rebuilt one.
+	// searchInterval is how often a node that has lost the log searches for a rebuilt one.
 	searchEvery = 5 * time.Second
-	// searchAnywayEvery is how often the other nodes search. A node that was off may find the old log intact, and not
-	// know that it was replaced.
+	// idleSearchInterval is how often a node searches while its log seems fine. A node that was down may find the old
+	// log intact, and not know that it was replaced.
 	searchAnywayEvery = time.Minute
 )
 
-// untilTurn returns how long the node waits for its next search. The members take turns, because nobody could read
-// if all of them restarted at once.
+// untilNextSearch returns how long the node waits for its next search. The members' searches are staggered, because
+// reads would fail if all members restarted at once.
 func (f *logFollower) untilTurn(now time.Time) time.Duration {
 	// A new node may not have read the CONFIG that names it, or any CONFIG with a member that it knows.
 	members := f.members.all()
@@ -43,14 +43,14 @@ func (f *logFollower) untilTurn(now time.Time) time.Duration {
 
 // A restarter restarts the node for another log.
 type restarter interface {
-	// restartObstacle returns why the node must not restart now, in words that follow "this node"; nil if it may.
+	// restartObstacle returns why the node must not restart now, worded to follow "this node", or nil if it may.
 	restartObstacle() *health.Finding
 	// fail ends the node with a cause.
 	fail(error)
 }
 
-// watchGenerations fails the node with errNewLog once the log was rebuilt, or trimmed past what the node has. If the
-// node cannot or must not follow that log, it raises an alarm instead. It runs until ctx ends.
+// watchGenerations fails the node with errLogReplaced once the log was rebuilt, or trimmed past what the node has. If
+// the node cannot or must not follow that log, it raises an alarm instead. It runs until ctx ends.
 func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current state.Generation, node restarter) {
 	var searched time.Time
 	for sleep.For(ctx, f.untilTurn(time.Now())) {
@@ -88,7 +88,7 @@ func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current s
 	}
 }
 
-// followsWell reports whether the replica has a CONFIG, and nothing suggests that it reads the wrong log.
+// followsCurrentLog reports whether the replica has a CONFIG, and nothing suggests that it reads the wrong log.
 func (f *logFollower) followsWell(o *opened) bool {
 	if o.rep.Health.Has(health.LogDamaged, health.LeftBehind) {
 		return false
@@ -96,9 +96,9 @@ func (f *logFollower) followsWell(o *opened) bool {
 	return !f.topicsRefused() && o.rep.Partitions.Config().Epoch > 0
 }
 
-// searchOtherLog looks for a newer generation of the log, or for a snapshot in the current one that replaces records
-// which the store lacks. listed reports whether Kafka has listed the generations. If found comes with an error, the
-// node could not follow that log, and must not leave its own.
+// searchOtherLog looks for a newer generation of the log, or for a snapshot in the current one that replaces log
+// records which the store lacks. listed reports whether Kafka has listed the generations. If found is true and err is
+// not nil, the node could not follow that log, and must stay with its current one.
 func (f *logFollower) searchOtherLog(
 	ctx context.Context, o *opened, current state.Generation,
 ) (found, listed bool, err error) {
@@ -127,8 +127,8 @@ func (f *logFollower) nextClient() (commitlog.Config, error) {
 	return client, nil
 }
 
-// reachLog verifies that client reaches its Kafka and, unless generation is 0, is not refused that generation's
-// topics. The report names the brokers, the prefix of the topics and their managed settings.
+// checkLogReachable verifies that client reaches its Kafka and, unless generation is 0, is not denied access to that
+// generation's topics. The report names the brokers, the prefix of the topics and their managed settings.
 func reachLog(client commitlog.Config, generation int) (recovery.Report, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
 	defer cancel()

@@ -36,7 +36,7 @@ func (m *membership) all() []config.Member {
 	return *active
 }
 
-// setFile takes the addresses of a configuration file that was read again.
+// setFile applies the addresses of a configuration file that was reread.
 func (m *membership) setFile(file []config.Member) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -46,7 +46,7 @@ func (m *membership) setFile(file []config.Member) {
 	}
 }
 
-// setConfig takes the members of a CONFIG record that the replica has applied.
+// setConfig adopts the members of a CONFIG record that the replica has applied.
 func (m *membership) setConfig(conf meta.Config) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

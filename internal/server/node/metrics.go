@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 )
 
-// metrics gives /metrics the figures of this node alone. It may be called only once the node is open.
+// metrics adds this node's own metrics to /metrics. It may be called only once the store is open.
 func (n *Node) metrics(add api.AddMetric) {
 	o := n.opened.Load()
 	stats, findings := o.rep.Inspector.Stats(), o.rep.Health

@@ -139,7 +139,7 @@ func (n *Node) keeperClient() keeper.ClientConfig {
 	return client
 }
 
-// logClient completes the way to a Kafka with what is this node's own.
+// logClient adds this node's dialer, log key, incarnation and logger to the configuration of a Kafka client.
 func (n *Node) logClient(kafka commitlog.Config) commitlog.Config {
 	kafka.Dial = n.world.Dial
 	kafka.Key = n.creds.logKey

@@ -27,7 +27,7 @@ type Node struct {
 	log   *slog.Logger
 	inc   dsv.Incarnation
 
-	// The parts that New makes. The package comment describes them.
+	// New creates these parts. The package comment describes them.
 	creds      *credentials
 	dir        *dataDir
 	backend    *backend
@@ -41,7 +41,7 @@ type Node struct {
 	peers      *peer.Peers
 	audit      *audit.Log
 
-	// The parts that are nil until the start has got far enough.
+	// These parts are nil until the start has got far enough.
 	pool   *peer.Pool
 	gossip *gossip.Gossip
 	opened atomic.Pointer[opened]
@@ -52,7 +52,7 @@ type Node struct {
 	backups  backupLedger
 	alarms   health.Alarms
 	stopping atomic.Bool // see Drain
-	restarts bool        // Serve starts another Node when this one fails with errNewLog or errNewKey
+	restarts bool        // Serve starts another Node when this one fails with errLogReplaced or errNewKey
 
 	cancel    context.CancelFunc // ends the goroutines of wg; nil before Start
 	wg        sync.WaitGroup
@@ -74,7 +74,7 @@ func (n *Node) Start(ctx context.Context) error {
 	}
 	opt, err := n.dir.obtainOptions()
 	if err == nil {
-		// Custodians may connect as soon as a port is open, so the gate must know its key before.
+		// Custodians may connect as soon as a port is open, so the gate must know first which root key to expect.
 		n.custodians.gate.Wait(opt.Known)
 		_ = n.custodians.importShares(&opt) // unseal tries again, and returns the error.
 		err = n.listen(ctx)

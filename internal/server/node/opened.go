@@ -18,12 +18,12 @@ import (
 	"github.com/dsvault/dsv/internal/store/sealed"
 )
 
-// opened has the parts of a node that need its root key.
+// openedParts has the parts of a node that need its root key.
 type opened struct {
 	rowKey, backupKey dsv.Secret
 
 	database   *sealed.Store // the same as store, or nil if that is not in a database
-	savedFiles fileCopies    // what the database has of copiedFiles
+	savedFiles fileCopies    // the database's copies of copiedFiles
 
 	store   store.Backend
 	log     *commitlog.Log
@@ -36,16 +36,16 @@ type opened struct {
 	served  *api.Gateway // gateway, as the API takes it
 }
 
-// parts returns the opened parts. All fields are nil before the store is open.
+// partsOrEmpty returns the opened parts. All fields are nil before the store is open.
 func (n *Node) parts() *opened { return cmp.Or(n.opened.Load(), &opened{}) }
 
-// Gateway returns the part that serves requests, nil before Ready; for tests.
+// Gateway returns the part that serves requests, or nil before Ready. It is for tests.
 func (n *Node) Gateway() *coordinator.Gateway { return n.parts().gateway }
 
-// Reporter returns what describes the cluster, nil before Ready. It authorizes nobody.
+// Reporter returns the part that reports the cluster's status, or nil before Ready. It does not authorize its callers.
 func (n *Node) Reporter() *status.Reporter { return n.parts().status }
 
-// Logins returns the part that knows passes and children, nil before Ready; for tests.
+// Logins returns the service for passes and child tokens, or nil before Ready. It is for tests.
 func (n *Node) Logins() *login.Service { return n.parts().logins }
 
 // Replica returns this node's copy of the data, nil before the store is open.

@@ -13,10 +13,10 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// partitionCount is the number of partitions of the log. If the node's file names none, the node takes it from a
-// CONFIG before it opens its replica. It is safe for concurrent use.
+// partitionCount is the number of partitions of the log. If the configuration file does not set it, the node reads it
+// from a CONFIG before it opens its replica. It is safe for concurrent use.
 type partitionCount struct {
-	assumed int          // counts until the number is known
+	assumed int          // is used until the number is known
 	known   atomic.Int64 // 0 until then
 }
 
@@ -30,7 +30,7 @@ func newPartitionCount(cfg config.Config) *partitionCount {
 
 func (c *partitionCount) get() int { return cmp.Or(int(c.known.Load()), c.assumed) }
 
-// in returns the number that the node would have with a file.
+// forConfig returns the number that the node would use with the given configuration.
 func (c *partitionCount) in(file config.Config) int {
 	if file.PartitionsUnnamed {
 		return c.get()
@@ -38,7 +38,7 @@ func (c *partitionCount) in(file config.Config) int {
 	return file.Log.Partitions
 }
 
-// learnFromStore leaves the number unknown if the store has no CONFIG.
+// loadFromStore reads the number from the store's CONFIG, unless it is known. It stays unknown if there is no CONFIG.
 func (c *partitionCount) learnFromStore(ctx context.Context, st store.Store) error {
 	if c.known.Load() > 0 {
 		return nil
@@ -52,7 +52,7 @@ func (c *partitionCount) learnFromStore(ctx context.Context, st store.Store) err
 	})
 }
 
-// learnFromLog returns nil only if the number is known afterwards.
+// loadFromLog reads the number from the log, unless it is known. It returns nil only if the number is known afterwards.
 func (c *partitionCount) learnFromLog(ctx context.Context, client commitlog.Config) error {
 	if c.known.Load() > 0 {
 		return nil

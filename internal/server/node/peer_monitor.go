@@ -19,10 +19,10 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// pollEvery is how often the other members are polled, and how long one poll may take.
+// pollInterval is how often the other members are polled, and how long one poll may take.
 const pollEvery = time.Second
 
-// peerMonitor polls the other members for the state of their replicas, and remembers the last answer of each.
+// peerMonitor polls the other members for the state of their replicas, and remembers the last response of each.
 type peerMonitor struct {
 	members *membership
 	peers   *peer.Peers
@@ -31,8 +31,8 @@ type peerMonitor struct {
 	answers sync.Map // dsv.NodeID to *wire.Info
 }
 
-// run polls until ctx ends. It never stops earlier: the log may fall silent for this node alone, and a member that
-// knows more may answer only later.
+// run polls until ctx ends. It never stops earlier: this node alone may stop receiving the log, and a member that is
+// further ahead may respond only later.
 func (p *peerMonitor) run(ctx context.Context, rep *replica.Replica) {
 	next := sleep.NextTick(pollEvery)
 	for sleep.For(ctx, time.Until(next)) {
@@ -41,14 +41,14 @@ func (p *peerMonitor) run(ctx context.Context, rep *replica.Replica) {
 	}
 }
 
-// poll asks every other member once, and passes the answers on to rep. A member may know newer settings, such as the
-// revocation of a token that rep still accepts; see health.TokensStale.
+// poll queries every other member once, and passes the responses on to rep. A member may know newer settings, such as
+// the revocation of a token that rep still accepts; see health.TokensStale.
 func (p *peerMonitor) poll(ctx context.Context, rep *replica.Replica) {
 	ctx, cancel := context.WithTimeout(ctx, pollEvery)
 	defer cancel()
 	var mu sync.Mutex
 	infos := map[dsv.NodeID]*wire.Info{}
-	// The members are asked in parallel, so that one that hangs does not hide the others.
+	// The members are queried in parallel, so that one that hangs does not delay the others.
 	lists.AtOnce(p.members.all(), func(_ int, m config.Member) {
 		if m.ID == p.members.self {
 			return
@@ -56,7 +56,7 @@ func (p *peerMonitor) poll(ctx context.Context, rep *replica.Replica) {
 		info, err := p.peers.Info(ctx, m.ID)
 		if err == nil {
 			p.answers.Store(m.ID, info)
-		} else { // A member that does not admit this store has still told its settings in the handshake.
+		} else { // A member that does not admit this store has still sent its settings revision in its hello.
 			info = &wire.Info{Settings: p.peers.Told(m.ID), SettingsStopped: true}
 		}
 		mu.Lock()
@@ -67,15 +67,15 @@ func (p *peerMonitor) poll(ctx context.Context, rep *replica.Replica) {
 	p.compareDigests(rep)
 }
 
-// lastAnswer returns what a member answered last, or nil.
+// lastInfo returns a member's response to the last successful poll, or nil.
 func (p *peerMonitor) lastAnswer(id dsv.NodeID) *wire.Info {
 	answer, _ := p.answers.Load(id)
 	info, _ := answer.(*wire.Info)
 	return info
 }
 
-// compareDigests raises an alarm while another member has a different state digest at the same offset. One of the
-// two then has wrong data or lies, and an operator must look. A node stops a partition only if k members differ.
+// compareDigests raises an alarm while another member has a different state digest at the same offset. One of the two
+// then has wrong data or lies, and an operator must investigate. A node stops a partition only if k members differ.
 func (p *peerMonitor) compareDigests(rep *replica.Replica) {
 	var found []string
 	for _, m := range p.members.all() {

@@ -15,9 +15,8 @@ import (
 // probeTimeout bounds a probe.
 const probeTimeout = 3 * time.Second
 
-// Probe asks the node of this configuration, on this machine, whether it is
-// ready: nil if /readyz says so, else an error with what it says. It is what
-// `dsvnode probe` and a container's health check run.
+// Probe checks whether the node of this configuration, on this machine, is ready. It returns nil if /readyz succeeds,
+// and otherwise an error with the response. `dsvnode probe` and a container's health check run it.
 func Probe(ctx context.Context, c config.Config) error {
 	tls, err := identity.HTTPClientTLS(c.APIIdentity.CA)
 	if err != nil {
@@ -43,8 +42,8 @@ func Probe(ctx context.Context, c config.Config) error {
 	return nil
 }
 
-// ProbeKeeper reports whether the keeper of this configuration, on this machine,
-// takes connections. It answers nobody but nodes, so more cannot be asked.
+// ProbeKeeper checks whether the keeper of this configuration, on this machine, accepts connections. A keeper serves
+// only nodes, so nothing more can be checked.
 func ProbeKeeper(ctx context.Context, c config.KeeperConfig) error {
 	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", config.Loopback(c.Listen))
 	if err != nil {

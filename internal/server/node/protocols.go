@@ -26,7 +26,7 @@ func (n *Node) protocols() []api.Protocol {
 	return protocols
 }
 
-// directProtocol returns what end-to-end clients are served.
+// directProtocol returns the protocol that end-to-end clients speak.
 func (n *Node) directProtocol() api.Protocol {
 	return holder.Protocol{Protocol: v1.Protocol{}, Addresses: func() map[dsv.NodeID]string {
 		addresses := map[dsv.NodeID]string{}

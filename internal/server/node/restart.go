@@ -9,7 +9,7 @@ import (
 
 // A node restarts within its process for a new root key or a new log. This file decides whether it may.
 
-// rotate implements coordinator.Config.Rotate: it restarts the node with a new root key, or returns why not. mustRun
+// rotate implements gateway.Config.Rotate: it restarts the node with a new root key, or returns why not. mustRun
 // returns why the cluster cannot do without this node now.
 func (n *Node) rotate(mustRun func() []string) error {
 	if !n.restarts {

@@ -48,7 +48,7 @@ func TestNewerGenerationOnAFullDisk(t *testing.T) {
 	}
 }
 
-// A node that begins from a backup needs room for the people's shares before anything else. It waits
+// A node that begins from a backup needs room for the custodians' shares before anything else. It waits
 // for that, and says so.
 func TestBackupOnAFullDisk(t *testing.T) {
 	cfg, err := config.Parse([]byte(configtest.Good()), t.TempDir(), nil)
@@ -95,7 +95,7 @@ func TestBackupOnAFullDisk(t *testing.T) {
 	})
 }
 
-// giveBackup lays the header of a backup into the data directory. The people's shares in it are "shares".
+// giveBackup lays the header of a backup into the data directory. The custodians' shares in it are "shares".
 func giveBackup(t *testing.T, cfg *config.Config) {
 	public, operator, _ := ed25519.GenerateKey(nil)
 	conf := meta.Config{Cluster: "test", Members: []dsv.NodeID{"n1", "n2", "n3"}, MemberKeys: [][]byte{public, public, public},
@@ -112,7 +112,7 @@ func giveBackup(t *testing.T, cfg *config.Config) {
 	}
 }
 
-// People may ask as soon as a port is open. A node that had not yet taken their shares from its backup told them
+// Custodians may ask as soon as a port is open. A node that had not yet taken their shares from its backup told them
 // that its disk was not mounted, and stayed sealed.
 func TestTheSharesOfABackupComeBeforeThePorts(t *testing.T) {
 	cfg, err := config.Parse([]byte(configtest.Good()), t.TempDir(), nil)

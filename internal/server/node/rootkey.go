@@ -26,8 +26,8 @@ type rootKey struct {
 	rotating atomic.Bool  // the node is about to give up its store for a new key
 }
 
-// newRootKey prepares a client of the active keepers: those of the last reshare, or else configured. It sets the
-// keepers and the threshold of client itself, and contacts nobody.
+// newRootKey prepares a client of the active keepers: those of the last reshare, or else the configured ones. It sets
+// the keepers and the threshold in client itself, and opens no connection.
 func newRootKey(dir *dataDir, configured dsv.KeeperSet, client keeper.ClientConfig) (*rootKey, error) {
 	k := &rootKey{node: client.Node, dir: dir, log: client.Logger, startKeepers: configured}
 	k.setFileKeepers(configured)
@@ -44,8 +44,8 @@ func newRootKey(dir *dataDir, configured dsv.KeeperSet, client keeper.ClientConf
 	return k, nil
 }
 
-// collect waits until the keepers or the custodians have supplied the key, or makes one for a new node; fresh tells
-// which. The key stays valid until wipe.
+// collect waits until the keepers or the custodians have supplied the key, or creates one for a new node, in which case
+// fresh is true. The key stays valid until wipe.
 func (k *rootKey) collect(ctx context.Context, opt keeper.ObtainOptions) (root *keeper.Root, fresh bool, err error) {
 	if k.fileDiffers() {
 		k.log.Warn("the configuration file names other keepers than those in force, which this file has: "+
@@ -60,7 +60,7 @@ func (k *rootKey) collect(ctx context.Context, opt keeper.ObtainOptions) (root *
 	return root, fresh, nil
 }
 
-// remember stores the check of the key for the next start, unless it equals known, which is stored already. If the
+// saveCheck stores the check of the key for the next start, unless it equals known, which is stored already. If the
 // disk is full, it waits for room.
 func (k *rootKey) remember(ctx context.Context, known *keeper.Check, check keeper.Check) error {
 	if known != nil && *known == check {

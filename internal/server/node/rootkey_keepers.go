@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// keepersHead begins the keepers file. The rest has the form of the block "keepers" of the configuration.
+// keepersFileHeader begins the keepers file. The rest has the form of the block "keepers" of the configuration.
 const keepersHead = "# Written by `dsvctl keepers reshare`. " +
 	"These keepers have the shares of the root key, whatever the configuration file says.\n"
 
@@ -91,7 +91,7 @@ func (k *rootKey) keepersText() string {
 	return fmt.Sprintf("%d of %s", active.Threshold, strings.Join(list, ","))
 }
 
-// keptBy returns how many keepers answer and hold a share of the key.
+// keepersWithShare returns how many keepers respond and hold a share of the key.
 func (k *rootKey) keptBy() int {
 	return lists.Count(k.keepers.Status(), func(s dsv.KeeperStatus) bool { return s.Holds })
 }

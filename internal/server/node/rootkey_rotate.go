@@ -1,9 +1,9 @@
 package node
 
-// A node gets a new root key in the way it gets a new disk. After a crash at any step, the next start continues.
+// A node gets a new root key as it gets a new disk: it starts empty. After a crash at any step, the next start continues.
 //
 //  1. beginRotation makes the directory retired.part, and the node starts again.
-//  2. retireStore moves the store and the files that open it there, and renames the directory to retired.
+//  2. retireStore moves the store and the files that decrypt it there, and renames the directory to retired.
 //  3. The node makes a new key, and repairs all its shards into an empty store.
 //  4. dropRetired deletes the old store.
 //
@@ -26,7 +26,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
-// errNewKey ends a node that has to start again to get a new root key.
+// errNewKey stops a node so that Serve restarts it with a new root key.
 var errNewKey = errors.New("an administrator has asked for a new root key: this node starts again with an empty store")
 
 // beginRotation durably records that the next start retires the key. The caller must then restart the node. If
@@ -35,8 +35,8 @@ var errNewKey = errors.New("an administrator has asked for a new root key: this 
 // mustRun returns why the cluster cannot do without the node's store now. checkRestart returns why the node could
 // not start again.
 func (k *rootKey) beginRotation(mustRun func() []string, checkRestart func() error, records *audit.Log) error {
-	// From here on the node tells its peers that it is not in sync. Of two nodes that are asked at once, at least
-	// one therefore sees the other in mustRun.
+	// From here on the node reports to its peers that it is not in sync. If two nodes are asked to rotate at once, at
+	// least one therefore sees the other in mustRun.
 	if exists(k.dir.retiredDir()) || k.rotating.Swap(true) {
 		return k.refuseRotation("its last change of the key has not ended; dsvctl status shows how far it is")
 	}
@@ -83,7 +83,8 @@ func (k *rootKey) rotationObstacles() (obstacles []string) {
 	if local := k.dir.localStore(); local != "" && free < floor+disk.Used(local) {
 		obstacles = append(obstacles, "its disk has no room for a second store")
 	}
-	// A plain directory answers "not empty" and stays. A link or a mount point gives another error.
+	// This tests whether the store can be moved. Removing a plain directory fails with "not empty", and leaves it in
+	// place. A link or a mount point gives another error.
 	if k.dir.hasBadger() && !errors.Is(syscall.Rmdir(k.dir.storeDir()), fs.ErrExist) {
 		obstacles = append(obstacles,
 			"it could not move its store away: that must be a plain directory, and no link or mount point")
@@ -132,8 +133,8 @@ func (k *rootKey) dropRetired(ctx context.Context, o *opened) error {
 	return nil
 }
 
-// isRepaired reports whether rep certainly has all its shards on disk. The end of filling is written after the last
-// shard, and that write waits for the disk.
+// isRepaired reports whether rep certainly has all its shards on disk. The filling state is cleared after the last
+// shard was written, and that write is synced to disk.
 func isRepaired(rep *replica.Replica) bool {
 	if rep.Shards.Filling() {
 		return false

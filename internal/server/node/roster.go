@@ -19,7 +19,8 @@ func (m *membership) roster() *people.Roster {
 	}
 }
 
-// roster returns what custodians are told of the members, or nil. A sealed node tells what it saved while it ran.
+// roster returns the list of members that custodians get, or nil. A sealed node returns the list that it saved when it
+// last ran.
 func (n *Node) roster() *people.Roster {
 	roster := n.members.roster()
 	if roster == nil && !n.dir.memory {
@@ -28,7 +29,8 @@ func (n *Node) roster() *people.Roster {
 	return roster
 }
 
-// saveRoster keeps the members for the time after a power cut. It logs a lasting failure once.
+// saveRoster writes the list of members to disk, so that custodians can get it after a power cut. It logs a lasting
+// failure once.
 func (w *fileWatcher) saveRoster() {
 	roster := w.members.roster()
 	if roster == nil || w.dir.memory {

@@ -41,7 +41,7 @@ func tuneRuntime(ctx context.Context, filling func() bool) {
 func gcPercent(live uint64) int {
 	const headroom = 48 << 20
 	percent := int(100 * headroom / (1 + live))
-	return min(max(percent/5*5, 25), 300) // Steps keep changes rare, since each stops the world.
+	return min(max(percent/5*5, 25), 300) // Steps of 5 keep changes rare, since each stops the world.
 }
 
 // heapUse has sizes of the heap, in bytes.
@@ -63,12 +63,12 @@ func readHeapUse() heapUse {
 }
 
 const (
-	quietBytes   = 1 << 20 // allocated in a second
+	quietBytes   = 1 << 20 // allocated in a second, at most
 	quietSeconds = 20
 	minSpare     = 8 << 20
 )
 
-// idleHeap decides when a quiet node gives its heap's headroom back to the system. Go's runtime would keep it, and a
+// idleHeap decides when an idle node gives its heap's headroom back to the system. Go's runtime would keep it, and a
 // busy node would only have to fault it in again.
 type idleHeap struct {
 	allocated uint64

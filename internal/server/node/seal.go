@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// seal holds the reason why a node does not serve requests. The zero value is open. It is safe for concurrent use.
+// seal holds the reason why a node does not serve requests. The zero value is unsealed. It is safe for concurrent use.
 type seal struct {
 	why atomic.Pointer[error]
 }
@@ -13,10 +13,10 @@ type seal struct {
 // set seals the node, or replaces the reason if it is sealed already.
 func (s *seal) set(reason string) { s.setCause(errors.New(reason)) }
 
-// setCause is set with an error. A finding is shown as a fault, and all else as a step of the start.
+// setCause is like set, but takes an error. A finding is shown as a fault, and any other error as a step of the start.
 func (s *seal) setCause(err error) { s.why.Store(&err) }
 
-// waitFor makes err the reason of a sealed node. An open node stays open.
+// updateCause replaces the reason why the node is sealed. An unsealed node stays unsealed.
 func (s *seal) waitFor(err error) {
 	was := s.why.Load()
 	if was != nil {
@@ -24,7 +24,7 @@ func (s *seal) waitFor(err error) {
 	}
 }
 
-// lift lets the node serve.
+// clear unseals the node.
 func (s *seal) lift() { s.why.Store(nil) }
 
 func (s *seal) isSet() bool { return s.why.Load() != nil }

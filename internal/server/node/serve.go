@@ -12,12 +12,12 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 )
 
-// closeTimeout is how long Serve waits for a node to close. On a failed disk Badger tries for ever to write its last
-// table, and systemd kills the process after a minute.
+// closeTimeout is how long Serve waits for a node to close. On a failed disk Badger retries its last table forever, and
+// systemd kills the process after a minute.
 const closeTimeout = 45 * time.Second
 
-// Serve runs a node until ctx ends or the node cannot go on. It restarts the node for a new log or a new root key,
-// and when its database has gone back in time.
+// Serve runs a node until ctx ends or the node cannot go on. It restarts the node for a rebuilt log or a new root key,
+// and when its database was rolled back.
 func Serve(ctx context.Context, cfg config.Config, world World) error {
 	tracer, stopTraces, err := startTraces(ctx, cfg, world.withDefaults(cfg).Logger)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // maxBackups is how many backups a node sends at a time.
 const maxBackups = 2
 
-// storeSource returns what answers the recovery protocol while the node has a store, but no replica.
+// storeSource returns the source for the recovery protocol while the node has a store, but no replica.
 func (n *Node) storeSource(o *opened) recovery.Source {
 	return recovery.Source{
 		Store:      o.store,
@@ -36,7 +36,7 @@ func (n *Node) storeSource(o *opened) recovery.Source {
 	}
 }
 
-// replicaSource returns a copy of s that also answers the questions that need a replica.
+// replicaSource returns a copy of s that also serves the requests that need a replica.
 func (n *Node) replicaSource(s recovery.Source, rep *replica.Replica) *recovery.Source {
 	s.Partitions = rep.Partitions.Count() // A node with an empty store may have learned the number meanwhile.
 	s.Host = sourceHost{n: n, rep: rep}
@@ -77,7 +77,7 @@ func (r sourceReplica) Append(p dsv.Partition, rec *metapb.Record, done func(int
 	return r.rep.Appender.Append(p, rec, done)
 }
 
-// Whole also requires the replica to be current, because a node that is isolated does not know what it lacks.
+// InSync also requires the replica to be current, because a node that is isolated does not know what it lacks.
 func (r sourceReplica) Whole() bool { return r.n.settled() && r.rep.Freshness.Whole() && r.Current() }
 
 func (r sourceReplica) CanApply() error {

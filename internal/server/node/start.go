@@ -10,10 +10,10 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 )
 
-// stallAfter is how long a start may make no progress before the node gives advice.
+// stallTimeout is how long a start may make no progress before the node gives advice.
 const stallAfter = time.Minute
 
-// startProgress tells a start that takes its time from one that is stuck. It is safe for concurrent use.
+// startProgress distinguishes a slow start from one that is stuck. It is safe for concurrent use.
 type startProgress struct {
 	assessment health.Assessment
 	kind       atomic.Pointer[health.Kind] // of the finding that last explained the seal
@@ -32,7 +32,8 @@ func (s *startProgress) waiting() string {
 // maxSteps bounds the steps that count as progress, since the text of a failure may differ with each attempt.
 const maxSteps = 1024
 
-// judge returns the finding for a start that is at a step. position changes while the node reads what it lacks.
+// evaluate returns the finding for a start that is at the given step. A new step or a change of offset, which moves
+// while the node catches up with the log, counts as progress.
 func (s *startProgress) judge(step string, position int64) *health.Finding {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +83,8 @@ func isStartStep(k *health.Kind) bool {
 	return k == health.Unconfigured || k == health.NoTokens || k == health.CatchingUp
 }
 
-// rootKeyMissing returns the finding of a node without its root key. people is 0 until a custodian has given a share.
+// rootKeyMissing returns the finding of a node without its root key. sharesNeeded is 0 until a custodian has submitted
+// a share.
 func rootKeyMissing(reason string, people int) *health.Finding {
 	const unseal = "Let the next key custodian run dsvctl unseal."
 	switch people {

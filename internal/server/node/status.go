@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// describe adds to what the replica reports to other nodes all that the rest of this node knows.
+// describe completes the Info that the replica reports to other nodes with what the rest of this node knows.
 func (n *Node) describe(info *wire.Info) {
 	info.KeyAtRisk = n.key.atRisk()
 	info.TooFewKeepers = n.key.missingKeepers() > 0
@@ -55,16 +55,16 @@ func (n *Node) describe(info *wire.Info) {
 		return
 	}
 	info.Unreadable = o.repair.Unreadable()
-	// A node that hears too few others does not know what it lacks, so it must also be current.
+	// A node that is in contact with too few others does not know what it lacks, so it must also be current.
 	info.Whole = info.Whole && o.rep.Freshness.Current() && n.settled()
 }
 
 // addWarning makes the status of other nodes, of any version, show a finding for the sender of info. The cause must be
-// in words that follow the node's name.
+// worded to follow the node's name.
 //
 // It cannot use info.Warning, which also means that the node might not start again and so must not be stopped: that
-// would block the very restart that fixes the matter. info.Displaced is only shown, but instead of info.Warning. So
-// the text that would have been shown stays in front.
+// would block the very restart that fixes the problem. info.ShownWarning has no such effect, but is displayed instead
+// of info.Warning. So addWarning appends to the text that would have been displayed.
 func addWarning(info *wire.Info, f *health.Finding) {
 	shown := cmp.Or(info.Displaced, info.Warning)
 	if shown == "" {
@@ -74,7 +74,7 @@ func addWarning(info *wire.Info, f *health.Finding) {
 	info.Displaced = shown + ". It also " + f.Error()
 }
 
-// probe implements status.Probe.
+// nodeView implements status.NodeView.
 type probe struct{ n *Node }
 
 func (p probe) Findings() []*health.Finding { return p.n.findings() }
@@ -126,7 +126,7 @@ func (p probe) Members() []dsv.MemberStatus {
 	return others
 }
 
-// member returns what gossip and the last poll know of another member. What they do not know is -1.
+// member returns what gossip and the last poll know of another member. Unknown numbers are -1.
 func (p probe) member(m config.Member) dsv.MemberStatus {
 	heard := p.n.gossip.Member(m.ID)
 	s := dsv.MemberStatus{

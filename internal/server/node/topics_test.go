@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
-// Somebody sets a retention while the node runs. It says so within minutes, and no more once that is mended.
+// Somebody sets a retention while the node runs. It says so within minutes, and no more once that is fixed.
 func TestChangedTopicIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
@@ -33,7 +33,7 @@ func TestChangedTopicIsTold(t *testing.T) {
 	})
 }
 
-// The authority that signs a node's certificate also signs a keeper's. That one gets nothing of the broker.
+// The CA that signs a node's certificate also signs a keeper's. That one gets nothing of the broker.
 func TestBrokerRefusesKeepers(t *testing.T) {
 	ca, err := identity.NewCA("prod", time.Hour)
 	if err != nil {

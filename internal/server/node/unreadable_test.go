@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Without root.check only the people's shares tell which key opens the store. If they cannot be read, the node must not
+// Without root.check only the custodians' shares tell which key opens the store. If they cannot be read, the node must not
 // take another key from the keepers: it would write shares of that one over them.
 func TestUnreadableSharesStopAStart(t *testing.T) {
 	dir := testDir(t.TempDir())

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// logPatience is how long a starting node waits for the log before it serves what it can without.
+	// logWaitTimeout is how long a starting node waits for the log before it serves what it can without it.
 	logPatience = 3 * time.Second
 )
 
@@ -44,7 +44,7 @@ func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
 	return n.beginServing(ctx, o)
 }
 
-// collectRootKey returns the root key once the custodians have their shares and the data directory remembers it.
+// collectRootKey returns the root key once the custodians have their shares and its check is in the data directory.
 func (n *Node) collectRootKey(ctx context.Context, opt keeper.ObtainOptions) (*keeper.Root, error) {
 	if err := n.dir.withRoom(ctx, func() error { return n.custodians.importShares(&opt) }); err != nil {
 		return nil, fmt.Errorf("node.data_dir: %w", err)
@@ -55,10 +55,10 @@ func (n *Node) collectRootKey(ctx context.Context, opt keeper.ObtainOptions) (*k
 	if err != nil {
 		return nil, err
 	}
-	// Keepers that restart get their shares back from now on, since the node may open much later.
+	// Keepers that restart get their shares back from now on, since the rest of the start may take long.
 	n.wg.Go(func() { n.key.keepers.Run(ctx) })
 
-	// The shares come before remember, because a node that remembers a key never makes another one.
+	// The shares come before saveCheck, because a node that has saved the check of a key never creates another key.
 	if err := n.custodians.issueShares(ctx, opt.Known, root); err != nil {
 		return nil, err
 	}
@@ -72,8 +72,8 @@ func (n *Node) collectRootKey(ctx context.Context, opt keeper.ObtainOptions) (*k
 	return root, nil
 }
 
-// open makes the parts that need the root key, and publishes them in n.opened; Close closes them then. After an error
-// it has closed them itself. It also returns the generation of the log that the store follows.
+// openParts creates the parts that need the root key, and publishes them in n.opened, from where Close closes them.
+// After an error it has closed them itself. It also returns the generation of the log that the store follows.
 func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generation state.Generation, err error) {
 	o := &opened{rowKey: root.Derive(state.ShardKeyLabel), backupKey: root.Derive(recovery.KeyLabel)}
 	defer func() {
@@ -277,9 +277,9 @@ func (n *Node) followLog(ctx context.Context, o *opened, generation state.Genera
 	return followed
 }
 
-// awaitLog waits until followed is closed, or until it is clear that the replica cannot follow the log for now and
-// may serve without: the log does not answer, takes no records or is partly closed, or the disk is too full to apply
-// it. Reads are then answered from what was applied before, as docs/design/protocol.md allows.
+// awaitLog waits until followed is closed, or until it is clear that the replica cannot follow the log for now and may
+// serve without it: the log does not respond, accepts no records or is partly closed, or the disk is too full to apply
+// it. Reads are then served from what was applied before, as docs/design/protocol.md allows.
 func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}) error {
 	var last lastError
 	for wait := logPatience; ; wait = time.Second {
@@ -294,7 +294,7 @@ func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}
 		}
 		logDown := o.log.Down() || o.rep.Health.Has(health.LogClosed)
 		progressing := !o.rep.Health.Has(health.StopsApplying) && (!logDown || o.rep.Partitions.ReadingBacklog())
-		if progressing || o.store.Hangs() || o.databaseAway() { // A disk that hangs may answer in a moment.
+		if progressing || o.store.Hangs() || o.databaseAway() { // A stalled disk may recover in a moment.
 			continue
 		}
 
@@ -317,7 +317,7 @@ func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}
 	}
 }
 
-// beginServing admits the other members, compares the replica with theirs, and lifts the seal.
+// beginServing starts serving the other members, compares the replica with theirs, and unseals the node.
 func (n *Node) beginServing(ctx context.Context, o *opened) error {
 	n.wg.Go(func() { n.monitor.run(ctx, o.rep) })
 	n.peers.Open()
@@ -338,7 +338,7 @@ func (n *Node) beginServing(ctx context.Context, o *opened) error {
 		}
 	})
 	n.seal.lift()
-	n.gossip.Tell() // If this node died before its next turn, the others would go on calling it sealed.
+	n.gossip.Tell() // Otherwise the others would keep showing this node as sealed if it died before its next broadcast.
 	n.log.Info("open", "store", o.rep.Identity.ID().String())
 	close(n.ready)
 	return nil

@@ -18,11 +18,11 @@ import (
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 
-// World has the network, the keys and the logger that a node uses. The zero World is the one
-// for production. Tests replace parts of it, and can run a node in a testing/synctest bubble.
+// Environment has the network, the keys and the logger that a node uses. The zero Environment is the one for
+// production. Tests replace parts of it, and can run a node in a testing/synctest bubble.
 type World struct {
 	Logger *slog.Logger
-	// Tracer gets the spans of requests; nil has none. Serve sets it from the configuration.
+	// Tracer gets the spans of requests; nil turns tracing off. Serve sets it from the configuration.
 	Tracer *tracing.Tracer
 	// Listen opens the listeners of the API and of the port between nodes; nil
 	// is net.Listen.
@@ -34,29 +34,29 @@ type World struct {
 	// Insecure turns off TLS between nodes and to keepers, and the API's port. It is for
 	// tests on a network in memory.
 	Insecure bool
-	// Hangups are the signals to reload; nil has none.
+	// Hangups delivers the signals that trigger a reload. It may be nil.
 	Hangups <-chan os.Signal
-	// Config reads the configuration again at each of them; with nil it stays as it is.
+	// Config rereads the configuration, as at each reload. With nil, the configuration stays as it is.
 	Config func() (config.Config, error)
 	// LogKey, GossipKey and MemberKey, if set, replace the files of Config.Keys.
 	LogKey, GossipKey, MemberKey dsv.Secret
 	// Identity, if set, replaces the files of Config.Identity.
 	Identity *identity.Identity
-	// Memory replaces the data directory: the node writes no file, and all it has ends with Close.
+	// Memory replaces the data directory: the node writes no file, and loses all its data at Close.
 	Memory bool
 	// Drivers has the drivers for databases, by their names in store.driver. Only dsvnode links them.
 	Drivers map[string]driver.Open
 	// UnpatchedBadger makes a node with a data directory warn, in its log and in status, that its Badger lacks
 	// DSV's patch. `dsvnode serve` sets it from Badger.
 	UnpatchedBadger bool
-	// NewLog says that the Node before this one may have ended to follow another log. Serve sets it.
+	// NewLog means that the previous Node may have stopped in order to follow another log. Serve sets it.
 	NewLog bool
-	// PollKeepers is how often keepers are asked; 0 is the keeper's default.
+	// KeeperPollInterval is how often the keepers are polled; 0 is the keeper package's default.
 	PollKeepers time.Duration
 	// Bootstrap limits the first start; zero is the keeper package's default.
 	Bootstrap keeper.Limits
 
-	journal *health.Journal // outlives the restarts of Serve, so that a finding which one of them ends is logged
+	journal *health.Journal // outlives the restarts of Serve, so that the end of a finding is logged across a restart
 }
 
 func (w World) withDefaults(c config.Config) World {
