@@ -15,8 +15,9 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// fetch is the only way in which a shard gets to a reader, also if this node is the gateway. If it cannot be recorded,
-// the answer has no shard, and still tells what this holder knows of the newest state.
+// fetch reads shards from the local replica, and writes an audit record for each. It is the only way in which a shard
+// gets to a reader, also if this node is the gateway. If the audit records cannot be written, the response has no
+// shard, but still reports what this holder knows of the newest state.
 func (p *Peers) fetch(
 	ctx context.Context, local *Local, q replica.FetchRequest, caller audit.Caller, gateway dsv.NodeID,
 ) (replica.Answer, error) {
@@ -50,7 +51,8 @@ func (p *Peers) fetch(
 	return a, nil
 }
 
-// recordHelp counts the parts that another node gets for its repair. A repair goes on without its record.
+// auditRepair writes an audit record with the number of parts that another node gets for its repair. The repair goes on
+// even if the audit record cannot be written.
 func (p *Peers) recordHelp(to dsv.NodeID, parts []*replica.Part) {
 	n := lists.Count(parts, func(part *replica.Part) bool { return len(part.GetPart()) > 0 })
 	if n > 0 {
@@ -58,11 +60,12 @@ func (p *Peers) recordHelp(to dsv.NodeID, parts []*replica.Part) {
 	}
 }
 
-// noNamespace selects the partition by whose stores a request is authenticated that is about none.
+// noNamespace stands in for the namespace of a request that has none. It selects the partition against whose stores the
+// request is authenticated.
 var noNamespace dsv.Namespace
 
-// AuditCluster returns the way to the audit logs of all members, for a caller with a scope. Each member authenticates
-// the caller itself. With the zero Proof it tells only of its chains, and takes copies.
+// AuditCluster returns a client for the audit logs of all members, on behalf of a caller with a scope. Each member
+// authenticates the caller itself. With the zero Proof a member only describes its audit chains, and accepts copies.
 func (p *Peers) AuditCluster(proof Proof, scope audit.Scope) audit.Cluster {
 	return auditCluster{peers: p, proof: proof, scope: scope}
 }
@@ -123,7 +126,7 @@ func (p *Peers) answerAudit(ctx context.Context, scope audit.Scope, q *auditpb.R
 	return p.Audit.Answer(ctx, p.AuditCluster(Proof{}, audit.Scope{}), scope, q)
 }
 
-// auditsAtOnce bounds the questions of one member about this node's audit log.
+// maxConcurrentAudits bounds the concurrent queries of one member to this node's audit log.
 const auditsAtOnce = 4
 
 func (p *Peers) serveAudit(ctx context.Context, local *Local, from dsv.NodeID, req []byte) ([]byte, error) {
@@ -132,7 +135,7 @@ func (p *Peers) serveAudit(ctx context.Context, local *Local, from dsv.NodeID, r
 		return nil, errMessage
 	}
 	var scope audit.Scope
-	queue := string(from) + " heads" // A question for the heads that a node keeps waits for such questions.
+	queue := string(from) + " heads" // Requests without a proof, such as for heads, have their own queue.
 	if m.Proof != nil {
 		caller, err := p.authenticate(ctx, local, m.Proof, noNamespace)
 		if err != nil {

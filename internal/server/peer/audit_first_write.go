@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// firstWrite remembers when the cluster's first version was committed, since it takes all versions to find that out.
+// firstWrite caches when the cluster's first version was committed, since finding that out scans all versions.
 type firstWrite struct {
 	mu     sync.Mutex
 	micros int64
@@ -49,7 +49,8 @@ func hasJoined(local *Local, p dsv.Partition) bool {
 	return slices.Contains(local.Identity.OwnStores(p), local.Partitions.StoreOf(p, local.Member.Node).ID)
 }
 
-// firstWriteIn also counts destroyed and purged versions, whose rows stay.
+// firstWriteIn returns when the first version of a partition was committed. It also counts destroyed and purged
+// versions, whose rows are kept.
 func firstWriteIn(local *Local, p dsv.Partition) (int64, error) {
 	first := int64(math.MaxInt64)
 	var after []byte
@@ -69,7 +70,7 @@ func firstWriteIn(local *Local, p dsv.Partition) (int64, error) {
 	}
 }
 
-// committedAt returns when a version came into this cluster. The intervals of an imported one lie before that.
+// committedAt returns when a version entered this cluster. The intervals of an imported version begin before that.
 func committedAt(v meta.Version) int64 {
 	switch {
 	case v.Imported != nil:

@@ -15,10 +15,10 @@ import (
 // MaxBatch is how many shards one fetch may ask for. A holder reads them in turn, perhaps from a database.
 const MaxBatch = 64
 
-// batchesAtOnce bounds the batches of one member whose shards are being read.
+// maxConcurrentBatches bounds how many batches of one member are read at a time.
 const batchesAtOnce = 32
 
-// serveFetchBatch gives no shard unless the caller may read all the secrets.
+// serveFetchBatch serves a FetchBatch request. It returns no shard unless the caller may read all the secrets.
 func (p *Peers) serveFetchBatch(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
 	q, proof, err := decodeFetchBatch(req)
 	if err != nil {

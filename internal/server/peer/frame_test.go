@@ -178,7 +178,7 @@ func TestErrorIsBoundedOnArrival(t *testing.T) {
 	}
 }
 
-// A coordinator passes some refusals of holders on to its caller, who goes by the code.
+// A gateway passes some refusals of holders on to its caller, who goes by the code.
 func TestHolderChoosesNoCodeForCallers(t *testing.T) {
 	for kind, want := range map[dsv.Kind]dsv.Code{dsv.KindUnauthenticated: "unauthenticated", dsv.KindDenied: "denied", dsv.KindTooMany: "too_many_requests", dsv.KindDiskFull: "disk_full"} {
 		lie := &dsv.Error{Kind: kind, Code: dsv.CodeExists, Faults: []dsv.Fault{{Name: "KEY", Code: dsv.CodeNotFound}}}
@@ -189,7 +189,7 @@ func TestHolderChoosesNoCodeForCallers(t *testing.T) {
 }
 
 // FuzzConnection feeds any bytes to a proven connection: the pool must stay
-// whole, and take the next connection.
+// intact, and accept the next connection.
 func FuzzConnection(f *testing.F) {
 	f.Add(appendRequest(nil, 1, kindEcho, 0, []byte("x")))
 	f.Add(append(appendHeader(nil, frameResponse, 1, 3), "abc"...))

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
-// Reply is one holder's answer to a Gather, or why there is none.
+// Reply is one holder's response to a Gathering, or the error that took its place.
 type Reply struct {
 	Node   dsv.NodeID
 	Rank   int
@@ -19,8 +19,8 @@ type Reply struct {
 	Err    error
 }
 
-// Gathering asks the holders of one key. Start and More send the requests, Next returns the
-// replies. One goroutine uses it and ends it with Close.
+// Gathering fetches the shards of one key from its holders. Start and More send the requests, and Next returns the
+// replies. It is for one goroutine, which must call Close.
 type Gathering struct {
 	ShardSize int // bytes of the shards that each holder is asked for; set it before More
 
@@ -29,11 +29,11 @@ type Gathering struct {
 	req     replica.FetchRequest
 	proof   Proof
 	holders []dsv.NodeID
-	queue   []int      // ranks not asked yet, in the order of asking
-	open    int        // holders that were asked and have not replied
-	own     *Reply     // of this node, until it is taken
+	queue   []int      // ranks without a request yet, in the order in which they get one
+	open    int        // requests without a reply
+	own     *Reply     // this node's reply, until Next returns it
 	replies chan Reply // of the others
-	giveUp  []GiveUp   // by rank, until the reply is taken
+	giveUp  []GiveUp   // by rank, until Next returns the reply
 	timer   *time.Timer
 	closed  atomic.Bool
 
@@ -50,15 +50,16 @@ type race struct {
 	winners  []dsv.NodeID
 }
 
-// A read ends with k answers, or when its caller hangs up, and the others are still on their way. A holder that
-// owes one caller more than maxOwed bytes of those is not asked for him until they have come. Else they would
-// fill a slow link, on which the writes of everybody wait.
+// A read ends with k responses, or when its caller hangs up, and abandons the responses that are still in flight. Once
+// a holder has more than maxAbandonedBytes in flight for one caller, it gets no more requests for that caller until
+// they have arrived. Otherwise they could saturate a slow connection, and delay everybody's writes.
 const (
 	maxOwed    = 1 << 20
-	answerSize = 1 << 10 // counted for each answer, beside its shard
+	answerSize = 1 << 10 // counted for each response, in addition to its shard
 )
 
-// debt names what the holder of a rank owes this caller, in Peers.owed. A node id has no space.
+// quotaKey returns the key in Peers.abandonedBytes for this caller and the holder of a rank. The key is unambiguous,
+// because a node id contains no space.
 func (g *Gathering) debt(rank int) string {
 	if g.proof.Caller == nil {
 		return string(g.holders[rank])
@@ -66,8 +67,8 @@ func (g *Gathering) debt(rank int) string {
 	return string(g.holders[rank]) + " " + g.proof.Caller.ID
 }
 
-// Gather prepares to ask holders: this node first if it is one, then holders that are
-// connected and have all their shards, then the rest, each in rank order. More asks them.
+// Gather returns a Gathering that will ask the holders in this order: this node if it is one, then the holders that are
+// connected and have all their shards, then the rest, each by rank. Nothing is sent before Start or More.
 func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.FetchRequest, proof Proof) *Gathering {
 	proof.Span = proof.Span.Child(spanGather)
 	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders, giveUp: make([]GiveUp, len(holders)), hedge: minHedge,
@@ -92,8 +93,7 @@ func (p *Peers) lacks(n dsv.NodeID) bool {
 	return lacks == true
 }
 
-// Prefer moves the holders for which f is true to the front of those not asked, unless they are busy
-// making their shards again.
+// Prefer moves the holders for which f is true to the front of the queue, unless they are repairing their shards.
 func (g *Gathering) Prefer(f func(rank int) bool) {
 	front, back := make([]int, 0, len(g.queue)), []int{}
 	for _, r := range g.queue {
@@ -106,7 +106,8 @@ func (g *Gathering) Prefer(f func(rank int) bool) {
 	g.queue = append(front, back...)
 }
 
-// Start asks the holders for a read that needs so many replies: one more, unless it is known which answer first.
+// Start sends the first requests of a read that needs the given number of replies. It sends one more than needed,
+// unless the ranking knows which holders respond first.
 func (g *Gathering) Start(need int) {
 	if hedge, ok := g.peers.ranking.sort(g.queue, g.holders, need); ok {
 		g.ask(need)
@@ -121,7 +122,8 @@ func (g *Gathering) Start(need int) {
 // Hedge returns how long to wait for a reply before the other holders are asked.
 func (g *Gathering) Hedge() time.Duration { return g.hedge }
 
-// More asks up to n further holders. Those that owe too much are left for later, unless it is a probe.
+// More asks up to n further holders. It skips for now those that exceed maxAbandonedBytes, unless the request is a
+// probe, which returns no shard.
 func (g *Gathering) More(n int) {
 	if g.ranked {
 		g.ranked = false
@@ -130,7 +132,7 @@ func (g *Gathering) More(n int) {
 	g.ask(n)
 }
 
-// ask returns the ranks that it has asked.
+// send sends the request to up to n holders from the queue, and returns their ranks.
 func (g *Gathering) ask(n int) []int {
 	now := make([]int, 0, n)
 	g.queue = slices.DeleteFunc(g.queue, func(rank int) bool {
@@ -142,7 +144,7 @@ func (g *Gathering) ask(n int) []int {
 	g.open += len(now)
 	for _, rank := range now {
 		if g.holders[rank] == g.peers.self {
-			defer g.askLocal(rank) // last: the others answer while this node reads its own
+			defer g.askLocal(rank) // last, so that the others work while this node reads its own shard
 		} else {
 			g.askRemote(rank)
 		}
@@ -178,23 +180,23 @@ func (g *Gathering) askRemote(rank int) {
 		if err == nil {
 			r.Answer, r.Err = decodeAnswer(resp, g.ShardSize)
 		}
-		g.replies <- r // room for each holder
+		g.replies <- r // never blocks: there is a slot for each holder
 		if g.closed.Load() {
 			g.wipe()
 		}
 	})
 }
 
-// Outstanding is how many asked holders have not replied.
+// Outstanding returns how many requests have no reply yet.
 func (g *Gathering) Outstanding() int { return g.open }
 
-// Left is how many holders were not asked.
+// Remaining returns how many holders have not been asked.
 func (g *Gathering) Left() int { return len(g.queue) }
 
-// Next waits for a reply, at most for hedge. ok is false if none
-// came, all have come or ctx ended.
+// Next waits for a reply, at most for hedge. It returns false if none came in time, all have come, or ctx ended.
 //
-// This node's own reply comes first even if others were faster, so a read always learns that its own shard is lost.
+// This node's own reply comes first even if others were faster, so a read always learns that the local shard is
+// missing.
 func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool) {
 	if own := g.own; own != nil {
 		g.own = nil
@@ -225,7 +227,7 @@ func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool)
 	return Reply{}, false
 }
 
-// taken notes a reply that Next returns.
+// onReply updates the counts and the ranking for a reply that Next is about to return.
 func (g *Gathering) taken(r *Reply) {
 	g.open--
 	g.giveUp[r.Rank] = nil
@@ -239,7 +241,7 @@ func (g *Gathering) taken(r *Reply) {
 	}
 }
 
-// wipe overwrites the shards of the replies that nobody has taken.
+// wipe overwrites the shards of the replies that Next has not returned.
 func (g *Gathering) wipe() {
 	for {
 		select {
@@ -251,16 +253,16 @@ func (g *Gathering) wipe() {
 	}
 }
 
-// Close gives up the requests that are outstanding. A reply that still comes is wiped.
+// Close abandons the outstanding requests. A reply that still comes is wiped.
 func (g *Gathering) Close() {
 	g.proof.Span.End(nil)
-	p, size := g.peers, int64(answerSize+g.ShardSize) // g must not stay in memory: it has the caller's key
+	p, size := g.peers, int64(answerSize+g.ShardSize) // the callbacks must not retain g, which has the caller's key
 	for rank, giveUp := range g.giveUp {
 		if giveUp == nil {
 			continue
 		}
 		d := g.debt(rank)
-		p.owed.Take(d, size, math.MaxInt64) // it is on its way, so it cannot be refused
+		p.owed.Take(d, size, math.MaxInt64) // no limit, since the response is in flight already
 		giveUp(func() { p.owed.Release(d, size) })
 	}
 	clear(g.giveUp)

@@ -10,8 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// A hello begins with helloMagic and the version, in every version: so each node
-// can tell which one another speaks.
+// In every version, a hello begins with helloMagic and the version, so that any two nodes can detect a mismatch.
 const (
 	helloMagic = "DSVP"
 	// Nodes with different wireVersions do not connect, so a cluster cannot be upgraded node by node
@@ -53,7 +52,7 @@ func parseHello(p []byte) (*wire.Hello, error) {
 	return h, nil
 }
 
-// readHello takes a hello, or the error frame that refuses ours.
+// readHello reads the peer's hello, or the error frame with which the peer refuses this node's.
 func readHello(r io.Reader) (*wire.Hello, error) {
 	var scratch [lengthSize + frameOverhead]byte
 	h, err := readHeader(r, &scratch, maxHello)

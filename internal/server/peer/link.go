@@ -28,11 +28,11 @@ type link struct {
 	outbox  *outbox // nil also without TCP
 	config  *tls.Config
 	state   tls.ConnectionState
-	own     *tls.Certificate // what this node has shown
-	name    dsv.NodeID       // in the other's certificate
+	own     *tls.Certificate // the certificate that this node has presented
+	name    dsv.NodeID       // from the peer's certificate
 	binding []byte           // 32 bytes that both ends know and no other connection has
 
-	proofs []*wire.StoreProof // of the other's hello
+	proofs []*wire.StoreProof // from the peer's hello
 }
 
 // handshake makes a link of raw. side is tls.Client or tls.Server; with a nil config there is no TLS.
@@ -62,15 +62,14 @@ func (p *Pool) handshake(ctx context.Context, raw net.Conn, side func(net.Conn, 
 	return l, nil
 }
 
-// recheckPings is how many pings pass between two looks at the certificates of a
-// connection. With the 5 s in which changed files are noticed, an authority that was
-// taken out of them, or a certificate that ends, counts for 15 s more at most.
+// recheckPings is how many pings pass between two checks of a connection's certificates. Changed files are noticed
+// within 5 s, so a CA that was removed from them, or a certificate that expires, is accepted for at most 15 s more.
 const recheckPings = 10
 
 var errRenewed = errors.New("peer: this node has a new certificate")
 
-// recheck tells why a connection would not be made again today: the own certificate was
-// replaced, the peer is not trusted any more, or its store is not in force.
+// recheck returns an error if the connection would no longer be established as it is: this node's certificate was
+// replaced, the peer is not trusted any more, or the peer's store is not the active one.
 func (m *mux) recheck() error {
 	if m.config != nil && shown(m.config) != m.own {
 		return errRenewed
@@ -83,7 +82,7 @@ func (m *mux) recheck() error {
 	return m.pool.inForce(m.remote.id, &m.link)
 }
 
-// shown is the certificate that c shows now, nil if that never changes.
+// currentCert returns the certificate that c presents now, or nil if c has a fixed one.
 func shown(c *tls.Config) (own *tls.Certificate) {
 	switch {
 	case c.GetCertificate != nil:
@@ -94,20 +93,19 @@ func shown(c *tls.Config) (own *tls.Certificate) {
 	return own
 }
 
-// Stores proves to other nodes which store this node has, and checks their proofs. So a thief who has
-// only a node's configuration folder, with its certificate and keys, can connect to nobody.
-// *replica.StoreIdentity implements it.
+// Stores proves to other nodes which store this node has, and checks their proofs. So an attacker who has only a node's
+// folder, with its certificate and keys, cannot connect to any node. *replica.StoreIdentity implements it.
 type Stores interface {
-	// Hello returns what the store says in a hello. Its keys sign binding, which belongs to one connection.
+	// Hello returns the store's part of a hello. The store's keys sign binding, which is unique to one connection.
 	Hello(binding []byte) *wire.Hello
-	// Admit returns an error unless the node proves that it has the store in force.
+	// Admit returns an error unless the node proves that it has its active store.
 	Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) error
 }
 
-// admitFor is how long a peer may wait to be admitted: its JOIN, or this node's, may be on its way.
+// admitTimeout is how long a peer may wait to be admitted, since its JOIN, or this node's, may not be applied yet.
 const admitFor = time.Second
 
-// inForce returns an error unless the other end of l has proved that it has the node's store in force.
+// checkActiveStore returns an error unless the other end of l has proved that it has the node's active store.
 func (p *Pool) inForce(node dsv.NodeID, l *link) error {
 	stores, err := p.cfg.Stores()
 	if err != nil {
@@ -116,7 +114,7 @@ func (p *Pool) inForce(node dsv.NodeID, l *link) error {
 	return stores.Admit(node, l.binding, l.proofs)
 }
 
-// letIn is inForce that tries for admitFor. A false proof is checked only once.
+// awaitAdmission retries checkActiveStore for up to admitTimeout. It does not retry an invalid proof.
 func (p *Pool) letIn(ctx context.Context, r *remote, l *link, h *wire.Hello) error {
 	l.proofs = h.GetStores()
 	for end := time.Now().Add(admitFor); ; {

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// How many notes, and how many accessors of notes, one message may have.
+// These limit the revocation notes, and the accessors of such notes, in one message.
 const (
 	MaxNotes     = 128
 	MaxAccessors = 4096
@@ -19,9 +19,9 @@ const (
 // maxNoteParts is how many notes and renewals one message may have together.
 const maxNoteParts = MaxNotes * (2 + auth.MaxLinks)
 
-// Logins is the part of a node that knows passes and children. *login.Service implements it.
+// Logins is the part of a node that handles passes and child tokens. *login.Service implements it.
 type Logins interface {
-	// Judge is [auth.TokenSet.Judge] for a token that has a chain.
+	// AuthenticateStatement is [auth.TokenSet.AuthenticateStatement] for a token that has a chain.
 	Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller, error)
 
 	// These answer the requests that the methods of Peers with the same names send.
@@ -31,16 +31,16 @@ type Logins interface {
 	ListNotes(context.Context, dsv.NodeID, *wire.NoteCursor) (*wire.NoteList, error)
 	GetNotes(context.Context, dsv.NodeID, *wire.NoteList) (*wire.Notes, error)
 
-	// NewestNote returns what this node tells others in an Info, and HeardOfNotes gets what they tell.
-	// Neither blocks.
+	// NewestNote returns the cursor that this node sends in its Info, and OnNewestNote receives the cursor from another
+	// member's Info. Neither blocks.
 	NewestNote() *wire.NoteCursor
 	HeardOfNotes(from dsv.NodeID, newest *wire.NoteCursor)
-	// LacksNotes reports whether this node is still to fetch the notes that the others had when it started.
+	// LacksNotes reports whether this node has yet to fetch the revocation notes that the others had when it started.
 	LacksNotes() bool
 }
 
-// LacksNotes reports whether this node may lack revocations. It must not count as whole then, or the next new disk
-// could take their last copy.
+// LacksNotes reports whether this node may lack revocation notes. It must not count as in sync then, or an operator
+// could go on to replace the disk with their last copy.
 func (p *Peers) LacksNotes() bool { return p.Logins != nil && p.Logins.LacksNotes() }
 
 // Endorse asks a member to sign a pass.
@@ -55,12 +55,12 @@ func (p *Peers) EndorseRenewal(ctx context.Context, to dsv.NodeID, q *wire.Renew
 	return answer, p.exchange(ctx, to, kindRenew, q, answer, 1)
 }
 
-// PutNotes asks a member to store notes, and returns when they are durable there.
+// PutNotes asks a member to store revocation notes, and returns when they are durable there.
 func (p *Peers) PutNotes(ctx context.Context, to dsv.NodeID, notes *wire.Notes) error {
 	return p.exchange(ctx, to, kindPutNotes, notes, new(wire.NoteCursor), 1)
 }
 
-// ListNotes asks a member which notes it has got after a cursor.
+// ListNotes asks a member which revocation notes it has stored after a cursor.
 func (p *Peers) ListNotes(ctx context.Context, to dsv.NodeID, after *wire.NoteCursor) (*wire.NoteList, error) {
 	answer := new(wire.NoteList)
 	return answer, p.exchange(ctx, to, kindListNotes, after, answer, MaxAccessors)
@@ -72,7 +72,7 @@ func (p *Peers) GetNotes(ctx context.Context, to dsv.NodeID, q *wire.NoteList) (
 	return answer, p.exchange(ctx, to, kindGetNotes, q, answer, maxNoteParts)
 }
 
-// exchange sends a request, and decodes an answer that has at most so many elements in its lists.
+// exchange sends a request, and decodes the response. elements limits the number of list elements in the response.
 func (p *Peers) exchange(ctx context.Context, to dsv.NodeID, kind byte, q, answer proto.Message, elements int) error {
 	resp, err := p.pool.Call(ctx, to, kind, wire.Marshal(q))
 	if err == nil && wire.Unmarshal(resp, answer, elements) != nil {

@@ -45,25 +45,25 @@ const (
 	kindPull = 15
 )
 
-// MaxLost is how many lost shards one request may name.
+// MaxMissingShards is how many missing shards one request may name.
 const MaxLost = 512
 
-// maxSmallAnswer bounds an acknowledgement, and what an answer has beside its shard, in bytes.
+// maxSmallResponse bounds an acknowledgement, and a response without its shard, in bytes.
 const maxSmallAnswer = 16 << 10
 
 var errMessage = dsv.Invalid("message", "is not well-formed")
 
-// Proof is what lets a holder judge a request by itself: the caller, who signs for the
-// holder's store, and the settings revision the coordinator judged by.
+// Proof lets a holder authorize a request by itself, without trusting the gateway. It has the caller, who signs a
+// statement for the holder's store, and the revision of the settings with which the gateway has authorized the request.
 type Proof struct {
 	Caller   *auth.Signer
 	Verbs    auth.Verb
 	Revision uint64
-	Reader   audit.Caller  // for the record of this node's own shard; other holders find out for themselves
+	Reader   audit.Caller  // for the audit record of this node's own shard; other holders derive it themselves
 	Span     *tracing.Span // the parent of the holders' spans; nil unless the request is traced
 }
 
-// to returns the proof for one store.
+// forStore returns the wire form of the proof, signed for one store.
 func (p Proof) to(store dsv.StoreID) *wire.Proof {
 	m := &wire.Proof{Verbs: uint32(p.Verbs), Revision: p.Revision, Span: p.Span.Bytes()}
 	if p.Caller != nil {
@@ -75,10 +75,10 @@ func (p Proof) to(store dsv.StoreID) *wire.Proof {
 	return m
 }
 
-// decodeStage returns copies of the shards, for the caller to wipe, also with an error.
+// decodePrepareRequest returns a message with copies of the shards. The caller must wipe them, also after an error.
 func decodeStage(b []byte) (m *wire.Stage, err error) {
 	m = new(wire.Stage)
-	if wire.Unmarshal(b, m, dsv.MaxBatchOps) != nil { // and yet m may have a part
+	if wire.Unmarshal(b, m, dsv.MaxBatchOps) != nil { // m may be partly filled
 		err = errMessage
 	}
 	return m, err
@@ -129,9 +129,9 @@ func encodeAnswer(a replica.Answer) []byte {
 	return wire.Marshal(m)
 }
 
-// decodeAnswer wipes b: the shard is left in the answer alone, and with an error
-// nowhere. It refuses an answer that is much larger than the shard that was asked for: else a
-// hostile holder could leave a whole frame with each read.
+// decodeFetchResponse wipes b, so that the shard remains only in the result, and after an error nowhere. It rejects a
+// response that is much larger than the requested shard. Otherwise a compromised holder could make each read keep a
+// full frame in memory.
 func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
 	m := new(wire.Answer)
 	defer func() {
@@ -166,7 +166,7 @@ func encodeLost(l state.ShardRef) *wire.Lost {
 
 func decodeLost(m *wire.Lost) (l state.ShardRef, err error) {
 	l.Version = m.GetVersion()
-	l.Set, _ = dsv.ShareSetFromBytes(m.GetShareSet()) // else it is not named
+	l.Set, _ = dsv.ShareSetFromBytes(m.GetShareSet()) // A malformed share set counts as none.
 	l.Path, err = dsv.ParsePath(m.GetNamespace(), m.GetKey())
 	return l, err
 }
@@ -199,7 +199,8 @@ func decodeHelp(b []byte) (q replica.HelpRequest, err error) {
 	return q, nil
 }
 
-// SetStatus sets in m what a node tells of its keys, files and disk, and that it stops.
+// SetStatus copies into m what a node reports about its keys, files, disk and stopped partitions, and whether it is
+// stopping.
 func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.KeyAtRisk, m.StaleKeepers, m.DiskFree, m.DiskFloor = i.KeyAtRisk, i.StaleKeepers, i.DiskFree, i.DiskFloor
 	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
@@ -212,7 +213,7 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 		m.Zone = i.Zone
 	}
 	for p, at := range i.Positions[:max(len(i.Positions)-1, 0)] { // the last is the control topic
-		noVote := at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) // See replica.SyncMonitor.Positions.
+		noVote := at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) // See replica.SyncMonitor.PartitionStatuses.
 		if i.Refusing || at.Lost || noVote {
 			m.Stopped = append(m.Stopped, dsv.Partition(p))
 		}
@@ -235,7 +236,7 @@ var ErrOtherStore = dsv.E(dsv.KindUnavailable, "other_store", otherStoreDetail)
 // otherStoreDetail must not change: older nodes send this text with the code not_ready, and recognize the cause by it.
 const otherStoreDetail = "the caller's proof is not for this node's store: the node that asks may lag behind the log"
 
-// Lagging reports whether a holder has refused because it, or the node that asked, is behind the log.
+// IsLagging reports whether a holder has refused a request because it, or the sender, is behind the log.
 func Lagging(err error) bool {
 	code := dsv.CodeOf(err)
 	return code == dsv.CodeNotReady || code == ErrOtherStore.Code
@@ -251,23 +252,24 @@ func encodeError(err error) []byte {
 
 var controls = regexp.MustCompile(`\p{Cc}`)
 
-// clip bounds a text sent to or from another node. It leaves no control characters: texts
-// reach headers, logs and terminals.
+// sanitize truncates a text that is sent to or from another node, and replaces its control characters, because such
+// texts reach headers, logs and terminals.
 func clip(s string) string {
-	return controls.ReplaceAllString(strings.ToValidUTF8(strings.Clone(s[:min(len(s), maxText)]), ""), " ") // a part would keep the whole in memory
+	return controls.ReplaceAllString(strings.ToValidUTF8(strings.Clone(s[:min(len(s), maxText)]), ""), " ") // a substring would keep all of s in memory
 }
 
 // isCode reports whether s has the form of a dsv.Code.
 var isCode = regexp.MustCompile(`^[a-z0-9_]{1,64}$`).MatchString
 
-// passedOn are the kinds that reach callers. With a code of its choice, a holder could tell them that a secret exists, or is missing.
+// forwardedCodes lists the kinds of a holder's errors that are forwarded to callers, and fixes the code of each. If a
+// holder could choose the code, it could make a caller believe that a secret exists, or does not.
 var passedOn = map[dsv.Kind]dsv.Code{dsv.KindUnauthenticated: dsv.CodeUnauthenticated, dsv.KindDenied: dsv.CodeDenied, dsv.KindTooMany: dsv.CodeTooMany, dsv.KindDiskFull: dsv.CodeDiskFull}
 
-// ForCaller reports whether the caller should see this error of a holder.
+// IsForCaller reports whether the caller should see this error of a holder.
 func ForCaller(err error) bool { return passedOn[dsv.KindOf(err)] != "" }
 
-// decodeError never fails: what it cannot read becomes an internal error, and so
-// does a kind that it does not know. It does not trust the sender to keep the limits.
+// decodeError never fails: a malformed message or an unknown kind becomes an internal error. It does not trust the
+// sender to keep the limits.
 func decodeError(p []byte) *dsv.Error {
 	m := new(wire.Error)
 	if err := wire.Unmarshal(p, m, 0); err != nil || !isCode(m.Code) {
@@ -277,7 +279,7 @@ func decodeError(p []byte) *dsv.Error {
 	if kind.Status() == dsv.KindInternal.Status() {
 		kind = dsv.KindInternal
 	}
-	if dsv.Code(m.Code) == dsv.CodeLocked { // A gateway tells its caller only of a lock that it knows itself.
+	if dsv.Code(m.Code) == dsv.CodeLocked { // A gateway reports only those locks to its caller that it knows of itself.
 		return dsv.E(dsv.KindUnavailable, dsv.CodeLocked, "the namespace is locked there")
 	}
 	if kind == ErrOtherStore.Kind && m.Detail == otherStoreDetail { // An older node has no code for this cause.

@@ -79,7 +79,7 @@ func TestMessagesComeBackAsTheyWent(t *testing.T) {
 	}
 }
 
-// A caller gets what there is of a malformed stage, to wipe it.
+// A caller gets what there is of a malformed prepare request, to wipe it.
 func TestMalformedStage(t *testing.T) {
 	b := append(encodeStage(testStage(t)), 1<<3|2, 3, 1<<3|2, 1, 0xff) // a token that is no UTF-8
 	m, err := decodeStage(b)
@@ -109,7 +109,7 @@ func TestHostileMessagesAllocateLittle(t *testing.T) {
 	}
 }
 
-// After a stage was handled, no copy of its shards is left.
+// After a prepare request was handled, no copy of its shards is left.
 func TestServeWipesWhatItDecoded(t *testing.T) {
 	q, p := testStage(t)
 	q2, err := decodeStage(encodeStage(q, p))
@@ -155,7 +155,7 @@ func encodeStage(q replica.StageRequest, p *wire.Proof) []byte {
 	return wire.Marshal(&wire.Stage{Proof: p, Prepare: q.Bytes, Shards: q.Shards})
 }
 
-// A coordinator recognizes ErrOtherStore by its code, and by its text only if an older node has sent it.
+// A gateway recognizes ErrOtherStore by its code, and by its text only if an older node has sent it.
 func TestOtherStoreIsRecognized(t *testing.T) {
 	for _, c := range []struct {
 		sent error

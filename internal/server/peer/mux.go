@@ -15,18 +15,18 @@ import (
 // Errors of the transport. An error of the remote handler is a *dsv.Error
 // instead.
 var (
-	// ErrNotConnected: there is no connection to that node; nothing was sent.
+	// ErrNotConnected means that there is no connection to that node. Nothing was sent.
 	ErrNotConnected = errors.New("peer: not connected")
-	// ErrConnLost: the connection ended before the answer came. The request
-	// may or may not have been handled.
+	// ErrConnLost means that the connection ended before the response came. The request may or may not have been
+	// handled.
 	ErrConnLost = errors.New("peer: connection lost before the answer")
-	// ErrTooLarge: the request does not fit MaxFrame; nothing was sent.
+	// ErrTooLarge means that the request does not fit MaxFrame. Nothing was sent.
 	ErrTooLarge = errors.New("peer: request larger than a frame may be")
-	// ErrBusy: too many bytes wait to be sent to that node; nothing was sent.
+	// ErrBusy means that too many bytes are queued for that node. Nothing was sent.
 	ErrBusy = errors.New("peer: send queue is full")
 )
 
-// Why a connection ended.
+// These are the reasons for which a connection ends.
 var (
 	errClosed   = errors.New("peer: closed here")
 	errReplaced = errors.New("peer: replaced by a newer connection")
@@ -42,12 +42,11 @@ const (
 
 var errTooMany = dsv.E(dsv.KindTooMany, dsv.CodeTooMany, "too many requests of this node are being handled")
 
-// mux is one connection after its hellos. run starts its three goroutines: they
-// read, write and send pings.
+// mux multiplexes requests in both directions over one established connection. run drives its three loops, which read,
+// write and send pings.
 //
-// Invariant: a request's entry in pending is removed once: by its answer, by
-// its caller or by fail. Only the one that removes it calls done. So done runs at most once,
-// and does not start after its caller has removed the entry.
+// Invariant: a request's entry in pending is removed once: by its response, by its caller or by fail. Only the one that
+// removes it calls done. So done runs at most once, and does not start after its caller has removed the entry.
 type mux struct {
 	link
 	pool   *Pool
@@ -57,24 +56,24 @@ type mux struct {
 	cancel context.CancelFunc
 
 	mu      sync.Mutex
-	room    sync.Cond // out was emptied, or the connection ended
+	room    sync.Cond // signaled when out was emptied, or the connection ended
 	out     []byte    // queued frames
-	spare   []byte    // the next out
+	spare   []byte    // the buffer that becomes the next out
 	writing bool      // the writer is woken, or some goroutine writes
 	lastID  uint64
 	pending map[uint64]func([]byte, error)
 	err     error // why it ended; set once
 
-	wake     chan struct{} // tells the writer to write out
-	progress atomic.Int64  // ns since born: when a part of a large frame last moved
+	wake     chan struct{} // wakes the writer
+	progress atomic.Int64  // ns since createdAt: when a part of a large frame last moved
 	pingID   atomic.Uint64
-	pingAt   atomic.Int64 // ns since born
+	pingAt   atomic.Int64 // ns since createdAt
 	pongID   atomic.Uint64
 	rtt      atomic.Int64 // ns, smoothed; 0 = none yet
 	born     time.Time
 
-	slowFetches atomic.Int64 // how many of the last fetches in a row took longer than quickFetch
-	unsent      bool         // the reader has queued answers, and nobody may know; only the reader uses it
+	slowFetches atomic.Int64 // how many of the last fetches in a row exceeded slowFetchThreshold
+	unsent      bool         // readLoop has queued responses without waking the writer; only readLoop uses it
 }
 
 func newMux(p *Pool, r *remote, h *wire.Hello, l link) *mux {
@@ -122,11 +121,12 @@ func (m *mux) fail(err error) {
 	_ = m.raw.Close()
 	m.remote.cur.CompareAndSwap(m, nil)
 	for _, done := range lost {
-		done(nil, fmt.Errorf("%w: %v", ErrConnLost, err)) // not wrapped: a node that is refused must not look like a caller who is
+		// err is not wrapped: if the peer has denied this node, that must not look as if it had denied the caller.
+		done(nil, fmt.Errorf("%w: %v", ErrConnLost, err))
 	}
 }
 
-// request queues a request and registers done for its answer.
+// request queues a request and registers done for its response.
 func (m *mux) request(kind byte, left time.Duration, body []byte, done func([]byte, error)) (uint64, error) {
 	if frameOverhead+requestHead+len(body) > m.pool.cfg.MaxFrame {
 		return 0, ErrTooLarge
@@ -148,7 +148,7 @@ func (m *mux) request(kind byte, left time.Duration, body []byte, done func([]by
 	return id, nil
 }
 
-// forget removes a request from pending and returns its done, nil if it was not there.
+// removePending removes a request from pending and returns its callback, or nil if it was not there.
 func (m *mux) forget(id uint64) func([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -157,7 +157,7 @@ func (m *mux) forget(id uint64) func([]byte, error) {
 	return done
 }
 
-// giveUp puts another done in the place of a request's: see GiveUp.
+// abandon replaces the callback of a request with one that discards the response. See AbandonFunc.
 func (m *mux) giveUp(id uint64, gone func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -179,8 +179,8 @@ func (m *mux) waiting(id uint64) bool {
 	return m.pending[id] != nil
 }
 
-// answer queues a handler's result. It blocks while the queue is full; until then
-// the request counts as in progress. The caller must flush.
+// respond queues a handler's result. It blocks while the queue is full, and the request counts as in flight until it is
+// queued. The caller must flush.
 func (m *mux) answer(id uint64, resp []byte, err error) {
 	typ := frameResponse
 	if err == nil && frameOverhead+len(resp) > m.pool.cfg.MaxFrame {
@@ -195,12 +195,12 @@ func (m *mux) answer(id uint64, resp []byte, err error) {
 		m.send(false)
 		m.room.Wait()
 	}
-	m.remote.handling.Add(-1) // before the caller can have the answer and ask again
+	m.remote.handling.Add(-1) // before the peer can have the response and send its next request
 	m.enqueue(typ, id, resp)
 }
 
-// control queues a small frame and never blocks. If the peer does not read and
-// too many wait, it ends the connection.
+// sendControl queues a small frame and never blocks. If the peer does not read and too much is queued, it closes the
+// connection.
 func (m *mux) control(typ frameType, id uint64, payload []byte) {
 	m.mu.Lock()
 	if len(m.out) > 2*m.pool.maxQueued {
@@ -222,15 +222,15 @@ func (m *mux) enqueue(typ frameType, id uint64, payload []byte) {
 	m.out = append(appendHeader(m.out, typ, id, len(payload)), payload...)
 }
 
-// crowded reports whether so much is queued that an answer might have to wait for room.
+// congested reports whether so much is queued that a response might have to wait for room.
 func (m *mux) crowded() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.out) > min(chunkSize, m.pool.maxQueued/2)
 }
 
-// reserve makes room in out for a frame with that many bytes after its header. The
-// buffer that out outgrows is wiped: shards and tokens are in it. m.mu is held.
+// reserve grows out for a frame with size bytes after its header. It wipes the old buffer, which contains shards and
+// tokens. m.mu is held.
 func (m *mux) reserve(size int) {
 	need := len(m.out) + lengthSize + frameOverhead + size
 	if need <= cap(m.out) {

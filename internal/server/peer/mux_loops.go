@@ -12,10 +12,10 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// keepalive sends a ping each second, and ends the connection when the peer has
-// not answered one for hungAfter, or when its certificate does not count any more.
+// keepalive sends a ping each second. It closes the connection when the peer has not answered a ping for pongTimeout,
+// or when recheck fails.
 func (m *mux) keepalive() {
-	for n := 1 + rand.N(recheckPings); ; n++ { // not all connections at once
+	for n := 1 + rand.N(recheckPings); ; n++ { // the random start staggers the connections' rechecks
 		if n%recheckPings == 0 {
 			if err := m.recheck(); err != nil {
 				m.fail(err)
@@ -84,8 +84,8 @@ func (m *mux) frameBuffered() bool {
 	return int64(m.r.Buffered()) >= lengthSize+int64(binary.BigEndian.Uint32(length))
 }
 
-// framesHeld bounds the bytes of the requests of one peer that are handled, and of their answers, in largest frames: a
-// request may have to wait for what never comes.
+// maxHeldFrames bounds the memory for one peer's requests in flight and their responses, in multiples of MaxFrame. The
+// bound is needed because a request may wait for something that never happens.
 const framesHeld = 8
 
 func (m *mux) readRequest(h header) error {
@@ -111,8 +111,7 @@ func (m *mux) readRequest(h header) error {
 	return nil
 }
 
-// readAnswer hands an answer to its caller, in a new buffer. If the caller has
-// given up, it drops the answer.
+// readResponse passes a response to its caller, in a new buffer. It drops the response if nobody waits for it.
 func (m *mux) readAnswer(h header) error {
 	if !m.waiting(h.id) {
 		return m.discard(h.size)
@@ -123,7 +122,7 @@ func (m *mux) readAnswer(h header) error {
 	}
 	done := m.forget(h.id)
 	switch {
-	case done == nil: // given up meanwhile
+	case done == nil: // removed meanwhile
 		clear(b)
 	case h.typ == frameError:
 		done(nil, decodeError(b))
@@ -133,11 +132,11 @@ func (m *mux) readAnswer(h header) error {
 	return nil
 }
 
-// trustedSize is the largest payload for which memory is taken before it arrives.
+// maxPreallocSize is the largest payload for which memory is allocated before it arrives.
 const trustedSize = 256 << 10
 
-// readPayload returns a payload in a new buffer. Beyond trustedSize, that grows with what arrives, since the size is
-// only announced.
+// readPayload returns a payload in a new buffer. Above maxPreallocSize the buffer grows as the bytes arrive, since the
+// peer may announce a size that it never sends.
 func (m *mux) readPayload(size int) ([]byte, error) {
 	if size <= trustedSize {
 		b := make([]byte, size)
@@ -151,9 +150,8 @@ func (m *mux) readPayload(size int) ([]byte, error) {
 	return s.Reveal(), err
 }
 
-// payload reads what follows a header, and wipes it in the buffer that it came
-// through. A piece with more to come counts as a sign of life; a small frame
-// arrives whole.
+// payloadReader reads the payload of a frame, and wipes it in the connection's read buffer. A partial read counts as a
+// sign of life. A small frame does not, because it arrives in one read.
 type payload struct{ m *mux }
 
 func (p payload) Read(b []byte) (n int, err error) {
@@ -172,7 +170,7 @@ func (p payload) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-// arrived shows what there is of the next most bytes, at least one, and wipes it.
+// consume waits for at least one byte, and passes up to most buffered bytes to visit. Then it wipes and discards them.
 func (m *mux) arrived(most int, show func([]byte)) (int, error) {
 	if _, err := m.r.Peek(min(most, 1)); err != nil {
 		return 0, err
@@ -197,16 +195,16 @@ func (m *mux) discard(size int) error {
 	return nil
 }
 
-// A store counts as slow after slowInRow fetches that each took longer than quickFetch, as they do when they wait for a
-// disk or a database. A single one may only have lost its processor.
+// A store counts as slow after slowFetchStreak fetches in a row that each took longer than slowFetchThreshold, as they
+// do when they wait for a disk or a database. A single slow fetch may only have been descheduled.
 const (
 	quickFetch = 200 * time.Microsecond
 	slowInRow  = 3
 )
 
-// serveNow answers a fetch on the goroutine that reads the connection, so that no other
-// has to be woken first. That goroutine must not wait, so the handler gets a context that
-// has ended. After false another goroutine has to serve the request, also one that failed here.
+// tryServeInline serves a fetch on the goroutine that reads the connection, which saves waking another one. That
+// goroutine must not block, so the handler gets a canceled context. If it returns false, also because the handler has
+// failed, the caller must serve the request on another goroutine.
 func (m *mux) serveNow(id uint64, req []byte) bool {
 	kind, _, body := splitRequest(req)
 	delaysOthers := m.r.Buffered() > 0 && m.slowFetches.Load() >= slowInRow
@@ -225,7 +223,8 @@ func (m *mux) serveNow(id uint64, req []byte) bool {
 func (m *mux) serve(id uint64, req []byte) {
 	kind, left, body := splitRequest(req)
 	nearlyFull := int(m.remote.handling.Load()) > m.pool.cfg.MaxInFlight*7/8 || m.remote.held.Load() > (framesHeld-1)*int64(m.pool.cfg.MaxFrame)
-	if nearlyFull && (kind == kindStage || kind == kindStageGroup || kind == kindRevoke) { // these may wait for a disk that hangs, and reads need room too
+	// Writes may wait for a stalled disk, so they are refused early to leave room for reads.
+	if nearlyFull && (kind == kindStage || kind == kindStageGroup || kind == kindRevoke) {
 		m.finish(id, req, nil, errTooMany)
 		return
 	}
@@ -239,7 +238,8 @@ func (m *mux) serve(id uint64, req []byte) {
 	m.finish(id, req, resp, err)
 }
 
-// finish answers a request that handling and held count, and wipes it.
+// finish sends the response to a request, releases the request's part of inFlight and heldBytes, and wipes both
+// buffers.
 func (m *mux) finish(id uint64, req, resp []byte, err error) {
 	size := int64(len(resp))
 	if m.remote.held.Add(size) > framesHeld*int64(m.pool.cfg.MaxFrame) && size > chunkSize { // the peer may not read its answers

@@ -5,8 +5,9 @@ import "runtime"
 // maxDirect is the most bytes that a goroutine writes itself. Larger frames to several nodes are encrypted in parallel.
 const maxDirect = 16 << 10
 
-// send has the queued frames written, and never waits for the peer. If no others are likely to follow, the caller
-// passes alone and writes them itself, which saves waking the writer. m.mu is held, and with alone released meanwhile.
+// send starts the writing of the queued frames, and never waits for the peer. The caller sets alone if no other frames
+// are likely to follow. send then tries to write them itself, which saves waking the writer. m.mu is held, and is
+// released during that write.
 func (m *mux) send(alone bool) {
 	if m.writing || len(m.out) == 0 {
 		return
@@ -17,7 +18,7 @@ func (m *mux) send(alone bool) {
 		m.writing = false
 		return
 	}
-	m.wake <- struct{}{} // This never blocks: the writer has taken the last one.
+	m.wake <- struct{}{} // This never blocks: the writer has consumed the previous signal.
 }
 
 // flush is send for a caller that does not hold m.mu.
@@ -50,8 +51,8 @@ func (m *mux) takeQueued() []byte {
 // maxSpare is the largest write buffer kept for the next batch.
 const maxSpare = 1 << 20
 
-// writeLoop writes out whenever wake says so. What is queued during one write is
-// the next batch: batches grow with the load, and a single frame never waits.
+// writeLoop writes the queued frames each time it is woken. Frames that are queued during one write form the next
+// batch, so batches grow with the load, and a single frame never waits.
 func (m *mux) writeLoop() {
 	for {
 		select {
@@ -105,7 +106,7 @@ func (m *mux) write(buf []byte) error {
 	return nil
 }
 
-// written wipes a batch and keeps its buffer for the next one.
+// recycle wipes a batch that was written, and keeps its buffer for the next one.
 func (m *mux) written(buf []byte) {
 	clear(buf)
 	if cap(buf) <= maxSpare {

@@ -7,8 +7,9 @@ import (
 	"github.com/dsvault/dsv/internal/base/dial"
 )
 
-// outbox lies between TLS and the socket. After hold, Write only collects the records, so it never waits. That lets any
-// goroutine send a frame: what the socket does not take at once stays here for the connection's writer.
+// outbox is a write buffer between TLS and the socket. After startBuffering, Write only collects the TLS records, so it
+// never blocks. That lets any goroutine send a frame: what the socket does not accept at once stays here for the
+// connection's writer.
 //
 // One goroutine at a time may flush. TLS may call Write meanwhile, to answer a message that it has read.
 type outbox struct {
@@ -23,7 +24,7 @@ type outbox struct {
 // maxOutbox is reached only by a peer that makes TLS answer again and again, and reads nothing.
 const maxOutbox = 4 * chunkSize
 
-// hold ends the time of the handshake, in which Write goes to the socket.
+// startBuffering is called after the handshake. Until then, Write goes straight to the socket.
 func (o *outbox) hold() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -31,41 +31,39 @@ type Local struct {
 // Peers sends requests to the members of the cluster and serves theirs. Requests
 // to this node itself go to the replica directly.
 type Peers struct {
-	// Describe adds to the answer of Info what the replica does not know. Set it before Open;
-	// nil adds nothing.
+	// Describe adds to this node's Info what the replica does not know. Set it before Unseal; nil adds nothing.
 	Describe func(*wire.Info)
-	// Repair makes a shard of this node again if it is lost. Set it before Open.
+	// Repair repairs a shard of this node if it is missing. Set it before Unseal.
 	Repair func(context.Context, state.ShardRef) error
-	// Logins serves all that concerns passes and children. Set it before Open.
+	// Logins serves the requests about passes and child tokens. Set it before Unseal.
 	Logins Logins
-	// Audit records each shard that this node gives. Set it before Open; nil records nothing.
+	// Audit records each shard that this node hands out. Set it before Unseal; nil records nothing.
 	Audit *audit.Log
-	// Tracer continues the traces of other nodes. Set it before Open; nil traces nothing.
+	// Tracer continues the traces of other nodes. Set it before Unseal; nil traces nothing.
 	Tracer *tracing.Tracer
 
 	self     dsv.NodeID
 	pool     *Pool
-	owed     limit.Quota // bytes: see maxOwed
+	owed     limit.Quota // see maxAbandonedBytes
 	ranking  ranking
-	local    atomic.Pointer[Local] // nil before Connect
+	local    atomic.Pointer[Local] // nil before SetLocal
 	serving  atomic.Pointer[Local] // the same as local, but nil while the node is sealed
 	reading  limit.Queue           // by member: see readPrepare
 	auditing limit.Queue           // by member: see serveAudit
 	fetching limit.Queue           // by member: see batchesAtOnce
 	pulling  limit.Queue           // by member: see servePull
-	lacking  sync.Map              // dsv.NodeID -> true while it says that it lacks shards
+	lacking  sync.Map              // dsv.NodeID to bool: true while the member reports that it is not in sync
 
 	firstWrite firstWrite
 }
 
-// NewPeers makes the Peers of a node. Its pool is set by Use, because the pool's
-// Handler is Serve.
+// NewPeers returns the Peers of a node. Its pool is set later by SetPool, because the pool's Handler is Serve.
 func NewPeers(self dsv.NodeID) *Peers { return &Peers{self: self} }
 
-// Use sets the pool, before the first request.
+// SetPool sets the pool. It must be called before the first request.
 func (p *Peers) Use(pool *Pool) { p.pool = pool }
 
-// Connect lets the pool connect in the name of the local store. The node stays sealed until Open.
+// SetLocal sets the replica, which lets the pool prove its store and connect. Requests are refused until Unseal.
 func (p *Peers) Connect(local *Local) { p.local.Store(local) }
 
 // Stores is the function for PoolConfig.Stores.
@@ -76,19 +74,18 @@ func (p *Peers) Stores() (Stores, error) {
 	return nil, errSealed
 }
 
-// Open lets the node serve requests from what Connect was given.
+// Unseal lets the node serve requests from the replica that SetLocal has set.
 func (p *Peers) Open() { p.serving.Store(p.local.Load()) }
 
-// Seal makes the node refuse requests again, as it does before Open.
+// Seal makes the node refuse requests again, as it does before Unseal.
 func (p *Peers) Seal() { p.serving.Store(nil) }
 
-// Reachable reports whether a member can be asked now.
+// Reachable reports whether a request could be sent to a member now.
 func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Connected(n) }
 
-// Stage asks one holder to store its part. done is called once, with the
-// holder's acknowledgement when the part is durable there; for this node itself that
-// is before Stage returns.
-// Another node may never answer: done stays in memory until then, or until GiveUp is called.
+// Prepare is the first phase of a write: it asks one holder to stage its shards. done is called once, with the holder's
+// acknowledgement when the shards are durable there. For this node itself that happens before Prepare returns. Another
+// node may never respond, so done stays in memory until it does, or until the returned AbandonFunc is called.
 func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest, proof Proof, done func(*metapb.Ack, error)) GiveUp {
 	if to == p.self {
 		if local := p.serving.Load(); local != nil {
@@ -107,7 +104,7 @@ func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest
 		return answered
 	}
 	frame := wire.Marshal(&wire.Stage{Proof: signed, Prepare: q.Bytes, Shards: q.Shards})
-	defer clear(frame) // Go copies it
+	defer clear(frame) // Pool.Go copies it.
 	return p.pool.Go(to, kindStage, frame, func(resp []byte, err error) {
 		a := new(metapb.Ack)
 		if err == nil && (len(resp) > maxSmallAnswer || wire.Unmarshal(resp, a, 0) != nil) {
@@ -117,8 +114,7 @@ func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest
 	})
 }
 
-// proof returns the proof for the store of a member that holds shards of ns, as far as this
-// node knows it.
+// proofFor signs the proof for the store that a member has in the partition of ns, as far as this node knows.
 func (p *Peers) proof(proof Proof, ns dsv.Namespace, to dsv.NodeID) (*wire.Proof, error) {
 	local := p.serving.Load()
 	if local == nil {
@@ -129,14 +125,15 @@ func (p *Peers) proof(proof Proof, ns dsv.Namespace, to dsv.NodeID) (*wire.Proof
 		return nil, replica.ErrNotJoined
 	}
 	if m, err := p.pool.mux(to); err != nil || !slices.ContainsFunc(m.proofs, func(s *wire.StoreProof) bool { return string(s.GetStoreId()) == string(store[:]) }) {
-		return nil, cmp.Or(err, error(replica.ErrNotJoined)) // a false state can give it the store of another
+		// The member has not proved that store on this connection. A forged state could name the store of another node.
+		return nil, cmp.Or(err, error(replica.ErrNotJoined))
 	}
 	return proof.to(store), nil
 }
 
 var errSealed = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeSealed, Detail: "this node is sealed"}
 
-// Abort asks a holder to drop what was staged there. It does not wait for the answer.
+// Abort asks a holder to drop what it has staged for a transaction. It does not wait for the response.
 func (p *Peers) Abort(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 	if to == p.self {
 		if local := p.serving.Load(); local != nil {
@@ -144,13 +141,13 @@ func (p *Peers) Abort(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 		}
 		return
 	}
-	p.pool.Go(to, kindRevoke, wire.Marshal(&wire.Revoke{Txid: t.Bytes()}), func([]byte, error) {})(func() {}) // given up at once
+	p.pool.Go(to, kindRevoke, wire.Marshal(&wire.Revoke{Txid: t.Bytes()}), func([]byte, error) {})(func() {}) // abandoned at once
 }
 
 // maxOldChanges is how many changes a node of release 0.4 or earlier adds to its Info.
 const maxOldChanges = 64
 
-// Info asks another member about its copy.
+// Info asks another member for the state of its replica.
 func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	resp, err := p.pool.Call(ctx, to, kindInfo, nil)
 	if err != nil {
@@ -168,10 +165,11 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	return info, nil
 }
 
-// Told returns the revision of the settings in a member's last hello, also if it did not let this node in; 0 if there was none.
+// HelloRevision returns the revision of the settings in a member's last hello, even if the member has refused this
+// node. It returns 0 if there was no hello.
 func (p *Peers) Told(by dsv.NodeID) uint64 { return cmp.Or(p.pool.remote(by), &remote{}).told.Load() }
 
-// Help asks a holder for its parts of shards that this node has lost.
+// FetchRepairParts asks a helper for its contributions to the repair of shards that this node is missing.
 func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) ([]*replica.Part, error) {
 	resp, err := p.pool.Call(ctx, to, kindHelp, encodeHelp(q))
 	if err != nil {
@@ -185,8 +183,7 @@ func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) 
 	return m.Parts, nil
 }
 
-// AskRepair asks a holder to make its shard of a version again before all others. It returns when
-// that is done.
+// RequestRepair asks a holder to repair its shard of a version ahead of all others. It returns when that is done.
 func (p *Peers) AskRepair(ctx context.Context, to dsv.NodeID, l state.ShardRef) error {
 	if to == p.self {
 		return p.Repair(ctx, l)

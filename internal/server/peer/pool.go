@@ -16,34 +16,34 @@ import (
 	"github.com/dsvault/dsv/internal/base/limit"
 )
 
-// Handler answers the requests of peers. It runs on a goroutine of the pool,
-// many at once. ctx ends with the connection and at the caller's deadline, if
-// that one has any. req is the handler's until it returns, no longer; resp is the
-// pool's then, which wipes it. An error that is or wraps a *dsv.Error
-// reaches the caller as such, without its cause; any other as an internal
-// error without its text.
+// Handler serves the requests of peers. The pool calls it concurrently. ctx ends with the connection, and at the
+// caller's deadline if there is one. The handler must not use req after it returns. The pool takes ownership of resp,
+// and wipes it. An error that is or wraps a *dsv.Error reaches the caller as that error, without its cause. Any other
+// error reaches it as an internal error, without its text.
 type Handler func(ctx context.Context, from dsv.NodeID, kind byte, req []byte) (resp []byte, err error)
 
-// PoolConfig is what a Pool is made of.
+// PoolConfig configures a Pool.
 type PoolConfig struct {
 	Self    dsv.NodeID
 	Members map[dsv.NodeID]string // addresses; Self may be among them and is ignored
 	// Listener is where nodes with a smaller id connect; the pool closes it.
 	Listener net.Listener
 	Dial     dial.Func
-	// ServerTLS, ClientTLS and PeerName are given all or none. None is for
-	// simulation: a hello is then believed.
+	// Set ServerTLS, ClientTLS and PeerName together, or none of them. Without them, as in the simulation, the name in
+	// a hello is trusted.
 	ServerTLS *tls.Config
 	ClientTLS func(dsv.NodeID) *tls.Config
 	PeerName  func(*tls.ConnectionState) (dsv.NodeID, error)
 
-	// Stores is asked for each connection. It returns errSealed while this node has no open store:
-	// then the node connects to nobody.
+	// Stores is called for each connection. It returns errSealed while this node has no open store, and the pool then
+	// makes and accepts no connections.
 	Stores func() (Stores, error)
 
-	Handler     Handler
-	MaxFrame    int // bytes of one frame, default 8 MiB
-	MaxInFlight int // requests of one peer handled at once, default 1024; more are answered KindTooMany, and so are writes above 7/8 of it
+	Handler  Handler
+	MaxFrame int // bytes of one frame, default 8 MiB
+	// MaxInFlight is how many requests of one peer are handled at once, by default 1024. Further requests fail with
+	// KindTooMany, and so do writes above 7/8 of the limit.
+	MaxInFlight int
 	Logger      *slog.Logger
 }
 
@@ -57,13 +57,13 @@ const (
 	closeTime     = 10 * time.Second
 )
 
-// Pool holds one connection to each other member and calls over it.
+// Pool keeps one connection to each other member, and sends and serves requests over it.
 type Pool struct {
 	cfg        PoolConfig
-	process    uint64        // random, tells this process from a former one
-	dials      atomic.Uint64 // of all members and addresses: the acceptor refuses a lower count than it has seen
+	process    uint64        // random, distinguishes this process from a former one
+	dials      atomic.Uint64 // counts all dials, since the acceptor refuses a lower count than it has seen
 	log        *slog.Logger
-	tooMany    []byte // the encoded answer
+	tooMany    []byte // errTooMany, encoded
 	maxQueued  int    // bytes waiting for one peer
 	ctx        context.Context
 	cancel     context.CancelFunc
@@ -71,7 +71,7 @@ type Pool struct {
 	handshakes limit.Conns    // connections not authenticated yet
 	refusals   limit.Lines
 
-	remotes atomic.Pointer[map[dsv.NodeID]*remote] // a new map each time
+	remotes atomic.Pointer[map[dsv.NodeID]*remote] // replaced as a whole at each change
 
 	mu      sync.Mutex // also held while remotes changes, and while ctx is ended
 	started bool
@@ -95,7 +95,7 @@ func NewPool(cfg PoolConfig) *Pool {
 	return p
 }
 
-// SetMembers says who the members are from now on. Connections to others end.
+// SetMembers replaces the list of members. It closes the connections to removed members and to changed addresses.
 func (p *Pool) SetMembers(members map[dsv.NodeID]string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -126,11 +126,11 @@ func (p *Pool) dial(r *remote) {
 	}
 }
 
-// remote returns another member, nil if it is none.
+// remote returns the member with that id, or nil if the id is unknown or this node's own.
 func (p *Pool) remote(id dsv.NodeID) *remote { return (*p.remotes.Load())[id] }
 
-// wholeRecords turns off the small records that crypto/tls begins with: they
-// would cut every batch into many writes.
+// withFullTLSRecords turns off the small TLS records that crypto/tls begins with, which would cut every batch into many
+// writes.
 func wholeRecords(c *tls.Config) *tls.Config {
 	c = c.Clone()
 	c.DynamicRecordSizingDisabled = true
@@ -196,11 +196,12 @@ func (p *Pool) RTT(id dsv.NodeID) time.Duration {
 	return time.Duration(m.rtt.Load())
 }
 
-// Call sends a request and waits for the answer, which the caller may keep. The
-// handler gets ctx's deadline. Errors: after ErrNotConnected, ErrTooLarge and
-// ErrBusy nothing was sent; after ctx's error and ErrConnLost the request may or
-// may not have been handled; any other is the handler's *dsv.Error, KindTooMany
-// if it did not run. A pool has no connection to its own node.
+// Call sends a request and waits for the response, which the caller may keep. The handler gets ctx's deadline. A pool
+// has no connection to its own node.
+//
+// After ErrNotConnected, ErrTooLarge and ErrBusy, nothing was sent. After ctx's error and ErrConnLost, the request may
+// or may not have been handled. Any other error is the handler's *dsv.Error, or has KindTooMany if the handler did not
+// run.
 func (p *Pool) Call(ctx context.Context, to dsv.NodeID, kind byte, req []byte) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -233,10 +234,9 @@ func (p *Pool) Call(ctx context.Context, to dsv.NodeID, kind byte, req []byte) (
 	}
 }
 
-// Go sends a request without a deadline and returns; done gets the result, once.
-// done runs on a goroutine of the connection, or before Go returns if nothing
-// could be sent. It must not block, and the caller must hold no lock that done
-// takes. After GiveUp, done does not start any more.
+// Go sends a request without a deadline and returns at once. done gets the result, once. It runs on a goroutine of the
+// connection, or before Go returns if nothing could be sent. It must not block, and the caller must hold no lock that
+// done takes. Once the returned AbandonFunc was called, done does not start any more.
 func (p *Pool) Go(to dsv.NodeID, kind byte, req []byte, done func(resp []byte, err error)) GiveUp {
 	m, err := p.mux(to)
 	var id uint64
@@ -250,8 +250,8 @@ func (p *Pool) Go(to dsv.NodeID, kind byte, req []byte, done func(resp []byte, e
 	return func(gone func()) { m.giveUp(id, gone) }
 }
 
-// GiveUp ends the waiting for an answer. It calls gone once the request takes no more room on the link: when the
-// answer is there, the connection has ended, or 5 s later. gone must not block.
+// AbandonFunc stops waiting for a response. It calls released once the request no longer loads the connection: when the
+// response has arrived, the connection has ended, or 5 s have passed. released must not block.
 type GiveUp func(gone func())
 
 func answered(gone func()) { gone() }

@@ -32,7 +32,7 @@ func (p *Pool) acceptLoop() {
 	}
 }
 
-// admit starts the handshake of a new connection, one of maxHandshakes.
+// startHandshake runs the handshake of an accepted connection in the background. At most maxHandshakes run at once.
 func (p *Pool) admit(raw net.Conn) {
 	p.handshakes.Admit(raw, maxHandshakes)
 	p.wg.Go(func() {
@@ -56,13 +56,13 @@ func (p *Pool) admit(raw net.Conn) {
 
 func (p *Pool) logRefusal(addr string, err error) {
 	host, _, _ := net.SplitHostPort(addr)
-	reason := fmt.Sprintf("%.300s", err) // it may quote what a stranger has sent
+	reason := fmt.Sprintf("%.300s", err) // it may quote what an unauthenticated client has sent
 	if p.ctx.Err() == nil && p.refusals.Allow(host+reason) {
 		p.log.Warn("peer: connection refused", "addr", addr, "err", reason)
 	}
 }
 
-// receive authenticates both sides of an accepted connection.
+// serverHandshake authenticates both sides of an accepted connection.
 func (p *Pool) receive(ctx context.Context, raw net.Conn) (*mux, error) {
 	l, err := p.handshake(ctx, raw, tls.Server, p.cfg.ServerTLS)
 	if err != nil {
@@ -82,7 +82,9 @@ func (p *Pool) receive(ctx context.Context, raw net.Conn) (*mux, error) {
 		return nil, err
 	}
 	denied := p.letIn(ctx, r, &l, h)
-	if denied != nil { // it gets a hello all the same: a former disk of that node must learn that the tokens have changed
+	// A denied node still gets a hello, because a node that runs on a former disk must learn that the tokens have
+	// changed.
+	if denied != nil {
 		refuse(l.nc, denied)
 	}
 	if _, err := p.sayHello(l, stores, h.Dial); denied != nil || err != nil {
@@ -91,7 +93,8 @@ func (p *Pool) receive(ctx context.Context, raw net.Conn) (*mux, error) {
 	return newMux(p, r, h, l), nil
 }
 
-// judge checks who says hello. name is the certificate's, "" without TLS.
+// checkHello returns the member that has sent a hello, or an error if the sender may not connect. name is the node in
+// the certificate, or "" without TLS.
 func (p *Pool) judge(h *wire.Hello, name dsv.NodeID) (*remote, error) {
 	node := dsv.NodeID(h.Node)
 	r := p.remote(node)
@@ -106,7 +109,7 @@ func (p *Pool) judge(h *wire.Hello, name dsv.NodeID) (*remote, error) {
 	return r, nil
 }
 
-// refuse tells an authenticated node why it gets no connection.
+// refuse sends an authenticated node the reason why its connection is refused.
 func refuse(nc net.Conn, err error) {
 	b := encodeError(err)
 	_ = nc.SetWriteDeadline(time.Now().Add(time.Second))

@@ -21,23 +21,23 @@ import (
 const (
 	backoffMin = 50 * time.Millisecond
 	backoffMax = time.Second
-	steadyTime = 5 * time.Second // a connection that held so long ends a streak of failures
+	steadyTime = 5 * time.Second // a connection that lasted so long resets the backoff
 )
 
 // remote is another member and the connection to it, if any.
 type remote struct {
 	id   dsv.NodeID
 	addr string
-	cur  atomic.Pointer[mux] // nil: none
+	cur  atomic.Pointer[mux] // nil without a connection
 	told atomic.Uint64       // the revision of the settings in its last hello that proved its store
 
-	// These outlive a connection, as its handlers do. Else a peer would get more with each new one.
+	// These limits outlive a connection, as its handlers do. Otherwise a peer could reset them by reconnecting.
 	handling atomic.Int32
-	held     atomic.Int64 // bytes of the requests that are handled, and of answers that are not queued yet
+	held     atomic.Int64 // of the requests in flight, and of responses that are not queued yet
 	lines    limit.Lines
 
 	mu     sync.Mutex  // for setting cur
-	newest *wire.Hello // that was let in
+	newest *wire.Hello // the newest hello that was admitted
 	closed atomic.Bool // it is no member any more, or the pool is closed; set under mu
 }
 
@@ -163,7 +163,7 @@ func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores
 	if dsv.NodeID(theirs.Node) != r.id || theirs.Dial != n {
 		return nil, fmt.Errorf("%w: %s answered as %s", errFrame, r.id, theirs.Node)
 	}
-	// A peer that refuses this node is checked too, because its hello may tell of a revocation: see Peers.Told.
+	// A peer that refuses this node is checked too, because its hello may reveal a revocation: see Peers.HelloRevision.
 	unproven := p.letIn(ctx, r, &l, theirs)
 	if err := cmp.Or(refusal, unproven); err != nil {
 		return nil, err

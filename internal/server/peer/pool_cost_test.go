@@ -26,7 +26,7 @@ func (f forged) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error {
 	return dsv.Invalid("hello", "has a false signature")
 }
 
-// A thief with a node's folder names the store in force. To wait cannot make his signatures true.
+// An attacker with a node's folder names the active store. Waiting cannot make the signatures valid.
 func TestAFalseProofIsCheckedOnce(t *testing.T) {
 	f := forged{checks: new(int)}
 	p := NewPool(PoolConfig{Stores: func() (Stores, error) { return f, nil }})

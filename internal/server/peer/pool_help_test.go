@@ -217,7 +217,7 @@ func bubble(t *testing.T, withTLS bool, tune func(*PoolConfig), ids []dsv.NodeID
 
 var pair = []dsv.NodeID{"n1", "n2"}
 
-// stranger speaks the protocol by hand to n2, as n1.
+// rawClient speaks the protocol by hand to n2, as n1.
 type stranger struct {
 	net.Conn
 	t testing.TB

@@ -20,7 +20,7 @@ func TestRefusalsAreLoggedOnceAMinute(t *testing.T) {
 	if n := strings.Count(out.String(), "connection refused"); n != 2 {
 		t.Errorf("two hosts, refused three times each, gave %d lines", n)
 	}
-	for i := range 1000 { // a stranger chooses what the error quotes
+	for i := range 1000 { // an unauthenticated client chooses what the error quotes
 		p.logRefusal("10.0.0.3:1", fmt.Errorf("%d %9999s", i, ""))
 	}
 	if out.Len() > 64<<10 {

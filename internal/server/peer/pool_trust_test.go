@@ -102,7 +102,7 @@ func other(id dsv.NodeID) dsv.NodeID {
 	return "n1"
 }
 
-// A hello that is not of the certificate's node, of a stranger, of a larger
+// A hello that is not of the certificate's node, of a non-member, of a larger
 // node or of no protocol at all is refused with the reason.
 func TestHelloRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -151,7 +151,7 @@ func TestHelloRefused(t *testing.T) {
 	})
 }
 
-// Silent strangers neither keep members out nor stay.
+// Silent unauthenticated clients neither keep members out nor stay.
 func TestSilentStrangers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, newCA(t), pair...)
@@ -170,7 +170,7 @@ func TestSilentStrangers(t *testing.T) {
 		}
 		end, all := time.Now().Add(2*handshakeTime), sync.WaitGroup{}
 		all.Go(func() {
-			for ; time.Now().Before(end); time.Sleep(time.Millisecond) { // no place is free for long
+			for ; time.Now().Before(end); time.Sleep(time.Millisecond) { // no slot is free for long
 				come()
 			}
 		})

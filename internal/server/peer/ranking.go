@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// A ranking comes from the first racesPerRanking reads of a period, and counts until that ends.
+	// A ranking comes from the first racesPerRanking reads of a period, and is valid until the period ends.
 	rankingPeriod   = time.Second
 	racesPerRanking = 16
 
@@ -19,9 +19,9 @@ const (
 	maxHedge = 100 * time.Millisecond
 )
 
-// ranking knows which holders answer first. A read that asks one holder more than it needs is a race: no single slow
-// holder delays it. A busy node runs a few races each second, and its other reads ask only their winners.
-// The ranking decides who is asked first, and never whose answer counts. The zero value is ready to use.
+// ranking tracks which holders respond first. A "race" is a read that asks one holder more than it needs, so that no
+// single slow holder delays it. A busy node runs a few races each second, and its other reads ask only the winners. The
+// ranking decides who is asked first, and never whose response is accepted. The zero value is ready to use.
 type ranking struct {
 	mu      sync.Mutex
 	began   time.Time

@@ -18,8 +18,7 @@ import (
 // serveTimeout bounds what one request of a peer may take here.
 const serveTimeout = 5 * time.Second
 
-// Serve is the Handler of the pool: it checks the caller's rights and asks the
-// replica.
+// Serve is the Handler of the pool: it checks the caller's rights and passes the request to the replica.
 func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
 	local := p.serving.Load()
 	if local == nil {
@@ -84,7 +83,8 @@ func (p *Peers) serveStage(ctx context.Context, local *Local, from dsv.NodeID, r
 	span := p.Tracer.Continue(m.Proof.GetSpan(), spanStage)
 	defer func() { span.End(err) }()
 	if err == nil {
-		err = local.Partitions.AwaitSettings(ctx, m.Proof.GetRevision()) // first: a PREPARE takes more memory once it is read
+		// Wait before decoding, since a decoded PREPARE takes more memory.
+		err = local.Partitions.AwaitSettings(ctx, m.Proof.GetRevision())
 	}
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (p *Peers) serveStage(ctx context.Context, local *Local, from dsv.NodeID, r
 	return wire.Marshal(ack), nil
 }
 
-// authorizeStage returns an error unless the proof shows a caller who may make all operations of a PREPARE.
+// authorizePrepare returns an error unless the proof identifies a caller who may make all operations of a PREPARE.
 func (p *Peers) authorizeStage(ctx context.Context, local *Local, q *meta.Prepare, proof *wire.Proof) error {
 	if !namesItsCaller(q.Msg, proof) {
 		return dsv.Invalid("caller", "is not who has signed")
@@ -120,12 +120,12 @@ func (p *Peers) authorizeStage(ctx context.Context, local *Local, q *meta.Prepar
 	return AllowPrepare(caller, q)
 }
 
-// AllowPrepare returns an error unless a caller has the rights for all operations of a PREPARE. The replica applies the
-// protected prefixes when it stages.
+// AllowPrepare returns an error unless a caller has the rights for all operations of a PREPARE. It does not check the
+// protected prefixes, which the replica enforces when it stages the shards.
 func AllowPrepare(caller *auth.Caller, q *meta.Prepare) error {
 	for i, o := range q.Msg.GetOps() {
 		err := caller.Allow(auth.VerbsOfOp(o), q.NS, q.Keys[i])
-		if o.GetKind() == metapb.OpKind_SET_LIMITS { // The namespaces below inherit them.
+		if o.GetKind() == metapb.OpKind_SET_LIMITS { // The limits also apply to the namespaces below.
 			err = caller.AllowTree(auth.VerbsOfOp(o), auth.PrefixOf(q.NS))
 		}
 		if o.GetKind() == metapb.OpKind_SET_MOUNT {
@@ -180,8 +180,8 @@ func (p *Peers) serveFetch(ctx context.Context, local *Local, from dsv.NodeID, r
 	return encodeAnswer(a), nil
 }
 
-// authorizeFetch decides whether a fetch may be served, by the caller's own proof, at
-// the revision the coordinator authorized by or a newer one.
+// authorizeFetch returns the caller of a fetch, and an error unless the caller's own proof allows it. It uses the
+// settings at the revision with which the gateway has authorized the request, or a newer one.
 func (p *Peers) authorizeFetch(
 	ctx context.Context, local *Local, proof *wire.Proof, verbs auth.Verb, path dsv.Path,
 ) (*auth.Caller, error) {
@@ -195,7 +195,8 @@ func (p *Peers) authorizeFetch(
 	return caller, caller.AllowFetch(verbs, path)
 }
 
-// authenticate returns the caller whom a proof shows, for a request about a namespace.
+// authenticate returns the caller whom a proof identifies, for a request about a namespace. It first waits for the
+// proof's revision of the settings.
 func (p *Peers) authenticate(
 	ctx context.Context, local *Local, proof *wire.Proof, ns dsv.Namespace,
 ) (*auth.Caller, error) {
@@ -212,7 +213,7 @@ func (p *Peers) authenticate(
 	return caller, caller.AllowGateway()
 }
 
-// judge returns the caller whom a proof shows to this node's store in a partition.
+// verifyProof checks that a proof was signed for this node's store in a partition, and returns its caller.
 func (p *Peers) judge(local *Local, proof *wire.Proof, in dsv.Partition) (*auth.Caller, error) {
 	if len(proof.GetChain()) == 0 {
 		stores := local.Identity.OwnStores(in)
@@ -224,7 +225,7 @@ func (p *Peers) judge(local *Local, proof *wire.Proof, in dsv.Partition) (*auth.
 	return p.Logins.Judge(in, proof.GetChain(), proof.GetStatement())
 }
 
-// namesItsCaller reports whether a PREPARE has the id and the name of the caller whom a proof claims to show.
+// callerMatchesProof reports whether a PREPARE has the id and the name of the caller whom a proof claims to identify.
 func namesItsCaller(m *metapb.Prepare, proof *wire.Proof) bool {
 	if len(proof.GetChain()) == 0 {
 		return m.GetCaller() == "token:"+proof.GetToken() && m.GetCallerName() == ""

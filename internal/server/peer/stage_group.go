@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// StageGroup is Stage for several transactions in one message, each with its own proof. Unless the whole message
+// PrepareGroup is Prepare for several transactions in one message, each with its own proof. Unless the whole message
 // fails, done gets an acknowledgement for each request, or nil for one that has to be sent alone.
 func (p *Peers) StageGroup(
 	ctx context.Context, to dsv.NodeID, requests []replica.StageRequest, proofs []Proof, done func([]*metapb.Ack, error),
@@ -42,7 +42,7 @@ func (p *Peers) StageGroup(
 		digests[i] = q.Digest
 	}
 	frame := wire.Marshal(m)
-	defer clear(frame) // Go copies it.
+	defer clear(frame) // Pool.Go copies it.
 	return p.pool.Go(to, kindStageGroup, frame, func(resp []byte, err error) {
 		if err != nil {
 			done(nil, err)
@@ -82,7 +82,7 @@ func (p *Peers) serveStageGroup(ctx context.Context, local *Local, from dsv.Node
 			crypt.Wipe(stage.Shards)
 		}
 	}()
-	if wire.Unmarshal(req, m, 2*meta.MaxGroupOps) != nil { // Each stage counts, and each shard.
+	if wire.Unmarshal(req, m, 2*meta.MaxGroupOps) != nil { // Each request counts, and each shard.
 		return nil, errMessage
 	}
 	spans := p.remoteGroupSpans(m.Stages)
@@ -103,8 +103,8 @@ func (p *Peers) serveStageGroup(ctx context.Context, local *Local, from dsv.Node
 	return wire.Marshal(answer), nil
 }
 
-// readGroup returns a request for each stage, which is empty unless the stage can be authorized at once. Like
-// readPrepare, it works on one message of each member at a time.
+// readGroup returns a request for each entry of the group. A request stays empty unless it can be authorized without
+// waiting. Like readPrepare, it works on one message of each member at a time.
 func (p *Peers) readGroup(
 	ctx context.Context, local *Local, from dsv.NodeID, stages []*wire.Stage,
 ) ([]replica.StageRequest, error) {
