@@ -40,7 +40,7 @@ func TestSuspect(t *testing.T) {
 	})
 }
 
-// What is said about a former process, a stranger or the listener itself changes
+// What is said about a former process, a non-member or the listener itself changes
 // nothing, nor does what no node says.
 func TestNotAccepted(t *testing.T) {
 	g, d := lone()

@@ -116,7 +116,7 @@ func TestForgedAliveIsNotCurrent(t *testing.T) {
 	})
 }
 
-// With the gossip key alone: a few packets, once. Twelve minutes later n5 starts anew, as with an empty disk.
+// With the gossip key alone: a few packets, once. Twelve minutes later n5 restarts, as with an empty disk.
 func TestForgedAliveEndsWithItsSender(t *testing.T) {
 	long.Only(t)
 	for name, versions := range map[string]string{"other metadata": trueVersions, "other versions": "\x05\x05\x05\x07\x07\x07"} {
@@ -138,7 +138,7 @@ func TestForgedAliveEndsWithItsSender(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				g.start("n1")
 				time.Sleep(5 * time.Minute)
-				for _, id := range g.ids[:4] { // as Node.filled judges
+				for _, id := range g.ids[:4] { // as Node.filledMembers decides
 					if m := g.live["n5"].Member(id); m.Status != Alive || m.Sealed || !m.Current {
 						t.Errorf("n5 sees %s as %s, sealed %v", id, m.Status, m.Sealed)
 					}

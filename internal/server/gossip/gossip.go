@@ -25,33 +25,34 @@ import (
 )
 
 const (
-	probeEvery   = time.Second // one other node is probed each
+	probeEvery   = time.Second // one other node is probed in each interval
 	tellEvery    = time.Second
 	rejoinEvery  = 5 * time.Second
 	pushPullTime = 2 * time.Second // limit of one exchange
 
-	// maxProgress is how many partitions one State tells of, so that it fits into a packet.
+	// maxProgress is how many partitions one State reports on, so that it fits into a packet.
 	maxProgress = 48
 )
 
 // Transport carries packets and streams.
 type Transport = memberlist.Transport
 
-// Config is what a Gossip is made of.
+// Config configures a Gossip.
 type Config struct {
 	Self        dsv.NodeID
 	Incarnation dsv.Incarnation // of this process
 	Software    string
-	Level       uint32      // of records that this node understands
-	Sealed      func() bool // asked each time that this node tells of itself
+	Level       uint32      // the highest format level that this node understands
+	Sealed      func() bool // called each time that this node sends its State
 	// Waiting returns the id of the finding that says why this node is sealed. It may be nil.
 	Waiting func() string
-	// Empty reports whether this node began with an empty disk, and does not have its shards yet. nil: never.
+	// Empty reports whether this node began with an empty disk, and does not have its shards yet. It may be nil.
 	Empty func() bool
-	// Copy returns the generation of this node's log, and its divergence.Stance. It may be nil, and must not block.
+	// LogStance returns the generation of this node's log, and its divergence.Stance. It may be nil, and must not
+	// block.
 	Copy func() (generation, stance uint32)
-	// Progress returns how far this node is in each partition, and HearProgress takes what another member has said
-	// of some. They may be nil, and must not block.
+	// Progress returns how far this node has applied each partition, and OnProgress receives the same from another
+	// member, for some partitions at a time. They may be nil, and must not block.
 	Progress     func() []*wire.Progress
 	HearProgress func(dsv.NodeID, []*wire.Progress)
 	// Bind is the IP address and port to listen on, UDP and TCP.
@@ -60,19 +61,19 @@ type Config struct {
 	// Bind's, or a private address of the machine if that is 0.0.0.0.
 	Advertise string
 	Key       dsv.Secret // 32 bytes, the same on all nodes
-	LogKey    dsv.Secret // seals what nodes say: a sender without it is not believed
+	LogKey    dsv.Secret // encrypts States, so that a sender without it is ignored
 	Transport Transport  // nil is UDP and TCP
 	Logger    *slog.Logger
 }
 
-// Gossip is this node among the others.
+// Gossip sends this node's State to the other members, and keeps track of theirs.
 type Gossip struct {
 	cfg  Config
 	ctx  context.Context
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 	ml   *memberlist.Memberlist // set by Start
-	seal cipher.AEAD            // of States; it has a random nonce
+	seal cipher.AEAD            // encrypts States, with a random nonce
 
 	mu      sync.Mutex
 	own     *wire.State
@@ -88,8 +89,7 @@ func New(cfg Config) *Gossip {
 	return g
 }
 
-// SetMembers says who the members are, and at which host:port to ask for them. What is said of
-// anybody else is dropped.
+// SetMembers sets the members, and the host:port at which to join each. Messages about other nodes are dropped.
 func (g *Gossip) SetMembers(members map[dsv.NodeID]string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -103,8 +103,8 @@ func (g *Gossip) SetMembers(members map[dsv.NodeID]string) {
 	}
 }
 
-// Start opens the port and begins to spread and to join, until Close. The error
-// comes from the port or from an address that does not resolve. It is called once.
+// Start opens the port, and then joins the other members and sends them this node's State until Close. It fails if the
+// port cannot be opened or an address does not resolve. It must be called only once.
 func (g *Gossip) Start(ctx context.Context) error {
 	mc, err := g.memberlistConfig(ctx)
 	if err != nil {
@@ -116,7 +116,9 @@ func (g *Gossip) Start(ctx context.Context) error {
 		}
 	}
 	g.ml, err = memberlist.Create(mc)
-	if t, ok := mc.Transport.(*transport); ok { // only now: a forged word about this node could beat its own first one
+	// Messages are forwarded only from now on, or a forged one about this node could precede its own first alive
+	// message.
+	if t, ok := mc.Transport.(*transport); ok {
 		g.wg.Go(t.admit)
 	}
 	if err != nil {
@@ -170,8 +172,8 @@ func (g *Gossip) repeat(f func(), period time.Duration) {
 	}
 }
 
-// rejoin asks those who are missing: at the start, and after a cut so long that both sides gave the other up. Where no
-// packet arrives, only this brings States.
+// rejoin joins the members that are not alive or not current. That is needed at the start, and after a network
+// partition so long that both sides have declared each other dead. Where UDP is blocked, only this exchanges States.
 func (g *Gossip) rejoin() {
 	for _, m := range g.those(func(m *member) bool { return !m.alive || !m.current() }) {
 		if _, err := g.ml.Join([]string{m.listed}); g.ctx.Err() != nil {
@@ -182,7 +184,7 @@ func (g *Gossip) rejoin() {
 	}
 }
 
-// state is what this node says of itself now to one member, or to all if to is nil.
+// encodeState returns this node's current State, encrypted. It is addressed to one member, or to all if to is nil.
 func (g *Gossip) state(to *member) []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -222,7 +224,7 @@ func (g *Gossip) nextProgress() {
 	g.turn++
 }
 
-// Tell sends this node's State to the others now, as it does by itself once a second. Call it after Start.
+// Broadcast sends this node's State to the others now, which also happens once a second. Call it after Start.
 func (g *Gossip) Tell() {
 	g.nextProgress()
 	for _, to := range g.those(func(m *member) bool { return m.alive }) {
@@ -232,14 +234,13 @@ func (g *Gossip) Tell() {
 	}
 }
 
-// Leave tells the others that this node stops on purpose. It takes at most
-// limit. Call it after Start and before Close.
+// Leave announces a graceful stop to the others. It takes at most limit. Call it after Start and before Close.
 func (g *Gossip) Leave(limit time.Duration) error {
 	g.mu.Lock()
 	g.own.Leaving = true
 	g.mu.Unlock()
 	g.Tell()
-	g.Tell() // one may be lost
+	g.Tell() // twice, since a packet may be lost
 	return g.ml.Leave(limit)
 }
 
@@ -251,7 +252,7 @@ func (g *Gossip) Close() error {
 	return g.ml.Shutdown()
 }
 
-// newSeal makes the seal of States.
+// newStateCipher returns the cipher for States, whose key is derived from the log key.
 func newSeal(logKey dsv.Secret) cipher.AEAD {
 	key := crypt.Derive(logKey.Reveal(), "dsv gossip state v1")
 	defer clear(key)

@@ -253,7 +253,7 @@ func TestRealNetwork(t *testing.T) {
 		return nodes[0].Member("n2").Sealed && nodes[1].Member("n1").Software != ""
 	})
 	var first net.Conn
-	for i := range maxStreams + 10 { // strangers who say nothing
+	for i := range maxStreams + 10 { // unauthenticated clients that send nothing
 		c, err := net.Dial("tcp", members["n1"])
 		if err != nil {
 			t.Fatal(err)

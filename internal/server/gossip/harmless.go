@@ -8,9 +8,11 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// Memberlist trusts whoever has the key. It unpacks what is compressed to 40 MiB, allocates what a header or a
-// field announces, and panics on a message that is empty or of another version. Every node has the key, and so has the
-// thief of one. So messages are opened here first. These are their types, from memberlist's net.go.
+// Memberlist trusts whoever has the gossip key. It decompresses up to 40 MiB, allocates whatever size a header or a
+// field announces, and panics on a message that is empty or of another version. Every node has the key, and so has an
+// attacker who has compromised one. So this package decrypts and validates each message before memberlist sees it.
+//
+// These are the message types, from memberlist's net.go.
 const (
 	pingType     = 0
 	ackType      = 2
@@ -23,7 +25,8 @@ const (
 	errorType    = 13
 )
 
-// open returns the content of a sealed message: version 1, nonce, ciphertext. It is nil for anything else.
+// decrypt returns the content of an encrypted message, which consists of the version 1, a nonce and the ciphertext. It
+// returns nil for anything else.
 func open(key cipher.AEAD, sealed, head []byte) []byte {
 	n := 1 + key.NonceSize()
 	if len(sealed) < n || sealed[0] != 1 {
@@ -33,7 +36,7 @@ func open(key cipher.AEAD, sealed, head []byte) []byte {
 	return content
 }
 
-// harmlessPacket reports whether all messages in a packet are plain.
+// safePacket reports whether each message in a packet passes simpleMessage.
 func harmlessPacket(m []byte) bool {
 	if len(m) >= 5 && m[0] == checksumType {
 		m = m[5:]
@@ -55,7 +58,8 @@ func harmlessPacket(m []byte) bool {
 	return true
 }
 
-// harmlessStream reports whether the message of a stream is one that members send, and announces no more than they do.
+// safeStream reports whether the message of a stream has a type that members send, and announces no larger sizes than
+// they do.
 func harmlessStream(m []byte) bool {
 	if len(m) == 0 {
 		return false
@@ -68,12 +72,13 @@ func harmlessStream(m []byte) bool {
 		head.Nodes >= 0 && head.Nodes <= 1024 && head.UserStateLen <= len(m) && values(m[1:], 1+head.Nodes)
 }
 
-// plain reports whether a message has no others inside, and all that it announces. Those of users are not msgpack.
+// simpleMessage reports whether a message is neither compressed nor compound, and contains all the data that it
+// announces. The content of a user message is not msgpack, and is not checked.
 func plain(m []byte) bool {
 	return len(m) > 0 && m[0] != compressType && m[0] != compoundType && (m[0] == userType || values(m[1:], 1))
 }
 
-// values reports whether b begins with n whole values of the kinds that memberlist writes. See
+// validMsgpack reports whether b begins with n complete values of the kinds that memberlist writes. See
 // https://github.com/msgpack/msgpack/blob/master/spec.md.
 func values(b []byte, n int) bool {
 	for ; n > 0 && len(b) > 0; n-- {
@@ -89,7 +94,9 @@ func values(b []byte, n int) bool {
 		case kind == 0xcc, kind == 0xcd, kind == 0xd0, kind == 0xd1: // short integers
 			size += 1 << (kind & 3)
 		case (kind == 0xce || kind == 0xd2) && len(b) >= 5 && int64(binary.BigEndian.Uint32(b[1:])) <= time.Now().Unix():
-			size += 4 // a node refutes its death with a higher number. So there must be one, and this limit rises
+			// A node refutes its death with a higher incarnation number, so a higher one must always be valid. That is
+			// why the limit is the clock, which keeps rising.
+			size += 4
 		case (kind == 0xc4 || kind == 0xd9) && len(b) >= 2: // bytes or a string
 			size = 2 + int(b[1])
 		case (kind == 0xc5 || kind == 0xda) && len(b) >= 3 && b[1] == 0: // no long ones: memberlist keeps each suspicion for half a minute

@@ -15,47 +15,47 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// Status is what this node thinks of another.
+// Status is another node's liveness, as this node sees it.
 type Status string
 
 // The statuses.
 const (
-	Unknown Status = "unknown" // never heard of
+	Unknown Status = "unknown" // never seen
 	Alive   Status = "alive"
-	Suspect Status = "suspect" // not heard of for two rounds of probes
+	Suspect Status = "suspect" // not seen for two rounds of probes
 	Dead    Status = "dead"    // answers nobody
-	Left    Status = "left"    // stopped on purpose
+	Left    Status = "left"    // stopped gracefully
 )
 
-// Member is another node and what it last said.
+// Member describes another node by its liveness and its latest State.
 type Member struct {
 	Status   Status
 	LastSeen time.Time // last sign of life here
-	Sealed   bool      // or it has not said anything yet
+	Sealed   bool      // also true before its first State
 	Empty    bool      // see Config
-	Current  bool      // its process has spoken to this one, so this is no recording of an earlier day
+	Current  bool      // its process has addressed this one, so its State is not a replay
 	Software string
-	Level    int    // 0 if it has not told
-	Waiting  string // see Config; any text, so look it up and do not show it
+	Level    int    // 0 if it has not reported one
+	Waiting  string // see Config; untrusted text, so look it up and do not show it
 
-	Generation, Stance uint32 // see Config.Copy
+	Generation, Stance uint32 // see Config.LogStance
 }
 
-// member is another node.
+// member is what a Gossip tracks about another node.
 type member struct {
 	listed string      // its host:port in the configuration
 	said   *wire.State // the newest, of the process that is or was alive
 	addr   memberlist.Address
 	alive  bool
 	seen   time.Time // zero: never
-	heard  time.Time // when said was taken
-	met    []byte    // incarnation of the last process that has named this one
-	last   []byte    // incarnation in the last State that came, even if it was not taken
+	heard  time.Time // when state was accepted
+	met    []byte    // the member's last incarnation that has addressed this process
+	last   []byte    // the incarnation in the last State received, even if that was dropped
 }
 
 func (m member) current() bool { return m.met != nil && bytes.Equal(m.met, m.said.GetIncarnation()) }
 
-// Member is another member of the cluster.
+// Member returns what is known of another member. The status is Unknown for a node that is no member or was never seen.
 func (g *Gossip) Member(id dsv.NodeID) Member {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -79,7 +79,7 @@ func (g *Gossip) Member(id dsv.NodeID) Member {
 	return out
 }
 
-// those returns copies of some other nodes.
+// membersWhere returns copies of the other members for which wanted is true.
 func (g *Gossip) those(wanted func(*member) bool) (to []member) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -94,8 +94,8 @@ func (g *Gossip) those(wanted func(*member) bool) (to []member) {
 // maxSoftware is the most bytes of a State's software.
 const maxSoftware = 128
 
-// staleAfter is how long what is known of a member keeps out States that seem older. It may be forged: then it
-// would keep out the true ones for ever.
+// staleAfter is how long a member's accepted State blocks States that seem older. Without this limit, a forged State
+// could block the real ones forever.
 const staleAfter = time.Minute
 
 // delegate is what memberlist calls. Some of its methods run under memberlist's
@@ -107,7 +107,7 @@ var errStranger = errors.New("it is no member of this cluster")
 // NodeMeta is this node's metadata for its alive message.
 func (d *delegate) NodeMeta(int) []byte { return d.g.cfg.Incarnation[:] }
 
-// NotifyAlive refuses the alive messages of strangers.
+// NotifyAlive rejects the alive messages of nodes that are not members, and malformed ones.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
@@ -115,7 +115,8 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 		return errStranger
 	}
 	if v := uint8(memberlist.ProtocolVersion2Compatible); n.PCur != v || n.PMin > v || n.PMax < v || n.DMin|n.DMax|n.DCur != 0 || n.Addr.To16() == nil {
-		return errStranger // memberlist would join nobody any more, or keep for good an address that it cannot send to
+		// With such a node in its list, memberlist would refuse all further joins, or keep an unusable address forever.
+		return errStranger
 	}
 	return nil
 }
@@ -138,13 +139,14 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 func (d *delegate) AckPayload() []byte { return nil }
 
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
-	if d.g.Member(dsv.NodeID(n.Name)).Status == Unknown { // SetMembers has dropped it and taken it again: memberlist tells of no second join
+	// SetMembers may have removed the member and added it again, and memberlist reports no second join.
+	if d.g.Member(dsv.NodeID(n.Name)).Status == Unknown {
 		d.NotifyJoin(n)
 	}
 	d.about(n.Name, func(m *member) { m.seen = time.Now() })
 }
 
-// about calls f under the lock, unless name is this node or a stranger.
+// withMember calls f under the lock with the named member. It does nothing if name is this node or no member.
 func (d *delegate) about(name string, f func(*member)) {
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
@@ -153,7 +155,7 @@ func (d *delegate) about(name string, f func(*member)) {
 	}
 }
 
-// NotifyMsg takes a State that another node has sent.
+// NotifyMsg receives a State that another node has sent.
 func (d *delegate) NotifyMsg(b []byte) {
 	if b, err := d.g.seal.Open(nil, nil, b, nil); err == nil {
 		d.hear(b)
@@ -175,7 +177,8 @@ func (d *delegate) hear(b []byte) {
 		if bytes.Contains(s.To, d.g.cfg.Incarnation[:]) {
 			m.met = s.Incarnation
 		}
-		if m.said, m.heard = s, time.Now(); m.alive { // that it leaves may come late
+		// A State that announces a leave may arrive after the leave itself, and is then no sign of life.
+		if m.said, m.heard = s, time.Now(); m.alive {
 			m.seen = time.Now()
 		}
 		if hear := d.g.cfg.HearProgress; hear != nil {
@@ -184,17 +187,17 @@ func (d *delegate) hear(b []byte) {
 	})
 }
 
-// GetBroadcasts has nothing to add to memberlist's packets: see Tell.
+// GetBroadcasts has nothing to add to memberlist's packets: see Broadcast.
 func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
-// LocalState is this node's half of a push/pull.
+// LocalState returns this node's half of a push/pull exchange.
 func (d *delegate) LocalState(bool) []byte { return d.g.state(nil) }
 
-// MergeRemoteState takes the other's half.
+// MergeRemoteState receives the other node's half of a push/pull exchange.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.NotifyMsg(b) }
 
-// logLines hands memberlist's log lines to slog. Others can cause
-// them and choose their length, so at most one a second is logged, and that is cut.
+// logWriter passes memberlist's log lines to slog. Remote hosts can cause such lines and choose their length, so they
+// are truncated, and above debug level at most one a second is logged.
 type logLines struct {
 	log *slog.Logger
 

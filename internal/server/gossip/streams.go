@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/limit"
 )
 
-// Limits of the connections that others make. A member needs one every now and then.
+// These limit incoming connections. A member needs one only now and then.
 const (
 	maxStreams = 16        // at a time
 	maxStream  = 128 << 10 // bytes that come over one; a list of 255 members has less than half of it
@@ -80,8 +80,7 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	return &stream{Conn: conn, of: t}, nil
 }
 
-// Shutdown closes the port. Until that is done, admit takes what still comes: memberlist
-// waits for it.
+// Shutdown closes the port. Until that is done, forward keeps draining what arrives, because memberlist waits for that.
 func (t *transport) Shutdown() (err error) {
 	t.end.Do(func() {
 		close(t.closing)
@@ -91,7 +90,7 @@ func (t *transport) Shutdown() (err error) {
 	return err
 }
 
-// stream carries one message each way. It leaves the crowd when it is closed.
+// stream carries one message each way. Close removes it from transport.conns.
 type stream struct {
 	net.Conn
 	of      *transport
@@ -100,7 +99,7 @@ type stream struct {
 
 var errForeign = errors.New("no member says this")
 
-// Read gives memberlist nothing before the whole message is found harmless.
+// Read gives memberlist nothing before the whole message has passed safeStream.
 func (s *stream) Read(b []byte) (int, error) {
 	if s.message == nil {
 		s.message = bytes.NewReader(nil)

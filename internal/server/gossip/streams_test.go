@@ -89,7 +89,7 @@ func TestGossipKeySendsNothing(t *testing.T) {
 	})
 }
 
-// What a stranger can make a node hold is bounded by the longest message of a member: the list of all, with the longest names.
+// What an unauthenticated client can make a node hold is bounded by the longest message of a member: the list of all, with the longest names.
 func TestTheLongestListFits(t *testing.T) {
 	survives(t, func(g *Gossip, addr string) {
 		members := map[dsv.NodeID]string{}
