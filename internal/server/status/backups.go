@@ -15,12 +15,12 @@ type Backups struct {
 	NoSet      bool                     // enough nodes have made backups since, but these cannot be restored together
 	MaxAge     time.Duration            // 0 if the node expects no backups
 
-	Unprotected dsv.Protected // the protected prefixes that no set is known to have
+	Unprotected dsv.Protected // the protected prefixes that no set of backups is known to contain
 	Practice    bool          // the cluster was restored for practice, and gives no backups
 }
 
-// addBackups adds the ages of the backups. A node that knows of no set waits MaxAge from its start before it warns,
-// since it or the cluster may be new.
+// addBackups adds the ages of the backups. A node that knows of no restorable set waits MaxAge from its start before it
+// warns, since it or the cluster may be new.
 func (r *report) addBackups(answers map[dsv.NodeID]*wire.Info) {
 	b := r.Probe.Backups(answers)
 	r.st.Backup = dsv.BackupStatus{Restorable: dsv.Time{Time: b.Restorable}, MaxAge: dsv.MillisOf(b.MaxAge)}

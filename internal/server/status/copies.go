@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// CopyOf returns how a node's copy relates to its log. It does not block.
+// CopyOf returns whether a node's replica follows the log, and which generation. It does not block.
 func CopyOf(node dsv.NodeID, log *commitlog.Log, parts *replica.Partitions, monitor *health.Monitor) divergence.Copy {
 	stopped := func(reason state.StopReason) bool {
 		return slices.ContainsFunc(log.Partitions(), func(p dsv.Partition) bool { return parts.StopOf(p).Reason == reason })
@@ -45,8 +45,9 @@ func (r *report) addDisagreement() {
 	}
 }
 
-// copyOf returns what is known of another member's copy. Its own answer counts first, because gossip can be forged, and
-// nodes up to release 0.5 tell nothing there. But only gossip reaches a member whose store this node does not know.
+// copyOf returns what is known of another member's copy of the log. The member's own response takes precedence, because
+// gossip can be forged, and nodes up to release 0.5 do not gossip this. Gossip is the fallback, since only it reaches a
+// member whose store this node does not know.
 func (r *report) copyOf(m dsv.MemberStatus) divergence.Copy {
 	info := r.told[m.Node]
 	if len(info.GetPositions()) == 0 || info.Positions[0].Offset < 0 {
@@ -64,7 +65,8 @@ func (r *report) copyOf(m dsv.MemberStatus) divergence.Copy {
 	return c
 }
 
-// runsApart reports whether a member that has no connection to this node is known to run, while members disagree.
+// runsDisconnected reports whether the members disagree about the log, and m is known to run although it does not
+// respond to this node.
 func (r *report) runsApart(m dsv.MemberStatus) bool {
 	return r.alarm(health.MembersDisagree) != nil && !r.answers(m) && r.copyOf(m).Stance != divergence.Unknown
 }

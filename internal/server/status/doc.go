@@ -1,7 +1,7 @@
-// Package status describes a cluster as one node sees it. It changes nothing, and sees no secret.
+// Package status describes a cluster as one node sees it, for `dsvctl status`. It changes nothing, and sees no secret.
 //
-// [Reporter.Report] collects the facts: about the log (log.go), the members (members.go), their copies of the log
-// (copies.go) and stolen shards (stolen.go). From them it derives the state of the cluster (verdict.go), and which
-// members must keep running (mustrun.go). All that is wrong is a [health.Finding] until the report is complete, and
-// only then becomes a text.
+// Start reading at [Reporter.Report] in status.go. It collects the facts: about the log (log.go), the members
+// (members.go), their copies of the log (copies.go) and the secrets that compromised nodes have exposed (exposure.go).
+// From them it derives the state of the cluster (verdict.go), and which members must keep running (mustrun.go). Each
+// problem is a [health.Finding] until the report is complete, and only then becomes a text.
 package status

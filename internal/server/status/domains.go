@@ -28,7 +28,8 @@ func (r *report) addLayout() {
 	r.add(layoutWarnings(r.layout)...)
 }
 
-// place adds a member to the layout. This node's file goes before what the member says, since that may be a lie.
+// addToLayout adds a member to the layout. The zone in this node's configuration takes precedence over the one that the
+// member reports, which may be a lie.
 func (r *report) place(m *dsv.MemberStatus) {
 	said := *m
 	if last := r.Probe.LastAnswer(m.Node); last != nil && r.told[m.Node] == nil {
@@ -79,7 +80,7 @@ func sharedDatabase(d dsv.Domain) *health.Finding {
 	return health.DatabaseShared.Newf("the margin is not what it seems: %s", text)
 }
 
-// setDomains says what the loss of each domain would cost now, and what while each member is stopped.
+// setDomains computes what the loss of each failure domain would cost: now, and with each single member stopped.
 func (r *report) setDomains(brokers brokerMap) {
 	r.layout.LogNeeds = brokers.neededZones()
 	faults := r.faults()
@@ -89,7 +90,8 @@ func (r *report) setDomains(brokers brokerMap) {
 	}
 }
 
-// faults errs on the safe side: a member that lacks one shard, or one partition, counts for none.
+// faults returns the members and keepers that are impaired now. It errs on the safe side: a member that lacks one
+// shard, or one partition, is treated as lacking all.
 func (r *report) faults() placement.Faults {
 	var f placement.Faults
 	for _, m := range r.st.Members {

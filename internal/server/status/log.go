@@ -78,7 +78,7 @@ func (r *report) addPartition(p replica.PartitionStats, ends map[dsv.Partition]i
 	r.st.Partitions = append(r.st.Partitions, ps)
 }
 
-// askEnds returns the end offsets of the partitions for which Kafka answers in time.
+// fetchEndOffsets returns the end offsets of the partitions for which Kafka responds in time.
 func (r *report) askEnds(ctx context.Context) map[dsv.Partition]int64 {
 	if r.effort == fromMemory {
 		return nil
@@ -88,8 +88,8 @@ func (r *report) askEnds(ctx context.Context) map[dsv.Partition]int64 {
 	return r.Log.Ends(ctx)
 }
 
-// hasBacklog reports whether this node needs more than a quarter of a request's time for the records that are in the
-// log now, or cannot tell.
+// hasBacklog reports whether this node needs more than a quarter of the request timeout to apply the log up to ends. It
+// also returns true if an end is unknown.
 func (r *report) hasBacklog(ctx context.Context, ends map[dsv.Partition]int64) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
 	defer cancel()
@@ -111,11 +111,11 @@ func (r *report) hasBacklog(ctx context.Context, ends map[dsv.Partition]int64) b
 
 // inspectTopics returns what is wrong with the topics now, or was when Kafka last answered in time.
 func (r *report) inspectTopics(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout*3/8) // Inspect asks several questions.
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout*3/8) // Inspect sends several requests.
 	defer cancel()
 	log := r.Log
 	if r.effort > fromMemory && !log.Down() {
-		_ = log.Inspect(ctx) // Wrong has the result.
+		_ = log.Inspect(ctx) // ConfigProblem has the result.
 	}
 	return log.Wrong()
 }

@@ -25,7 +25,7 @@ const (
 )
 
 const (
-	// askFor is how long the members have to answer. It is enough for a distant node.
+	// infoTimeout is how long the members have to respond. It is enough for a distant node.
 	askFor = 450 * time.Millisecond
 	// maxClockSkew is how far the clocks of two nodes may differ without a warning.
 	maxClockSkew = 10 * time.Second
@@ -60,8 +60,9 @@ func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 
 // margin returns how many more holders of some secret may fail before it cannot be read.
 //
-// A positive margin counts only members that are known to have all their shards. It turns negative only for what is
-// known to be missing: a missing shard says little while it can be repaired, and with only k holders it cannot.
+// A positive margin counts only members that are in sync. It turns negative only for members that are known to lack
+// shards: those that are mostly empty or have shards that cannot be repaired. Any other missing shard counts only if at
+// most k holders respond, since it can be repaired otherwise.
 func (r *report) margin() int {
 	k := r.st.K
 	repairable := r.fewest(r.answers) > k
@@ -74,7 +75,7 @@ func (r *report) margin() int {
 }
 
 // writeMargin returns how many more holders of some secret may fail before it cannot be written. A member that pulls
-// does not add to it, because it may stall together with any one of those that it pulls from.
+// the log from its peers does not add to the margin, because it may stall together with any one of them.
 func (r *report) writeMargin() int {
 	spare := r.fewest(r.takesWrites) - r.st.W
 	if !r.logWorks() || r.Health.Has(health.LogClosed) {
@@ -84,8 +85,8 @@ func (r *report) writeMargin() int {
 	return max(independent-r.st.W, min(0, spare))
 }
 
-// askMembers asks the other members about their copies, and updates their entries. A member that does not answer in
-// time keeps what the Probe knew. position is that of this node.
+// queryMembers asks the other members for the state of their replicas, and updates their entries. A member that does
+// not respond in time keeps the entry from the NodeView. applied is how far this node has applied the log.
 func (r *report) askMembers(ctx context.Context, members []dsv.MemberStatus, position int64) map[dsv.NodeID]*wire.Info {
 	answers := map[dsv.NodeID]*wire.Info{}
 	infos, errs := r.infos(ctx, members)
@@ -106,7 +107,7 @@ func (r *report) askMembers(ctx context.Context, members []dsv.MemberStatus, pos
 	return answers
 }
 
-// infos returns the answer or the error of each member. From memory, a member may have neither.
+// fetchInfos returns the response or the error of each member. With the effort fromMemory, a member may have neither.
 func (r *report) infos(ctx context.Context, members []dsv.MemberStatus) ([]*wire.Info, []error) {
 	infos, errs := make([]*wire.Info, len(members)), make([]error, len(members))
 	if r.effort == fromMemory {
@@ -123,7 +124,7 @@ func (r *report) infos(ctx context.Context, members []dsv.MemberStatus) ([]*wire
 	return infos, errs
 }
 
-// takeInfo updates a member's entry with its answer.
+// applyInfo updates a member's entry with its response.
 func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, position int64) {
 	m.Sealed = false
 	m.Shards, m.Holes, m.Staged = info.Shards, info.Holes, info.Staged
@@ -136,9 +137,10 @@ func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, position int64) 
 	hasConfig := info.Epoch == 0 || info.Epoch >= r.Partitions.Config().Epoch
 	m.Whole = info.Whole && hasConfig && !slices.ContainsFunc(info.Positions, r.Sync.Differs)
 
-	// A member that is stalled behind the tokens of this node would wait for them with each request.
+	// A stalled member with older settings than this node would make each request wait for them, so it counts as
+	// refusing.
 	if m.Stalled && info.Settings < r.Partitions.Tokens().Revision() {
-		info = proto.CloneOf(info) // It may be from Probe.LastAnswer.
+		info = proto.CloneOf(info) // It may be from NodeView.LastInfo.
 		info.Refusing = true
 	}
 	peer.SetStatus(m, info)
@@ -162,7 +164,7 @@ func (r *report) warningsIn(node dsv.NodeID, info *wire.Info) []*health.Finding 
 	return warnings
 }
 
-// fewest counts, for each partition, the holders that serve it and pass a test. It returns the smallest count.
+// minHolders counts, for each partition, the holders that serve it and pass a test. It returns the smallest count.
 func (r *report) fewest(passes func(dsv.MemberStatus) bool) int {
 	conf := r.Partitions.Config()
 	least := conf.Q.N
@@ -186,7 +188,7 @@ func (r *report) unjoined(m dsv.MemberStatus) bool {
 	})
 }
 
-// pulls reports whether a member keeps up through its peers, without Kafka.
+// pullsFromPeers reports whether a member gets the log records from its peers, and not from Kafka.
 func (r *report) pulls(m dsv.MemberStatus) bool { return r.infoOf(m).GetThroughPeers() }
 
 // logWorks reports whether Kafka serves this node, or k other holders.
@@ -200,12 +202,12 @@ func (r *report) infoOf(m dsv.MemberStatus) *wire.Info {
 	return r.told[m.Node]
 }
 
-// answers reports whether a member serves the requests of this node.
+// responds reports whether a member serves the requests of this node.
 func (r *report) answers(m dsv.MemberStatus) bool {
 	return m.Node == r.st.Node || !m.Sealed && r.Peers.Reachable(m.Node)
 }
 
-// allAnswer reports whether no member is down or sealed.
+// allRespond reports whether no member is down or sealed.
 func (r *report) allAnswer() bool { return r.st.Reachable == len(r.st.Members) }
 
 // servesReaders reports whether a member gives readers the shards that it has.
@@ -217,7 +219,8 @@ func (r *report) takesWrites(m dsv.MemberStatus) bool {
 	return r.answers(m) && hasDisk && !r.stalled(m)
 }
 
-// stalled reports whether a member takes no writes for a reason of its own. A log that is down is reported once.
+// stalled reports whether a member takes no writes for a reason of its own. A log that is down is reported once, and
+// not for each member.
 func (r *report) stalled(m dsv.MemberStatus) bool { return m.Stalled && r.logWorks() }
 
 // mostlyEmpty reports whether a member lacks most of its shards, as after a start with an empty disk.

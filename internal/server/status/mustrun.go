@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 )
 
-// setMustRun says for each member why it must keep running: without it, some secret would have fewer than w holders
+// setMustRun lists for each member why it must keep running: without it, some secret would have fewer than w holders
 // that have their shard and take writes; the log needs a broker on its machine; or the member might not start again.
 func (r *report) setMustRun(brokers brokerMap) {
 	unfit := map[dsv.NodeID]*health.Finding{}
@@ -29,7 +29,7 @@ func (r *report) setMustRun(brokers brokerMap) {
 		if needed := brokers.neededAt(m.Addr); needed != nil {
 			reasons = append(reasons, needed.Cause.Error())
 		}
-		reasons = append(reasons, m.MustRun...) // These are what the member says of itself.
+		reasons = append(reasons, m.MustRun...) // These are the reasons that the member itself reports.
 		if m.KeyAtRisk {
 			atRisk := health.RootKeyAtRisk.Newf(
 				"too few keepers hold a share of its root key: it might not start again without the key custodians")
@@ -39,7 +39,7 @@ func (r *report) setMustRun(brokers brokerMap) {
 	}
 }
 
-// causes returns the texts of findings without their runbooks, which the reasons for the state name already.
+// causes returns the texts of findings without their runbooks, which dsv.Status.Why names already.
 func causes(findings []*health.Finding) []string {
 	return lists.Map(findings, func(f *health.Finding) string { return f.Cause.Error() })
 }
@@ -78,13 +78,14 @@ func (r *report) neededForQuorum(node dsv.NodeID, unfit map[dsv.NodeID]*health.F
 		}
 	}
 	if len(reasons) == 0 {
-		// The status lists this nowhere else, so the message names its page.
+		// The status lists this finding nowhere else, so the message names its runbook.
 		return []string{health.NoSpareHolder.Newf("writes need %d of %d nodes", r.st.W, r.st.N).Error()}
 	}
 	return causes(reasons)
 }
 
-// neededForReads reports whether too few holders would be left that can record the shards which they give.
+// neededForReads reports whether fewer than k holders with a working audit log would be left without m. A holder that
+// cannot write audit records gives readers no shards.
 func (r *report) neededForReads(m dsv.MemberStatus) bool {
 	anyFailing := slices.ContainsFunc(r.st.Members, func(other dsv.MemberStatus) bool { return other.AuditFailing })
 	if !anyFailing || !r.servesReaders(m) {

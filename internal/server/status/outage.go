@@ -9,7 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
-// outages has the text and the next step for each cause. The addresses of the brokers follow a text.
+// outages has the text and the next step for each cause of a Kafka outage. The addresses of the brokers are appended to
+// the text.
 var outages = map[commitlog.Cause]struct{ text, next string }{
 	commitlog.TopicsRefused: {"Kafka lacks a topic, or an ACL for it",
 		"With dsv-kafka, dsvctl install --dir DIR repairs the ACLs. The node's log says what is missing."},
@@ -31,7 +32,7 @@ var outages = map[commitlog.Cause]struct{ text, next string }{
 		"Check that the node reaches the current leaders in Kafka."},
 }
 
-// withOutage adds to a finding why Kafka does not serve this node, as far as it has seen that.
+// withOutage adds to a finding why Kafka does not serve this node, if the cause is known.
 func withOutage(f *health.Finding, o commitlog.Outage) *health.Finding {
 	seen, ok := outages[o.Cause]
 	if !ok {
@@ -45,8 +46,8 @@ func logDown(o commitlog.Outage) *health.Finding {
 	return withOutage(health.LogDown.Because(replica.ErrLogDown), o)
 }
 
-// throughPeers returns the finding about a member that pulls, with the cause that it has seen. Members do not tell
-// each other the addresses of the brokers.
+// throughPeers returns the finding about a member that pulls the log from its peers, with the cause that it reports.
+// The text names no broker, because members do not send each other those addresses.
 func throughPeers(node dsv.NodeID, cause commitlog.Cause) *health.Finding {
 	const text = "%s does not read Kafka, and keeps up through its peers"
 	seen, ok := outages[cause]

@@ -7,25 +7,26 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 )
 
-// Start is what a member tells of itself before it serves. It is zero for a member that has not told.
+// StartState is what a member gossips about itself before it serves. It is zero if the member has reported nothing.
 type Start struct {
-	Level   int    // of records that it understands
+	Level   int    // the highest format level that it understands
 	Waiting string // the id of the finding that says why it is sealed
 }
 
-// lastSilentLevel is the highest level that a version of DSV can have which tells no Start.
+// lastLevelWithoutStartState is the highest format level of any version of DSV that gossips no StartState.
 const lastSilentLevel = 5
 
-// seal explains why a member is sealed. The texts are this node's own, since a compromised member could otherwise
+// sealReason explains why a member is sealed. The texts are this node's own, since a compromised member could otherwise
 // give advice about others.
 type seal struct {
-	why    string       // in words that follow "is sealed"
+	why    string       // worded to follow "is sealed"
 	plural string       // see health.Finding.About
 	kind   *health.Kind // whose runbook and next step apply
 	next   string       // in place of the kind's
 }
 
-// askSealed has a condition, because only gossip tells of a sealed node, and a thief can still gossip.
+// adviceOnSealed starts with a condition, because a sealed node is known only through gossip, and a compromised node
+// can still gossip.
 const askSealed = "Unless it was stolen, run dsvctl status --addr with the address of that node, which names the cause."
 
 var (
@@ -39,7 +40,7 @@ var (
 		"%s are sealed, and cannot finish their starts for now", health.MemberSealed, askSealed}
 )
 
-// seals has the explanation for each Start.Waiting. All others mean sealStuck.
+// sealReasons has the explanation for each StartState.Waiting. All others mean sealStuck.
 var seals = map[string]seal{
 	health.Starting.ID():      sealStarting,
 	health.VersionTooOld.ID(): sealTooOld,
@@ -49,12 +50,13 @@ var seals = map[string]seal{
 		health.RootKeyMissing, ""},
 }
 
-// sealOf returns why a member is sealed.
+// sealReasonOf returns why a member is sealed.
 func (r *report) sealOf(m dsv.MemberStatus) seal {
 	return explainSeal(r.Probe.Start(m.Node), m.Software != "", r.st.Level)
 }
 
-// explainSeal takes what a sealed member has told, whether it has spoken at all, and the level in force.
+// explainSeal returns why a member is sealed, given its StartState, whether it has gossiped at all, and the active
+// format level.
 func explainSeal(start Start, spoken bool, level int) seal {
 	switch {
 	case start.Level == 0 && !spoken:
@@ -75,5 +77,5 @@ func (s seal) finding(m dsv.MemberStatus) *health.Finding {
 	return health.MemberSealed.Newf("%s is sealed%w", m.Node, cause)
 }
 
-// tooOld reports whether a member that answers does not understand the level in force.
+// tooOld reports whether a member that responds does not understand the active format level.
 func (r *report) tooOld(m dsv.MemberStatus) bool { return 0 < m.Level && m.Level < r.st.Level }

@@ -36,7 +36,7 @@ func (r *report) missingShards(m dsv.MemberStatus) *health.Finding {
 	return health.MissingShards.Newf("%s misses %d shards", m.Node, m.Holes).WithNext(r.adviceOnRepair(m, ""))
 }
 
-// adviceOnRepair returns the next step if something keeps a member from repairing its shards, and otherwise the usual one.
+// adviceOnRepair returns the next step if something keeps a member from repairing its shards, and otherwise usual.
 func (r *report) adviceOnRepair(m dsv.MemberStatus, usual string) string {
 	switch {
 	case m.Unreadable > 0 && r.allAnswer():
@@ -49,8 +49,8 @@ func (r *report) adviceOnRepair(m dsv.MemberStatus, usual string) string {
 	return usual
 }
 
-// unreadable returns the finding about shards that cannot be repaired, or nil. A version that nobody can read lacks
-// two shards or more, so the word of one other node alone does not make the cluster unavailable.
+// unreadable returns the finding about shards that cannot be repaired, or nil. A version that nobody can read lacks two
+// shards or more, so the report of a single other node does not make the cluster unavailable.
 func (r *report) unreadable() *health.Finding {
 	lacking := lists.Pick(r.st.Members, func(m dsv.MemberStatus) (dsv.MemberStatus, bool) { return m, m.Unreadable > 0 })
 	if len(lacking) == 0 {
@@ -80,8 +80,8 @@ func askForNames(m dsv.MemberStatus) string {
 // maxNames is how many unreadable versions a status names.
 const maxNames = 20
 
-// NameUnreadable adds to a status for one caller which versions this node cannot repair. Findings themselves never
-// name a secret, since everybody who may observe the cluster gets them.
+// NameUnreadable adds to one caller's status the names of the versions that this node cannot repair. Findings
+// themselves never name a secret, since everybody who may observe the cluster gets them.
 func NameUnreadable(st *dsv.Status, versions []meta.Version, mayName func(dsv.Path) bool) {
 	i := slices.IndexFunc(st.Findings, func(f dsv.Finding) bool { return f.ID == health.Unreadable.ID() })
 	if i < 0 || st.Members[0].Unreadable <= 0 {

@@ -34,7 +34,7 @@ type Config struct {
 	Timeout time.Duration // of one request; the waits of a report together stay below it
 }
 
-// Probe is what a Reporter asks of the rest of the node.
+// NodeView is what a Reporter needs from the rest of the node.
 type Probe interface {
 	// Self returns this node, without what the replica knows.
 	Self() dsv.MemberStatus
@@ -42,7 +42,7 @@ type Probe interface {
 	Members() []dsv.MemberStatus
 	// Keepers returns the keepers of this node.
 	Keepers() []dsv.KeeperStatus
-	// Placement returns the zones in this node's configuration, and the keepers in force.
+	// Placement returns the zones in this node's configuration, and the active keepers.
 	Placement() (placement.Zones, dsv.KeeperSet)
 	// Findings returns what is wrong with this node, besides what its replica finds.
 	Findings() []*health.Finding
@@ -50,13 +50,13 @@ type Probe interface {
 	Certificates() []dsv.Certificate
 	// MissingKeepers returns how many more keepers must hold a share before this node could restart by itself.
 	MissingKeepers() int
-	// LastAnswer returns what a member answered to the last poll, or nil. The caller must not change it.
+	// LastInfo returns a member's response to the last poll, or nil. The caller must not change it.
 	LastAnswer(dsv.NodeID) *wire.Info
-	// Start returns what a member has told of its start through gossip, which works while the member is sealed.
+	// StartState returns what a member has gossiped about its start. Gossip works while the member is sealed.
 	Start(dsv.NodeID) Start
-	// Copy returns what a running member has told of its copy of the log through gossip, or the zero Copy.
+	// Copy returns what a running member has gossiped about its copy of the log, or the zero Copy.
 	Copy(dsv.NodeID) divergence.Copy
-	// Backups takes what the members say of their backups, and returns all that this node knows of them.
+	// Backups records the backups that the members report, and returns all that this node knows of backups.
 	Backups(answers map[dsv.NodeID]*wire.Info) Backups
 }
 
@@ -90,14 +90,14 @@ func (rp *Reporter) report(ctx context.Context, e effort) (dsv.Status, error) {
 	r.st.Warnings = health.Messages(r.warnings)
 	r.st.Certificates = rp.cfg.Probe.Certificates()
 	assessment := &rp.assessment
-	if ctx.Err() != nil { // What a survey misses when it is cut short says nothing about the cluster.
+	if ctx.Err() != nil { // An interrupted collection may have false findings, so it must not change the lasting assessment.
 		assessment = new(health.Assessment)
 	}
 	r.st.Findings = assessment.Update(began, r.findings())
 	return r.st, ctx.Err()
 }
 
-// survey collects the facts and the findings.
+// collect gathers the facts, and derives the findings from them.
 func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 	stats := rp.cfg.Inspector.Stats()
 	r := &report{
@@ -150,11 +150,11 @@ type report struct {
 	layout   placement.Layout
 	own      *wire.Info                // what this node's replica reports
 	cutAlone bool                      // other holders read Kafka, and this node does not
-	told     map[dsv.NodeID]*wire.Info // the answers of the other members
-	reasons  []*health.Finding         // They explain the state, together with the alarms.
-	alarms   []*health.Finding         // They count for the state.
-	warnings []*health.Finding         // They do not.
-	standing []*health.Finding         // They may be by choice and last for years, so they would hide new warnings.
+	told     map[dsv.NodeID]*wire.Info // the responses of the other members
+	reasons  []*health.Finding         // These explain the state, together with the alarms.
+	alarms   []*health.Finding         // These affect the state.
+	warnings []*health.Finding         // These do not affect the state.
+	standing []*health.Finding         // These warnings may be intended and last for years, so they would hide new ones.
 }
 
 func (r *report) findings() []*health.Finding {
@@ -189,7 +189,7 @@ func (r *report) alarm(kind *health.Kind) *health.Finding {
 func (r *report) addReplicaFindings(stats replica.Stats) {
 	h := r.Health
 	blocked := h.Find(health.StopsApplying)
-	if blocked == nil { // Otherwise the checkpoint that replaces the first records may be among the unread ones.
+	if blocked == nil { // Otherwise the checkpoint that replaces the first log records may not be applied yet.
 		r.add(h.Find(health.LogTruncated))
 	}
 	if !h.Has(health.LogLost) {

@@ -21,9 +21,11 @@ import (
 // maxExposed is how many namespaces a status names.
 const maxExposed = 100
 
-// theftCounter counts the secrets that the thieves of machines can read, or could read after one more theft.
+// exposureCounter counts the secrets that an attacker can read from the compromised nodes, or could read after
+// compromising one more.
 //
-// In a large store a count takes longer than a request. So one count runs at a time, and goes on without its callers.
+// In a large store a count takes longer than a request. So one count runs at a time, and continues after its callers
+// have returned.
 type theftCounter struct {
 	member   replica.Member
 	db       *replica.Database
@@ -32,14 +34,14 @@ type theftCounter struct {
 
 	counting singleflight.Group
 	latest   atomic.Pointer[theftCount]
-	clean    sync.Map // dsv.Partition to the offset of its newest theft, once that exposes no secret any more
+	clean    sync.Map // dsv.Partition to the offset of its last compromise, once that exposes no secret any more
 }
 
-// theftCount is the result of one count.
+// exposureCount is the result of one count.
 type theftCount struct {
 	began    time.Time
-	thefts   int   // that all partitions knew of
-	config   int   // the thefts in the newest CONFIG, which a stopped partition never learns
+	thefts   int   // how many compromises all partitions knew of
+	config   int   // how many the newest CONFIG has, which a stopped partition never learns
 	imports  int64 // see exposedImports
 	findings []*health.Finding
 }
@@ -76,7 +78,7 @@ func (c *theftCounter) findings() []*health.Finding {
 	return append([]*health.Finding{caveat}, latest.findings...)
 }
 
-// lastFindings returns the result of the latest count. It counts only if a theft has happened since.
+// lastFindings returns the result of the latest count. It recounts only after a new compromise or exposed import.
 func (c *theftCounter) lastFindings() []*health.Finding {
 	latest := c.latest.Load()
 	if latest == nil || latest.config < len(c.parts.Config().Stolen) || latest.imports < c.exposedImports() {
@@ -87,7 +89,7 @@ func (c *theftCounter) lastFindings() []*health.Finding {
 
 // exposedImports returns a number that rises with each import of an exposed version, and is 0 before the first.
 func (c *theftCounter) exposedImports() (sum int64) {
-	_ = c.db.View(func(tx store.Txn) error { // Other findings tell of a store that cannot be read.
+	_ = c.db.View(func(tx store.Txn) error { // Other findings report a store that cannot be read.
 		for p := range dsv.Partition(c.parts.Count()) {
 			place, err := meta.LastExposedImport(tx, p)
 			if err != nil {
@@ -104,7 +106,7 @@ func (c *theftCounter) count() *theftCount {
 	count := &theftCount{began: time.Now(), thefts: math.MaxInt, config: len(c.parts.Config().Stolen), imports: c.exposedImports()}
 	var all []meta.Exposed
 	for p := range dsv.Partition(c.parts.Count()) {
-		// A partition learns of a theft after the control topic.
+		// A partition learns of a compromise later than the control topic.
 		count.thefts = min(count.thefts, len(c.parts.ConfigOf(p).Stolen))
 		exposed, err := c.exposedIn(p)
 		if err != nil {
@@ -130,7 +132,7 @@ func (c *theftCounter) exposedIn(p dsv.Partition) ([]meta.Exposed, error) {
 	})
 }
 
-// exposures sorts the namespaces, worst first, and returns the findings about the first maxExposed of them.
+// exposureFindings sorts the namespaces, worst first, and returns the findings about the first maxExposed of them.
 func exposures(all []meta.Exposed, k int) []*health.Finding {
 	slices.SortFunc(all, func(a, b meta.Exposed) int {
 		return cmp.Or(b.Read-a.Read, b.Near-a.Near, b.OlderRead-a.OlderRead, b.OlderNear-a.OlderNear,

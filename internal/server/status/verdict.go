@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 )
 
-// setState sums the status up as the state of its worst finding, and lists all findings as the reasons.
+// setState sets the cluster's state to that of the worst finding, and lists the findings as its reasons.
 func (r *report) setState() {
 	var reasons []*health.Finding
 	for _, m := range r.st.Members {
@@ -80,7 +80,7 @@ func (r *report) keyAtRisk(m dsv.MemberStatus) *health.Finding {
 		About(string(m.Node), "no spare keeper holds a share of the root keys of %s")
 }
 
-// plural returns the text that shows a member's finding together with those of others, or "" if it stays by itself.
+// plural returns the text that combines a member's finding with those of other members, or "" if it is shown alone.
 func (r *report) plural(m dsv.MemberStatus, kind *health.Kind) string {
 	switch {
 	case kind == health.MemberSealed:
@@ -198,7 +198,7 @@ func (r *report) disagreements() []*health.Finding {
 	return found
 }
 
-// groups has the nodes that report each value of one setting.
+// nodesByValue lists the nodes that report each value of one setting.
 type groups map[string][]string
 
 // add ignores a value that is not known.
@@ -265,8 +265,9 @@ func (r *report) quorumFindings() []*health.Finding {
 	return found
 }
 
-// blameUnjoined puts a missing quorum down to the members that wait for Kafka, if they are as many as it lacks. After
-// a power cut, the operator then learns that Kafka is the obstacle, and not a machine that has stayed off.
+// attributeToUnjoined names the members that wait for Kafka as the cause of a missing quorum, if they are at least as
+// many as the quorum lacks. After a power cut, the operator then learns that Kafka is the obstacle, and not a machine
+// that has stayed off.
 func (r *report) blameUnjoined(f *health.Finding, lacking int) *health.Finding {
 	waiting := lists.Count(r.st.Members, func(m dsv.MemberStatus) bool { return r.answers(m) && r.unjoined(m) })
 	if waiting < lacking || r.logWorks() {
