@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// Alarms keeps the findings that background work raises and clears, at most one of each kind. It is for what is too
-// slow to detect with each question. The zero value has none, and is safe for concurrent use.
+// Alarms keeps the findings that background work raises and clears, at most one of each kind. It is for conditions that
+// are too slow to detect on each request. The zero value has none, and is safe for concurrent use.
 type Alarms struct {
 	mu     sync.Mutex
 	raised map[*Kind]*Finding

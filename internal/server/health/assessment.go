@@ -8,16 +8,16 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Assessment keeps what a node has found last, and since when. Status, metrics, probes and the log all show it.
-// The zero value has no findings, and is safe for concurrent use.
+// Assessment keeps a node's latest findings, and since when each has held. Status, metrics, probes and the log all show
+// it. The zero value has no findings, and is safe for concurrent use.
 type Assessment struct {
 	mu        sync.Mutex
-	began     time.Time // of the search whose findings these are
+	began     time.Time // of the check that gave these findings
 	since     map[identity]time.Time
 	described []dsv.Finding
 }
 
-// identity tells whether two findings are the same one, although their texts may have other numbers.
+// findingKey identifies a finding across checks, although the numbers in its text may change.
 type identity struct {
 	kind    *Kind
 	subject string
@@ -25,9 +25,9 @@ type identity struct {
 
 func (f *Finding) identity() identity { return identity{f.Kind, f.subject} }
 
-// Update takes the findings of a search that began at the given time, and returns them as the API shows them: each
-// cause once, the worst first, and its effects after it. A search that a later one has overtaken is not kept.
-// The caller must not change the result.
+// Update stores the findings of a check that began at the given time, and returns them as the API shows them: each
+// cause once, the worst first, and its effects after it. The findings are not stored if those of a later check already
+// are. The caller must not change the result.
 func (a *Assessment) Update(began time.Time, findings []*Finding) []dsv.Finding {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -6,19 +6,19 @@ import "github.com/dsvault/dsv/internal/divergence"
 var (
 	// ReplicaFailed means that the replica has met an error after which it cannot go on.
 	ReplicaFailed = define("replica-failed", Degraded, "runbooks/node-down", ClosesRead|PreventsServing)
-	// StoreGone means that records cannot be applied, because the directory of the store was deleted or moved.
+	// StoreGone means that log records cannot be applied, because the directory of the store was deleted or moved.
 	StoreGone = define("store-gone", Degraded, "runbooks/store-deleted", StopsApplying)
-	// DiskFull means that records cannot be applied for lack of space.
+	// DiskFull means that log records cannot be applied for lack of space.
 	DiskFull = define("disk-full", Degraded, "runbooks/disk-full", StopsApplying)
-	// DiskLow means that the free space is below the floor. Records are still applied.
+	// DiskLow means that the free space is below the floor. Log records are still applied.
 	DiskLow = define("disk-low", Degraded, "runbooks/disk-full", ClosesWrite)
 	// DiskHangs means that a write has waited seconds for the disk.
 	DiskHangs = define("disk-hangs", Degraded, "runbooks/disk-damaged", StopsApplying)
 	// DiskHangsAlone means that the disk hangs while k other nodes take writes, so it never holds for all nodes.
 	DiskHangsAlone = define("disk-hangs-alone", Degraded, "runbooks/disk-damaged", FailsReadiness)
-	// VersionTooOld means that only a later version of DSV understands the next record.
+	// VersionTooOld means that only a later version of DSV understands the next log record.
 	VersionTooOld = define("version-too-old", Degraded, "operate/upgrade", StopsApplying|FailsReadiness)
-	// ApplyRetrying means that a record could not be applied for another passing reason.
+	// ApplyRetrying means that a log record could not be applied for another transient reason.
 	ApplyRetrying = define("apply-retrying", Degraded, "runbooks/node-lagging", StopsApplying)
 )
 
@@ -52,21 +52,21 @@ var (
 	SettingsDiverged = define("settings-diverged", Degraded, "runbooks/node-diverged", ClosesAuthenticate)
 	// ReadsOldLog means that the node is LeftBehind, and is not just waiting for its turn to restart.
 	ReadsOldLog = define("reads-old-log", Degraded, "runbooks/node-diverged", ClosesAuthenticate)
-	// NotJoined means that the node has a new store or key, so its peers do not tell it of revocations yet.
+	// NotJoined means that the node has a new store or key, so it does not learn of revocations from its peers yet.
 	NotJoined = define("not-joined", Degraded, "runbooks/node-sealed", ClosesAuthenticate)
 	// TokensStale means that other nodes have applied a change of the tokens that this node cannot read.
 	TokensStale = define("tokens-stale", Degraded, "runbooks/node-lagging", ClosesAuthenticate)
-	// CacheStale means that the settings cache has not heard from its store for too long.
+	// CacheStale means that the settings cache has had no contact with its store for too long.
 	CacheStale = define("cache-stale", Degraded, "runbooks/cache-drift", ClosesAuthenticate)
-	// CacheDrift means that a recent reload found the settings cache or an index to differ from the store. Its cause
-	// is in words that follow the node's name.
+	// CacheDrift means that a recent reload found the settings cache or an index to differ from the store. Its cause is
+	// worded to follow the node's name.
 	CacheDrift = define("cache-drift", Warning, "runbooks/cache-drift", noEffect)
 	// TokensUnread means that the node has not read the control topic to its end since its start. Known tokens
 	// pass, but an unknown token may be a new one.
 	TokensUnread = define("tokens-unread", Notice, "runbooks/node-lagging", noEffect)
 )
 
-// The log is away, damaged or replaced.
+// The log is unreachable, damaged or replaced.
 var (
 	// LogDown means that the log does not answer or takes no records.
 	LogDown = define("log-down", ReadOnly, "runbooks/kafka-down", StallsWrites)
@@ -74,7 +74,7 @@ var (
 	LogThroughPeers = define("log-through-peers", Degraded, "runbooks/kafka-down", noEffect)
 	// LogCutOff means that k other holders read Kafka, while the node gets records neither from there nor from them.
 	LogCutOff = define("log-cut-off", Degraded, "runbooks/kafka-down", FailsReadiness|StallsWrites)
-	// PartitionSilent means that one partition does not answer, takes no records, or has ended.
+	// PartitionUnresponsive means that one partition does not respond, accepts no records, or was closed.
 	PartitionSilent = define("partition-silent", ReadOnly, "runbooks/kafka-down", ClosesWrite)
 	// PartitionStopped means that the node's copy of one partition no longer matches the log.
 	PartitionStopped = define("partition-stopped", Degraded, "runbooks/log-lost", ClosesRead)
@@ -86,17 +86,17 @@ var (
 	LogTruncated = define("log-truncated", Degraded, "runbooks/topics-changed", noEffect)
 	// LogClosed means that an operator has closed at least one partition.
 	LogClosed = define("log-closed", Degraded, "runbooks/log-lost", noEffect)
-	// LogLost means that the topics are gone, or that every partition has stopped or ended.
+	// LogLost means that the topics are gone, or that every partition has stopped or was closed.
 	LogLost = define("log-lost", Degraded, "runbooks/log-lost", noEffect)
 	// LeftBehind means that k other nodes follow a newer log.
 	LeftBehind = define("left-behind", Degraded, "runbooks/node-diverged", FailsReadiness)
-	// TrimRefused means that Kafka does not let this node delete old records.
+	// TrimRefused means that Kafka does not let this node delete old log records.
 	TrimRefused = define("trim-refused", Warning, "install/kafka", Reported)
 )
 
 // The store of a node is new, or is not accepted yet.
 var (
-	// OwnersUnconfirmed means that too few peers have applied a change of the stores or members.
+	// HoldersUnconfirmed means that too few peers have applied a holder change: a change of the stores or members.
 	OwnersUnconfirmed = define("owners-unconfirmed", Degraded, "runbooks/node-down", StallsWrites)
 	// StoreReplaced means that another data directory had joined as this node.
 	StoreReplaced = define("store-replaced", Warning, "runbooks/store-replaced", Reported)
@@ -108,13 +108,14 @@ var (
 
 // The store of a node is not on its own disk.
 var (
-	// DatabaseAway means that the node's database does not answer. The node waits, and goes on by itself.
+	// DatabaseUnreachable means that the node's database does not respond. The node waits, and recovers by itself.
 	DatabaseAway = define("database-away", Degraded, "runbooks/database-away", ClosesAuthenticate|ClosesRead|StopsApplying)
 	// DatabaseRolledBack means that the database has lost commits. The node starts again, as after a crash.
 	DatabaseRolledBack = define("database-rolled-back", Degraded, "runbooks/database-changed", noEffect)
 	// StoreFenced means that another process has claimed the node's namespace. The node ends.
 	StoreFenced = define("store-fenced", Degraded, "runbooks/database-changed", noEffect)
-	// ZoneUnsafe means that one zone of several can lose secrets, or give them away. The operator may have chosen that.
+	// ZoneUnsafe means that the loss or compromise of one zone of several can destroy or reveal secrets. The operator
+	// may have accepted that.
 	ZoneUnsafe = define("zone-unsafe", Warning, "runbooks/zones", noEffect)
 	// ZonesUnclear means that a node or keeper has no zone while others have, or that two nodes disagree about one.
 	ZonesUnclear = define("zones-unclear", Warning, "runbooks/zones", noEffect)
@@ -158,7 +159,7 @@ var (
 	AuditDropping = define("audit-dropping", Warning, "runbooks/audit-dropping", noEffect)
 	// IssuerKeys means that the node could not get the keys of an issuer at its last try.
 	IssuerKeys = define("issuer-keys", Warning, "runbooks/issuer-keys", noEffect)
-	// CredentialExposed means that an end-to-end token or JWT was sent to a gateway, and still counts.
+	// CredentialExposed means that an end-to-end token or JWT was sent to a gateway, and is still valid.
 	CredentialExposed = define("credential-exposed", Warning, "runbooks/credential-exposed", noEffect)
 	// BadgerUnpatched means that the program was built without the patch for Badger.
 	BadgerUnpatched = define("badger-unpatched", Warning, "runbooks/badger-unpatched", noEffect)
@@ -166,7 +167,7 @@ var (
 
 // A status finds something wrong with the log.
 var (
-	// Lagging means that the node needs long for the records that are in the log.
+	// Lagging means that the node takes long to apply the records that are in the log.
 	Lagging = define("lagging", Degraded, "runbooks/node-lagging", noEffect)
 	// TopicsChanged means that somebody has changed the topics, or the node's rights on them.
 	TopicsChanged = define("topics-changed", Degraded, "runbooks/topics-changed", noEffect)
@@ -214,7 +215,7 @@ var (
 	KeeperDown = define("keeper-down", Degraded, "runbooks/key-at-risk", noEffect)
 	// KeepersStale means that a member's configuration file names other keepers than the active ones.
 	KeepersStale = define("keepers-stale", Notice, "runbooks/keeper-alarm", noEffect)
-	// RootKeyAtRisk means that no more keepers hold a share of a member's root key than it takes.
+	// RootKeyAtRisk means that at most the threshold number of keepers hold a share of a member's root key.
 	RootKeyAtRisk = define("root-key-at-risk", KeyAtRisk, "runbooks/key-at-risk", noEffect)
 )
 
@@ -231,24 +232,24 @@ var (
 	NoSpareHolder = define("no-spare-holder", Notice, "install/small-cluster", noEffect)
 	// Unreadable means that some versions have too few good shards to be read or repaired.
 	Unreadable = define("unreadable", Unavailable, "runbooks/unreadable-versions", noEffect)
-	// UnreadableClaimed is Unreadable on the word of one other member alone.
+	// UnreadableClaimed is Unreadable when only one other member reports it.
 	UnreadableClaimed = define("unreadable-claimed", Degraded, "runbooks/unreadable-versions", noEffect)
 	// CustodiansDiffer means that no one group of key custodians could unseal all members.
 	CustodiansDiffer = define("custodians-differ", Degraded, "runbooks/file-refused", noEffect)
 	// KeepersDiffer means that the members have different keepers.
 	KeepersDiffer = define("keepers-differ", Notice, "runbooks/keeper-alarm", noEffect)
-	// AuthoritiesDiffer means that members and keepers trust different certificate authorities.
+	// CAsDiffer means that members and keepers trust different CAs.
 	AuthoritiesDiffer = define("authorities-differ", Notice, "operate/certificates", noEffect)
 	// VersionsDiffer means that the members run different versions of DSV.
 	VersionsDiffer = define("versions-differ", Notice, "operate/upgrade", noEffect)
-	// LevelBehind means that all members understand a higher level of records than the active one.
+	// LevelBehind means that all members understand a higher format level than the active one.
 	LevelBehind = define("level-behind", Notice, "operate/upgrade", noEffect)
 	// BackupOld means that no recent set of backups can be restored.
 	BackupOld = define("backup-old", Warning, "runbooks/backup-old", noEffect)
 	// Practice means that the cluster was restored for practice.
 	Practice = define("practice", Notice, "operate/restore", noEffect)
-	// SecretsExposed means that thieves have k or k-1 shards of some secrets.
+	// SecretsExposed means that compromised nodes had at least k-1 shards of some secrets.
 	SecretsExposed = define("secrets-exposed", Warning, "runbooks/machine-stolen", noEffect)
-	// TheftsUncounted means that the count of such secrets is incomplete or old.
+	// ExposureUncounted means that the count of exposed secrets is incomplete or old.
 	TheftsUncounted = define("thefts-uncounted", Warning, "runbooks/machine-stolen", noEffect)
 )

@@ -47,10 +47,10 @@ const (
 	ClosesRead
 	// ClosesWrite means that the node must not begin a write, because it might not learn the outcome.
 	ClosesWrite
-	// StopsApplying means that the node applies no records for now, and retries by itself. It still answers from
+	// StopsApplying means that the node applies no log records for now, and retries by itself. It still answers from
 	// what it has applied. It implies ClosesWrite and StallsWrites.
 	StopsApplying
-	// StallsWrites means that the node tells its peers that it acknowledges no writes.
+	// StallsWrites means that the node reports to its peers that it acknowledges no writes.
 	StallsWrites
 	// PreventsServing means that the node has no state to answer from. It implies DelaysStart and FailsReadiness.
 	PreventsServing
@@ -135,14 +135,15 @@ type Finding struct {
 	dueTo   *Kind
 }
 
-// DueTo returns a copy of f whose cause is known, so that no likelier one is blamed while both are present.
+// DueTo returns a copy of f with a known cause. While that cause is present, it takes precedence over those in
+// causesOf.
 func (f Finding) DueTo(cause *Kind) *Finding {
 	f.dueTo = cause
 	return &f
 }
 
 // About returns a copy of f that is about one node, keeper or certificate. Findings of one kind with the same plural
-// are shown as one, with that text: their subjects replace its first "%s". With an empty plural, f stays by itself.
+// are shown as one, with that text: their subjects replace its first "%s". With an empty plural, f is shown alone.
 func (f Finding) About(subject, plural string) *Finding {
 	f.subject = subject
 	f.plural = plural

@@ -10,7 +10,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// settleTime is how long a finding must last to be logged, unless it is an alarm. A shard on its way is no news.
+// settleTime is how long a finding must last to be logged, unless it is an alarm. It hides brief conditions, such as a
+// missing shard that is about to arrive.
 const settleTime = 1500 * time.Millisecond
 
 // Journal logs one line when a kind of finding begins, one when its subject or severity changes, and one when it ends.
@@ -63,7 +64,8 @@ func (j *Journal) note(f dsv.Finding) {
 	j.line(message, f, "severity", f.Severity, "cause", f.Text, "next", f.Next, "runbook", f.Runbook)
 }
 
-// line logs the end of a finding at the level of its beginning, so that no filter shows only one of them.
+// logLine logs one line about a finding. The end of a finding has the same level as its beginning, so that no filter
+// shows only one of them.
 func (j *Journal) line(message string, f dsv.Finding, attrs ...any) {
 	level := slog.LevelWarn
 	if f.Severity == Notice.name() {

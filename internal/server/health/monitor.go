@@ -18,12 +18,12 @@ func (k *Kind) concerns(d *detector) bool { return slices.Contains(d.kinds, k) }
 func (e Effect) selects(k *Kind) bool      { return k.effects&e != 0 }
 func (e Effect) concerns(d *detector) bool { return d.effects&e != 0 }
 
-// Monitor knows the detectors of one node. It keeps no findings: each question runs the detectors that can answer
-// it, in the order of their registration, and the first finding wins. A question allocates nothing while those
-// detectors find nothing.
+// Monitor knows the detectors of one node. It keeps no findings: each query runs the detectors that can answer it, in
+// the order of their registration, and the first finding wins. A query allocates nothing while those detectors find
+// nothing.
 //
-// The zero value has no detectors. Register all detectors before the Monitor is shared; its other methods are safe
-// for concurrent use.
+// The zero value has no detectors. Register all detectors before the Monitor is shared; its other methods are safe for
+// concurrent use.
 type Monitor struct {
 	detectors []detector
 }

@@ -6,7 +6,7 @@ import "github.com/dsvault/dsv/internal/divergence"
 const CheckDatabaseLogin = "Read the database's error in that node's log. " +
 	"Check the node's user and password, the server, and the network to it."
 
-// The one step that an operator should take now, for each kind. Anybody can read it in /readyz.
+// This sets, for each kind, the one step that an operator should take now. Anybody can read the steps in /readyz.
 func init() {
 	advise("Read the last error in the node's log.", ReplicaFailed)
 	advise("Do not restart the node yet: look at what is mounted at its data directory.",
