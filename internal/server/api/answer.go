@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-// Send answers with a body. It returns nil, so that a handler can end with it: a broken connection is no
-// error that anybody could be told of.
+// Send writes a response with a body. It always returns nil, so that a handler can return its result: if the connection
+// is broken, there is nobody to report an error to.
 func (c *Call) Send(status int, contentType string, body []byte) error {
 	h := c.begin(status)
 	h.Set("Content-Type", contentType)
@@ -32,8 +32,8 @@ func (c *Call) SendEmpty(status int) error {
 	return nil
 }
 
-// BeginChunk prepares W for the next part of a streamed answer with status 200, and gives the client the
-// full time to read that part. An error that the handler returns afterwards only ends the stream.
+// BeginChunk prepares W for the next part of a streamed response with status 200, and gives the client the full time to
+// read that part. An error that the handler returns afterwards only ends the stream.
 func (c *Call) BeginChunk(contentType string) {
 	h := c.begin(http.StatusOK)
 	h.Set("Content-Type", contentType)
@@ -52,20 +52,20 @@ func (c *Call) EndChunk() (more bool) {
 	return true
 }
 
-// begin records the status, and sets the headers that every answer has.
+// begin records the status, and sets the headers that every response has.
 func (c *Call) begin(status int) http.Header {
 	c.status = status
 	h := c.W.Header()
 	h.Set("Cache-Control", "no-store")
 	if h["Dsv-Code"] == nil { // An error has set its own code.
-		h.Set("Dsv-Code", "ok") // By this header, clients tell a node's answer from a proxy's login page.
+		h.Set("Dsv-Code", "ok") // This header lets clients distinguish a node's response from a proxy's login page.
 	}
 	h["X-Request-Id"] = []string{c.ID}
 	c.stamp(h)
 	return h
 }
 
-// fail logs err if it is internal, and answers with it unless an answer has begun.
+// fail logs err if it is internal, and sends it to the client unless the response has already begun.
 func (c *Call) fail(err error) {
 	e := publicError(err, c.Route.Write)
 	if e.Kind == dsv.KindInternal {
@@ -80,7 +80,7 @@ func (c *Call) fail(err error) {
 // writeError sets the headers that errors have in every protocol, and has the protocol write the rest.
 func (c *Call) writeError(e *dsv.Error) {
 	h := c.W.Header()
-	h["Dsv-Code"] = []string{string(e.Code)} // An answer to HEAD has no body for the code.
+	h["Dsv-Code"] = []string{string(e.Code)} // A response to HEAD has no body to carry the code.
 	if e.Gone != "" {
 		h["Dsv-Gone"] = []string{string(e.Gone)}
 	}
@@ -98,7 +98,7 @@ func (c *Call) writeError(e *dsv.Error) {
 
 var (
 	errNoToken = coordinator.Unauthenticated(`the request has no token in a header "Authorization: Bearer TOKEN"`)
-	// errUnauthenticated stands for a refusal after the gateway has accepted the token.
+	// errUnauthenticated is for a token that was accepted when the request began, and refused at a later step.
 	errUnauthenticated = coordinator.Unauthenticated("the token has just expired or been revoked: get a new one")
 	errOutcomeUnknown  = dsv.E(dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown,
 		"it is not known whether the write took effect: repeat it with its idempotency key, or read the secret first")
@@ -106,15 +106,16 @@ var (
 		"an internal error; the node's log has it under the request id")
 )
 
-// publicError returns err as the caller may see it. A refusal tells only what the caller knows, an internal
-// error loses its cause, and a request that ran out of time says what that means for a read or a write.
+// publicError returns err in the form that the caller may see. A refusal reveals nothing that the caller does not
+// already know, and an internal error loses its cause. A timeout becomes an unknown outcome for a write, and a plain
+// timeout for a read.
 func publicError(err error, write bool) *dsv.Error {
 	e := dsv.AsError(err)
 	switch {
 	case e.Kind == dsv.KindUnauthenticated && !errors.Is(e, auth.ErrExplained):
 		return errUnauthenticated
 	case e.Code == dsv.CodeAdministration, e.Kind == dsv.KindDenied && len(e.Faults) > 0:
-		return e // These details tell nothing about secrets.
+		return e // These details reveal nothing about secrets.
 	case errors.Is(e, auth.ErrExplained):
 		return &dsv.Error{Kind: e.Kind, Code: e.Code, Detail: e.Detail, Index: e.Index}
 	case e.Kind == dsv.KindDenied:

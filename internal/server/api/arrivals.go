@@ -10,10 +10,11 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// arrivals lets each accepted connection have its first request answered before the server stops.
+// firstRequests delays a shutdown until every accepted connection has had the response to its first request.
 //
-// Once its Shutdown has begun, net/http completes a handshake, reads the request, and hangs up. A load balancer
-// without probes connects until the port closes, and cannot know whether such a write took effect.
+// Once Shutdown has begun, net/http still completes a handshake and reads the request, but then closes the connection.
+// A load balancer without health probes keeps connecting until the port closes, and its client cannot know whether such
+// a write took effect.
 type arrivals struct {
 	listener atomic.Pointer[net.Listener] // nil unless Serve runs
 	count    atomic.Int64                 // connections whose first request has not ended
@@ -31,7 +32,7 @@ func (a *arrivals) stateChanged(tlsConn net.Conn, state http.ConnState) {
 	}
 }
 
-// finish closes the port, and waits for the first requests until ctx ends.
+// closeAndWait closes the port, and waits until the first requests have finished or ctx is done.
 func (a *arrivals) finish(ctx context.Context) {
 	a.stopped.Store(true)
 	if l := a.listener.Load(); l != nil {

@@ -10,17 +10,18 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 )
 
-// beginTrail starts the audit trail of a request. The address is that of the connection, since a client can write any
-// header.
+// beginAudit creates the audit recorder of a request. It takes the client's address from the connection, because a
+// client can forge any header.
 func (c *Call) beginTrail() {
 	address, _, _ := net.SplitHostPort(c.R.RemoteAddr)
 	c.trail = c.server.cfg.Audit.Begin(address, c.ID)
-	if c.Route.Guard == Signed { // It gets no session that could carry the trail.
+	if c.Route.Guard == Signed { // A signed request has no session to carry the recorder.
 		c.R = c.R.WithContext(audit.WithTrail(c.R.Context(), c.trail))
 	}
 }
 
-// describeRefusal names the caller of a token that has expired, was revoked, or must not be sent.
+// auditRefusedCaller names, in the audit record, the caller of a token that has expired, was revoked, or must not be
+// sent.
 func (c *Call) describeRefusal(token dsv.Secret, err error) {
 	kind := dsv.KindOf(err)
 	if c.trail != nil && (kind == dsv.KindUnauthenticated || kind == dsv.KindDenied) {
@@ -28,19 +29,20 @@ func (c *Call) describeRefusal(token dsv.Secret, err error) {
 	}
 }
 
-// finishTrail records the request, unless the coordinator's records tell all.
+// finishAudit passes the outcome to the request's recorder. That writes an audit record, unless the request is routine
+// or the gateway's own audit records already cover it.
 func (c *Call) finishTrail() {
 	var outcome dsv.Code
 	if c.status >= http.StatusBadRequest {
 		outcome = dsv.Code(c.W.Header().Get("Dsv-Code"))
 	}
-	if outcome == dsv.AuditOK { // The handler has answered with an error, and has not named it.
+	if outcome == dsv.AuditOK { // The handler has sent an error status without calling SetCode.
 		outcome = dsv.AuditFailed
 	}
 	c.trail.Finish(audit.Route{Method: c.Route.Method, Pattern: c.Route.Pattern, Write: c.Route.Write}, outcome)
 }
 
-// Extend gives the request more than the usual time, and returns its new context.
+// ExtendDeadline replaces the request's deadline with one that is timeout from now, and returns the new context.
 func (c *Call) Extend(timeout time.Duration) context.Context {
 	c.cancel()
 	c.ctx, c.cancel = context.WithTimeout(c.R.Context(), timeout)

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// freeBody is the size up to which the body of a signed request is not charged. Signed requests share the
-	// quota of all unauthenticated clients, who must not be able to keep a revocation out.
+	// maxUnchargedBody is the size up to which the body of a signed request is not charged to the memory quota. Signed
+	// requests share one quota with all unauthenticated clients, who must not be able to block a revocation by using it
+	// up.
 	freeBody = 1 << 10
 
-	// pacePerByte slows the bodies that one caller sends at the same time to 16 MB a second together.
-	// A single body is not slowed.
+	// pacePerByte limits the concurrent bodies of one caller to 16 MB a second in total. A single body is not slowed.
 	pacePerByte = 60 * time.Nanosecond
 
 	// maxRead bounds one read of a body. A body in tiny chunks would otherwise fill a large buffer unpaced.
@@ -32,11 +32,11 @@ func TooLarge(field string, limit int, unit string) error {
 	return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: field, Detail: detail}
 }
 
-// ReadBody returns the whole body, which the caller wipes. A body of more than limit bytes is refused, under
-// the name field. Public routes must not call it.
+// ReadBody returns the whole body, which the caller must wipe. It refuses a body of more than limit bytes with an error
+// that names field. Public routes must not call it.
 //
-// The body may have come slowly. So the request then gets its full time again, and its token is
-// authenticated and authorized again.
+// The body may have arrived slowly, so ReadBody then renews the request's deadline, and authenticates and authorizes
+// its token again.
 func (c *Call) ReadBody(limit int, field string) (dsv.Secret, error) {
 	bodies := &c.server.quotas.bodies
 	bodies.Take(c.memory.caller, 1, math.MaxInt64)
@@ -80,8 +80,8 @@ func (c *Call) reauthorize() error {
 	return c.authorize()
 }
 
-// discardBody reads the rest of a body that is too large. Otherwise the connection would be closed on it, and
-// a client that sends its whole body before it reads would lose the answer.
+// discardBody reads the rest of a body that is too large. Otherwise net/http would close the connection with data
+// unread, and a client that sends its whole body before it reads would lose the response.
 func (c *Call) discardBody() {
 	awaitsContinue := c.R.Header["Expect"] != nil && c.R.ContentLength >= 0
 	if !awaitsContinue {
@@ -92,7 +92,7 @@ func (c *Call) discardBody() {
 // bodyReader reads a request's body within the caller's limits.
 type bodyReader struct {
 	call    *Call
-	charged bool // bytes are charged as they arrive, so a length that is only announced takes nothing
+	charged bool // bytes are charged as they arrive, so a length that is only announced costs nothing
 }
 
 func (r bodyReader) Read(b []byte) (int, error) {
@@ -104,8 +104,8 @@ func (r bodyReader) Read(b []byte) (int, error) {
 	return n, cmp.Or(r.call.Hold(n), err)
 }
 
-// pace allows an authenticated connection more bytes, after a pause if its caller is sending other bodies too.
-// An unauthenticated connection gets no more than it was allowed when the request began.
+// pace renews the read allowance of an authenticated connection, and sleeps if the caller is sending other bodies at
+// the same time. An unauthenticated connection keeps the allowance that it got when the request began.
 func (r bodyReader) pace() {
 	conn, ok := connOf(r.call.R)
 	if !ok || !conn.authenticated.Load() {

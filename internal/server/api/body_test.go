@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
-// silent is a body of which nothing comes until it ends.
+// stalledBody is a body that delivers nothing until end is closed.
 type silent struct {
 	read func()
 	end  chan struct{}
@@ -74,8 +74,7 @@ func TestAnnouncedBodiesTakeNoMemory(t *testing.T) {
 	}
 }
 
-// Strangers who begin signed requests and never end them do not keep an administrator from
-// revoking a token.
+// Unauthenticated clients that begin signed requests and never finish them do not keep an admin from revoking a token.
 func TestSlowStrangersDoNotStopAdministration(t *testing.T) {
 	n := apitest.Serve(t, apitest.New(), nil)
 	end := make(chan struct{})

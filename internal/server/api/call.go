@@ -21,12 +21,12 @@ import (
 type Call struct {
 	W     http.ResponseWriter // for headers; the status goes through Send, SendEmpty or BeginChunk
 	R     *http.Request       // the body is read through ReadBody
-	ID    string              // the request's id, for answers and logs
+	ID    string              // the request's id, for responses and logs
 	Route *Route
 
 	Gateway *Gateway             // nil with the guards Public and Retired
-	Session *coordinator.Session // nil with those, and with Signed
-	Path    dsv.Path             // what Protocol.Names has returned
+	Session *coordinator.Session // nil with the guards Public, Retired and Signed
+	Path    dsv.Path             // the result of Protocol.ParsePath
 
 	server   *Server
 	protocol Protocol
@@ -36,11 +36,11 @@ type Call struct {
 	trail    *audit.Trail        // nil with the guards Public and Retired
 	span     *tracing.Span       // nil unless the request is traced
 	direct   *coordinator.Direct // nil unless an end-to-end client has named its token
-	status   int                 // 0 until the answer has begun
+	status   int                 // 0 until the response has begun
 }
 
-// Context returns the context for requests to the gateway. ReadBody and EndChunk replace it with one that
-// has the full time again, so do not keep it. It is nil if Gateway is.
+// Context returns the context for calls to the gateway. ReadBody and EndChunk replace it with one that has a new
+// deadline, so do not keep it. It is nil if Gateway is nil.
 func (c *Call) Context() context.Context { return c.ctx }
 
 // MaxValue returns the size of the largest value that the node accepts, in bytes.
@@ -55,27 +55,27 @@ func (c *Call) Param(name string) string {
 	return s
 }
 
-// Header returns the request header with a canonical name, or "". A header that is given twice comes as a
-// list, which is no well-formed name, version, position or time.
+// Header returns the request header with the given canonical name, or "". Repeated headers are joined with commas, so
+// that the result fails to parse as a name, version, offset or time.
 func (c *Call) Header(name string) string { return strings.Join(c.R.Header[name], ", ") }
 
-// SetCode names the outcome of a request that fails although its handler answers it.
+// SetCode sets the error code of a failed request whose handler writes the response itself.
 func (c *Call) SetCode(code dsv.Code) { c.W.Header()["Dsv-Code"] = []string{string(code)} }
 
-// OpensConnection reports whether the request is the first on its connection.
+// IsFirstOnConnection reports whether the request is the first on its connection.
 func (c *Call) OpensConnection() bool {
 	conn, ok := connOf(c.R)
 	return ok && conn.arriving.Load()
 }
 
-// SetConnectionNote keeps a small value for the later requests on the same connection, which may be of other callers.
+// SetConnectionValue stores a small value for later requests on the same connection. Those may come from other callers.
 func (c *Call) SetConnectionNote(note any) {
 	if conn, ok := connOf(c.R); ok {
 		conn.note.Store(&note)
 	}
 }
 
-// ConnectionNote returns what SetConnectionNote has kept, or nil.
+// ConnectionValue returns the value that SetConnectionValue has stored, or nil.
 func (c *Call) ConnectionNote() any {
 	if conn, ok := connOf(c.R); ok && conn.note.Load() != nil {
 		return *conn.note.Load()
@@ -83,7 +83,7 @@ func (c *Call) ConnectionNote() any {
 	return nil
 }
 
-// renewDeadline gives the request its full time from now on.
+// renewDeadline restarts the request's timeout.
 func (c *Call) renewDeadline() {
 	if c.cancel != nil {
 		c.cancel()

@@ -20,17 +20,20 @@ const (
 	// up to 150 KB with what may have arrived of its next request.
 	maxUnauthenticated = 2048
 
-	// maxUnused is how many bytes may arrive before they yield the head of a request or the next piece of its
-	// body. It fits the longest head and a TLS record, or the whole body of the largest signed request.
+	// readAllowance is how many bytes a connection may receive before they must amount to the headers of a request, or
+	// to the next part of its body. It fits the longest headers plus one TLS record, or the whole body of the largest
+	// signed request.
 	maxUnused = 48 << 10
 
-	// maxUnsent bounds the bytes of answers that wait in the kernel for a client that reads nothing.
+	// maxUnsent bounds the response bytes that wait in the kernel for a client that reads nothing.
 	maxUnsent = 64 << 10
 
-	// freeBytes cover a handshake and an administrator's command. They cost no units: see throttle.
+	// freeBytes is how much a connection may transfer before throttle charges for bytes. It covers a handshake and an
+	// admin command.
 	freeBytes = 12 << 10
 
-	// unitBytes of the shortest headers take about as long to process as a small request.
+	// unitBytes is how many bytes throttle counts as one unit. That many bytes of very short headers take about as long
+	// to process as a small request.
 	unitBytes = 256
 )
 
@@ -40,7 +43,7 @@ type connLimiter struct {
 	paused          atomic.Int64 // connections in throttle
 }
 
-// admit wraps a new connection in a clientConn.
+// wrap wraps a new connection in a clientConn, and counts it as unauthenticated.
 func (l *connLimiter) admit(raw net.Conn) net.Conn {
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		sys, _ := tcp.SyscallConn() // It fails only for a nil connection.
@@ -54,7 +57,7 @@ func (l *connLimiter) admit(raw net.Conn) net.Conn {
 	return &clientConn{Metered: limit.Meter(raw, maxUnused), host: host, unauthenticated: &l.unauthenticated}
 }
 
-// stateChanged allows a connection more bytes whenever a request begins or ends, and throttles it after an
+// stateChanged renews a connection's read allowance whenever a request begins or ends, and throttles it after an
 // unauthenticated request. net/http calls it on the connection's own goroutine when a request has ended.
 func (l *connLimiter) stateChanged(tlsConn net.Conn, state http.ConnState) {
 	conn := connUnder(tlsConn)
@@ -69,9 +72,9 @@ func (l *connLimiter) stateChanged(tlsConn net.Conn, state http.ConnState) {
 	l.throttle(conn)
 }
 
-// throttle limits all unauthenticated connections together to 1,000 units a second. A request costs one unit,
-// and one more for each unitBytes beyond freeBytes. Its connection then pauses for a millisecond per unit and
-// paused connection, so a first request never waits. A connection that would pause too long is closed.
+// throttle limits all unauthenticated connections together to 1,000 units a second. A request costs one unit, and one
+// more for each unitBytes beyond freeBytes. After the request, its connection pauses for units × paused connections
+// milliseconds, so the first request on a connection never waits. A connection that would pause too long is closed.
 func (l *connLimiter) throttle(conn *clientConn) {
 	const maxPause = maxUnauthenticated // milliseconds
 	extra := max(0, conn.Moved.Load()-freeBytes) / unitBytes
@@ -80,7 +83,7 @@ func (l *connLimiter) throttle(conn *clientConn) {
 	defer l.paused.Add(-1)
 	pause := (1 + extra) * paused
 	if tcp, ok := conn.Conn.(tcpConn); ok && pause > maxPause {
-		// The client can read its answer during the pause. After it, the kernel keeps nothing.
+		// The client can read its response during the pause. The close then discards whatever the kernel still buffers.
 		_ = tcp.CloseWrite()
 		_ = tcp.SetLinger(0)
 		defer conn.Close()
@@ -109,7 +112,7 @@ type clientConn struct {
 	closed  bool
 }
 
-// enter records that an authenticated request has begun.
+// beginAuthenticated marks the start of an authenticated request.
 func (c *clientConn) enter() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -120,7 +123,7 @@ func (c *clientConn) enter() {
 	}
 }
 
-// leave records that an authenticated request has ended.
+// endAuthenticated marks the end of an authenticated request.
 func (c *clientConn) leave() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -138,7 +141,7 @@ func (c *clientConn) Close() error {
 	return c.Conn.Close()
 }
 
-// connUnder returns the clientConn below a TLS connection of Server.Serve.
+// clientConnOf returns the clientConn below a TLS connection of Server.Serve.
 func connUnder(tlsConn net.Conn) *clientConn { return tlsConn.(*tls.Conn).NetConn().(*clientConn) }
 
 type connKey struct{}

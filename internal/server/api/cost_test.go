@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
-// A signed request is a stranger's until it is read, and he may send only so much.
+// A signed request counts as unauthenticated until it is read, so its size is limited.
 func TestTheLargestTokenArrives(t *testing.T) {
 	var list []string
 	for i := range auth.MaxPrefixes {

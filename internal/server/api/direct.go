@@ -12,7 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-// withDirect serves direct connections with the routes of Config.Direct alone, and all others with ordinary.
+// withDirect returns a handler that serves direct connections (those of end-to-end clients) only with the routes of
+// Config.Direct, and passes all other connections to ordinary.
 func (s *Server) withDirect(ordinary http.Handler) http.Handler {
 	if s.cfg.Direct == nil {
 		return ordinary
@@ -43,14 +44,14 @@ func (c *Call) sessionOf(credential string) (*coordinator.Session, error) {
 	return c.Gateway.EndToEnd.AuthenticateDirect(c.ctx, c.direct, c.trail)
 }
 
-// DirectLogin returns what serves a step of a login on a direct connection.
+// DirectLogin returns the part of the gateway that serves the steps of an end-to-end login on this connection.
 func (c *Call) DirectLogin() (coordinator.DirectLogin, error) {
 	c.direct = &coordinator.Direct{Key: direct.PeerKey(c.R.TLS)}
 	address, _, _ := net.SplitHostPort(c.R.RemoteAddr)
 	return c.Gateway.EndToEnd.DirectLogin(c.direct, address)
 }
 
-// stamp tells an end-to-end client what state the answer comes from.
+// setDirectHeaders tells an end-to-end client which CONFIG and which log offset the response reflects.
 func (c *Call) stamp(h http.Header) {
 	if c.direct == nil {
 		return

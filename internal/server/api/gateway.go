@@ -12,9 +12,9 @@ import (
 	"github.com/dsvault/dsv/internal/server/gatewayenv"
 )
 
-// Gateway has the parts of a [coordinator.Gateway] as interfaces, so that a test can replace any of them. A handler
-// uses the part that it needs. Each method that takes a session authorizes it again, ends by the context's deadline,
-// and returns a *dsv.Error where the caller can do something about it.
+// Gateway has the parts of a [gateway.Gateway] as interfaces, so that a test can replace any of them. A handler uses
+// the part that it needs. Each method that takes a session authorizes it again, returns by the context's deadline, and
+// returns a *dsv.Error for any failure that the caller can act on.
 //
 // The API wipes the values that it passes in, and the values that it gets back.
 type Gateway struct {
@@ -81,13 +81,13 @@ type Watcher interface {
 	WatchTree(ctx context.Context, s *coordinator.Session, below, cursor string) (dsv.TreeChanges, error)
 }
 
-// HistoryReader answers questions about the past of a whole namespace.
+// HistoryReader answers queries about the history of a whole namespace.
 type HistoryReader interface {
 	NamespaceHistory(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.HistoryOptions) (dsv.NamespaceHistory, error)
 	PlanRollback(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error)
 }
 
-// MountTable keeps the mounts of Vault's clients.
+// MountTable manages the mounts of Vault's clients.
 type MountTable interface {
 	AppliedMount(ns dsv.Namespace) (dsv.Mount, error)
 	MountOf(ctx context.Context, s *coordinator.Session, ns dsv.Namespace) (dsv.Mount, error)

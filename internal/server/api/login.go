@@ -1,6 +1,6 @@
 package api
 
-// LoggedIn records that a login has succeeded, so that its connection is not throttled like a stranger's.
+// MarkLoggedIn marks the request as a successful login, so that its connection is not throttled as unauthenticated.
 func (c *Call) LoggedIn() {
 	if conn, ok := connOf(c.R); ok {
 		conn.authenticated.Store(true)

@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// AddMetric adds one figure to /metrics: a counter if its name ends in _total, and a gauge otherwise.
-// No label may name a secret or a caller.
+// AddMetric adds one sample to /metrics: a counter if its name ends in _total, and a gauge otherwise. No label may name
+// a secret or a caller.
 type AddMetric func(name, help string, value float64, labels map[string]string)
 
 func newDurationHistogram() *prometheus.HistogramVec {
@@ -25,8 +25,8 @@ func newDurationHistogram() *prometheus.HistogramVec {
 	}, []string{"route", "method", "code"})
 }
 
-// Metrics is the handler of /metrics, in Prometheus' text format. Its route needs the guard Observe.
-// The figures of the cluster are left out if the coordinator cannot report them in time.
+// Metrics is the handler of /metrics, in Prometheus' text format. Its route needs the guard Observe. The cluster's
+// metrics are left out if the gateway cannot report them in time.
 func Metrics(c *Call) error {
 	s := c.server
 	registry := prometheus.NewRegistry()

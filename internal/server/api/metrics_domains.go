@@ -7,7 +7,8 @@ import (
 	"github.com/dsvault/dsv/internal/placement"
 )
 
-// addDomainMetrics adds the series of one failure domain. Those that do not apply are 0, so that a rule sees a change.
+// addDomainMetrics adds the series of one failure domain. A series that does not apply is 0 rather than absent, so that
+// an alerting rule sees it change.
 func addDomainMetrics(add AddMetric, d dsv.Domain) {
 	flags := func(name, help, label string, all, set []string) {
 		for _, word := range all {

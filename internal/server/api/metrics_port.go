@@ -13,7 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/limit"
 )
 
-// maxScrapers bounds the connections of a metrics port. A keeper has little memory, and loses its shares with it.
+// maxScrapers bounds the connections of a metrics port. A keeper has little memory, and loses its shares if it runs
+// out.
 const maxScrapers = 16
 
 // ServeMetrics serves /metrics and /livez on l, for a process that has no API. It speaks plain HTTP and asks for no

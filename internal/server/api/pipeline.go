@@ -35,7 +35,8 @@ func (s *Server) serve(e *endpoint, w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// record is the last step of every request that has a route, whatever its outcome.
+// finishRequest writes the audit record, span, metric and debug log line of a request. It runs for every request that
+// has a route, whatever the outcome.
 func (s *Server) record(c *Call, took time.Duration) {
 	c.finishTrail()
 	c.endSpan()
@@ -67,7 +68,7 @@ func (c *Call) run() (err error) {
 			return err
 		}
 	}
-	// A signed request counts as unauthenticated throughout, since only the coordinator can verify it.
+	// A signed request counts as unauthenticated throughout, since only the gateway can verify it.
 	if c.Route.Guard != Signed {
 		if err := c.Authenticate(); err != nil {
 			return err
@@ -132,7 +133,7 @@ func (c *Call) CheckSeal() error {
 func (c *Call) Authenticate() (err error) {
 	token, sent := c.protocol.Token(c.R.Header)
 	switch {
-	case sent && len(c.R.Header) > maxHeaders: // So such a request is throttled like an unauthenticated one.
+	case sent && len(c.R.Header) > maxHeaders: // Refused here, it is throttled as unauthenticated.
 		return TooLarge("the head of the request", maxHeaders, "headers")
 	case token == "":
 		return errNoToken

@@ -18,14 +18,13 @@ const mediaText = "text/plain; charset=utf-8"
 type Check struct {
 	Name string
 	OK   bool
-	// Reason says why the check fails, or else what is wrong all the same. Anybody can read it, so it must
-	// name no secret.
+	// Reason says why the check fails, or gives a warning if it passes. Anybody can read it, so it must name no secret.
 	Reason string
 }
 
 var alive = []byte("ok\n")
 
-// Livez is the handler of the liveness probe. It tells only that the process answers, sealed or not.
+// Livez is the handler of the liveness probe. It succeeds whenever the process responds, even on a sealed node.
 func Livez(c *Call) error { return c.Send(http.StatusOK, mediaText, alive) }
 
 // Readyz is the handler of the readiness probe. It lists the checks if one fails, or with ?verbose.
@@ -63,8 +62,8 @@ func Readyz(c *Call) error {
 	return c.Send(http.StatusOK, mediaText, out.Bytes())
 }
 
-// writeFindings lists the causes among findings. It leaves out their texts, which can name namespaces and addresses,
-// since the probe needs no token.
+// writeFindings lists the findings that are not caused by another finding. It leaves out their texts, which can name
+// namespaces and addresses, since the probe needs no token.
 func writeFindings(out *bytes.Buffer, findings []dsv.Finding) {
 	var last string
 	for _, f := range findings {

@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// Protocol is one wire format on the API port. It tells the pipeline how things are spelled, and decides
-// nothing about who may do what. Its methods are called concurrently.
+// Protocol is one wire format on the API port. It parses requests and formats responses for the pipeline, and makes no
+// access decisions. Its methods are called concurrently.
 type Protocol interface {
 	// Routes returns the protocol's table. Protocols may share a prefix, but not a route.
 	Routes() []Route
@@ -18,12 +18,12 @@ type Protocol interface {
 	// credential. If that credential is malformed, the token is empty.
 	Token(h http.Header) (token string, sent bool)
 
-	// Names returns the namespace and the key that a request names. The guard Namespace needs the first, and
-	// the guard Secret both. Names is called after authentication, and must not read the body.
+	// ParsePath returns the namespace and the key that a request names. The guard Namespace needs the first, and the
+	// guard Secret both. ParsePath is called after authentication, and must not read the body.
 	Names(c *Call) (dsv.Path, error)
 
-	// WriteError answers with e, through [Call.Send]. e is fit to be shown to the caller. For a request that
-	// matches no route, c.Route is nil.
+	// WriteError answers with e, through [Call.Send]. e is safe to show to the caller. For a request that matches no
+	// route, c.Route is nil.
 	WriteError(c *Call, e *dsv.Error)
 }
 
@@ -32,16 +32,16 @@ type Protocol interface {
 type Matcher interface {
 	Protocol
 
-	// Match returns the method and the pattern of the request's route, or false to leave the request to the
-	// other protocols. reserved says that one of those has a route that begins with the same two segments.
+	// Match returns the method and the pattern of the request's route, or false to leave the request to the other
+	// protocols. reserved is true if one of those protocols has a route that begins with the same two segments.
 	Match(r *http.Request, reserved bool) (method, pattern string, ok bool)
 }
 
 // Resolver is a Protocol whose routes also depend on what the cluster stores.
 type Resolver interface {
-	// Resolve returns the route that serves a request in place of c.Route, or that one. It is called after
-	// authentication, and before Names. For the guard Signed it is called without a session, and again with one
-	// if it has returned a route that needs one.
+	// Resolve returns the route that serves a request, which may be c.Route itself. It is called after authentication,
+	// and before ParsePath. For the guard Signed it is first called without a session. If it then returns a route with
+	// another guard, it is called again after authentication.
 	Resolve(c *Call) (*Route, error)
 }
 
@@ -63,7 +63,7 @@ type Route struct {
 	Method  string
 	Pattern string // with {name} for a path element; also the label "route" of the metrics
 	Guard   Guard
-	Verbs   auth.Verb // what the guards Namespace and Secret ask for
+	Verbs   auth.Verb // the verbs that the guards Namespace and Secret require
 
 	// VerbsFor, if set, replaces Verbs where they depend on the request. It must not read the body.
 	VerbsFor func(*Call) auth.Verb
@@ -71,7 +71,7 @@ type Route struct {
 	Write    bool // the route may change something, so a timeout leaves the outcome unknown
 	LongPoll bool // its requests are idle most of the time, and have a quota of their own
 
-	// Handle either answers and returns nil, or returns the error to answer with.
+	// Handle either writes a response and returns nil, or returns the error to send.
 	Handle func(*Call) error
 }
 
@@ -82,9 +82,9 @@ type Guard uint8
 const (
 	Closed        Guard = iota // nobody
 	Public                     // anybody, also on a sealed node
-	Authenticated              // any valid token; the coordinator authorizes the rest
+	Authenticated              // any valid token; the gateway authorizes the rest
 	Observe                    // tokens with the verb observe
-	Signed                     // anybody, without a token; the coordinator verifies an administrator's signature
+	Signed                     // anybody, without a token; the gateway verifies an admin's signature or a login
 	Namespace                  // tokens with one of the route's verbs on some key of the named namespace
 	Secret                     // tokens with all of the route's verbs on the named secret
 

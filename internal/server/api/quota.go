@@ -21,13 +21,13 @@ func overQuota(detail string) error {
 	return &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: detail, RetryAfter: time.Second}
 }
 
-// quotas is what the callers of a Server hold, in all protocols together. All unauthenticated clients are
-// the one caller "".
+// quotas tracks the resources that each caller of a Server uses, across all protocols. All unauthenticated clients
+// count as the one caller "".
 type quotas struct {
 	inFlight  limit.Quota // requests
 	longPolls limit.Quota // requests that wait for changes
 	memory    limit.Quota // bytes
-	bodies    limit.Quota // that are being read; only counted, see pacePerByte
+	bodies    limit.Quota // bodies that are being read; counted for pacePerByte, and not limited
 
 	maxInFlight int64
 	maxMemory   int64
@@ -41,7 +41,7 @@ func (q *quotas) requests(route *Route) (*limit.Quota, int64) {
 	return &q.inFlight, q.maxInFlight
 }
 
-// account is the memory that one request holds of its caller's quota.
+// memoryAccount is the memory that one request has charged to its caller's quota.
 type account struct {
 	quotas *quotas
 	caller string
@@ -61,6 +61,6 @@ func (a *account) release() {
 	a.held = 0
 }
 
-// Hold charges bytes of memory to the caller until the request or the chunk ends. It fails with KindTooMany
-// if the caller's quota has no room. Public routes have no quota, and must not call it.
+// ChargeMemory charges bytes of memory to the caller until the request or the chunk ends. It fails with KindTooMany if
+// the caller's quota has no room. Public routes have no quota, and must not call it.
 func (c *Call) Hold(bytes int) error { return c.memory.hold(int64(bytes)) }

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// ErrNoRoute is what the first protocol gets to write for a path that no route has.
+// ErrNoRoute is passed to the first protocol's WriteError for a path that matches no route.
 var ErrNoRoute = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no such route")
 
 var errOtherMethod = dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, "the route has other methods: see Allow")

@@ -31,7 +31,8 @@ const (
 type Config struct {
 	// Protocols are served side by side. The first one also answers requests that match no route.
 	Protocols []Protocol
-	// Direct, if set, is served on the connections of end-to-end clients, which alone show a certificate.
+	// Direct, if set, is served on the connections of end-to-end clients, which are the only ones to present a
+	// certificate.
 	Direct Protocol
 
 	// State returns the node's gateway, or nil and the reason why the node is sealed. It is called for
@@ -41,22 +42,23 @@ type Config struct {
 	Checks func(need string) []Check
 	// Findings returns the latest findings, for /readyz?verbose. It may be nil.
 	Findings func() []dsv.Finding
-	// Metrics adds the node's own figures to /metrics.
+	// Metrics adds the node's own metrics to /metrics.
 	Metrics func(AddMetric)
 	// Log gets each request at level debug, and internal errors at level error.
 	Log *slog.Logger
-	// Audit gets the gateway's records. With nil there are none.
+	// Audit receives the audit records of requests. If it is nil, none are written.
 	Audit *audit.Log
 	// Tracer traces the requests that need a gateway. With nil there are no traces.
 	Tracer *tracing.Tracer
 
-	// Other has the handlers of protocols other than HTTP, by their ALPN names, which the TLS configuration
-	// of Serve must offer. Each owns its connection, which counts as unauthenticated until it calls known.
+	// OtherProtocols has the handlers of protocols other than HTTP, by their ALPN names, which the TLS configuration of
+	// Serve must offer. A handler owns its connection, which counts as unauthenticated until the handler calls
+	// markAuthenticated.
 	Other map[string]func(c *tls.Conn, known func())
 
 	MaxValue       int           // bytes
 	MaxInFlight    int           // requests at a time, divided among callers by a limit.Quota
-	RequestTimeout time.Duration // until the coordinator must have answered
+	RequestTimeout time.Duration // how long the gateway has for a request
 }
 
 // Server serves the API. While the node is sealed, it answers 503 on all routes that need a gateway.
@@ -125,8 +127,8 @@ func (s *Server) Serve(l net.Listener, conf *tls.Config) error {
 	return err
 }
 
-// Drain makes /readyz report that the node is not ready. All else is still served, and each answer asks its
-// client to open a new connection, so that none is idle when Shutdown closes it.
+// Drain makes /readyz report that the node is not ready. All else is still served, and each response asks its client to
+// open a new connection, so that none is idle when Shutdown closes it.
 func (s *Server) Drain() { s.draining.Store(true) }
 
 // Shutdown stops listening, waits for the requests in flight until ctx ends, and then cuts them off. That is

@@ -80,7 +80,7 @@ func TestStrangersConnectionsAreBounded(t *testing.T) {
 	}
 }
 
-// A stranger gets no more turns by opening more connections.
+// An unauthenticated client gets no more turns by opening more connections.
 func TestStrangersAskAThousandTimesASecond(t *testing.T) {
 	n := apitest.Serve(t, apitest.New(), nil)
 	var answers atomic.Int64
@@ -108,7 +108,8 @@ func TestStrangersAskAThousandTimesASecond(t *testing.T) {
 	}
 }
 
-// What is costly to read or to answer gives a stranger fewer turns. Nothing gives him more than one body's worth of chunks.
+// What is costly to read or to answer gives an unauthenticated client fewer turns. It never gets more than one body's
+// worth of chunks.
 func TestStrangersShareBytesToo(t *testing.T) {
 	for name, request := range map[string]string{
 		"headers": "GET /livez HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("a:\n", 2500) + "\r\n",

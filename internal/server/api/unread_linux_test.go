@@ -29,7 +29,7 @@ func unsent(addr string) (all, closed int64) {
 	return all, closed
 }
 
-// A stranger asks for the public document many times over each connection, and reads nothing.
+// An unauthenticated client asks for the public document many times over each connection, and reads nothing.
 func TestUnreadAnswersTakeLittleMemory(t *testing.T) {
 	const conns = 60
 	n := apitest.Serve(t, apitest.New(), nil)

@@ -22,7 +22,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
-// After a request, a stranger sends half of a handshake message of 256 KiB. TLS would keep it until the rest comes.
+// After a request, an unauthenticated client sends half of a handshake message of 256 KiB. TLS would keep it until the
+// rest comes.
 func TestHandshakeMessageThatNeverEnds(t *testing.T) {
 	n := apitest.Serve(t, apitest.New(), nil)
 	raw, err := net.Dial("tcp", strings.TrimPrefix(n.URL, "https://"))

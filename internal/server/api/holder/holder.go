@@ -1,5 +1,6 @@
-// Package holder has the routes of a direct connection, on which a member serves an end-to-end client. They pass the
-// same pipeline as all others, with its quotas and its audit trail.
+// Package holder has the routes by which a node serves end-to-end clients. Such a client does the gateway's work
+// itself: it opens a direct connection to each holder, and sends or fetches that holder's shards. Its requests pass the
+// same pipeline as all others, including the quotas and the audit log. Start with [Protocol.Routes].
 package holder
 
 import (
@@ -17,7 +18,7 @@ import (
 
 // Protocol is the protocol for [api.Config.Direct].
 type Protocol struct {
-	api.Protocol // the native one, which spells names and errors
+	api.Protocol // the native protocol, which parses paths and writes errors
 
 	// Addresses returns host:port of each member's API.
 	Addresses func() map[dsv.NodeID]string
@@ -31,7 +32,7 @@ func (Protocol) Token(h http.Header) (name string, sent bool) {
 	return "", false
 }
 
-// Routes returns those of package direct.
+// Routes returns the routes that package direct defines, and the native routes that end-to-end clients may use.
 func (p Protocol) Routes() []api.Route {
 	native := slices.DeleteFunc(p.Protocol.Routes(), func(r api.Route) bool {
 		if r.Method == http.MethodPost {
@@ -63,7 +64,8 @@ func (p Protocol) config(c *api.Call) error {
 	return send(c, direct.Cluster{Configs: configs, Addresses: p.Addresses()}, err)
 }
 
-// withParts returns a route whose handler gets the message and the parts after it. They are wiped when it returns.
+// multipartRoute returns a route whose handler gets the decoded message and the binary parts that follow it. They are
+// wiped when it returns.
 func withParts[Q any](path string, handle func(*api.Call, coordinator.Holder, Q, [][]byte) error) api.Route {
 	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Authenticated, Handle: func(c *api.Call) error {
 		return receive(c, direct.MaxBody, func(q Q, parts [][]byte) error {
@@ -72,7 +74,7 @@ func withParts[Q any](path string, handle func(*api.Call, coordinator.Holder, Q,
 	}}
 }
 
-// loginStep returns a route that needs no caller.
+// loginRoute returns the route for one step of an end-to-end login. It needs no token.
 func loginStep[A any](path string, serve func(coordinator.DirectLogin, context.Context, direct.Login) (A, error)) api.Route {
 	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Signed, Handle: func(c *api.Call) error {
 		member, err := c.DirectLogin()
@@ -107,7 +109,7 @@ func receive[Q any](c *api.Call, limit int, handle func(Q, [][]byte) error) erro
 	return handle(q, parts[1:])
 }
 
-// plain returns a route that takes one message and answers with one.
+// messageRoute returns a route that takes one message and answers with one.
 func plain[Q, A any](path string, serve func(coordinator.Holder, context.Context, Q) (A, error)) api.Route {
 	return withParts(path, func(c *api.Call, h coordinator.Holder, q Q, _ [][]byte) error {
 		answer, err := serve(h, c.Context(), q)
@@ -126,7 +128,8 @@ func stage(c *api.Call, h coordinator.Holder, q direct.Stage, parts [][]byte) er
 	if len(parts) == 0 {
 		return direct.ErrMalformed
 	}
-	// A client may exit once w others have acknowledged, and this holder should have its shard all the same.
+	// A client may exit once w other holders have acknowledged. This holder should still store its shard, so the
+	// prepare ignores cancellation.
 	deadline, _ := c.Context().Deadline()
 	ctx, cancel := context.WithDeadline(context.WithoutCancel(c.Context()), deadline)
 	defer cancel()

@@ -24,10 +24,10 @@ func (p Protocol) Routes() []api.Route {
 	}
 }
 
-// Token finds none, because no route needs one.
+// Token returns no token, because no route needs one.
 func (Protocol) Token(http.Header) (token string, sent bool) { return "", false }
 
-// Names finds none, because no route names a secret.
+// ParsePath returns the zero path, because no route names a secret.
 func (Protocol) Names(*api.Call) (dsv.Path, error) { return dsv.Path{}, nil }
 
 // WriteError answers in plain text.

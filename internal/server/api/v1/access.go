@@ -26,7 +26,7 @@ func (c call) explain() error {
 	}
 	who := dsv.Subject{Token: c.query.Get("token"), Binding: c.query.Get("binding"), Role: c.query.Get("role")}
 	given := lists.Count([]string{"token", "binding", "role"}, c.query.Has)
-	if given > 1 || given == 1 && who == (dsv.Subject{}) { // An empty name must not get the caller's own rights as the answer.
+	if given > 1 || given == 1 && who == (dsv.Subject{}) { // An empty name must not get the caller's own rights as the response.
 		return dsv.Invalid("", "name one token, binding or role, or none for the caller")
 	}
 	return c.reply(c.Gateway.Access.Explain(c.Context(), c.Session, path, who))

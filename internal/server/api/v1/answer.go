@@ -26,7 +26,7 @@ func (c call) reply(v any, err error) error {
 	return c.json(http.StatusOK, v)
 }
 
-// replyAt is reply for an answer that reflects a log position: see setPosition.
+// replyWithPosition is reply for a response that reflects a log offset: see setPosition.
 func (c call) replyAt(v any, err error, p dsv.Position, lag time.Duration, local bool) error {
 	if err == nil {
 		c.setPosition(p, lag, local)
@@ -34,8 +34,7 @@ func (c call) replyAt(v any, err error, p dsv.Position, lag time.Duration, local
 	return c.reply(v, err)
 }
 
-// setPosition sets DSV-Position and, for an answer from this node's own state,
-// DSV-Lag.
+// setPosition sets the header DSV-Position. It also sets DSV-Lag if the read was local or the node lags.
 func (c call) setPosition(p dsv.Position, lag time.Duration, local bool) {
 	h := c.W.Header()
 	h["Dsv-Position"] = []string{p.String()}

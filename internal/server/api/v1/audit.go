@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-// auditRoute returns a route under /v1/audit. The namespace is in the query, so the coordinator authorizes it.
+// auditRoute returns a route under /v1/audit. The namespace is in the query, so the gateway authorizes it.
 func auditRoute(name string, query func(call) (any, error), params ...string) api.Route {
 	handle := func(c call) error {
 		c.Extend(coordinator.AuditTimeout)

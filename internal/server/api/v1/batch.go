@@ -46,7 +46,8 @@ func wipe(ops []dsv.Op) {
 	}
 }
 
-// readOps reads the body of a batch. With an error it returns what it has read, to be wiped.
+// readOps reads the body of a batch. Even with an error it returns the operations read so far, which the caller must
+// wipe.
 func (c call) readOps() (ops []dsv.Op, err error) {
 	err = c.jsonBody(dsv.MaxBatchBytes, func(d *decoder, name string) error {
 		if name != "operations" {
@@ -87,7 +88,7 @@ func (r *opReader) batchField(d *decoder, name string) error {
 	return err
 }
 
-// field reads a field of an operation. check tells afterwards whether the operation takes it.
+// field reads a field of an operation. check later verifies that the operation allows that field.
 func (r *opReader) field(d *decoder, name string) (err error) {
 	switch name {
 	case "value", "text":
@@ -125,7 +126,7 @@ const maxDestroy = 1000
 // check refuses a field that does not go with the operation.
 func (r *opReader) check() error {
 	if slices.Contains(r.given, "versions") && len(r.Versions) == 0 && r.Kind != dsv.OpDestroy {
-		return dsv.Invalid("versions", "is empty") // It must not be taken for the last version.
+		return dsv.Invalid("versions", "is empty") // An empty list must not be mistaken for "the last version".
 	}
 	return request.CheckFields(r.Kind, r.given)
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// jsonSlack is what a JSON body may have besides three times its values: base64 takes 4/3 of a value, and
-// text with escapes usually less than 3.
+// jsonSlack is how many bytes a JSON body may have beyond three times the size of its values. The factor of three
+// covers base64, which takes 4/3, and usually covers text with escapes.
 const jsonSlack = 64 << 10
 
-// The media types of requests and answers.
+// The media types of requests and responses.
 const (
 	mediaJSON   = "application/json"
 	mediaBytes  = "application/octet-stream"

@@ -47,7 +47,7 @@ func (c call) reshare() error {
 }
 
 func decodeKeeperSet(body []byte) (k dsv.KeeperSet, err error) {
-	const maxKeepers = 64 // The node accepts fewer, and says so.
+	const maxKeepers = 64 // The node enforces a lower limit, with its own error.
 	err = decodeObject(body, func(d *decoder, name string) error {
 		switch name {
 		case "threshold":
@@ -79,8 +79,8 @@ func (c call) rotate() error {
 	return c.SendEmpty(http.StatusNoContent)
 }
 
-// command returns the signed command that the request and its body make. The header DSV-Signature has the id
-// of an administrator's token, a dot, and the signature in base64url without padding.
+// signedCommand returns the admin command that the request and its body make up. The header DSV-Signature has the id of
+// an admin token, a dot, and the signature in base64url without padding.
 func (c call) command(body []byte) (m coordinator.Command, err error) {
 	author, signature, _ := strings.Cut(c.Header("Dsv-Signature"), ".")
 	m.Author = author

@@ -1,6 +1,6 @@
-// Package v1 is DSV's native HTTP protocol: the routes (table.go), their handlers, and the OpenAPI document.
-// Package api runs them. This package validates what is about HTTP and JSON: names, headers, types and sizes.
-// Whether the operations make sense is for the coordinator to say.
+// Package v1 is DSV's native HTTP protocol: the routes (table.go), their handlers, and the OpenAPI document. Package
+// api runs them. This package validates what is about HTTP and JSON: names, headers, types and sizes. The gateway
+// validates the operations themselves. Start with table.go, and then follow a write in write.go or a read in read.go.
 //
 // # Names
 //
@@ -14,11 +14,11 @@
 // and ill-formed UTF-8 are a 400 that names the field. A JSON body may have three times the bytes of the
 // largest value, plus 64 KiB. Unknown query parameters are refused as well.
 //
-// # Answers
+// # Responses
 //
-// Answers are JSON, with times in RFC 3339 (UTC, microseconds) or null. Errors are application/problem+json
-// (RFC 9457): see [dsv.Problem]. DSV-Position is the log position that an answer reflects. DSV-Lag is how many
-// milliseconds the node was behind, for a local answer. With HEAD, raw values and 204, headers carry what a
-// JSON body would: DSV-Version, DSV-Valid-From, DSV-Valid-To, DSV-Requested-At, DSV-Author, DSV-Padded-Size,
-// DSV-State, DSV-Not-Final and DSV-Operation.
+// Responses are JSON, with times in RFC 3339 (UTC, microseconds) or null. Errors are application/problem+json (RFC
+// 9457): see [dsv.Problem]. DSV-Position is the partition and log offset that a response reflects. DSV-Lag is how many
+// milliseconds the node was behind, for a local read. With HEAD, raw values and 204, headers carry what a JSON body
+// would: DSV-Version, DSV-Valid-From, DSV-Valid-To, DSV-Requested-At, DSV-Author, DSV-Padded-Size, DSV-State,
+// DSV-Not-Final and DSV-Operation.
 package v1

@@ -36,7 +36,7 @@ func (c call) env() error {
 	return c.sendEnv(e)
 }
 
-// envOptions reads all of a request but its body.
+// envOptions reads the query and the headers of a request.
 func (c call) envOptions() (envfile.Request, error) {
 	m, metaErr := c.meta()
 	o, optionsErr := c.readOptions()
@@ -91,7 +91,8 @@ func (c call) readEnv(q *dsv.EnvRequest) error {
 	})
 }
 
-// readEnvValue reads one member of "values" into q. What it has read is in q after an error too, to be wiped.
+// readEnvValue reads one member of "values" into q. Even after an error, q has the value read so far, which the caller
+// must wipe.
 func (c call) readEnvValue(d *decoder, name string, q *dsv.EnvRequest) error {
 	const field = "values"
 	if len(q.Values) == dsv.MaxBatchOps {

@@ -15,16 +15,15 @@ import (
 	"github.com/dsvault/dsv/internal/server/api"
 )
 
-// decoder reads one JSON text strictly and without reflection, directed by
-// what is expected. It never turns a secret into a Go string, and its errors
-// repeat nothing of the text but the names of unknown fields.
+// decoder reads one JSON text strictly and without reflection: the caller says which type it expects next. It never
+// turns a secret into a Go string, and its errors quote nothing from the text except the names of fields.
 type decoder struct{ in *jsontext.Decoder }
 
-// errUnknown is what a field callback returns for a name it does not know.
+// errUnknownField is what a field callback returns for a name it does not know.
 var errUnknown = errors.New("v1: unknown field")
 
-// decodeObject reads b as one object and nothing after it. field is called at
-// each member's value and reads it, or returns errUnknown.
+// decodeObject reads b as one object and nothing after it. field is called at each member's value and reads it, or
+// returns errUnknownField.
 func decodeObject(b []byte, field func(d *decoder, name string) error) error {
 	// jsontext reads a bytes.Buffer in place. From any other reader it would copy the secrets.
 	d := &decoder{jsontext.NewDecoder(bytes.NewBuffer(b))}
@@ -38,8 +37,8 @@ func decodeObject(b []byte, field func(d *decoder, name string) error) error {
 	return nil
 }
 
-// into is the field callback for an object without secrets. It reads each field into the variable that
-// has its name: a text, a number from 1, base64, or what decoder.variable reads.
+// intoVariables returns a field callback for an object without secrets. It reads each field into the variable of that
+// name, by the variable's type: a string, a positive number, base64, or a type that decoder.variable reads.
 func into(variables map[string]any) func(*decoder, string) error {
 	return func(d *decoder, name string) (err error) {
 		switch v := variables[name].(type) {
@@ -62,12 +61,12 @@ func faultAt(field, detail string, offset int64) error {
 	return dsv.Invalid(field, fmt.Sprintf("%s (at byte %d of the body)", detail, offset+1))
 }
 
-// fault refuses what comes next.
+// errorHere returns an error that points at the decoder's current offset in the body.
 func (d *decoder) fault(field, detail string) error {
 	return faultAt(field, detail, d.in.InputOffset())
 }
 
-// malformed puts an error of jsontext in our words, because its own may quote a part of a secret.
+// malformed replaces an error of jsontext, whose text may quote a part of a secret.
 func (d *decoder) malformed(field string, err error) error {
 	e, ok := errors.AsType[*jsontext.SyntacticError](err)
 	switch {
@@ -112,7 +111,7 @@ func (d *decoder) object(at string, field func(d *decoder, name string) error) e
 			return err
 		}
 	}
-	return d.token(at) // jsontext takes nothing but } here
+	return d.token(at) // jsontext accepts only } here
 }
 
 // array reads [item, …], at most limit of them, and calls item at each.
@@ -134,10 +133,10 @@ func (d *decoder) array(field string, limit int, item func() error) error {
 	return d.token(field)
 }
 
-// maxNumber is the largest whole number that JSON readers of all languages hold.
+// maxNumber is the largest whole number that JSON parsers in all languages represent exactly.
 const maxNumber = 1<<53 - 1
 
-// uint reads a whole number from low on.
+// uint reads a whole number that is at least minValue.
 func (d *decoder) uint(field string, low uint64) (uint64, error) {
 	if d.in.PeekKind() != jsontext.KindNumber {
 		return 0, d.fault(field, "must be a whole number")
@@ -147,7 +146,7 @@ func (d *decoder) uint(field string, low uint64) (uint64, error) {
 		return 0, d.malformed(field, err)
 	}
 	rest := d.in.UnreadBuffer()
-	leadingZero := len(rest) > 0 && '0' <= rest[0] && rest[0] <= '9' // of 01 jsontext has read only the 0
+	leadingZero := len(rest) > 0 && '0' <= rest[0] && rest[0] <= '9' // given 01, jsontext reads only the 0
 	v, err := strconv.ParseUint(string(text), 10, 64)
 	inRange := low <= v && v <= maxNumber
 	if err != nil || !inRange || leadingZero {
@@ -165,7 +164,7 @@ func (d *decoder) bool(field string) (bool, error) {
 	return kind == jsontext.KindTrue, d.token(field)
 }
 
-// str reads a string into bytes of its own, which the caller wipes if they are secret.
+// stringBytes reads a string into a new buffer, which the caller wipes if it is secret.
 func (d *decoder) str(field string) ([]byte, error) {
 	if d.in.PeekKind() != '"' {
 		return nil, d.fault(field, "must be a string")
@@ -174,7 +173,8 @@ func (d *decoder) str(field string) ([]byte, error) {
 	if err != nil {
 		return nil, d.malformed(field, err)
 	}
-	// The buffer never grows, which would leave a copy behind: an escape is never shorter than what it stands for.
+	// Growing the buffer would leave a copy behind. It never grows, because an escape is never shorter than what it
+	// stands for.
 	out, err := jsontext.AppendUnquote(make([]byte, 0, len(quoted)), quoted)
 	if err != nil {
 		clear(out)
@@ -189,7 +189,7 @@ func (d *decoder) text(field string) (string, error) {
 	return string(raw), err
 }
 
-// secretText reads a string as a secret of its own bytes.
+// secretText reads a string, and returns its bytes as a secret.
 func (d *decoder) secretText(field string, limit int) (dsv.Secret, error) {
 	raw, err := d.str(field)
 	if len(raw) > limit {
@@ -211,7 +211,7 @@ func (d *decoder) secretBase64(field string, limit int) (dsv.Secret, error) {
 	}
 	out := make([]byte, base64.StdEncoding.DecodedLen(len(raw)))
 	n, err := base64.StdEncoding.Strict().Decode(out, raw)
-	// The decoder skips line ends: the exact length shows them.
+	// The base64 decoder ignores line breaks, so only the length reveals them.
 	if err != nil || base64.StdEncoding.EncodedLen(n) != len(raw) {
 		clear(out)
 		return dsv.Secret{}, dsv.Invalid(field,
@@ -224,7 +224,7 @@ func (d *decoder) secretBase64(field string, limit int) (dsv.Secret, error) {
 	return dsv.SecretOf(out[:n]), nil
 }
 
-// clip bounds what an error repeats of a name.
+// truncateName shortens a name that an error quotes.
 func clip(s string) string {
 	if len(s) > 64 {
 		s = s[:64] + "…"

@@ -42,7 +42,8 @@ func (c call) loginAppRole() error {
 	return c.replyToken(c.Gateway.Logins.LoginAppRole(c.Context(), roleID, secretID, auth.Lifetime{}))
 }
 
-// credentialBody reads a JSON body that must have one secret field, which the caller wipes. others is as in into.
+// credentialBody reads a JSON body that must have one secret field, which the caller wipes. others is as in
+// intoVariables.
 func (c call) credentialBody(field string, credential *dsv.Secret, others map[string]any) error {
 	err := c.jsonBody(0, func(d *decoder, name string) (err error) {
 		if name != field {

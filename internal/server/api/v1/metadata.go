@@ -69,7 +69,7 @@ func (c call) listFilters(o *dsv.ListOptions) (parse.Selectors, error) {
 	return selectors, err
 }
 
-// withAnyValue turns NAME=, as which the Go client asks for any value, into a selector.
+// withAnyValue turns NAME=, which is how the Go client asks for any value, into a selector.
 func withAnyValue(label string) string {
 	name, value, found := strings.Cut(label, "=")
 	if !found || value != "" {
@@ -78,7 +78,7 @@ func withAnyValue(label string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(name) + `"`
 }
 
-// option reads a field of an operation that most requests do not have.
+// optionField reads a field of an operation that most requests do not have.
 func (r *opReader) option(d *decoder, name string) error {
 	switch name {
 	case "metadata":
@@ -89,7 +89,7 @@ func (r *opReader) option(d *decoder, name string) error {
 		return d.object(name, into(importFields(r.Import)))
 	case "if_unchanged_since":
 		since, err := d.text(name)
-		if err == nil && since == "" { // It must not be taken for no condition.
+		if err == nil && since == "" { // An empty string must not be mistaken for "no condition".
 			return dsv.Invalid(name, "is empty")
 		}
 		r.IfUnchangedSince = since
@@ -153,7 +153,7 @@ func importFields(v *dsv.ImportedVersion) map[string]any {
 // count is a number that may be 0, unlike a version.
 type count uint64
 
-// variable reads a field into a variable of one of the types that options have, or returns errUnknown.
+// variable reads a field into a variable of one of the types that options have, or returns errUnknownField.
 func (d *decoder) variable(name string, variable any) (err error) {
 	var n uint64
 	switch v := variable.(type) {

@@ -75,8 +75,8 @@ func (c call) readOptions() (o dsv.ReadOptions, err error) {
 	return o, err
 }
 
-// consistency reads ?consistency= and DSV-Min-Position. The position is ignored
-// if the query names strict, which promises more.
+// consistency reads ?consistency= and DSV-Min-Position. The header is ignored if the query asks for strict, which is
+// the stronger guarantee.
 func (c call) consistency() (dsv.Consistency, *dsv.Position, error) {
 	how := dsv.Strict
 	if c.query.Has("consistency") {
@@ -99,8 +99,7 @@ func (c call) consistency() (dsv.Consistency, *dsv.Position, error) {
 	return how, &p, nil
 }
 
-// timeParam reads a time in the query, which may be a distance from this node's clock. What is finer than a
-// microsecond is cut off.
+// timeParam reads a time in the query, which may be relative to this node's clock. It truncates to microseconds.
 func (c call) timeParam(name string, direction parse.Direction) (time.Time, error) {
 	text := c.query.Get(name)
 	t, err := parse.ZonedTime(text, time.Now(), direction)
@@ -115,8 +114,8 @@ func (c call) timeParam(name string, direction parse.Direction) (time.Time, erro
 	return t.UTC().Truncate(time.Microsecond), nil
 }
 
-// parseTime reads a time in a header or a body. It must mean the same when the request is repeated. What is finer
-// than a microsecond is cut off.
+// parseTime reads a time in a header or a body, and truncates it to microseconds. It accepts no relative time, because
+// a retried request must mean the same.
 func parseTime(field, s string) (time.Time, error) {
 	t, err := parse.Timestamp(s)
 	if err != nil {
@@ -138,7 +137,7 @@ func (c call) ifMatch() (*uint64, error) {
 	return &v, nil
 }
 
-// meta reads the headers that go with every write.
+// writeMeta reads the headers that go with every write.
 func (c call) meta() (m coordinator.Meta, err error) {
 	m = coordinator.Meta{
 		RequestID:      c.ID,

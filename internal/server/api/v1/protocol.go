@@ -18,7 +18,7 @@ func (Protocol) Token(h http.Header) (token string, sent bool) {
 	return api.BearerToken(h)
 }
 
-// Names parses the path elements {ns} and {key}, as far as the route has them.
+// ParsePath parses the path elements {ns} and {key}, as far as the route has them.
 func (Protocol) Names(c *api.Call) (path dsv.Path, err error) {
 	if !strings.Contains(c.Route.Pattern, "{ns}") {
 		return path, nil
@@ -42,7 +42,8 @@ func namespace(c *api.Call) (dsv.Namespace, error) {
 	case inHeader == "":
 		return dsv.ParseNamespace(inPath)
 	case len(inHeader) > len(inPath) && strings.HasPrefix(c.R.URL.Path, "/v1/ns/"+inHeader+"/"):
-		// A decoded namespace such as a/secrets has led to a route of the namespace a.
+		// A proxy has decoded the %2F in a namespace such as a/secrets, so the request matched a route of the namespace
+		// a.
 		return dsv.Namespace{}, errPathDecoded
 	case inPath != "-" && inPath != inHeader:
 		return dsv.Namespace{}, dsv.Invalid("namespace", "differs between the path and X-DSV-Namespace")

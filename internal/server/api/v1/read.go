@@ -92,7 +92,7 @@ func (c call) list() error {
 // isLocal reports whether a read is answered from this node's own state.
 func isLocal(o dsv.ReadOptions) bool { return o.Consistency == dsv.Local || o.MinPosition != nil }
 
-// setFound puts into headers what a JSON body says of a version.
+// setVersionHeaders puts a version's metadata into headers, for a response without a JSON body.
 func setFound(h http.Header, f dsv.Found) {
 	h["Etag"] = etag(f.Version)
 	h["Dsv-Version"] = []string{strconv.FormatUint(f.Version, 10)}

@@ -5,9 +5,9 @@ import (
 	"github.com/dsvault/dsv/internal/server/api"
 )
 
-// retiredTokenRoute returns a route that changed tokens in an earlier release. Such routes cannot come back,
-// because they took an administrator's token as a bearer token. command is the verb of `dsvctl token` that
-// replaces the route, and allow lists the methods that the path still has.
+// retiredTokenRoute returns a route that changed tokens in an earlier release. Such routes cannot come back, because
+// they took an admin token as a bearer token. command is the verb of `dsvctl token` that replaces the route, and allow
+// lists the methods that the path still has.
 //
 // The status is 405. A client could take a 404 or 410 to mean that the token is revoked already.
 func retiredTokenRoute(method, pattern, command, allow string) api.Route {

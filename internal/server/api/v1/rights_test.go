@@ -33,7 +33,7 @@ func TestRightsOfEachRoute(t *testing.T) {
 		{"GET /v1/ns/watch?below=NS", "", auth.Watch, false, 200},
 		{"GET /v1/ns/NS/watch", "", auth.Watch, false, 200},
 		{"GET " + secrets, "", auth.List, false, 200},
-		{"GET /v1/ns/NS/history", "", auth.History, false, 200}, // The real coordinator also asks for list: see tests/rights.
+		{"GET /v1/ns/NS/history", "", auth.History, false, 200}, // The real gateway also asks for list: see tests/rights.
 		{"GET /v1/ns/NS/rollback?at=1h", "", auth.History, false, 200},
 		{"POST " + secrets + "/NEW", value, auth.Create, false, 201},
 		{"PUT " + secrets + "/LIVE", value, auth.Update, false, 200},

@@ -33,7 +33,8 @@ func (c call) createChild() error {
 	return c.replyToken(c.Gateway.Logins.CreateChild(c.Context(), c.Session, q))
 }
 
-// someNames reads a list of strings. An empty one is refused, since it would give all rights to who has asked for none.
+// nonEmptyNames reads a list of strings. It refuses an empty list, which would give all rights to a caller who asked
+// for none.
 func (d *decoder) someNames(field string, names *[]string) error {
 	err := d.array(field, maxNames, func() error {
 		name, err := d.text(field)

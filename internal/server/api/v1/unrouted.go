@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	// errNoRoute has the code by which clients tell that a node is too old for a route.
+	// errNoRoute has the code by which clients detect that a node is too old for a route.
 	errNoRoute = dsv.E(dsv.KindNotFound, dsv.CodeNotFound,
 		"no such route: a namespace is one element of the path, with / written %2F")
 	errPathDecoded = dsv.E(dsv.KindNotFound, dsv.CodePathDecoded,
@@ -18,7 +18,7 @@ var (
 			"If a proxy decodes that, put - in the namespace's place, and send the namespace in the header X-DSV-Namespace")
 )
 
-// decodedPath matches the routes of a namespace where that takes several elements of the path.
+// decodedPath matches a route of a namespace in which the namespace spans several elements of the path.
 var decodedPath = sync.OnceValue(func() *regexp.Regexp {
 	var ends []string
 	for _, route := range (Protocol{}).Routes() {
@@ -29,7 +29,7 @@ var decodedPath = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile("^/v1/ns(/[^/]+){2,}(" + strings.Join(ends, "|") + ")$")
 })
 
-// whyUnrouted returns the error for a path that no route has.
+// unroutedError returns the error for a path that no route has.
 func whyUnrouted(u *url.URL) *dsv.Error {
 	hasEncodedSlash := strings.Contains(strings.ToUpper(u.RawPath), "%2F")
 	if !hasEncodedSlash && decodedPath().MatchString(u.Path) {

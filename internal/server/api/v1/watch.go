@@ -65,7 +65,7 @@ func (c call) watchTree() error {
 	return c.reply(got, c.checkAfterWait())
 }
 
-// checkAfterWait fails if the client has left, the node was sealed, or the token has ended meanwhile.
+// checkAfterWait fails if the client has left, the node was sealed, or the token has expired or been revoked meanwhile.
 func (c call) checkAfterWait() error {
 	if err := c.R.Context().Err(); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (c call) checkAfterWait() error {
 	return c.Authenticate()
 }
 
-// watchFrom returns the position after which changes are wanted, or nil for "from now on".
+// watchFrom returns the log offset after which changes are wanted, or nil for "from now on".
 func (c call) watchFrom() (*dsv.Position, error) {
 	text := cmp.Or(c.R.Header.Get("Last-Event-Id"), c.query.Get("from"))
 	if text == "" {
@@ -90,7 +90,8 @@ func (c call) watchFrom() (*dsv.Position, error) {
 }
 
 // watchAsOf returns the instant after which expiries are wanted, or zero for "from now on". It is a header because
-// older nodes refuse unknown parameters. A stream that resumes cannot tell it, and gets all expired secrets once more.
+// older nodes refuse unknown parameters. A client that resumes a stream cannot send it, and so gets all expired secrets
+// once more.
 func (c call) watchAsOf(resumesStream bool) (time.Time, error) {
 	if text := c.Header("Dsv-As-Of"); text != "" {
 		return parseTime("DSV-As-Of", text)

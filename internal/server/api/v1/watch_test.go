@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
-// Events come as they happen, a stream can go on from an id, and it ends with its token.
+// Events come as they happen, a stream can go on from an id, and it ends when its token is revoked.
 func TestEvents(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)

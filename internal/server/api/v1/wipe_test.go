@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
-// witness notes the values that it is given, not copies of them.
+// valueRecorder keeps the values that it is given, not copies of them.
 type witness struct {
 	*apitest.Gateway
 	mu    sync.Mutex

@@ -28,8 +28,7 @@ func putVerbs(c *api.Call) auth.Verb {
 	return request.VerbsOf(dsv.OpUpdate)
 }
 
-// put is PUT …/secrets/{key}: update, with ?upsert=true put, with
-// If-None-Match: * create.
+// put is PUT …/secrets/{key}. It is an update by default, a put with ?upsert=true, and a create with If-None-Match: *.
 func (c call) put() error {
 	upsert, err := c.boolParam("upsert")
 	if err != nil {
@@ -87,7 +86,7 @@ func (c call) write(kind dsv.OpKind, success int) error {
 	return err
 }
 
-// opBody reads the body of a write: JSON, or the value itself. A delete or undelete needs none.
+// readOpBody reads the body of a write: JSON, or the value itself. A delete or undelete needs none.
 func (c call) opBody(r *opReader) (err error) {
 	switch {
 	case r.Kind == dsv.OpSetMetadata:
@@ -105,7 +104,7 @@ func (c call) opBody(r *opReader) (err error) {
 	return err
 }
 
-// written answers a write.
+// replyWritten sends the response to a successful write.
 func (c call) written(status int, w dsv.Written) error {
 	c.setPosition(w.Position, 0, false)
 	h := c.W.Header()

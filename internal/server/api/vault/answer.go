@@ -18,7 +18,8 @@ type object = map[string]any
 
 var null = []byte("null")
 
-// encode returns the JSON of a value that holds no secret. Those of this package always encode.
+// encode returns the JSON of a value that holds no secret. It ignores errors, because the values of this package always
+// encode.
 func encode(v any) []byte {
 	b, _ := json.Marshal(v)
 	return b
@@ -73,7 +74,7 @@ func (c *call) notFound(data []byte) error {
 	return c.sendEnvelope(http.StatusNotFound, data, null)
 }
 
-// done answers a write that has no result.
+// replyEmpty answers a write that has no result: with 204, or with an envelope if there are warnings.
 func (c *call) done() error {
 	if len(c.warnings) > 0 {
 		return c.reply(nil)
@@ -81,8 +82,8 @@ func (c *call) done() error {
 	return send(c.Call, http.StatusNoContent, nil)
 }
 
-// withMember returns the JSON object rest, which is not empty, with one more member in front. Only the result
-// gets a copy of value, which is a JSON text.
+// withMember encodes rest, which must be a non-empty object, and adds one member in front. value is a JSON text, and is
+// copied only into the result.
 func withMember(name string, value []byte, rest any) []byte {
 	return slices.Concat([]byte(`{"`+name+`":`), value, []byte(","), encode(rest)[1:])
 }

@@ -72,7 +72,8 @@ func (c *call) capabilities(path string) ([]string, error) {
 	return slices.Compact(capabilities), nil
 }
 
-// barredFromMount reports whether a route changes the mount that a path names, and the caller may not.
+// mayNotChangeMount reports whether a route would change the mount that a path names, and the caller lacks the right to
+// do so.
 func (c *call) barredFromMount(route api.Route, path string) bool {
 	if !route.Write || route.Pattern != oneMount && route.Pattern != mountTuning {
 		return false
@@ -82,7 +83,7 @@ func (c *call) barredFromMount(route api.Route, path string) bool {
 	return err != nil || !c.Session.Can(coordinator.OnMount(mount))
 }
 
-// passes reports whether the caller has a route's verbs at a target. A folder stands for the secrets in it.
+// hasVerbs reports whether the caller has a route's verbs at a target. A folder stands for the secrets in it.
 func (c *call) passes(route api.Route, t target) bool {
 	if route.Verbs == 0 {
 		return true

@@ -8,20 +8,21 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// A command line client asks the same question for the path a/prod as for -mount=a/prod db. Unless a/prod is recorded,
-// the answer must be a/, and the client then writes a/db, as it would for -mount=a/test. Only the connection shows this:
-// it begins with the question, and goes on with a path outside the one that was asked for.
+// Vault's command line client first looks up the mount of its path. It sends the same lookup for the path a/prod as for
+// -mount=a/prod db. Unless a/prod is a recorded mount, the response must be a/. The client then drops "prod" and writes
+// a/db, just as it would for -mount=a/test. A node can detect this only per connection: the first request is the
+// lookup, and a later one has a path outside the one that was looked up.
 
 // maxDroppedMounts is for how many secrets a node remembers the mount through which they were changed.
 const maxDroppedMounts = 4096
 
-// mountQuestion is the first request of a connection, if it has asked for the mount of a path with a slash.
+// mountLookup is the first request of a connection, if that request looked up the mount of a path with a slash.
 type mountQuestion struct {
 	caller string
 	path   dsv.Namespace // with the client's namespace in front
 }
 
-// noteQuestion keeps the request, which asks for a mount, for the next ones on its connection.
+// rememberMountLookup stores this lookup of a mount for the later requests on its connection.
 func (c *call) noteQuestion() {
 	name := strings.TrimSuffix(c.wildcard(), "/")
 	asked, err := c.mountPath(name)
@@ -31,8 +32,8 @@ func (c *call) noteQuestion() {
 	}
 }
 
-// droppedMount returns the unrecorded mount that the client has asked for and then left out of its path, or zero.
-// A connection that does anything else belongs to a program or a proxy, and is not looked at again.
+// droppedMount returns the unrecorded mount that the client has looked up and then left out of its path, or zero. A
+// connection that does anything else belongs to a program or a proxy, and is not checked again.
 func (c *call) droppedMount() dsv.Namespace {
 	asked, ok := c.ConnectionNote().(mountQuestion)
 	if !ok {
@@ -51,8 +52,9 @@ func (c *call) droppedMount() dsv.Namespace {
 	return dsv.Namespace{}
 }
 
-// keepMountsApart calls handle, and warns a client that has dropped a part of its mount. It refuses to change a secret
-// whose last change on this node came through another such mount. One mount alone goes on working.
+// guardDroppedMount calls handle, and warns a client that has dropped a part of its mount. It refuses to change a
+// secret whose last change on this node came through a different dropped mount. A client that uses only one such mount
+// keeps working.
 func (c *call) keepMountsApart(handle func(*call) error) error {
 	mount := c.droppedMount()
 	changesSecret := c.Route.Write && !c.Path.Key.IsZero()
@@ -79,8 +81,8 @@ func (c *call) keepMountsApart(handle func(*call) error) error {
 	return err
 }
 
-// isSecret reports whether the path of a question is known to name a secret. Then it was no mount, and the question came
-// from a program whose parallel requests share connections, as Terraform's do.
+// isSecret reports whether the path of a mount lookup is known to name a secret. If so, the path was no mount, and the
+// lookup came from a program whose parallel requests share connections, as Terraform's do.
 func (c *call) isSecret(asked dsv.Namespace) bool {
 	namespace, key := path.Split(asked.String())
 	secret, err := dsv.ParsePath(strings.TrimSuffix(namespace, "/"), key)

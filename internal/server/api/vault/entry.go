@@ -9,8 +9,9 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// entryOf returns a secret's value as the JSON object that clients see, in a new buffer that the caller wipes.
-// JSON cannot hold arbitrary bytes. Those get a field of another name, so that no program takes base64 for the value.
+// entryOf returns a secret's value as the JSON object that clients see, in a new buffer that the caller wipes. marked
+// says that the value is marked as JSON. Other text goes into the field "value". Bytes that are not UTF-8 go into
+// "value_base64", so that no program mistakes base64 for the value.
 func entryOf(value []byte, marked bool) []byte {
 	if text := jsontext.Value(value); marked && text.Kind() == '{' && text.IsValid() {
 		return bytes.Clone(value)

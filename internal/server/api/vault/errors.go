@@ -12,20 +12,20 @@ import (
 
 const permissionDenied = "permission denied"
 
-// errMissing has no text: by an empty list of errors, clients tell a missing secret from a wrong address.
+// errNotFound has no text, because clients distinguish a missing secret from a wrong URL by the empty list of errors.
 var errMissing = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "")
 
 func invalid(format string, args ...any) error {
 	return dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf(format, args...))
 }
 
-// unsupported returns the error for something that Vault has and DSV has not. It is no 404, because most
-// clients turn that into an empty answer.
+// unsupported returns the error for something that Vault has and DSV has not. It is no 404, because most clients turn
+// that into an empty result.
 func unsupported(reason string) error {
 	return dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, "unsupported operation: "+reason)
 }
 
-// listed formats a text as Vault formats a list of one error.
+// formatErrorList formats a text as Vault formats a list of one error.
 func listed(text string) string { return "1 error occurred:\n\t* " + text + "\n\n" }
 
 // isAbsent reports whether err says that a secret or a version is not there to be read or changed.
@@ -48,7 +48,7 @@ func translate(c *api.Call, e *dsv.Error) (status int, texts []string) {
 	case e.Code == dsv.CodeLoginRefused:
 		reasons := lists.Map(e.Faults, func(f dsv.Fault) string { return f.Detail })
 		return e.Kind.Status(), append([]string{own}, reasons...)
-	case e.Kind == dsv.KindUnauthenticated: // Vault's clients know no 401.
+	case e.Kind == dsv.KindUnauthenticated: // Vault's clients do not expect 401.
 		return http.StatusForbidden, tokenRefusal(c)
 	case e.Kind == dsv.KindDenied && c.Route.Pattern == mountOfPath:
 		return http.StatusForbidden, []string{preflightDenied(c), own}
@@ -57,7 +57,7 @@ func translate(c *api.Call, e *dsv.Error) (status int, texts []string) {
 	case own == "", e.Kind == dsv.KindNotFound:
 		return e.Kind.Status(), []string{}
 	case e.Kind == dsv.KindPrecondition, e.Kind == dsv.KindConflict, e.Kind == dsv.KindUnprocessable:
-		return http.StatusBadRequest, []string{own} // Clients would repeat a 412, and know neither 409 nor 422.
+		return http.StatusBadRequest, []string{own} // Clients would retry a 412, and expect neither 409 nor 422.
 	}
 	return e.Kind.Status(), []string{own}
 }

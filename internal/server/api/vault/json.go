@@ -9,11 +9,11 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// node is a parsed JSON value. Its bytes lie in the text that it was parsed from, so wiping that text wipes it.
-// Only objects are taken apart. The zero node is a value that was not given.
+// jsonNode is a parsed JSON value. Its bytes point into the text that it was parsed from, so wiping that text wipes it.
+// Only objects are split into members. The zero jsonNode is a value that was not given.
 type node struct {
 	kind    jsontext.Kind
-	raw     []byte   // of any other value, as it was written
+	raw     []byte   // of a value that is no object, as it was written
 	members []member // of an object, in their order
 }
 
@@ -34,7 +34,7 @@ func (n node) given() bool    { return n.kind != 0 }
 func (n node) isNull() bool   { return n.kind == 'n' }
 func (n node) isObject() bool { return n.kind == '{' }
 
-// get returns the value of a member, or the zero node.
+// get returns the value of a member, or the zero jsonNode.
 func (n node) get(name string) node {
 	for _, m := range n.members {
 		if m.name == name {

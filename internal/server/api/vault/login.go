@@ -10,7 +10,7 @@ import (
 // maxLogin bounds the body of a login, in bytes.
 const maxLogin = dsv.MaxJWT + 4<<10
 
-// login is POST auth/*/login. Users choose the names of mounts, so the body tells the method.
+// login is POST auth/*/login. Users choose the names of mounts, so the body determines the login method.
 func (c *call) login() error {
 	body, err := c.readParams(maxLogin)
 	if err != nil {
@@ -78,7 +78,7 @@ func (c *call) loginJWT(body *params) (dsv.Login, error) {
 }
 
 // storedName returns a name in lower case if only that spelling exists. Vault stores the names of login roles and
-// policies so, and an import takes them from there, while clients go on sending what their users wrote.
+// policies in lower case, and an import copies them from there, but clients keep sending what their users wrote.
 func storedName(name string, exists func(string) bool) string {
 	if lower := strings.ToLower(name); lower != name && !exists(name) && exists(lower) {
 		return lower
@@ -86,7 +86,8 @@ func storedName(name string, exists func(string) bool) string {
 	return name
 }
 
-// issuer returns the issuer that a login's mount stands for. One with the client's namespace in its name comes first.
+// issuer returns the issuer that a login's mount stands for. It prefers an issuer whose name begins with the client's
+// namespace.
 func (c *call) issuer() string {
 	if inNamespace := join(c.namespace(), c.wildcard()); c.Gateway.Access.HasIssuer(inNamespace) {
 		return inNamespace
@@ -94,7 +95,7 @@ func (c *call) issuer() string {
 	return c.wildcard()
 }
 
-// reworded returns a refused login with Vault's status and text. It keeps the reasons.
+// withVaultError returns a refused login with Vault's status and text. It keeps the reasons.
 func reworded(err error, kind dsv.Kind, text string) error {
 	e := *dsv.AsError(err)
 	e.Kind = kind

@@ -8,9 +8,9 @@ import (
 	"github.com/dsvault/dsv/internal/server/api"
 )
 
-// Match implements [api.Matcher]. A mount can have any name, so a request that only a client of Vault would send
-// is taken whatever its path. Any other is taken if it can name something in a mount, and the native API does not
-// use the name. Match knows no mounts: see [Protocol.Resolve].
+// Match implements [api.Matcher]. A mount can have any name, so Match claims every request that only a Vault client
+// would send, whatever its path. It claims any other request if the path can name something in a mount, and the native
+// API has not reserved it. Match does not look up mounts: see [Protocol.Resolve].
 func (p *Protocol) Match(r *http.Request, reserved bool) (method, pattern string, ok bool) {
 	path, underPrefix := strings.CutPrefix(r.URL.Path, prefix)
 	fromVaultClient := r.Header[tokenHeader] != nil || r.Header["X-Vault-Request"] != nil

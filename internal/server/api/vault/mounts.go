@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-// unrecorded returns what clients are told of a first segment that is no recorded mount.
+// unrecordedMount returns the mount that is reported to clients for a first segment that is not a recorded mount.
 func unrecorded(path dsv.Namespace) dsv.Mount { return dsv.Mount{Path: path.String(), Version: 2} }
 
 // mountPath returns the namespace of a mount that the client names.
@@ -22,7 +22,7 @@ func (c *call) mountPath(name string) (dsv.Namespace, error) {
 	return namespaceAt(join(c.namespace(), name))
 }
 
-// nameOf returns a namespace as the client names it, or "" unless it lies below the client's namespace.
+// clientNameOf returns a namespace as the client names it, or "" unless it lies below the client's namespace.
 func (c *call) nameOf(path string) string {
 	name, above := dsv.Unescape(path), c.namespace()
 	if above == "" {
@@ -34,8 +34,8 @@ func (c *call) nameOf(path string) string {
 	return ""
 }
 
-// mountOf returns the mount that clients are told for a path: the recorded one, or else the first segment.
-// The caller needs a right in it.
+// mountOf returns the mount that is reported to clients for a path: the recorded one, or else the first segment. The
+// caller needs a right in it.
 func (c *call) mountOf(path string) (dsv.Mount, error) {
 	first, err := c.mountPath(firstSegment(path))
 	if err != nil {
@@ -57,7 +57,7 @@ func (c *call) mountOf(path string) (dsv.Mount, error) {
 	return mount, nil
 }
 
-// namedMount returns the mount whose name the request has. missing is Vault's text if there is none.
+// namedMount returns the mount whose name the request has. notFoundFormat is Vault's error text if there is none.
 func (c *call) namedMount(missing string) (dsv.Mount, error) {
 	mount, err := c.mountOf(c.wildcard())
 	if err == nil && (mount.Disabled || c.nameOf(mount.Path) != c.wildcard()) {
@@ -98,8 +98,8 @@ func describeLeases(usual, longest int64) object {
 	return object{defaultLeaseTTL: usual, maxLeaseTTL: longest, "force_no_cache": false}
 }
 
-// findMount is GET sys/internal/ui/mounts/*, which clients ask before they use a path. It never answers 404,
-// from which they would conclude that the engine has version 1.
+// findMount is GET sys/internal/ui/mounts/*, which clients call before they use a path. It never answers 404, from
+// which they would conclude that the engine has version 1.
 func (c *call) findMount() error {
 	mount, err := c.mountOf(c.wildcard())
 	if err != nil {

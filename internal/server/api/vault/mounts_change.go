@@ -64,7 +64,8 @@ func leaseTime(p *params, name string) *int64 {
 	return new(int64(p.duration(name) / time.Second))
 }
 
-// otherSettings returns the unknown parameters that ask for something. Clients send all the others with their defaults.
+// otherSettings returns the unknown parameters that have a non-default value. Clients send every parameter, including
+// those that their user has not set.
 func otherSettings(p *params, known ...string) []string {
 	return slices.DeleteFunc(p.unknown(known...), func(name string) bool {
 		value := p.get(name)
@@ -127,13 +128,15 @@ func unlessZero[T comparable](p *T) *T {
 	return p
 }
 
-// isVersion2Already reports whether clients are told the request's mount with version 2, whether it is recorded or not.
+// isVersion2Already reports whether the request's mount is already reported to clients with version 2, whether it is
+// recorded or not.
 func (c *call) isVersion2Already() bool {
 	mount, err := c.mountOf(c.wildcard())
 	return err == nil && (mount.Version == 2 || mount.Disabled) && c.nameOf(mount.Path) == c.wildcard()
 }
 
-// doneUnrecorded answers an enabling that needs no record, so that scripts which set a Vault up work with few rights.
+// replyUnrecorded answers a request to enable a mount that works without being recorded. This lets scripts that set up
+// a Vault run with few rights.
 func (c *call) doneUnrecorded(change dsv.MountChange) error {
 	if change != (dsv.MountChange{Version: 2}) {
 		c.warn("The mount works, but its description and lease times are not stored. " +
@@ -142,7 +145,7 @@ func (c *call) doneUnrecorded(change dsv.MountChange) error {
 	return c.done()
 }
 
-// tuneMount is POST sys/mounts/*/tune. An unrecorded first segment is recorded by that.
+// tuneMount is POST sys/mounts/*/tune. Tuning an unrecorded first segment records it as a mount.
 func (c *call) tuneMount() error {
 	q, err := c.readMountRequest()
 	if err != nil {

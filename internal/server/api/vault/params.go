@@ -138,7 +138,7 @@ func (p *params) duration(name string) time.Duration {
 	return whole
 }
 
-// object reads an object, for which null stands too.
+// object reads an object, and treats null as an empty one.
 func (p *params) object(name string) node {
 	value := p.get(name)
 	if value.isObject() {

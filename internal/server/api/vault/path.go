@@ -117,7 +117,7 @@ func namespaceAt(path string) (dsv.Namespace, error) {
 	return ns, pathError(path, err)
 }
 
-// pathError explains the fault of a namespace or key to somebody who knows only paths.
+// pathError rewords the error of an invalid namespace or key for a user of Vault, who knows only paths.
 func pathError(path string, err error) error {
 	if err == nil {
 		return nil

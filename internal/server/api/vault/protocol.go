@@ -18,7 +18,7 @@ type Protocol struct {
 	routes    []api.Route
 	byPattern map[string][]api.Route
 
-	changedThrough *lru.Cache[dsv.Path, dsv.Namespace] // see keepMountsApart
+	changedThrough *lru.Cache[dsv.Path, dsv.Namespace] // see guardDroppedMount
 }
 
 // New returns the protocol. cluster is called for public routes, also on a sealed node, and must not block.
@@ -58,7 +58,7 @@ func (*Protocol) Token(h http.Header) (token string, sent bool) {
 	return api.BearerToken(h)
 }
 
-// Names returns the secret, the folder or the mount that a request to a KV engine names.
+// ParsePath returns the secret, the folder or the mount that a request to a KV engine names.
 func (*Protocol) Names(c *api.Call) (dsv.Path, error) {
 	t := requestTarget(c.R)
 	if c.Route.Pattern == kv1 {
@@ -90,7 +90,7 @@ type call struct {
 // handler adapts handle to the pipeline.
 func (p *Protocol) handler(handle func(*call) error) func(*api.Call) error {
 	return func(request *api.Call) error {
-		// A client that asks for wrapping may pass the answer on, so it must not get a value or a token.
+		// A client that asks for wrapping may pass the response on, so it must not get a value or a token.
 		if ttl := request.Header("X-Vault-Wrap-Ttl"); ttl != "" && ttl != "0" && ttl != "0s" {
 			return invalid("DSV has no response wrapping: send the request without X-Vault-Wrap-TTL")
 		}

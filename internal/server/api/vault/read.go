@@ -15,7 +15,7 @@ type versionState struct {
 	Destroyed bool   `json:"destroyed"`
 }
 
-// versionInfo is a version in the answer to a read or a write.
+// versionInfo is a version in the response to a read or a write.
 type versionInfo struct {
 	versionState
 	Version uint64            `json:"version"`
@@ -51,7 +51,7 @@ func (c *call) entry(version int) (coordinator.Entry, error) {
 	stored := e.Value
 	defer stored.Wipe()
 	e.Value = dsv.SecretOf(entryOf(stored.Reveal(), e.JSON))
-	const copies = 3 // the entry, the answer's data, and the answer
+	const copies = 3 // the entry, the response's data, and the response
 	if err := c.Hold(copies * e.Value.Len()); err != nil {
 		e.Value.Wipe()
 		return coordinator.Entry{}, err

@@ -35,8 +35,8 @@ func (p *Protocol) Resolve(c *api.Call) (*api.Route, error) {
 	return route, nil
 }
 
-// resolveLogin tells a login at NAMESPACE/auth/NAME/login from the write of an entry with that path. Mounts affect
-// no answer to a request without a valid token.
+// resolveLogin distinguishes a login at NAMESPACE/auth/NAME/login from the write of an entry with that path. Without a
+// valid token the request is always a login, so that the response reveals nothing about mounts.
 func (p *Protocol) resolveLogin(c *api.Call, scope dsv.Namespace) *api.Route {
 	text, _ := p.Token(c.R.Header)
 	if text == "" || scope.IsZero() {
@@ -54,7 +54,8 @@ func (p *Protocol) resolveLogin(c *api.Call, scope dsv.Namespace) *api.Route {
 }
 
 // kv1Mount returns the enabled mount of version 1 in which scope lies, or the zero Mount. The holders confirm the
-// answer, unless the path has another route and this node knows no such mount. So version 2 pays no round trip.
+// result, unless the path has another route and this node knows of no such mount. So requests for version 2 cost no
+// extra round trip.
 func kv1Mount(c *api.Call, scope dsv.Namespace, hasRoute bool) (dsv.Mount, error) {
 	if scope.IsZero() {
 		return dsv.Mount{}, nil
@@ -74,7 +75,7 @@ func kv1Mount(c *api.Call, scope dsv.Namespace, hasRoute bool) (dsv.Mount, error
 	return mount, nil
 }
 
-// mountScope returns the longest beginning of a path that can be a mount. It is zero if there is none.
+// mountScope returns the longest prefix of a path that can be a mount. It is zero if there is none.
 func mountScope(namespace, path string) dsv.Namespace {
 	if isBuiltIn(path) {
 		return dsv.Namespace{}

@@ -65,20 +65,20 @@ func (p *Protocol) table() []api.Route {
 		writes(post, "/v1/{mount}/destroy/*", api.Secret, auth.Destroy, onVersions(dsv.OpDestroy)),
 		writes(del, metadata, api.Secret, auth.Destroy, (*call).purge),
 
-		// Metadata. The coordinator also asks for the verb destroy where max_versions changes.
+		// Metadata. The gateway also requires the verb destroy if max_versions changes.
 		reads(get, metadata, api.Secret, auth.History, (*call).readMetadata),
 		writes(post, metadata, api.Secret, auth.Update, (*call).writeMetadata),
 		writes(patch, metadata, api.Secret, auth.Update, (*call).writeMetadata),
 		reads(get, mountConfig, api.Namespace, auth.Read|auth.List, (*call).readConfig),
 		writes(post, mountConfig, api.Namespace, auth.Update, (*call).writeConfig),
 
-		// Lists. The verb list anywhere in a folder is enough, and shows the way there.
+		// Lists. The verb list anywhere below a folder is enough, and the caller then sees the folders that lead there.
 		reads(list, metadata, api.Authenticated, auth.List, (*call).listNames),
 		reads(scan, metadata, api.Authenticated, auth.List, (*call).listNames),
 		reads(list, detailed, api.Namespace, auth.History, (*call).listDetails),
 		reads(scan, detailed, api.Namespace, auth.History, (*call).listDetails),
 
-		// Version 1. Match gives the last row, and Resolve the others.
+		// Version 1. Match selects the last row, and Resolve selects the others.
 		reads(get, kv1, api.Secret, auth.Read, (*call).readKV1),
 		orCreates(writes(post, kv1, api.Secret, auth.Update, (*call).writeKV1)),
 		writes(del, kv1, api.Secret, auth.Delete, (*call).deleteLatest),

@@ -32,7 +32,7 @@ func tokenMetadata(token dsv.Login) map[string]string {
 	return metadata
 }
 
-// ownText returns the request's token. The caller wipes it.
+// requestToken returns the request's token. The caller wipes it.
 func (c *call) ownText() dsv.Secret {
 	text, _ := c.protocol.Token(c.R.Header)
 	return dsv.SecretOf([]byte(text))
@@ -82,8 +82,8 @@ func (c *call) sendLookup(bearer coordinator.Bearer, text dsv.Secret) error {
 	return c.sendEnvelope(http.StatusOK, data, null)
 }
 
-// sendToken answers with a token, and wipes it. Each is called renewable, because some clients never replace a token
-// that is not.
+// sendToken answers with a token, and wipes it. Every token is reported as renewable, because some clients never
+// replace a token that is not.
 func (c *call) sendToken(token dsv.Login, orphan bool) error {
 	return c.sendAuth(token, orphan, true)
 }
@@ -131,8 +131,8 @@ func (c *call) createChild() error {
 	return c.sendAuth(child, false, renewable)
 }
 
-// childRoles returns the roles that a child with some policies keeps, or nil for all. Nobody who asks for fewer rights
-// may get all of the parent's.
+// childRoles returns the roles that a child with the given policies keeps, or nil for all of them. A caller who asks
+// for fewer rights must never get all of the parent's.
 func childRoles(asked []string, parent dsv.Login) ([]string, error) {
 	var kept []string
 	parentHas := func(role string) bool { return slices.Contains(parent.Roles, role) }
@@ -154,7 +154,7 @@ func childRoles(asked []string, parent dsv.Login) ([]string, error) {
 	return kept, nil
 }
 
-// checkChild refuses a request for a token that a child is not.
+// checkChild refuses the options of Vault's tokens that a child token cannot honor.
 func checkChild(body *params) error {
 	switch {
 	case body.integer("num_uses") != 0:

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-// appRoleLifetime is that of Vault's AppRoles without settings of their own, but for the shorter TTL.
+// appRoleLifetime is the default lifetime of Vault's AppRole tokens, except that the TTL is shorter.
 var appRoleLifetime = auth.Lifetime{Max: auth.DefaultChildMax}
 
 // renewSelf is POST auth/token/renew-self.
@@ -22,8 +22,8 @@ func (c *call) renewSelf() error {
 	return c.renewToken(body, dsv.TokenRef{})
 }
 
-// renewToken is POST auth/token/renew. A token with a fixed end gets the time that is left, as one of Vault's does at its
-// maximum. Clients then log in again in time.
+// renewToken is POST auth/token/renew. A token with a fixed expiry gets the time that it has left, like a Vault token
+// that has reached its maximum TTL. Clients then log in again in time.
 func (c *call) renewToken(body *params, ref dsv.TokenRef) error {
 	increment := body.duration("increment")
 	if body.err != nil {
@@ -99,8 +99,9 @@ func childLifetime(body *params) (life auth.Lifetime, renewable bool, _ error) {
 	return life, renewable, nil
 }
 
-// lifetimeFields returns what a lookup says of a token's times. A token with a fixed end does not tell its beginning, so
-// that counts from now. Clients that add creation_ttl to creation_time then get the right end.
+// lifetimeFields returns the fields of a lookup that describe a token's lifetime. A token with a fixed expiry does not
+// carry its creation time, so the current time is reported. Clients that add creation_ttl to creation_time then get the
+// right expiry.
 func lifetimeFields(bearer coordinator.Bearer, token dsv.Login) object {
 	fields := object{
 		"renewable":        token.TTL > 0 && !isChild(bearer), // sendToken has the reason.

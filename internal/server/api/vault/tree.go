@@ -34,7 +34,8 @@ func (t *tree) namespaces(root, after string) (dsv.Namespaces, error) {
 	})
 }
 
-// catchingUp makes a read that waits for the end of the log, unless an earlier one has or the log is away.
+// readAfterCatchUp makes a read that waits until this node has applied the log to its end. It reads locally if an
+// earlier read of this request has already waited, or if the log is unavailable.
 func catchingUp[T any](t *tree, read func(dsv.Consistency) (T, error)) (T, error) {
 	if t.logAway {
 		return read(dsv.Local)
@@ -117,8 +118,8 @@ type page struct {
 	limit int // 0 = all
 }
 
-// of sorts names, and returns those on the page. Escapes sort otherwise than their bytes, so the store's order
-// is of no use.
+// apply sorts names, and returns those on the page. Escaped names sort differently from unescaped ones, so the store's
+// order is of no use.
 func (p page) of(names []string) []string {
 	names = slices.DeleteFunc(names, func(name string) bool { return name <= p.after })
 	slices.Sort(names)

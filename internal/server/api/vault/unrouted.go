@@ -20,8 +20,8 @@ const (
 
 var errOtherMethod = dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, listed("unsupported operation"))
 
-// lacking explains what DSV has in place of a part of Vault. The first row whose prefix matches counts, and each
-// built-in mount has one.
+// unsupportedParts explains what DSV has in place of a part of Vault. The first row whose prefix matches counts, and
+// each built-in mount has one.
 var lacking = []struct{ prefix, reason string }{
 	{"sys/polic", "DSV has roles in place of policies: see dsvctl role, and dsvctl role import"},
 	{"sys/capabilities", "a token can ask sys/capabilities-self: see dsvctl access explain for other tokens"},
@@ -55,7 +55,7 @@ var cliVerbs = map[string]string{get: "get", post: "put", patch: "patch", del: "
 
 var slashes = regexp.MustCompile(`/{2,}`)
 
-// unrouted answers a request that matches no other route. Without a session, its answer depends on nothing but the
+// unrouted answers a request that matches no other route. Without a session, its response depends on nothing but the
 // request. With one, Resolve has confirmed that the path lies in no mount of version 1.
 func (c *call) unrouted() error {
 	path := strings.TrimPrefix(c.R.URL.Path, prefix)
@@ -95,7 +95,7 @@ func (c *call) unrouted() error {
 		"or record a mount of version 1 with dsvctl mount create MOUNT --kv-version 1 --adopt", path, onlyKV))
 }
 
-// lackingAt returns what DSV has in place of the part of Vault that a path names, or "" if it names none.
+// unsupportedReason returns what DSV has in place of the part of Vault that a path names, or "" if it names none.
 func lackingAt(path string) string {
 	_, builtIn := cutNamespace(path)
 	for _, part := range lacking {
@@ -109,8 +109,8 @@ func lackingAt(path string) string {
 	return ""
 }
 
-// asksOtherEngine reports whether a read is one like database/creds/ROLE, into which a template has put data/
-// because every unrecorded mount is told as a KV engine.
+// targetsOtherEngine reports whether a read is meant for another engine, like database/creds/ROLE. A template inserts
+// data/ into such a path, because every unrecorded mount is reported as a KV engine.
 func (c *call) asksOtherEngine() bool {
 	t := requestTarget(c.R)
 	engine := t.mount[strings.LastIndexByte(t.mount, '/')+1:]

@@ -43,7 +43,7 @@ func onVersions(kind dsv.OpKind) func(*call) error {
 			return body.err
 		case len(named) == 0:
 			return errNone
-		case len(versions) == 0: // To the coordinator, an empty list would mean the last version.
+		case len(versions) == 0: // To the gateway, an empty list would mean the last version.
 			return c.done()
 		}
 		slices.Sort(versions)
@@ -51,7 +51,7 @@ func onVersions(kind dsv.OpKind) func(*call) error {
 	}
 }
 
-// ensure applies an operation for which a missing secret is no error.
+// writeIgnoringMissing applies an operation for which a missing secret is no error.
 func (c *call) ensure(op dsv.Op) error {
 	written, err := c.write(op)
 	if err != nil && !isAbsent(err) {

@@ -90,7 +90,7 @@ func (c *call) put(data node, cas *uint64) error {
 	return err
 }
 
-// store writes an entry as a new version, and answers with that version. A plain secret stays plain if it can.
+// writeVersion writes an entry as a new version, and answers with that version. A plain secret stays plain if it can.
 func (c *call) store(op dsv.Op, entry node) error {
 	op.JSON = true
 	op.Force = true
@@ -132,8 +132,8 @@ func (c *call) store(op dsv.Op, entry node) error {
 	})
 }
 
-// warnOfFallback says if a secret lies beside recorded mounts with a slash, and in none. That is where a mistyped mount
-// leads, and its client drops the mistyped part before it writes.
+// warnIfOutsideMounts warns if a secret lies in no recorded mount, although its first segment has recorded mounts below
+// it. A mistyped mount leads there, because the client drops the mistyped part before it writes.
 func (c *call) warnOfFallback() {
 	if mount, err := c.Gateway.Mounts.AppliedMount(c.Path.NS); err != nil || mount.Path != "" {
 		return
@@ -146,7 +146,7 @@ func (c *call) warnOfFallback() {
 	}
 }
 
-// warnOfDroppedDates names the dates that the version before had, and that nothing has given the new one.
+// warnOfDroppedDates warns if the previous version had an expiry or a due date, and the new one has none.
 func (c *call) warnOfDroppedDates(written dsv.Written) {
 	if old := written.Replaced.Expires; old.After(time.Now()) && written.Expires.IsZero() {
 		c.warn("The version before was to expire at " + timestamp(old) + ". This one does not expire.")
@@ -157,14 +157,14 @@ func (c *call) warnOfDroppedDates(written dsv.Written) {
 }
 
 // patchData is PATCH {mount}/data/*. No node holds a value, so a patch is a read and a conditional write. If another
-// write comes between the two, it begins again.
+// write comes between the two, the patch is retried.
 func (c *call) patchData() error {
 	const maxPause = 200 * time.Millisecond
 	changes, cas, err := c.readEntry()
 	if err != nil {
 		return err
 	}
-	// The last attempt keeps a quarter of the time, so that contention does not end in an unknown outcome.
+	// No attempt starts in the last quarter of the time, so that contention does not end in an unknown outcome.
 	deadline, _ := c.Context().Deadline()
 	reserve := time.Until(deadline) / 4
 	for pause := 5 * time.Millisecond; time.Until(deadline) > reserve; pause = min(2*pause, maxPause) {
@@ -191,7 +191,7 @@ func (c *call) tryPatch(changes node, cas *uint64) (overtaken bool, err error) {
 	case err != nil:
 		return false, err
 	case cas == nil && (e.Limits.CASRequired || inherited.CASRequired):
-		// The log would take the condition below for the client's.
+		// The patch's own IfVersion below would otherwise satisfy the requirement in the client's place.
 		return false, errCASRequired
 	case cas != nil && *cas != version:
 		return false, errCASMismatch
