@@ -17,7 +17,7 @@ import (
 // maxExplained is how many bindings a refusal names.
 const maxExplained = 3
 
-// candidate is a binding whose issuer has signed a JWT, with its verdict on that JWT.
+// candidate is a binding whose issuer has signed a JWT, with the result of checking that JWT's claims.
 type candidate struct {
 	verdict
 	issuer  *auth.Issuer
@@ -28,18 +28,20 @@ type candidate struct {
 // admitted is the bindings that admit a JWT, in the order of their ids.
 type admitted []candidate
 
-// applicant is who asks for a pass.
+// applicant is a client that asks for a pass.
 type applicant struct {
 	jwt      *jwt.Token
 	issuer   *auth.Issuer // nil unless the login names one
 	binding  string       // "" unless the login names one
 	endToEnd bool
-	// signedBy returns the key of an issuer under which the applicant has the JWT's signature.
+	// signedBy returns the issuer's key that has signed the JWT. It fails unless the applicant has shown that
+	// signature, or proved that it has it.
 	signedBy func(*auth.Issuer) (*jwt.Key, error)
 }
 
-// admit returns the bindings that admit a JWT. Bindings are looked at only once the signature is verified, so a
-// stranger to the issuer learns nothing of them. With an error, it returns one candidate, filled as far as it is known.
+// admit returns the bindings that admit a JWT. It checks bindings only after it has verified the signature, so a client
+// without a JWT from the issuer learns nothing about them. With an error, it returns one candidate, filled in as far as
+// it is known.
 func (s *Service) admit(policy *auth.Policy, a applicant) (admitted, error) {
 	t := a.jwt
 	bindingName := a.binding
@@ -83,13 +85,13 @@ func (s *Service) admit(policy *auth.Policy, a applicant) (admitted, error) {
 	return chosen, checkLogout(policy, chosen[0].issuer, chosen[0].name, t, time.Now())
 }
 
-// mainFailure returns the index of the error to report if all issuers have failed. One that could not be checked may be
-// the right one, so it comes first.
+// mainFailure returns the index of the error to report if all issuers have failed. It prefers an issuer that could not
+// be checked, because that may be the right one.
 func mainFailure(errs []error) int {
 	return max(0, slices.IndexFunc(errs, func(err error) bool { return dsv.CodeOf(err) != dsv.CodeLoginRefused }))
 }
 
-// issuerNamed returns nil for the empty name.
+// issuerNamed returns the issuer with the given name, or nil if the name is empty.
 func issuerNamed(policy *auth.Policy, name string) (*auth.Issuer, error) {
 	named := policy.IssuerNamed(name)
 	if named == nil && name != "" {
@@ -98,7 +100,7 @@ func issuerNamed(policy *auth.Policy, name string) (*auth.Issuer, error) {
 	return named, nil
 }
 
-// issuers returns those of issuersFor that serve the applicant's mode.
+// issuers returns the result of issuersFor, narrowed to the issuers of the applicant's mode: end-to-end or ordinary.
 func (a applicant) issuers(policy *auth.Policy) ([]*auth.Issuer, error) {
 	all, err := issuersFor(a.issuer, policy, a.jwt)
 	if err != nil {
@@ -144,8 +146,8 @@ func errNoBinding(issuer *auth.Issuer, name string) error {
 	return refusal(dsv.ReasonUnknownBinding, "the issuer %s has no binding %.64q: see dsvctl binding list", issuer.Name, name)
 }
 
-// choose returns the candidates without faults. If all have faults, it returns those of the closest ones. unnamed would
-// admit the JWT if the login named them.
+// choose returns the candidates without faults. If there are none, the error has the faults of the closest candidates.
+// unnamed are the bindings that would admit the JWT if the login named them.
 func choose(candidates, unnamed []candidate, t *jwt.Token, level uint32) (admitted, error) {
 	admitting := admitted(lists.Pick(candidates, func(c candidate) (candidate, bool) { return c, len(c.faults) == 0 }))
 	if len(admitting) > 0 {
@@ -177,7 +179,7 @@ func choose(candidates, unnamed []candidate, t *jwt.Token, level uint32) (admitt
 	return explained[:1], dsv.LoginRefused(faults[0], faults[1:]...)
 }
 
-// closest returns a few of the candidates of which a JWT misses the fewest conditions.
+// closest returns up to maxExplained of the candidates with the fewest unmet conditions.
 func closest(candidates []candidate, t *jwt.Token) []candidate {
 	if len(candidates) == 0 {
 		return nil
@@ -228,7 +230,7 @@ func (a admitted) describe() dsv.Login {
 	return l
 }
 
-// describePass returns what does not depend on the key and the end of a pass.
+// describePass returns the fields of a login's result that depend on neither the key nor the expiry of the pass.
 func describePass(settings *auth.TokenSet, terms auth.Terms, pass *auth.Pass, t *jwt.Token) dsv.Login {
 	caller := terms.Caller(settings, auth.NewChain(auth.Chain{Pass: pass}))
 	return dsv.Login{

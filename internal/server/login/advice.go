@@ -8,7 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/jwt"
 )
 
-// adviceFor returns the way on for a claim that a binding refuses. It tells none of the values that the binding expects.
+// adviceFor returns advice on how to fix a claim that a binding refuses. It reveals none of the values that the binding
+// expects.
 func adviceFor(binding *auth.Binding, e *auth.ClaimError, t *jwt.Token) string {
 	missing := len(e.Got) == 0
 	pointer := "/" + strings.ReplaceAll(e.Claim, ".", "/")

@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// Child returns the text and the chain of a new child of an authenticated token. It asks no other node.
+// Child returns the text and the chain of a new child of an authenticated token. It contacts no other node.
 func (s *Service) Child(parent *auth.Signer, link auth.Link) (dsv.Secret, *auth.Chain, error) {
 	restore, err := s.lastRestore()
 	if err != nil {
@@ -24,8 +24,8 @@ func (s *Service) Child(parent *auth.Signer, link auth.Link) (dsv.Secret, *auth.
 	return chain.Text(secret, s.member.Quorum.K), chain, nil
 }
 
-// withoutDeadEndorsements drops the signatures of replaced stores. A text that has room for only some signatures
-// could otherwise keep those, and lose the ones that count.
+// withoutStaleEndorsements drops the signatures of stores that have been replaced. A token's text has room for only
+// some signatures, and could otherwise keep the stale ones and lose those that count.
 func (s *Service) withoutDeadEndorsements(chain auth.Chain) *auth.Chain {
 	stores := s.parts.SettledStores()
 	pass := chain.Pass.Bytes()

@@ -32,14 +32,14 @@ func checkOrigin(issuer *auth.Issuer, t *jwt.Token) error {
 	})
 }
 
-// verdict is what a binding makes of a JWT.
+// claimsResult is the result of checking a JWT's claims against one binding.
 type verdict struct {
 	name   string      // of the caller
 	values []string    // of the binding's variables
 	faults []dsv.Fault // the reasons for which the binding does not admit the JWT
 }
 
-// checkClaims returns the verdict of a binding on a JWT at a time.
+// checkClaims checks a JWT's times and claims against a binding, as of now.
 func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding, t *jwt.Token, now time.Time) verdict {
 	v := verdict{faults: t.CheckTimes(now, binding.AgeLimit(issuer))}
 	var err error

@@ -18,14 +18,15 @@ import (
 const maxProving = 2
 
 // Direct is a member's part in the login of an end-to-end client, which does the work of the gateway itself. Anybody
-// can be that client, so no step looks at a binding before it has verified a proof.
+// can be that client, so no step checks a binding before it has verified a proof.
 type Direct struct {
 	s       *Service
 	key     ed25519.PublicKey
 	address string
 }
 
-// Direct returns this node as it serves a connection from an address, on which the client has proved to have a key.
+// Direct returns this node's part in a login on one direct connection. The client at address has proved that it has the
+// private half of key.
 func (s *Service) Direct(key ed25519.PublicKey, address string) Direct {
 	return Direct{s, key, address}
 }
@@ -67,7 +68,7 @@ func (d Direct) Terms(ctx context.Context, q direct.Login) (direct.LoginTerms, e
 		return direct.LoginTerms{Login: bindings.describe()}, withoutClock(err)
 	}
 	pass := bindings.pass(settings.Revision(), [ed25519.PublicKeySize]byte{})
-	pass.EndMicros = 1 // A pass without any end is malformed.
+	pass.EndMicros = 1 // A pass without an expiry is malformed, so this is a placeholder.
 	stores := map[dsv.NodeID][]byte{}
 	for member, store := range d.s.parts.SettledStores() {
 		stores[member] = store[:]
@@ -115,7 +116,7 @@ func (d Direct) Endorse(ctx context.Context, q direct.Login) (signature []byte, 
 	return d.s.identity.Endorse(q.Pass), describePass(settings, terms, pass, a.jwt), nil
 }
 
-// applicant reads a request whose proof counts only if it was made for boundTo.
+// applicant parses a login request. Its proof of the JWT's signature is accepted only if it was made for boundTo.
 func (d Direct) applicant(ctx context.Context, policy *auth.Policy, q direct.Login, boundTo []byte) (applicant, error) {
 	name, binding := auth.LoginNames(q.Issuer, q.Binding, func(name string) bool { return policy.IssuerNamed(name) != nil })
 	named, err := issuerNamed(policy, name)
@@ -144,14 +145,15 @@ func (d Direct) applicant(ctx context.Context, policy *auth.Policy, q direct.Log
 	return applicant{jwt: t, issuer: named, binding: binding, endToEnd: true, signedBy: signedBy}, nil
 }
 
-// clockless has texts for the reasons of [jwt.Token.CheckTimes], whose own say how far a time lies from now.
+// fixedTimeTexts replaces the texts of [jwt.Token.CheckTimes], which say how far a time is from this node's clock.
 var clockless = map[dsv.Code]string{
 	dsv.ReasonExpired:     "the JWT has expired: get a new one",
 	dsv.ReasonNotYetValid: "the JWT is not valid yet: compare the clocks of issuer and nodes",
 	dsv.ReasonTooOld:      "the JWT was issued longer ago than the binding allows: get a new one",
 }
 
-// withoutClock words a refusal alike at members whose clocks differ, since the client believes only k equal ones.
+// withFixedTimeTexts makes a refusal identical on members whose clocks differ, because the client believes a refusal
+// only if k members send the same one.
 func withoutClock(err error) error {
 	if dsv.CodeOf(err) != dsv.CodeLoginRefused {
 		return err

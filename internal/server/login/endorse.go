@@ -14,8 +14,8 @@ import (
 // maxEndorsing is how many proofs of one gateway a member verifies at a time.
 const maxEndorsing = 2
 
-// Endorse signs a pass for a gateway that proves to have a JWT for it. It checks everything again, by this node's
-// own settings, clock and copy of the issuer's keys.
+// Endorse signs a pass for a gateway that proves that it has a JWT for it. It trusts none of the gateway's checks, and
+// repeats them with this node's own settings, clock and copy of the issuer's keys.
 func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endorse) (*wire.Endorsement, error) {
 	pass, err := auth.ParsePass(q.GetPass())
 	if err != nil {
@@ -57,7 +57,7 @@ func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endor
 
 var errTermsChanged = refusal(dsv.ReasonUnknownBinding, "the binding, its issuer or its role has changed")
 
-// termsOf returns the settings of a pass that is to be endorsed.
+// termsOf returns the issuer and the bindings of a pass that is to be endorsed.
 func (s *Service) termsOf(settings *auth.TokenSet, pass *auth.Pass) (auth.Terms, error) {
 	terms, ok := settings.TermsOf(pass)
 	if !ok {
@@ -69,7 +69,7 @@ func (s *Service) termsOf(settings *auth.TokenSet, pass *auth.Pass) (auth.Terms,
 	return terms, nil
 }
 
-// checkPass returns nil if a JWT entitles to a pass, provided that its issuer has signed it.
+// checkPass returns nil if a JWT entitles its bearer to a pass, provided that its issuer has signed it.
 func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.Token, now time.Time) error {
 	if err := checkOrigin(terms.Issuer, t); err != nil {
 		return err

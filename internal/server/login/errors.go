@@ -13,10 +13,11 @@ var (
 	// errUnendorsed is no refusal, because this node may not have read the JOIN of a signer yet.
 	errUnendorsed = unavailable("too few nodes have signed the token, as far as this node has read the log")
 
-	// errLapsed is no refusal either, because this node may have missed a renewal.
+	// errMaybeExpired is no refusal either, because this node may have missed a renewal.
 	errLapsed = unavailable("the token has expired, as far as this node knows its renewals")
 
-	// errTooEarly keeps notes out of the store that the release before could not read after a rollback.
+	// errLevelTooLow refuses a token that needs a higher format level than the cluster has. The previous release could
+	// not read such a token's notes from the store after a rollback.
 	errTooEarly = unavailable("this kind of token needs level 6, which is not enabled as far as this node has read the log")
 
 	errBusy = &dsv.Error{

@@ -21,8 +21,9 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// maxExposures is the number of rows from which only static tokens get another. Callers can make any number of the
-// other credentials. Copies are counted apart, so that no member can crowd out what this node sees itself.
+// maxExposures limits the stored exposures, because callers can create any number of passes, children and JWTs. Static
+// tokens are exempt. Exposures copied from other members are counted separately, so that no member can crowd out those
+// that this node sees itself.
 const maxExposures = 256
 
 // maxExposureRow bounds the bytes of a row that another member offers.
@@ -44,7 +45,7 @@ type exposure struct {
 	chain *auth.Chain
 }
 
-// remedy returns the command that ends the credential. It also identifies the exposure.
+// remedy returns the command that revokes the credential. It also identifies the exposure.
 func (e exposure) remedy() string {
 	switch {
 	case e.chain != nil:
@@ -114,7 +115,7 @@ func (x *exposures) all() map[string]exposure {
 	return all
 }
 
-// NoteExposedToken raises a finding for an authenticated end-to-end token whose text this node has got.
+// ReportExposedToken raises a finding for an authenticated end-to-end token whose text was sent to this node.
 func (s *Service) NoteExposedToken(ctx context.Context, caller *auth.Caller, signer *auth.Signer) {
 	if chain := signer.Chain; chain != nil {
 		s.noteExposure(ctx, exposure{Name: caller.Name, Chain: []byte(chain.Encoded()), chain: chain})
@@ -123,8 +124,8 @@ func (s *Service) NoteExposedToken(ctx context.Context, caller *auth.Caller, sig
 	s.noteExposure(ctx, exposure{Name: caller.Name, Token: signer.ID, EndMicros: caller.ExpiresMicros})
 }
 
-// NoteExposedJWT raises a finding for a genuine JWT of an end-to-end issuer that this node has got. It lasts until the
-// given time, or until a later logout of the name.
+// ReportExposedJWT raises a finding for a genuine JWT of an end-to-end issuer that was sent to this node. The finding
+// lasts until the given time, or until a later logout of the name.
 func (s *Service) NoteExposedJWT(ctx context.Context, issuer, name string, until time.Time) {
 	s.noteExposure(ctx, exposure{Name: name, Issuer: issuer, EndMicros: until.UnixMicro()})
 }
@@ -143,7 +144,8 @@ func (s *Service) noteExposure(ctx context.Context, e exposure) {
 	}
 }
 
-// copyExposures stores what is new among the exposures in another member's list. They carry no proof, since they only warn.
+// copyExposures stores what is new among the exposures in another member's list. Exposures need no proof, because they
+// only cause a warning.
 func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error {
 	if len(page.GetExposures()) == 0 {
 		return nil
@@ -160,7 +162,7 @@ func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error 
 			continue
 		}
 		e.Copied = true
-		e.SeenMicros = min(e.SeenMicros, time.Now().UnixMicro()) // The next logout must end it.
+		e.SeenMicros = min(e.SeenMicros, time.Now().UnixMicro()) // Otherwise the next logout would not clear it.
 		if s.hasEnded(e) || !s.wantsExposure(e) {
 			continue
 		}
@@ -172,7 +174,7 @@ func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error 
 	return nil
 }
 
-// wantsExposure reports whether an exposure adds to what this node knows, and has room.
+// shouldStoreExposure reports whether an exposure adds to what this node knows, and fits within maxExposures.
 func (s *Service) wantsExposure(e exposure) bool {
 	all := s.exposed.all()
 	if earlier, known := all[string(e.key())]; known {
@@ -182,7 +184,8 @@ func (s *Service) wantsExposure(e exposure) bool {
 	return e.Token != "" || len(all) < maxExposures
 }
 
-// hasEnded reports whether an exposed credential has expired or was revoked. A node that doubts its settings cannot tell.
+// isExpiredOrRevoked reports whether an exposed credential has expired or was revoked. While this node cannot rely on
+// its settings, it checks only the stored expiry.
 func (s *Service) hasEnded(e exposure) bool {
 	switch {
 	case e.EndMicros != 0 && time.Now().UnixMicro() >= e.EndMicros:
@@ -200,7 +203,7 @@ func (s *Service) hasEnded(e exposure) bool {
 	return !s.parts.Tokens().Has(e.Token)
 }
 
-// Exposed returns a finding for each end-to-end credential that a gateway has seen and that still counts.
+// Exposed returns a finding for each end-to-end credential that a gateway has seen and that is still valid.
 func (s *Service) Exposed() (found []*health.Finding) {
 	all := s.exposed.all()
 	for _, key := range slices.Sorted(maps.Keys(all)) {
@@ -213,7 +216,7 @@ func (s *Service) Exposed() (found []*health.Finding) {
 	return found
 }
 
-// sweepExposures deletes the rows of credentials that have ended.
+// gcExposures deletes the rows of credentials that have expired or were revoked.
 func (s *Service) sweepExposures(ctx context.Context) error {
 	s.exposed.writing.Lock()
 	defer s.exposed.writing.Unlock()

@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/server/health"
 )
 
-// Finding returns the warning about issuers whose keys this node cannot get, or nil. Its cause is in words that follow
-// the node's name.
+// Finding returns the warning about issuers whose keys this node cannot get, or nil. Its text is worded to follow the
+// node's name.
 func (s *Service) Finding() *health.Finding {
 	failures := s.keys.failures()
 	if len(failures) == 0 {

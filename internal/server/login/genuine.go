@@ -4,9 +4,9 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// IsGenuine reports whether this cluster has once issued a token, whether or not it still counts. staticKey
-// is the public key of the static token at its root, if it has no pass. A pass is genuine while k of its signers have
-// the stores with which they have signed it or its last renewal.
+// WasIssued reports whether this cluster once issued a token, whether or not it is still valid. staticKey is the public
+// key of the static token at its root, if it has no pass. A pass is recognized as long as k of its signers still have
+// the stores with which they signed it or its last renewal.
 func (s *Service) IsGenuine(signer *auth.Signer, staticKey []byte) bool {
 	rootKey := staticKey
 	if chain := signer.Chain; chain != nil && chain.Pass != nil {

@@ -67,7 +67,7 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	return l, nil
 }
 
-// verifier returns applicant.signedBy for a JWT that this node has whole.
+// verifier returns applicant.signedBy for a JWT that this node has received with its signature.
 func (s *Service) verifier(ctx context.Context, t *jwt.Token, signature dsv.Secret) func(*auth.Issuer) (*jwt.Key, error) {
 	return func(issuer *auth.Issuer) (*jwt.Key, error) {
 		return s.keys.find(ctx, issuer, t, func(k *jwt.Key) bool { return k.Verify(t, signature) })
@@ -95,8 +95,8 @@ func (s *Service) collectEndorsements(
 	})
 }
 
-// Lifetime returns Expires and TTL of a [dsv.Login]. A token that ends has at least a second left, since clients
-// take 0 for no end, or log in again without a pause.
+// ExpiryAndTTL returns Expires and TTL of a [dsv.Login]. The TTL of a token that expires is at least one second,
+// because clients take 0 to mean "never expires", or else log in again in a tight loop.
 func Lifetime(endMicros int64) (expires dsv.Time, ttl int64) {
 	if endMicros == 0 {
 		return dsv.Time{}, 0

@@ -23,11 +23,12 @@ import (
 )
 
 const (
-	// refreshEvery is how long a key still counts after its issuer has withdrawn it.
+	// refreshInterval is how often an issuer's keys are fetched, and so how long a withdrawn key is still accepted.
 	refreshEvery = 5 * time.Minute
-	// fetchPause is the least time between two fetches from one issuer, since anybody can show an unknown key id.
+	// minFetchInterval is the least time between two fetches from one issuer. It is needed because anybody can trigger
+	// a fetch with an unknown key id.
 	fetchPause = 10 * time.Second
-	// fetchPatience is how long after its start logins wait for a fetch. It goes on without them.
+	// fetchWaitTimeout is how long logins wait for a fetch, counted from its start. The fetch continues without them.
 	fetchPatience = 2 * time.Second
 )
 
@@ -49,8 +50,8 @@ type keyring struct {
 	sources map[sourceID]*keySource
 }
 
-// sourceID identifies one revision of an issuer. It covers the content too, because a rebuilt log can give up a
-// revision and use its number again.
+// sourceID identifies one revision of an issuer. It covers the content too, because a rebuilt log can lose a revision
+// and reuse its number.
 type sourceID = [sha256.Size]byte
 
 func sourceOf(i *auth.Issuer) sourceID {
@@ -63,7 +64,7 @@ type keySource struct {
 	stored   []byte        // the text in the store
 	set      *jwt.KeySet   // nil until a good set was read
 	err      error         // why set may be outdated
-	began    time.Time     // the last fetch
+	began    time.Time     // when the last fetch started
 	fetching chan struct{} // is closed when the running fetch ends; nil if none runs
 }
 
@@ -90,8 +91,8 @@ func (r *keyring) load(tx store.Txn) error {
 	})
 }
 
-// find returns the issuer's key that fits a JWT and that signed accepts. If there is none, it asks the issuer for
-// newer keys, unless it has just done so. The error is a refusal, or KindUnavailable if the issuer cannot be asked.
+// find returns the issuer's key for which signed returns true. If there is none, it fetches the issuer's keys again,
+// unless it has just done so. The error is a refusal, or KindUnavailable if the issuer cannot be asked.
 func (r *keyring) find(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, signed func(*jwt.Key) bool) (*jwt.Key, error) {
 	source := r.source(issuer)
 	before, _ := r.current(source)
@@ -129,7 +130,8 @@ func (r *keyring) byFingerprint(ctx context.Context, issuer *auth.Issuer, t *jwt
 	return r.find(ctx, issuer, t, func(k *jwt.Key) bool { return k.Fits(t) && bytes.Equal(k.Fingerprint[:], fingerprint) })
 }
 
-// fitting is find for all keys that fit a JWT. With refetch it asks for newer keys even if some fit.
+// matchingKeys is like find, but returns all keys that match the JWT's header. With refetch it fetches the keys again
+// even if some match.
 func (r *keyring) fitting(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, refetch bool) ([]*jwt.Key, error) {
 	_, err := r.find(ctx, issuer, t, func(k *jwt.Key) bool { return !refetch && k.Fits(t) })
 	set, _ := r.current(r.source(issuer))
@@ -169,7 +171,7 @@ func (r *keyring) source(issuer *auth.Issuer) *keySource {
 	return source
 }
 
-// current returns the keys of a source, which may be nil, and why there may be newer ones.
+// current returns the keys of a source, which may be nil, and an error if they may be outdated.
 func (r *keyring) current(source *keySource) (*jwt.KeySet, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -179,7 +181,7 @@ func (r *keyring) current(source *keySource) (*jwt.KeySet, error) {
 	return source.set, source.err
 }
 
-// refresh starts a fetch, unless one runs or began less than pause ago. done is nil if none runs.
+// refresh starts a fetch, unless one runs or began less than minInterval ago. done is nil if none runs.
 func (r *keyring) refresh(issuer *auth.Issuer, source *keySource, pause time.Duration) (done <-chan struct{}, began time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -226,7 +228,8 @@ func (r *keyring) save(ctx context.Context, issuer *auth.Issuer, text []byte) bo
 	return err == nil
 }
 
-// parseKeySet reads the keys of an issuer. SPIFFE marks them in a bundle, but not behind OIDC discovery.
+// parseKeySet reads the keys of an issuer. In a SPIFFE bundle the keys for JWTs have the use jwt-svid, but with OIDC
+// discovery they are ordinary signature keys.
 func parseKeySet(issuer *auth.Issuer, text []byte) (*jwt.KeySet, error) {
 	use := jwt.UseSignature
 	if issuer.Kind == dsv.IssuerSPIFFE && issuer.DiscoveryURL == "" {
@@ -274,14 +277,14 @@ func (r *keyring) prune() (inUse map[*auth.Issuer]*keySource, dropped [][]byte) 
 	return inUse, dropped
 }
 
-// keyFailure is a failed try to get the keys of an issuer.
+// keyFailure is a failed attempt to fetch the keys of an issuer.
 type keyFailure struct {
 	issuer  string
 	err     error
-	hasKeys bool // from an earlier try
+	hasKeys bool // from an earlier attempt
 }
 
-// failures returns the current issuers whose keys could not be got at the last try.
+// failures returns the current issuers whose keys could not be fetched at the last attempt.
 func (r *keyring) failures() (failures []keyFailure) {
 	for _, issuer := range r.parts.Tokens().Policy().Issuers() {
 		id := sourceOf(issuer)

@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/jwt"
 )
 
-// undatedFor is how long after a logout the JWTs that do not tell their age are refused. There has to be an end, since
-// a logout cannot be deleted.
+// undatedRefusalPeriod is how long after a logout a JWT without the claim iat is refused. The period must be finite,
+// because a logout cannot be deleted.
 const undatedFor = 24 * time.Hour
 
 // checkLogout refuses a JWT that may have been issued before the last logout of its caller.

@@ -11,8 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/jwt"
 )
 
-// checkMode refuses a JWT unless its issuer is of the mode of the login. A gateway may have seen a JWT that has a second
-// audience, so an end-to-end issuer refuses that too.
+// checkMode refuses a JWT unless its issuer and the login are both end-to-end or both ordinary. An end-to-end issuer
+// also refuses a JWT with a second audience, because a gateway may have seen that JWT.
 func checkMode(issuer *auth.Issuer, t *jwt.Token, endToEnd bool) error {
 	switch {
 	case issuer.EndToEnd && !endToEnd:
@@ -53,8 +53,8 @@ func (s *Service) RefuseEndToEndJWT(ctx context.Context, text dsv.Secret) (refus
 	return refused
 }
 
-// noteExposedCallers notes each name under which a genuine JWT could log in, for as long as such a login could last.
-// One that no binding admits is left out, since any stranger can get such a JWT from a public issuer.
+// reportExposedCallers reports each name under which a genuine JWT could log in, for as long as such a login could
+// last. It ignores a JWT that no binding admits, because anybody can get one from a public issuer.
 func (s *Service) noteExposedCallers(ctx context.Context, issuer *auth.Issuer, t *jwt.Token) {
 	expires, limited := t.Expires()
 	if !limited || time.Since(expires) >= jwt.Leeway {

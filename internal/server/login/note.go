@@ -11,8 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// note says what has become of the token of a chain: it was revoked, or renewed, or both. It also has the renewals of
-// the token's ancestors, so that a member can judge it without any other note.
+// note is a signed statement that a pass or a child token was revoked, renewed, or both. It also carries the renewals
+// of the token's ancestors, so that a member can verify it without any other note.
 type note struct {
 	chain      *auth.Chain
 	revocation []byte         // a signature, or empty
@@ -62,7 +62,7 @@ func (n note) message() *wire.Note {
 }
 
 // rows returns one row for the revocation and one for each renewal. Their keys differ, so concurrent writes can neither
-// undo a revocation nor bring an earlier end back.
+// undo a revocation nor bring back an earlier expiry.
 func (n note) rows() (rows []store.Row) {
 	if n.revokes() {
 		part := note{chain: n.chain, revocation: n.revocation}
@@ -75,8 +75,8 @@ func (n note) rows() (rows []store.Row) {
 	return rows
 }
 
-// horizon returns until when a token could count if it had one more renewal than this node knows of. Its notes stay that
-// long. renewedMicros is the end of its last known renewal, or 0.
+// horizon returns the time until which a token could be valid if it had one more renewal than this node knows of. Its
+// notes are kept that long. renewedMicros is the expiry of its last known renewal, or 0.
 func horizon(token auth.Link, renewedMicros int64) int64 {
 	if !token.Lease.Renewable() {
 		return token.EndMicros

@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// How many revoked tokens may have notes, and apart from those how many renewed ones. With fixed tokens of an hour, one
-// caller can revoke 27 a second.
+// These limit how many revoked tokens may have notes, and separately how many renewed ones. With non-renewable tokens
+// that last an hour, one caller can revoke 27 a second.
 const (
 	maxNotesOfCaller  = 100_000
 	maxNotesOfBinding = 2 * maxNotesOfCaller // A binding with a pattern admits any number of callers.
@@ -33,14 +33,14 @@ var (
 // notes is the index of the notes in the store. It numbers each change, so that other members can ask for what is new.
 type notes struct {
 	db      *replica.Database
-	process uint64 // random, and never 0: the numbers begin again at each start
+	process uint64 // random, and never 0: it identifies this run, as the numbers restart with the process
 
 	mu       sync.RWMutex
 	last     uint64       // the newest number
-	entries  []*noteEntry // by number, with the replaced ones until the next sweep
+	entries  []*noteEntry // by number, including replaced ones until the next gc
 	current  map[auth.Accessor]*noteEntry
 	held     map[quota]int
-	obsolete [][]byte // the keys of replaced renewals, for the next sweep
+	obsolete [][]byte // the keys of replaced renewals, for the next gc
 }
 
 // noteEntry is all that a node knows of one token. It is immutable.
@@ -56,14 +56,14 @@ type noteEntry struct {
 // noteState only ever grows. Its zero value is that of a token without notes.
 type noteState struct {
 	revoked       bool
-	renewedMicros int64 // the end of the newest renewal, or 0
+	renewedMicros int64 // the expiry of the newest renewal, or 0
 }
 
 func (s noteState) with(other noteState) noteState {
 	return noteState{s.revoked || other.revoked, max(s.renewedMicros, other.renewedMicros)}
 }
 
-// quota counts the revoked tokens of a caller or a root, or else the renewed ones.
+// quota identifies one counter: the revoked tokens, or else the renewed ones, of one caller or one root (see rootOf).
 type quota struct {
 	owner   string
 	revoked bool
@@ -94,7 +94,7 @@ func (ns *notes) revokesAny(accessors ...auth.Accessor) bool {
 	return slices.ContainsFunc(accessors, func(a auth.Accessor) bool { return ns.stateOf(a).revoked })
 }
 
-// endOf returns the present end of one generation of a chain.
+// expiryOf returns the current expiry of one generation of a chain, including its renewals.
 func (ns *notes) endOf(chain *auth.Chain, generation int) int64 {
 	token := chain.At(generation)
 	if !token.Lease.Renewable() {
@@ -103,7 +103,7 @@ func (ns *notes) endOf(chain *auth.Chain, generation int) int64 {
 	return max(token.EndMicros, ns.stateOf(chain.Lineage()[generation]).renewedMicros)
 }
 
-// roomToRevoke fails once the caller or the root of a chain has reached its limit.
+// checkRevocationQuota fails once the caller or the root of a chain has reached its limit.
 func (ns *notes) roomToRevoke(chain *auth.Chain) error {
 	if !ns.revokesAny(chain.Accessor()) && ns.isFull(chain, true) {
 		return errTooManyNotes
@@ -111,7 +111,8 @@ func (ns *notes) roomToRevoke(chain *auth.Chain) error {
 	return nil
 }
 
-// roomToRenew is roomToRevoke for a renewal of one generation. A token that was renewed before needs no more room.
+// checkRenewalQuota is checkRevocationQuota for a renewal of one generation. A token that was renewed before is already
+// counted.
 func (ns *notes) roomToRenew(chain *auth.Chain, generation int) error {
 	if ns.stateOf(chain.Lineage()[generation]) == (noteState{}) && ns.isFull(chain, false) {
 		return errTooManyRenewals
@@ -119,7 +120,8 @@ func (ns *notes) roomToRenew(chain *auth.Chain, generation int) error {
 	return nil
 }
 
-// isFull does not count the notes that are still on their way to the disk.
+// isFull reports whether the caller or the root of a chain has reached its limit. It does not count the notes that are
+// still being written.
 func (ns *notes) isFull(chain *auth.Chain, revoked bool) bool {
 	ns.mu.RLock()
 	defer ns.mu.RUnlock()
@@ -135,7 +137,7 @@ func rootOf(chain *auth.Chain) string {
 	return chain.RootID()
 }
 
-// index enters a durable note.
+// index adds a durably stored note to the index.
 func (ns *notes) index(n note) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
@@ -180,14 +182,14 @@ func (ns *notes) offerExposure(id auth.Accessor, row []byte) {
 	ns.enter(&noteEntry{number: ns.last, accessor: id, horizonMicros: math.MaxInt64, exposure: row})
 }
 
-// withdrawExposure lets the next sweep take an exposure off the list.
+// withdrawExposure lets the next gc remove an exposure from the list.
 func (ns *notes) withdrawExposure(id auth.Accessor) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	delete(ns.current, id)
 }
 
-// enter makes an entry the current one of its token. The caller holds ns.mu.
+// insert makes an entry the current one of its token. The caller holds ns.mu.
 func (ns *notes) enter(e *noteEntry) {
 	ns.entries = append(ns.entries, e)
 	ns.current[e.accessor] = e
@@ -206,8 +208,8 @@ func (ns *notes) charge(e *noteEntry, change int) {
 	}
 }
 
-// forget takes the tokens whose horizon lies before a time out of the index. It returns the keys of their rows, and those
-// of replaced renewals. A token's revocation comes after its renewals.
+// dropExpired removes the tokens whose horizon lies before a time from the index. It returns the keys of their rows,
+// and those of replaced renewals. The key of a token's revocation comes after those of its renewals.
 func (ns *notes) forget(beforeMicros int64) [][]byte {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
@@ -296,7 +298,8 @@ func (ns *notes) list(after *wire.NoteCursor) *wire.NoteList {
 	return page
 }
 
-// missing returns the accessors of those tokens in another member's list of which this node knows less, each once.
+// missing returns the accessors of the tokens for which another member's list has a revocation or a renewal that this
+// node lacks, each once.
 func (ns *notes) missing(page *wire.NoteList) (accessors [][]byte) {
 	wanted := map[auth.Accessor]bool{}
 	offer := func(accessor auth.Accessor, offered noteState) {

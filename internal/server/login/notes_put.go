@@ -10,7 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// spread sends a note to all members. It succeeds once all but k-1 have stored it, so that every k include one of them.
+// broadcastNote sends a note to all members. It succeeds once all but k-1 have stored it, so that any k members include
+// one that has it.
 func (s *Service) spread(ctx context.Context, n note, verb string) error {
 	request := &wire.Notes{Settings: s.parts.Tokens().Revision(), Notes: []*wire.Note{n.message()}}
 	members := s.parts.Config().Members
@@ -19,13 +20,13 @@ func (s *Service) spread(ctx context.Context, n note, verb string) error {
 		if member != s.member.Node {
 			return struct{}{}, s.peers.PutNotes(whileNeeded, member, request)
 		}
-		_, err := s.PutNotes(ctx, member, request) // This node is waited for, since the caller comes back to it.
+		_, err := s.PutNotes(ctx, member, request) // Never cut short, since the caller will come back to this node.
 		return struct{}{}, err
 	})
 	return err
 }
 
-// PutNotes verifies and stores notes. It fails unless this node goes by all of them from now on.
+// PutNotes verifies and stores notes. It succeeds only if all of them are now in effect on this node.
 func (s *Service) PutNotes(ctx context.Context, _ dsv.NodeID, q *wire.Notes) (*wire.NoteCursor, error) {
 	refused, err := s.takeNotes(ctx, q)
 	if err != nil {
@@ -37,7 +38,7 @@ func (s *Service) PutNotes(ctx context.Context, _ dsv.NodeID, q *wire.Notes) (*w
 	return s.notes.newest(), nil
 }
 
-// takeNotes stores what is genuine and new in some notes, and returns why it has refused others.
+// acceptNotes stores what is genuine and new in some notes, and returns why it has refused others.
 func (s *Service) takeNotes(ctx context.Context, q *wire.Notes) (refused []error, _ error) {
 	if err := s.parts.AwaitSettings(ctx, q.GetSettings()); err != nil {
 		return nil, err

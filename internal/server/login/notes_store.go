@@ -48,8 +48,8 @@ func (ns *notes) add(ctx context.Context, list []note) error {
 	return nil
 }
 
-// sweep drops replaced renewals, and the notes of tokens beyond their horizon. It keeps those for the leeway, in case
-// the clock is set back. A row that cannot be deleted now is found again at the next start.
+// gc deletes replaced renewals, and the notes of tokens beyond their horizon. It keeps the latter for an extra
+// jwt.Leeway, in case the clock is set back. A row that cannot be deleted now is found again at the next start.
 func (ns *notes) sweep(ctx context.Context) error {
 	expired := ns.forget(time.Now().Add(-jwt.Leeway).UnixMicro())
 	for keys := range slices.Chunk(expired, peer.MaxNotes) {
@@ -103,8 +103,8 @@ func (ns *notes) renewalsOf(accessors []auth.Accessor) (renewals []auth.Renewal,
 	return renewals, nil
 }
 
-// read returns the zero note if a sweep has taken the row. It has a transaction of its own, because an earlier one might
-// lack a row that the index has by now.
+// read returns the note in a row, or the zero note if gc has deleted the row. It has a transaction of its own, because
+// an earlier one might lack a row that the index has by now.
 func (ns *notes) read(key []byte) (note, error) {
 	return replica.Read(ns.db, func(tx store.Txn) (note, error) {
 		value, err := store.Value(tx, key)

@@ -12,13 +12,14 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// Members tell each other once a second how far their notes reach, and each fetches those that it lacks. That
+// Members send each other the cursor of their newest note once a second, and each fetches the notes that it lacks. That
 // covers a restart, an empty disk, a broken connection and a lost request alike.
 
 const (
-	// pullTimeout bounds one pull. The next one goes on where it has ended.
+	// pullTimeout bounds one pull. The next one continues where it stopped.
 	pullTimeout = 10 * time.Second
-	// retryNotesAfter is when notes that this node could not judge or had no room for are fetched again.
+	// notesRetryInterval is how long this node waits before it again fetches notes that it could not verify or had no
+	// room for.
 	retryNotesAfter = 30 * time.Second
 )
 
@@ -27,16 +28,18 @@ type noteSources struct {
 	mu      sync.Mutex
 	of      map[dsv.NodeID]noteProgress
 	pulling map[dsv.NodeID]bool
-	// readOnce has an entry for each member that was heard: whether this process has ever got to the end of its notes.
+	// readOnce has an entry for each member that has sent its cursor. It is true once this process has read that
+	// member's notes to the end.
 	readOnce map[dsv.NodeID]bool
 }
 
 type noteProgress struct {
 	cursor  *wire.NoteCursor
-	retryAt time.Time // when to begin again; zero if no note was passed over
+	retryAt time.Time // when to start over; zero if no note was skipped
 }
 
-// begin returns where to go on with a member, and false if there is nothing new or a pull runs.
+// beginPull marks a pull from a member as running, and returns where to resume. It returns false if there is nothing
+// new, or if a pull is already running.
 func (ns *noteSources) begin(member dsv.NodeID, newest *wire.NoteCursor) (noteProgress, bool) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
@@ -72,8 +75,8 @@ func (ns *noteSources) busy() bool {
 	return len(ns.pulling) > 0
 }
 
-// unread reports whether a member has notes that were never read to their end, while those of fewer than k members
-// were. Any k members have all notes, so a single one cannot keep this true.
+// lacksNotes reports whether this node has yet to read all the notes of k members, or of every member that has sent a
+// cursor if those are fewer. Any k members together have all notes, so a single member cannot keep the result true.
 func (ns *noteSources) unread(k int) bool {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
@@ -105,7 +108,8 @@ func (s *Service) GetNotes(_ context.Context, _ dsv.NodeID, q *wire.NoteList) (*
 	return &wire.Notes{Settings: s.parts.Tokens().Revision(), Notes: found}, err
 }
 
-// HeardOfNotes begins to fetch the notes of a member that this node has not seen.
+// OnNewestNote implements [peer.Logins]. It starts to fetch a member's notes in the background, if the cursor of its
+// newest note shows that this node has not seen them all.
 func (s *Service) HeardOfNotes(member dsv.NodeID, newest *wire.NoteCursor) {
 	if progress, due := s.sources.begin(member, newest); due {
 		s.tasks.Go(func() {
@@ -150,8 +154,8 @@ func (s *Service) pull(ctx context.Context, member dsv.NodeID, progress noteProg
 	}
 }
 
-// fetchNotes takes those of a member's notes that this node lacks. It reports whether it has passed over one that may
-// be accepted later.
+// fetchNotes fetches and stores those of a member's notes that this node lacks. It reports whether it has skipped one
+// that may be accepted later.
 func (s *Service) fetchNotes(ctx context.Context, member dsv.NodeID, page *wire.NoteList) (passedOver bool, _ error) {
 	mayPass := func(err error) bool { return dsv.KindOf(err) != dsv.KindUnauthenticated }
 	for missing := range slices.Chunk(s.notes.missing(page), peer.MaxNotes) {

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// graceTime is how long answers beyond the needed ones are waited for at least.
+// gracePeriod is the least time that callQuorum waits for more responses once it has a quorum.
 const graceTime = 100 * time.Millisecond
 
 // quorum says how many members have to succeed, and how many are worth a short wait.
@@ -21,8 +21,8 @@ type quorum struct {
 	verb       string // what they do, for the error
 }
 
-// askAll calls ask for all members at once, and returns between q.need and q.want results. Once it has those that it
-// needs, it waits as long again for more. ask must return when its context ends.
+// callQuorum runs call for all members concurrently, and returns between q.need and q.want results. Once it has q.need,
+// it waits for more for as long again as that took. call must return when its context is done.
 func askAll[T any](
 	ctx context.Context, members []dsv.NodeID, q quorum, ask func(context.Context, dsv.NodeID) (T, error),
 ) ([]T, error) {
@@ -64,7 +64,7 @@ func askAll[T any](
 	return results, nil
 }
 
-// missed returns the error for too few results, with the causes at the first few members.
+// shortfallError returns the error for too few results, with the causes at the first few members.
 func (q quorum) missed(have int, failures map[dsv.NodeID]error) error {
 	const maxCauses = 4
 	e := unavailable("only %d of the %d nodes that are needed could %s", have, q.need, q.verb)

@@ -13,15 +13,15 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// maxLookups is for how many tokens of one binding or static token a gateway asks the others for renewals at a time.
+// maxLookups limits a gateway's concurrent lookups of renewals, for each binding or static token.
 const maxLookups = 4
 
-// Renew moves the end of an authenticated token that has a lease, and returns the new end. increment is the time that
-// is asked for, or 0. No end ever moves back. After an error, the token has the old end or the new one.
+// Renew extends an authenticated token that has a lease, and returns its new expiry. increment is the requested
+// extension, or 0. An expiry never moves back. After an error, the token has either the old expiry or the new one.
 func (s *Service) Renew(ctx context.Context, token *auth.Signer, increment time.Duration) (endMicros int64, _ error) {
 	chain := token.Chain
 	own := len(chain.Links)
-	// A renewal that this node has is made again, since an earlier try may have reached too few members.
+	// A renewal that this node already has is repeated, because an earlier attempt may have reached too few members.
 	endMicros = max(chain.Lease().NextEnd(time.Now(), increment), s.notes.endOf(chain, own))
 	if endMicros == chain.EndMicros() {
 		return endMicros, nil
@@ -63,8 +63,8 @@ func (s *Service) withEndorsements(ctx context.Context, chain *auth.Chain, r aut
 	return r, err
 }
 
-// EndorseRenewal signs a renewal only while its token and all ancestors count at this node. So no token that has lapsed
-// or was revoked gets k endorsements.
+// EndorseRenewal signs a renewal only while its token and all ancestors are valid on this node. So no token that has
+// expired or was revoked gets k endorsements.
 func (s *Service) EndorseRenewal(ctx context.Context, _ dsv.NodeID, q *wire.Renew) (*wire.Endorsement, error) {
 	chain, err := auth.ParseChain(q.GetChain())
 	if err != nil {
@@ -86,7 +86,8 @@ func (s *Service) EndorseRenewal(ctx context.Context, _ dsv.NodeID, q *wire.Rene
 	return &wire.Endorsement{Signature: s.identity.EndorseRenewal(r.Signed(chain))}, nil
 }
 
-// checkRequest returns nil if a token has signed its renewal, and the end is at most one step ahead.
+// checkRenewalRequest returns nil if the token itself has signed its renewal, and the new expiry is no later than one
+// renewal made now could reach.
 func (s *Service) checkRequest(chain *auth.Chain, r auth.Renewal) error {
 	switch {
 	case !r.ByToken(s.member.ClusterID, chain):
@@ -97,8 +98,8 @@ func (s *Service) checkRequest(chain *auth.Chain, r auth.Renewal) error {
 	return nil
 }
 
-// checkRenewals is checkNote for a genuine chain that is not revoked. If the endorsers of a renewal have got new stores,
-// it asks for new endorsements. Otherwise a new disk could not learn of a renewal that all others go by.
+// checkRenewals is checkNote for a genuine chain that is not revoked. If the endorsers of a renewal have got new
+// stores, it asks for new endorsements. Otherwise a new disk could not learn of a renewal that all other members honor.
 func (s *Service) checkRenewals(ctx context.Context, n note) (note, error) {
 	taken := note{chain: n.chain}
 	for _, r := range n.renewals {
@@ -128,8 +129,8 @@ func (s *Service) isEndorsed(chain *auth.Chain, r auth.Renewal) bool {
 	return len(s.signersBy(s.settledNow(), hasSigned)) == s.member.Quorum.K
 }
 
-// lookUpRenewals takes the notes that at least k members have for a chain. One of any k has each renewal that has
-// succeeded, so a gateway that was away does not turn a valid token down.
+// lookUpRenewals asks at least k members for their notes on a chain, and stores them. Any k members include one that
+// has each successful renewal, so a gateway that missed a renewal does not refuse a valid token.
 func (s *Service) lookUpRenewals(ctx context.Context, chain *auth.Chain) error {
 	if _, ended := s.callerBySettings(chain, time.Now()); ended != nil || s.HasNote(chain) {
 		return nil
@@ -153,8 +154,8 @@ func (s *Service) lookUpRenewals(ctx context.Context, chain *auth.Chain) error {
 	return err
 }
 
-// lookUpAt takes some notes of a member. It fails if this node cannot take one of them yet, so that the member does not
-// count as one without a renewal.
+// lookUpAt fetches and stores the requested notes of one member. It fails if this node cannot accept one of them yet,
+// so that the member is not counted as having no renewal.
 func (s *Service) lookUpAt(ctx context.Context, member dsv.NodeID, request *wire.NoteList) error {
 	found, err := s.peers.GetNotes(ctx, member, request)
 	if err != nil {
@@ -169,8 +170,8 @@ func (s *Service) lookUpAt(ctx context.Context, member dsv.NodeID, request *wire
 	return err
 }
 
-// EndOf returns when a token ends unless it is renewed: the earliest of its own end and those of its ancestors, as far
-// as this node knows them.
+// ExpiryOf returns when a token expires unless it is renewed: the earliest of its own expiry and those of its
+// ancestors, as far as this node knows them.
 func (s *Service) EndOf(chain *auth.Chain) int64 {
 	end := chain.HardEndMicros()
 	for generation := range chain.Lineage() {

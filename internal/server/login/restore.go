@@ -5,14 +5,14 @@ import (
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
-// knownRestore is the result of control.LastRestore while the CONFIG of an epoch is in force.
+// knownRestore caches the result of control.LastRestore while the CONFIG of one epoch is active.
 type knownRestore struct {
 	epoch uint64
 	id    string
 }
 
 // lastRestore returns the id of the restore that this cluster comes from, or "". Children are signed for it, so a
-// restore ends all earlier ones. It has to, since no backup has the notes that revoke them.
+// restore invalidates all earlier ones. It has to, since no backup has the notes that revoke them.
 func (s *Service) lastRestore() (string, error) {
 	epoch := s.parts.ControlEpoch()
 	if known := s.restore.Load(); known != nil && known.epoch == epoch {

@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// Revoke ends an authenticated pass or child, and all its children. by is the token itself or its parent. It succeeds
-// once all but k-1 members have stored the note, so that every k holders or endorsers include one of them.
+// Revoke revokes an authenticated pass or child, and all its children. by is the token itself or its parent. It
+// succeeds once all but k-1 members have stored the note, so that every k holders or endorsers include one of them.
 func (s *Service) Revoke(ctx context.Context, by *auth.Signer, chain *auth.Chain) error {
 	if err := s.notes.roomToRevoke(chain); err != nil {
 		return err
@@ -21,7 +21,7 @@ func (s *Service) Revoke(ctx context.Context, by *auth.Signer, chain *auth.Chain
 		return err
 	}
 	err = s.spread(ctx, note{chain: chain, revocation: by.Revocation(chain), renewals: renewals}, "store the revocation")
-	if e := dsv.AsError(err); e != nil && e.Have > 0 { // A second try would be refused wherever the note is.
+	if e := dsv.AsError(err); e != nil && e.Have > 0 { // A retry would be refused by every node that has the note.
 		e.Kind = dsv.KindUnknownOutcome
 		e.Code = dsv.CodeOutcomeUnknown
 		e.Detail += ". The token may work until the others have fetched the revocation from those"
@@ -29,18 +29,18 @@ func (s *Service) Revoke(ctx context.Context, by *auth.Signer, chain *auth.Chain
 	return err
 }
 
-// TakeRevocation verifies and stores the note of an end-to-end client, which sends it to all members itself.
+// AcceptRevocation verifies and stores the note of an end-to-end client, which sends it to all members itself.
 func (s *Service) TakeRevocation(ctx context.Context, chain *auth.Chain, signature []byte) error {
 	n := note{chain: chain, revocation: signature}
 	_, err := s.PutNotes(ctx, s.member.Node, &wire.Notes{Notes: []*wire.Note{n.message()}})
 	return err
 }
 
-// HasNote reports whether this node has a note that revokes a token or one of its ancestors.
+// IsRevoked reports whether this node has a note that revokes a token or one of its ancestors.
 func (s *Service) HasNote(chain *auth.Chain) bool { return s.notes.revokesAny(chain.Lineage()...) }
 
-// MayBeRenewed reports whether a genuine token could still count by a renewal that this node has not seen. Such a token
-// needs a note to be revoked, even if it seems to have lapsed.
+// MayBeRenewed reports whether a genuine token could still be valid through a renewal that this node has not seen. Such
+// a token needs a note to be revoked, even if it seems to have expired.
 func (s *Service) MayBeRenewed(chain *auth.Chain) bool {
 	now := time.Now()
 	for generation := range chain.Lineage() {
@@ -54,7 +54,8 @@ func (s *Service) MayBeRenewed(chain *auth.Chain) bool {
 }
 
 // checkRevocation is checkNote for a genuine revocation. It keeps only the token's own renewal, which decides how long
-// the note stays. That needs no endorsements, since it extends nothing: their loss must not cost a revocation.
+// the note stays. That renewal needs no endorsements, because it extends nothing, and a revocation must not fail
+// because endorsers have lost their stores.
 func (s *Service) checkRevocation(n note) (note, error) {
 	own := len(n.chain.Links)
 	end := s.notes.endOf(n.chain, own)
@@ -63,7 +64,8 @@ func (s *Service) checkRevocation(n note) (note, error) {
 		if err := s.checkRequest(n.chain, r); err != nil {
 			return note{}, err
 		}
-		// The renewal of a pass replaces the one by which a new member could tell that the pass is genuine.
+		// A pass is the exception: this renewal replaces the stored one, from which a new member verifies that the pass
+		// is genuine.
 		if own == 0 && len(s.signersOf(n.chain, s.settledNow(), r)) < s.member.Quorum.K {
 			return note{}, errUnendorsed
 		}

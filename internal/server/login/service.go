@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/replica"
 )
 
-// upkeepEvery is how often what has expired is dropped, and key sets that are due are fetched.
+// upkeepInterval is how often expired tokens and notes are dropped, and key sets that are due are fetched.
 const upkeepEvery = 15 * time.Second
 
 // Config configures a Service. Dial and Logger are optional.
@@ -106,10 +106,10 @@ func (s *Service) upkeep(ctx context.Context) {
 
 // Stats says what a Service holds.
 type Stats struct {
-	Verified       int // passes and children whose signatures are remembered
+	Verified       int // passes and children whose verified signatures are cached
 	Notes          int // revocation notes
 	Renewed        int // tokens that have a renewal and are not revoked
-	FailingIssuers int // issuers whose keys could not be fetched at the last try
+	FailingIssuers int // issuers whose keys could not be fetched at the last attempt
 }
 
 // Stats returns what the service holds now.

@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// maxVerified is how many chains are remembered. Each takes about 1.5 KB.
+	// maxVerified is how many verified chains are cached. Each takes about 1.5 KB.
 	maxVerified = 16384
-	// settledFor is how long the gateway goes by one look at the stores of all partitions.
+	// settledStoresTTL is how long the gateway caches the stores that are active in all partitions.
 	settledFor = 100 * time.Millisecond
 )
 
-// verifiedChain is a chain whose signatures are genuine. It remembers no verdict: whether the signers' stores are
-// still active, and all else that can change, is looked up at each use.
+// verifiedChain is a chain whose signatures are genuine. It does not mean that the token is valid: whether the signers'
+// stores are still active, and all else that can change, is looked up at each use.
 type verifiedChain struct {
 	*auth.Chain
-	restore   string // that its links are signed for
+	restore   string // the id of the restore that its links are signed for
 	signers   []signer
 	statement atomic.Pointer[verifiedStatement] // the last one
 }
@@ -41,7 +41,7 @@ type verifiedStatement struct {
 // activeStore returns the store by which a member's signature counts, or the zero id.
 type activeStore func(member dsv.NodeID) dsv.StoreID
 
-// settledStores is a result of SettledStores, which takes too long for each request.
+// settledStores caches the result of SettledStores, which is too slow to call for each request.
 type settledStores struct {
 	of map[dsv.NodeID]dsv.StoreID
 	at time.Time
@@ -62,7 +62,7 @@ func (s *Service) Authenticate(ctx context.Context, chain *auth.Chain) (*auth.Ca
 	return caller, err
 }
 
-// authenticateAlone is Authenticate by the notes that this node has.
+// authenticateLocally is Authenticate with only the notes that this node has. It asks no other member for renewals.
 func (s *Service) authenticateAlone(ctx context.Context, chain *auth.Chain) (*auth.Caller, error) {
 	if err := s.verifySettled(chain); err != nil {
 		return nil, err
@@ -75,7 +75,9 @@ func (s *Service) authenticateAlone(ctx context.Context, chain *auth.Chain) (*au
 	return s.callerOf(chain)
 }
 
-// Judge returns the caller for whom a gateway asks this node about a partition.
+// AuthenticateStatement is a holder's check of a request that a gateway sends for a pass or a child. It verifies the
+// chain against the active stores of partition p, and that the token has signed the statement for this node's store. It
+// returns the caller.
 func (s *Service) Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller, error) {
 	v, err := s.verify(string(chain), func(member dsv.NodeID) dsv.StoreID {
 		if store := s.parts.StoreOf(p, member); !store.Ended {
@@ -130,7 +132,7 @@ func (s *Service) verifySettled(chain *auth.Chain, carried ...auth.Renewal) erro
 	return err
 }
 
-// settledNow takes a new look at the stores that are active in all partitions.
+// settledNow reads the stores that are active in all partitions, and caches them.
 func (s *Service) settledNow() activeStore {
 	stores := &settledStores{of: s.parts.SettledStores(), at: time.Now()}
 	s.settled.Store(stores)
@@ -173,7 +175,7 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 	return v, nil
 }
 
-// remembered returns a chain that was verified before and whose signers are still active, or nil.
+// cachedChain returns a chain that was verified before and whose signers are still active, or nil.
 func (s *Service) remembered(encoded string, active activeStore) *verifiedChain {
 	v, ok := s.verified.Get(encoded)
 	if !ok || !v.endorsed(s.member.Quorum.K, active) {
@@ -228,7 +230,7 @@ func (v *verifiedChain) endorsed(k int, active activeStore) bool {
 	return v.Pass == nil || len(v.signers) == k && !slices.ContainsFunc(v.signers, replaced)
 }
 
-// speaksTo reports whether the token's key has signed a statement for one of the stores.
+// hasSignedStatement reports whether the token's key has signed a statement for one of the stores.
 func (v *verifiedChain) speaksTo(cluster string, statement []byte, stores []dsv.StoreID) bool {
 	last := v.statement.Load()
 	if last != nil && last.signature == string(statement) && slices.Contains(stores, last.store) {
@@ -243,7 +245,7 @@ func (v *verifiedChain) speaksTo(cluster string, statement []byte, stores []dsv.
 	return false
 }
 
-// lags reports whether other nodes have applied records, and so maybe a JOIN, that this one is still to apply.
+// isLagging reports whether other nodes have applied log records, and so maybe a JOIN, that this node has yet to apply.
 func (s *Service) lags() bool {
 	for p := range dsv.Partition(s.parts.Count()) {
 		if s.sync.Behind(p) && !s.parts.StopOf(p).Stopped() {
