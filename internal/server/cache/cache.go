@@ -14,17 +14,17 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// MaxSilence is how long a cache may be used without word from its store.
+// MaxStaleness is how long a cache may be used after it last knew that it had all commits of its store.
 const MaxSilence = 10 * time.Second
 
-// retryPause is the pause between attempts to catch up with a store that does not answer.
+// retryInterval is the time between attempts to catch up with a store that does not answer.
 const retryPause = time.Second
 
 // Config configures a Cache. All but Store is optional.
 type Config struct {
 	Store  store.Store
 	Logger *slog.Logger
-	// MinPause and MaxPause bound the pause between reloads. The defaults are a minute and a day.
+	// MinInterval and MaxInterval bound the time between reloads. The defaults are a minute and a day.
 	MinPause, MaxPause time.Duration
 }
 
@@ -37,13 +37,13 @@ type Cache struct {
 	gapSince atomic.Pointer[time.Time] // since when the settings may lack commits, or nil
 	indexed  atomic.Bool
 
-	// lock is held to change settings, gapSince and the fields below. It is a channel, because its holder may wait
-	// for the store, and others must be able to give up.
+	// lock is held to change settings, gapSince and the fields below. It is a channel, because the goroutine that has
+	// it may wait for the store, and others must be able to give up.
 	lock chan struct{}
-	// horizon is the time, in microseconds, up to which expired tokens may have been dropped.
+	// expiredUpTo is the time, in microseconds, up to which expired tokens may have been dropped.
 	horizon int64
-	// touched has the settings that have changed since the running comparison began. It is nil if none runs, or if a
-	// gap has made it void.
+	// touched has the settings that have changed since the running comparison began. It is nil if none runs, or if
+	// missed commits have invalidated the comparison.
 	touched map[key]bool
 }
 
@@ -75,10 +75,11 @@ func Open(ctx context.Context, cfg Config) (*Cache, error) {
 	return c, nil
 }
 
-// Settings returns the newest settings. Authorize nobody by them while Silence is MaxSilence or more.
+// Settings returns the newest settings. They must not be used to authorize anybody while Staleness is MaxStaleness or
+// more.
 func (c *Cache) Settings() *auth.TokenSet { return c.settings.Load() }
 
-// Silence returns how long ago the cache last knew that it has all commits of its store.
+// Staleness returns how long ago the cache last knew that it has all commits of its store.
 func (c *Cache) Silence() time.Duration {
 	silence := c.watcher.Silence()
 	if since := c.gapSince.Load(); since != nil {
@@ -135,16 +136,17 @@ func (c *Cache) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// isFinal reports whether an error means that the store cannot be used again.
+// isFatal reports whether an error means that the store cannot be used again.
 func isFinal(err error) bool {
 	return errors.Is(err, control.ErrDigest) || errors.Is(err, store.ErrFailed) || errors.Is(err, store.ErrClosed)
 }
 
-// take applies a commit of the state machine. Any other commit is left to a reload, which asks the digest.
+// applyEvent applies a commit of the state machine. Any other commit triggers a reload, which checks it against the
+// digest.
 func (c *Cache) take(event store.Event) {
 	revision, changes, ok := control.ReadEvent(event)
 	switch {
-	case c.gapSince.Load() != nil: // The revision would promise commits that are missing.
+	case c.gapSince.Load() != nil: // Applying it would advance the revision past missing commits.
 	case !ok || revision < c.Settings().Revision():
 		c.reloads.request(0)
 	default:
@@ -170,7 +172,7 @@ func (c *Cache) noteGap() {
 	c.touched = nil
 }
 
-// load takes all settings from the store. The cache knows that it lacks some, so differences are no drift.
+// load reads all settings from the store. The cache knows that it lacks some, so differences are no drift.
 func (c *Cache) load(ctx context.Context) error {
 	return store.View(ctx, c.cfg.Store, func(tx store.Txn) error {
 		found, err := compare(ctx, tx, c.Settings(), c.horizon)
@@ -183,7 +185,7 @@ func (c *Cache) load(ctx context.Context) error {
 	})
 }
 
-// dropExpired removes the tokens that have expired at now. If the clock was set back, it fetches those that count
+// dropExpired removes the tokens that have expired at now. If the clock was set back, it fetches those that are valid
 // again. The caller holds the lock.
 func (c *Cache) dropExpired(ctx context.Context, now time.Time) error {
 	if now.UnixMicro() < c.horizon {

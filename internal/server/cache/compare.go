@@ -30,8 +30,8 @@ func (c comparison) changes() []auth.Change {
 	return lists.Map(c.differences, func(d difference) auth.Change { return d.Change })
 }
 
-// compare reads all settings, a page at a time, and keeps only those that differ from cached. Tokens that have expired
-// at horizon may be missing there. With control.ErrDigest it also returns the differences, for the operator.
+// compare reads all settings, a page at a time, and keeps only those that differ from cached. Tokens that had expired
+// by expiredUpTo may be absent from cached. With control.ErrDigest it also returns the differences, for the operator.
 func compare(ctx context.Context, tx store.Txn, cached *auth.TokenSet, horizon int64) (comparison, error) {
 	c := comparison{cached: cached.Revision()}
 	seen := make(map[key]bool, cached.Len())
@@ -57,7 +57,7 @@ func compare(ctx context.Context, tx store.Txn, cached *auth.TokenSet, horizon i
 			c.differences = append(c.differences, difference{auth.Change{Type: settingType, ID: id}, dsv.DriftExtra})
 		}
 	}
-	if err == nil && c.stored < c.cached { // Old rows match their old digest, and may have a revoked token.
+	if err == nil && c.stored < c.cached { // Old rows match their old digest, but could bring back a revoked token.
 		err = fmt.Errorf("%w: the store went back from revision %d to %d", control.ErrDigest, c.cached, c.stored)
 	}
 	return c, err

@@ -14,10 +14,10 @@ import (
 // maxListed is how many differences one reload lists and logs. It counts all.
 const maxListed = 1000
 
-// errGap means that commits were missed during a comparison, which then says nothing.
+// errGap means that commits were missed during a comparison, so its result is unusable.
 var errGap = errors.New("cache: commits were missed during the reload")
 
-// reload compares the cache and the indexes with the settings in the store, and mends them.
+// reload compares the cache and the indexes with the settings in the store, and repairs them.
 func (c *Cache) reload(ctx context.Context) (dsv.StoreReport, error) {
 	found, err := c.mendCache(ctx)
 	for errors.Is(err, errGap) {
@@ -38,7 +38,7 @@ func (c *Cache) reload(ctx context.Context) (dsv.StoreReport, error) {
 	return report, err
 }
 
-// note counts, lists and logs one difference.
+// reportDrift counts, lists and logs one difference.
 func (c *Cache) note(report *dsv.StoreReport, d dsv.Drift, message string, attributes ...any) {
 	c.reloads.countDrift(d)
 	report.Differences++
@@ -48,8 +48,9 @@ func (c *Cache) note(report *dsv.StoreReport, d dsv.Drift, message string, attri
 	}
 }
 
-// mendCache compares the cache with a snapshot of the store from the same moment. Commits go on while it reads, and
-// what they change is newer than the snapshot, so it stays. After an error, only damage comes with differences.
+// repairCache compares the cache with a snapshot of the store from the same moment, and corrects the cache. Commits
+// continue meanwhile. The settings that they change are newer than the snapshot, so they are left alone. The only error
+// that comes with differences is control.ErrDigest.
 func (c *Cache) mendCache(ctx context.Context) (comparison, error) {
 	var (
 		tx      store.Txn
@@ -93,7 +94,7 @@ func (c *Cache) mendCache(ctx context.Context) (comparison, error) {
 	return found, readErr
 }
 
-// mendIndexes repairs all indexes. Faults are drift only if the indexes were complete before: snapshots, backups and
+// repairIndexes repairs all indexes. Faults are drift only if the indexes were complete before: snapshots, backups and
 // earlier versions of DSV write settings without index rows.
 func (c *Cache) mendIndexes(ctx context.Context, report *dsv.StoreReport) error {
 	wereComplete := c.Indexed()

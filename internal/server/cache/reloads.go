@@ -48,7 +48,8 @@ func newReloads(minPause, maxPause time.Duration) *reloads {
 	return r
 }
 
-// schedule shortens the pause by up to a tenth, so that nodes that start together do not reload together.
+// schedule sets the time of the next reload. It shortens the interval by up to a tenth, so that nodes that start
+// together do not reload together.
 func (r *reloads) schedule(pause time.Duration) {
 	r.stats.Pause = pause
 	r.due = time.Now().Add(pause - rand.N(pause/10+1))
@@ -94,8 +95,8 @@ func (r *reloads) countDrift(d dsv.Drift) {
 	r.stats.LastDriftAt = time.Now()
 }
 
-// finish publishes the outcome of a reload. Only a scheduled reload lengthens the pause, so that no caller can put the
-// next one off.
+// finish publishes the outcome of a reload. Only a scheduled reload lengthens the interval, so that no caller can put
+// the next one off.
 func (r *reloads) finish(report dsv.StoreReport, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

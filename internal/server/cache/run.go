@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// expireEvery is how long an expired token stays in memory at most. It is refused from the moment that it expires.
+// expiryInterval is how long an expired token stays in memory at most. It is refused from the moment that it expires.
 const expireEvery = time.Minute
 
 // Run follows the store, builds missing index rows, reloads, and drops expired tokens. It returns when ctx ends or
@@ -57,8 +57,8 @@ func (c *Cache) reloadLoop(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Verify has Run reload now, and returns the report. If ctx ends first, the report is not Done, and has only the number
-// of the reload. Pass that number to go on waiting, and 0 otherwise. Concurrent callers share a reload.
+// Verify asks Run for a reload now, and returns the report. If ctx ends first, the report is not Done, and has only the
+// number of the reload. Pass that number to go on waiting, and 0 otherwise. Concurrent callers share a reload.
 func (c *Cache) Verify(ctx context.Context, number uint64) (dsv.StoreReport, error) {
 	return c.reloads.await(ctx, c.reloads.request(number))
 }
