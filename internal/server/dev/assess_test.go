@@ -12,7 +12,7 @@ func BenchmarkIdleAssessment(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer c.Close()
-	time.Sleep(5 * time.Second) // The polls must have seen all nodes whole.
+	time.Sleep(5 * time.Second) // The polls must have seen all nodes in sync.
 	reporter := c.nodes["n1"].Reporter()
 	for b.Loop() {
 		reporter.Refresh(b.Context())

@@ -1,6 +1,6 @@
-// Package dev runs a whole cluster in one process, for `dsvnode dev` and for tests. Start
-// with Start. The five nodes, three keepers and the broker are the same code that runs as processes
-// of their own in production, with TLS on loopback and stores on disk.
+// Package dev runs a whole cluster in one process, for `dsvnode dev` and for tests. Begin reading at [Start]. The five
+// nodes, three keepers and the broker are the same code that runs as processes of their own in production, with TLS on
+// loopback and stores on disk.
 //
 // One thing is less secure: the keepers' shares lie on disk, in the folder
 // insecure-dev-keepers, so that the cluster can be started again. With Options.Memory no
@@ -91,7 +91,7 @@ func Start(ctx context.Context, opt Options) (*Cluster, error) {
 	return nil, err
 }
 
-// start gives up when ctx ends. The keepers run until life ends.
+// start gives up when ctx ends. The keepers run until keepersCtx ends.
 func (c *Cluster) start(ctx, life context.Context) error {
 	protected, err := setup.ParseProtected(c.opt.Protect)
 	if err != nil {
@@ -157,10 +157,11 @@ func (c *Cluster) prepareDir(ctx context.Context) error {
 	if err := setup.Run(ctx, setup.Options{Dir: c.opt.Dir, Topology: c.topo, Logger: c.opt.Logger}, io.Discard); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 		return err
 	}
-	return nil // the nodes tell that the log is gone, and must run for dsvctl log rebuild
+	return nil // the nodes report that the log is gone, and must run for dsvctl log rebuild
 }
 
-// identity is that of a keeper or the broker: from its folder, or a new one in memory.
+// identity returns the identity of a keeper or the broker. It is loaded from dir, or newly issued for a cluster in
+// memory.
 func (c *Cluster) identity(dir string, role identity.Role, name string, hosts ...string) (*identity.Identity, error) {
 	if c.mem != nil {
 		return c.mem.issue(role, name, hosts...)
@@ -168,7 +169,7 @@ func (c *Cluster) identity(dir string, role identity.Role, name string, hosts ..
 	return identity.Load(setup.Identity(dir))
 }
 
-// folder is a place in the cluster's directory, "" for a cluster in memory.
+// pathInDir returns a path in the cluster's directory, or "" for a cluster in memory.
 func (c *Cluster) folder(path ...string) string {
 	if c.mem != nil {
 		return ""
@@ -220,7 +221,7 @@ func (c *Cluster) startNode(ctx context.Context, m setup.Node) error {
 	return nil
 }
 
-// configure returns what a node is made from.
+// configure returns the arguments of node.New for one node.
 func (c *Cluster) configure(n setup.Node) (cfg config.Config, w node.World, err error) {
 	m := c.mem
 	if m == nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// thief has a store, and believes everybody.
+// attacker is a peer that has a store, and accepts every other peer.
 type thief struct {
 	hello func(binding []byte) *wire.Hello
 }

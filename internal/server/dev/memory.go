@@ -10,14 +10,13 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// memory replaces the directory of a cluster that writes no file. It has the certificate
-// authority, the keys and the everyday token.
+// memory replaces the directory of a cluster that writes no file. It has the CA, the keys and the tokens.
 type memory struct {
 	ca                *identity.CA
 	logKey, gossipKey dsv.Secret
 	keys              setup.Keys
 	token             dsv.Secret
-	admin             dsv.Secret // the administrator's token
+	admin             dsv.Secret // the admin token
 	vaultToken        dsv.Secret // for Vault's clients
 }
 
@@ -27,7 +26,7 @@ func (c *Cluster) prepareMemory(ctx context.Context) (err error) {
 		return err
 	}
 	c.topo.Protected = c.opt.Protect
-	if err := c.topo.Check(); err != nil { // fills it in
+	if err := c.topo.Check(); err != nil { // Check also fills in the defaults.
 		return err
 	}
 	m := &memory{keys: setup.NewKeys(&c.topo), logKey: identity.NewKey(), gossipKey: identity.NewKey()}

@@ -25,7 +25,7 @@ func onLoopback(address string) string {
 
 func atPort(port int) string { return net.JoinHostPort(loopback, strconv.Itoa(port)) }
 
-// plan returns the topology of a new cluster.
+// newTopology returns the topology of a new cluster.
 func plan(firstPort int) (setup.Topology, error) {
 	t := setup.Topology{Cluster: config.ClusterConfig{Name: "dev"}, Log: config.LogConfig{TLS: true}}
 	t.Log.Partitions = config.Default().Log.Partitions // A program that is tried here must not count on one partition.
@@ -51,7 +51,7 @@ func portsFrom(first, n int) (ports []int, err error) {
 	}
 	for p := first; p < first+n; p++ {
 		l, err := net.Listen("tcp", atPort(p))
-		if err != nil { // told before files are made that name this port for good
+		if err != nil { // Fail now, before the port is written into the cluster's files.
 			return nil, err
 		}
 		_ = l.Close()
@@ -60,9 +60,9 @@ func portsFrom(first, n int) (ports []int, err error) {
 	return ports, nil
 }
 
-// FreePorts returns n ports from 10000 to 27999 that it could Claim. They
-// lie below the range from which the kernel takes the ports of outgoing connections (32768 on,
-// by default). In that range an outgoing connection could take a port before its listener starts.
+// FreePorts returns n ports from 10000 to 27999 that ClaimPort has accepted. They lie below the range from which the
+// kernel takes the ports of outgoing connections (32768 on, by default). In that range an outgoing connection could
+// take a port before its listener starts.
 func FreePorts(n int) ([]int, error) {
 	const first, last = 10000, 28000
 	out := make([]int, 0, n)
@@ -78,9 +78,9 @@ func FreePorts(n int) ([]int, error) {
 	return nil, errors.New("no free ports")
 }
 
-// Claim reports whether one can listen on a port, on every address, by TCP and by UDP. On Linux no other
-// Claim gets that port while this process runs, also while nothing listens there: a socket in the abstract
-// namespace holds its name.
+// ClaimPort reports whether one can listen on a port, on every address, by TCP and by UDP. On Linux it also reserves
+// the port against other calls of ClaimPort until this process exits, even while nothing listens there. It does so by
+// binding an abstract Unix socket that is named after the port.
 func Claim(port int) bool {
 	if runtime.GOOS == "linux" {
 		fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM, 0)

@@ -10,10 +10,10 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// tokenTimeout outlasts a busy machine, since whoever starts a cluster would rather wait than start again.
+// tokenTimeout is long enough for a busy machine, since whoever starts a cluster would rather wait than start again.
 const tokenTimeout = 2 * time.Minute
 
-// makeToken has the administrator sign a new token, and returns its text.
+// makeToken creates a token that is signed with the admin token, and returns its text.
 func (c *Cluster) makeToken(ctx context.Context, r auth.Request) (dsv.Secret, error) {
 	cfg := client.Config{Endpoints: c.Endpoints(), Timeout: tokenTimeout}
 	var adminText dsv.Secret
@@ -37,7 +37,7 @@ func (c *Cluster) makeToken(ctx context.Context, r auth.Request) (dsv.Secret, er
 	return issue(ctx, cfg, admin, r)
 }
 
-// issue has the cluster accept a new token, and returns its text.
+// issue signs a new token with admin, registers it with the cluster, and returns its text.
 func issue(ctx context.Context, cfg client.Config, admin auth.Token, r auth.Request) (dsv.Secret, error) {
 	api, err := client.New(cfg)
 	if err != nil {
