@@ -52,14 +52,14 @@ func (s *Span) Bytes() []byte {
 	return slices.Concat(traceID[:], spanID[:])
 }
 
-// SetPosition notes where the step's record is in the log.
+// SetPosition adds the partition and the offset of the step's log record to the span.
 func (s *Span) SetPosition(at dsv.Position) {
 	if s != nil {
 		s.otel.SetAttributes(attribute.Int("dsv.log.partition", int(at.Partition)), attribute.Int64("dsv.log.offset", at.Offset))
 	}
 }
 
-// SetGroupSize notes how many writes share the step.
+// SetGroupSize adds the number of writes that share the step to the span.
 func (s *Span) SetGroupSize(writes int) {
 	if s != nil {
 		s.otel.SetAttributes(attribute.Int("dsv.group.size", writes))

@@ -1,4 +1,5 @@
-// Package tracing follows a request through the gateway, the holders and the log, as OpenTelemetry spans.
+// Package tracing follows a request through the gateway, the holders and the log, as OpenTelemetry spans. Start with
+// [Tracer.Request].
 //
 // A nil *Tracer and a nil *Span are valid: their methods do nothing and allocate nothing. A Tracer is nil while
 // traces are off, and a Span is nil unless its request is sampled.
