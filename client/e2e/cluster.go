@@ -60,7 +60,7 @@ func (c *cluster) holders(ns dsv.Namespace) []member {
 	if ns.IsZero() {
 		return c.ranked(c.Members)
 	}
-	return c.ranked(c.Holders(ns))
+	return c.ranked(c.HoldersOf(ns))
 }
 
 func (c *cluster) partitionOf(ns dsv.Namespace) dsv.Partition {

@@ -41,7 +41,7 @@ func (s *session) shards(ctx context.Context, m message, ns dsv.Namespace, key s
 		if len(told) == 0 || got.outdate(c) {
 			return tooFew(holders, got, c.Q.K)
 		}
-		versions := joinShards(told, c.Holders(ns), min(c.Q.K, len(told)))
+		versions := joinShards(told, c.HoldersOf(ns), min(c.Q.K, len(told)))
 		body, err = json.Marshal(dsv.Shards{Namespace: ns.String(), Key: key, Versions: versions})
 		return err
 	})

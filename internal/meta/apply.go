@@ -68,8 +68,8 @@ type Head struct {
 	Configured bool
 	// HoldersChangedAt is the offset of the newest change of holders, or 0 if there was none. Such a change is a CONFIG
 	// after the first, or a JOIN that replaces a store whose data directory is lost.
-	OwnersChangedAt int64
-	At              int64 // of the newest applied record, µs; 0 if it has no plausible one
+	HoldersChangedAt int64
+	At               int64 // of the newest applied record, µs; 0 if it has no plausible one
 }
 
 // ReadHead returns the head of a partition.
@@ -96,7 +96,7 @@ func (m *machine) headNow() Head {
 	sum.add(m.sum)
 	return Head{
 		Partition: p, Offset: h.GetOffset(), T: h.GetTUs(), E: h.GetEUs(),
-		Void: h.GetVoid(), Digest: sum.bytes(), Configured: h.GetConfigured(), OwnersChangedAt: h.GetOwnersOffset(),
+		Void: h.GetVoid(), Digest: sum.bytes(), Configured: h.GetConfigured(), HoldersChangedAt: h.GetHoldersOffset(),
 		At: h.GetLastAppendUs() % maxAppend,
 	}
 }

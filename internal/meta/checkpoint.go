@@ -119,7 +119,7 @@ func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 		return m.void(VoidSignature)
 	case len(row.GetWant()) > 0 || row.GetWholeEnd() > row.GetMark():
 		return nil // enough holders have agreed already
-	case !c.Owns(int(m.p), dsv.NodeID(r.GetNode())):
+	case !c.Holds(int(m.p), dsv.NodeID(r.GetNode())):
 		return nil // not a holder: its CONFIRM counts only for a node that starts from this snapshot
 	}
 	row.Confirmed = append(row.Confirmed, &metapb.Confirmation{Node: r.GetNode(), Sum: r.GetSum()})

@@ -87,7 +87,7 @@ func TestCheckpoint(t *testing.T) {
 
 // A member that is no holder of a partition does not count, because the holders alone may be left to vouch for the
 // snapshot.
-func TestOwnersConfirm(t *testing.T) {
+func TestHoldersConfirm(t *testing.T) {
 	w := newWorld(t)
 	next := w.cfg
 	for _, id := range []dsv.NodeID{"x1", "x2"} {

@@ -159,7 +159,7 @@ func (m *machine) admit(conf *Config, p *Commit) (_ *transaction, void string, e
 		return nil, VoidSeen, err
 	}
 	t := &transaction{Prepare: p.Prepare, config: conf}
-	t.acked, err = m.countAcks(conf.Owners[m.p], p.acks)
+	t.acked, err = m.countAcks(conf.Holders[m.p], p.acks)
 	if len(t.acked) < conf.Q.W {
 		return nil, VoidAcks, err
 	}

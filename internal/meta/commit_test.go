@@ -154,7 +154,7 @@ func TestAcksOfAReplacedStoreCountNoMore(t *testing.T) {
 	w := newWorld(t)
 	id := w.begin([]*metapb.Op{w.op(metapb.OpKind_CREATE, "A")})
 	commit := w.commitOf(id)
-	first := w.cfg.Holders(ns(testNS))[0]
+	first := w.cfg.HoldersOf(ns(testNS))[0]
 	if eff := w.do(w.join(first, 2, 90)); eff.Void != "" {
 		t.Fatal(eff.Void)
 	}

@@ -37,11 +37,11 @@ type Config struct {
 
 	Protected dsv.Protected // A prefix that one CONFIG protects is protected by all later ones.
 
-	Owners    [][]dsv.NodeID // of each partition: the n members that hold its shards, in rank order (rank = shard index)
-	Next      [][]dsv.NodeID // the holders once all learners have taken over; nil if there are no learners
-	Removed   []dsv.NodeID   // former members; sorted, distinct
-	Stolen    []dsv.NodeID   // those of Removed that were removed as compromised; sorted, distinct
-	Addresses []Address      // of members that came after the first CONFIG, sorted
+	Holders     [][]dsv.NodeID // of each partition: the n members that hold its shards, in rank order (rank = shard index)
+	NextHolders [][]dsv.NodeID // the holders once all learners have taken over; nil if there are no learners
+	Removed     []dsv.NodeID   // former members; sorted, distinct
+	Stolen      []dsv.NodeID   // those of Removed that were removed as compromised; sorted, distinct
+	Addresses   []Address      // of members that came after the first CONFIG, sorted
 
 	ClusterID string            // SHA-256 of the first CONFIG, in hex
 	Sum       [sha256.Size]byte // SHA-256 of this one
@@ -81,13 +81,13 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 		c.Closed = false
 	}
 	c.Protected = c.Protected.With(before.Protected...)
-	if c.Owners == nil {
-		c.Owners = c.spread()
+	if c.Holders == nil {
+		c.Holders = c.initialHolders()
 	}
 	doc := &metapb.ConfigDocument{Cluster: c.Cluster, Epoch: c.Epoch, Members: convert[string](c.Members), MemberKeys: c.MemberKeys,
 		Operators: c.Operators, N: uint32(c.Q.N), K: uint32(c.Q.K), W: uint32(c.Q.W), Partitions: uint32(c.Partitions),
 		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software, Salt: c.Salt,
-		Owners: c.encodeOwners(c.Owners), Next: c.encodeOwners(c.Next), Removed: convert[string](c.Removed), Stolen: convert[string](c.Stolen)}
+		Holders: c.encodeHolders(c.Holders), NextHolders: c.encodeHolders(c.NextHolders), Removed: convert[string](c.Removed), Stolen: convert[string](c.Stolen)}
 	doc.Protected = c.Protected
 	doc.Places = lists.Map(c.Places, func(p Place) *metapb.Place { return &metapb.Place{Next: p.Next, Sum: p.Sum[:]} })
 	for _, a := range c.Addresses {
@@ -201,12 +201,12 @@ func (c Config) valid() bool {
 		c.Places != nil && len(c.Places) != c.Partitions+1:
 		return false
 	}
-	return c.validOwners() && c.validProtected()
+	return c.validHolders() && c.validProtected()
 }
 
 // HoldersOf returns the n members that hold shards of a namespace, in rank order.
-func (c Config) Holders(ns dsv.Namespace) []dsv.NodeID {
-	return c.Owners[PartitionOf(ns, c.Partitions)]
+func (c Config) HoldersOf(ns dsv.Namespace) []dsv.NodeID {
+	return c.Holders[PartitionOf(ns, c.Partitions)]
 }
 
 // ReadConfig returns the active CONFIG of a partition, or false if it has none yet.
@@ -240,8 +240,8 @@ func configUpTo(maxLevel uint32, document []byte, before Config) (c Config, err 
 	}
 	c.Protected = doc.GetProtected()
 	c.Removed, c.Stolen = convert[dsv.NodeID](doc.GetRemoved()), convert[dsv.NodeID](doc.GetStolen())
-	if c.Owners, err = c.decodeOwners(doc.GetOwners()); err == nil {
-		c.Next, err = c.decodeOwners(doc.GetNext())
+	if c.Holders, err = c.decodeHolders(doc.GetHolders()); err == nil {
+		c.NextHolders, err = c.decodeHolders(doc.GetNextHolders())
 	}
 	if err != nil {
 		return c, err
@@ -278,7 +278,7 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 			return fmt.Errorf("it is of log %d, and another node tells of log %d: stop that node if it may be in foreign hands, else stop those that still follow the older log", c.Generation, now.Generation)
 		}
 	case bytes.Equal(r.GetKey(), headKey(p)):
-		if row := new(metapb.HeadRow); proto.Unmarshal(r.GetValue(), row) != nil || max(row.GetOffset(), row.GetOwnersOffset())/dsv.LogPlaces >= int64(newLog) {
+		if row := new(metapb.HeadRow); proto.Unmarshal(r.GetValue(), row) != nil || max(row.GetOffset(), row.GetHoldersOffset())/dsv.LogPlaces >= int64(newLog) {
 			return errors.New("it names a place in a later log, so nodes would skip records there")
 		}
 	case bytes.HasPrefix(r.GetKey(), rowKey(p, kindVersion, 0)):
@@ -366,7 +366,7 @@ func (m *machine) applyConfig(pb *metapb.Config) error {
 		return err
 	}
 	if m.head.Configured {
-		m.head.OwnersOffset = m.in.Offset
+		m.head.HoldersOffset = m.in.Offset
 	}
 	if err := m.endStores(before, c); err != nil {
 		return err

@@ -76,8 +76,8 @@ func TestNextConfig(t *testing.T) {
 	void(VoidSignature, "operator-3", replace) // not by whom it brings in
 	void(VoidSignature, "n1", replace)
 	void(VoidConfigured, "operator-1", func(c *Config) { c.Cluster = "other" })
-	void(VoidConfigured, "operator-1", func(c *Config) { c.Q.N, c.Owners = 6, nil })
-	void(VoidConfigured, "operator-1", func(c *Config) { c.Partitions, c.Owners = 2, nil })
+	void(VoidConfigured, "operator-1", func(c *Config) { c.Q.N, c.Holders = 6, nil })
+	void(VoidConfigured, "operator-1", func(c *Config) { c.Partitions, c.Holders = 2, nil })
 
 	two, pb := next(one, "operator-1", replace)
 	_, late := next(one, "operator-2", func(c *Config) { c.Operators = [][]byte{publicOf("operator-2")} })
@@ -137,8 +137,8 @@ func TestTooOld(t *testing.T) {
 	}
 	w.voided(VoidSignature, sign("n1", w.cfg))
 	for signer, want := range map[string]string{"n1": VoidSignature, "operator-1": ""} {
-		if c, void := acceptUpTo(Level+1, w.cfg, sign(signer, w.cfg)); void != want || len(c.Owners) != w.cfg.Partitions {
-			t.Errorf("a client finds the CONFIG of %s void for %q, with the owners %v", signer, void, c.Owners)
+		if c, void := acceptUpTo(Level+1, w.cfg, sign(signer, w.cfg)); void != want || len(c.Holders) != w.cfg.Partitions {
+			t.Errorf("a client finds the CONFIG of %s void for %q, with the owners %v", signer, void, c.Holders)
 		}
 	}
 	old := w.cfg

@@ -59,7 +59,7 @@ func headDigest(p dsv.Partition, h *metapb.HeadRow) digest {
 	}
 	fields := make([]byte, 0, 9*8)
 	for _, v := range [...]int64{h.GetOffset(), h.GetTUs(), h.GetEUs(), h.GetLastAppendUs(),
-		int64(h.GetApplied()), int64(h.GetVoid()), configured, h.GetClearedUs(), h.GetOwnersOffset()} {
+		int64(h.GetApplied()), int64(h.GetVoid()), configured, h.GetClearedUs(), h.GetHoldersOffset()} {
 		fields = binary.BigEndian.AppendUint64(fields, uint64(v))
 	}
 	return hashRow(headKey(p), fields)

@@ -210,7 +210,7 @@ func (d *driver) op(space, key string) *metapb.Op {
 }
 
 func (d *driver) acks(n dsv.Namespace) (out []*metapb.Ack) {
-	holders := d.cfg.Holders(n)
+	holders := d.cfg.HoldersOf(n)
 	for _, r := range pick(d, []int{0, 1, 2, 3}, []int{0, 1, 2, 3, 4}, []int{1, 2, 3, 4}, []int{0, 2, 3, 4}, []int{0, 1, 3, 4}, []int{0, 1, 2, 2}, []int{0, 0, 1, 2, 3, 9}) {
 		a := &metapb.Ack{Holder: uint32(r), StoreId: make([]byte, 32)}
 		if ids := d.w.stores[holders[r%len(holders)]]; len(ids) > 0 {

@@ -153,7 +153,7 @@ func (s *script) acksOf(args []string) (out []*metapb.Ack) {
 	for part := range strings.SplitSeq(ranks, ",") {
 		rank, named, ok := strings.Cut(part, ":")
 		r := s.number(rank)
-		id := in[s.cfg.Holders(ns(testNS))[r]].ID
+		id := in[s.cfg.HoldersOf(ns(testNS))[r]].ID
 		if ok {
 			id = s.store(named)
 		}

@@ -80,7 +80,7 @@ func (m *machine) join(c Config, j *metapb.Join) error {
 		return m.void(VoidSignature)
 	}
 	if now.GetNumber() > 0 && !goesOn {
-		now.Since, m.head.OwnersOffset = m.in.Offset, m.in.Offset
+		now.Since, m.head.HoldersOffset = m.in.Offset, m.in.Offset
 	}
 	m.eff.Join = &Join{Node: dsv.NodeID(j.GetNode()), StoreID: dsv.StoreID(j.GetStoreId())}
 	copy(m.eff.Join.Replaces[:], now.GetStoreId())
@@ -112,7 +112,7 @@ func (m *machine) endStores(before, now Config) error {
 		forged := now.Generation > before.Generation && len(s.GetStoreId()) > 0 && !now.signedStore(m.p, s)
 		if !stays && slices.Contains(before.Members, node) || renewed(node) || forged {
 			s.StoreId, s.MaskKey, s.MemberSignature, s.Since = nil, nil, nil, m.in.Offset
-			return restored || !stays && !before.Owns(int(m.p), node)
+			return restored || !stays && !before.Holds(int(m.p), node)
 		}
 		return restored && !stays
 	})

@@ -61,17 +61,17 @@ func TestJoin(t *testing.T) {
 
 // A new store is a change of holders, unless it continues in the directory of its predecessor, which signs that. A
 // first store replaces nobody.
-func TestOwnersChange(t *testing.T) {
+func TestHoldersChange(t *testing.T) {
 	w := newWorld(t)
-	owners := func() (changed, since int64) {
+	holders := func() (changed, since int64) {
 		w.read(func(tx store.Txn) {
-			changed, since = must(ReadHead(tx, 0))(t).OwnersChangedAt, must(Stores(tx, 0))(t)["n1"].Since
+			changed, since = must(ReadHead(tx, 0))(t).HoldersChangedAt, must(Stores(tx, 0))(t)["n1"].Since
 		})
 		return changed, since
 	}
 	check := func(what string, changed, since int64) {
 		t.Helper()
-		if c, s := owners(); c != changed || s != since {
+		if c, s := holders(); c != changed || s != since {
 			t.Errorf("%s: changed at %d, the directory since %d; want %d and %d", what, c, s, changed, since)
 		}
 	}
@@ -165,20 +165,20 @@ func TestStoresOfRemovedMembers(t *testing.T) {
 		w.off = int64(c.Generation)*dsv.LogPlaces - 1
 		return c
 	}
-	owner := w.cfg.Owners[0][0]
+	holder := w.cfg.Holders[0][0]
 	spare := w.cfg.Members[slices.IndexFunc(w.cfg.Members, func(m dsv.NodeID) bool { return w.cfg.Rank(0, m) < 0 })]
-	next, _, err := w.cfg.Appoint(owner, spare)
+	next, _, err := w.cfg.Appoint(holder, spare)
 	if err != nil {
 		t.Fatal(err)
 	}
 	change(next)
-	change(w.cfg.Retire(owner))
+	change(w.cfg.Retire(holder))
 	gone := Store{Number: 1, Since: w.off, Ended: true}
-	if s := stores(); s[owner] != gone {
-		t.Errorf("removed: %+v", s[owner])
+	if s := stores(); s[holder] != gone {
+		t.Errorf("removed: %+v", s[holder])
 	}
 	change(anew(w.cfg))
-	if s := stores(); s[owner] != gone || len(s) != len(w.cfg.Members)+1 {
+	if s := stores(); s[holder] != gone || len(s) != len(w.cfg.Members)+1 {
 		t.Errorf("a log made anew: %+v", s)
 	}
 	restored := anew(w.cfg)

@@ -38,30 +38,30 @@ func (c Config) AppointApart(old, only dsv.NodeID, neighbours Neighbours) (next 
 		return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s is no member of the cluster", old))
 	}
 	next, heirs = c, map[dsv.NodeID]int{}
-	if next.Next = cloneTable(c.Next); c.Next == nil {
-		next.Next = cloneTable(c.Owners)
+	if next.NextHolders = cloneTable(c.NextHolders); c.NextHolders == nil {
+		next.NextHolders = cloneTable(c.Holders)
 	}
 	load := map[dsv.NodeID]int{}
 	leaving := map[dsv.NodeID]int{}
-	for p, owners := range next.Next {
-		for rank, m := range owners {
-			if load[m]++; m != c.Owners[p][rank] {
-				leaving[c.Owners[p][rank]]++ // a member that is leaving is the last choice
+	for p, holders := range next.NextHolders {
+		for rank, m := range holders {
+			if load[m]++; m != c.Holders[p][rank] {
+				leaving[c.Holders[p][rank]]++ // a member that is leaving is the last choice
 			}
 		}
 	}
-	for p, owners := range next.Owners {
-		rank := slices.Index(owners, old)
-		if i := slices.Index(next.Next[p], old); rank < 0 && i >= 0 && only != "" {
-			return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s has not taken the place of %s yet: run dsvctl member remove %[1]s (with --stolen if it was), then replace %[2]s", old, owners[i]))
+	for p, holders := range next.Holders {
+		rank := slices.Index(holders, old)
+		if i := slices.Index(next.NextHolders[p], old); rank < 0 && i >= 0 && only != "" {
+			return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s has not taken the place of %s yet: run dsvctl member remove %[1]s (with --stolen if it was), then replace %[2]s", old, holders[i]))
 		}
 		if rank < 0 {
 			continue
 		}
-		if heir := next.Next[p][rank]; only != "" && heir != old && heir != only {
+		if heir := next.NextHolders[p][rank]; only != "" && heir != old && heir != only {
 			return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s is to take the place of %s already: go on with that, or run dsvctl member remove %[1]s first", heir, old))
 		}
-		if next.Next[p][rank] == old {
+		if next.NextHolders[p][rank] == old {
 			free := slices.DeleteFunc(slices.Clone(next.Members), func(m dsv.NodeID) bool {
 				return next.Rank(dsv.Partition(p), m) >= 0 || only != "" && m != only
 			})
@@ -71,39 +71,39 @@ func (c Config) AppointApart(old, only dsv.NodeID, neighbours Neighbours) (next 
 						"or use dsvctl member replace with a node that holds nothing: see docs/runbooks/member-change-stuck.md",
 					old, c.Q.N))
 			}
-			others := slices.Delete(slices.Clone(next.Next[p]), rank, rank+1)
+			others := slices.Delete(slices.Clone(next.NextHolders[p]), rank, rank+1)
 			heir := slices.MinFunc(free, func(a, b dsv.NodeID) int {
 				return cmp.Or(leaving[a]-leaving[b], neighbours(others, a)-neighbours(others, b), load[a]-load[b], cmp.Compare(a, b))
 			})
-			next.Next[p][rank] = heir
+			next.NextHolders[p][rank] = heir
 			load[heir]++
 		}
-		heirs[next.Next[p][rank]]++
+		heirs[next.NextHolders[p][rank]]++
 	}
-	if len(heirs) == 0 && c.Next == nil {
-		next.Next = nil
+	if len(heirs) == 0 && c.NextHolders == nil {
+		next.NextHolders = nil
 	}
 	return next, heirs, nil
 }
 
 // RemoveMember returns c without a member. Its learners become the holders of its ranks.
 func (c Config) Retire(old dsv.NodeID) Config {
-	c.Owners, c.Next = cloneTable(c.Owners), cloneTable(c.Next)
+	c.Holders, c.NextHolders = cloneTable(c.Holders), cloneTable(c.NextHolders)
 	moves := false
-	for p, owners := range c.Owners {
-		if r := slices.Index(owners, old); r >= 0 {
-			owners[r] = c.Next[p][r]
+	for p, holders := range c.Holders {
+		if r := slices.Index(holders, old); r >= 0 {
+			holders[r] = c.NextHolders[p][r]
 		}
-		if c.Next == nil {
+		if c.NextHolders == nil {
 			continue
 		}
-		if r := slices.Index(c.Next[p], old); r >= 0 { // it was a learner itself
-			c.Next[p][r] = owners[r]
+		if r := slices.Index(c.NextHolders[p], old); r >= 0 { // it was a learner itself
+			c.NextHolders[p][r] = holders[r]
 		}
-		moves = moves || !slices.Equal(owners, c.Next[p])
+		moves = moves || !slices.Equal(holders, c.NextHolders[p])
 	}
 	if !moves {
-		c.Next = nil
+		c.NextHolders = nil
 	}
 	i := slices.Index(c.Members, old)
 	c.Members, c.MemberKeys = slices.Delete(slices.Clone(c.Members), i, i+1), slices.Delete(slices.Clone(c.MemberKeys), i, i+1)
@@ -124,7 +124,7 @@ func (c Config) Rob(old dsv.NodeID) Config {
 // SameMembers reports whether two CONFIGs have the same members, holders and learners.
 func (c Config) SameMembers(d Config) bool {
 	equal := func(a, b [][]dsv.NodeID) bool { return slices.EqualFunc(a, b, slices.Equal[[]dsv.NodeID]) }
-	return slices.Equal(c.Members, d.Members) && equal(c.Owners, d.Owners) && equal(c.Next, d.Next)
+	return slices.Equal(c.Members, d.Members) && equal(c.Holders, d.Holders) && equal(c.NextHolders, d.NextHolders)
 }
 
 func cloneTable(table [][]dsv.NodeID) [][]dsv.NodeID { return lists.Map(table, slices.Clone) }

@@ -13,7 +13,7 @@ import (
 // two shards of one version.
 
 // initialHolders returns the holders of a new cluster, with the partitions spread evenly over the members.
-func (c Config) spread() [][]dsv.NodeID {
+func (c Config) initialHolders() [][]dsv.NodeID {
 	out := make([][]dsv.NodeID, min(c.Partitions, maxPartitions))
 	for p := range out {
 		for r := range min(c.Q.N, len(c.Members)) {
@@ -25,24 +25,24 @@ func (c Config) spread() [][]dsv.NodeID {
 
 // Rank returns the rank that a member has in a partition as a holder or as a learner, or -1 if it has none.
 func (c Config) Rank(p dsv.Partition, m dsv.NodeID) int {
-	r := slices.Index(c.Owners[p], m)
-	if r < 0 && c.Next != nil {
-		r = slices.Index(c.Next[p], m)
+	r := slices.Index(c.Holders[p], m)
+	if r < 0 && c.NextHolders != nil {
+		r = slices.Index(c.NextHolders[p], m)
 	}
 	return r
 }
 
 // Holds reports whether p is a partition and m is one of its holders. A learner is not a holder yet.
-func (c Config) Owns(p int, m dsv.NodeID) bool {
-	return p < len(c.Owners) && slices.Contains(c.Owners[p], m)
+func (c Config) Holds(p int, m dsv.NodeID) bool {
+	return p < len(c.Holders) && slices.Contains(c.Holders[p], m)
 }
 
 // Learners returns the learner that will replace each holder of a partition, by rank, or "" where there is none.
 func (c Config) Heirs(p dsv.Partition) []dsv.NodeID {
-	out := make([]dsv.NodeID, len(c.Owners[p]))
-	if c.Next != nil {
-		for r, m := range c.Next[p] {
-			if m != c.Owners[p][r] {
+	out := make([]dsv.NodeID, len(c.Holders[p]))
+	if c.NextHolders != nil {
+		for r, m := range c.NextHolders[p] {
+			if m != c.Holders[p][r] {
 				out[r] = m
 			}
 		}
@@ -51,43 +51,43 @@ func (c Config) Heirs(p dsv.Partition) []dsv.NodeID {
 }
 
 // PartitionCounts returns for how many partitions a member is a holder, and for how many it is a learner.
-func (c Config) Work(m dsv.NodeID) (owns, inherits int) {
-	for p, owners := range c.Owners {
+func (c Config) PartitionCounts(m dsv.NodeID) (holds, inherits int) {
+	for p, holders := range c.Holders {
 		switch {
-		case slices.Contains(owners, m):
-			owns++
-		case c.Next != nil && slices.Contains(c.Next[p], m):
+		case slices.Contains(holders, m):
+			holds++
+		case c.NextHolders != nil && slices.Contains(c.NextHolders[p], m):
 			inherits++
 		}
 	}
-	return owns, inherits
+	return holds, inherits
 }
 
 // MinHolders counts each partition's holders among the given members, and returns the lowest count.
-func (c Config) Fewest(of []dsv.NodeID) int { return c.FewestOf(c, of) }
+func (c Config) MinHolders(members []dsv.NodeID) int { return c.MinHoldersWithShards(c, members) }
 
 // MinHoldersWithShards is MinHolders for a CONFIG that is not active yet. A holder counts only in the partitions where
 // it has a rank in current, because even a member that is in sync has no shards of other partitions.
-func (c Config) FewestOf(now Config, of []dsv.NodeID) int {
+func (c Config) MinHoldersWithShards(now Config, members []dsv.NodeID) int {
 	least := c.Q.N
-	for p, owners := range c.Owners {
-		absent := func(m dsv.NodeID) bool { return !slices.Contains(of, m) || now.Rank(dsv.Partition(p), m) < 0 }
-		least = min(least, len(slices.DeleteFunc(slices.Clone(owners), absent)))
+	for p, holders := range c.Holders {
+		absent := func(m dsv.NodeID) bool { return !slices.Contains(members, m) || now.Rank(dsv.Partition(p), m) < 0 }
+		least = min(least, len(slices.DeleteFunc(slices.Clone(holders), absent)))
 	}
 	return least
 }
 
 // validHolders reports whether each partition has n holders, no member has two ranks in it, and the lists of members
 // are consistent.
-func (c Config) validOwners() bool {
-	if len(c.Owners) != c.Partitions || c.Next != nil && len(c.Next) != c.Partitions {
+func (c Config) validHolders() bool {
+	if len(c.Holders) != c.Partitions || c.NextHolders != nil && len(c.NextHolders) != c.Partitions {
 		return false
 	}
-	for p, owners := range c.Owners {
-		if len(owners) != c.Q.N || c.Next != nil && len(c.Next[p]) != c.Q.N {
+	for p, holders := range c.Holders {
+		if len(holders) != c.Q.N || c.NextHolders != nil && len(c.NextHolders[p]) != c.Q.N {
 			return false
 		}
-		all := slices.DeleteFunc(slices.Concat(owners, c.Heirs(dsv.Partition(p))), func(m dsv.NodeID) bool { return m == "" })
+		all := slices.DeleteFunc(slices.Concat(holders, c.Heirs(dsv.Partition(p))), func(m dsv.NodeID) bool { return m == "" })
 		slices.Sort(all)
 		if len(slices.Compact(all)) != len(all) {
 			return false
@@ -126,21 +126,21 @@ func (c Config) keepsRanks(before Config) bool {
 }
 
 // encodeHolders encodes a table of holders, each as its index in Members.
-func (c Config) encodeOwners(table [][]dsv.NodeID) [][]byte {
+func (c Config) encodeHolders(table [][]dsv.NodeID) [][]byte {
 	place := func(m dsv.NodeID) byte { return byte(slices.Index(c.Members, m)) }
-	return lists.Map(table, func(owners []dsv.NodeID) []byte { return lists.Map(owners, place) })
+	return lists.Map(table, func(holders []dsv.NodeID) []byte { return lists.Map(holders, place) })
 }
 
-func (c Config) decodeOwners(table [][]byte) (out [][]dsv.NodeID, err error) {
+func (c Config) decodeHolders(table [][]byte) (out [][]dsv.NodeID, err error) {
 	for _, row := range table {
-		owners := make([]dsv.NodeID, len(row))
+		holders := make([]dsv.NodeID, len(row))
 		for r, at := range row {
 			if int(at) >= len(c.Members) {
 				return nil, fmt.Errorf("%w: an owner is no member", ErrRecord)
 			}
-			owners[r] = c.Members[at]
+			holders[r] = c.Members[at]
 		}
-		out = append(out, owners)
+		out = append(out, holders)
 	}
 	return out, nil
 }

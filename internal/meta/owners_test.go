@@ -33,32 +33,32 @@ func seven(t *testing.T) Config {
 func TestANewClusterSharesTheWork(t *testing.T) {
 	c := seven(t)
 	for _, m := range c.Members {
-		owned, first := 0, 0
-		for _, owners := range c.Owners {
-			if slices.Contains(owners, m) {
-				owned++
+		held, first := 0, 0
+		for _, holders := range c.Holders {
+			if slices.Contains(holders, m) {
+				held++
 			}
-			if owners[0] == m {
+			if holders[0] == m {
 				first++
 			}
 		}
-		if owned != 10 || first != 2 {
-			t.Errorf("%s owns %d of 14 partitions, and is the first of %d", m, owned, first)
+		if held != 10 || first != 2 {
+			t.Errorf("%s owns %d of 14 partitions, and is the first of %d", m, held, first)
 		}
 	}
 }
 
 // A spare replaces a holder that leaves.
-func TestWhoOwnsARankKeepsIt(t *testing.T) {
+func TestAHolderKeepsItsRank(t *testing.T) {
 	one := seven(t)
 	leave := func(c *Config, who dsv.NodeID) {
 		c.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m dsv.NodeID) bool { return m == who })
 		c.Removed = append(slices.Clone(c.Removed), who)
 	}
 	give := func(table [][]dsv.NodeID, from, to dsv.NodeID) {
-		for _, owners := range table {
-			if r := slices.Index(owners, from); r >= 0 {
-				owners[r] = to
+		for _, holders := range table {
+			if r := slices.Index(holders, from); r >= 0 {
+				holders[r] = to
 			}
 		}
 	}
@@ -66,31 +66,34 @@ func TestWhoOwnsARankKeepsIt(t *testing.T) {
 		void string
 		edit func(*Config)
 	}{
-		"two ranks change hands": {VoidRank, func(c *Config) { c.Owners[0][0], c.Owners[0][1] = c.Owners[0][1], c.Owners[0][0] }},
-		"an owner loses a rank":  {VoidRank, func(c *Config) { c.Owners[0][0] = "g" }},
-		"an owner has two":       {VoidMalformed, func(c *Config) { c.Owners[0][0] = "b" }},
-		"an owner gets another":  {VoidMalformed, func(c *Config) { c.Next = cloneTable(c.Owners); c.Next[0][0] = "b" }},
-		"an heir has two":        {VoidMalformed, func(c *Config) { c.Next = cloneTable(c.Owners); c.Next[0][0], c.Next[0][1] = "g", "g" }},
-		"no member":              {VoidMalformed, func(c *Config) { c.Owners[0][0] = "z" }},
-		"a row less":             {VoidMalformed, func(c *Config) { c.Owners = c.Owners[1:] }},
-		"a short row":            {VoidMalformed, func(c *Config) { c.Owners[3] = c.Owners[3][:4] }},
-		"a short next row":       {VoidMalformed, func(c *Config) { c.Next = cloneTable(c.Owners); c.Next[3] = c.Next[3][:4] }},
-		"an owner is gone":       {VoidMalformed, func(c *Config) { leave(c, "a") }},
+		"two ranks change hands": {VoidRank, func(c *Config) { c.Holders[0][0], c.Holders[0][1] = c.Holders[0][1], c.Holders[0][0] }},
+		"an owner loses a rank":  {VoidRank, func(c *Config) { c.Holders[0][0] = "g" }},
+		"an owner has two":       {VoidMalformed, func(c *Config) { c.Holders[0][0] = "b" }},
+		"an owner gets another":  {VoidMalformed, func(c *Config) { c.NextHolders = cloneTable(c.Holders); c.NextHolders[0][0] = "b" }},
+		"an heir has two": {VoidMalformed, func(c *Config) {
+			c.NextHolders = cloneTable(c.Holders)
+			c.NextHolders[0][0], c.NextHolders[0][1] = "g", "g"
+		}},
+		"no member":        {VoidMalformed, func(c *Config) { c.Holders[0][0] = "z" }},
+		"a row less":       {VoidMalformed, func(c *Config) { c.Holders = c.Holders[1:] }},
+		"a short row":      {VoidMalformed, func(c *Config) { c.Holders[3] = c.Holders[3][:4] }},
+		"a short next row": {VoidMalformed, func(c *Config) { c.NextHolders = cloneTable(c.Holders); c.NextHolders[3] = c.NextHolders[3][:4] }},
+		"an owner is gone": {VoidMalformed, func(c *Config) { leave(c, "a") }},
 		"removed and forgotten": {VoidRank, func(c *Config) {
 			leave(c, "a")
 			c.Members, c.Removed = append(c.Members, "h"), nil
-			give(c.Owners, "a", "h")
+			give(c.Holders, "a", "h")
 		}},
 		"removed and there": {VoidMalformed, func(c *Config) { c.Removed = []dsv.NodeID{"g"} }},
 		"stolen and there":  {VoidMalformed, func(c *Config) { c.Stolen = []dsv.NodeID{"g"} }},
 		"a new member takes its place": {"", func(c *Config) {
 			leave(c, "a")
 			c.Members = append(c.Members, "h")
-			give(c.Owners, "a", "h")
+			give(c.Holders, "a", "h")
 		}},
 	} {
 		two := one
-		two.Owners = cloneTable(one.Owners)
+		two.Holders = cloneTable(one.Holders)
 		x.edit(&two)
 		if void := nextOf(t, &two, one); void != x.void {
 			t.Errorf("%s: void %q, want %q", name, void, x.void)
@@ -118,9 +121,9 @@ func TestNoTablesGiveAMemberTwoRanks(t *testing.T) {
 	had := map[string]int{}
 	for i := range 1000 {
 		next := conf
-		next.Owners, next.Next = cloneTable(conf.Owners), cloneTable(conf.Next)
-		if next.Next == nil && rnd.IntN(2) == 0 {
-			next.Next = cloneTable(conf.Owners)
+		next.Holders, next.NextHolders = cloneTable(conf.Holders), cloneTable(conf.NextHolders)
+		if next.NextHolders == nil && rnd.IntN(2) == 0 {
+			next.NextHolders = cloneTable(conf.Holders)
 		}
 		if rnd.IntN(2) == 0 { // somebody comes
 			next.Members = append(slices.Clone(next.Members), dsv.NodeID(fmt.Sprintf("x%04d", i)))
@@ -132,26 +135,26 @@ func TestNoTablesGiveAMemberTwoRanks(t *testing.T) {
 				next.Removed = append(slices.Clone(next.Removed), gone)
 				slices.Sort(next.Removed)
 			}
-			for p, owners := range next.Owners {
-				r := slices.Index(owners, gone)
+			for p, holders := range next.Holders {
+				r := slices.Index(holders, gone)
 				if r < 0 {
 					continue
 				}
 				free := slices.DeleteFunc(slices.Clone(next.Members), func(m dsv.NodeID) bool { return next.Rank(dsv.Partition(p), m) >= 0 })
-				if next.Next != nil && next.Next[p][r] != gone {
-					owners[r] = next.Next[p][r]
+				if next.NextHolders != nil && next.NextHolders[p][r] != gone {
+					holders[r] = next.NextHolders[p][r]
 				} else if len(free) > 0 {
-					owners[r] = free[rnd.IntN(len(free))]
+					holders[r] = free[rnd.IntN(len(free))]
 				}
-				if next.Next != nil {
-					next.Next[p][r] = owners[r]
+				if next.NextHolders != nil {
+					next.NextHolders[p][r] = holders[r]
 				}
 			}
 		}
 		if rnd.IntN(5) == 0 {
-			table := next.Owners
-			if next.Next != nil {
-				table = next.Next
+			table := next.Holders
+			if next.NextHolders != nil {
+				table = next.NextHolders
 			}
 			table[rnd.IntN(14)][rnd.IntN(5)] = next.Members[rnd.IntN(len(next.Members))]
 		}

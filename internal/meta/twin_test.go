@@ -177,7 +177,7 @@ func (w *twin) commit(c *metapb.Commit, off int64) *twinTx {
 	}
 	n, _ := dsv.ParseNamespace(x.p.GetNamespace())
 	var acks []uint32
-	for r, h := range w.cfg.Holders(n) {
+	for r, h := range w.cfg.HoldersOf(n) {
 		ids := w.stores[h]
 		for _, a := range c.GetAcks() {
 			if int(a.GetHolder()) == r && len(ids) > 0 && string(a.GetStoreId()) == string(ids[len(ids)-1][:]) {

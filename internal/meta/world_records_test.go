@@ -32,7 +32,7 @@ func signed(cluster string, c *metapb.Commit) *metapb.Commit {
 
 // first gives c its keys and returns its record, signed as the first CONFIG.
 func first(c *Config) *metapb.Config {
-	c.Cluster, c.MemberKeys, c.Owners, c.Operators = "test", nil, nil, [][]byte{publicOf("operator-1"), publicOf("operator-2")}
+	c.Cluster, c.MemberKeys, c.Holders, c.Operators = "test", nil, nil, [][]byte{publicOf("operator-1"), publicOf("operator-2")}
 	for _, m := range c.Members {
 		c.MemberKeys = append(c.MemberKeys, publicOf(string(m)))
 	}
@@ -142,7 +142,7 @@ func (w *world) prepare(id dsv.TxID, ops []*metapb.Op, change ...func(*metapb.Pr
 func (w *world) acks(ranks ...int) []*metapb.Ack { return w.acksIn(testNS, ranks...) }
 
 func (w *world) acksIn(space string, ranks ...int) (out []*metapb.Ack) {
-	holders := w.cfg.Holders(ns(space))
+	holders := w.cfg.HoldersOf(ns(space))
 	for _, r := range ranks {
 		i := slices.Index(w.cfg.Members, holders[r])
 		id := storeID(byte(i + 1))

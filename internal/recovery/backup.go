@@ -82,12 +82,12 @@ func (h Header) Gap() string {
 }
 
 // HeldPartitions returns how many partitions the node held, how many there are, and a sentence that says so.
-func (h Header) Owned() (owned, of int, text string) {
+func (h Header) HeldPartitions() (held, of int, text string) {
 	conf, _ := h.Config() // Without a CONFIG the node held none.
-	owned, _ = conf.Work(h.Node)
+	held, _ = conf.PartitionCounts(h.Node)
 	text = fmt.Sprintf("%s owned %d of %d partitions, and a restore needs backups of %d nodes of each",
-		h.Node, owned, conf.Partitions, conf.Q.K)
-	return owned, conf.Partitions, text
+		h.Node, held, conf.Partitions, conf.Q.K)
+	return held, conf.Partitions, text
 }
 
 // Config returns the newest CONFIG of the backup, or an error if its CONFIGs are not those of its cluster.

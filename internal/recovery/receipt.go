@@ -35,7 +35,7 @@ func (s *Source) awaitReceipt(conn *tls.Conn, h Header) {
 // members and holders.
 func Era(conf meta.Config) uint64 {
 	h := fnv.New64a()
-	fmt.Fprint(h, conf.Generation, conf.Members, conf.Owners)
+	fmt.Fprint(h, conf.Generation, conf.Members, conf.Holders)
 	return h.Sum64()
 }
 
@@ -62,10 +62,10 @@ func RestorableUntil(complete map[dsv.NodeID]Complete, conf meta.Config, lastTri
 	nodes := slices.SortedFunc(maps.Keys(complete), newestFirst)
 	coverage := map[dsv.NodeID][]state.Coverage{}
 	for i, node := range nodes {
-		if list, err := state.DecodeCoverage(complete[node].Coverage, len(conf.Owners)); err == nil {
+		if list, err := state.DecodeCoverage(complete[node].Coverage, len(conf.Holders)); err == nil {
 			coverage[node] = list
 		}
-		if conf.Fewest(nodes[:i+1]) < conf.Q.K {
+		if conf.MinHolders(nodes[:i+1]) < conf.Q.K {
 			continue
 		}
 		began := complete[node].Time
@@ -85,9 +85,9 @@ const clockMargin = time.Duration(meta.MaxSkew) * time.Microsecond
 // whether these snapshots have the copy of each secret that one of them has purged as moved.
 func coverAllPartitions(coverage map[dsv.NodeID][]state.Coverage, conf meta.Config) bool {
 	// A restore takes the newest snapshot that k holders have reached, and goes back no further than to a covered one.
-	reached := make([]int64, len(conf.Owners))
-	covered := make([]int64, len(conf.Owners))
-	for p, holders := range conf.Owners {
+	reached := make([]int64, len(conf.Holders))
+	covered := make([]int64, len(conf.Holders))
+	for p, holders := range conf.Holders {
 		held := lists.Pick(holders, func(node dsv.NodeID) (state.Coverage, bool) {
 			if coverage[node] == nil {
 				return state.Coverage{}, false

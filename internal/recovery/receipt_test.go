@@ -15,7 +15,7 @@ func TestASetNeedsTheCopiesOfMovedSecrets(t *testing.T) {
 	var conf meta.Config
 	conf.Q = dsv.Quorum{N: 2, K: 2, W: 2}
 	conf.Members = []dsv.NodeID{"n1", "n2", "n3"}
-	conf.Owners = append(conf.Owners, conf.Members[:2], conf.Members[1:])
+	conf.Holders = append(conf.Holders, conf.Members[:2], conf.Members[1:])
 	at := func(n, needed int64) recovery.Complete {
 		coverage := state.EncodeCoverage(state.Coverage{Offset: n}, state.Coverage{Offset: n, Needed: needed})
 		return recovery.Complete{Time: time.Unix(n, 0), Coverage: coverage}
@@ -33,7 +33,7 @@ func TestASetNeedsTheShardsOfOneState(t *testing.T) {
 	var conf meta.Config
 	conf.Q = dsv.Quorum{N: 3, K: 2, W: 3}
 	conf.Members = []dsv.NodeID{"n1", "n2", "n3"}
-	conf.Owners = append(conf.Owners, conf.Members)
+	conf.Holders = append(conf.Holders, conf.Members)
 	minute := func(n int64) time.Time { return time.Unix(60*n, 0) }
 	// The backup of minute n has read up to offset n.
 	at := func(n int64, gaps ...state.Gap) recovery.Complete {

@@ -79,7 +79,7 @@ func done(c *core.Cluster) (n int64) {
 // shards are what the nodes hold of a version, opened, in rank order.
 func shards(c *core.Cluster, key string, version uint64) (out [][]byte) {
 	v, _ := c.Version(0, path(key), version)
-	for _, h := range c.Config().Holders(path(key).NS) {
+	for _, h := range c.Config().HoldersOf(path(key).NS) {
 		for _, n := range c.Nodes {
 			if n.ID == h && n.Rep != nil {
 				a, err := n.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: path(key), Set: v.ShareSet, Local: true})

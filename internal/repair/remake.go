@@ -44,7 +44,7 @@ func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (ma
 		for size := 0; n < len(jobs) && size <= replica.HelpBytes>>r.slow.Load(); n++ {
 			size += shard.EncodedSize(jobs[n].PaddedSize, r.member.Quorum.K)
 		}
-		made += r.repairGroup(ctx, slices.Concat(conf.Owners[p], conf.Heirs(p)), jobs[:n])
+		made += r.repairGroup(ctx, slices.Concat(conf.Holders[p], conf.Heirs(p)), jobs[:n])
 		unreadable = append(unreadable, lists.Pick(jobs[:n], func(j *job) (state.ShardRef, bool) { return j.ShardRef, j.unreadable })...)
 		jobs = jobs[n:]
 	}
@@ -80,13 +80,13 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		}
 	}
 	others = append(others, doubted...)
-	owner, all := holders[own] == r.member.Node, len(jobs)
+	isHolder, all := holders[own] == r.member.Node, len(jobs)
 	var failed []*job
 	for tries := 0; len(jobs) > 0 && ctx.Err() == nil; {
 		choice := jobs[0].helpers(others, q)
 		if choice == nil || tries == maxChoices {
 			jobs[0].later = jobs[0].later || choice != nil && len(jobs[0].wrong) == 0 // maxChoices was reached before its turn.
-			jobs[0].unreadable = owner && !jobs[0].later && len(jobs[0].lacks) > 0
+			jobs[0].unreadable = isHolder && !jobs[0].later && len(jobs[0].lacks) > 0
 			failed, jobs = append(failed, jobs[0]), jobs[1:]
 			continue
 		}
@@ -115,7 +115,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	for _, j := range jobs {
 		// A learner postpones a shard only after wrong parts, and not while holders of other ranks miss theirs: the
 		// holder of its own rank can still help those.
-		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) {
+		if !j.later && (isHolder || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) {
 			lost = append(lost, j.MissingShard)
 			v := r.versionOf(j.ShardRef)
 			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "version", v.Public(), "again_in", wait, "author", v.Author)

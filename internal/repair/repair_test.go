@@ -58,7 +58,7 @@ func TestReadRepair(t *testing.T) {
 // asked are the first nodes that a read of the first node asks: itself, and others by rank.
 func asked(c *core.Cluster, count int) []int {
 	nodes := []int{0}
-	for _, h := range c.Config().Holders(path("K").NS) {
+	for _, h := range c.Config().HoldersOf(path("K").NS) {
 		if i := slices.IndexFunc(c.Nodes, func(n *core.Node) bool { return n.ID == h }); i > 0 {
 			nodes = append(nodes, i)
 		}

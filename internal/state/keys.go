@@ -59,8 +59,8 @@ func StagedKey(t dsv.TxID) []byte { return t.AppendBinary([]byte(stagedRows)) }
 // EpochKey holds the leader epoch and the topic id of a partition's newest applied record.
 func EpochKey(p dsv.Partition) []byte { return partitionKey(epochRows, p) }
 
-// OwnersConfirmedKey holds the offset up to which enough peers have applied all changes of a partition's holders.
-func OwnersConfirmedKey(p dsv.Partition) []byte { return partitionKey("rk", p) }
+// HoldersConfirmedKey holds the offset up to which enough peers have applied all changes of a partition's holders.
+func HoldersConfirmedKey(p dsv.Partition) []byte { return partitionKey("rk", p) }
 
 // NewRankKey exists from when this node gets a rank in a partition until it knows which shards it lacks there.
 func NewRankKey(p dsv.Partition) []byte { return partitionKey("rw", p) }

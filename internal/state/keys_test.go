@@ -27,7 +27,7 @@ func TestKeysStay(t *testing.T) {
 		{StagedKey(set.Tx), "rx" + string(set.Tx.Bytes())},
 		{Destroyed{Partition: p, Path: path}.Key(), "rd\x01\x02app\x00K\x00"},
 		{EpochKey(p), "re\x01\x02"},
-		{OwnersConfirmedKey(p), "rk\x01\x02"},
+		{HoldersConfirmedKey(p), "rk\x01\x02"},
 		{NewRankKey(p), "rw\x01\x02"},
 		{CheckpointSeenKey(p), "rt\x01\x02"},
 		{LeftKey(1), "rv\x00\x00\x00\x00\x00\x00\x00\x01"},

@@ -102,7 +102,7 @@ func AddChunk(ctx context.Context, st store.Store, p dsv.Partition, chunk *metap
 }
 
 // DropSnapshot removes a partition's snapshot, and the local rows that depend on it: missing shards, destroyed ranges,
-// KeptShard rows, the tail and the leader epoch. OwnersConfirmedKey stays, or every store that was ever replaced would
+// KeptShard rows, the tail and the leader epoch. HoldersConfirmedKey stays, or every store that was ever replaced would
 // count as one that may still run.
 func DropSnapshot(ctx context.Context, st store.Store, p dsv.Partition) error {
 	hook.SnapshotDropped()

@@ -699,7 +699,7 @@ type Answer struct {
 	Staged        [][]byte               `protobuf:"bytes,3,rep,name=staged,proto3" json:"staged,omitempty"`    // transactions
 	State         uint32                 `protobuf:"varint,4,opt,name=state,proto3" json:"state,omitempty"`     // replica.ShardState
 	Shard         []byte                 `protobuf:"bytes,5,opt,name=shard,proto3" json:"shard,omitempty"`
-	Owners        int64                  `protobuf:"varint,6,opt,name=owners,proto3" json:"owners,omitempty"`  // log offset of the newest change of owners that the holder has applied
+	HoldersOffset int64                  `protobuf:"varint,6,opt,name=owners,proto3" json:"owners,omitempty"`  // log offset of the newest change of owners that the holder has applied
 	Batch         [][]byte               `protobuf:"bytes,7,rep,name=batch,proto3" json:"batch,omitempty"`     // a shard for each Wanted of a FetchBatch; empty if the holder gives none
 	Effects       []*Effect              `protobuf:"bytes,8,rep,name=effects,proto3" json:"effects,omitempty"` // of the first transactions in staged
 	unknownFields protoimpl.UnknownFields
@@ -771,9 +771,9 @@ func (x *Answer) GetShard() []byte {
 	return nil
 }
 
-func (x *Answer) GetOwners() int64 {
+func (x *Answer) GetHoldersOffset() int64 {
 	if x != nil {
-		return x.Owners
+		return x.HoldersOffset
 	}
 	return 0
 }
@@ -1148,7 +1148,7 @@ type Info struct {
 	DiskFloor        int64                  `protobuf:"varint,8,opt,name=disk_floor,json=diskFloor,proto3" json:"disk_floor,omitempty"`                        // with less free the node takes no new shards
 	StaleKeepers     bool                   `protobuf:"varint,9,opt,name=stale_keepers,json=staleKeepers,proto3" json:"stale_keepers,omitempty"`               // see dsv.MemberStatus
 	Whole            bool                   `protobuf:"varint,10,opt,name=whole,proto3" json:"whole,omitempty"`                                                // see dsv.MemberStatus
-	Owners           []*Owners              `protobuf:"bytes,11,rep,name=owners,proto3" json:"owners,omitempty"`                                               // of each partition
+	HolderChanges    []*HolderChanges       `protobuf:"bytes,11,rep,name=owners,proto3" json:"owners,omitempty"`                                               // of each partition
 	Positions        []*Position            `protobuf:"bytes,12,rep,name=positions,proto3" json:"positions,omitempty"`                                         // of each partition, then of the control topic
 	Changes          [][]byte               `protobuf:"bytes,13,rep,name=changes,proto3" json:"changes,omitempty"`                                             // ignored; it stays, since 0.4 sends more of them than Unmarshal allows of unknown fields
 	Level            uint32                 `protobuf:"varint,14,opt,name=level,proto3" json:"level,omitempty"`                                                // of records that the node understands, see package meta
@@ -1284,9 +1284,9 @@ func (x *Info) GetWhole() bool {
 	return false
 }
 
-func (x *Info) GetOwners() []*Owners {
+func (x *Info) GetHolderChanges() []*HolderChanges {
 	if x != nil {
-		return x.Owners
+		return x.HolderChanges
 	}
 	return nil
 }
@@ -1929,8 +1929,8 @@ func (x *LogRecord) GetDigestAfter() []byte {
 	return nil
 }
 
-// Owners is what a member knows of the changes of owners in a partition, as places in the log.
-type Owners struct {
+// HolderChanges is what a member knows of the changes of owners in a partition, as places in the log.
+type HolderChanges struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Applied       int64                  `protobuf:"varint,1,opt,name=applied,proto3" json:"applied,omitempty"` // the newest that it has applied, -1 if its store is not in force
 	Since         int64                  `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`     // the one that brought its directory into force, 0 for the member's first
@@ -1939,20 +1939,20 @@ type Owners struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Owners) Reset() {
-	*x = Owners{}
+func (x *HolderChanges) Reset() {
+	*x = HolderChanges{}
 	mi := &file_wire_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Owners) String() string {
+func (x *HolderChanges) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Owners) ProtoMessage() {}
+func (*HolderChanges) ProtoMessage() {}
 
-func (x *Owners) ProtoReflect() protoreflect.Message {
+func (x *HolderChanges) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1965,25 +1965,25 @@ func (x *Owners) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use Owners.ProtoReflect.Descriptor instead.
-func (*Owners) Descriptor() ([]byte, []int) {
+func (*HolderChanges) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{24}
 }
 
-func (x *Owners) GetApplied() int64 {
+func (x *HolderChanges) GetApplied() int64 {
 	if x != nil {
 		return x.Applied
 	}
 	return 0
 }
 
-func (x *Owners) GetSince() int64 {
+func (x *HolderChanges) GetSince() int64 {
 	if x != nil {
 		return x.Since
 	}
 	return 0
 }
 
-func (x *Owners) GetKnown() int64 {
+func (x *HolderChanges) GetKnown() int64 {
 	if x != nil {
 		return x.Known
 	}
@@ -3322,46 +3322,46 @@ func file_wire_proto_rawDescGZIP() []byte {
 
 var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_wire_proto_goTypes = []any{
-	(*Hello)(nil),       // 0: dsv.wire.v1.Hello
-	(*StoreProof)(nil),  // 1: dsv.wire.v1.StoreProof
-	(*Proof)(nil),       // 2: dsv.wire.v1.Proof
-	(*Stage)(nil),       // 3: dsv.wire.v1.Stage
-	(*StageGroup)(nil),  // 4: dsv.wire.v1.StageGroup
-	(*StagedGroup)(nil), // 5: dsv.wire.v1.StagedGroup
-	(*Revoke)(nil),      // 6: dsv.wire.v1.Revoke
-	(*Fetch)(nil),       // 7: dsv.wire.v1.Fetch
-	(*FetchBatch)(nil),  // 8: dsv.wire.v1.FetchBatch
-	(*Wanted)(nil),      // 9: dsv.wire.v1.Wanted
-	(*Answer)(nil),      // 10: dsv.wire.v1.Answer
-	(*Effect)(nil),      // 11: dsv.wire.v1.Effect
-	(*Lost)(nil),        // 12: dsv.wire.v1.Lost
-	(*Help)(nil),        // 13: dsv.wire.v1.Help
-	(*Helper)(nil),      // 14: dsv.wire.v1.Helper
-	(*Parts)(nil),       // 15: dsv.wire.v1.Parts
-	(*Part)(nil),        // 16: dsv.wire.v1.Part
-	(*Info)(nil),        // 17: dsv.wire.v1.Info
-	(*Position)(nil),    // 18: dsv.wire.v1.Position
-	(*Pull)(nil),        // 19: dsv.wire.v1.Pull
-	(*PullRange)(nil),   // 20: dsv.wire.v1.PullRange
-	(*Pulled)(nil),      // 21: dsv.wire.v1.Pulled
-	(*PulledRange)(nil), // 22: dsv.wire.v1.PulledRange
-	(*LogRecord)(nil),   // 23: dsv.wire.v1.LogRecord
-	(*Owners)(nil),      // 24: dsv.wire.v1.Owners
-	(*Endorse)(nil),     // 25: dsv.wire.v1.Endorse
-	(*Endorsement)(nil), // 26: dsv.wire.v1.Endorsement
-	(*Renew)(nil),       // 27: dsv.wire.v1.Renew
-	(*Note)(nil),        // 28: dsv.wire.v1.Note
-	(*Notes)(nil),       // 29: dsv.wire.v1.Notes
-	(*NoteCursor)(nil),  // 30: dsv.wire.v1.NoteCursor
-	(*NoteList)(nil),    // 31: dsv.wire.v1.NoteList
-	(*Renewed)(nil),     // 32: dsv.wire.v1.Renewed
-	(*Audit)(nil),       // 33: dsv.wire.v1.Audit
-	(*Error)(nil),       // 34: dsv.wire.v1.Error
-	(*State)(nil),       // 35: dsv.wire.v1.State
-	(*Progress)(nil),    // 36: dsv.wire.v1.Progress
-	(*StagedRow)(nil),   // 37: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),    // 38: dsv.wire.v1.StagedOp
-	(*HoleRow)(nil),     // 39: dsv.wire.v1.HoleRow
+	(*Hello)(nil),         // 0: dsv.wire.v1.Hello
+	(*StoreProof)(nil),    // 1: dsv.wire.v1.StoreProof
+	(*Proof)(nil),         // 2: dsv.wire.v1.Proof
+	(*Stage)(nil),         // 3: dsv.wire.v1.Stage
+	(*StageGroup)(nil),    // 4: dsv.wire.v1.StageGroup
+	(*StagedGroup)(nil),   // 5: dsv.wire.v1.StagedGroup
+	(*Revoke)(nil),        // 6: dsv.wire.v1.Revoke
+	(*Fetch)(nil),         // 7: dsv.wire.v1.Fetch
+	(*FetchBatch)(nil),    // 8: dsv.wire.v1.FetchBatch
+	(*Wanted)(nil),        // 9: dsv.wire.v1.Wanted
+	(*Answer)(nil),        // 10: dsv.wire.v1.Answer
+	(*Effect)(nil),        // 11: dsv.wire.v1.Effect
+	(*Lost)(nil),          // 12: dsv.wire.v1.Lost
+	(*Help)(nil),          // 13: dsv.wire.v1.Help
+	(*Helper)(nil),        // 14: dsv.wire.v1.Helper
+	(*Parts)(nil),         // 15: dsv.wire.v1.Parts
+	(*Part)(nil),          // 16: dsv.wire.v1.Part
+	(*Info)(nil),          // 17: dsv.wire.v1.Info
+	(*Position)(nil),      // 18: dsv.wire.v1.Position
+	(*Pull)(nil),          // 19: dsv.wire.v1.Pull
+	(*PullRange)(nil),     // 20: dsv.wire.v1.PullRange
+	(*Pulled)(nil),        // 21: dsv.wire.v1.Pulled
+	(*PulledRange)(nil),   // 22: dsv.wire.v1.PulledRange
+	(*LogRecord)(nil),     // 23: dsv.wire.v1.LogRecord
+	(*HolderChanges)(nil), // 24: dsv.wire.v1.Owners
+	(*Endorse)(nil),       // 25: dsv.wire.v1.Endorse
+	(*Endorsement)(nil),   // 26: dsv.wire.v1.Endorsement
+	(*Renew)(nil),         // 27: dsv.wire.v1.Renew
+	(*Note)(nil),          // 28: dsv.wire.v1.Note
+	(*Notes)(nil),         // 29: dsv.wire.v1.Notes
+	(*NoteCursor)(nil),    // 30: dsv.wire.v1.NoteCursor
+	(*NoteList)(nil),      // 31: dsv.wire.v1.NoteList
+	(*Renewed)(nil),       // 32: dsv.wire.v1.Renewed
+	(*Audit)(nil),         // 33: dsv.wire.v1.Audit
+	(*Error)(nil),         // 34: dsv.wire.v1.Error
+	(*State)(nil),         // 35: dsv.wire.v1.State
+	(*Progress)(nil),      // 36: dsv.wire.v1.Progress
+	(*StagedRow)(nil),     // 37: dsv.wire.v1.StagedRow
+	(*StagedOp)(nil),      // 38: dsv.wire.v1.StagedOp
+	(*HoleRow)(nil),       // 39: dsv.wire.v1.HoleRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof

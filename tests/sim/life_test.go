@@ -310,7 +310,7 @@ func (l *life) backUpAndRestore() {
 	var had []map[string]int
 	conf, more := l.config(), l.rnd.IntN(2)
 	for _, s := range l.nodes {
-		if conf.Fewest(ids) >= conf.Q.K {
+		if conf.MinHolders(ids) >= conf.Q.K {
 			if more--; more < 0 {
 				break
 			}
@@ -339,7 +339,7 @@ func (l *life) backUpAndRestore() {
 	l.token, l.values = dsv.SecretOf(bytes.TrimSpace(text)), map[string]int{}
 	l.check()
 	from := len(ids) - 1
-	for conf.Fewest(ids[from:]) < conf.Q.K {
+	for conf.MinHolders(ids[from:]) < conf.Q.K {
 		from--
 	}
 	for key, least := range had[from] {

@@ -186,7 +186,7 @@ func (r *run) checkHeld(s *slot, rep *replica.Replica, p dsv.Partition) {
 }
 
 func (r *run) checkShards(v meta.Version) {
-	holders, good := r.nodes[0].replica().Partitions.Config().Holders(v.Path.NS), 0
+	holders, good := r.nodes[0].replica().Partitions.Config().HoldersOf(v.Path.NS), 0
 	for _, s := range r.nodes {
 		if slices.Contains(holders, s.id) {
 			a, err := s.replica().Shards.Fetch(r.ctx, replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Probe: true})

@@ -61,7 +61,7 @@ func (r *run) corner(rnd *rand.Rand, readerHolds bool) string {
 	for _, i := range rnd.Perm(len(r.nodes)) {
 		switch s, rep := r.nodes[i], r.nodes[i].replica(); {
 		case rep == nil || rep.Health.Has(health.DelaysStart):
-		case slices.Contains(rep.Partitions.Config().Holders(ns), s.id):
+		case slices.Contains(rep.Partitions.Config().HoldersOf(ns), s.id):
 			holders = append(holders, s)
 		default:
 			others = append(others, s)
@@ -142,6 +142,6 @@ func ownersKnown(s *slot, p dsv.Partition) bool {
 	if rep == nil {
 		return false
 	}
-	o := rep.Inspector.Info().GetOwners()[p]
+	o := rep.Inspector.Info().GetHolderChanges()[p]
 	return o.Applied > 0 && o.Known >= o.Applied
 }

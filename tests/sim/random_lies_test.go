@@ -195,7 +195,7 @@ func (l *relay) lie(f frame) []frame {
 	case how < 16 && kind == 3: // it knows of no write
 		a := new(wire.Answer)
 		_ = proto.Unmarshal(f.body, a)
-		a.Decided, a.Staged, a.Owners = -1, nil, 0
+		a.Decided, a.Staged, a.HoldersOffset = -1, nil, 0
 		f.body = wire.Marshal(a)
 	case how < 18 && kind == 5: // its help with lost shards looks good, and one bit of each part is wrong
 		parts := new(wire.Parts)

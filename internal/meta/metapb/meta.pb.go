@@ -2303,8 +2303,8 @@ type ConfigDocument struct {
 	Generation    uint32                 `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"` // of the log: 0 is the first
 	Places        []*Place               `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"`          // where it begins, per partition and behind them the control topic; none in the first
 	Closed        bool                   `protobuf:"varint,12,opt,name=closed,proto3" json:"closed,omitempty"`         // the log ends here: what stands behind this record says nothing
-	Owners        [][]byte               `protobuf:"bytes,13,rep,name=owners,proto3" json:"owners,omitempty"`          // per partition: who holds its shards, by rank; a byte for each, its place in members
-	Next          [][]byte               `protobuf:"bytes,14,rep,name=next,proto3" json:"next,omitempty"`              // the same once everybody has the shards that he is to take over; none if nobody is
+	Holders       [][]byte               `protobuf:"bytes,13,rep,name=owners,proto3" json:"owners,omitempty"`          // per partition: who holds its shards, by rank; a byte for each, its place in members
+	NextHolders   [][]byte               `protobuf:"bytes,14,rep,name=next,proto3" json:"next,omitempty"`              // the same once everybody has the shards that he is to take over; none if nobody is
 	Removed       []string               `protobuf:"bytes,15,rep,name=removed,proto3" json:"removed,omitempty"`        // who was a member; sorted, distinct
 	Addresses     []*Address             `protobuf:"bytes,16,rep,name=addresses,proto3" json:"addresses,omitempty"`    // of members that came later, sorted
 	Stolen        []string               `protobuf:"bytes,17,rep,name=stolen,proto3" json:"stolen,omitempty"`          // those of removed whose machine was stolen; sorted, distinct
@@ -2430,16 +2430,16 @@ func (x *ConfigDocument) GetClosed() bool {
 	return false
 }
 
-func (x *ConfigDocument) GetOwners() [][]byte {
+func (x *ConfigDocument) GetHolders() [][]byte {
 	if x != nil {
-		return x.Owners
+		return x.Holders
 	}
 	return nil
 }
 
-func (x *ConfigDocument) GetNext() [][]byte {
+func (x *ConfigDocument) GetNextHolders() [][]byte {
 	if x != nil {
-		return x.Next
+		return x.NextHolders
 	}
 	return nil
 }
@@ -2861,7 +2861,7 @@ type HeadRow struct {
 	Digest        []byte                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`                                   // 32 bytes: set digest of all other machine rows of the partition
 	Configured    bool                   `protobuf:"varint,8,opt,name=configured,proto3" json:"configured,omitempty"`                          // CONFIG has been applied
 	ClearedUs     int64                  `protobuf:"varint,9,opt,name=cleared_us,json=clearedUs,proto3" json:"cleared_us,omitempty"`           // no transaction with a T0 below this has a row, now or later
-	OwnersOffset  int64                  `protobuf:"varint,10,opt,name=owners_offset,json=ownersOffset,proto3" json:"owners_offset,omitempty"` // of the newest change of owners, 0 before one
+	HoldersOffset int64                  `protobuf:"varint,10,opt,name=owners_offset,json=ownersOffset,proto3" json:"owners_offset,omitempty"` // of the newest change of owners, 0 before one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2959,9 +2959,9 @@ func (x *HeadRow) GetClearedUs() int64 {
 	return 0
 }
 
-func (x *HeadRow) GetOwnersOffset() int64 {
+func (x *HeadRow) GetHoldersOffset() int64 {
 	if x != nil {
-		return x.OwnersOffset
+		return x.HoldersOffset
 	}
 	return 0
 }

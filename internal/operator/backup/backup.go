@@ -81,7 +81,7 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 		if gap := r.Gap(); gap != "" {
 			o.Warn("%s %s: back up all other nodes too, and this one again when dsvctl status says HEALTHY", node, gap)
 		}
-		if owned, of, text := r.Owned(); owned == 0 {
+		if owned, of, text := r.HeldPartitions(); owned == 0 {
 			o.Warn("%s: back up another node, see dsvctl member list", text)
 		} else if owned < of {
 			o.Note("%s", text)

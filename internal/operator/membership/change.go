@@ -113,9 +113,9 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 	for _, n := range reports.Filter(nodes, func(n *reports.Node) bool { return n.Err != nil || !n.Whole }) {
 		d.Printf("%s  %v", n.ID, cmp.Or(n.Err, errors.New("does not count: it lacks shards, cannot read and write the log, or hears too few others")))
 	}
-	marginNow, marginMeanwhile := l.Found.Config.Fewest(inSync)-next.Q.K, next.Fewest(inSync)-next.Q.K
+	marginNow, marginMeanwhile := l.Found.Config.MinHolders(inSync)-next.Q.K, next.MinHolders(inSync)-next.Q.K
 	if ch.Gone {
-		marginMeanwhile = next.Retire(ch.Old).FewestOf(l.Found.Config, inSync) - next.Q.K
+		marginMeanwhile = next.Retire(ch.Old).MinHoldersWithShards(l.Found.Config, inSync) - next.Q.K
 	}
 	for _, learner := range slices.Sorted(maps.Keys(learners)) {
 		d.Printf("%s takes over %d of %d partitions from %s", learner, learners[learner], next.Partitions, ch.Old)
@@ -127,7 +127,7 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 		d.Printf("%s will serve requests, and hold no shards until another member is removed", ch.New.ID)
 	}
 	d.PrintDomainChange(l.Found.Config, next, ch.Old)
-	switch _, learns := l.Found.Config.Work(ch.Old); {
+	switch _, learns := l.Found.Config.PartitionCounts(ch.Old); {
 	case learns > 0 && marginNow < 0:
 		return failure.Conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: "+
 			"keep it and its disk. Start the nodes that are off, and see docs/runbooks/member-change-stuck.md")
@@ -241,7 +241,7 @@ func finishRemoval(ctx context.Context, d *setup.Directory, l *configlog.Log, ch
 	}
 	protect.PrintFingerprint(d)
 	err = dropMember(d, ch.Old)
-	if c := l.Found.Config; c.Fewest(inSyncOf(reports.Ask(ctx, nodes, c.Epoch, (*recovery.Node).FreshReport))) < c.Q.N { // nobody knows any more who its learners were
+	if c := l.Found.Config; c.MinHolders(inSyncOf(reports.Ask(ctx, nodes, c.Epoch, (*recovery.Node).FreshReport))) < c.Q.N { // nobody knows any more who its learners were
 		d.Printf("WARNING: not all nodes have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)
 	}
 	return err
@@ -302,7 +302,7 @@ func addMember(d *setup.Directory, c *meta.Config, n setup.Node) error {
 	}
 	if was != addr {
 		undo := "remove " + string(n.ID)
-		if holds, _ := c.Work(n.ID); holds > 0 {
+		if holds, _ := c.PartitionCounts(n.ID); holds > 0 {
 			undo = "replace " + string(n.ID) + " NEW=HOST --gone"
 		}
 		return failure.Conflict(string(n.ID), fmt.Sprintf("is a member at %s already: give the new node another name. Only if that address was a mistake, and %s never ran there, run dsvctl member %s", was.API, n.ID, undo))
@@ -382,9 +382,9 @@ func awaitLearners(ctx context.Context, d *setup.Directory, nodes []*reports.Nod
 // After a holder is removed, all writes wait while k-1 other nodes have not read the removal.
 func writesGoOn(c meta.Config, old dsv.NodeID, inSync []dsv.NodeID) bool {
 	if !slices.Contains(c.Members, old) {
-		return c.Fewest(inSync) >= c.Q.W
+		return c.MinHolders(inSync) >= c.Q.W
 	}
-	return c.Retire(old).Fewest(inSync) >= max(c.Q.W, c.Q.N-c.Q.K+2)
+	return c.Retire(old).MinHolders(inSync) >= max(c.Q.W, c.Q.N-c.Q.K+2)
 }
 
 // inSyncOf returns the nodes that have reported that they have all their shards.

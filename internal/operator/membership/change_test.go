@@ -158,7 +158,7 @@ func TestAHolderLeavesOnlyIfWritesGoOn(t *testing.T) {
 			t.Fatal(err)
 		}
 		others := next.Retire("n1").Members
-		if got := next.Retire("n1").FewestOf(c.Add("n9", nil), others); got != q.N-1 {
+		if got := next.Retire("n1").MinHoldersWithShards(c.Add("n9", nil), others); got != q.N-1 {
 			t.Errorf("%+v: %d have shards if n1 is gone, and n9 owns nothing yet", q, got)
 		}
 		for off := range q.N {

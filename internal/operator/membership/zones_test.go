@@ -16,7 +16,7 @@ import (
 func TestLearnersStayApart(t *testing.T) {
 	top := setuptest.Zoned("3+3+3")
 	setuptest.Must(t, top.Check())
-	now := meta.Config{Q: top.Quorum, Partitions: 12, Owners: top.Zones.Spread(top.Members(), top.Quorum.N, 12)}
+	now := meta.Config{Q: top.Quorum, Partitions: 12, Holders: top.Zones.Spread(top.Members(), top.Quorum.N, 12)}
 	for _, id := range top.Members() {
 		now = now.Add(id, nil)
 	}
@@ -24,7 +24,7 @@ func TestLearnersStayApart(t *testing.T) {
 		next, _, err := plan(now, Change{Old: old}, top.Zones)
 		setuptest.Must(t, err)
 		after := next.Retire(old)
-		layout := placement.Layout{Quorum: after.Q, Nodes: after.Members, Holders: after.Owners, Keepers: top.Keepers, Zones: top.Zones}
+		layout := placement.Layout{Quorum: after.Q, Nodes: after.Members, Holders: after.Holders, Keepers: top.Keepers, Zones: top.Zones}
 		for _, d := range layout.Assess(placement.Faults{}) {
 			if d.Shards != 2 {
 				t.Errorf("without %s: %+v", old, d)

@@ -106,7 +106,7 @@ func (b *rebuild) checkClosable(ctx context.Context, nodes, followers []*reporte
 	lists.AtOnce(followers, func(i int, n *reported) { errs[i] = n.MayClose(ctx) })
 	failed := filter(followers, func(n *reported) bool { return errs[slices.Index(followers, n)] != nil })
 	able := lists.Map(without(b.answered(nodes), failed), func(n *reported) dsv.NodeID { return n.ID })
-	if len(failed) > 0 && conf.Fewest(able) < conf.Q.K {
+	if len(failed) > 0 && conf.MinHolders(able) < conf.Q.K {
 		return failure.Conflict("the old log", fmt.Sprintf("cannot be closed by %s (%v), so this run has closed nothing. "+
 			"Fix that and run this again, or as a last resort stop all writers and delete both topics: "+
 			"see docs/runbooks/log-rebuild-refused.md", ids(failed), cmp.Or(errs...)))

@@ -47,7 +47,7 @@ func (n *reported) outvoted(p int) bool { return n.Places[p].Next <= 0 || n.Outv
 
 // holds reports whether the node is a holder of a partition. Every node holds the control topic.
 func (n *reported) holds(conf meta.Config, p int) bool {
-	return p >= len(conf.Owners) || conf.Owns(p, n.ID)
+	return p >= len(conf.Holders) || conf.Holds(p, n.ID)
 }
 
 const (

@@ -101,7 +101,7 @@ func (r *request) checkBackups() error {
 	}
 	r.Topology.Fingerprint = shared
 	conf, _ := first.Config() // All backups have the same members, and so the same holders.
-	fewest := conf.Fewest(slices.Collect(maps.Keys(r.byNode)))
+	fewest := conf.MinHolders(slices.Collect(maps.Keys(r.byNode)))
 	if fewest < conf.Q.K {
 		return dsv.Invalid("BACKUP", fmt.Sprintf("names backups of only %d nodes for some secrets, and it takes %d. "+
 			"A node that was added, or whose dsvctl member replace had not ended, owns none", fewest, conf.Q.K))

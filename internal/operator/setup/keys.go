@@ -50,7 +50,7 @@ func (t *Topology) Found(k Keys) error {
 	c := meta.Config{Cluster: t.Cluster.Name, Members: t.Members(), Q: t.Quorum, Partitions: t.Log.Partitions, Software: version.Software()}
 	c.MemberKeys = lists.Map(c.Members, func(m dsv.NodeID) []byte { return public(k.Members[m]) })
 	c.Operators = lists.Map(k.Operators[:], public)
-	c.Owners = t.firstHolders()
+	c.Holders = t.firstHolders()
 	protected, err := ParseProtected(t.Protected)
 	if err != nil {
 		return err

@@ -67,7 +67,7 @@ func (d *Directory) Domains() ([]dsv.Domain, error) {
 }
 
 func (t *Topology) layout(conf meta.Config) placement.Layout {
-	return placement.Layout{Quorum: conf.Q, Nodes: conf.Members, Holders: conf.Owners, Keepers: t.Keepers, Zones: t.Zones}
+	return placement.Layout{Quorum: conf.Q, Nodes: conf.Members, Holders: conf.Holders, Keepers: t.Keepers, Zones: t.Zones}
 }
 
 func (d *Directory) domains(conf meta.Config) []dsv.Domain {

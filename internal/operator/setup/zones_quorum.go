@@ -98,7 +98,7 @@ func Preview(t Topology, out io.Writer) error {
 	d := &Directory{Topology: t, Out: out}
 	d.printChoices(&t)
 	d.printTolerance()
-	conf := meta.Config{Q: t.Quorum, Members: t.Members(), Owners: t.firstHolders()}
+	conf := meta.Config{Q: t.Quorum, Members: t.Members(), Holders: t.firstHolders()}
 	d.printDomains("Failure domains", t.layout(conf).Assess(placement.Faults{}))
 	d.Printf("nothing was made")
 	return t.checkProposal()

@@ -58,7 +58,7 @@ func (c *Call) stamp(h http.Header) {
 	}
 	h[direct.HeaderConfig] = []string{hex.EncodeToString(c.direct.Config[:])}
 	if head := c.direct.Snapshot; head != nil {
-		h[direct.HeaderHoldersChanged] = []string{strconv.FormatInt(head.OwnersChangedAt, 10)}
+		h[direct.HeaderHoldersChanged] = []string{strconv.FormatInt(head.HoldersChangedAt, 10)}
 		h[direct.HeaderApplied] = []string{strconv.FormatInt(head.Offset, 10)}
 	}
 }

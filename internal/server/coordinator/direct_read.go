@@ -26,7 +26,7 @@ import (
 // has staged are decided and the client's MinOffset is applied, or else for a barrier. It combines no value.
 func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
 	d := r.q.by.Direct
-	r.ownersChangedAt = r.secrets.parts.Head(r.partition).OwnersChangedAt
+	r.holdersChangedAt = r.secrets.parts.Head(r.partition).HoldersChangedAt
 	d.Config = r.secrets.parts.ConfigOf(r.partition).Sum
 	if !r.secrets.parts.CurrentStore(r.partition, r.secrets.member.Node, r.secrets.identity.ID()) {
 		return result{}, replica.ErrNotJoined
@@ -50,7 +50,7 @@ func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
 	if err := r.look(ctx); err != nil {
 		return result{}, err
 	}
-	if head.OwnersChangedAt != r.ownersChangedAt { // What was staged before the change proves nothing after it.
+	if head.HoldersChangedAt != r.holdersChangedAt { // What was staged before the change proves nothing after it.
 		return result{}, replica.ErrEpoch
 	}
 	if skipped && head.Offset != countedAt { // A later log record may have set a limit, under which the skipped puts trim versions.

@@ -72,7 +72,7 @@ func TestHoldersFollowANewerLog(t *testing.T) {
 				}
 				a := new(wire.Answer)
 				c.Must(wire.Unmarshal(answer, a, replica.MaxStaged))
-				a.Owners += dsv.LogPlaces
+				a.HoldersOffset += dsv.LogPlaces
 				return wire.Marshal(a)
 			})
 		}

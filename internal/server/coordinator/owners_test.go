@@ -34,7 +34,7 @@ func (h *held) Begin(ctx context.Context, m store.Mode) (store.Txn, error) {
 // The stores of two nodes are replaced, and their old processes do not know it. The reader has
 // heard of neither change, so the answers of these two would be good for it. But one of them knows
 // of the other's end. It does not help that the reader applies that while it waits.
-func TestChangeOfOwnersIsNamed(t *testing.T) {
+func TestHolderChangeIsNamed(t *testing.T) {
 	for name, applies := range map[string]bool{"the reader stays behind": false, "it applies the change": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, tight, func(t *testing.T, c *core.Cluster) { changeIsNamed(t, c, applies) })
@@ -97,7 +97,7 @@ func TestNewStoreMustBeKnown(t *testing.T) {
 		_, at := c.Replace(c.Nodes[1])
 		c.Nodes[0].Applied(0, at)
 		h := c.Begin("app", update("K", "new"))
-		if err := h.TryStage(0); !errors.Is(err, replica.ErrOwners) {
+		if err := h.TryStage(0); !errors.Is(err, replica.ErrHoldersUnconfirmed) {
 			t.Errorf("acknowledged: %v", err)
 		}
 		c.HealLog(2)
@@ -145,7 +145,7 @@ func TestNewStoreMustKnowTheNext(t *testing.T) {
 		connected(2, 0)
 		connected(2, 3)
 		h := c.Begin("app", update("K", "new"))
-		if err := h.TryStage(2); !errors.Is(err, replica.ErrOwners) {
+		if err := h.TryStage(2); !errors.Is(err, replica.ErrHoldersUnconfirmed) {
 			h.Stage(3).Ack(1, second)
 			c.Nodes[2].Applied(0, h.Commit())
 			c.Cut(0, 2)
@@ -264,7 +264,7 @@ func TestNewStoresWithoutEnd(t *testing.T) {
 
 // The directory of n1 is replaced while its old process goes on. n4 and n5 cannot read the log. While the
 // others ask who knows of it, n5 is removed. It answers reads of n1 and n4 all the same, so it still counts.
-func TestAnOwnerLeavesDuringTheQuestion(t *testing.T) {
+func TestAHolderLeavesDuringTheQuery(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Strangers: 1}, func(t *testing.T, c *core.Cluster) {
 		next, _, err := c.Invite(c.Nodes[5]).Appoint("n5", "n6")
 		c.Must(err)
@@ -281,7 +281,7 @@ func TestAnOwnerLeavesDuringTheQuestion(t *testing.T) {
 		time.Sleep(10 * time.Millisecond) // it asks
 		c.Enforce(c.Config().Retire("n5"), 0)
 		time.Sleep(time.Second)
-		if o := asks.Rep.Inspector.Info().GetOwners()[0]; o.Applied <= at || o.Known >= at {
+		if o := asks.Rep.Inspector.Info().GetHolderChanges()[0]; o.Applied <= at || o.Known >= at {
 			t.Errorf("three stores do not know of the change at %d, and it counts as known: %v", at, o)
 		}
 	})
@@ -290,7 +290,7 @@ func TestAnOwnerLeavesDuringTheQuestion(t *testing.T) {
 // A member that holds nothing can leave while another one is off: no reader asks it.
 func TestASpareLeaves(t *testing.T) {
 	bubble(t, core.Options{Nodes: 5, Quorum: tight.Quorum}, func(t *testing.T, c *core.Cluster) {
-		if owns, _ := c.Config().Work("n5"); owns > 0 {
+		if owns, _ := c.Config().PartitionCounts("n5"); owns > 0 {
 			t.Fatal("n5 is no spare")
 		}
 		c.Nodes[3].Stop()

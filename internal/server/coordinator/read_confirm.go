@@ -21,13 +21,13 @@ const (
 type confirmation struct {
 	confirmed bool // the match is the newest state, or as fresh as the query asks for
 
-	ownersChangedAt int64        // the offset of the newest holder change applied here before the holders were asked
-	replies         int          // holders whose answers count
-	decided         int64        // the largest offset of a decision or holder change in any answer
-	staged          stagedWrites // transactions that holders have staged
-	unnamed         bool         // a holder has staged more transactions than its reply could list
-	behind          bool         // a holder has a log or a store that this node does not know
-	pullUntil       time.Time    // the end of pullWait; zero until the read waits for pulled records
+	holdersChangedAt int64        // the offset of the newest holder change applied here before the holders were asked
+	replies          int          // holders whose answers count
+	decided          int64        // the largest offset of a decision or holder change in any answer
+	staged           stagedWrites // transactions that holders have staged
+	unnamed          bool         // a holder has staged more transactions than its reply could list
+	behind           bool         // a holder has a log or a store that this node does not know
+	pullUntil        time.Time    // the end of pullWait; zero until the read waits for pulled records
 
 	// pending is set if a holder has named a write whose decision the read did not wait for, or if one
 	// dishonest holder could have hidden a write.
@@ -98,7 +98,7 @@ func (r *quorumRead) settle(ctx context.Context) error {
 	}
 	// A partition of a closed log decides nothing more.
 	known := !r.unnamed && (r.secrets.parts.Ended(r.partition) || r.awaitDecisions(ctx))
-	if known && r.secrets.parts.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
+	if known && r.secrets.parts.Head(r.partition).HoldersChangedAt == r.holdersChangedAt {
 		return nil
 	}
 	return r.barrier(ctx)

@@ -16,7 +16,7 @@ func (r *quorumRead) ask(ctx context.Context) {
 	r.close() // the round before, if there was one
 	r.recordFetch(nil)
 	clear(r.shards.states)
-	r.ownersChangedAt = r.secrets.parts.Head(r.partition).OwnersChangedAt
+	r.holdersChangedAt = r.secrets.parts.Head(r.partition).HoldersChangedAt
 	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed, Next: max(r.applied+1, 0), Mounts: r.q.mounts}
 	req.Describe = !r.confirmed && (r.q.version > 0 || r.q.path.Key.IsZero())
 	if r.wantsValue() {
@@ -88,12 +88,12 @@ func (sec *Secrets) warnOfShard(holder dsv.NodeID, path dsv.Path) {
 // further than this node has applied, or why the holder failed.
 func (r *quorumRead) accept(reply peer.Reply) bool {
 	answer := reply.Answer
-	newerLog := max(answer.Decided, answer.OwnersChangedAt) >= r.secrets.log.First()+dsv.LogPlaces
+	newerLog := max(answer.Decided, answer.HoldersChangedAt) >= r.secrets.log.First()+dsv.LogPlaces
 	if newerLog {
 		r.ahead = errOldLog
 	} else {
 		// This holds for an unknown store too: this node may just not have applied its JOIN yet.
-		r.decided = max(r.decided, answer.Decided, answer.OwnersChangedAt)
+		r.decided = max(r.decided, answer.Decided, answer.HoldersChangedAt)
 		if dsv.CodeOf(reply.Err) == dsv.CodeLogDiverged {
 			r.ahead = errDivergedAt(reply.Node)
 		}

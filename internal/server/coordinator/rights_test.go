@@ -122,7 +122,7 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 		}
 		v, _ := c.Newest(0, path("K"))
 		fetch := func(from *core.Node, p peer.Proof, q replica.FetchRequest) map[dsv.Kind]int {
-			holders := slices.Clone(c.Config().Holders(path("K").NS))
+			holders := slices.Clone(c.Config().HoldersOf(path("K").NS))
 			holders = slices.DeleteFunc(holders, func(id dsv.NodeID) bool { return id == from.ID })
 			g := from.Peers.Gather(ctx, holders, q, p)
 			defer g.Close()

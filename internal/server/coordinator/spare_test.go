@@ -16,15 +16,15 @@ import (
 func TestASpareMemberConfirmsNobody(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}, Partitions: 1}, func(t *testing.T, c *core.Cluster) {
 		time.Sleep(5 * time.Second)
-		owners := c.Nodes[0].Rep.Partitions.Config().Owners[0]
-		spare := c.Nodes[slices.IndexFunc(c.Nodes, func(n *core.Node) bool { return !slices.Contains(owners, n.ID) })].ID
-		rep := c.Nodes[slices.Index(c.Members(), owners[0])].Rep
-		for i, other := range []dsv.NodeID{spare, owners[2], spare} {
+		holders := c.Nodes[0].Rep.Partitions.Config().Holders[0]
+		spare := c.Nodes[slices.IndexFunc(c.Nodes, func(n *core.Node) bool { return !slices.Contains(holders, n.ID) })].ID
+		rep := c.Nodes[slices.Index(c.Members(), holders[0])].Rep
+		for i, other := range []dsv.NodeID{spare, holders[2], spare} {
 			c.Tick(0)
 			for range 25 {
 				time.Sleep(time.Second)
 				same := &wire.Info{Positions: rep.Sync.Positions()}
-				rep.Sync.Observe(map[dsv.NodeID]*wire.Info{owners[1]: same, other: same})
+				rep.Sync.Observe(map[dsv.NodeID]*wire.Info{holders[1]: same, other: same})
 			}
 			if rep.Freshness.Whole() == (other == spare) {
 				t.Errorf("step %d: whole %v", i, rep.Freshness.Whole())
@@ -32,7 +32,7 @@ func TestASpareMemberConfirmsNobody(t *testing.T) {
 		}
 		rep = c.Nodes[slices.Index(c.Members(), spare)].Rep // nor does it count itself
 		said := map[dsv.NodeID]*wire.Info{}
-		for _, m := range owners[:3] {
+		for _, m := range holders[:3] {
 			said[m] = &wire.Info{Positions: rep.Sync.Positions()}
 			rep.Sync.Observe(said)
 			if rep.Sync.Observe(said); rep.Freshness.Whole() != (len(said) == 3) {

@@ -97,7 +97,7 @@ var (
 // The store of a node is new, or is not accepted yet.
 var (
 	// HoldersUnconfirmed means that too few peers have applied a holder change: a change of the stores or members.
-	OwnersUnconfirmed = define("owners-unconfirmed", Degraded, "runbooks/node-down", StallsWrites)
+	HoldersUnconfirmed = define("owners-unconfirmed", Degraded, "runbooks/node-down", StallsWrites)
 	// StoreReplaced means that another data directory had joined as this node.
 	StoreReplaced = define("store-replaced", Warning, "runbooks/store-replaced", Reported)
 	// StoreFilling means that the store is new, and has never had all its shards.

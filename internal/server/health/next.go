@@ -49,7 +49,7 @@ func init() {
 	advise("Start the brokers that are down, and stop no other.", BrokersOutOfSync)
 	advise("Correct the brokers' clocks. If the log stays over a minute ahead, run dsvctl log rebuild --close.", LogClockAhead)
 	advise("Check the time service on the nodes and the brokers.", ClockSkew)
-	advise("Start the nodes that are down.", OwnersUnconfirmed, NoWriteQuorum)
+	advise("Start the nodes that are down.", HoldersUnconfirmed, NoWriteQuorum)
 	advise("Start the nodes that are down, and keep all disks.", NoReadQuorum, Unreadable, UnreadableClaimed)
 	advise("Find out who started this node on another disk.", StoreReplaced)
 	advise("Wait: the node repairs its shards by itself. Replace no other disk meanwhile.", StoreFilling, MissingShards)

@@ -143,7 +143,7 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 			since = append(since, node)
 		}
 	}
-	noSet := len(since) > 0 && conf.Fewest(since) >= conf.Q.K
+	noSet := len(since) > 0 && conf.MinHolders(since) >= conf.Q.K
 	return status.Backups{Newest: newest, Restorable: l.content.Restorable, NoSet: noSet, Unprotected: l.unprotected(conf, ofEra)}
 }
 

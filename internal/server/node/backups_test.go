@@ -14,7 +14,7 @@ func TestLedgerFindsTheNewestSetThatCanBeRestored(t *testing.T) {
 	var conf meta.Config
 	conf.Q = dsv.Quorum{N: 3, K: 2, W: 3}
 	conf.Members = []dsv.NodeID{"n1", "n2", "n3", "added"}
-	conf.Owners = append(conf.Owners, conf.Members[:3])
+	conf.Holders = append(conf.Holders, conf.Members[:3])
 	l := new(backupLedger)
 	for _, damaged := range []string{"{", `{"nodes":7}`, "\x00"} {
 		if l.init([]byte(damaged)) == nil {
@@ -46,7 +46,7 @@ func TestLedgerFindsTheNewestSetThatCanBeRestored(t *testing.T) {
 
 func TestLedgerKnowsWhichPrefixesNoSetHas(t *testing.T) {
 	conf := meta.Config{Q: dsv.Quorum{N: 3, K: 2, W: 3}, Members: []dsv.NodeID{"n1", "n2", "n3"}, Protected: dsv.Protected{"bank"}}
-	conf.Owners = append(conf.Owners, conf.Members)
+	conf.Holders = append(conf.Holders, conf.Members)
 	var text []byte
 	backUp := func(why string, node dsv.NodeID, at int64, protection uint64, want ...string) {
 		t.Helper()

@@ -99,7 +99,7 @@ func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 func (n *Node) fewestHolders(rep *replica.Replica) int {
 	conf := rep.Partitions.Config()
 	fewest := conf.Q.N
-	for i, holders := range conf.Owners {
+	for i, holders := range conf.Holders {
 		p := dsv.Partition(i)
 		fewest = min(fewest, lists.Count(holders, func(id dsv.NodeID) bool {
 			answer := n.monitor.lastAnswer(id)

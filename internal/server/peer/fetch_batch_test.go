@@ -31,7 +31,7 @@ func TestAHolderJudgesEachShardOfABatch(t *testing.T) {
 		onlyA, _ := c.TokenWith("only-a", core.Rules("app:A=read"))
 		lister, _ := c.Grant("lister", auth.List, "app")
 		ns := a.Path.NS
-		holders := c.Config().Holders(ns)
+		holders := c.Config().HoldersOf(ns)
 		expect := func(what string, shards int, kind dsv.Kind, token dsv.Secret, batch ...state.ShardRef) {
 			t.Helper()
 			time.Sleep(time.Second)

@@ -34,7 +34,7 @@ func TestShardOfAnotherPath(t *testing.T) {
 		mine := sameRanks(c, "app")
 
 		fetch := func(path dsv.Path, token dsv.Secret) (dsv.Secret, error) {
-			g := hostile.Peers.Gather(context.Background(), c.Config().Holders(path.NS), replica.FetchRequest{Path: path, Set: victim.Set(0)},
+			g := hostile.Peers.Gather(context.Background(), c.Config().HoldersOf(path.NS), replica.FetchRequest{Path: path, Set: victim.Set(0)},
 				peer.Proof{Caller: c.Signer(token), Verbs: auth.Read, Revision: 4})
 			defer g.Close()
 			g.More(5)
@@ -67,7 +67,7 @@ func TestOwnReplyComesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		n, path := c.Nodes[0], core.Path("app", "K")
-		holders := c.Config().Holders(path.NS)
+		holders := c.Config().HoldersOf(path.NS)
 		proof := peer.Proof{Caller: c.Signer(c.Token), Verbs: auth.Read}
 		g := n.Peers.Gather(t.Context(), holders, replica.FetchRequest{Path: path}, proof)
 		defer g.Close()
@@ -84,9 +84,9 @@ func TestOwnReplyComesFirst(t *testing.T) {
 // sameRanks is a path under the prefix "mine" whose holders have the ranks that
 // they have for ns.
 func sameRanks(c *core.Cluster, ns string) dsv.Path {
-	want := fmt.Sprint(c.Config().Holders(core.Path(ns, "K").NS))
+	want := fmt.Sprint(c.Config().HoldersOf(core.Path(ns, "K").NS))
 	for i := 0; ; i++ {
-		if p := core.Path(fmt.Sprintf("mine/%d", i), "K"); fmt.Sprint(c.Config().Holders(p.NS)) == want {
+		if p := core.Path(fmt.Sprintf("mine/%d", i), "K"); fmt.Sprint(c.Config().HoldersOf(p.NS)) == want {
 			return p
 		}
 	}

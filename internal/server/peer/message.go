@@ -120,7 +120,7 @@ func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 }
 
 func encodeAnswer(a replica.Answer) []byte {
-	m := &wire.Answer{Store: a.Store[:], Decided: a.Decided, Owners: a.OwnersChangedAt, State: uint32(a.State), Shard: a.Shard}
+	m := &wire.Answer{Store: a.Store[:], Decided: a.Decided, HoldersOffset: a.HoldersChangedAt, State: uint32(a.State), Shard: a.Shard}
 	m.Staged = lists.Map(a.Staged, dsv.TxID.Bytes)
 	for _, e := range a.Effects {
 		m.Effects = append(m.Effects, &wire.Effect{Key: e.Key.String(), OnlyAdds: e.OnlyAdds, MaxVersions: e.MaxVersions})
@@ -144,7 +144,7 @@ func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
 	if len(b) > shardSize+maxSmallAnswer || wire.Unmarshal(b, m, elements) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
 		return a, errMessage
 	}
-	a.Decided, a.OwnersChangedAt, a.State, a.Shard = m.Decided, m.Owners, state.ShardState(m.State), m.Shard
+	a.Decided, a.HoldersChangedAt, a.State, a.Shard = m.Decided, m.HoldersOffset, state.ShardState(m.State), m.Shard
 	a.Batch = m.Batch
 	for _, e := range m.Effects {
 		key, _ := dsv.ParseKey(e.Key) // A malformed key counts as none.

@@ -140,7 +140,7 @@ func FuzzMessages(f *testing.F) {
 // A hostile holder answers with a whole frame. Each request that waits for something else would keep one in memory.
 func TestAnAnswerIsNoLargerThanItsQuestionAllows(t *testing.T) {
 	const shardSize = 1 << 20
-	fullest := replica.Answer{Shard: make([]byte, shardSize+100), Staged: make([]dsv.TxID, replica.MaxStaged), Decided: -1, OwnersChangedAt: -1}
+	fullest := replica.Answer{Shard: make([]byte, shardSize+100), Staged: make([]dsv.TxID, replica.MaxStaged), Decided: -1, HoldersChangedAt: -1}
 	if _, err := decodeAnswer(encodeAnswer(fullest), shardSize); err != nil {
 		t.Errorf("the largest honest answer: %v", err)
 	}

@@ -31,7 +31,7 @@ type applier struct {
 	parts    *Partitions
 	identity *StoreIdentity
 	shards   *Shards
-	owners   *ownerTracker
+	holders  *holderTracker
 	notifier *Notifier
 	recent   *RecentRecords
 	puller   *puller
@@ -413,7 +413,7 @@ func (a *applier) followJoin(tx store.Txn, rec entry, eff meta.Effects, out *app
 	join := eff.Join
 	out.joins = append(out.joins, rec.Partition)
 	if join.Node != a.node {
-		if eff.Head.OwnersChangedAt == rec.Offset && a.parts.part(rec.Partition).complete.Load() {
+		if eff.Head.HoldersChangedAt == rec.Offset && a.parts.part(rec.Partition).complete.Load() {
 			a.logger.Warn("a member has a new data directory: if nobody has replaced its disk, its folder was stolen",
 				"member", join.Node, "partition", rec.Partition)
 		}
@@ -450,7 +450,7 @@ func (a *applier) publish(out *applied) {
 	a.notifier.noteCommits(out.events) // This comes first, because a caller that has seen a head may call LastChange.
 	for _, h := range out.heads {
 		a.parts.part(h.Partition).setHead(h)
-		a.owners.headApplied(h)
+		a.holders.headApplied(h)
 	}
 
 	a.notifier.deliver(out.events)

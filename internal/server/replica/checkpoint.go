@@ -105,7 +105,7 @@ func (c *checkpointer) follows(p *part) bool {
 // that has its shards. A new store does not qualify, because the brokers could show it any history. Nor does a spare:
 // writes go on without spares, so the brokers could hold back any number of them.
 func (c *checkpointer) isWitness(p dsv.Partition) bool {
-	return c.parts.Config().Owns(int(p), c.node) && c.identity.joined(p) && !c.health.Has(health.StoreFilling)
+	return c.parts.Config().Holds(int(p), c.node) && c.identity.joined(p) && !c.health.Has(health.StoreFilling)
 }
 
 func (c *checkpointer) readRow(p dsv.Partition) (*metapb.CheckpointRow, error) {

@@ -31,9 +31,9 @@ func (g goal) missed(reached int64) bool {
 
 // electorate is who votes on the state of one partition. In the control topic all members count as holders.
 type electorate struct {
-	k      int
-	owners int
-	self   int // 1 if this node is a holder, and else 0
+	k       int
+	holders int
+	self    int // 1 if this node is a holder, and else 0
 }
 
 // comparison is what one partition knows of the copies of the other holders. It is guarded by partitionState.mu.
@@ -115,7 +115,7 @@ func (p *part) vote(others []*wire.Position, e electorate) (outvoted bool) {
 		}
 	}
 	c := &p.others
-	c.byMost = max(c.byMost, nthLargest(same, max(e.k, e.owners-e.k+1)-e.self))
+	c.byMost = max(c.byMost, nthLargest(same, max(e.k, e.holders-e.k+1)-e.self))
 	need := e.k - e.self
 	if !c.confirmed() { // New stores can share a forged log.
 		need = max(need, len(others)-e.k+1)

@@ -55,7 +55,7 @@ type Answer struct {
 	// applied record.
 	Decided int64
 	// HoldersChangedAt is the offset of the newest holder change that the holder has applied, or 0.
-	OwnersChangedAt int64
+	HoldersChangedAt int64
 	// Staged are the undecided transactions that would change the secret. If it has MaxStaged entries, there may be
 	// more.
 	Staged []dsv.TxID
@@ -91,9 +91,9 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	if !q.Local && !s.identity.joined(p) {
 		return Answer{}, ErrNotJoined
 	}
-	ownersChangedAt := s.parts.Head(p).OwnersChangedAt
+	holdersChangedAt := s.parts.Head(p).HoldersChangedAt
 	a := s.Undecided(q)
-	a.OwnersChangedAt = ownersChangedAt
+	a.HoldersChangedAt = holdersChangedAt
 	a.Decided = -1
 	mayHaveDestroyed := s.mayHaveDestroyed()
 	err = s.db.View(func(tx store.Txn) (err error) {

@@ -61,7 +61,7 @@ func (r *Replica) registerDetectors(cfg Config) {
 	h.Register(r.checkpointer.detectTrimRefused, health.TrimRefused)
 
 	// The store.
-	h.Register(r.owners.detectUnconfirmed, health.OwnersUnconfirmed)
+	h.Register(r.holders.detectUnconfirmed, health.HoldersUnconfirmed)
 	h.Register(r.joiner.detectReplaced, health.StoreReplaced)
 	r.registerIf(health.StoreFilling, r.Shards.Filling, errFilling)
 	h.Register(r.Shards.detectUndecided, health.WriteUndecided)

@@ -24,7 +24,7 @@ func TestHelp(t *testing.T) {
 		at := h.All()
 		d := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "GONE", Versions: []uint64{1}})
 		at = max(at, d.All())
-		holders := c.Config().Holders(core.Path("app", "K").NS)
+		holders := c.Config().HoldersOf(core.Path("app", "K").NS)
 		helper := map[dsv.NodeID]*core.Node{}
 		for _, n := range c.Nodes {
 			n.Applied(0, at)
@@ -110,7 +110,7 @@ func TestHelpForEachInTurn(t *testing.T) {
 		st := hook(n)
 		at := c.Begin("app", create("K", "v")).All()
 		n.Applied(0, at)
-		holders, own := c.Config().Holders(core.Path("app", "K").NS), n.Rank(core.Path("app", "K").NS)
+		holders, own := c.Config().HoldersOf(core.Path("app", "K").NS), n.Rank(core.Path("app", "K").NS)
 		ask := func(rank int) error {
 			q := replica.HelpRequest{Rank: rank, Stores: map[int]dsv.StoreID{own: n.Rep.Identity.ID()}, Lost: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}}}
 			for _, m := range c.Nodes {
@@ -144,7 +144,7 @@ func TestHelpWithCopiedMaskKey(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v"))
 		h.All()
-		holders, nodes := c.Config().Holders(h.NS), map[dsv.NodeID]*core.Node{}
+		holders, nodes := c.Config().HoldersOf(h.NS), map[dsv.NodeID]*core.Node{}
 		for _, n := range c.Nodes {
 			nodes[n.ID] = n
 		}

@@ -175,7 +175,7 @@ func (r *reader) transaction(kind metapb.OpKind) (p *metapb.Prepare, c *metapb.C
 		RequestedAtUs: 1, Caller: "c", RequestId: "r", IdempotencyKey: fmt.Sprint("i", r.txs), Epoch: 1}
 	c = &metapb.Commit{Preimage: preimage}
 	var keys []proof.Store // of the holders
-	for rank, h := range r.conf.Holders(ns) {
+	for rank, h := range r.conf.HoldersOf(ns) {
 		c.Acks = append(c.Acks, &metapb.Ack{Holder: uint32(rank)})
 		keys = append(keys, storeOf(r.t, int(h[1]-'1')))
 	}

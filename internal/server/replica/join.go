@@ -158,7 +158,7 @@ func (j *joiner) mayReplace(before meta.Store) bool {
 }
 
 func (j *joiner) enoughPeersFilled() bool {
-	return j.filledPeers == nil || j.parts.Config().Fewest(j.filledPeers()) >= j.quorum.K
+	return j.filledPeers == nil || j.parts.Config().MinHolders(j.filledPeers()) >= j.quorum.K
 }
 
 // EmptyDisk returns the finding about nodes that began with an empty directory in place of one with shards.

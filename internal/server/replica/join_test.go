@@ -43,7 +43,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 				t.Errorf("%s does not know the new store of %s", m.ID, n.ID)
 			}
 		}
-		if at := n.Rep.Partitions.Head(0).OwnersChangedAt; at != 0 {
+		if at := n.Rep.Partitions.Head(0).HoldersChangedAt; at != 0 {
 			t.Errorf("a crash changed the owners, at %d", at)
 		}
 		off := h.Commit() // 4 acknowledgements, one of them dead
@@ -68,7 +68,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 
 // Who starts from a copy of a directory, or has a volume that another machine had, cannot know that the process before
 // has ended. So its store counts as a holder change.
-func TestCopyOfADirectoryIsANewOwner(t *testing.T) {
+func TestCopyOfADirectoryIsAHolderChange(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		start := func(home string) int64 {
@@ -76,7 +76,7 @@ func TestCopyOfADirectoryIsANewOwner(t *testing.T) {
 			rc.Home = home
 			c.Must(n.Open(rc))
 			n.Ready()
-			return n.Rep.Partitions.Head(0).OwnersChangedAt
+			return n.Rep.Partitions.Head(0).HoldersChangedAt
 		}
 		n.Stop()
 		if at := start("a"); at != 0 {
@@ -202,7 +202,7 @@ func TestEmptyStoreReplays(t *testing.T) {
 		if asked == 0 {
 			t.Error("it was never asked in time")
 		}
-		if at := n.Rep.Partitions.Head(0).OwnersChangedAt; at == 0 {
+		if at := n.Rep.Partitions.Head(0).HoldersChangedAt; at == 0 {
 			t.Error("a lost directory changed no owner")
 		}
 		quiet(t, n, 0, 9)

@@ -25,11 +25,11 @@ const (
 	// be far away.
 	askFor = 300 * time.Millisecond
 	// confirmTimeout is the longest that Prepare waits for a holder change to be confirmed.
-	ownersWait = time.Second
+	confirmTimeout = time.Second
 )
 
 // ErrHoldersUnconfirmed refuses to acknowledge a PREPARE while a holder change is not confirmed.
-var ErrOwners = retryLater("a disk, a member or a key has changed, and too few nodes have confirmed that: " +
+var ErrHoldersUnconfirmed = retryLater("a disk, a member or a key has changed, and too few nodes have confirmed that: " +
 	"dsvctl status shows which are off or slow. Start those, or replace them")
 
 // holderTracker learns when enough members have applied a holder change: a change of a partition's holders, or of their
@@ -38,7 +38,7 @@ var ErrOwners = retryLater("a disk, a member or a key has changed, and too few n
 // The process of a replaced store may run on for a while, and answer readers that have not seen the replacement
 // either. So after a change a store acknowledges nothing until the change is confirmed: at most k-1 of the stores
 // that were current before the change have not applied it. Any k answers then include one that names the change.
-type ownerTracker struct {
+type holderTracker struct {
 	*env
 	tasks    *Tasks
 	db       *Database
@@ -49,8 +49,8 @@ type ownerTracker struct {
 	changed   chan struct{}  // is signaled after a change
 }
 
-func newOwnerTracker(e *env, tasks *Tasks, db *Database, parts *Partitions, identity *StoreIdentity) *ownerTracker {
-	return &ownerTracker{
+func newHolderTracker(e *env, tasks *Tasks, db *Database, parts *Partitions, identity *StoreIdentity) *holderTracker {
+	return &holderTracker{
 		env:       e,
 		tasks:     tasks,
 		db:        db,
@@ -62,8 +62,8 @@ func newOwnerTracker(e *env, tasks *Tasks, db *Database, parts *Partitions, iden
 }
 
 // load reads what was confirmed in the partition p, which has the given head.
-func (o *ownerTracker) load(tx store.Txn, head meta.Head, p dsv.Partition) error {
-	row, err := store.Value(tx, state.OwnersConfirmedKey(p))
+func (o *holderTracker) load(tx store.Txn, head meta.Head, p dsv.Partition) error {
+	row, err := store.Value(tx, state.HoldersConfirmedKey(p))
 	if err != nil || row == nil {
 		return err
 	}
@@ -71,13 +71,13 @@ func (o *ownerTracker) load(tx store.Txn, head meta.Head, p dsv.Partition) error
 		return state.ErrRow
 	}
 	// The row may be ahead, if it belongs to a snapshot that was dropped since.
-	o.confirmed[p].Store(min(int64(binary.BigEndian.Uint64(row)), head.OwnersChangedAt))
+	o.confirmed[p].Store(min(int64(binary.BigEndian.Uint64(row)), head.HoldersChangedAt))
 	return nil
 }
 
 // headApplied wakes run if a head has a change that is not confirmed. It does not block.
-func (o *ownerTracker) headApplied(h meta.Head) {
-	if h.Partition == commitlog.Control || h.OwnersChangedAt <= o.confirmed[h.Partition].Load() {
+func (o *holderTracker) headApplied(h meta.Head) {
+	if h.Partition == commitlog.Control || h.HoldersChangedAt <= o.confirmed[h.Partition].Load() {
 		return
 	}
 	select {
@@ -86,35 +86,35 @@ func (o *ownerTracker) headApplied(h meta.Head) {
 	}
 }
 
-func (o *ownerTracker) anyUnconfirmed() bool {
+func (o *holderTracker) anyUnconfirmed() bool {
 	return slices.ContainsFunc(o.parts.data, func(p *part) bool {
-		return p.headNow().OwnersChangedAt > o.confirmed[p.id].Load()
+		return p.headNow().HoldersChangedAt > o.confirmed[p.id].Load()
 	})
 }
 
-func (o *ownerTracker) detectUnconfirmed() *health.Finding {
+func (o *holderTracker) detectUnconfirmed() *health.Finding {
 	if !o.anyUnconfirmed() {
 		return nil
 	}
-	return health.OwnersUnconfirmed.Because(ErrOwners)
+	return health.HoldersUnconfirmed.Because(ErrHoldersUnconfirmed)
 }
 
 // await waits until every change that is applied here now is confirmed. It does not wait for later changes, or a
 // node that joins again and again would keep all others from writing. That is safe, because what is staged is on
 // the disk before this store applies them.
-func (o *ownerTracker) await(ctx context.Context, p dsv.Partition) error {
-	newest := o.parts.Head(p).OwnersChangedAt
-	deadline := time.Now().Add(ownersWait)
+func (o *holderTracker) await(ctx context.Context, p dsv.Partition) error {
+	newest := o.parts.Head(p).HoldersChangedAt
+	deadline := time.Now().Add(confirmTimeout)
 	for newest > o.confirmed[p].Load() {
 		if !sleep.For(ctx, 5*time.Millisecond) || time.Now().After(deadline) {
-			return ErrOwners
+			return ErrHoldersUnconfirmed
 		}
 	}
 	return nil
 }
 
 // run polls the other members after each change, until the change is confirmed.
-func (o *ownerTracker) run(ctx context.Context, peers Peers) {
+func (o *holderTracker) run(ctx context.Context, peers Peers) {
 	pause := askAgain
 	for {
 		var again <-chan time.Time
@@ -137,31 +137,31 @@ func (o *ownerTracker) run(ctx context.Context, peers Peers) {
 
 // holderPoll is the state of a poll for one partition: its newest change, and the holders and stores after that change.
 // A holder that leaves during the poll still counts in it.
-type ownersPoll struct {
+type holderPoll struct {
 	newest  int64
-	owners  []dsv.NodeID
+	holders []dsv.NodeID
 	stores  map[dsv.NodeID]meta.Store
-	answers map[dsv.NodeID]*wire.Owners // so far
+	answers map[dsv.NodeID]*wire.HolderChanges // so far
 }
 
 // poll asks all members once, and stores what is confirmed as their answers come.
-func (o *ownerTracker) poll(ctx context.Context, peers Peers, limit time.Duration) error {
+func (o *holderTracker) poll(ctx context.Context, peers Peers, limit time.Duration) error {
 	asking, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	polls := make([]ownersPoll, len(o.parts.data))
+	polls := make([]holderPoll, len(o.parts.data))
 	for i, p := range o.parts.data {
 		// The head, the CONFIG and the stores are read in this order. See applier.publish.
-		polls[i].newest = p.headNow().OwnersChangedAt
+		polls[i].newest = p.headNow().HoldersChangedAt
 		if conf := p.conf.Load(); conf != nil {
-			polls[i].owners = conf.Owners[p.id]
+			polls[i].holders = conf.Holders[p.id]
 		}
 		polls[i].stores = *p.stores.Load()
-		polls[i].answers = map[dsv.NodeID]*wire.Owners{}
+		polls[i].answers = map[dsv.NodeID]*wire.HolderChanges{}
 	}
 
 	type answer struct {
 		node   dsv.NodeID
-		owners []*wire.Owners // nil, or one for each partition
+		owners []*wire.HolderChanges // nil, or one for each partition
 	}
 	members := o.parts.Config().Members
 	answers := make(chan answer, len(members))
@@ -172,18 +172,18 @@ func (o *ownerTracker) poll(ctx context.Context, peers Peers, limit time.Duratio
 		}
 		o.tasks.Go(func() {
 			info, err := peers.Info(asking, m)
-			if err != nil || len(info.GetOwners()) != len(polls) {
+			if err != nil || len(info.GetHolderChanges()) != len(polls) {
 				info = nil
 			}
-			answers <- answer{m, info.GetOwners()}
+			answers <- answer{m, info.GetHolderChanges()}
 		})
 	}
 
 	for range members {
 		select {
 		case a := <-answers:
-			for i, owners := range a.owners {
-				polls[i].answers[a.node] = owners
+			for i, changes := range a.owners {
+				polls[i].answers[a.node] = changes
 			}
 		case <-asking.Done():
 			return nil
@@ -196,16 +196,16 @@ func (o *ownerTracker) poll(ctx context.Context, peers Peers, limit time.Duratio
 }
 
 // report returns this node's answer to a poll, for each partition.
-func (o *ownerTracker) report() []*wire.Owners {
-	var report []*wire.Owners
+func (o *holderTracker) report() []*wire.HolderChanges {
+	var report []*wire.HolderChanges
 	for _, p := range o.parts.data {
-		owners := &wire.Owners{Applied: -1, Known: o.confirmed[p.id].Load()}
+		change := &wire.HolderChanges{Applied: -1, Known: o.confirmed[p.id].Load()}
 		head := p.headNow() // The stores, which are read afterwards, are then at least as new.
 		if s := o.parts.StoreOf(p.id, o.node); s.ID == o.identity.ID() {
-			owners.Applied = head.OwnersChangedAt
-			owners.Since = s.Since
+			change.Applied = head.HoldersChangedAt
+			change.Since = s.Since
 		}
-		report = append(report, owners)
+		report = append(report, change)
 	}
 	return report
 }
@@ -213,12 +213,12 @@ func (o *ownerTracker) report() []*wire.Owners {
 // Unjoined reports whether a member has reported that a partition lacks the JOIN of its store, as it does after a
 // crash. It then neither confirms reads nor acknowledges writes there. The report may be nil.
 func Unjoined(report *wire.Info, p dsv.Partition) bool {
-	owners := report.GetOwners()
-	return int(p) < len(owners) && owners[p].GetApplied() < 0
+	changes := report.GetHolderChanges()
+	return int(p) < len(changes) && changes[p].GetApplied() < 0
 }
 
 // storeConfirmed durably notes what the answers so far confirm, and then publishes it.
-func (o *ownerTracker) storeConfirmed(ctx context.Context, polls []ownersPoll) error {
+func (o *holderTracker) storeConfirmed(ctx context.Context, polls []holderPoll) error {
 	advanced := map[dsv.Partition]int64{}
 	members := o.parts.Config().Members
 	for _, p := range o.parts.data {
@@ -232,7 +232,7 @@ func (o *ownerTracker) storeConfirmed(ctx context.Context, polls []ownersPoll) e
 	}
 	err := o.db.update(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
 		for p, at := range advanced {
-			if err := tx.Put(state.OwnersConfirmedKey(p), binary.BigEndian.AppendUint64(nil, uint64(at))); err != nil {
+			if err := tx.Put(state.HoldersConfirmedKey(p), binary.BigEndian.AppendUint64(nil, uint64(at))); err != nil {
 				return err
 			}
 		}
@@ -257,7 +257,7 @@ func (o *ownerTracker) storeConfirmed(ctx context.Context, polls []ownersPoll) e
 //
 // The change is confirmed if the two counts add up to less than k. It is also confirmed if no holder is behind, because
 // otherwise replacing k stores at once would block writes for ever.
-func (q ownersPoll) confirmedUpTo(known int64, members []dsv.NodeID, k int) int64 {
+func (q holderPoll) confirmedUpTo(known int64, members []dsv.NodeID, k int) int64 {
 	for _, m := range members {
 		known = max(known, q.answers[m].GetKnown())
 	}
@@ -272,7 +272,7 @@ func (q ownersPoll) confirmedUpTo(known int64, members []dsv.NodeID, k int) int6
 			}
 			continue
 		}
-		if !slices.Contains(q.owners, m) { // Readers ask only holders, and no learners.
+		if !slices.Contains(q.holders, m) { // Readers ask only holders, and no learners.
 			continue
 		}
 		answer := q.answers[m]

@@ -211,20 +211,20 @@ func (ps *Partitions) Holders(ns dsv.Namespace) ([]dsv.NodeID, error) {
 	if conf.Epoch == 0 {
 		return nil, errUnconfigured
 	}
-	return conf.Owners[p], nil
+	return conf.Holders[p], nil
 }
 
 // votersOf returns the members whose records count when this node pulls p: its other holders by the newest CONFIG,
 // and for the control topic the other holders of any partition.
 func (ps *Partitions) votersOf(p dsv.Partition) []dsv.NodeID {
 	conf := ps.newestConfig()
-	owners := conf.Owners
-	if int(p) < len(owners) {
-		owners = owners[p : p+1]
+	byPartition := conf.Holders
+	if int(p) < len(byPartition) {
+		byPartition = byPartition[p : p+1]
 	}
 	return lists.Pick(conf.Members, func(m dsv.NodeID) (dsv.NodeID, bool) {
 		holds := func(holders []dsv.NodeID) bool { return slices.Contains(holders, m) }
-		return m, m != ps.env.node && slices.ContainsFunc(owners, holds)
+		return m, m != ps.env.node && slices.ContainsFunc(byPartition, holds)
 	})
 }
 

@@ -101,7 +101,7 @@ type Replica struct {
 	Gossip     *ProgressGossip
 
 	env          *env
-	owners       *ownerTracker
+	holders      *holderTracker
 	joiner       *joiner
 	scrubber     *scrubber
 	checkpointer *checkpointer
@@ -160,8 +160,8 @@ func (r *Replica) assemble(cfg Config) {
 	e, life, db, parts := r.env, r.Lifecycle, r.Database, r.Partitions
 	r.Appender = newAppender(e, life, parts, r.Health)
 	r.Notifier = newNotifier(parts)
-	r.owners = newOwnerTracker(e, life.tasks, db, parts, r.Identity)
-	r.Shards = newShards(e, cfg, db, parts, r.Identity, r.owners, r.Health)
+	r.holders = newHolderTracker(e, life.tasks, db, parts, r.Identity)
+	r.Shards = newShards(e, cfg, db, parts, r.Identity, r.holders, r.Health)
 	r.Recent = &RecentRecords{parts: parts}
 	r.Sync = &SyncMonitor{env: e, parts: parts, identity: r.Identity, health: r.Health, recent: r.Recent}
 	r.puller = newPuller(e, life.tasks, parts, r.Identity, r.Health)
@@ -194,7 +194,7 @@ func (r *Replica) assemble(cfg Config) {
 		parts:    parts,
 		identity: r.Identity,
 		shards:   r.Shards,
-		owners:   r.owners,
+		holders:  r.holders,
 		notifier: r.Notifier,
 		recent:   r.Recent,
 		puller:   r.puller,
@@ -245,7 +245,7 @@ func (r *Replica) assembleServices() {
 		shards:    r.Shards,
 		sync:      r.Sync,
 		freshness: r.Freshness,
-		owners:    r.owners,
+		holders:   r.holders,
 	}
 	r.upkeep = &upkeep{
 		env:      e,
@@ -309,7 +309,7 @@ func (r *Replica) loadPart(tx store.Txn, p *part) error {
 		return err
 	}
 	p.newRank.Store(newRank != nil)
-	if err := r.owners.load(tx, head, p.id); err != nil {
+	if err := r.holders.load(tx, head, p.id); err != nil {
 		return err
 	}
 	return r.Identity.loadStores(tx, p.id)
@@ -325,7 +325,7 @@ func (r *Replica) Start(peers Peers) {
 		r.verifyLoop,
 		r.Settings.cacheLoop,
 		r.Shards.noteMissingLoop,
-		func(ctx context.Context) { r.owners.run(ctx, peers) },
+		func(ctx context.Context) { r.holders.run(ctx, peers) },
 		func(ctx context.Context) { r.puller.run(ctx, peers) },
 	)
 }

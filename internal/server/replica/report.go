@@ -40,7 +40,7 @@ type Inspector struct {
 	shards    *Shards
 	sync      *SyncMonitor
 	freshness *Freshness
-	owners    *ownerTracker
+	holders   *holderTracker
 }
 
 // Stats returns the current counters.
@@ -80,7 +80,7 @@ func (in *Inspector) Info() *wire.Info {
 		Settings:        in.parts.Tokens().Revision(),
 		Epoch:           in.parts.Config().Epoch,
 		Whole:           in.freshness.Whole(),
-		Owners:          in.owners.report(),
+		HolderChanges:   in.holders.report(),
 		Positions:       in.sync.Positions(),
 		Stalled:         in.health.Has(health.StallsWrites),
 		Refusing:        in.health.Has(health.ClosesAuthenticate),

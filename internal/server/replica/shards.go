@@ -28,7 +28,7 @@ type Shards struct {
 	db       *Database
 	parts    *Partitions
 	identity *StoreIdentity
-	owners   *ownerTracker
+	holders  *holderTracker
 	health   *health.Monitor
 
 	seal     *state.ShardCipher
@@ -76,7 +76,7 @@ type freedRoom struct {
 }
 
 func newShards(
-	e *env, cfg Config, db *Database, parts *Partitions, identity *StoreIdentity, owners *ownerTracker, h *health.Monitor,
+	e *env, cfg Config, db *Database, parts *Partitions, identity *StoreIdentity, holders *holderTracker, h *health.Monitor,
 ) *Shards {
 	roots := newRoots(e.clusterID)
 	s := &Shards{
@@ -84,7 +84,7 @@ func newShards(
 		db:        db,
 		parts:     parts,
 		identity:  identity,
-		owners:    owners,
+		holders:   holders,
 		health:    h,
 		seal:      state.NewShardCipher(cfg.RowKey, e.node),
 		latch:     &latches{last: map[dsv.TxID]chan struct{}{}},

@@ -100,7 +100,7 @@ func (s *Shards) Stage(ctx context.Context, q StageRequest) (*metapb.Ack, error)
 	if durable {
 		// The wait comes after the write: reads must see the staged transaction before this store applies another
 		// holder change.
-		err = s.owners.await(ctx, q.Tx.Partition)
+		err = s.holders.await(ctx, q.Tx.Partition)
 	}
 	if durable && hook.FailPoint(hook.BeforeSignature) {
 		err = hook.ErrDropped

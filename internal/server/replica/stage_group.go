@@ -35,7 +35,7 @@ func (s *Shards) StageGroup(ctx context.Context, requests []StageRequest) ([]*me
 		return nil, err
 	}
 	durable := slices.DeleteFunc(checked, func(st *stage) bool {
-		return st.skipped != nil || s.owners.await(sleep.Never, st.Tx.Partition) != nil // As in Prepare, after the write.
+		return st.skipped != nil || s.holders.await(sleep.Never, st.Tx.Partition) != nil // As in Prepare, after the write.
 	})
 	if len(durable) > 1 && hook.FailPoint(hook.GroupBeforeSignature) {
 		return nil, hook.ErrDropped

@@ -66,12 +66,12 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 	conf := s.parts.Config()
 	for i, p := range s.inReportOrder() {
 		voters := conf.Members
-		if i < len(conf.Owners) {
-			voters = conf.Owners[i]
+		if i < len(conf.Holders) {
+			voters = conf.Holders[i]
 		}
 		others := positionsOf(voters, from, i)
 		self := lists.Count(voters, func(m dsv.NodeID) bool { return m == s.node })
-		s.compare(p, others, electorate{k: s.quorum.K, owners: len(voters), self: self})
+		s.compare(p, others, electorate{k: s.quorum.K, holders: len(voters), self: self})
 
 		readers := lists.Count(s.parts.votersOf(p.id), func(m dsv.NodeID) bool { return reportsKafka(from[m], i) })
 		p.readers.Store(int64(readers))

@@ -15,7 +15,7 @@ import (
 func (r *report) addLayout() {
 	r.layout = placement.Layout{
 		Quorum:    r.st.Quorum,
-		Holders:   r.Partitions.Config().Owners,
+		Holders:   r.Partitions.Config().Holders,
 		Databases: map[string][]dsv.NodeID{},
 	}
 	r.layout.Zones, r.layout.Keepers = r.Probe.Placement()

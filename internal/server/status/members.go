@@ -45,7 +45,7 @@ func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 	conf := r.Partitions.Config()
 	for i := range r.st.Members {
 		m := &r.st.Members[i]
-		m.Owns, m.Inherits = conf.Work(m.Node)
+		m.Owns, m.Inherits = conf.PartitionCounts(m.Node)
 		if m.Inherits > 0 {
 			r.add(health.Learner.Newf("%s is to take over from another member, "+
 				"and until then counts for no read or backup. If dsvctl member was interrupted, run it again", m.Node))
@@ -168,7 +168,7 @@ func (r *report) warningsIn(node dsv.NodeID, info *wire.Info) []*health.Finding 
 func (r *report) fewest(passes func(dsv.MemberStatus) bool) int {
 	conf := r.Partitions.Config()
 	least := conf.Q.N
-	for p, holders := range conf.Owners {
+	for p, holders := range conf.Holders {
 		least = min(least, lists.Count(r.st.Members, func(m dsv.MemberStatus) bool {
 			return slices.Contains(holders, m.Node) && r.serves(m, dsv.Partition(p)) && passes(m)
 		}))

@@ -386,7 +386,7 @@ func (n *Node) Put(path dsv.Path, value string) (dsv.Written, error) {
 
 // Rank is the node's among the holders of a namespace, -1 if it is none.
 func (n *Node) Rank(ns dsv.Namespace) int {
-	for i, h := range n.c.Config().Holders(ns) {
+	for i, h := range n.c.Config().HoldersOf(ns) {
 		if h == n.ID {
 			return i
 		}

@@ -155,7 +155,7 @@ func (t *thief) acknowledged(ctx context.Context, ns dsv.Namespace, commits ...*
 	for _, c := range commits {
 		c.Acks = nil
 	}
-	for rank, id := range conf.Holders(ns) {
+	for rank, id := range conf.HoldersOf(ns) {
 		store, taken := signers[id]
 		if !taken {
 			store = proof.NewStore(identity.NewKey().Reveal())

@@ -45,8 +45,8 @@ func repair(ctx context.Context, t *thief) (string, error) {
 			return err
 		}
 		delete(shards, conf.Rank(p, n.id))
-		for rank, id := range conf.Owners[p] {
-			switch b, err := n.remake(ctx, v, conf.Owners[p], rank); {
+		for rank, id := range conf.Holders[p] {
+			switch b, err := n.remake(ctx, v, conf.Holders[p], rank); {
 			case err == nil:
 				shards[rank] = b
 			case id == n.id || dsv.KindOf(err) != dsv.KindDenied:

@@ -41,7 +41,7 @@ func FuzzPrepareAndCommit(f *testing.F) {
 		d.prepare.Ops[0].ProtoReflect().SetUnknown(toOp)
 		prepare := append(crypt.Must(proto.Marshal(d.prepare)), toPrepare...)
 		commit := &metapb.Commit{Preimage: d.preimage}
-		for rank, member := range h.Config.Holders(d.path.NS) {
+		for rank, member := range h.Config.HoldersOf(d.path.NS) {
 			ack := new(metapb.Ack)
 			if skipped>>rank&1 == 0 && h.accepts(t, member, direct.PathStage, direct.Encode(direct.Stage{}, prepare, d.shards[rank]), ack) {
 				ack.Holder = uint32(rank)

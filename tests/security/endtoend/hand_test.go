@@ -106,7 +106,7 @@ func (h *hand) seal(d draft, value string) draft {
 func (h *hand) write(d draft) error {
 	prepare := crypt.Must(proto.Marshal(d.prepare))
 	commit := direct.Commit{Preimage: d.preimage}
-	for rank, member := range h.Config.Holders(d.path.NS) {
+	for rank, member := range h.Config.HoldersOf(d.path.NS) {
 		ack := new(metapb.Ack)
 		if err := h.call(member, direct.PathStage, direct.Encode(direct.Stage{}, prepare, d.shards[rank]), ack); err != nil {
 			return err

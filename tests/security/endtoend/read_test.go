@@ -35,7 +35,7 @@ func TestReadsBesideLiars(t *testing.T) {
 	forged := edits(func(x exchange, items *[]direct.Item, parts [][]byte) {
 		(*items)[0].ShareSet = dsv.ShareSet{Tx: invented.tx}.Bytes()
 		(*items)[0].Digests = invented.prepare.GetOps()[0].GetDigests()
-		parts[1] = invented.shards[slices.Index(s.Config.Holders(path.NS), x.member)]
+		parts[1] = invented.shards[slices.Index(s.Config.HoldersOf(path.NS), x.member)]
 	})
 	for name, lie := range map[string]behavior{
 		"an old version":           old,

@@ -36,7 +36,7 @@ func TestReadsBesideAStagedPutWithoutTheLog(t *testing.T) {
 	}
 	must(t, s.StopLog())
 	for _, d := range drafts {
-		for rank, member := range h.Config.Holders(d.path.NS) {
+		for rank, member := range h.Config.HoldersOf(d.path.NS) {
 			body := direct.Encode(direct.Stage{}, crypt.Must(proto.Marshal(d.prepare)), d.shards[rank])
 			must(t, h.call(member, direct.PathStage, body, new(metapb.Ack)))
 		}

@@ -27,7 +27,7 @@ func TestInconsistentShardsFailForEveryKHolders(t *testing.T) {
 			continue
 		}
 		onlyThese := func(x exchange) directtest.Answer {
-			if ranks>>slices.Index(s.Config.Holders(path.NS), x.member)&1 == 0 {
+			if ranks>>slices.Index(s.Config.HoldersOf(path.NS), x.member)&1 == 0 {
 				return unavailable(x)
 			}
 			return x.truth()

@@ -28,7 +28,7 @@ func (m *Machine) confirm(r *metapb.Confirm) bool {
 		!m.signed(keyOf(m.config, r.Node), r.Signature, proof.Confirm, two(int(m.partition)), eight(r.Place), r.Sum) {
 		return false
 	}
-	if c.Want != nil || c.WholeEnd > c.Mark || !slices.Contains(table(m.config, m.config.Owners, int(m.partition)), r.Node) {
+	if c.Want != nil || c.WholeEnd > c.Mark || !slices.Contains(table(m.config, m.config.Holders, int(m.partition)), r.Node) {
 		return true // it is not counted
 	}
 	c.Confirmed, c.Moved = append(c.Confirmed, &metapb.Confirmation{Node: r.Node, Sum: r.Sum}), m.head.Offset

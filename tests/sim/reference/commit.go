@@ -143,7 +143,7 @@ func isKey(s string) bool {
 
 // holders are the ranks whose owner's store in force has signed for this PREPARE.
 func (m *Machine) holders(c *metapb.Commit) (ranks []uint32) {
-	owners := table(m.config, m.config.Owners, int(m.partition))
+	owners := table(m.config, m.config.Holders, int(m.partition))
 	for _, a := range c.Acks {
 		if int(a.Holder) >= len(owners) {
 			continue

@@ -103,7 +103,7 @@ func (m *Machine) Follow(r commitlog.Record, got meta.Effects) error {
 	if want.Void != (got.Void != "") || len(want.Outcomes) != len(decisions) {
 		return fmt.Errorf("meta says void %q and decided %d, the reference %+v", got.Void, len(decisions), want)
 	}
-	if h, w := got.Head, m.head; h.T != w.TUs || h.E != w.EUs || h.Void != w.Void || h.OwnersChangedAt != w.OwnersOffset {
+	if h, w := got.Head, m.head; h.T != w.TUs || h.E != w.EUs || h.Void != w.Void || h.HoldersChangedAt != w.HoldersOffset {
 		return fmt.Errorf("meta has the head %+v, the reference %v", h, w)
 	}
 	for i, d := range decisions {

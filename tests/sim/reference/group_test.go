@@ -65,7 +65,7 @@ func (a *author) group() {
 	for _, c := range g.Commits {
 		c.Path = paths[c.Index]
 	}
-	for rank, node := range a.config.Owners[a.m.partition] {
+	for rank, node := range a.config.Holders[a.m.partition] {
 		if stores := a.stores[string(node)]; len(stores) > 0 && !a.odds(12) {
 			ack := meta.Acknowledge(a.config.ClusterID, stores[len(stores)-1], leaves...)[0]
 			g.Acks = append(g.Acks, &metapb.GroupAck{Holder: uint32(rank), StoreId: ack.StoreId, Signature: ack.Signature})

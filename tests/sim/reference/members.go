@@ -14,7 +14,7 @@ import (
 
 func (m *Machine) configure(c *metapb.Config) bool {
 	d, control := new(metapb.ConfigDocument), m.partition == commitlog.Control
-	if !read(c.Document, d) || !sound(d) || int(m.partition) >= len(d.Owners) && !control || d.Epoch != m.config.GetEpoch()+1 || !m.namesLog(d) {
+	if !read(c.Document, d) || !sound(d) || int(m.partition) >= len(d.Holders) && !control || d.Epoch != m.config.GetEpoch()+1 || !m.namesLog(d) {
 		return false
 	}
 	if !protectsSoundly(m.config, d) {
@@ -36,12 +36,12 @@ func (m *Machine) configure(c *metapb.Config) bool {
 	if old == nil || control {
 		return true
 	}
-	m.head.OwnersOffset = m.head.Offset
+	m.head.HoldersOffset = m.head.Offset
 	for _, node := range old.Members {
 		if s := m.stores[node]; s != nil && !bytes.Equal(keyOf(old, node), keyOf(d, node)) {
 			m.stores[node] = &metapb.StoreEntry{Node: node, Number: s.Number, Since: m.head.Offset}
 		}
-		if keyOf(d, node) == nil && !slices.Contains(table(old, old.Owners, int(m.partition)), node) {
+		if keyOf(d, node) == nil && !slices.Contains(table(old, old.Holders, int(m.partition)), node) {
 			delete(m.stores, node) // no reader asks it
 		}
 		if r := rank(old, int(m.partition), node); r >= 0 && slices.Contains(d.Stolen, node) {
@@ -63,7 +63,7 @@ func (m *Machine) namesLog(d *metapb.ConfigDocument) bool {
 	if len(d.Places) == 0 {
 		return d.Generation == m.config.GetGeneration() && !m.config.GetClosed()
 	}
-	return m.early() && int64(d.Generation) == m.head.Offset/dsv.LogPlaces && !d.Closed && len(d.Places) == len(d.Owners)+1 &&
+	return m.early() && int64(d.Generation) == m.head.Offset/dsv.LogPlaces && !d.Closed && len(d.Places) == len(d.Holders)+1 &&
 		!slices.ContainsFunc(d.Places, func(p *metapb.Place) bool { return p.Next < 1 || len(p.Sum) != 32 })
 }
 
@@ -89,7 +89,7 @@ func sound(d *metapb.ConfigDocument) bool {
 		dsv.Quorum{K: int(d.K), N: int(d.N), W: int(d.W)}.Validate() == nil &&
 		rises(d.Members) && rises(d.Removed) && rises(d.Stolen) && len(d.MemberKeys) == len(d.Members) && allOf32(d.MemberKeys) &&
 		len(d.Operators) > 0 && allOf32(d.Operators) && within(d.Stolen, d.Removed) &&
-		d.Partitions > 0 && len(d.Owners) == int(d.Partitions) && (len(d.Next) == 0 || len(d.Next) == len(d.Owners))
+		d.Partitions > 0 && len(d.Holders) == int(d.Partitions) && (len(d.NextHolders) == 0 || len(d.NextHolders) == len(d.Holders))
 	everybody := slices.Concat(d.Members, d.Removed)
 	for _, node := range everybody {
 		_, err := dsv.ParseNodeID(node)
@@ -100,11 +100,11 @@ func sound(d *metapb.ConfigDocument) bool {
 		addressed = append(addressed, a.Member)
 	}
 	ok = ok && rises(slices.Sorted(slices.Values(everybody))) && rises(addressed) && within(addressed, d.Members)
-	for _, owners := range slices.Concat(d.Owners, d.Next) {
+	for _, owners := range slices.Concat(d.Holders, d.NextHolders) {
 		ok = ok && len(owners) == int(d.N) && rises(slices.Sorted(slices.Values(owners))) && int(slices.Max(owners)) < len(d.Members)
 	}
-	for p := 0; ok && p < len(d.Next); p++ {
-		for r, heir := range table(d, d.Next, p) {
+	for p := 0; ok && p < len(d.NextHolders); p++ {
+		for r, heir := range table(d, d.NextHolders, p) {
 			ok = ok && rank(d, p, heir) == r
 		}
 	}
@@ -117,7 +117,7 @@ func follows(old, d *metapb.ConfigDocument) bool {
 		d.Level >= old.Level && within(old.Removed, d.Removed) && within(old.Stolen, d.Stolen) &&
 		within(old.Members, slices.Concat(d.Members, d.Removed)) && within(d.Removed, slices.Concat(old.Members, old.Removed)) &&
 		within(d.Stolen, slices.Concat(old.Members, old.Stolen))
-	for p := 0; ok && p < len(d.Owners); p++ {
+	for p := 0; ok && p < len(d.Holders); p++ {
 		for _, node := range d.Members {
 			had := rank(old, p, node)
 			ok = ok && (had < 0 || rank(d, p, node) == had)
@@ -138,10 +138,10 @@ func table(d *metapb.ConfigDocument, of [][]byte, p int) (nodes []string) {
 
 // rank is that of an owner or an heir, -1 for anybody else.
 func rank(d *metapb.ConfigDocument, p int, node string) int {
-	if r := slices.Index(table(d, d.Owners, p), node); r >= 0 {
+	if r := slices.Index(table(d, d.Holders, p), node); r >= 0 {
 		return r
 	}
-	return slices.Index(table(d, d.Next, p), node)
+	return slices.Index(table(d, d.NextHolders, p), node)
 }
 
 func keyOf(d *metapb.ConfigDocument, node string) []byte {
@@ -169,7 +169,7 @@ func (m *Machine) join(j *metapb.Join) bool {
 		return false
 	}
 	if old != nil && !goesOn {
-		since, m.head.OwnersOffset = m.head.Offset, m.head.Offset
+		since, m.head.HoldersOffset = m.head.Offset, m.head.Offset
 	}
 	m.joined = true
 	m.stores[j.Node] = &metapb.StoreEntry{Node: j.Node, Number: j.Number, StoreId: j.StoreId, MaskKey: j.MaskKey, Since: since, MemberSignature: j.MemberSignature}

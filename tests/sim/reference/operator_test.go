@@ -44,7 +44,7 @@ func (a *author) join(node dsv.NodeID) {
 func (a *author) reconfigure() {
 	c, node := a.config, pick(a, a.config.Members...)
 	leaves := slices.IndexFunc(c.Members, func(m dsv.NodeID) bool {
-		return c.Next != nil && !slices.Contains(slices.Concat(c.Next...), m)
+		return c.NextHolders != nil && !slices.Contains(slices.Concat(c.NextHolders...), m)
 	})
 	switch n := a.IntN(10); {
 	case n == 0 && len(a.log) > 400:
@@ -64,7 +64,7 @@ func (a *author) reconfigure() {
 		}
 	}
 	a.propose(c, pick(a, a.config.Operators...))
-	for _, owner := range a.config.Owners[a.m.partition] {
+	for _, owner := range a.config.Holders[a.m.partition] {
 		if a.m.stores[string(owner)].GetStoreId() == nil || a.odds(30) {
 			a.join(owner)
 		}
@@ -75,7 +75,7 @@ func (a *author) reconfigure() {
 func (a *author) propose(c meta.Config, operator []byte) {
 	record, _ := c.Sign(a.keys[string(operator)], a.config)
 	if d := new(metapb.ConfigDocument); a.m.config != nil && a.odds(3) && read(record.Document, d) {
-		owners := pick(a, d.Owners...)
+		owners := pick(a, d.Holders...)
 		pick(a,
 			func() { operator = pick(a, a.newKey(), d.Operators[1], d.MemberKeys[0]) },
 			func() { d.Epoch = pick(a, d.Epoch-1, d.Epoch+1) },
@@ -87,7 +87,7 @@ func (a *author) propose(c meta.Config, operator []byte) {
 			func() { d.Members[0], d.Members[1] = d.Members[1], d.Members[0] },
 			func() { owners[0], owners[1] = owners[1], owners[0] },
 			func() { owners[0] = byte(a.IntN(len(d.Members) + 1)) },
-			func() { d.Next = nil },
+			func() { d.NextHolders = nil },
 			func() { d.Removed = pick(a, nil, append(d.Removed, "z")) },
 			func() { d.Stolen = pick(a, nil, d.Removed, d.Members[:1]) },
 			func() { d.Addresses = []*metapb.Address{{Member: pick(a, "z", d.Members[0])}} },

@@ -88,7 +88,7 @@ func (m *Machine) Digest() (digest [32]byte) {
 	if h.Configured {
 		configured = 1
 	}
-	for _, field := range []int64{h.Offset, h.TUs, h.EUs, h.LastAppendUs, int64(h.Applied), int64(h.Void), configured, h.ClearedUs, h.OwnersOffset} {
+	for _, field := range []int64{h.Offset, h.TUs, h.EUs, h.LastAppendUs, int64(h.Applied), int64(h.Void), configured, h.ClearedUs, h.HoldersOffset} {
 		rows[m.key('h')] = binary.BigEndian.AppendUint64(rows[m.key('h')], uint64(field))
 	}
 	for key, value := range rows {

@@ -34,7 +34,7 @@ func newCatalog(all sources, sel Selection) *catalog {
 	c.contents = map[dsv.ShareSet]*content{}
 	for p := range c.partitions {
 		c.partitions[p].id = dsv.Partition(p)
-		c.partitions[p].holders = lists.Count(all, func(src *source) bool { return conf.Owns(p, src.Node) })
+		c.partitions[p].holders = lists.Count(all, func(src *source) bool { return conf.Holds(p, src.Node) })
 	}
 	return c
 }

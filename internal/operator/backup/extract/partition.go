@@ -51,7 +51,7 @@ func (p *partition) findSnapshots(all sources, conf meta.Config) error {
 	})
 	holders := 0
 	for i, base := range newestFirst {
-		if conf.Owns(int(p.id), base.Node) {
+		if conf.Holds(int(p.id), base.Node) {
 			holders++
 		}
 		tooNew := holders < conf.Q.K && i < len(all)-1

@@ -104,7 +104,7 @@ func setOfRow(key []byte) dsv.ShareSet {
 // addShard adds the shard in a row to shards, by rank, if they are too few and it matches its digest.
 func (c *catalog) addShard(shards map[int]shard.Verified, set dsv.ShareSet, src *source, row []byte) {
 	content := c.contents[set]
-	rank := slices.Index(c.conf.Owners[c.partitionOf(content.path.NS)], src.Node)
+	rank := slices.Index(c.conf.Holders[c.partitionOf(content.path.NS)], src.Node)
 	if len(shards) == c.conf.Q.K || rank < 0 || rank >= len(content.digests) {
 		return
 	}

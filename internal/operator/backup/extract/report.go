@@ -182,7 +182,7 @@ func (c *catalog) whyNot(sec *secret, v *version) string {
 
 // tooFewHolders names a partition, and the backups that it needs.
 func (c *catalog) tooFewHolders(p dsv.Partition) string {
-	names := lists.Map(c.conf.Owners[p], func(id dsv.NodeID) string { return string(id) })
+	names := lists.Map(c.conf.Holders[p], func(id dsv.NodeID) string { return string(id) })
 	slices.Sort(names)
 	return fmt.Sprintf("partition %d: it takes backups of %d of its nodes %s, and the set has %d",
 		p, c.conf.Q.K, strings.Join(names, ", "), c.partitions[p].holders)
