@@ -53,7 +53,7 @@ func (a *attempt) stage(ctx context.Context, w *request.Write, coordinator dsv.N
 	a.tx = dsv.TxIDOf(c.partitionOf(w.NS), begun.T0, coordinator, a.preimage[:])
 	a.acks = make([]*metapb.Ack, c.Q.N)
 	holders := c.holders(w.NS)
-	members := slices.Concat(holders, c.ranked(c.Heirs(a.tx.Partition)))
+	members := slices.Concat(holders, c.ranked(c.Learners(a.tx.Partition)))
 	messages, err := a.seal(w, coordinator, begun.Basis, members)
 	if err != nil {
 		return err

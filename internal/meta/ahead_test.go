@@ -22,7 +22,7 @@ func TestWhatAJumpMisjudges(t *testing.T) {
 	w.pass(minute)
 	w.jumpOnce()
 
-	inherits := func(p *metapb.Prepare) { p.Inherited = &metapb.Limits{TtlS: 60} }
+	learns := func(p *metapb.Prepare) { p.Inherited = &metapb.Limits{TtlS: 60} }
 	checks := func(p *metapb.Prepare) { p.Checks = []*metapb.Check{{Key: "SOON", Version: 1}} }
 	for name, c := range map[string]struct {
 		op     *metapb.Op
@@ -41,7 +41,7 @@ func TestWhatAJumpMisjudges(t *testing.T) {
 		"a date within the jump":         {op: w.op(metapb.OpKind_PUT, "PLAIN", expiresAt(start+hour)), want: "PLAIN"},
 		"a limit of the secret":          {op: w.op(metapb.OpKind_PUT, "LIMITED"), want: "LIMITED"},
 		"a limit that comes with it":     {op: w.op(metapb.OpKind_PUT, "PLAIN", limit), want: "PLAIN"},
-		"a limit of the namespace":       {op: w.op(metapb.OpKind_PUT, "PLAIN"), change: inherits, want: "PLAIN"},
+		"a limit of the namespace":       {op: w.op(metapb.OpKind_PUT, "PLAIN"), change: learns, want: "PLAIN"},
 		"a create of what is live":       {op: w.op(metapb.OpKind_CREATE, "SOON"), want: "SOON"},
 		"an update of what is live":      {op: w.op(metapb.OpKind_UPDATE, "SOON"), want: "SOON"},
 		"a condition on what is live":    {op: w.op(metapb.OpKind_PUT, "SOON", ifv(0)), want: "SOON"},

@@ -167,7 +167,7 @@ func TestStoresOfRemovedMembers(t *testing.T) {
 	}
 	holder := w.cfg.Holders[0][0]
 	spare := w.cfg.Members[slices.IndexFunc(w.cfg.Members, func(m dsv.NodeID) bool { return w.cfg.Rank(0, m) < 0 })]
-	next, _, err := w.cfg.Appoint(holder, spare)
+	next, _, err := w.cfg.AssignLearners(holder, spare)
 	if err != nil {
 		t.Fatal(err)
 	}

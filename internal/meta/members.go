@@ -24,8 +24,8 @@ func (c Config) Add(id dsv.NodeID, key []byte) Config {
 // AssignLearners returns c with a learner for each partition that the member old holds, and the number of partitions of
 // each learner. If only is set, that member is the learner for all of them. Otherwise the members with the fewest
 // partitions are chosen.
-func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID]int, err error) {
-	return c.AppointApart(old, only, func([]dsv.NodeID, dsv.NodeID) int { return 0 })
+func (c Config) AssignLearners(old, only dsv.NodeID) (next Config, learners map[dsv.NodeID]int, err error) {
+	return c.AssignLearnersApart(old, only, func([]dsv.NodeID, dsv.NodeID) int { return 0 })
 }
 
 // Neighbours counts the holders that would fail together with a member.
@@ -33,11 +33,11 @@ type Neighbours func(holders []dsv.NodeID, member dsv.NodeID) int
 
 // AssignLearnersApart is AssignLearners, but prefers in each partition the learner with the fewest neighbours among the
 // other holders.
-func (c Config) AppointApart(old, only dsv.NodeID, neighbours Neighbours) (next Config, heirs map[dsv.NodeID]int, err error) {
+func (c Config) AssignLearnersApart(old, only dsv.NodeID, neighbours Neighbours) (next Config, learners map[dsv.NodeID]int, err error) {
 	if !slices.Contains(c.Members, old) {
 		return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s is no member of the cluster", old))
 	}
-	next, heirs = c, map[dsv.NodeID]int{}
+	next, learners = c, map[dsv.NodeID]int{}
 	if next.NextHolders = cloneTable(c.NextHolders); c.NextHolders == nil {
 		next.NextHolders = cloneTable(c.Holders)
 	}
@@ -58,8 +58,8 @@ func (c Config) AppointApart(old, only dsv.NodeID, neighbours Neighbours) (next 
 		if rank < 0 {
 			continue
 		}
-		if heir := next.NextHolders[p][rank]; only != "" && heir != old && heir != only {
-			return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s is to take the place of %s already: go on with that, or run dsvctl member remove %[1]s first", heir, old))
+		if learner := next.NextHolders[p][rank]; only != "" && learner != old && learner != only {
+			return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s is to take the place of %s already: go on with that, or run dsvctl member remove %[1]s first", learner, old))
 		}
 		if next.NextHolders[p][rank] == old {
 			free := slices.DeleteFunc(slices.Clone(next.Members), func(m dsv.NodeID) bool {
@@ -72,18 +72,18 @@ func (c Config) AppointApart(old, only dsv.NodeID, neighbours Neighbours) (next 
 					old, c.Q.N))
 			}
 			others := slices.Delete(slices.Clone(next.NextHolders[p]), rank, rank+1)
-			heir := slices.MinFunc(free, func(a, b dsv.NodeID) int {
+			learner := slices.MinFunc(free, func(a, b dsv.NodeID) int {
 				return cmp.Or(leaving[a]-leaving[b], neighbours(others, a)-neighbours(others, b), load[a]-load[b], cmp.Compare(a, b))
 			})
-			next.NextHolders[p][rank] = heir
-			load[heir]++
+			next.NextHolders[p][rank] = learner
+			load[learner]++
 		}
-		heirs[next.NextHolders[p][rank]]++
+		learners[next.NextHolders[p][rank]]++
 	}
-	if len(heirs) == 0 && c.NextHolders == nil {
+	if len(learners) == 0 && c.NextHolders == nil {
 		next.NextHolders = nil
 	}
-	return next, heirs, nil
+	return next, learners, nil
 }
 
 // RemoveMember returns c without a member. Its learners become the holders of its ranks.

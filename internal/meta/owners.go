@@ -38,7 +38,7 @@ func (c Config) Holds(p int, m dsv.NodeID) bool {
 }
 
 // Learners returns the learner that will replace each holder of a partition, by rank, or "" where there is none.
-func (c Config) Heirs(p dsv.Partition) []dsv.NodeID {
+func (c Config) Learners(p dsv.Partition) []dsv.NodeID {
 	out := make([]dsv.NodeID, len(c.Holders[p]))
 	if c.NextHolders != nil {
 		for r, m := range c.NextHolders[p] {
@@ -51,16 +51,16 @@ func (c Config) Heirs(p dsv.Partition) []dsv.NodeID {
 }
 
 // PartitionCounts returns for how many partitions a member is a holder, and for how many it is a learner.
-func (c Config) PartitionCounts(m dsv.NodeID) (holds, inherits int) {
+func (c Config) PartitionCounts(m dsv.NodeID) (holds, learns int) {
 	for p, holders := range c.Holders {
 		switch {
 		case slices.Contains(holders, m):
 			holds++
 		case c.NextHolders != nil && slices.Contains(c.NextHolders[p], m):
-			inherits++
+			learns++
 		}
 	}
-	return holds, inherits
+	return holds, learns
 }
 
 // MinHolders counts each partition's holders among the given members, and returns the lowest count.
@@ -87,7 +87,7 @@ func (c Config) validHolders() bool {
 		if len(holders) != c.Q.N || c.NextHolders != nil && len(c.NextHolders[p]) != c.Q.N {
 			return false
 		}
-		all := slices.DeleteFunc(slices.Concat(holders, c.Heirs(dsv.Partition(p))), func(m dsv.NodeID) bool { return m == "" })
+		all := slices.DeleteFunc(slices.Concat(holders, c.Learners(dsv.Partition(p))), func(m dsv.NodeID) bool { return m == "" })
 		slices.Sort(all)
 		if len(slices.Compact(all)) != len(all) {
 			return false

@@ -225,44 +225,44 @@ func TestCheckpointAndRestart(t *testing.T) {
 
 // A learner starts when its CONFIG is no longer in the log. It becomes a holder only once it has all shards, also if it
 // was stopped on the way.
-func TestAnHeirBeginsWithACheckpoint(t *testing.T) {
+func TestALearnerBeginsWithACheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Nodes: 5, Strangers: 1, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true, KeepLog: 10 * time.Second})
-		old, heir := c.Nodes[1], c.Nodes[4]
+		old, learner := c.Nodes[1], c.Nodes[4]
 		for i := range 20 {
 			write(c, fmt.Sprint("KEY-", i), "v", c.Nodes[:4]...)
 		}
-		next, _, err := c.Invite(heir).Appoint(old.ID, heir.ID)
+		next, _, err := c.Invite(learner).AssignLearners(old.ID, learner.ID)
 		c.Must(err)
 		c.Enforce(next, commitlog.Control, 0)
 		write(c, "K", "new", c.Nodes[:4]...)
 		begins(c, c.OpenLog("tool", dsv.NewIncarnation()), c.Tick(0))
-		heir.Reopen()
-		follow(c, heir)
+		learner.Reopen()
+		follow(c, learner)
 		for range 3 {
-			heir.Start()
+			learner.Start()
 			time.Sleep(100 * time.Millisecond)
-			heir.Stop()
+			learner.Stop()
 		}
-		heir.Start()
+		learner.Start()
 		c.Eventually(time.Minute, func() error {
-			if !heir.Rep.Freshness.Whole() {
+			if !learner.Rep.Freshness.Whole() {
 				return errors.New("the heir is not whole")
 			}
 			return nil
 		})
-		if n := heir.Rep.Inspector.Stats().Shards; n != 21 {
+		if n := learner.Rep.Inspector.Stats().Shards; n != 21 {
 			t.Errorf("it is whole with %d shards", n)
 		}
 		c.Enforce(c.Config().Retire(old.ID), commitlog.Control, 0)
 		old.Stop()
 		at := c.Tick(0)
 		c.Nodes[3].Applied(0, at)
-		heir.Applied(0, at)
-		heir.Ready()
+		learner.Applied(0, at)
+		learner.Ready()
 		c.Nodes[0].Stop()
 		c.Nodes[2].Stop()
-		read(c, heir, "new")
+		read(c, learner, "new")
 	})
 }
 

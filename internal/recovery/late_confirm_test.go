@@ -45,7 +45,7 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 		c.Must(c.OpenLog("tool", dsv.NewIncarnation()).Trim(ctx, 0, a)) // as the nodes do after log.keep
 		time.Sleep(5 * time.Second)
 		n2.Stop() // dies: member replace n2 n6 --gone
-		next, _, err := c.Invite(n6).Appoint(n2.ID, n6.ID)
+		next, _, err := c.Invite(n6).AssignLearners(n2.ID, n6.ID)
 		c.Must(err)
 		c.Enforce(next.Retire(n2.ID), commitlog.Control, 0)
 		n4.Stop()

@@ -119,7 +119,7 @@ func TestHelpHasALimit(t *testing.T) {
 }
 
 // A learner finds too few helpers while two disks are filled. It tries again soon, not a day later.
-func TestHeirTriesAgain(t *testing.T) {
+func TestLearnerTriesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Nodes: 6, Strangers: 1})
 		write(c, "K", "v", c.Nodes[:5]...)
@@ -129,18 +129,18 @@ func TestHeirTriesAgain(t *testing.T) {
 			n.Start()
 			n.Ready()
 		}
-		heir := c.Nodes[5]
-		next, _, err := c.Invite(heir).Appoint("n1", heir.ID)
+		learner := c.Nodes[5]
+		next, _, err := c.Invite(learner).AssignLearners("n1", learner.ID)
 		c.Must(err)
 		c.Enforce(next, commitlog.Control, 0)
-		heir.Start()
-		heir.Ready()
-		heir.Repair.Start()
+		learner.Start()
+		learner.Ready()
+		learner.Repair.Start()
 		time.Sleep(5 * time.Second)
 		c.Nodes[3].Repair.Start()
 		c.Nodes[4].Repair.Start()
 		time.Sleep(20 * time.Second)
-		if h, _, _ := heir.Rep.Shards.Missing(0, nil, 9); len(h) > 0 {
+		if h, _, _ := learner.Rep.Shards.Missing(0, nil, 9); len(h) > 0 {
 			t.Errorf("others whole %v %v; the heir tries in %v", c.Nodes[3].Rep.Freshness.Whole(), c.Nodes[4].Rep.Freshness.Whole(), time.Until(h[0].Due))
 		}
 	})

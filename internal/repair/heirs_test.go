@@ -128,7 +128,7 @@ func TestAnOwnerWaitsForAHolderThatNeverJoined(t *testing.T) {
 		put(t, c.Nodes[0], "K", "v")
 		time.Sleep(time.Second)
 		c.Nodes[0].Stop()
-		next, _, err := c.Invite(c.Nodes[5]).Appoint(c.Nodes[0].ID, c.Nodes[5].ID)
+		next, _, err := c.Invite(c.Nodes[5]).AssignLearners(c.Nodes[0].ID, c.Nodes[5].ID)
 		c.Must(err)
 		c.Enforce(next.Retire(c.Nodes[0].ID), commitlog.Control, 0)
 		for _, n := range c.Nodes[1:3] {
@@ -157,7 +157,7 @@ func (a *advice) Write(line []byte) (int, error) {
 
 // appoint makes a stranger the heir of an owner, and does not start it.
 func appoint(c *core.Cluster, old, heir *core.Node) {
-	next, _, err := c.Invite(heir).Appoint(old.ID, heir.ID)
+	next, _, err := c.Invite(heir).AssignLearners(old.ID, heir.ID)
 	c.Must(err)
 	c.Enforce(next, commitlog.Control, 0)
 }

@@ -42,7 +42,7 @@ func replaced(t *testing.T, late bool) {
 				t.Errorf("a stranger is ready: %v", err)
 			}
 		}
-		next, heirs, err := c.Invite(fresh).Appoint(old.ID, fresh.ID)
+		next, heirs, err := c.Invite(fresh).AssignLearners(old.ID, fresh.ID)
 		if c.Must(err); heirs[fresh.ID] != 3 {
 			t.Fatalf("heirs %v", heirs)
 		}
@@ -107,7 +107,7 @@ func replaced(t *testing.T, late bool) {
 func TestAnHeirIsOff(t *testing.T) {
 	bubble(t, core.Options{Nodes: 5, Strangers: 1, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		wiped, heir := c.Nodes[0], c.Nodes[4]
-		next, _, err := c.Invite(heir).Appoint(c.Nodes[1].ID, heir.ID)
+		next, _, err := c.Invite(heir).AssignLearners(c.Nodes[1].ID, heir.ID)
 		c.Must(err)
 		c.Enforce(next, commitlog.Control, 0)
 		heir.Start()

@@ -44,7 +44,7 @@ func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (ma
 		for size := 0; n < len(jobs) && size <= replica.HelpBytes>>r.slow.Load(); n++ {
 			size += shard.EncodedSize(jobs[n].PaddedSize, r.member.Quorum.K)
 		}
-		made += r.repairGroup(ctx, slices.Concat(conf.Holders[p], conf.Heirs(p)), jobs[:n])
+		made += r.repairGroup(ctx, slices.Concat(conf.Holders[p], conf.Learners(p)), jobs[:n])
 		unreadable = append(unreadable, lists.Pick(jobs[:n], func(j *job) (state.ShardRef, bool) { return j.ShardRef, j.unreadable })...)
 		jobs = jobs[n:]
 	}

@@ -80,7 +80,7 @@ func membersChange(t *testing.T, q dsv.Quorum) {
 	for i, fresh := range c.Nodes[q.N:] {
 		fresh.Start()
 		old := c.Config().Members[r.IntN(q.N)]
-		next, _, err := c.Invite(fresh).Appoint(old, fresh.ID)
+		next, _, err := c.Invite(fresh).AssignLearners(old, fresh.ID)
 		c.Must(err)
 		c.Enforce(next, commitlog.Control)
 		c.Eventually(5*time.Minute, func() error {

@@ -260,7 +260,7 @@ func plan(now meta.Config, ch Change, zones placement.Zones) (next meta.Config, 
 	if ch.Old == "" {
 		return next, nil, nil
 	}
-	return next.AppointApart(ch.Old, ch.New.ID, zones.Neighbours)
+	return next.AssignLearnersApart(ch.Old, ch.New.ID, zones.Neighbours)
 }
 
 // addToTopology puts a node, if it has an ID, into the topology in memory, and checks that.

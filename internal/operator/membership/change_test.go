@@ -133,7 +133,7 @@ func lastStep(t *testing.T, l setup.Layout) {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	next, _, err := log.Found.Config.Appoint("n1", "n6")
+	next, _, err := log.Found.Config.AssignLearners("n1", "n6")
 	if err == nil {
 		err = log.Activate(t.Context(), next.Rob("n1"), key)
 	}
@@ -153,7 +153,7 @@ func TestAHolderLeavesOnlyIfWritesGoOn(t *testing.T) {
 		if _, err := c.Sign(make([]byte, 64), meta.Config{}); err != nil {
 			t.Fatal(err)
 		}
-		next, _, err := c.Add("n9", nil).Appoint("n1", "n9")
+		next, _, err := c.Add("n9", nil).AssignLearners("n1", "n9")
 		if err != nil {
 			t.Fatal(err)
 		}

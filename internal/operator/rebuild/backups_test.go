@@ -17,7 +17,9 @@ import (
 // The backup of a learner does not count among the k that decide which snapshot is restored.
 func TestBackupOfALearnerChoosesNoSnapshot(t *testing.T) {
 	top, first, sign := setuptest.SignedConfigs(t)
-	second := sign(func(c *meta.Config) { *c, _, _ = c.Add("n6", setuptest.Public(identity.NewKey())).Appoint("n2", "n6") })
+	second := sign(func(c *meta.Config) {
+		*c, _, _ = c.Add("n6", setuptest.Public(identity.NewKey())).AssignLearners("n2", "n6")
+	})
 	top.Nodes = append(top.Nodes, setup.Node{ID: "n6", Host: "127.0.0.6"})
 	for name, c := range map[string]struct {
 		offsets map[dsv.NodeID]int64 // up to which each backup has read

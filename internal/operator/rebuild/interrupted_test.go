@@ -24,7 +24,7 @@ func TestANewLogRemovesNobodyUnasked(t *testing.T) {
 	l := setuptest.Begin(t)
 	setuptest.Init(t, setup.Options{Dir: l.Dir})
 	setuptest.Interrupt(t, l, "dsvctl member replace n1 n6=127.0.0.1 --gone", func(_ *setup.Directory, c meta.Config) meta.Config {
-		next, _, err := c.Add("n6", setuptest.Public(identity.NewKey())).Appoint("n1", "n6")
+		next, _, err := c.Add("n6", setuptest.Public(identity.NewKey())).AssignLearners("n1", "n6")
 		setuptest.Must(t, err)
 		return next.Retire("n1")
 	})

@@ -114,7 +114,9 @@ func TestRestoreRefusesADirectoryThatHadALog(t *testing.T) {
 // Only holders count, whatever other members there are. The time that restore names is one that k complete backups reach.
 func TestRestoreBesideALearner(t *testing.T) {
 	top, first, sign := setuptest.SignedConfigs(t)
-	second := sign(func(c *meta.Config) { *c, _, _ = c.Add("n6", setuptest.Public(identity.NewKey())).Appoint("n2", "n6") })
+	second := sign(func(c *meta.Config) {
+		*c, _, _ = c.Add("n6", setuptest.Public(identity.NewKey())).AssignLearners("n2", "n6")
+	})
 	top.Nodes = append(top.Nodes, setup.Node{ID: "n6", Host: "127.0.0.6"})
 	of := func(id dsv.NodeID, at int64, lacks int) backupset.Backup {
 		return backupset.Backup{File: "file", Header: recovery.Header{ClusterID: top.Cluster.ID, Node: id, Time: time.Unix(at, 0), Lacks: lacks, Configs: [][]byte{first, second}}}

@@ -51,7 +51,7 @@ func TestPutOff(t *testing.T) {
 		c.Nodes[4].Stop()
 		put(t, c.Nodes[0], "K", "v")
 		c.Nodes[1].Wipe()
-		next, _, err := c.Invite(c.Nodes[5]).Appoint("n2", "n6")
+		next, _, err := c.Invite(c.Nodes[5]).AssignLearners("n2", "n6")
 		c.Must(err)
 		c.Enforce(next.Retire("n2"), 0, commitlog.Control)
 		c.Nodes[2].Wipe()

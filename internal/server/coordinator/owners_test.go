@@ -266,7 +266,7 @@ func TestNewStoresWithoutEnd(t *testing.T) {
 // others ask who knows of it, n5 is removed. It answers reads of n1 and n4 all the same, so it still counts.
 func TestAHolderLeavesDuringTheQuery(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Strangers: 1}, func(t *testing.T, c *core.Cluster) {
-		next, _, err := c.Invite(c.Nodes[5]).Appoint("n5", "n6")
+		next, _, err := c.Invite(c.Nodes[5]).AssignLearners("n5", "n6")
 		c.Must(err)
 		c.Enforce(next, 0)
 		put(t, c.Nodes[0], "K", "old")

@@ -51,8 +51,8 @@ func slowed(n *core.Node) *slowNames {
 }
 
 // replaceCompromised gives the ranks of a compromised node to its learner, in these partitions.
-func rob(c *core.Cluster, old, heir int, in ...dsv.Partition) {
-	next, _, err := c.Config().Appoint(c.Nodes[old].ID, c.Nodes[heir].ID)
+func rob(c *core.Cluster, old, learner int, in ...dsv.Partition) {
+	next, _, err := c.Config().AssignLearners(c.Nodes[old].ID, c.Nodes[learner].ID)
 	c.Must(err)
 	c.Nodes[old].Stop()
 	c.Enforce(next.Rob(c.Nodes[old].ID), in...)

@@ -45,9 +45,9 @@ func TestStolenMachines(t *testing.T) {
 				t.Errorf("%s: %q need a new value, want %q", when, got, names)
 			}
 		}
-		stolen := func(old, heir int) {
+		stolen := func(old, learner int) {
 			t.Helper()
-			next, _, err := c.Config().Appoint(c.Nodes[old].ID, c.Nodes[heir].ID)
+			next, _, err := c.Config().AssignLearners(c.Nodes[old].ID, c.Nodes[learner].ID)
 			c.Must(err)
 			c.Nodes[old].Stop()
 			next = next.Rob(c.Nodes[old].ID)

@@ -98,7 +98,7 @@ func (s *Shards) authorizeHelp(p dsv.Partition, from dsv.NodeID, q HelpRequest) 
 	shared := map[int][]byte{}
 	for rank, id := range q.Stores {
 		helper := conf.Holders[p][rank]
-		if learner := conf.Heirs(p)[rank]; s.parts.CurrentStore(p, learner, id) {
+		if learner := conf.Learners(p)[rank]; s.parts.CurrentStore(p, learner, id) {
 			helper = learner
 		}
 		if !s.parts.CurrentStore(p, helper, id) {

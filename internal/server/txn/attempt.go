@@ -30,7 +30,7 @@ type attempt struct {
 	preimage []byte        // the secret from which tx is derived; nobody may see it before the COMMIT
 	prepare  *meta.Prepare // what the holders and the log get
 	holders  []dsv.NodeID
-	heirs    []dsv.NodeID // by rank; their acknowledgements do not count
+	learners []dsv.NodeID // by rank; their acknowledgements do not count
 	need     int
 	shards   [][][]byte    // by operation and rank
 	giveUps  []peer.GiveUp // one for each PREPARE that was sent to another node
@@ -193,7 +193,7 @@ func (a *attempt) stageAll() {
 		}
 		a.stageAtHolder(rank)
 	}
-	for rank, h := range a.heirs {
+	for rank, h := range a.learners {
 		if h != "" {
 			a.stage(h, rank, func(*metapb.Ack, error) {})
 		}

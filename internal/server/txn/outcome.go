@@ -78,7 +78,7 @@ func (a *attempt) revoke() {
 	if hook.FailPoint(hook.BeforeAbort) {
 		return
 	}
-	for _, h := range slices.Concat(a.holders, a.heirs) {
+	for _, h := range slices.Concat(a.holders, a.learners) {
 		if h != "" {
 			a.r.tasks.Go(func() { a.r.peers.Abort(a.r.tasks.Ctx, h, a.tx) })
 		}

@@ -69,7 +69,7 @@ type queue struct {
 
 // groupable reports whether an attempt may join a group. While holders change, each write goes alone.
 func (a *attempt) groupable(conf *meta.Config) bool {
-	changing := slices.ContainsFunc(a.heirs, func(heir dsv.NodeID) bool { return heir != "" })
+	changing := slices.ContainsFunc(a.learners, func(learner dsv.NodeID) bool { return learner != "" })
 	small := a.shardBytes() <= maxLargeBytes && len(a.shards) <= meta.GroupOps(conf.Q.N)/4
 	return conf.Level >= meta.GroupLevel && !changing && small && a.prepare.Groupable()
 }

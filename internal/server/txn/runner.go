@@ -177,7 +177,7 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err err
 		return Result{}, err
 	}
 	a := &attempt{
-		r: r, req: req, need: r.member.Quorum.W, holders: conf.Holders[p], heirs: conf.Heirs(p), preimage: make([]byte, 32),
+		r: r, req: req, need: r.member.Quorum.W, holders: conf.Holders[p], learners: conf.Learners(p), preimage: make([]byte, 32),
 		acks:  make(chan ackMsg, conf.Q.N),
 		log:   make(chan error, 1),
 		acked: make([]*metapb.Ack, conf.Q.N),

@@ -236,7 +236,7 @@ func (a *author) commit(p *metapb.Prepare) {
 // acknowledge signs for a rank: as a rule with the store in force of its owner.
 func (a *author) acknowledge(rank int, prepare []byte) *metapb.Ack {
 	node := a.config.Holders[a.m.partition][rank]
-	if heir := a.config.Heirs(a.m.partition)[rank]; heir != "" && a.odds(10) {
+	if heir := a.config.Learners(a.m.partition)[rank]; heir != "" && a.odds(10) {
 		node = heir
 	}
 	stores := a.stores[string(node)]

@@ -59,7 +59,7 @@ func (a *author) reconfigure() {
 	case len(c.Members) < c.Q.N+2:
 		c = c.Add(dsv.NodeID(fmt.Sprint("m", len(a.log))), a.newKey())
 	default:
-		if next, _, err := c.Appoint(node, ""); err == nil {
+		if next, _, err := c.AssignLearners(node, ""); err == nil {
 			c = next
 		}
 	}
