@@ -48,10 +48,10 @@ func BenchmarkExtractCheck(b *testing.B) {
 		secrets = fmt.Appendf(secrets, "KEY_%d: \"%x\"\n", i, value)
 	}
 	dsvctl(secrets, "secret", "import", "-n", "team-a/app", "--format", "yaml", "--timeout", "1m", "-")
-	check := []string{"backup", "extract", "--check", "--cluster", lay.PeopleCluster(),
-		"--key", lay.PersonKey("person-1"), "--key", lay.PersonKey("person-2")}
+	check := []string{"backup", "extract", "--check", "--cluster", lay.CustodianCluster(),
+		"--key", lay.CustodianKey("person-1"), "--key", lay.CustodianKey("person-2")}
 	for _, node := range []string{"n3", "n4", "n5"} {
-		check = append(check, dsvctl(nil, "backup", node, "--out", b.TempDir(), "--cluster", lay.PeopleCluster()))
+		check = append(check, dsvctl(nil, "backup", node, "--out", b.TempDir(), "--cluster", lay.CustodianCluster()))
 	}
 	if err := c.Close(); err != nil {
 		b.Fatal(err)

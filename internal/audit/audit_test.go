@@ -46,7 +46,7 @@ func (w *world) questions(t *testing.T) {
 	w.expect(t, 401, 0, "wrong", get("shop", 0))
 	w.expect(t, 200, 0, w.token, `POST /v1/shop/data/K1 {"data":{"a":"`+value+`"}}`)
 	w.expect(t, 200, 0, w.token, fmt.Sprintf(`PUT /v1/ns/shop/secrets/K4 {"text":"%256s"}`, value))
-	w.ctl(t, 0, "backup", "n2", "--out", t.TempDir(), "--cluster", w.Layout().PeopleCluster())
+	w.ctl(t, 0, "backup", "n2", "--out", t.TempDir(), "--cluster", w.Layout().CustodianCluster())
 
 	has(t, w.ctl(t, 0, "audit", "readers", "shop:K0"), `^token:\w+ \(ci\) 1 2 20`, "!everyday", "complete since")
 	has(t, w.ctl(t, 0, "secret", "history", "shop:K0"), "READ BY", `\(ci\) 1 2 20`)
@@ -205,7 +205,7 @@ func TestRecordsOutliveARotationAndAPowerCut(t *testing.T) {
 	w.healthy(t)
 
 	must(t, errors.Join(w.Off(), w.On(ctx)))
-	keys := crypt.Must(filepath.Glob(w.Layout().PersonKey("*")))
+	keys := crypt.Must(filepath.Glob(w.Layout().CustodianKey("*")))
 	eventually(t, func() error {
 		err := errors.Join(w.Ctl(ctx, "unseal", keys[0]).Run(), w.Ctl(ctx, "unseal", keys[1]).Run())
 		for node := range 5 {

@@ -145,7 +145,7 @@ func TestARestoreIsTold(t *testing.T) {
 	dir := t.TempDir()
 	for _, node := range []string{"n1", "n2", "n3"} {
 		must(t, os.Mkdir(filepath.Join(dir, node), 0o700))
-		w.ctl(t, 0, "backup", node, "--out", filepath.Join(dir, node), "--cluster", w.Layout().PeopleCluster())
+		w.ctl(t, 0, "backup", node, "--out", filepath.Join(dir, node), "--cluster", w.Layout().CustodianCluster())
 	}
 	restored := w.restore(t, crypt.Must(filepath.Glob(dir+"/*/*.dsvbackup")))
 	has(t, restored.ctl(t, 6, "audit", "exposed", "leaked", "--current"), "!no read by", "WARNING: reads are known only since",
@@ -163,10 +163,10 @@ func (w *world) restore(t *testing.T, backups []string) *world {
 	})
 	must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
-	keys := crypt.Must(filepath.Glob(lay.PersonKey("*")))
+	keys := crypt.Must(filepath.Glob(lay.CustodianKey("*")))
 	eventually(t, func() error {
 		for _, key := range keys[:2] { // The exit code also tells of the nodes without a backup.
-			_ = c.Ctl(ctx, "unseal", key, "--cluster", c.Layout().PeopleCluster()).Run()
+			_ = c.Ctl(ctx, "unseal", key, "--cluster", c.Layout().CustodianCluster()).Run()
 		}
 		out, err := c.Ctl(ctx, "log", "rebuild", "--dir", c.Layout().Dir, "--with", lay.OperatorKey(1), "--trust", "n1,n2,n3").CombinedOutput()
 		if err != nil {

@@ -168,7 +168,7 @@ type KeyFiles struct {
 	Member string `yaml:"member"`
 	// File with the public keys of the key custodians, written by `dsvctl init`. They unseal this node when
 	// the keepers have lost its root key. Default: none; the node's data is then lost with the keepers' shares.
-	People string `yaml:"people,omitempty"`
+	Custodians string `yaml:"people,omitempty"`
 }
 
 // CacheConfig configures the reloads that compare the tokens and roles in a node's memory with its store.

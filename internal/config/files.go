@@ -23,8 +23,8 @@ func (c *Config) checkOnDisk(f *Faults) {
 	checkSecret(f, "keys.log", c.Keys.Log, identity.ReadKeyFile)
 	checkSecret(f, "keys.gossip", c.Keys.Gossip, identity.ReadKeyFile)
 	checkSecret(f, "keys.member", c.Keys.Member, identity.ReadKeyFile)
-	if c.Keys.People != "" {
-		if _, err := ReadPeople(c.Keys.People); err != nil {
+	if c.Keys.Custodians != "" {
+		if _, err := ReadCustodians(c.Keys.Custodians); err != nil {
 			f.Add("keys.people", "%s", err)
 		}
 	}
@@ -77,8 +77,8 @@ func checkSecret(f *Faults, path, file string, read func(string) (dsv.Secret, er
 	}
 }
 
-// ReadPeople reads and checks a file with the public keys of the key custodians.
-func ReadPeople(path string) (people.Group, error) {
+// ReadCustodians reads and checks a file with the public keys of the key custodians.
+func ReadCustodians(path string) (people.Group, error) {
 	group, err := people.ReadGroup(path)
 	return group, cmp.Or(err, group.Check())
 }

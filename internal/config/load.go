@@ -80,7 +80,7 @@ func parseText(f *Faults, text []byte, dir string, env Env) Config {
 	if env != nil {
 		c.override(f, env)
 	}
-	Resolve(dir, &c.Node.DataDir, &c.Keys.Log, &c.Keys.Gossip, &c.Keys.Member, &c.Keys.People)
+	Resolve(dir, &c.Node.DataDir, &c.Keys.Log, &c.Keys.Gossip, &c.Keys.Member, &c.Keys.Custodians)
 	Resolve(dir, &c.Identity.CA, &c.Identity.Cert, &c.Identity.Key)
 	Resolve(dir, &c.APIIdentity.CA, &c.APIIdentity.Cert, &c.APIIdentity.Key)
 	Resolve(dir, c.Log.Kafka.Files()...)

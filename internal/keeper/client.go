@@ -49,9 +49,9 @@ type Client struct {
 
 	reason atomic.Value // a string: see Reason
 
-	mu    sync.Mutex
-	split *split // nil before Obtain and after Close
-	given *split // rebuilt from the custodians' shares, until Obtain takes it
+	mu           sync.Mutex
+	split        *split // nil before Obtain and after Close
+	custodianKey *split // rebuilt from the custodians' shares, until Obtain takes it
 
 	// Obtain and Run alone use these, and never at the same time.
 	dayZero  bool                // Obtain is running for a new directory, and does its own logging
@@ -158,8 +158,8 @@ func (c *Client) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.split.wipe()
-	c.given.wipe()
-	c.split, c.given = nil, nil
+	c.custodianKey.wipe()
+	c.split, c.custodianKey = nil, nil
 	for _, l := range c.links {
 		l.http.CloseIdleConnections()
 	}

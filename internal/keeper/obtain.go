@@ -53,7 +53,7 @@ func (c *Client) Obtain(ctx context.Context, opt ObtainOptions) (root *Root, fre
 			return nil, false, err
 		}
 		if s == nil {
-			s = o.take()
+			s = o.takeCustodianKey()
 		}
 		if s != nil {
 			if fresh = o.mint == s; fresh {

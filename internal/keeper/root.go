@@ -105,14 +105,14 @@ func (r *Root) Split(need, of int) ([][]byte, error) {
 // node may have split the key again without saving that generation.
 func (c *Client) Unseal(shares [][]byte, check Check) error {
 	h := head{generation: check.Generation + maxSkip/8, threshold: c.cfg.Threshold, cluster: c.cfg.Cluster, node: c.cfg.Node}
-	s, err := splitOfPeople(shares, h, check)
+	s, err := splitFromCustodians(shares, h, check)
 	if err != nil {
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.given.wipe()
-	c.given = s
+	c.custodianKey.wipe()
+	c.custodianKey = s
 	return nil
 }
 
@@ -120,7 +120,7 @@ func (c *Client) Unseal(shares [][]byte, check Check) error {
 // check.Value. The caller wipes it.
 func CombineRoot(cluster string, node dsv.NodeID, shares [][]byte, check Check) (*Root, error) {
 	const anyThreshold = 2 // No keeper gets this split, and the key's check value does not depend on the threshold.
-	s, err := splitOfPeople(shares, head{generation: check.Generation, threshold: anyThreshold, cluster: cluster, node: node}, check)
+	s, err := splitFromCustodians(shares, head{generation: check.Generation, threshold: anyThreshold, cluster: cluster, node: node}, check)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func CombineRoot(cluster string, node dsv.NodeID, shares [][]byte, check Check) 
 }
 
 // splitFromCustodians combines shares that Root.Split has made, verifies the key against check.Value, and splits it as h says.
-func splitOfPeople(shares [][]byte, h head, check Check) (*split, error) {
+func splitFromCustodians(shares [][]byte, h head, check Check) (*split, error) {
 	key, err := shard.CombineKey(shares)
 	if err != nil {
 		return nil, err
@@ -145,10 +145,10 @@ func splitOfPeople(shares [][]byte, h head, check Check) (*split, error) {
 
 // takeCustodianKey returns the key that Unseal has rebuilt, or nil. A keeper that never restarted may hold a later
 // generation than the node remembers. In that case the key is split again, with a generation after that one.
-func (c *Client) take() (s *split) {
+func (c *Client) takeCustodianKey() (s *split) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s, c.given = c.given, nil; s == nil || s.generation > c.newest {
+	if s, c.custodianKey = c.custodianKey, nil; s == nil || s.generation > c.newest {
 		return s
 	}
 	defer s.wipe()

@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// TestPeopleEndTheWait: all keepers have lost everything. Shares of another key
+// TestCustodiansEndTheWait: all keepers have lost everything. Shares of another key
 // change nothing; the right ones open the node, which refills the keepers.
-func TestPeopleEndTheWait(t *testing.T) {
+func TestCustodiansEndTheWait(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
 		check, derived, _ := w.dayZero()
 		root, _ := w.obtain(w.client("n1"), w.old(check))
-		people, err := root.Split(2, 3)
+		custodianShares, err := root.Split(2, 3)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -30,7 +30,7 @@ func TestPeopleEndTheWait(t *testing.T) {
 
 		c := w.client("n1")
 		w.sealed(c, w.old(check), time.Minute)
-		for name, shares := range map[string][][]byte{"too few": people[:1], "of another node": others[:2], "mixed": {people[0], others[1]}} {
+		for name, shares := range map[string][][]byte{"too few": custodianShares[:1], "of another node": others[:2], "mixed": {custodianShares[0], others[1]}} {
 			if err := c.Unseal(shares, check); err == nil {
 				t.Errorf("%s: taken", name)
 			}
@@ -45,7 +45,7 @@ func TestPeopleEndTheWait(t *testing.T) {
 			}
 			opened <- root
 		}()
-		if err := c.Unseal([][]byte{people[2], people[0]}, check); err != nil {
+		if err := c.Unseal([][]byte{custodianShares[2], custodianShares[0]}, check); err != nil {
 			t.Fatal(err)
 		}
 		got := <-opened
@@ -67,13 +67,13 @@ func TestPeopleEndTheWait(t *testing.T) {
 }
 
 // The key was split again since the node's start, and one keeper survives the power cut. Its share is no sign of an attacker.
-func TestPeopleAfterAReshare(t *testing.T) {
+func TestCustodiansAfterAReshare(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
 		check, _, _ := w.dayZero()
 		c := w.client("n1")
 		root, _ := w.obtain(c, w.old(check))
-		people, err := root.Split(2, 3)
+		custodianShares, err := root.Split(2, 3)
 		stop := w.run(c)
 		if err := errors.Join(err, c.Reshare(t.Context(), c.Set(), func() error { return nil })); err != nil {
 			t.Fatal(err)
@@ -84,7 +84,7 @@ func TestPeopleAfterAReshare(t *testing.T) {
 		w.restart(1)
 
 		c = w.client("n1")
-		if err := c.Unseal(people[:2], check); err != nil {
+		if err := c.Unseal(custodianShares[:2], check); err != nil {
 			t.Fatal(err)
 		}
 		w.obtain(c, w.old(check))

@@ -36,14 +36,14 @@ func TestAFloodEndsNoOtherConversation(t *testing.T) {
 		<-served
 		return c
 	}
-	person := call(net.IPv4(127, 0, 0, 1))
+	slowClient := call(net.IPv4(127, 0, 0, 1))
 	for range 3 * maxTalks {
 		call(net.IPv4(127, 0, 0, 2))
 	}
-	if _, err := person.Write(make([]byte, idSize+shareSize)); err != nil {
+	if _, err := slowClient.Write(make([]byte, idSize+shareSize)); err != nil {
 		t.Fatal(err)
 	}
-	if answer, err := io.ReadAll(person); len(answer) == 0 {
+	if answer, err := io.ReadAll(slowClient); len(answer) == 0 {
 		t.Errorf("the person got no answer: %v", err)
 	}
 }

@@ -50,7 +50,7 @@ func fuzzFile(f *testing.F, seeds []any, read func(t *testing.T, path string)) {
 // FuzzPublicFiles reads any text as the public keys of custodians, and as a cluster.
 func FuzzPublicFiles(f *testing.F) {
 	k := fixedKey(f)
-	fuzzFile(f, []any{Group{Need: 2, People: []Person{k.Person()}}, map[string]any{"cluster": k.Cluster}}, func(_ *testing.T, path string) {
+	fuzzFile(f, []any{Group{Need: 2, Custodians: []Custodian{k.Custodian()}}, map[string]any{"cluster": k.Cluster}}, func(_ *testing.T, path string) {
 		if g, err := ReadGroup(path); err == nil {
 			_, _ = g.Check(), g.String()
 		}
@@ -72,7 +72,7 @@ func FuzzUnsealFile(f *testing.F) {
 		}
 		k.Name, k.Cluster = "a", nil
 		err = os.WriteFile(path, k.Text(), 0o600)
-		if again, unread := ReadKey(path); err != nil || unread != nil || !again.Person().SameKey(k.Person()) {
+		if again, unread := ReadKey(path); err != nil || unread != nil || !again.Custodian().SameKey(k.Custodian()) {
 			t.Fatal(err, unread)
 		}
 	})
@@ -83,14 +83,14 @@ func FuzzUnsealFile(f *testing.F) {
 func FuzzShares(f *testing.F) {
 	k := fixedKey(f)
 	var lines, said []byte
-	for i, person := range [][]byte{k.Person().id(), make([]byte, idSize)} {
+	for i, keyID := range [][]byte{k.Custodian().id(), make([]byte, idSize)} {
 		share := bytes.Repeat([]byte{byte(i + 1)}, shareSize)
 		digest := sha256.Sum256(share)
-		line, err := json.Marshal(Share{Generation: 1, Check: make([]byte, 32), Need: 2, Of: 2, Place: i + 1, Person: person, Digest: digest[:], Sealed: share})
+		line, err := json.Marshal(Share{Generation: 1, Check: make([]byte, 32), Need: 2, Of: 2, Place: i + 1, KeyID: keyID, Digest: digest[:], Sealed: share})
 		if err != nil {
 			f.Fatal(err)
 		}
-		lines, said = fmt.Appendf(lines, "%s\n", line), append(append(said, person...), share...)
+		lines, said = fmt.Appendf(lines, "%s\n", line), append(append(said, keyID...), share...)
 	}
 	f.Add(lines, said)
 	keepers, err := keeper.NewClient(keeper.ClientConfig{Cluster: clusterID, Node: "n1", Threshold: 2, Insecure: true,

@@ -92,7 +92,7 @@ func (g *Gate) Serve(conn net.Conn) {
 	_ = json.NewEncoder(conn).Encode(a)
 }
 
-func (g *Gate) answer(person, share []byte) Answer {
+func (g *Gate) answer(keyID, share []byte) Answer {
 	list, err := readShares(g.File)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -100,7 +100,7 @@ func (g *Gate) answer(person, share []byte) Answer {
 	if g.known != nil {
 		list = slices.DeleteFunc(list, func(s Share) bool { return !bytes.Equal(s.Check, g.known.Value[:]) })
 	}
-	i := slices.IndexFunc(list, func(s Share) bool { return bytes.Equal(s.Person, person) })
+	i := slices.IndexFunc(list, func(s Share) bool { return bytes.Equal(s.KeyID, keyID) })
 	switch {
 	case i >= 0:
 		a.Share = &list[i]

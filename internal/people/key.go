@@ -23,7 +23,7 @@ import (
 )
 
 // MaxCustodians is the most key custodians that a cluster can have.
-const MaxPeople = 16
+const MaxCustodians = 16
 
 var (
 	kem  = hpke.MLKEM768X25519()
@@ -49,27 +49,27 @@ func (k *keyText) UnmarshalText(text []byte) error {
 }
 
 // Custodian is the name and public key of one key custodian.
-type Person struct {
+type Custodian struct {
 	Name   string  `yaml:"name"` // 1 to 64 of [a-z0-9-]
 	Public keyText `yaml:"key"`
 }
 
 // id returns the hash that identifies the custodian's key.
-func (p Person) id() []byte { return crypt.Sum(p.Public) }
+func (p Custodian) id() []byte { return crypt.Sum(p.Public) }
 
 // SameKey reports whether p and q have the same public key.
-func (p Person) SameKey(q Person) bool { return bytes.Equal(p.Public, q.Public) }
+func (p Custodian) SameKey(q Custodian) bool { return bytes.Equal(p.Public, q.Public) }
 
 // Group is the key custodians of a cluster. Any Threshold of them can unseal a node together.
 type Group struct {
-	Need   int      `yaml:"need,omitempty"` // 0 in the file of a single custodian's public key
-	People []Person `yaml:"people"`
+	Need       int         `yaml:"need,omitempty"` // 0 in the file of a single custodian's public key
+	Custodians []Custodian `yaml:"people"`
 }
 
 // String returns a summary that identifies the group, like "2 of 3, keys 1a2b3c4d5e6f7a8b". It does not depend on the
 // custodians' names or order.
 func (g Group) String() string {
-	return summary(g.Need, lists.Map(g.People, Person.id))
+	return summary(g.Need, lists.Map(g.Custodians, Custodian.id))
 }
 
 func summary(need int, ids [][]byte) string {
@@ -80,12 +80,12 @@ func summary(need int, ids [][]byte) string {
 // Validate returns an error if the threshold is below two or above the number of custodians, if there are more than
 // MaxCustodians, or if a name or key occurs twice.
 func (g Group) Check() error {
-	if g.Need < 2 || g.Need > len(g.People) || len(g.People) > MaxPeople {
+	if g.Need < 2 || g.Need > len(g.Custodians) || len(g.Custodians) > MaxCustodians {
 		return dsv.Invalid("people", fmt.Sprintf("%d of %d: at least 2 must be needed, so that no one can unseal the nodes alone, and there can be %d key custodians",
-			g.Need, len(g.People), MaxPeople))
+			g.Need, len(g.Custodians), MaxCustodians))
 	}
 	seen := map[string]bool{}
-	for _, p := range g.People {
+	for _, p := range g.Custodians {
 		if seen[p.Name] || seen[string(p.Public)] {
 			return dsv.Invalid("people", p.Name+" is there twice, or has the key of another one")
 		}
@@ -101,7 +101,7 @@ func ReadGroup(path string) (Group, error) {
 	if err := readYAML(path, &g); err != nil {
 		return g, err
 	}
-	for _, p := range g.People {
+	for _, p := range g.Custodians {
 		if _, err := dsv.ParseNodeID(p.Name); err != nil {
 			return g, fmt.Errorf("%s: the name %q is not 1 to 64 characters of [a-z0-9-]", path, p.Name)
 		}
@@ -109,7 +109,7 @@ func ReadGroup(path string) (Group, error) {
 			return g, fmt.Errorf("%s: the key of %s is no public key", path, p.Name)
 		}
 	}
-	if len(g.People) == 0 {
+	if len(g.Custodians) == 0 {
 		return g, fmt.Errorf("%s: it has no public key", path)
 	}
 	return g, nil
@@ -154,16 +154,16 @@ func NewKey(name string) (*Key, error) {
 }
 
 // Custodian returns the name and the public half of the key.
-func (k *Key) Person() Person {
+func (k *Key) Custodian() Custodian {
 	if k.key == nil {
-		return Person{k.Name, k.public}
+		return Custodian{k.Name, k.public}
 	}
-	return Person{k.Name, k.key.PublicKey().Bytes()}
+	return Custodian{k.Name, k.key.PublicKey().Bytes()}
 }
 
 // DropPrivate wipes the private half of k, and returns k. The key can still query the nodes, but decrypts no share.
 func (k *Key) Forget() *Key {
-	k.public = k.Person().Public
+	k.public = k.Custodian().Public
 	clear(k.Private)
 	k.Private = nil
 	k.key = nil
@@ -257,7 +257,7 @@ func MakeFiles(name string) error {
 	}
 	private := k.Text()
 	defer clear(private)
-	public := crypt.Must(yaml.Marshal(Group{People: []Person{k.Person()}}))
+	public := crypt.Must(yaml.Marshal(Group{Custodians: []Custodian{k.Custodian()}}))
 	if err := identity.WriteNew(name+".key", private, 0o600); err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // NodeStatus is the state of one node, as a custodian's query found it.
-type Look struct {
+type NodeStatus struct {
 	Node    dsv.NodeID `json:"node"`
 	API     string     `json:"api"`
 	Reached bool       `json:"reached"`
@@ -35,54 +35,54 @@ type Look struct {
 
 // QueryNodes fetches this custodian's encrypted share from every node and decrypts it. If submit is set, it sends the
 // decrypted share back to each sealed node. It takes at most 10 seconds.
-func (k *Key) Look(ctx context.Context, give bool) []Look {
-	return k.lookAt(ctx, k.Cluster.Nodes, give)
+func (k *Key) QueryNodes(ctx context.Context, give bool) []NodeStatus {
+	return k.queryNodes(ctx, k.Cluster.Nodes, give)
 }
 
-func (k *Key) lookAt(ctx context.Context, nodes []Node, give bool) []Look {
-	out := make([]Look, len(nodes))
+func (k *Key) queryNodes(ctx context.Context, nodes []Node, give bool) []NodeStatus {
+	out := make([]NodeStatus, len(nodes))
 	lists.AtOnce(nodes, func(i int, n Node) {
-		l, share := k.look(ctx, n, nil)
+		status, share := k.queryNode(ctx, n, nil)
 		defer clear(share)
-		if give && l.Sealed && l.Good {
+		if give && status.Sealed && status.Good {
 			var again []byte
-			l, again = k.look(ctx, n, share)
+			status, again = k.queryNode(ctx, n, share)
 			clear(again)
-			l.Given = true // even if the node denies it, since the share may have reached the node
+			status.Given = true // even if the node denies it, since the share may have reached the node
 		}
-		out[i] = l
+		out[i] = status
 	})
 	return out
 }
 
 // queryNode sends one request to a node, with the share in submit unless that is nil. It returns this custodian's
 // decrypted share, which the caller wipes.
-func (k *Key) look(ctx context.Context, n Node, give []byte) (l Look, share []byte) {
-	l = Look{Node: n.ID, API: n.API}
+func (k *Key) queryNode(ctx context.Context, n Node, give []byte) (status NodeStatus, share []byte) {
+	status = NodeStatus{Node: n.ID, API: n.API}
 	a, ends, err := k.ask(ctx, n, give)
 	if err != nil {
-		l.Problem = err.Error()
-		return l, nil
+		status.Problem = err.Error()
+		return status, nil
 	}
-	l.Reached, l.Sealed, l.Given, l.Missing, l.Problem = true, a.Sealed, a.Given, a.Missing, a.Problem
+	status.Reached, status.Sealed, status.Given, status.Missing, status.Problem = true, a.Sealed, a.Given, a.Missing, a.Problem
 	if time.Now().After(ends) {
-		l.Warning = "its certificate ended at " + ends.UTC().Format(time.RFC3339)
+		status.Warning = "its certificate ended at " + ends.UTC().Format(time.RFC3339)
 	}
 	switch {
 	case a.Cluster != k.Cluster.ID:
-		l.Problem = "it is of another cluster with the same name (id " + a.Cluster + ")"
+		status.Problem = "it is of another cluster with the same name (id " + a.Cluster + ")"
 	case a.Share != nil:
-		l.Need, l.Of = a.Share.Need, a.Share.Of
-		l.roster = a.Roster
+		status.Need, status.Of = a.Share.Need, a.Share.Of
+		status.roster = a.Roster
 		if k.key == nil {
-			return l, nil
+			return status, nil
 		}
 		if share, err = a.Share.open(k, k.Cluster.ID, n.ID); err != nil {
-			l.Problem = cmp.Or(l.Problem, err.Error())
+			status.Problem = cmp.Or(status.Problem, err.Error())
 		}
-		l.Good = err == nil
+		status.Good = err == nil
 	}
-	return l, share
+	return status, share
 }
 
 // maxResponseSize is the largest response, in bytes.
@@ -107,7 +107,7 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ends tim
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	said := make([]byte, 0, idSize+shareSize)
-	said = append(append(said, k.Person().id()...), share...)[:idSize+shareSize]
+	said = append(append(said, k.Custodian().id()...), share...)[:idSize+shareSize]
 	defer clear(said)
 	if _, err = conn.Write(said); err == nil {
 		err = json.NewDecoder(io.LimitReader(conn, maxAnswer)).Decode(&a)

@@ -47,13 +47,13 @@ func newSite(t *testing.T) *site {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"a", "b", "c"} {
-		k := s.person(name)
-		s.keys, s.group.People = append(s.keys, k), append(s.group.People, k.Person())
+		k := s.newCustodian(name)
+		s.keys, s.group.Custodians = append(s.keys, k), append(s.group.Custodians, k.Custodian())
 	}
 	return s
 }
 
-func (s *site) person(name string) *Key {
+func (s *site) newCustodian(name string) *Key {
 	s.t.Helper()
 	k, err := NewKey(name)
 	if err != nil {
@@ -155,22 +155,22 @@ func (s *site) sealed(node dsv.NodeID, known *keeper.Check, life time.Duration) 
 }
 
 // give lets a custodian submit a share to the only node.
-func (s *site) give(k *Key) Look { return k.Look(s.t.Context(), true)[0] }
+func (s *site) give(k *Key) NodeStatus { return k.QueryNodes(s.t.Context(), true)[0] }
 
 func ptr[T any](v T) *T { return &v }
 
 // TestCustodiansUnsealANode: two of three custodians unseal it, in any order, whatever others do before. Its
 // certificate has expired.
-func TestPeopleOpenANode(t *testing.T) {
+func TestCustodiansUnsealANode(t *testing.T) {
 	s := newSite(t)
 	root := s.root("n1")
 	s.renew("n1", root)
 	addr, opened := s.sealed("n1", ptr(root.Check()), -time.Minute)
 
-	if l := s.keys[2].Look(t.Context(), false)[0]; !l.Good || !l.Sealed || l.Given || l.Missing != 2 || l.Need != 2 || l.Of != 3 || !strings.Contains(l.Warning, "certificate ended") {
+	if l := s.keys[2].QueryNodes(t.Context(), false)[0]; !l.Good || !l.Sealed || l.Given || l.Missing != 2 || l.Need != 2 || l.Of != 3 || !strings.Contains(l.Warning, "certificate ended") {
 		t.Errorf("a look: %+v", l)
 	}
-	stranger := s.person("d")
+	stranger := s.newCustodian("d")
 	stranger.Cluster = s.keys[0].Cluster
 	if l := s.give(stranger); l.Good || !strings.Contains(l.Problem, "not among") {
 		t.Errorf("a stranger: %+v", l)
@@ -207,7 +207,7 @@ func (s *site) disturb(addr string) {
 		}
 		said := bytes.Repeat([]byte{byte(i)}, idSize+shareSize)
 		if i%3 == 1 {
-			copy(said, s.keys[i%2].Person().id())
+			copy(said, s.keys[i%2].Custodian().id())
 		}
 		if _, err := c.Write(said); err != nil {
 			s.t.Fatal(err)
@@ -261,7 +261,7 @@ func TestSharesStayWhereTheyBelong(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.sealed("n3", nil, time.Hour)
-	if l := s.keys[0].Look(t.Context(), true)[1]; l.Good || l.Given || !strings.Contains(l.Problem, "another node") {
+	if l := s.keys[0].QueryNodes(t.Context(), true)[1]; l.Good || l.Given || !strings.Contains(l.Problem, "another node") {
 		t.Errorf("a share that was sealed for another node: %+v", l)
 	}
 	// n2 stands where n1 should.
@@ -286,7 +286,7 @@ func TestANodeHangs(t *testing.T) {
 	root := s.root("n1")
 	s.renew("n1", root)
 	s.sealed("n1", ptr(root.Check()), time.Hour)
-	if found := k.Look(t.Context(), true); found[0].Reached || found[0].Problem == "" || !found[1].Given {
+	if found := k.QueryNodes(t.Context(), true); found[0].Reached || found[0].Problem == "" || !found[1].Given {
 		t.Errorf("%+v", found)
 	}
 }
@@ -305,10 +305,10 @@ func TestKeyFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	g, err := ReadGroup("alice.pub")
-	if err != nil || !bytes.Equal(g.People[0].Public, k.Person().Public) {
+	if err != nil || !bytes.Equal(g.Custodians[0].Public, k.Custodian().Public) {
 		t.Errorf("the public key: %v", err)
 	}
-	clear(g.People[0].Public[len(g.People[0].Public)-32:]) // a point of low order, to which nothing can be sealed
+	clear(g.Custodians[0].Public[len(g.Custodians[0].Public)-32:]) // a point of low order, to which nothing can be sealed
 	crafted, _ := yaml.Marshal(g)
 	if err := os.WriteFile("crafted.pub", crafted, 0o600); err != nil {
 		t.Fatal(err)

@@ -19,7 +19,7 @@ func TestRenew(t *testing.T) {
 	}
 	renewed(true)
 	renewed(false)
-	s.group.People[1] = s.person("d").Person()
+	s.group.Custodians[1] = s.newCustodian("d").Custodian()
 	renewed(true)
 	s.group.Need = 3
 	renewed(true)

@@ -23,7 +23,7 @@ func OpenRoot(text []byte, cluster string, node dsv.NodeID, keys []*Key) (*keepe
 	defer func() { crypt.Wipe(parts) }()
 	var missing []string
 	for _, s := range list {
-		i := slices.IndexFunc(keys, func(k *Key) bool { return bytes.Equal(k.Person().id(), s.Person) })
+		i := slices.IndexFunc(keys, func(k *Key) bool { return bytes.Equal(k.Custodian().id(), s.KeyID) })
 		if i < 0 {
 			missing = append(missing, s.Name)
 			continue

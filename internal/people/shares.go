@@ -29,7 +29,7 @@ type Share struct {
 	Of         int    `json:"of"`
 	Place      int    `json:"place"`  // among the custodians, from 1
 	Name       string `json:"name"`   // of the custodian
-	Person     []byte `json:"person"` // identifies the custodian's public key
+	KeyID      []byte `json:"person"` // identifies the custodian's public key
 	Digest     []byte `json:"digest"` // SHA-256 of the share
 	Sealed     []byte `json:"sealed"`
 	Tag        []byte `json:"tag"` // a MAC by which the node recognizes a file that it wrote itself
@@ -62,14 +62,14 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group, ma
 	if old, err := readShares(path); err == nil && current(old, root, g) {
 		return false, nil
 	}
-	parts, err := root.Split(g.Need, len(g.People))
+	parts, err := root.Split(g.Need, len(g.Custodians))
 	if err != nil {
 		return false, err
 	}
 	defer crypt.Wipe(parts)
 	var list []Share
-	for i, p := range g.People {
-		s := Share{Generation: check.Generation, Check: check.Value[:], Need: g.Need, Of: len(g.People), Place: i + 1, Name: p.Name, Person: p.id(), Digest: crypt.Sum(parts[i])}
+	for i, p := range g.Custodians {
+		s := Share{Generation: check.Generation, Check: check.Value[:], Need: g.Need, Of: len(g.Custodians), Place: i + 1, Name: p.Name, KeyID: p.id(), Digest: crypt.Sum(parts[i])}
 		to, err := kem.NewPublicKey(p.Public)
 		if err != nil {
 			return false, err
@@ -92,8 +92,8 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group, ma
 // upToDate reports whether list is a complete set of shares of root for the custodians of g.
 func current(list []Share, root *keeper.Root, g Group) bool {
 	want := tag(root, list)
-	return slices.EqualFunc(list, g.People, func(s Share, p Person) bool {
-		return hmac.Equal(s.Tag, want) && s.Need == g.Need && bytes.Equal(s.Person, p.id())
+	return slices.EqualFunc(list, g.Custodians, func(s Share, p Custodian) bool {
+		return hmac.Equal(s.Tag, want) && s.Need == g.Need && bytes.Equal(s.KeyID, p.id())
 	})
 }
 
@@ -122,7 +122,7 @@ func ReadFile(path string) ([]byte, error) {
 func InForce(path string, root *keeper.Root) string {
 	list, _ := readShares(path)
 	check := root.Check()
-	ids := lists.Pick(list, func(s Share) ([]byte, bool) { return s.Person, bytes.Equal(s.Check, check.Value[:]) })
+	ids := lists.Pick(list, func(s Share) ([]byte, bool) { return s.KeyID, bytes.Equal(s.Check, check.Value[:]) })
 	if len(ids) == 0 || len(ids) < list[0].Need {
 		return dsv.Nobody
 	}

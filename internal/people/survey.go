@@ -10,7 +10,7 @@ import (
 
 // Survey has the status of the current members, and says how they differ from the nodes in the key file.
 type Survey struct {
-	Nodes   []Look       `json:"nodes"`
+	Nodes   []NodeStatus `json:"nodes"`
 	Added   []dsv.NodeID `json:"added,omitempty"`
 	Moved   []dsv.NodeID `json:"moved,omitempty"`
 	Removed []dsv.NodeID `json:"removed,omitempty"`
@@ -22,16 +22,16 @@ type Survey struct {
 // So no single node can direct a share to an address of its choice, or keep a share from another node. Survey submits
 // no share: see SubmitShares.
 func (k *Key) Survey(ctx context.Context) Survey {
-	known := witnesses(k.Look(ctx, false))
+	known := witnesses(k.QueryNodes(ctx, false))
 	if k.Cluster.Partial {
 		return Survey{Nodes: known}
 	}
 	var s Survey
-	for _, l := range known {
-		if known.confirmRemoval(l.Node) {
-			s.Removed = append(s.Removed, l.Node)
+	for _, status := range known {
+		if known.confirmRemoval(status.Node) {
+			s.Removed = append(s.Removed, status.Node)
 		} else {
-			s.Nodes = append(s.Nodes, l)
+			s.Nodes = append(s.Nodes, status)
 		}
 	}
 
@@ -43,15 +43,15 @@ func (k *Key) Survey(ctx context.Context) Survey {
 			further = append(further, Node{ID: m.ID, API: m.API})
 		}
 	}
-	for _, l := range k.lookAt(ctx, further, false) {
-		i := s.index(l.Node)
+	for _, status := range k.queryNodes(ctx, further, false) {
+		i := s.index(status.Node)
 		switch {
 		case i < 0:
-			s.Nodes = append(s.Nodes, l)
-			s.Added = append(s.Added, l.Node)
-		case l.Reached:
-			s.Nodes[i] = l
-			s.Moved = append(s.Moved, l.Node)
+			s.Nodes = append(s.Nodes, status)
+			s.Added = append(s.Added, status.Node)
+		case status.Reached:
+			s.Nodes[i] = status
+			s.Moved = append(s.Moved, status.Node)
 		}
 	}
 
@@ -66,26 +66,26 @@ func (k *Key) Survey(ctx context.Context) Survey {
 
 // SubmitShares sends this custodian's share to each sealed node of a survey, and returns the survey with their new status.
 func (k *Key) Give(ctx context.Context, s Survey) Survey {
-	nodes := lists.Map(s.Nodes, func(l Look) Node { return Node{ID: l.Node, API: l.API} })
-	s.Nodes = k.lookAt(ctx, nodes, true)
+	nodes := lists.Map(s.Nodes, func(status NodeStatus) Node { return Node{ID: status.Node, API: status.API} })
+	s.Nodes = k.queryNodes(ctx, nodes, true)
 	return s
 }
 
 func (s *Survey) index(id dsv.NodeID) int {
-	return slices.IndexFunc(s.Nodes, func(l Look) bool { return l.Node == id })
+	return slices.IndexFunc(s.Nodes, func(status NodeStatus) bool { return status.Node == id })
 }
 
 // nodeReports has the status of every node in a key file, including those that did not answer.
-type witnesses []Look
+type witnesses []NodeStatus
 
 // members returns each member that any node reports, once for each address.
 func (w witnesses) named() []Member {
 	var all []Member
-	for _, l := range w {
-		if l.roster == nil {
+	for _, status := range w {
+		if status.roster == nil {
 			continue
 		}
-		for _, m := range l.roster.Members {
+		for _, m := range status.roster.Members {
 			_, err := dsv.ParseNodeID(string(m.ID))
 			if err == nil && !slices.Contains(all, m) {
 				all = append(all, m)
@@ -96,14 +96,14 @@ func (w witnesses) named() []Member {
 }
 
 func (w witnesses) confirm(m Member) bool {
-	return w.majority(func(l Look) bool { return l.roster.has(m) })
+	return w.majority(func(status NodeStatus) bool { return status.roster.has(m) })
 }
 
 func (w witnesses) confirmRemoval(id dsv.NodeID) bool {
-	return w.majority(func(l Look) bool { return l.roster.removed(id) })
+	return w.majority(func(status NodeStatus) bool { return status.roster.removed(id) })
 }
 
 // majority reports whether more than half of the nodes agree. It requires two, even if the key file was cut down to one node.
-func (w witnesses) majority(says func(Look) bool) bool {
+func (w witnesses) majority(says func(NodeStatus) bool) bool {
 	return lists.Count(w, says) > max(len(w)/2, 1)
 }

@@ -42,7 +42,7 @@ func TestSurveyFollowsOnlyAMajority(t *testing.T) {
 	if l := k.Give(t.Context(), found).Nodes[2]; l.Node != "n4" || !l.Given || l.Missing != 1 {
 		t.Errorf("the new node: %+v", l)
 	}
-	if l := k.Look(t.Context(), false)[2]; l.Given {
+	if l := k.QueryNodes(t.Context(), false)[2]; l.Given {
 		t.Errorf("the removed node got a share: %+v", l)
 	}
 
@@ -52,9 +52,9 @@ func TestSurveyFollowsOnlyAMajority(t *testing.T) {
 	k.Cluster.Partial = true
 	survey(after, after, "added [] moved [] removed [] unconfirmed []")
 
-	stranger := s.person("stranger")
+	stranger := s.newCustodian("stranger")
 	stranger.Cluster = k.Cluster
-	if l := stranger.Look(t.Context(), false)[0]; l.roster != nil {
+	if l := stranger.QueryNodes(t.Context(), false)[0]; l.roster != nil {
 		t.Error("a stranger was told the members")
 	}
 }

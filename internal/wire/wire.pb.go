@@ -1155,7 +1155,7 @@ type Info struct {
 	SettingsStopped  bool                   `protobuf:"varint,15,opt,name=settings_stopped,json=settingsStopped,proto3" json:"settings_stopped,omitempty"`     // the node reads no more of them: that part of the log is damaged
 	Stalled          bool                   `protobuf:"varint,16,opt,name=stalled,proto3" json:"stalled,omitempty"`                                            // see dsv.MemberStatus
 	Warning          string                 `protobuf:"bytes,17,opt,name=warning,proto3" json:"warning,omitempty"`                                             // about the node's own files; status shows it after the node's name
-	People           string                 `protobuf:"bytes,18,opt,name=people,proto3" json:"people,omitempty"`                                               // see dsv.MemberStatus
+	Custodians       string                 `protobuf:"bytes,18,opt,name=people,proto3" json:"people,omitempty"`                                               // see dsv.MemberStatus
 	Keepers          string                 `protobuf:"bytes,19,opt,name=keepers,proto3" json:"keepers,omitempty"`                                             // see dsv.MemberStatus
 	Trusts           string                 `protobuf:"bytes,20,opt,name=trusts,proto3" json:"trusts,omitempty"`                                               // see dsv.MemberStatus
 	Stopping         bool                   `protobuf:"varint,21,opt,name=stopping,proto3" json:"stopping,omitempty"`                                          // it was told to stop, and serves a moment longer
@@ -1333,9 +1333,9 @@ func (x *Info) GetWarning() string {
 	return ""
 }
 
-func (x *Info) GetPeople() string {
+func (x *Info) GetCustodians() string {
 	if x != nil {
-		return x.People
+		return x.Custodians
 	}
 	return ""
 }

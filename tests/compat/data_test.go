@@ -176,7 +176,7 @@ func (old *oldCluster) backUp(t *testing.T, i int, folder string) string {
 func (old *oldCluster) backUpWith(t *testing.T, bin string, i int, folder string) string {
 	t.Helper()
 	out := old.site.mustCtl(t, bin, "backup", string(old.NodeID(i)), "--incremental", "--out", folder,
-		"--cluster", old.Layout().PeopleCluster())
+		"--cluster", old.Layout().CustodianCluster())
 	return strings.TrimSpace(out)
 }
 
@@ -248,7 +248,7 @@ func (old *oldCluster) upgrade(t *testing.T) {
 	must(t, old.On(ctx))
 	for _, name := range custodians {
 		eventually(t, func() error {
-			_, err := s.ctl(t, bin, "", "unseal", old.Layout().PersonKey(name))
+			_, err := s.ctl(t, bin, "", "unseal", old.Layout().CustodianKey(name))
 			return err
 		})
 	}
@@ -275,7 +275,7 @@ func (old *oldCluster) upgrade(t *testing.T) {
 		written := writeSample(t, s, old.bin, "third")
 		written.check(t, s, s.content(t))
 		old.settle(t)
-		s.mustCtl(t, old.bin, "backup", "verify", old.backUp(t, 0, t.TempDir()), "--cluster", old.Layout().PeopleCluster())
+		s.mustCtl(t, old.bin, "backup", "verify", old.backUp(t, 0, t.TempDir()), "--cluster", old.Layout().CustodianCluster())
 	})
 	t.Run("both dsvctl answer alike", func(t *testing.T) {
 		compareAnswers(t, s, old.bin, bin)
@@ -375,17 +375,17 @@ func (old *oldCluster) restore(t *testing.T, flags ...string) site {
 	bin := release.Tree.Bin(t)
 	lay := old.Layout()
 	for i, file := range old.backups {
-		old.site.mustCtl(t, bin, "backup", "verify", file, "--cluster", lay.PeopleCluster())
+		old.site.mustCtl(t, bin, "backup", "verify", file, "--cluster", lay.CustodianCluster())
 		// Only a full backup is usable without the other files of its folder.
 		alone := filepath.Join(t.TempDir(), filepath.Base(file))
 		must(t, os.Link(file, alone))
-		_, err := old.site.ctl(t, bin, "", "backup", "verify", alone, "--cluster", lay.PeopleCluster())
+		_, err := old.site.ctl(t, bin, "", "backup", "verify", alone, "--cluster", lay.CustodianCluster())
 		if (err == nil) != (i == 2) {
 			t.Fatalf("%s is not the kind of backup that this test needs: %v", file, err)
 		}
 	}
 
-	key, err := people.ReadKey(lay.PersonKey(custodians[0]))
+	key, err := people.ReadKey(lay.CustodianKey(custodians[0]))
 	must(t, err)
 	c, s := startCluster(t, cluster.Options{
 		Bin:       bin,
@@ -398,7 +398,7 @@ func (old *oldCluster) restore(t *testing.T, flags ...string) site {
 	for _, name := range custodians {
 		eventually(t, func() error {
 			// The exit code also tells of n4 and n5, which are new and have other custodians.
-			table, err := s.ctl(t, bin, "", "unseal", lay.PersonKey(name), "--cluster", c.Layout().PeopleCluster())
+			table, err := s.ctl(t, bin, "", "unseal", lay.CustodianKey(name), "--cluster", c.Layout().CustodianCluster())
 			if len(unsealed.FindAllString(table, -1)) < len(old.backups) {
 				return errors.Join(errors.New(table), err)
 			}
@@ -450,7 +450,7 @@ func (s site) checkPractice(t *testing.T, operatorKey string) {
 		{"token", "create", "--name", "new", "--prefix", "first", "--verb", "read"},
 		{"token", "revoke", "0123456789abcdef"},
 		{"log", "upgrade", "--dir", s.lay.Dir, "--with", operatorKey},
-		{"backup", "n1", "--out", t.TempDir(), "--cluster", s.lay.PeopleCluster()},
+		{"backup", "n1", "--out", t.TempDir(), "--cluster", s.lay.CustodianCluster()},
 	} {
 		eventually(t, func() error { // A node that is not current yet refuses a backup for that reason.
 			_, err := s.ctl(t, release.Tree.Bin(t), "", args...)

@@ -14,9 +14,9 @@ import (
 func (old *oldCluster) extract(t *testing.T) { old.extractBy(t, release.Tree.Bin(t)) }
 
 func (old *oldCluster) extractBy(t *testing.T, bin string) {
-	open := slices.Concat(old.backups, []string{"--cluster", old.Layout().PeopleCluster()})
+	open := slices.Concat(old.backups, []string{"--cluster", old.Layout().CustodianCluster()})
 	for _, name := range custodians {
-		open = append(open, "--key", old.Layout().PersonKey(name))
+		open = append(open, "--key", old.Layout().CustodianKey(name))
 	}
 	extractWith := func(args ...string) (string, error) {
 		return old.site.ctl(t, bin, "", slices.Concat([]string{"backup", "extract"}, args, open)...)

@@ -56,10 +56,10 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 		written := writeSample(t, s, old.bin, "fourth")
 		written.check(t, s, s.content(t))
 		compareAnswers(t, s, old.bin, bin)
-		s.mustCtl(t, old.bin, "unseal", old.Layout().PersonKey(custodians[0]), "--check")
+		s.mustCtl(t, old.bin, "unseal", old.Layout().CustodianKey(custodians[0]), "--check")
 	})
 	t.Run("the old dsvctl verifies a backup that has the new level", func(t *testing.T) {
-		s.mustCtl(t, old.bin, "backup", "verify", across.backups[2], "--cluster", s.lay.PeopleCluster())
+		s.mustCtl(t, old.bin, "backup", "verify", across.backups[2], "--cluster", s.lay.CustodianCluster())
 		file, err := os.Open(across.backups[2])
 		must(t, err)
 		defer file.Close()
@@ -93,10 +93,10 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 		}
 		folder := t.TempDir()
 		if old.release.Level == meta.Level {
-			s.mustCtl(t, bin, "backup", "verify", old.backUp(t, 0, folder), "--cluster", s.lay.PeopleCluster())
+			s.mustCtl(t, bin, "backup", "verify", old.backUp(t, 0, folder), "--cluster", s.lay.CustodianCluster())
 			return
 		}
-		_, err := s.ctl(t, old.bin, "", "backup", "n1", "--out", folder, "--cluster", old.Layout().PeopleCluster())
+		_, err := s.ctl(t, old.bin, "", "backup", "n1", "--out", folder, "--cluster", old.Layout().CustodianCluster())
 		if err == nil || !strings.Contains(err.Error(), "too old") {
 			t.Errorf("it says: %v", err)
 		}

@@ -245,7 +245,7 @@ func TestStates(t *testing.T) {
 	w.finds("all are sealed", "root-key-missing:degraded", w.quietSurfaces()) // A sealed node can verify no token.
 	w.alerts("all are sealed", "DSVDown")
 	unseal := func(person string) {
-		must(t, cluster.Within(ctx, time.Minute, func() error { return w.Ctl(ctx, "unseal", w.Layout().PersonKey(person)).Run() }))
+		must(t, cluster.Within(ctx, time.Minute, func() error { return w.Ctl(ctx, "unseal", w.Layout().CustodianKey(person)).Run() }))
 	}
 	unseal("person-1")
 	w.says(`^UNAVAILABLE.*\n  (\S+, ){4}\S+\n.*needs 1 more key custodian`, "status", "--timeout", "1s")

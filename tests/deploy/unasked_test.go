@@ -21,7 +21,7 @@ func (w *watched) backupJob(node, out string) *exec.Cmd {
 	}
 	line := regexp.MustCompile(`ExecStart=\S+ (.*)`).FindSubmatch(read(w.t, "deploy/systemd/dsv-backup@.service"))[1]
 	places := strings.NewReplacer("%i", node, "${OUT}", out,
-		"/etc/dsv-backup/cluster.yaml", w.Layout().PeopleCluster(), "/etc/dsv-backup/token", w.backupToken)
+		"/etc/dsv-backup/cluster.yaml", w.Layout().CustodianCluster(), "/etc/dsv-backup/token", w.backupToken)
 	cmd := w.Ctl(w.t.Context(), strings.Fields(places.Replace(string(line)))...)
 	cmd.Env = []string{"AWS_EC2_METADATA_DISABLED=true"}
 	return cmd

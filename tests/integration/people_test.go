@@ -61,7 +61,7 @@ func (w *world) powerCut(t *testing.T) {
 func TestEverythingOff(t *testing.T) {
 	long.Only(t)
 	w := quiet(t)
-	key := func(n string) string { return w.Layout().PersonKey("person-" + n) }
+	key := func(n string) string { return w.Layout().CustodianKey("person-" + n) }
 	for _, n := range []string{"1", "2", "3"} {
 		said(t, w, ctl(t, 0, "unseal", key(n), "--check"), "good, 2 of 3 open it")
 	}
@@ -96,12 +96,12 @@ func TestEverythingOff(t *testing.T) {
 		})
 	}
 	until(t, "the nodes know the new person", func() error {
-		_, err := w.Ctl(t.Context(), "unseal", w.Layout().PersonKey("dana"), "--check").Output()
+		_, err := w.Ctl(t.Context(), "unseal", w.Layout().CustodianKey("dana"), "--check").Output()
 		return err
 	})
 	said(t, w, ctl(t, 7, "unseal", key("1"), "--check"), "not among those")
 	w.powerCut(t)
-	said(t, w, ctl(t, 0, "unseal", w.Layout().PersonKey("dana")), "needs 1 more key custodian")
+	said(t, w, ctl(t, 0, "unseal", w.Layout().CustodianKey("dana")), "needs 1 more key custodian")
 	said(t, w, ctl(t, 7, "unseal", key("1")), "not among those")
 	said(t, w, ctl(t, 0, "unseal", key("2")), "has its root key")
 	w.mend(t)

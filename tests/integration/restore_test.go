@@ -95,7 +95,7 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 		}
 		for node := range 3 {
 			id := string(old.NodeID(node))
-			out, err := old.Ctl(ctx, "backup", id, "--out", t.TempDir(), "--cluster", old.Layout().PeopleCluster()).Output()
+			out, err := old.Ctl(ctx, "backup", id, "--out", t.TempDir(), "--cluster", old.Layout().CustodianCluster()).Output()
 			if err != nil {
 				return fmt.Errorf("the backup of %s: %w", id, err)
 			}
@@ -118,7 +118,7 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 	must(load.Wait())
 	must(old.Off())
 
-	key, err := people.ReadKey(old.Layout().PersonKey("person-1"))
+	key, err := people.ReadKey(old.Layout().CustodianKey("person-1"))
 	must(err)
 	o := cluster.Options{Dir: filepath.Join(house.dir, "restored"), Restore: files}
 	o.Init = []string{"--fingerprint", key.Cluster.ID}
@@ -127,7 +127,7 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 	must(err)
 	defer func() { must(restored.Close()) }()
 	for _, person := range []string{"person-1", "person-2"} {
-		ctl(restored, restored.Printed("unseal", "KEY_FILE", old.Layout().PersonKey(person))...)
+		ctl(restored, restored.Printed("unseal", "KEY_FILE", old.Layout().CustodianKey(person))...)
 	}
 	ctl(restored, restored.Printed("log rebuild", "OPERATOR_KEY", old.Layout().OperatorKey(1))...)
 	ctl(restored, "status") // It exits with 0 only if the cluster is HEALTHY.

@@ -43,7 +43,7 @@ func (w *world) backup(i int) (h recovery.Header, err error) {
 }
 
 func (w *world) askAsAdmin(i int) *recovery.Node {
-	c, err := people.ReadCluster(w.lay.PeopleCluster())
+	c, err := people.ReadCluster(w.lay.CustodianCluster())
 	w.must(err)
 	text, err := os.ReadFile(w.lay.AdminToken())
 	w.must(err)

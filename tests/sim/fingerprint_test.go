@@ -24,7 +24,7 @@ func TestTheFingerprintOutlastsLogConfig(t *testing.T) {
 		tool, key := w.openTool(&said)
 		w.must(rekey.Replace(context.Background(), tool, key, ""))
 		w.must(tool.Close())
-		before, err := people.ReadCluster(w.lay.PeopleCluster())
+		before, err := people.ReadCluster(w.lay.CustodianCluster())
 		w.must(err)
 		time.Sleep(30 * time.Second)
 		w.must(w.broker.Fake().DeleteTopic("sim.log"))
@@ -33,7 +33,7 @@ func TestTheFingerprintOutlastsLogConfig(t *testing.T) {
 		w.must(os.Remove(filepath.Join(w.lay.Dir, "log.config")))
 		said.Reset()
 		w.must(w.rebuildLog(&said, rebuild.Options{}))
-		after, err := people.ReadCluster(w.lay.PeopleCluster())
+		after, err := people.ReadCluster(w.lay.CustodianCluster())
 		w.must(err)
 		if after.Fingerprint != before.Fingerprint || after.Fingerprint == "" {
 			w.t.Errorf("people/cluster.yaml had %q, and has %q after a rebuild that said:\n%s", before.Fingerprint, after.Fingerprint, &said)

@@ -352,7 +352,7 @@ func (l *life) backUpAndRestore() {
 
 func (l *life) backUp(id dsv.NodeID) (file string) {
 	l.note("back up %s", id)
-	c, err := people.ReadCluster(l.lay.PeopleCluster())
+	c, err := people.ReadCluster(l.lay.CustodianCluster())
 	l.must(err)
 	var b bytes.Buffer
 	n := l.askAsAdmin(slices.IndexFunc(c.Nodes, func(n people.Node) bool { return n.ID == id }))

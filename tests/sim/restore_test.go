@@ -65,12 +65,12 @@ func (w *world) restore(files []string, move func(*slot)) {
 	}
 	time.Sleep(10 * time.Second)
 	for i := 1; i <= 2; i++ {
-		k, err := people.ReadKey(old.PersonKey(fmt.Sprint("person-", i)))
+		k, err := people.ReadKey(old.CustodianKey(fmt.Sprint("person-", i)))
 		w.must(err)
-		k.Cluster, err = people.ReadCluster(w.lay.PeopleCluster())
+		k.Cluster, err = people.ReadCluster(w.lay.CustodianCluster())
 		w.must(err)
 		k.Dial = w.net.DialFrom("person")
-		k.Look(context.Background(), true)
+		k.QueryNodes(context.Background(), true)
 	}
 	time.Sleep(10 * time.Second)
 }

@@ -23,7 +23,7 @@ func MemberNotes(s people.Survey) []string {
 	for _, id := range s.Unconfirmed {
 		notes = append(notes, fmt.Sprintf("the members may have changed: too few nodes confirm %s, so it is not asked. %s", id, ask))
 	}
-	reached := lists.Count(s.Nodes, func(l people.Look) bool { return l.Reached })
+	reached := lists.Count(s.Nodes, func(l people.NodeStatus) bool { return l.Reached })
 	if len(notes) == 0 && 2*reached <= len(s.Nodes) {
 		notes = append(notes, "too few nodes answer. If they are not just off, the members may have changed. "+ask)
 	}
@@ -31,7 +31,7 @@ func MemberNotes(s people.Survey) []string {
 }
 
 // State describes for a custodian whether a node is sealed, and what it waits for.
-func State(l people.Look) string {
+func State(l people.NodeStatus) string {
 	switch {
 	case !l.Reached:
 		return "?"

@@ -36,7 +36,7 @@ func TestAReplacedKeyChoosesNoFingerprint(t *testing.T) {
 			compromised, err := setup.OperatorKey(l.OperatorKey(2))
 			setuptest.Must(t, err)
 			setuptest.Must(t, setuptest.ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard))
-			before, err := people.ReadCluster(l.PeopleCluster())
+			before, err := people.ReadCluster(l.CustodianCluster())
 			setuptest.Must(t, err)
 			log, err := configlog.Open(ctx, setuptest.View(t, l, io.Discard), "test", nil)
 			setuptest.Must(t, err)
@@ -86,7 +86,7 @@ func checkFingerprint(t *testing.T, l setup.Layout, before *people.Cluster, ours
 	t.Logf("nodes new-key n2: %v\n%s", err, out)
 	do2 := setup.Run(t.Context(), setup.Options{Dir: l.Dir}, io.Discard)
 	t.Logf("init: %v", do2)
-	after, err := people.ReadCluster(l.PeopleCluster())
+	after, err := people.ReadCluster(l.CustodianCluster())
 	setuptest.Must(t, err)
 	proves := func(all []*metapb.Config) bool {
 		list := meta.WriteChain(all)

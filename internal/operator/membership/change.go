@@ -202,7 +202,7 @@ func announce(d *setup.Directory, key ed25519.PrivateKey, ch Change) ([]*reports
 			d.Layout().Topology(), setup.ConfigFile, ch.New.ID)
 	}
 	d.Printf("When this command has ended, give %s to the key custodians: "+
-		"they need dsvctl unseal KEY --cluster cluster.yaml once half of the nodes in their key files are gone or off.", d.Layout().PeopleCluster())
+		"they need dsvctl unseal KEY --cluster cluster.yaml once half of the nodes in their key files are gone or off.", d.Layout().CustodianCluster())
 	d.Printf("Renew every other copy of %s then. Make new backups too, since older ones cannot be mixed with later ones: "+
 		"see docs/operate/members.md", d.Dir)
 	if ch.Stolen {

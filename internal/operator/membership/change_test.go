@@ -62,7 +62,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	setuptest.MakePrivate(t, older)
-	if out, err := change(Change{New: n6}); err != nil || !strings.Contains(out, l.Node("n6")) || !strings.Contains(out, l.PeopleCluster()) {
+	if out, err := change(Change{New: n6}); err != nil || !strings.Contains(out, l.Node("n6")) || !strings.Contains(out, l.CustodianCluster()) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, p := range []string{"0", "1", "2", "65535"} {

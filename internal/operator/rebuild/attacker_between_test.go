@@ -62,7 +62,7 @@ func TestAttackerBetweenAppendAndRead(t *testing.T) {
 	if ours == nil {
 		t.Fatal("schedule not reached")
 	}
-	after, err := people.ReadCluster(l.PeopleCluster())
+	after, err := people.ReadCluster(l.CustodianCluster())
 	setuptest.Must(t, err)
 	proves := func(all ...*metapb.Config) bool {
 		list := meta.WriteChain(all)
@@ -73,7 +73,7 @@ func TestAttackerBetweenAppendAndRead(t *testing.T) {
 	}
 	out := new(strings.Builder)
 	t.Log("run again, as told:", rekey.Replace(ctx, setuptest.View(t, l, out), key, ""), out)
-	after, _ = people.ReadCluster(l.PeopleCluster())
+	after, _ = people.ReadCluster(l.CustodianCluster())
 	t.Log("true backups fit:", proves(ours...))
 	nodes := nodeAtFirstConfig(r)
 	nodes[0].Configs = meta.WriteChain(ours)

@@ -78,7 +78,7 @@ func Replace(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, no
 		d.Printf("IF SOMEBODY HAS SEEN THE OLD KEY: what was done with it stays. " +
 			"Revoke all tokens in dsvctl token list that you do not know, and see docs/runbooks/operator-key-stolen.md.")
 		d.Printf("The fingerprint is now %s. Put it into both safes, and renew all copies of this directory and of %s: "+
-			"see docs/operate/keys.md.", d.Topology.Fingerprint, d.Layout().PeopleCluster())
+			"see docs/operate/keys.md.", d.Topology.Fingerprint, d.Layout().CustodianCluster())
 		warnOfUnawareMembers(ctx, d, key, l.Found.Config)
 	} else {
 		d.Printf("The key of %s is now %s. Carry it to the node, beside its %s, and start the node again: "+

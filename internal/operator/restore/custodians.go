@@ -87,7 +87,7 @@ func (r *Restore) awaitUnsealed(ctx context.Context) error {
 		}
 		if !time.Now().Before(nextCall) {
 			r.Say("\nStill sealed: %s. Enough key custodians each run this, with their NEW key from %s:\n  dsvctl unseal KEY_FILE",
-				strings.Join(sealed, ", "), filepath.Dir(r.Files.People()))
+				strings.Join(sealed, ", "), filepath.Dir(r.Files.Custodians()))
 			nextCall = time.Now().Add(reminderInterval)
 		}
 		if !sleep.For(ctx, pollInterval) {

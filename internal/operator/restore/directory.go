@@ -210,12 +210,12 @@ func (d *ClusterDirectory) NodeStates(ctx context.Context) (map[dsv.NodeID]NodeS
 
 // SealedNodes returns the nodes that wait for their root keys, with or without a backup.
 func (d *ClusterDirectory) SealedNodes(ctx context.Context) ([]string, error) {
-	statuses, err := d.sealStatus(ctx, d.Layout().PeopleCluster())
-	return lists.Pick(statuses, func(l people.Look) (string, bool) { return string(l.Node), l.Sealed }), err
+	statuses, err := d.sealStatus(ctx, d.Layout().CustodianCluster())
+	return lists.Pick(statuses, func(l people.NodeStatus) (string, bool) { return string(l.Node), l.Sealed }), err
 }
 
 // sealStatus asks the nodes of a custodians' cluster file whether they are sealed, which needs no credentials.
-func (d *ClusterDirectory) sealStatus(ctx context.Context, clusterFile string) ([]people.Look, error) {
+func (d *ClusterDirectory) sealStatus(ctx context.Context, clusterFile string) ([]people.NodeStatus, error) {
 	unauthenticated, err := people.NewKey("operator")
 	if err != nil {
 		return nil, err
@@ -224,7 +224,7 @@ func (d *ClusterDirectory) sealStatus(ctx context.Context, clusterFile string) (
 	if unauthenticated.Cluster, err = people.ReadCluster(clusterFile); err != nil {
 		return nil, err
 	}
-	return unauthenticated.Look(ctx, false), nil
+	return unauthenticated.QueryNodes(ctx, false), nil
 }
 
 // Rebuild is rebuild.Run with the key that Open was given.

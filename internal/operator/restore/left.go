@@ -15,13 +15,13 @@ func (r *Restore) printRemainingSteps(protection protect.Status) {
 			r.Files.Dir)
 		return
 	}
-	clients := fmt.Sprintf("Give all clients %s and, where needed, new tokens. Backup jobs also need %s.", r.Files.CACert(), r.Files.PeopleCluster())
+	clients := fmt.Sprintf("Give all clients %s and, where needed, new tokens. Backup jobs also need %s.", r.Files.CACert(), r.Files.CustodianCluster())
 	if len(protection.Prefixes) > 0 {
 		clients += " End-to-end clients need the fingerprint " + protection.Fingerprint + "."
 	}
 	r.Say("\nLeft to do (docs/operate/restore.md#after-the-restore):")
 	for i, item := range []string{
-		"Give the key custodians their NEW keys from " + filepath.Dir(r.Files.People()) + ". Only these work after the next power cut.",
+		"Give the key custodians their NEW keys from " + filepath.Dir(r.Files.Custodians()) + ". Only these work after the next power cut.",
 		"Repeat what you did after the backups: replaced operator keys first, then destroys, purges, moves and logouts.",
 		"Bring the bindings back: dsvctl access apply FILE --admin-token-file " + setup.ShellWord(r.Files.AdminToken()),
 		clients,

@@ -20,14 +20,14 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 )
 
-// DefaultPeople is two of three custodians, who unseal a new cluster after everything was off.
-const DefaultPeople = "2/3"
+// DefaultCustodians is two of three custodians, who unseal a new cluster after everything was off.
+const DefaultCustodians = "2/3"
 
-// SetPeople changes the key custodians, and prints which files to carry where. asked is N/M, for any N of M
+// SetCustodians changes the key custodians, and prints which files to carry where. asked is N/M, for any N of M
 // custodians, or N/NAME,NAME,…. A known name keeps its key, and a new name gets one. FILE.pub in place of a name is the
 // public key of a custodian who has made the key alone.
-func (d *Directory) SetPeople(asked string) error {
-	back := d.recoverSharedFile(d.Layout().People())
+func (d *Directory) SetCustodians(asked string) error {
+	back := d.recoverSharedFile(d.Layout().Custodians())
 	old, err := readCustodians(d.Layout())
 	if err := cmp.Or(back, err); err != nil {
 		return err
@@ -40,7 +40,7 @@ func (d *Directory) SetPeople(asked string) error {
 		return err
 	}
 	for _, n := range d.Topology.Nodes {
-		if err := d.copyFile(d.Layout().People(), filepath.Join(d.Layout().Node(n.ID), custodiansFile)); err != nil {
+		if err := d.copyFile(d.Layout().Custodians(), filepath.Join(d.Layout().Node(n.ID), custodiansFile)); err != nil {
 			return err
 		}
 	}
@@ -50,17 +50,17 @@ func (d *Directory) SetPeople(asked string) error {
 	if reflect.DeepEqual(g, old) {
 		d.Printf("\nThese are the same key custodians with the same keys. Whoever has lost a key needs a new name.")
 	}
-	for _, p := range old.People {
+	for _, p := range old.Custodians {
 		switch {
-		case slices.ContainsFunc(g.People, p.SameKey):
-		case slices.ContainsFunc(g.People, func(q people.Person) bool { return q.Name == p.Name }):
+		case slices.ContainsFunc(g.Custodians, p.SameKey):
+		case slices.ContainsFunc(g.Custodians, func(q people.Custodian) bool { return q.Name == p.Name }):
 			d.Printf("\nWARNING %s has a NEW KEY, from a file of public keys, and the earlier one counts no more. Go on only if %[1]s has given you that file.", p.Name)
 		default:
 			d.Printf("\n%s is no longer one of them.", p.Name)
 		}
 	}
-	hasLeft := func(p people.Person) bool { return !slices.ContainsFunc(g.People, p.SameKey) }
-	if old.Need > 0 && lists.Count(old.People, hasLeft) >= old.Need {
+	hasLeft := func(p people.Custodian) bool { return !slices.ContainsFunc(g.Custodians, p.SameKey) }
+	if old.Need > 0 && lists.Count(old.Custodians, hasLeft) >= old.Need {
 		d.Printf("\nWARNING: the keys that count no more are enough to unseal. With shares that they have kept, they open " +
 			"later disks and backups too, until you run dsvctl keys rotate for each node: see docs/operate/keys.md.")
 	}
@@ -74,9 +74,9 @@ func (d *Directory) SetPeople(asked string) error {
 
 // readCustodians returns the custodians of a cluster, or the zero Group if it has none yet.
 func readCustodians(l Layout) (people.Group, error) {
-	g, err := people.ReadGroup(l.People())
+	g, err := people.ReadGroup(l.Custodians())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return g, failure.Conflict(l.People(), err.Error())
+		return g, failure.Conflict(l.Custodians(), err.Error())
 	}
 	return g, nil
 }
@@ -92,7 +92,7 @@ func (d *Directory) chooseCustodians(asked string, old people.Group) (g people.G
 	names := strings.Split(who, ",")
 	if m, err := strconv.Atoi(who); err == nil {
 		names = nil
-		for i := range min(max(m, 0), people.MaxPeople+1) {
+		for i := range min(max(m, 0), people.MaxCustodians+1) {
 			names = append(names, fmt.Sprintf("person-%d", i+1))
 		}
 	}
@@ -104,39 +104,39 @@ func (d *Directory) chooseCustodians(asked string, old people.Group) (g people.G
 		if key != nil {
 			fresh = append(fresh, key)
 		}
-		g.People = append(g.People, p)
+		g.Custodians = append(g.Custodians, p)
 	}
 	return g, fresh, g.Check()
 }
 
 // custodianNamed finds a public key in a file, among those of old, or in the folder of a first run
 // that stopped; else it makes a key.
-func (d *Directory) custodianNamed(name string, old people.Group) (people.Person, *people.Key, error) {
+func (d *Directory) custodianNamed(name string, old people.Group) (people.Custodian, *people.Key, error) {
 	if strings.HasSuffix(name, ".pub") {
 		one, err := people.ReadGroup(name)
-		if err == nil && len(one.People) > 1 {
-			err = fmt.Errorf("%s: it has %d public keys: give one file for each key custodian", name, len(one.People))
+		if err == nil && len(one.Custodians) > 1 {
+			err = fmt.Errorf("%s: it has %d public keys: give one file for each key custodian", name, len(one.Custodians))
 		}
 		if err != nil {
-			return people.Person{}, nil, dsv.Invalid("--people", err.Error())
+			return people.Custodian{}, nil, dsv.Invalid("--people", err.Error())
 		}
-		return one.People[0], nil, nil
+		return one.Custodians[0], nil, nil
 	}
-	if i := slices.IndexFunc(old.People, func(p people.Person) bool { return p.Name == name }); i >= 0 {
-		return old.People[i], nil, nil
+	if i := slices.IndexFunc(old.Custodians, func(p people.Custodian) bool { return p.Name == name }); i >= 0 {
+		return old.Custodians[i], nil, nil
 	}
-	path := d.Layout().PersonKey(name)
+	path := d.Layout().CustodianKey(name)
 	if key, err := people.ReadKey(path); err == nil && old.Need == 0 {
-		return key.Person(), nil, nil
+		return key.Custodian(), nil, nil
 	}
 	if Exists(path) && old.Need > 0 { // of somebody who was dismissed, perhaps, and has a copy
-		return people.Person{}, nil, failure.Conflict(path, "is there, but is not the key of a key custodian: move it away, and "+name+" gets a new key. Older backups may need it")
+		return people.Custodian{}, nil, failure.Conflict(path, "is there, but is not the key of a key custodian: move it away, and "+name+" gets a new key. Older backups may need it")
 	}
 	key, err := people.NewKey(name)
 	if err != nil {
-		return people.Person{}, nil, err
+		return people.Custodian{}, nil, err
 	}
-	return key.Person(), key, nil
+	return key.Custodian(), key, nil
 }
 
 // WriteCustodianCluster writes what the custodians must know of the cluster. It changes with the
@@ -148,7 +148,7 @@ func (d *Directory) WriteCustodianCluster() (*people.Cluster, error) {
 	}
 	c := &people.Cluster{Name: d.Topology.Cluster.Name, ID: d.Topology.Cluster.ID, Fingerprint: d.Topology.Fingerprint, Authority: string(caCert)}
 	c.Nodes = lists.Map(d.Topology.Nodes, func(n Node) people.Node { return people.Node{ID: n.ID, API: join(n.Host, n.Ports.API)} })
-	return c, d.WriteYAML(d.Layout().PeopleCluster(), "", map[string]any{"cluster": c})
+	return c, d.WriteYAML(d.Layout().CustodianCluster(), "", map[string]any{"cluster": c})
 }
 
 // writeCustodians writes the private keys before the public ones, which bring them into use.
@@ -161,12 +161,12 @@ func (d *Directory) writeCustodians(g people.Group, fresh []*people.Key) error {
 		key.Cluster = c
 		text := key.Text()
 		defer clear(text)
-		if err := d.write(d.Layout().PersonKey(key.Name), text, 0o600); err != nil {
+		if err := d.write(d.Layout().CustodianKey(key.Name), text, 0o600); err != nil {
 			return err
 		}
 	}
 	head := fmt.Sprintf("# Public keys of people. Any %d of them open a node that gets its root key from no keeper.\n", g.Need)
-	return d.WriteYAML(d.Layout().People(), head, g)
+	return d.WriteYAML(d.Layout().Custodians(), head, g)
 }
 
 // PrintCustodians prints where each private key belongs that still lies here.
@@ -175,13 +175,13 @@ func (d *Directory) PrintCustodians() error {
 	if err != nil {
 		return err
 	}
-	if g.Need == len(g.People) && g.Need > 0 {
+	if g.Need == len(g.Custodians) && g.Need > 0 {
 		d.Printf("\nWARNING all %d key custodians are needed: if one of them loses the key, a power cut of everything loses every secret. Name one more.", g.Need)
 	}
 	var here []string
-	for _, p := range g.People {
-		path := d.Layout().PersonKey(p.Name)
-		if key, err := people.ReadKey(path); err == nil && p.SameKey(key.Person()) {
+	for _, p := range g.Custodians {
+		path := d.Layout().CustodianKey(p.Name)
+		if key, err := people.ReadKey(path); err == nil && p.SameKey(key.Custodian()) {
 			here = append(here, path)
 		} else if Exists(path) {
 			d.Printf("\n%s is not the key that counts for %s: do not hand it out.", path, p.Name)
@@ -189,7 +189,7 @@ func (d *Directory) PrintCustodians() error {
 	}
 	if len(here) > 0 {
 		d.Printf("\nAfter a power cut of everything, any %d of these %d key custodians unseal the cluster with dsvctl unseal. "+
-			"Without them every secret is lost then.", g.Need, len(g.People))
+			"Without them every secret is lost then.", g.Need, len(g.Custodians))
 		d.Printf("Give each key custodian one file, to be kept like a password and on no machine of the cluster, "+
 			"and delete it here:\n  %s", strings.Join(here, "\n  "))
 	}

@@ -24,37 +24,37 @@ func TestCustodians(t *testing.T) {
 		t.Fatal(err)
 	}
 	l := setup.Layout{Dir: filepath.Join(t.TempDir(), "cluster")}
-	o := setup.Options{Dir: l.Dir, Topology: setuptest.Topology("127.0.0.1:9094"), People: "2/alice,bob,carol.pub", Offline: true}
+	o := setup.Options{Dir: l.Dir, Topology: setuptest.Topology("127.0.0.1:9094"), Custodians: "2/alice,bob,carol.pub", Offline: true}
 	out := setuptest.Init(t, o)
 	for _, name := range []string{"alice", "bob"} {
-		k, err := people.ReadKey(l.PersonKey(name))
+		k, err := people.ReadKey(l.CustodianKey(name))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if c := k.Cluster; c.Name != "prod" || len(c.Nodes) != 5 || c.Nodes[0].API != "127.0.0.1:8000" || c.Authority == "" {
 			t.Errorf("%s knows %+v", name, c)
 		}
-		if !strings.Contains(out, "\n  "+l.PersonKey(name)) {
+		if !strings.Contains(out, "\n  "+l.CustodianKey(name)) {
 			t.Errorf("nobody says where the key of %s belongs:\n%s", name, out)
 		}
 	}
-	if setup.Exists(l.PersonKey("carol")) {
+	if setup.Exists(l.CustodianKey("carol")) {
 		t.Error("carol has a second key")
 	}
-	if c, err := people.ReadCluster(l.PeopleCluster()); err != nil || len(c.Nodes) != 5 {
+	if c, err := people.ReadCluster(l.CustodianCluster()); err != nil || len(c.Nodes) != 5 {
 		t.Errorf("what carol needs: %+v, %v", c, err)
 	}
 	before, err := people.ReadGroup(filepath.Join(l.Node("n5"), setup.CustodiansFile))
-	if err != nil || before.Need != 2 || len(before.People) != 3 {
+	if err != nil || before.Need != 2 || len(before.Custodians) != 3 {
 		t.Fatalf("a node has %+v, %v", before, err)
 	}
 	if again := setuptest.Init(t, o); strings.Contains(again, "made") {
 		t.Errorf("a second run:\n%s", again)
 	}
-	o.People = "2/3"
+	o.Custodians = "2/3"
 	setuptest.Refuse(t, o, dsv.KindConflict, "other key custodians")
 	for _, wrong := range []string{"3", "1/3", "4/3", "2/99", "2/alice,alice", "2/a b,c", "2/alice,nobody.pub", "x/3"} {
-		setuptest.Refuse(t, setup.Options{Dir: filepath.Join(t.TempDir(), "x"), Topology: o.Topology, People: wrong, Offline: true}, dsv.KindInvalid, "")
+		setuptest.Refuse(t, setup.Options{Dir: filepath.Join(t.TempDir(), "x"), Topology: o.Topology, Custodians: wrong, Offline: true}, dsv.KindInvalid, "")
 	}
 
 	if err := os.RemoveAll(l.Node("n5")); err != nil { // it was carried to its machine
@@ -69,7 +69,7 @@ func TestCustodians(t *testing.T) {
 		out += said.String()
 	}
 	after, err := people.ReadGroup(filepath.Join(l.Node("n5"), setup.CustodiansFile))
-	if err != nil || len(after.People) != 3 || !reflect.DeepEqual(after.People[0], before.People[0]) || after.People[1].Name != "dana" {
+	if err != nil || len(after.Custodians) != 3 || !reflect.DeepEqual(after.Custodians[0], before.Custodians[0]) || after.Custodians[1].Name != "dana" {
 		t.Errorf("a node has %+v, %v", after, err)
 	}
 	if strings.Count(out, "made  people/dana.key\n") != 1 || !strings.Contains(out, "bob is no longer one of them") {
@@ -80,7 +80,7 @@ func TestCustodians(t *testing.T) {
 	}
 	var said strings.Builder
 	err = errors.Join(people.MakeFiles("alice"), setCustodians(l.Dir, "2/alice.pub,dana,erin", &said))
-	if out := said.String(); err != nil || !strings.Contains(out, "alice has a NEW KEY") || strings.Contains(out, "\n  "+l.PersonKey("alice")) {
+	if out := said.String(); err != nil || !strings.Contains(out, "alice has a NEW KEY") || strings.Contains(out, "\n  "+l.CustodianKey("alice")) {
 		t.Errorf("a file of public keys replaces the key of alice: %v\n%s", err, out)
 	}
 	if strings.Contains(said.String(), "keys rotate") {
@@ -120,11 +120,11 @@ func TestCustodiansKeepTheirKeysWithoutTheFolder(t *testing.T) {
 		_ = os.Remove(f)
 	}
 	err := setCustodians(l.Dir, "2/person-1,person-2,dana", new(strings.Builder))
-	if after, _ := setup.ReadCustodians(l); err != nil || !before.People[0].SameKey(after.People[0]) {
+	if after, _ := setup.ReadCustodians(l); err != nil || !before.Custodians[0].SameKey(after.Custodians[0]) {
 		t.Error("person-1 has another key:", err)
 	}
 }
 
 func setCustodians(dir, asked string, out io.Writer) error {
-	return setuptest.RunIn(dir, out, func(r *setup.Directory) error { return r.SetPeople(asked) })
+	return setuptest.RunIn(dir, out, func(r *setup.Directory) error { return r.SetCustodians(asked) })
 }

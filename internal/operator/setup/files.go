@@ -73,7 +73,7 @@ func (d *Directory) WriteNodeFolder(n Node) error {
 	if !Exists(d.Layout().MemberKey(n.ID)) {
 		d.Printf("%s has no %s, which is on its machine or in a copy of this directory: without it, %s cannot take part", dir, memberKeyFile, n.ID)
 	}
-	if err := errors.Join(d.copyFile(d.Layout().People(), filepath.Join(dir, custodiansFile)), d.copyKafka(dir)); err != nil {
+	if err := errors.Join(d.copyFile(d.Layout().Custodians(), filepath.Join(dir, custodiansFile)), d.copyKafka(dir)); err != nil {
 		return err
 	}
 	path := d.Layout().NodeConfig(n.ID)
@@ -185,7 +185,7 @@ func (d *Directory) PrepareNode(id dsv.NodeID) (memberKey []byte, _ error) {
 			err = d.ensureCertificate(ca, o)
 		}
 	}
-	err = errors.Join(err, d.ensureSharedKey(files.LogKey()), d.ensureSharedKey(files.GossipKey()), d.recoverSharedFile(files.People()))
+	err = errors.Join(err, d.ensureSharedKey(files.LogKey()), d.ensureSharedKey(files.GossipKey()), d.recoverSharedFile(files.Custodians()))
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ const (
 type Layout struct{ Dir string }
 
 // Paths of the whole cluster. CACert is the certificate that clients trust, People has the
-// custodians' public keys, and PeopleCluster has what a custodian must know of the cluster.
+// custodians' public keys, and CustodianCluster has what a custodian must know of the cluster.
 func (l Layout) Topology() string  { return filepath.Join(l.Dir, TopologyFile) }
 func (l Layout) CA() string        { return filepath.Join(l.Dir, "ca") }
 func (l Layout) CACert() string    { return filepath.Join(l.Dir, "ca", caFile) }
@@ -37,10 +37,10 @@ func (l Layout) GossipKey() string { return filepath.Join(l.Dir, "keys", gossipK
 func (l Layout) OperatorKey(i int) string {
 	return filepath.Join(l.Dir, fmt.Sprintf("operator-%d.key", i))
 }
-func (l Layout) AdminToken() string    { return filepath.Join(l.Dir, "admin.token") }
-func (l Layout) Token() string         { return filepath.Join(l.Dir, "token") }
-func (l Layout) People() string        { return filepath.Join(l.Dir, "people", custodiansFile) }
-func (l Layout) PeopleCluster() string { return filepath.Join(l.Dir, "people", "cluster.yaml") }
+func (l Layout) AdminToken() string       { return filepath.Join(l.Dir, "admin.token") }
+func (l Layout) Token() string            { return filepath.Join(l.Dir, "token") }
+func (l Layout) Custodians() string       { return filepath.Join(l.Dir, "people", custodiansFile) }
+func (l Layout) CustodianCluster() string { return filepath.Join(l.Dir, "people", "cluster.yaml") }
 
 // The files in which the directory keeps its own state: see the package's comment.
 func (l Layout) KnownConfigs() string   { return filepath.Join(l.Dir, "log.config") }
@@ -56,7 +56,7 @@ func (l Layout) MemberKey(id dsv.NodeID) string  { return filepath.Join(l.Node(i
 func (l Layout) Keeper(id dsv.NodeID) string     { return filepath.Join(l.Dir, "keepers", string(id)) }
 func (l Layout) Broker() string                  { return filepath.Join(l.Dir, "broker") }
 func (l Layout) Operator() string                { return filepath.Join(l.Dir, "operator") }
-func (l Layout) PersonKey(name string) string    { return filepath.Join(l.Dir, "people", name+".key") }
+func (l Layout) CustodianKey(name string) string { return filepath.Join(l.Dir, "people", name+".key") }
 
 // Identity returns the files of the certificate and key in one of these folders.
 func Identity(dir string) identity.Files {
@@ -73,7 +73,7 @@ func (l Layout) Bundle(host string) string {
 	return filepath.Join(l.Bundles(), url.PathEscape(strings.ToLower(host))+bundleExt)
 }
 
-// RestoredNodes is PeopleCluster with only the nodes that begin with a backup.
+// RestoredNodes is CustodianCluster with only the nodes that begin with a backup.
 func (l Layout) RestoredNodes() string { return filepath.Join(l.Dir, "people", "restored.yaml") }
 
 // UnsealLine returns the command with which each old custodian unseals the nodes of a restore.

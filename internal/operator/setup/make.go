@@ -225,7 +225,7 @@ func (m *maker) ensureFirstConfig() (err error) {
 // rememberFirst saves the first CONFIG in a new directory, so that it knows the member keys after the nodes'
 // folders were carried away. It is new until it has the custodians' keys.
 func (m *maker) rememberFirst() error {
-	if first, _, err := m.dir.Topology.firstConfig(); err == nil && Exists(m.dir.Layout().OperatorKey(1)) && !slices.ContainsFunc([]string{m.dir.Layout().KnownConfigs(), m.dir.Layout().People(), m.dir.Layout().progress()}, Exists) {
+	if first, _, err := m.dir.Topology.firstConfig(); err == nil && Exists(m.dir.Layout().OperatorKey(1)) && !slices.ContainsFunc([]string{m.dir.Layout().KnownConfigs(), m.dir.Layout().Custodians(), m.dir.Layout().progress()}, Exists) {
 		return m.dir.RememberConfigs([]*metapb.Config{first})
 	}
 	return nil
@@ -233,17 +233,17 @@ func (m *maker) rememberFirst() error {
 
 // ensureCustodians makes the keys of the custodians, or checks that the existing keys match what was asked for.
 func (m *maker) ensureCustodians() error {
-	if err := m.dir.recoverSharedFile(m.dir.Layout().People()); err != nil {
+	if err := m.dir.recoverSharedFile(m.dir.Layout().Custodians()); err != nil {
 		return err
 	}
 	old, err := readCustodians(m.dir.Layout())
 	if err != nil {
 		return err
 	}
-	if _, err := m.dir.WriteCustodianCluster(); err != nil || m.o.People == "" && old.Need > 0 {
+	if _, err := m.dir.WriteCustodianCluster(); err != nil || m.o.Custodians == "" && old.Need > 0 {
 		return err
 	}
-	asked := cmp.Or(m.o.People, DefaultPeople)
+	asked := cmp.Or(m.o.Custodians, DefaultCustodians)
 	g, fresh, err := m.dir.chooseCustodians(asked, old)
 	if err != nil {
 		return err
@@ -252,7 +252,7 @@ func (m *maker) ensureCustodians() error {
 		return m.dir.writeCustodians(g, fresh)
 	}
 	if !reflect.DeepEqual(g, old) {
-		return failure.Conflict(m.dir.Layout().People(), "has other key custodians than --people "+asked+": change them with dsvctl people set")
+		return failure.Conflict(m.dir.Layout().Custodians(), "has other key custodians than --people "+asked+": change them with dsvctl people set")
 	}
 	return nil
 }

@@ -18,9 +18,9 @@ type Options struct {
 	Dir string
 	// Topology may be zero if Dir has one already.
 	Topology Topology
-	// People names the key custodians, who unseal the nodes after everything was off, in the form that SetPeople
-	// reads. "" is DefaultPeople, or those that Dir has.
-	People string
+	// Custodians names the key custodians, who unseal the nodes after everything was off, in the form that SetCustodians
+	// reads. "" is DefaultCustodians, or those that Dir has.
+	Custodians string
 	// CertificateLife is for how long certificates are valid; 0 is DefaultCertificateLife.
 	CertificateLife time.Duration
 	// Offline only writes files: no topics, no records, no token.

@@ -250,7 +250,7 @@ func TestNodeMoves(t *testing.T) {
 	if pair, err := tls.LoadX509KeyPair(f.Cert, f.Key); err != nil || pair.Leaf.VerifyHostname("new.example.com") != nil {
 		t.Errorf("the certificate lacks the new name, or %v", err)
 	}
-	if text, _ := os.ReadFile(l.PeopleCluster()); !strings.Contains(string(text), "new.example.com") {
+	if text, _ := os.ReadFile(l.CustodianCluster()); !strings.Contains(string(text), "new.example.com") {
 		t.Errorf("people ask the old address:\n%s", text)
 	}
 }

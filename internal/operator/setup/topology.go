@@ -245,7 +245,7 @@ func (t *Topology) configure(c *config.Config, n Node) {
 		}
 	})
 	c.Identity = Identity("")
-	c.Keys = config.KeyFiles{Log: logKeyFile, Gossip: gossipKeyFile, Member: memberKeyFile, People: custodiansFile}
+	c.Keys = config.KeyFiles{Log: logKeyFile, Gossip: gossipKeyFile, Member: memberKeyFile, Custodians: custodiansFile}
 }
 
 // NodeConfig returns the configuration of a node with all defaults. Paths are relative to

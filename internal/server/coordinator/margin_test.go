@@ -231,7 +231,7 @@ func TestStatusOfNodesThatNobodyCanOpen(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		for people, want := range map[string]string{"2 of 3": dsv.Healthy, dsv.Nobody: dsv.Degraded} {
 			for _, n := range c.Nodes {
-				n.Describe.Set(func(i *wire.Info) { i.People = people })
+				n.Describe.Set(func(i *wire.Info) { i.Custodians = people })
 			}
 			if s, err := firstOfFive(c.Nodes[0]).Cluster.Status(ctx, c.Nodes[0].Session()); err != nil || s.State != want {
 				t.Errorf("%s: %s, %q, %v", people, s.State, s.Why, err)

@@ -80,7 +80,7 @@ func commitOneRow(ctx context.Context, n *Node) error {
 
 // For a node without a volume, the custodians' shares in its database are all that opens its rows after a power cut.
 func TestDatabaseKeepsTheSharesOfItsRows(t *testing.T) {
-	cfg := withPeople(t)
+	cfg := withCustodians(t)
 	must := func(t *testing.T, err error) {
 		t.Helper()
 		if err != nil {

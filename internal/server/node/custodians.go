@@ -35,7 +35,7 @@ func newCustodians(cfg config.Config, dir *dataDir, keepers *keeper.Client, log 
 	return &custodians{
 		cluster:   cfg.Cluster.ID,
 		node:      cfg.Node.ID,
-		groupFile: cfg.Keys.People,
+		groupFile: cfg.Keys.Custodians,
 		dir:       dir,
 		gate:      &people.Gate{File: dir.sharesFile(), Cluster: cfg.Cluster.ID, Keepers: keepers, Log: log},
 		log:       log,
@@ -130,7 +130,7 @@ func (c *custodians) renew(root *keeper.Root) error {
 	if c.groupFile == "" {
 		return nil
 	}
-	group, err := config.ReadPeople(c.groupFile)
+	group, err := config.ReadCustodians(c.groupFile)
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (c *custodians) renew(root *keeper.Root) error {
 	written, err := people.Renew(c.dir.sharesFile(), c.cluster, c.node, root, group, c.dir.sameDisk)
 	if written && err == nil {
 		c.log.Info("people have shares of the root key",
-			"needed", group.Need, "people", len(group.People), "file", c.dir.sharesFile())
+			"needed", group.Need, "people", len(group.Custodians), "file", c.dir.sharesFile())
 	}
 	return err
 }

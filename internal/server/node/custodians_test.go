@@ -21,15 +21,15 @@ import (
 	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
-// withPeople returns a configuration with two custodians.
-func withPeople(t *testing.T) config.Config {
+// withCustodians returns a configuration with two custodians.
+func withCustodians(t *testing.T) config.Config {
 	group := people.Group{Need: 2}
 	for _, name := range []string{"a", "b"} {
 		k, err := people.NewKey(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		group.People = append(group.People, k.Person())
+		group.Custodians = append(group.Custodians, k.Custodian())
 	}
 	text, err := yaml.Marshal(group)
 	if err != nil {
@@ -39,8 +39,8 @@ func withPeople(t *testing.T) config.Config {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Keys.People = filepath.Join(t.TempDir(), "people.pub")
-	if err := os.WriteFile(cfg.Keys.People, text, 0o600); err != nil {
+	cfg.Keys.Custodians = filepath.Join(t.TempDir(), "people.pub")
+	if err := os.WriteFile(cfg.Keys.Custodians, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return cfg
@@ -50,7 +50,7 @@ func withPeople(t *testing.T) config.Config {
 // custodians have shares of. It would give the custodians shares of that one, and nobody could ever
 // open its store again.
 func TestLostCheckFile(t *testing.T) {
-	cfg := withPeople(t)
+	cfg := withCustodians(t)
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		// start runs a node with this data directory until it opens its store, which fails.
@@ -124,7 +124,7 @@ func TestLostCheckFile(t *testing.T) {
 // After a power cut a node starts on the empty mount point, and makes a root key. Then its disk is mounted: before the
 // keepers answer, or later. The files there are all that still opens the store.
 func TestADiskThatIsMountedLateKeepsItsKey(t *testing.T) {
-	cfg := withPeople(t)
+	cfg := withCustodians(t)
 	for _, early := range []bool{true, false} {
 		cfg.Node.DataDir = filepath.Join(t.TempDir(), "data")
 		dir, disk := cfg.Node.DataDir, cfg.Node.DataDir+".disk"

@@ -85,13 +85,13 @@ func isStartStep(k *health.Kind) bool {
 
 // rootKeyMissing returns the finding of a node without its root key. sharesNeeded is 0 until a custodian has submitted
 // a share.
-func rootKeyMissing(reason string, people int) *health.Finding {
+func rootKeyMissing(reason string, sharesNeeded int) *health.Finding {
 	const unseal = "Let the next key custodian run dsvctl unseal."
-	switch people {
+	switch sharesNeeded {
 	case 0:
 		return health.RootKeyMissing.Newf("%s", reason)
 	case 1:
 		return health.RootKeyMissing.Newf("needs 1 more key custodian to run dsvctl unseal").WithNext(unseal)
 	}
-	return health.RootKeyMissing.Newf("needs %d more key custodians to run dsvctl unseal", people).WithNext(unseal)
+	return health.RootKeyMissing.Newf("needs %d more key custodians to run dsvctl unseal", sharesNeeded).WithNext(unseal)
 }

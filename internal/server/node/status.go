@@ -22,7 +22,7 @@ func (n *Node) describe(info *wire.Info) {
 	info.StaleKeepers = n.key.fileDiffers() && n.key.reshared()
 	info.Keepers = n.key.keepersText()
 	info.KeeperAlarm = len(n.key.keepers.Alarms()) > 0
-	info.People = n.custodians.activeGroup()
+	info.Custodians = n.custodians.activeGroup()
 	info.DiskFree, info.DiskFloor = n.dir.space()
 	info.Stopping = n.stopping.Load()
 	info.Diskless = n.diskless()

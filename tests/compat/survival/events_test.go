@@ -28,7 +28,7 @@ var crash = &event{
 		s.must(s.Off())
 		s.must(s.On(s.ctx))
 		s.unseal(func(person string) []string {
-			return []string{"unseal", s.Layout().PersonKey(person)}
+			return []string{"unseal", s.Layout().CustodianKey(person)}
 		})
 	},
 }
@@ -159,7 +159,7 @@ func (s *site) backUp() (files []string) {
 	s.backingUp.Store(true)
 	for i := range s.Topology().Quorum.K {
 		dir := s.t.TempDir()
-		s.ctl("backup", string(s.NodeID(i)), "--out", dir, "--cluster", s.Layout().PeopleCluster())
+		s.ctl("backup", string(s.NodeID(i)), "--out", dir, "--cluster", s.Layout().CustodianCluster())
 		made, err := filepath.Glob(filepath.Join(dir, "*.dsvbackup"))
 		s.must(err)
 		files = append(files, made...)
@@ -176,7 +176,7 @@ func (s *site) restoreFrom(backups []string, flags ...string) {
 	id := s.topology().Cluster.ID
 	s.must(s.Close())
 	s.start(cluster.Options{Restore: backups, Init: append(flags, "--fingerprint", id)})
-	s.unseal(func(person string) []string { return s.Printed("unseal", "KEY_FILE", old.PersonKey(person)) })
+	s.unseal(func(person string) []string { return s.Printed("unseal", "KEY_FILE", old.CustodianKey(person)) })
 	rebuild := s.Printed("log rebuild", "OPERATOR_KEY", s.operatorKey)
 	s.retry(append(rebuild, "--keep-token", strings.Join(s.kept, ","))...) // It refuses while a node reads its backup.
 	s.connect()

@@ -40,7 +40,7 @@ func (d *drill) backup() {
 	backUp := func(ctx context.Context) error {
 		for i, place := range []string{safe("site-a"), safe("site-b"), cmp.Or(*bucket, safe("site-c"))} {
 			var said bytes.Buffer
-			cmd := d.c.Ctl(ctx, "backup", string(d.c.NodeID(i)), "--incremental", "--out", place, "--cluster", d.c.Layout().PeopleCluster())
+			cmd := d.c.Ctl(ctx, "backup", string(d.c.NodeID(i)), "--incremental", "--out", place, "--cluster", d.c.Layout().CustodianCluster())
 			cmd.Stderr = &said
 			out, err := cmd.Output()
 			if err != nil {
@@ -52,7 +52,7 @@ func (d *drill) backup() {
 			if out, err := write.CombinedOutput(); err != nil {
 				return fmt.Errorf("dsvctl secret put: %w: %s", err, out)
 			}
-			if out, err := d.c.Ctl(ctx, "backup", "verify", backups[i], "--cluster", d.c.Layout().PeopleCluster()).CombinedOutput(); err != nil {
+			if out, err := d.c.Ctl(ctx, "backup", "verify", backups[i], "--cluster", d.c.Layout().CustodianCluster()).CombinedOutput(); err != nil {
 				return fmt.Errorf("dsvctl backup verify: %w: %s", err, out)
 			}
 		}
@@ -73,7 +73,7 @@ func (d *drill) backup() {
 	d.Step("the next backups are incremental", backUp)
 	d.Step("everything burns down, Kafka too", func(context.Context) error {
 		l := d.c.Layout()
-		for from, name := range map[string]string{l.PersonKey("person-1"): "person-1.key", l.PersonKey("person-3"): "person-3.key", l.OperatorKey(2): "operator.key",
+		for from, name := range map[string]string{l.CustodianKey("person-1"): "person-1.key", l.CustodianKey("person-3"): "person-3.key", l.OperatorKey(2): "operator.key",
 			l.Token(): "token", l.AdminToken(): "admin.token"} {
 			if err := os.Rename(from, safe(name)); err != nil {
 				return err
@@ -155,7 +155,7 @@ func (d *drill) backup() {
 		if out, err := d.c.Ctl(ctx, "token", "list", "--token-file", safe("token")).CombinedOutput(); err != nil {
 			return fmt.Errorf("dsvctl token list: %w: %s", err, out)
 		}
-		args := []string{"backup", "n1", "--out", safe("site-a"), "--cluster", d.c.Layout().PeopleCluster()}
+		args := []string{"backup", "n1", "--out", safe("site-a"), "--cluster", d.c.Layout().CustodianCluster()}
 		if d.c.Ctl(ctx, append(args, "--admin-token-file", safe("admin.token"))...).Run() == nil {
 			return errors.New("the old administrator gets a backup")
 		}

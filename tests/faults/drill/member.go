@@ -32,7 +32,7 @@ func (d *drill) member() {
 func (d *drill) uselessBackup(ctx context.Context) error {
 	warns := func(args ...string) (stdout string, _ error) {
 		var out, said bytes.Buffer
-		cmd := d.c.Ctl(ctx, append(args, "--cluster", d.c.Layout().PeopleCluster())...)
+		cmd := d.c.Ctl(ctx, append(args, "--cluster", d.c.Layout().CustodianCluster())...)
 		cmd.Stdout, cmd.Stderr = &out, &said
 		if err := cmd.Run(); cmd.ProcessState.ExitCode() != 6 || !strings.Contains(out.String()+said.String(), "n7 owned 0 of") {
 			return "", fmt.Errorf("dsvctl %s: %v: %s%s", args, err, &out, &said)

@@ -72,7 +72,7 @@ var twoPeople = []string{"person-1", "person-3"}
 // person gives the shares of one person to all nodes.
 func (d *drill) person(ctx context.Context, name string) error {
 	return cluster.Within(ctx, 30*time.Second, func() error {
-		table, err := d.ctl(ctx, "unseal", d.c.Layout().PersonKey(name))
+		table, err := d.ctl(ctx, "unseal", d.c.Layout().CustodianKey(name))
 		d.Note("\n%s", bytes.TrimSpace(table))
 		return err
 	})

@@ -141,10 +141,10 @@ func (j *job) restore() {
 	j.healthy()
 	old := j.Layout()
 	for _, id := range []string{"n2", "n3", "n4"} {
-		out := j.ctl("backup", id, "--incremental", "--out", j.path("safe-"+id), "--cluster", old.PeopleCluster())
+		out := j.ctl("backup", id, "--incremental", "--out", j.path("safe-"+id), "--cluster", old.CustodianCluster())
 		j.options.Restore = append(j.options.Restore, regexp.MustCompile(`(?m)^/\S+\.dsvbackup$`).FindString(out))
 	}
-	key, err := people.ReadKey(old.PersonKey("person-1"))
+	key, err := people.ReadKey(old.CustodianKey("person-1"))
 	j.must(err)
 	j.end()
 	j.options.Dir, j.options.Init = j.path("new-site"), []string{"--fingerprint", key.Cluster.ID}
@@ -162,7 +162,7 @@ func (j *job) restore() {
 // unseal gives the nodes the shares of two people, whose keys are in some directory.
 func (j *job) unseal(keys setup.Layout) {
 	for _, name := range j.people {
-		_, _ = j.try(j.Ctl(j.ctx, "unseal", keys.PersonKey(name), "--cluster", j.Layout().PeopleCluster())) // the caller sees if they open
+		_, _ = j.try(j.Ctl(j.ctx, "unseal", keys.CustodianKey(name), "--cluster", j.Layout().CustodianCluster())) // the caller sees if they open
 	}
 	time.Sleep(2 * time.Second)
 }
@@ -269,7 +269,7 @@ func (j *job) newPeople() {
 		return err
 	})
 	for _, name := range j.people {
-		j.ctl("unseal", j.Layout().PersonKey(name), "--check")
+		j.ctl("unseal", j.Layout().CustodianKey(name), "--check")
 	}
 	j.healthy()
 }

@@ -63,7 +63,7 @@ func run(command []string) error {
 	tests.Env = append(c.Ctl(ctx).Env,
 		"DSV_TEST_BIN="+filepath.Dir(c.Program("dsvctl")),
 		"DSV_TEST_CONTROL="+control.URL,
-		"DSV_TEST_CLUSTER_FILE="+c.Layout().PeopleCluster(),
+		"DSV_TEST_CLUSTER_FILE="+c.Layout().CustodianCluster(),
 		"DSV_TEST_PROVIDER="+provider.URL,
 		"DSV_TEST_PROVIDER_CA="+providerCA)
 	tests.Stdout, tests.Stderr = os.Stdout, os.Stderr

@@ -63,7 +63,7 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 	path, _ := dsv.ParsePath("app", "K")
 	_, err = cl.Create(ctx, path, dsv.SecretOf([]byte("crown jewel")), nil)
 	must(t, err)
-	name, err := c.Ctl(ctx, "backup", "n1", "--out", t.TempDir(), "--cluster", lay.PeopleCluster()).Output()
+	name, err := c.Ctl(ctx, "backup", "n1", "--out", t.TempDir(), "--cluster", lay.CustodianCluster()).Output()
 	must(t, err)
 	backup, err := os.ReadFile(string(bytes.TrimSpace(name)))
 	must(t, err)

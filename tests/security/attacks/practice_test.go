@@ -43,7 +43,7 @@ func startTwins(t *testing.T) twins {
 	var backups []string
 	for _, n := range []string{"n1", "n2", "n3"} {
 		place := t.TempDir()
-		w.ok(w.ctl(living, "backup", n, "--out", place, "--cluster", lay.PeopleCluster()))
+		w.ok(w.ctl(living, "backup", n, "--out", place, "--cluster", lay.CustodianCluster()))
 		files, _ := filepath.Glob(filepath.Join(place, "*.dsvbackup"))
 		backups = append(backups, files...)
 	}
@@ -84,7 +84,7 @@ func (w twins) restore(dir, want string, more ...string) {
 	lay, out := w.living.Layout(), ""
 	err := cluster.Within(w.ctx, time.Minute, func() error {
 		for _, person := range []string{"person-1", "person-2"} { // it fails for the nodes without a backup
-			_, _ = w.ctl(w.restored, "unseal", lay.PersonKey(person), "--cluster", w.restored.Layout().PeopleCluster())
+			_, _ = w.ctl(w.restored, "unseal", lay.CustodianKey(person), "--cluster", w.restored.Layout().CustodianCluster())
 		}
 		if out, _ = w.ctl(w.restored, append([]string{"log", "rebuild", "--dir", dir, "--with", lay.OperatorKey(1), "--trust", "n1,n2,n3"}, more...)...); !strings.Contains(out, want) {
 			return os.ErrNotExist

@@ -85,7 +85,7 @@ func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *
 	fs.StringVar(&f.quorum, "quorum", "", "shards, threshold and write quorum as N,K,W (by default what suits the nodes and zones)")
 	fs.StringSliceVar(&f.Topology.Log.Brokers, "brokers", nil, "Kafka brokers: HOST:PORT,…")
 	fs.IntVar(&f.Topology.Log.Partitions, "partitions", 0, "partitions of the log (1, or 12 with more nodes than shards; a restore takes those of the backups)")
-	fs.StringVar(&f.People, "people", "", "key custodians, who unseal the nodes after a total outage: N/M for any N of M, or N/NAME,FILE.pub,… ("+setup.DefaultPeople+")")
+	fs.StringVar(&f.Custodians, "people", "", "key custodians, who unseal the nodes after a total outage: N/M for any N of M, or N/NAME,FILE.pub,… ("+setup.DefaultCustodians+")")
 	clusterdir.CertificateLifeFlag(fs, &f.CertificateLife)
 	fs.BoolVar(&f.plaintext, "broker-plaintext", false, "speak plain TCP to the brokers")
 	return cmdutil.ReportsSteps(a, c)

@@ -22,7 +22,7 @@ Any N of the custodians are needed. An existing NAME keeps its key, and a new
 one gets a key. FILE.pub in place of a name is a public key from dsvctl people
 key. N/M means M custodians named person-1, person-2 and so on.`,
 		Example: "  dsvctl people set --dir prod 2/alice,bob,carol.pub",
-	}, func(r *setup.Directory, list []string) error { return r.SetPeople(list[0]) })
+	}, func(r *setup.Directory, list []string) error { return r.SetCustodians(list[0]) })
 	return cmdutil.ReportsSteps(a, cmd)
 }
 

@@ -108,7 +108,7 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 	}); err != nil {
 		return err
 	}
-	switch lists.Count(found, func(node people.Look) bool { return !node.Good || node.Problem != "" }) {
+	switch lists.Count(found, func(node people.NodeStatus) bool { return !node.Good || node.Problem != "" }) {
 	case 0:
 		if len(survey.Unconfirmed) == 0 {
 			return nil
@@ -120,7 +120,7 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 }
 
 // shareState describes the state of this custodian's share at a node.
-func shareState(node people.Look) string {
+func shareState(node people.NodeStatus) string {
 	switch {
 	case !node.Good && node.Given:
 		return "sent"

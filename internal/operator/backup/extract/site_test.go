@@ -50,7 +50,7 @@ func inBubble(t *testing.T, opt core.Options, test func(*site)) {
 		for _, name := range []string{"alice", "bob", "carol"} {
 			k := crypt.Must(people.NewKey(name))
 			s.keys = append(s.keys, k)
-			group.People = append(group.People, k.Person())
+			group.Custodians = append(group.Custodians, k.Custodian())
 		}
 		for _, n := range s.Nodes {
 			root := s.newRoot(n.ID)
