@@ -157,7 +157,7 @@ func (p *poll) learn(c *cluster, answers replies) {
 	p.rounds++
 	snapshots := answers.where((*reply).fromSnapshot)
 	for _, r := range snapshots {
-		p.floor = max(p.floor, r.applied)
+		p.minOffset = max(p.minOffset, r.applied)
 	}
 	if len(snapshots) >= p.quorum(c) {
 		p.informed = c.id

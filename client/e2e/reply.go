@@ -19,11 +19,11 @@ import (
 
 // message is a request to one member.
 type message struct {
-	target string      // path and query
-	header http.Header // may be nil
-	body   []byte      // nil for a GET
-	id     string      // the same at all members, which repeat it in a refusal
-	floor  int64       // see direct.HeaderMinOffset
+	target    string      // path and query
+	header    http.Header // may be nil
+	body      []byte      // nil for a GET
+	id        string      // the same at all members, which repeat it in a refusal
+	minOffset int64       // see direct.HeaderMinOffset
 
 	sameOffset bool // answers are equal only if their snapshots have one offset
 	newRoute   bool // members of an earlier release lack the route, and return 404 without naming their CONFIG
@@ -76,8 +76,8 @@ func (s *session) askThrough(ctx context.Context, way http.RoundTripper, to memb
 	if m.target != direct.PathConfig && !strings.HasPrefix(m.target, direct.PathLogin) {
 		req.Header[direct.HeaderCaller] = []string{s.name}
 	}
-	if m.floor > 0 {
-		req.Header[direct.HeaderFloor] = []string{strconv.FormatInt(m.floor, 10)}
+	if m.minOffset > 0 {
+		req.Header[direct.HeaderFloor] = []string{strconv.FormatInt(m.minOffset, 10)}
 	}
 	if s.transport.Wrap != nil {
 		way = s.transport.Wrap(to.name, way)

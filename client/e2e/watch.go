@@ -43,8 +43,8 @@ func (s *session) watch(ctx context.Context, m message, ns dsv.Namespace, prefix
 	all, err := s.pollChanges(ctx, m, ns, func(c *cluster, r *reply, h *hints) bool {
 		var err error
 		h.position, err = dsv.ParsePosition(r.header.Get("Dsv-Position"))
-		hasPlace := err == nil && h.position.Partition == c.partitionOf(ns) && h.AsOf.UnixMicro() > 0
-		return hasPlace && !slices.ContainsFunc(h.Changes, foreign)
+		hasOffset := err == nil && h.position.Partition == c.partitionOf(ns) && h.AsOf.UnixMicro() > 0
+		return hasOffset && !slices.ContainsFunc(h.Changes, foreign)
 	})
 	if err != nil {
 		return nil, nil, err

@@ -11,12 +11,12 @@ import (
 )
 
 // SortKeyOf returns the key that orders a node's record among the records of all nodes.
-func PlaceOf(node dsv.NodeID, r *auditpb.Record) *auditpb.Place {
-	return &auditpb.Place{Time: r.Time, Node: string(node), Sequence: r.Sequence}
+func PlaceOf(node dsv.NodeID, r *auditpb.Record) *auditpb.SortKey {
+	return &auditpb.SortKey{Time: r.Time, Node: string(node), Sequence: r.Sequence}
 }
 
 // CompareSortKeys orders records from the oldest to the newest.
-func ComparePlaces(a, b *auditpb.Place) int {
+func ComparePlaces(a, b *auditpb.SortKey) int {
 	return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Sequence, b.Sequence))
 }
 
@@ -25,7 +25,7 @@ func ComparePlaces(a, b *auditpb.Place) int {
 func (a *answer) newest(q *auditpb.Newest) {
 	node := a.node
 	limit := int(min(max(q.Limit, 1), dsv.MaxList))
-	before := cmp.Or(q.Before, &auditpb.Place{Time: math.MaxInt64})
+	before := cmp.Or(q.Before, &auditpb.SortKey{Time: math.MaxInt64})
 	sel := newSelector(q.Filter, a.scope)
 	sel.kind = sel.kind.withFlag(repeatsBit, false)
 
@@ -39,7 +39,7 @@ func (a *answer) newest(q *auditpb.Newest) {
 			return
 		}
 		if a.late() && s.Newest+1 < before.Time {
-			a.Horizon = &auditpb.Place{Time: s.Newest + 1}
+			a.Horizon = &auditpb.SortKey{Time: s.Newest + 1}
 			return
 		}
 		_ = a.read(s, sel.mayMatch, func(r *auditpb.Record) bool {

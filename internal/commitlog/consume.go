@@ -105,7 +105,7 @@ func (l *Log) Start(from map[dsv.Partition]Cursor) error {
 		cur := from[p]
 		topic, _, _ := l.cfg.topic(p)
 		if cur.Next != Oldest {
-			cur.Next = max(0, cur.Next-l.First())
+			cur.Next = max(0, cur.Next-l.FirstOffset())
 		}
 		if cur.Next <= 0 {
 			cur.Epoch = -1
@@ -342,7 +342,7 @@ func (at *reading) fail(err error, noFetch bool) string {
 
 // record decrypts one Kafka record.
 func (l *Log) record(p dsv.Partition, r *kgo.Record) Record {
-	rec := Record{Partition: p, Offset: l.First() + r.Offset, Epoch: r.LeaderEpoch, AppendTime: r.Timestamp.UnixMicro()}
+	rec := Record{Partition: p, Offset: l.FirstOffset() + r.Offset, Epoch: r.LeaderEpoch, AppendTime: r.Timestamp.UnixMicro()}
 	if !r.Attrs.IsControl() && len(r.Key) == 0 && len(r.Headers) == 0 {
 		rec.Incarnation, rec.Body = l.seal.open(r.Topic, r.Partition, r.Value)
 	}

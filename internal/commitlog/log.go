@@ -75,7 +75,7 @@ func New(cfg Config) (*Log, error) {
 		return nil, err
 	}
 	l.adm = kadm.NewClient(l.cl)
-	l.producer = producer{cl: l.cl, first: l.First(), doubt: l.health.doubt}
+	l.producer = producer{cl: l.cl, first: l.FirstOffset(), doubt: l.health.doubt}
 	l.consumer = consumer{
 		suspects:    map[dsv.Partition]string{},
 		diverged:    map[dsv.Partition]bool{},
@@ -121,7 +121,7 @@ func (l *Log) Connect(ctx context.Context, from map[dsv.Partition]Cursor) error 
 // unused reports whether Kafka says that the control topic has never had a record.
 func (l *Log) unused(ctx context.Context) bool {
 	ends, err := l.listOffsets(ctx, latest, []dsv.Partition{Control})
-	return err == nil && ends[Control] == l.First()
+	return err == nil && ends[Control] == l.FirstOffset()
 }
 
 // TopicID returns the id of the Kafka topic that p is in, or was in when it was read. It is zero for a partition that
@@ -132,7 +132,7 @@ func (l *Log) TopicID(p dsv.Partition) [16]byte {
 }
 
 // FirstOffset returns the offset of the first record of each partition in this generation.
-func (l *Log) First() int64 { return int64(l.cfg.Generation) * dsv.LogPlaces }
+func (l *Log) FirstOffset() int64 { return int64(l.cfg.Generation) * dsv.LogPlaces }
 
 // Partitions are all partitions of the log, Control last.
 func (l *Log) Partitions() []dsv.Partition { return l.cfg.all() }

@@ -72,7 +72,7 @@ func (l *Log) Skip(r Record, lost func() bool) bool {
 		c.suspended[r.Partition] = s
 		c.skippedOnce[r.Partition] = true
 	}
-	s.cursor = Cursor{Next: r.Offset + 1 - l.First(), Epoch: r.Epoch, Time: r.AppendTime}
+	s.cursor = Cursor{Next: r.Offset + 1 - l.FirstOffset(), Epoch: r.Epoch, Time: r.AppendTime}
 	s.skipped = append(s.skipped[max(0, len(s.skipped)-comparedRecords+1):], fingerprintOf(r))
 	if silent { // By the time that Kafka responds, it may have trimmed the offset of this attempt.
 		s.reading = false
@@ -196,13 +196,13 @@ func (l *Log) failResume(p dsv.Partition, s *suspension, reason string) {
 // seek moves the client library to the offsets that have passed their checks. Only Poll calls it, so that no fetch from
 // an earlier offset is still being processed.
 func (l *Log) seek() {
-	places := l.consumer.takeSeeks()
-	if len(places) == 0 {
+	readers := l.consumer.takeSeeks()
+	if len(readers) == 0 {
 		return
 	}
 	remove := map[string][]int32{}
 	add := map[string]map[int32]kgo.Offset{}
-	for p, at := range places {
+	for p, at := range readers {
 		topic, part, _ := l.cfg.topic(p)
 		if add[topic] == nil {
 			add[topic] = map[int32]kgo.Offset{}
@@ -221,12 +221,12 @@ func (c *consumer) takeSeeks() map[dsv.Partition]*reading {
 	if len(c.suspended) == 0 {
 		return nil
 	}
-	places := map[dsv.Partition]*reading{}
+	readers := map[dsv.Partition]*reading{}
 	for p, s := range c.suspended {
 		if s.seekTo == nil || c.suspects[p] != "" {
 			continue
 		}
-		places[p] = s.seekTo
+		readers[p] = s.seekTo
 		c.parts[p] = s.seekTo
 		s.seekTo = nil
 		s.reading = true
@@ -234,7 +234,7 @@ func (c *consumer) takeSeeks() map[dsv.Partition]*reading {
 			delete(c.suspended, p)
 		}
 	}
-	return places
+	return readers
 }
 
 // suspensionOf returns the suspension of p or nil, and whether fetched records of p count.
@@ -251,7 +251,7 @@ func (l *Log) confirm(s *suspension, r Record) (resumed bool, reason string) {
 	c := &l.consumer
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	offset := r.Offset - l.First()
+	offset := r.Offset - l.FirstOffset()
 	i := int64(len(s.skipped)) - (s.cursor.Next - offset)
 	if i >= 0 && s.skipped[i] != fingerprintOf(r) {
 		return false, fmt.Sprintf("records lost: other nodes have read another record at offset %d", offset)

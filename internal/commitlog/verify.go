@@ -98,11 +98,11 @@ func (l *Log) verifier(from map[dsv.Partition]Cursor) func(p dsv.Partition, cur 
 			return 0, fmt.Sprintf("records lost: the leader does not know leader epoch %d, in which offset %d was read", cur.Epoch, cur.Next-1), false
 		case asked && epoch.EndOffset < cur.Next:
 			return 0, fmt.Sprintf("records lost: leader epoch %d ends at offset %d, before %d, where to go on", cur.Epoch, epoch.EndOffset, cur.Next), true
-		case cur.Next < start-l.First():
-			return 0, fmt.Sprintf("records lost: the log begins at offset %d, behind %d, where to go on", start-l.First(), cur.Next), true
-		case cur.Next > end-l.First():
-			return 0, fmt.Sprintf("records lost: the log ends at offset %d, before %d, where to go on", end-l.First(), cur.Next), asked // without that query, the leader may be stale
-		case cur.Next > start-l.First() && cur.Time > 0:
+		case cur.Next < start-l.FirstOffset():
+			return 0, fmt.Sprintf("records lost: the log begins at offset %d, behind %d, where to go on", start-l.FirstOffset(), cur.Next), true
+		case cur.Next > end-l.FirstOffset():
+			return 0, fmt.Sprintf("records lost: the log ends at offset %d, before %d, where to go on", end-l.FirstOffset(), cur.Next), asked // without that query, the leader may be stale
+		case cur.Next > start-l.FirstOffset() && cur.Time > 0:
 			return cur.Next - 1, "", true
 		}
 		return cur.Next, "", true
@@ -116,9 +116,9 @@ const listTimeout = 2 * requestTimeout
 // none, and then also returns an error. Each leader gets one request, because there may be a thousand partitions, and
 // before each request the client library may fetch the metadata of all.
 func (l *Log) listOffsets(ctx context.Context, what int64, ps []dsv.Partition) (_ map[dsv.Partition]int64, err error) {
-	places, parts := map[dsv.Partition]int64{}, map[string][]kmsg.ListOffsetsRequestTopicPartition{}
+	offsets, parts := map[dsv.Partition]int64{}, map[string][]kmsg.ListOffsetsRequestTopicPartition{}
 	if len(ps) == 0 {
-		return places, nil
+		return offsets, nil
 	}
 	for _, p := range ps {
 		topic, part, _ := l.cfg.topic(p)
@@ -134,17 +134,17 @@ func (l *Log) listOffsets(ctx context.Context, what int64, ps []dsv.Partition) (
 	for _, t := range cmp.Or(resp, new(kmsg.ListOffsetsResponse)).Topics {
 		for _, o := range t.Partitions {
 			if p, ok := l.cfg.partition(t.Topic, o.Partition); ok && o.ErrorCode == 0 {
-				if places[p] = l.First() + o.Offset; what == earliest {
-					l.health.begins.Store(p, places[p])
+				if offsets[p] = l.FirstOffset() + o.Offset; what == earliest {
+					l.health.begins.Store(p, offsets[p])
 				}
 			}
 			err = cmp.Or(err, kerr.ErrorForCode(o.ErrorCode))
 		}
 	}
-	if slices.ContainsFunc(ps, func(p dsv.Partition) bool { _, told := places[p]; return !told }) {
+	if slices.ContainsFunc(ps, func(p dsv.Partition) bool { _, told := offsets[p]; return !told }) {
 		err = cmp.Or(err, errNoAnswer)
 	}
-	return places, err
+	return offsets, err
 }
 
 // EndOffset asks the leader of p for its end offset. Every record acknowledged before the call has a lower offset,
@@ -194,14 +194,14 @@ func (l *Log) offsets(ctx context.Context, what int64, ps ...dsv.Partition) (map
 		if slices.ContainsFunc(ps, l.Silent) {
 			return nil, ErrSilent
 		}
-		var places map[dsv.Partition]int64
+		var offsets map[dsv.Partition]int64
 		var err error
 		asking, done := context.WithCancel(ctx) // the client would wait for a broker that becomes unresponsive past any deadline
-		go func() { places, err = l.listOffsets(ctx, what, ps); done() }()
+		go func() { offsets, err = l.listOffsets(ctx, what, ps); done() }()
 		if <-asking.Done(); ctx.Err() != nil {
 			return nil, fmt.Errorf("commitlog: offset: %w", ctx.Err())
 		} else if err == nil {
-			return places, nil
+			return offsets, nil
 		}
 		if !sleep.For(ctx, retryPause/5) {
 			return nil, fmt.Errorf("commitlog: offset: %w", errors.Join(ctx.Err(), err))
@@ -224,7 +224,7 @@ func (l *Log) LastBegin(p dsv.Partition) int64 {
 	if begin, ok := l.health.begins.Load(p); ok {
 		return begin.(int64)
 	}
-	return l.First()
+	return l.FirstOffset()
 }
 
 // Trim deletes the records of p before an offset that is after its Span.Begin. Some of them may come back
@@ -237,7 +237,7 @@ func (l *Log) Trim(ctx context.Context, p dsv.Partition, before int64) error {
 	}
 	topic, part, _ := l.cfg.topic(p)
 	var at kadm.Offsets
-	at.AddOffset(topic, part, before-l.First(), -1)
+	at.AddOffset(topic, part, before-l.FirstOffset(), -1)
 	answers, err := l.adm.DeleteRecords(ctx, at)
 	if err = cmp.Or(err, answers[topic][part].Err); err == nil {
 		l.health.begins.Store(p, before)

@@ -23,11 +23,11 @@ type Effect struct {
 // from. A record that is neither a valid CONFIG nor a valid setting only advances the offset. After an error the caller
 // must abort tx.
 func Apply(tx store.Txn, scope string, rec commitlog.Record, m *metapb.Record) (Effect, error) {
-	offset, revision, err := ReadPosition(tx)
+	offset, revision, err := ReadOffset(tx)
 	if err != nil {
 		return Effect{}, err
 	}
-	if !meta.Follows(offset, rec.Offset) {
+	if !meta.IsNextOffset(offset, rec.Offset) {
 		return Effect{}, fmt.Errorf("control topic: offset %d follows %d", rec.Offset, offset)
 	}
 	s := step{tx: tx, revision: revision}
@@ -129,5 +129,5 @@ func (s *step) finish(rec commitlog.Record) error {
 	}
 	head.T = rec.AppendTime
 	s.effect.Head = head
-	return putPosition(s.tx, rec.Offset, s.revision)
+	return putOffset(s.tx, rec.Offset, s.revision)
 }

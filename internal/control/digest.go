@@ -100,7 +100,7 @@ func Unconfigured(tx store.Txn) bool {
 // computeDigest reads all settings. It calls visit, unless that is nil, with those that are kept in memory.
 func computeDigest(tx store.Txn, visit func(auth.Change)) (digest, error) {
 	var d digest
-	_, revision, err := ReadPosition(tx)
+	_, revision, err := ReadOffset(tx)
 	if err != nil {
 		return d, err
 	}

@@ -9,7 +9,7 @@ import (
 
 // ReadHead returns the head of the control topic.
 func ReadHead(tx store.Txn) (meta.Head, error) {
-	offset, _, err := ReadPosition(tx)
+	offset, _, err := ReadOffset(tx)
 	if err != nil {
 		return meta.Head{}, err
 	}
@@ -19,7 +19,7 @@ func ReadHead(tx store.Txn) (meta.Head, error) {
 // ReadSettings calls visit with each setting that is kept in memory, and returns their revision. After ErrDigest, none
 // of them may be used. Unlike VerifyDigest, it accepts a store with neither settings nor a digest.
 func ReadSettings(tx store.Txn, visit func(auth.Change)) (revision uint64, err error) {
-	_, revision, err = ReadPosition(tx)
+	_, revision, err = ReadOffset(tx)
 	if err != nil {
 		return 0, asDamage(err)
 	}
@@ -27,7 +27,7 @@ func ReadSettings(tx store.Txn, visit func(auth.Change)) (revision uint64, err e
 }
 
 // WatchPrefixes returns the prefixes of the rows that ReadEvent needs.
-func WatchPrefixes() [][]byte { return [][]byte{[]byte(settingsPrefix), []byte(positionKey)} }
+func WatchPrefixes() [][]byte { return [][]byte{[]byte(settingsPrefix), []byte(offsetKey)} }
 
 // ReadEvent returns what a commit changes in memory, and the revision after it. It returns false for a commit that
 // cannot come from Apply, which always advances the offset.
@@ -36,8 +36,8 @@ func ReadEvent(event store.Event) (revision uint64, changes []auth.Change, ok bo
 	for _, row := range event.Rows {
 		var err error
 		switch k, id := kindOf(row.Key); {
-		case string(row.Key) == positionKey:
-			_, revision, err = decodePosition(row.Value)
+		case string(row.Key) == offsetKey:
+			_, revision, err = decodeOffset(row.Value)
 			ok = true
 		case k == nil:
 		case row.Value == nil:

@@ -32,11 +32,11 @@ func Redate(tx store.Txn, row *metapb.Row, now int64) (proto.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	offset, revision, err := ReadPosition(tx)
+	offset, revision, err := ReadOffset(tx)
 	if err != nil {
 		return nil, err
 	}
-	if err := putPosition(tx, offset+1, revision); err != nil {
+	if err := putOffset(tx, offset+1, revision); err != nil {
 		return nil, err
 	}
 	return m, s.delta.addToStored(tx)

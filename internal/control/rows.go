@@ -21,8 +21,8 @@ const (
 	// The control topic can lose a CONFIG that took effect in another partition, so those are kept too.
 	seenConfigsPrefix = "rn"
 
-	positionKey = "rp"
-	digestKey   = "rq"
+	offsetKey = "rp"
+	digestKey = "rq"
 	// With the append time, the next start notices if the log has a different record at that offset. The key extends
 	// that of the topic's leader epoch, so that both rows are dropped together.
 	appendTimeKey = "re\xff\xfft"
@@ -48,7 +48,7 @@ func SnapshotPrefixes() [][]byte {
 		[]byte(settingsPrefix),
 		meta.Prefix(commitlog.Control),
 		[]byte(configsPrefix),
-		[]byte(positionKey),
+		[]byte(offsetKey),
 		[]byte(digestKey),
 	}
 }
@@ -59,7 +59,7 @@ func BackupPrefixes() [][]byte {
 		[]byte(settingsPrefix),
 		[]byte(configsPrefix),
 		[]byte(seenConfigsPrefix),
-		[]byte(positionKey),
+		[]byte(offsetKey),
 		[]byte(digestKey),
 	}
 }
@@ -69,7 +69,7 @@ func BackupPrefixes() [][]byte {
 func ResetPrefixes() [][]byte {
 	return [][]byte{
 		[]byte(digestKey),
-		[]byte(positionKey),
+		[]byte(offsetKey),
 		meta.Prefix(commitlog.Control),
 		[]byte(settingsPrefix),
 	}
@@ -77,27 +77,27 @@ func ResetPrefixes() [][]byte {
 
 // ReadOffset returns the newest applied offset, which is -1 before the first record, and the revision of the settings.
 // The revision is the offset after the newest setting that had an effect.
-func ReadPosition(tx store.Txn) (offset int64, revision uint64, err error) {
-	row, err := store.Value(tx, []byte(positionKey))
+func ReadOffset(tx store.Txn) (offset int64, revision uint64, err error) {
+	row, err := store.Value(tx, []byte(offsetKey))
 	if err != nil || row == nil {
 		return -1, 0, err
 	}
-	return decodePosition(row)
+	return decodeOffset(row)
 }
 
-func decodePosition(row []byte) (offset int64, revision uint64, err error) {
-	if len(row) != positionSize {
+func decodeOffset(row []byte) (offset int64, revision uint64, err error) {
+	if len(row) != offsetRowSize {
 		return 0, 0, errRow
 	}
 	return int64(binary.BigEndian.Uint64(row)), binary.BigEndian.Uint64(row[8:]), nil
 }
 
-const positionSize = 16
+const offsetRowSize = 16
 
-func putPosition(tx store.Txn, offset int64, revision uint64) error {
+func putOffset(tx store.Txn, offset int64, revision uint64) error {
 	row := binary.BigEndian.AppendUint64(nil, uint64(offset))
 	row = binary.BigEndian.AppendUint64(row, revision)
-	return tx.Put([]byte(positionKey), row)
+	return tx.Put([]byte(offsetKey), row)
 }
 
 func putAppendTime(tx store.Txn, rec commitlog.Record) error {

@@ -23,8 +23,8 @@ func ValidateRow(row *metapb.Row, configs []*metapb.Config, newLog int) error {
 			return errors.New("it has a CONFIG that never counted")
 		}
 	}
-	if key == positionKey {
-		if len(value) != positionSize || binary.BigEndian.Uint64(value)/dsv.LogPlaces >= uint64(newLog) {
+	if key == offsetKey {
+		if len(value) != offsetRowSize || binary.BigEndian.Uint64(value)/dsv.LogPlaces >= uint64(newLog) {
 			return errors.New("it names a place in a later log, so nodes would skip records there")
 		}
 	}

@@ -119,7 +119,7 @@ func (r *Run) Apply(in Input) (Effects, error) {
 	if err != nil {
 		return Effects{}, err
 	}
-	if !Follows(m.head.GetOffset(), in.Offset) {
+	if !IsNextOffset(m.head.GetOffset(), in.Offset) {
 		return Effects{}, fmt.Errorf("%w: partition %d has %d, got %d", ErrGap, in.Partition, m.head.GetOffset(), in.Offset)
 	}
 	m.in, m.eff = in, Effects{}
@@ -138,7 +138,9 @@ func (r *Run) Apply(in Input) (Effects, error) {
 
 // IsNextOffset reports whether offset may come directly after previous: it is the next one, or the first of a rebuilt
 // log.
-func Follows(before, at int64) bool { return at == before+1 || at > before && at%dsv.LogPlaces == 0 }
+func IsNextOffset(previous, offset int64) bool {
+	return offset == previous+1 || offset > previous && offset%dsv.LogPlaces == 0
+}
 
 // machine returns the state machine of a partition, and reads its head on first use.
 func (r *Run) machine(p dsv.Partition) (*machine, error) {

@@ -53,16 +53,16 @@ func NextPiece(piece *metapb.State, want []byte) (rest []byte, ok bool) {
 
 // NewMark returns a member's MARK. after is the offset of the previous MARK, or -1 if there is none.
 func NewMark(cluster string, p dsv.Partition, node dsv.NodeID, after int64, member ed25519.PrivateKey) *metapb.Mark {
-	return &metapb.Mark{Node: string(node), After: after, Signature: proof.Sign(member, proof.Mark, cluster, placeFields(p, after)...)}
+	return &metapb.Mark{Node: string(node), After: after, Signature: proof.Sign(member, proof.Mark, cluster, offsetFields(p, after)...)}
 }
 
 // NewConfirm returns a member's CONFIRM of its snapshot as of the MARK at an offset.
-func NewConfirm(cluster string, p dsv.Partition, node dsv.NodeID, place int64, sum []byte, member ed25519.PrivateKey) *metapb.Confirm {
-	return &metapb.Confirm{Node: string(node), Place: place, Sum: sum, Signature: proof.Sign(member, proof.Confirm, cluster, append(placeFields(p, place), sum)...)}
+func NewConfirm(cluster string, p dsv.Partition, node dsv.NodeID, offset int64, sum []byte, member ed25519.PrivateKey) *metapb.Confirm {
+	return &metapb.Confirm{Node: string(node), MarkOffset: offset, Sum: sum, Signature: proof.Sign(member, proof.Confirm, cluster, append(offsetFields(p, offset), sum)...)}
 }
 
-func placeFields(p dsv.Partition, place int64) [][]byte {
-	return [][]byte{binary.BigEndian.AppendUint16(nil, uint16(p)), binary.BigEndian.AppendUint64(nil, uint64(place))}
+func offsetFields(p dsv.Partition, offset int64) [][]byte {
+	return [][]byte{binary.BigEndian.AppendUint16(nil, uint16(p)), binary.BigEndian.AppendUint64(nil, uint64(offset))}
 }
 
 // signedBy reports whether a node is a member and has signed these fields.
@@ -72,7 +72,7 @@ func (c Config) signedBy(node string, signature []byte, l proof.Label, fields []
 
 // Confirmed reports whether a member has signed a CONFIRM.
 func (c Config) Confirmed(p dsv.Partition, r *metapb.Confirm) bool {
-	return len(r.GetSum()) == sha256.Size && c.signedBy(r.GetNode(), r.GetSignature(), proof.Confirm, append(placeFields(p, r.GetPlace()), r.GetSum()))
+	return len(r.GetSum()) == sha256.Size && c.signedBy(r.GetNode(), r.GetSignature(), proof.Confirm, append(offsetFields(p, r.GetMarkOffset()), r.GetSum()))
 }
 
 // ReadCheckpoint returns the checkpoints of a partition, nil if there are none.
@@ -96,10 +96,10 @@ func (m *machine) mark(c Config, r *metapb.Mark) error {
 	if r.GetAfter() != row.GetMark() {
 		return m.void(VoidNumber)
 	}
-	if !c.signedBy(r.GetNode(), r.GetSignature(), proof.Mark, placeFields(m.p, r.GetAfter())) {
+	if !c.signedBy(r.GetNode(), r.GetSignature(), proof.Mark, offsetFields(m.p, r.GetAfter())) {
 		return m.void(VoidSignature)
 	}
-	row.Mark, row.Moved = m.in.Offset, m.in.Offset
+	row.Mark, row.ProgressOffset = m.in.Offset, m.in.Offset
 	row.Confirmed, row.Want = nil, nil
 	return m.put(checkpointKey(m.p), old, row)
 }
@@ -113,7 +113,7 @@ func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 	}
 	before := func(o *metapb.Confirmation) bool { return o.GetNode() == r.GetNode() }
 	switch {
-	case old == nil || r.GetPlace() != row.GetMark() || slices.ContainsFunc(row.GetConfirmed(), before):
+	case old == nil || r.GetMarkOffset() != row.GetMark() || slices.ContainsFunc(row.GetConfirmed(), before):
 		return m.void(VoidNumber)
 	case !c.Confirmed(m.p, r):
 		return m.void(VoidSignature)
@@ -123,7 +123,7 @@ func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 		return nil // not a holder: its CONFIRM counts only for a node that starts from this snapshot
 	}
 	row.Confirmed = append(row.Confirmed, &metapb.Confirmation{Node: r.GetNode(), Sum: r.GetSum()})
-	row.Moved = m.in.Offset
+	row.ProgressOffset = m.in.Offset
 	agree := lists.Count(row.GetConfirmed(), func(o *metapb.Confirmation) bool { return bytes.Equal(o.GetSum(), r.GetSum()) })
 	if agree >= c.Q.K && (agree > c.Q.N-c.Q.K || c.stopgap(row)) {
 		row.Want, row.Confirmed = r.GetSum(), nil
@@ -148,10 +148,10 @@ func (m *machine) state(c Config, piece *metapb.State) error {
 	if !ok {
 		return nil
 	}
-	row.Want, row.Moved = rest, m.in.Offset
+	row.Want, row.ProgressOffset = rest, m.in.Offset
 	if len(rest) == 0 {
 		if c.stopgap(row) {
-			row.Moved = 0 // so that the next checkpoint does not wait for this one
+			row.ProgressOffset = 0 // so that the next checkpoint does not wait for this one
 		} else {
 			row.Whole = row.GetMark()
 		}
@@ -167,6 +167,6 @@ func (m *machine) renewCheckpoint() error {
 	if err != nil || old == nil {
 		return err
 	}
-	row.Due, row.Confirmed, row.Want, row.Moved = true, nil, nil, 0
+	row.Due, row.Confirmed, row.Want, row.ProgressOffset = true, nil, nil, 0
 	return m.put(checkpointKey(m.p), old, row)
 }

@@ -31,8 +31,8 @@ func TestCheckpoint(t *testing.T) {
 		w.read(func(tx store.Txn) { row = must(ReadCheckpoint(tx, w.p))(t) })
 		return row
 	}
-	confirm := func(node dsv.NodeID, place int64, sum []byte) *metapb.Confirm {
-		return NewConfirm(w.cfg.ClusterID, w.p, node, place, sum, keyOf(string(node)))
+	confirm := func(node dsv.NodeID, offset int64, sum []byte) *metapb.Confirm {
+		return NewConfirm(w.cfg.ClusterID, w.p, node, offset, sum, keyOf(string(node)))
 	}
 	do := func(body any, void string) {
 		t.Helper()

@@ -89,7 +89,7 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software, Salt: c.Salt,
 		Holders: c.encodeHolders(c.Holders), NextHolders: c.encodeHolders(c.NextHolders), Removed: convert[string](c.Removed), Stolen: convert[string](c.Stolen)}
 	doc.Protected = c.Protected
-	doc.Places = lists.Map(c.Places, func(p Place) *metapb.Place { return &metapb.Place{Next: p.Next, Sum: p.Sum[:]} })
+	doc.Starts = lists.Map(c.Places, func(p Place) *metapb.LogStart { return &metapb.LogStart{Offset: p.Next, Sum: p.Sum[:]} })
 	for _, a := range c.Addresses {
 		doc.Addresses = append(doc.Addresses, &metapb.Address{Member: string(a.Member), Peer: a.Peer, Gossip: a.Gossip, Api: a.API})
 	}
@@ -247,11 +247,11 @@ func configUpTo(maxLevel uint32, document []byte, before Config) (c Config, err 
 		return c, err
 	}
 	c.Addresses = lists.Map(doc.GetAddresses(), func(a *metapb.Address) Address { return Address{dsv.NodeID(a.Member), a.Peer, a.Gossip, a.Api} })
-	for _, p := range doc.GetPlaces() {
-		if len(p.GetSum()) != sha256.Size || p.GetNext() < 1 {
+	for _, p := range doc.GetStarts() {
+		if len(p.GetSum()) != sha256.Size || p.GetOffset() < 1 {
 			return c, fmt.Errorf("%w: a place is malformed", ErrRecord)
 		}
-		c.Places = append(c.Places, Place{p.GetNext(), [sha256.Size]byte(p.GetSum())})
+		c.Places = append(c.Places, Place{p.GetOffset(), [sha256.Size]byte(p.GetSum())})
 	}
 	return c, nil
 }

@@ -81,7 +81,7 @@ func (f *Fates) addVersion(path dsv.Path, n uint64, v *metapb.VersionRow) {
 			s.moves = append(s.moves, move)
 			f.moves = append(f.moves, move)
 		}
-		if to := f.of(move.To); move.Copied() > to.arrival.Copied() {
+		if to := f.of(move.To); move.CopyOffset() > to.arrival.CopyOffset() {
 			to.arrival = move
 		}
 	case v.GetDestructionOfAll() != nil:
@@ -97,7 +97,7 @@ func (f *Fates) ArrivalAfter(path dsv.Path, offset int64) (Move, bool) {
 	if s == nil || s.arrival.row == nil {
 		return Move{}, false
 	}
-	return s.arrival, s.arrival.Copied() > offset
+	return s.arrival, s.arrival.CopyOffset() > offset
 }
 
 // moveOf returns the move that has taken a version from a name.
@@ -147,9 +147,9 @@ func (f *Fates) OnPurpose(path dsv.Path, n uint64) bool {
 // explicitly.
 func (f *Fates) Torn(offsets []int64) (torn []Move) {
 	offsetOf := func(path dsv.Path) int64 { return offsets[PartitionOf(path.NS, len(offsets))] }
-	isCopied := func(m Move) bool { return m.Copied() <= offsetOf(m.To) }
+	isCopied := func(m Move) bool { return m.CopyOffset() <= offsetOf(m.To) }
 	for _, move := range f.moves {
-		if move.Purged() > offsetOf(move.From) || isCopied(move) {
+		if move.PurgeOffset() > offsetOf(move.From) || isCopied(move) {
 			continue
 		}
 		hasLaterCopy := slices.ContainsFunc(f.route(move.From, move.Last), isCopied)

@@ -16,11 +16,11 @@ type Move struct {
 	row      *metapb.Moved
 }
 
-// Purged returns the offset of the purge, in the partition of From.
-func (m Move) Purged() int64 { return m.row.GetOffset() }
+// PurgeOffset returns the offset of the purge, in the partition of From.
+func (m Move) PurgeOffset() int64 { return m.row.GetOffset() }
 
-// Copied returns the offset from which the copy is complete, in the partition of To.
-func (m Move) Copied() int64 { return m.row.GetTo().GetOffset() }
+// CopyOffset returns the offset from which the copy is complete, in the partition of To.
+func (m Move) CopyOffset() int64 { return m.row.GetTo().GetOffset() }
 
 // First returns the Version.Number of the first version that has moved.
 func (m Move) First() uint64 { return m.row.GetPurgedTo() + 1 }
@@ -121,7 +121,7 @@ func (d Departures) LastOffset() int64 {
 	if len(d.Moves) == 0 {
 		return 0
 	}
-	return d.Moves[len(d.Moves)-1].Purged()
+	return d.Moves[len(d.Moves)-1].PurgeOffset()
 }
 
 // ReadOutgoingMoves finds the moves away from a name. It reads all versions of the name, including purged ones.

@@ -127,8 +127,8 @@ func (c Config) keepsRanks(before Config) bool {
 
 // encodeHolders encodes a table of holders, each as its index in Members.
 func (c Config) encodeHolders(table [][]dsv.NodeID) [][]byte {
-	place := func(m dsv.NodeID) byte { return byte(slices.Index(c.Members, m)) }
-	return lists.Map(table, func(holders []dsv.NodeID) []byte { return lists.Map(holders, place) })
+	indexOf := func(m dsv.NodeID) byte { return byte(slices.Index(c.Members, m)) }
+	return lists.Map(table, func(holders []dsv.NodeID) []byte { return lists.Map(holders, indexOf) })
 }
 
 func (c Config) decodeHolders(table [][]byte) (out [][]dsv.NodeID, err error) {

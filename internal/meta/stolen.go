@@ -97,7 +97,7 @@ func (t exposures) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.Se
 // shardsAt returns how many different shards an attacker has of a version that was committed at an offset. An import
 // splits the value again, so shards from before and after the import do not add up.
 func (t exposures) shardsAt(committed int64, imported metapb.Exposure) int {
-	here := lists.Count(t.thefts, func(place int64) bool { return committed < place })
+	here := lists.Count(t.thefts, func(offset int64) bool { return committed < offset })
 	switch imported {
 	case metapb.Exposure_NEAR:
 		return max(here, t.k-1)

@@ -141,7 +141,7 @@ func (c claimant) abandonIfUsed(ctx context.Context, generation int, topic contr
 	if err != nil {
 		return false, err
 	}
-	empty := !slices.ContainsFunc(spans, func(s commitlog.Span) bool { return s.End != l.First() })
+	empty := !slices.ContainsFunc(spans, func(s commitlog.Span) bool { return s.End != l.FirstOffset() })
 	inRange := generation > c.used && generation <= c.lastUsed()+Ahead
 	if empty && inRange && topic.claimants(c.conf.Operators, cfg.ClusterID) == 0 {
 		return true, nil

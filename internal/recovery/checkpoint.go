@@ -76,7 +76,7 @@ func trimmedPartitions(
 // nextOffset returns the offset of the next record of p that a store needs.
 func nextOffset(l *commitlog.Log, tx store.Txn, p dsv.Partition) (int64, error) {
 	head, err := meta.ReadHead(tx, p)
-	return max(head.Offset+1, l.First()), err
+	return max(head.Offset+1, l.FirstOffset()), err
 }
 
 // findCheckpoints finds a checkpoint for each trimmed partition, and records it in c.nextChunk and c.lastOffset. A
@@ -172,17 +172,17 @@ type checkpointSearch struct {
 
 // addConfirm counts a CONFIRM record, which may be nil. The k-th member to confirm a snapshot makes it the chosen one.
 func (s *checkpointSearch) addConfirm(conf meta.Config, confirm *metapb.Confirm) {
-	if confirm == nil || confirm.GetPlace() < s.offset || !conf.Confirmed(s.partition, confirm) {
+	if confirm == nil || confirm.GetMarkOffset() < s.offset || !conf.Confirmed(s.partition, confirm) {
 		return
 	}
-	id := checkpointID{offset: confirm.GetPlace(), sum: string(confirm.GetSum())}
+	id := checkpointID{offset: confirm.GetMarkOffset(), sum: string(confirm.GetSum())}
 	members := s.confirmers[id]
 	if members == nil {
 		members = map[string]bool{}
 		s.confirmers[id] = members
 	}
 	if !members[confirm.GetNode()] && len(members) == conf.Q.K-1 {
-		s.offset = confirm.GetPlace()
+		s.offset = confirm.GetMarkOffset()
 		s.sum = confirm.GetSum()
 		s.nextChunk = confirm.GetSum()
 		s.changes = new(meta.Diff)

@@ -109,9 +109,9 @@ func TestForgedCheckpoint(t *testing.T) {
 		now := placeOf(c, a.Store, 0).Next - 1
 		l := c.OpenLog("tool", dsv.NewIncarnation())
 		c.Must(l.Trim(ctx, 0, now))
-		confirm := func(sum []byte, place int64, nodes ...*core.Node) {
+		confirm := func(sum []byte, offset int64, nodes ...*core.Node) {
 			for _, n := range nodes {
-				c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: n.Confirm(0, place, sum)}})
+				c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: n.Confirm(0, offset, sum)}})
 			}
 		}
 		write := func(pieces []*metapb.State) {
@@ -328,7 +328,7 @@ func TestTrimmedLogMadeAnew(t *testing.T) {
 			n.Ready()
 			read(c, n, "new")
 		}
-		for now := m.First(); now <= m.First(); time.Sleep(time.Second) {
+		for now := m.FirstOffset(); now <= m.FirstOffset(); time.Sleep(time.Second) {
 			for range 30 {
 				c.AppendAs(m.Log, 0, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}})
 			}

@@ -195,7 +195,7 @@ func TestNewLogWithoutItsBeginning(t *testing.T) {
 		}
 		was, m := placeOf(c, a.Store, 0), begin(c, 0)
 		m.fill(c, a.Store)
-		c.Must(m.Trim(ctx, 0, m.First()+1))
+		c.Must(m.Trim(ctx, 0, m.FirstOffset()+1))
 		g, err := recovery.Follow(ctx, a.Store, logConfig(c), slog.New(slog.DiscardHandler))
 		if !errors.Is(err, recovery.ErrNoState) || !g.Whole || g.Number != 0 || placeOf(c, a.Store, 0) != was {
 			t.Errorf("it follows %+v: %v", g, err)
@@ -204,7 +204,7 @@ func TestNewLogWithoutItsBeginning(t *testing.T) {
 		m.fill(c, a.Store)
 		follow(c, a)
 		newest(c, 2)
-		c.Must(m.Trim(ctx, commitlog.Control, m.First()+1))
+		c.Must(m.Trim(ctx, commitlog.Control, m.FirstOffset()+1))
 		newest(c, 1)
 	})
 }

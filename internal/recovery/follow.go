@@ -147,7 +147,7 @@ func (c *catchUp) plan(ctx context.Context, cfg commitlog.Config) error {
 	trimmed := map[dsv.Partition]commitlog.Span{}
 	for i, p := range l.Partitions() {
 		span := spans[i]
-		isTrimmed := span.Begin > l.First()
+		isTrimmed := span.Begin > l.FirstOffset()
 		var start meta.Place
 		if topic.first.Places != nil {
 			start = topic.first.Places[i]

@@ -119,7 +119,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, known meta.Config) (
 	r := controlReader{
 		chain:  meta.Chain{ClusterID: cfg.ClusterID, Generation: cfg.Generation, Known: known},
 		keyID:  logKeyID(cfg.Key),
-		intact: span.Begin == l.First(), // Nodes never trim this topic, but somebody else can.
+		intact: span.Begin == l.FirstOffset(), // Nodes never trim this topic, but somebody else can.
 	}
 	err = Read(ctx, l, 2*kafkaTimeout, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		if rec.Partition != commitlog.Control {
@@ -138,7 +138,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, known meta.Config) (
 		err = fmt.Errorf("log.partitions is %d, and the cluster has %d: correct the file, and start again",
 			cfg.Partitions, topic.active.Partitions)
 	}
-	if span.Begin > l.First() { // A replaced key may have written what is left, so that must not be used to verify a snapshot.
+	if span.Begin > l.FirstOffset() { // A replaced key may have written what is left, so that must not be used to verify a snapshot.
 		topic.active = meta.Config{}
 	}
 	return topic, cmp.Or(err, r.chain.TooOld)

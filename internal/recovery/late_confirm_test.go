@@ -106,14 +106,14 @@ func TestACheckpointThatLacksVersionsIsRefused(t *testing.T) {
 				n.Stop()
 			}
 			c.Tick(0)
-			place := c.Tick(0)
+			offset := c.Tick(0)
 			for _, member := range c.Nodes[:3] {
-				c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: member.Confirm(0, place, sum)}})
+				c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: member.Confirm(0, offset, sum)}})
 			}
 			for _, piece := range pieces {
 				c.Append(0, &metapb.Record{Body: &metapb.Record_State{State: piece}})
 			}
-			c.Must(c.OpenLog("tool", dsv.NewIncarnation()).Trim(ctx, 0, place))
+			c.Must(c.OpenLog("tool", dsv.NewIncarnation()).Trim(ctx, 0, offset))
 			if _, err := recovery.Behind(ctx, n.Store, logConfig(c)); lacks != errors.Is(err, recovery.ErrNoState) || !lacks && err != nil {
 				t.Errorf("the state lacks a version: %v; %v", lacks, err)
 			}

@@ -226,7 +226,7 @@ func TestLogMadeAnewTwice(t *testing.T) {
 
 // No offset of one log is used again in another. So a node that was off while the log was rebuilt without its newest
 // records does not take what it has for newer, and nobody waits for what is lost.
-func TestPlacesOfTwoLogs(t *testing.T) {
+func TestOffsetsOfTwoLogs(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, b, b2, off := c.Nodes[0], c.Nodes[1], c.Nodes[2], c.Nodes[3]
 		write(c, "K", "old", a, b, b2, off)
@@ -356,7 +356,7 @@ func TestBackup(t *testing.T) {
 			}
 			return path, placeOf(c, n.Store, 0)
 		}
-		older, place := backup("A", "a")
+		older, offset := backup("A", "a")
 		newer, _ := backup("B", "b")
 		whole, err := os.ReadFile(newer)
 		c.Must(err)
@@ -381,8 +381,8 @@ func TestBackup(t *testing.T) {
 		}
 		c.Must(recovery.Restore(ctx, newer, st, key)) // and then the operator finds that it was the wrong one
 		c.Must(recovery.Restore(ctx, older, st, key))
-		if now := placeOf(c, st, 0); now != place {
-			t.Errorf("the store has %v, and the backup %v", now, place)
+		if now := placeOf(c, st, 0); now != offset {
+			t.Errorf("the store has %v, and the backup %v", now, offset)
 		}
 		tx, err := st.Begin(ctx, store.ReadWrite)
 		c.Must(err)

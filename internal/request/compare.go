@@ -124,8 +124,8 @@ func (w *Write) NeedsLog() bool {
 }
 
 // UnchangedResult returns the result of an unchanged write that does not need the log. version is a public number.
-func (w *Write) LeftOut(version uint64, pos dsv.Position) []dsv.Written {
-	return []dsv.Written{{Namespace: w.NS.String(), Key: w.Ops[0].Key.String(), Version: version, Unchanged: true, Position: pos}}
+func (w *Write) LeftOut(version uint64, position dsv.Position) []dsv.Written {
+	return []dsv.Written{{Namespace: w.NS.String(), Key: w.Ops[0].Key.String(), Version: version, Unchanged: true, Position: position}}
 }
 
 // AsKeep returns the KEEP transaction for an unchanged write that needs the log. It stores only its result, and no new version.

@@ -12,7 +12,7 @@ import (
 )
 
 // Results returns the results of a transaction's writes. If ns is set, they also name their secrets and the operation.
-func Results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) []dsv.Written {
+func Results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, position dsv.Position) []dsv.Written {
 	out := make([]dsv.Written, len(st.Results))
 	for i, r := range st.Results {
 		out[i] = dsv.Written{
@@ -23,7 +23,7 @@ func Results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) 
 			ValidFrom:       dsv.TimeOf(r.ValidFromUs),
 			PreviousValidTo: dsv.TimeOf(r.ValidToUs),
 			Unchanged:       r.Unchanged,
-			Position:        pos,
+			Position:        position,
 		}
 		if !ns.IsZero() {
 			out[i].Namespace = ns.String()

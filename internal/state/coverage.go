@@ -135,7 +135,7 @@ func CoverageOfAll(tx store.Txn, partitions int) (list []Coverage, err error) {
 	for p := range dsv.Partition(partitions) {
 		err := meta.EachMove(tx, p, func(move meta.Move) {
 			if to := meta.PartitionOf(move.To.NS, partitions); to != p {
-				list[to].Needed = max(list[to].Needed, move.Copied())
+				list[to].Needed = max(list[to].Needed, move.CopyOffset())
 			}
 		})
 		if err != nil {

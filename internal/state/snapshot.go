@@ -69,7 +69,7 @@ func Place(tx store.Txn, p dsv.Partition) (meta.Place, error) {
 
 func appliedOffset(tx store.Txn, p dsv.Partition) (int64, error) {
 	if p == commitlog.Control {
-		offset, _, err := control.ReadPosition(tx)
+		offset, _, err := control.ReadOffset(tx)
 		return offset, err
 	}
 	head, err := meta.ReadHead(tx, p)

@@ -1141,7 +1141,7 @@ type Info struct {
 	Shards           int64                  `protobuf:"varint,1,opt,name=shards,proto3" json:"shards,omitempty"`
 	Holes            int64                  `protobuf:"varint,2,opt,name=holes,proto3" json:"holes,omitempty"`
 	Staged           int64                  `protobuf:"varint,3,opt,name=staged,proto3" json:"staged,omitempty"`
-	Position         int64                  `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`                                           // records applied, over all partitions
+	Applied          int64                  `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`                                           // records applied, over all partitions
 	Settings         uint64                 `protobuf:"varint,5,opt,name=settings,proto3" json:"settings,omitempty"`                                           // revision of the settings that the node knows
 	KeyAtRisk        bool                   `protobuf:"varint,6,opt,name=key_at_risk,json=keyAtRisk,proto3" json:"key_at_risk,omitempty"`                      // see dsv.KeyAtRisk
 	DiskFree         int64                  `protobuf:"varint,7,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`                           // bytes
@@ -1149,7 +1149,7 @@ type Info struct {
 	StaleKeepers     bool                   `protobuf:"varint,9,opt,name=stale_keepers,json=staleKeepers,proto3" json:"stale_keepers,omitempty"`               // see dsv.MemberStatus
 	Whole            bool                   `protobuf:"varint,10,opt,name=whole,proto3" json:"whole,omitempty"`                                                // see dsv.MemberStatus
 	HolderChanges    []*HolderChanges       `protobuf:"bytes,11,rep,name=owners,proto3" json:"owners,omitempty"`                                               // of each partition
-	Positions        []*Position            `protobuf:"bytes,12,rep,name=positions,proto3" json:"positions,omitempty"`                                         // of each partition, then of the control topic
+	Partitions       []*PartitionStatus     `protobuf:"bytes,12,rep,name=positions,proto3" json:"positions,omitempty"`                                         // of each partition, then of the control topic
 	Changes          [][]byte               `protobuf:"bytes,13,rep,name=changes,proto3" json:"changes,omitempty"`                                             // ignored; it stays, since 0.4 sends more of them than Unmarshal allows of unknown fields
 	Level            uint32                 `protobuf:"varint,14,opt,name=level,proto3" json:"level,omitempty"`                                                // of records that the node understands, see package meta
 	SettingsStopped  bool                   `protobuf:"varint,15,opt,name=settings_stopped,json=settingsStopped,proto3" json:"settings_stopped,omitempty"`     // the node reads no more of them: that part of the log is damaged
@@ -1235,9 +1235,9 @@ func (x *Info) GetStaged() int64 {
 	return 0
 }
 
-func (x *Info) GetPosition() int64 {
+func (x *Info) GetApplied() int64 {
 	if x != nil {
-		return x.Position
+		return x.Applied
 	}
 	return 0
 }
@@ -1291,9 +1291,9 @@ func (x *Info) GetHolderChanges() []*HolderChanges {
 	return nil
 }
 
-func (x *Info) GetPositions() []*Position {
+func (x *Info) GetPartitions() []*PartitionStatus {
 	if x != nil {
-		return x.Positions
+		return x.Partitions
 	}
 	return nil
 }
@@ -1508,9 +1508,9 @@ func (x *Info) GetOutage() uint32 {
 	return 0
 }
 
-// Position is how far a node has applied a partition, and the digest of its
+// PartitionStatus is how far a node has applied a partition, and the digest of its
 // state at an earlier offset.
-type Position struct {
+type PartitionStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
@@ -1523,20 +1523,20 @@ type Position struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Position) Reset() {
-	*x = Position{}
+func (x *PartitionStatus) Reset() {
+	*x = PartitionStatus{}
 	mi := &file_wire_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Position) String() string {
+func (x *PartitionStatus) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Position) ProtoMessage() {}
+func (*PartitionStatus) ProtoMessage() {}
 
-func (x *Position) ProtoReflect() protoreflect.Message {
+func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1549,53 +1549,53 @@ func (x *Position) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use Position.ProtoReflect.Descriptor instead.
-func (*Position) Descriptor() ([]byte, []int) {
+func (*PartitionStatus) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{18}
 }
 
-func (x *Position) GetPartition() uint32 {
+func (x *PartitionStatus) GetPartition() uint32 {
 	if x != nil {
 		return x.Partition
 	}
 	return 0
 }
 
-func (x *Position) GetOffset() int64 {
+func (x *PartitionStatus) GetOffset() int64 {
 	if x != nil {
 		return x.Offset
 	}
 	return 0
 }
 
-func (x *Position) GetDigestOffset() int64 {
+func (x *PartitionStatus) GetDigestOffset() int64 {
 	if x != nil {
 		return x.DigestOffset
 	}
 	return 0
 }
 
-func (x *Position) GetDigest() []byte {
+func (x *PartitionStatus) GetDigest() []byte {
 	if x != nil {
 		return x.Digest
 	}
 	return nil
 }
 
-func (x *Position) GetLost() bool {
+func (x *PartitionStatus) GetLost() bool {
 	if x != nil {
 		return x.Lost
 	}
 	return false
 }
 
-func (x *Position) GetHeadDigest() []byte {
+func (x *PartitionStatus) GetHeadDigest() []byte {
 	if x != nil {
 		return x.HeadDigest
 	}
 	return nil
 }
 
-func (x *Position) GetReadsKafka() bool {
+func (x *PartitionStatus) GetReadsKafka() bool {
 	if x != nil {
 		return x.ReadsKafka
 	}
@@ -3322,46 +3322,46 @@ func file_wire_proto_rawDescGZIP() []byte {
 
 var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_wire_proto_goTypes = []any{
-	(*Hello)(nil),         // 0: dsv.wire.v1.Hello
-	(*StoreProof)(nil),    // 1: dsv.wire.v1.StoreProof
-	(*Proof)(nil),         // 2: dsv.wire.v1.Proof
-	(*Stage)(nil),         // 3: dsv.wire.v1.Stage
-	(*StageGroup)(nil),    // 4: dsv.wire.v1.StageGroup
-	(*StagedGroup)(nil),   // 5: dsv.wire.v1.StagedGroup
-	(*Revoke)(nil),        // 6: dsv.wire.v1.Revoke
-	(*Fetch)(nil),         // 7: dsv.wire.v1.Fetch
-	(*FetchBatch)(nil),    // 8: dsv.wire.v1.FetchBatch
-	(*Wanted)(nil),        // 9: dsv.wire.v1.Wanted
-	(*Answer)(nil),        // 10: dsv.wire.v1.Answer
-	(*Effect)(nil),        // 11: dsv.wire.v1.Effect
-	(*Lost)(nil),          // 12: dsv.wire.v1.Lost
-	(*Help)(nil),          // 13: dsv.wire.v1.Help
-	(*Helper)(nil),        // 14: dsv.wire.v1.Helper
-	(*Parts)(nil),         // 15: dsv.wire.v1.Parts
-	(*Part)(nil),          // 16: dsv.wire.v1.Part
-	(*Info)(nil),          // 17: dsv.wire.v1.Info
-	(*Position)(nil),      // 18: dsv.wire.v1.Position
-	(*Pull)(nil),          // 19: dsv.wire.v1.Pull
-	(*PullRange)(nil),     // 20: dsv.wire.v1.PullRange
-	(*Pulled)(nil),        // 21: dsv.wire.v1.Pulled
-	(*PulledRange)(nil),   // 22: dsv.wire.v1.PulledRange
-	(*LogRecord)(nil),     // 23: dsv.wire.v1.LogRecord
-	(*HolderChanges)(nil), // 24: dsv.wire.v1.Owners
-	(*Endorse)(nil),       // 25: dsv.wire.v1.Endorse
-	(*Endorsement)(nil),   // 26: dsv.wire.v1.Endorsement
-	(*Renew)(nil),         // 27: dsv.wire.v1.Renew
-	(*Note)(nil),          // 28: dsv.wire.v1.Note
-	(*Notes)(nil),         // 29: dsv.wire.v1.Notes
-	(*NoteCursor)(nil),    // 30: dsv.wire.v1.NoteCursor
-	(*NoteList)(nil),      // 31: dsv.wire.v1.NoteList
-	(*Renewed)(nil),       // 32: dsv.wire.v1.Renewed
-	(*Audit)(nil),         // 33: dsv.wire.v1.Audit
-	(*Error)(nil),         // 34: dsv.wire.v1.Error
-	(*State)(nil),         // 35: dsv.wire.v1.State
-	(*Progress)(nil),      // 36: dsv.wire.v1.Progress
-	(*StagedRow)(nil),     // 37: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),      // 38: dsv.wire.v1.StagedOp
-	(*HoleRow)(nil),       // 39: dsv.wire.v1.HoleRow
+	(*Hello)(nil),           // 0: dsv.wire.v1.Hello
+	(*StoreProof)(nil),      // 1: dsv.wire.v1.StoreProof
+	(*Proof)(nil),           // 2: dsv.wire.v1.Proof
+	(*Stage)(nil),           // 3: dsv.wire.v1.Stage
+	(*StageGroup)(nil),      // 4: dsv.wire.v1.StageGroup
+	(*StagedGroup)(nil),     // 5: dsv.wire.v1.StagedGroup
+	(*Revoke)(nil),          // 6: dsv.wire.v1.Revoke
+	(*Fetch)(nil),           // 7: dsv.wire.v1.Fetch
+	(*FetchBatch)(nil),      // 8: dsv.wire.v1.FetchBatch
+	(*Wanted)(nil),          // 9: dsv.wire.v1.Wanted
+	(*Answer)(nil),          // 10: dsv.wire.v1.Answer
+	(*Effect)(nil),          // 11: dsv.wire.v1.Effect
+	(*Lost)(nil),            // 12: dsv.wire.v1.Lost
+	(*Help)(nil),            // 13: dsv.wire.v1.Help
+	(*Helper)(nil),          // 14: dsv.wire.v1.Helper
+	(*Parts)(nil),           // 15: dsv.wire.v1.Parts
+	(*Part)(nil),            // 16: dsv.wire.v1.Part
+	(*Info)(nil),            // 17: dsv.wire.v1.Info
+	(*PartitionStatus)(nil), // 18: dsv.wire.v1.Position
+	(*Pull)(nil),            // 19: dsv.wire.v1.Pull
+	(*PullRange)(nil),       // 20: dsv.wire.v1.PullRange
+	(*Pulled)(nil),          // 21: dsv.wire.v1.Pulled
+	(*PulledRange)(nil),     // 22: dsv.wire.v1.PulledRange
+	(*LogRecord)(nil),       // 23: dsv.wire.v1.LogRecord
+	(*HolderChanges)(nil),   // 24: dsv.wire.v1.Owners
+	(*Endorse)(nil),         // 25: dsv.wire.v1.Endorse
+	(*Endorsement)(nil),     // 26: dsv.wire.v1.Endorsement
+	(*Renew)(nil),           // 27: dsv.wire.v1.Renew
+	(*Note)(nil),            // 28: dsv.wire.v1.Note
+	(*Notes)(nil),           // 29: dsv.wire.v1.Notes
+	(*NoteCursor)(nil),      // 30: dsv.wire.v1.NoteCursor
+	(*NoteList)(nil),        // 31: dsv.wire.v1.NoteList
+	(*Renewed)(nil),         // 32: dsv.wire.v1.Renewed
+	(*Audit)(nil),           // 33: dsv.wire.v1.Audit
+	(*Error)(nil),           // 34: dsv.wire.v1.Error
+	(*State)(nil),           // 35: dsv.wire.v1.State
+	(*Progress)(nil),        // 36: dsv.wire.v1.Progress
+	(*StagedRow)(nil),       // 37: dsv.wire.v1.StagedRow
+	(*StagedOp)(nil),        // 38: dsv.wire.v1.StagedOp
+	(*HoleRow)(nil),         // 39: dsv.wire.v1.HoleRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof

@@ -69,7 +69,7 @@ func TestFarApart(t *testing.T) {
 		rep := w.nodes[0].replica()
 		p := rep.Partitions.PartitionOf(path.NS)
 		w.eventually(10*time.Minute, func() error {
-			if _, err := rep.Appender.Barrier(ctx, p); err != nil || rep.Log.LastBegin(p) == rep.Log.First() {
+			if _, err := rep.Appender.Barrier(ctx, p); err != nil || rep.Log.LastBegin(p) == rep.Log.FirstOffset() {
 				return fmt.Errorf("the log is not trimmed: %w", err)
 			}
 			return nil

@@ -135,7 +135,7 @@ func (r *run) checkEnd() {
 		return nil
 	})
 	for p := range dsv.Partition(r.partitions) {
-		if rep := r.nodes[0].replica(); rep.Log.LastBegin(p) > rep.Log.First() {
+		if rep := r.nodes[0].replica(); rep.Log.LastBegin(p) > rep.Log.FirstOffset() {
 			r.done.add("(partition is trimmed at the end)")
 		}
 		for i, v := range r.versions(r.nodes[0].replica(), p) {
@@ -204,7 +204,7 @@ func (r *run) checkShards(v meta.Version) {
 func (r *run) places() (all string) {
 	for _, s := range r.nodes {
 		if rep := s.replica(); rep != nil {
-			for _, at := range rep.Sync.Positions() {
+			for _, at := range rep.Sync.PartitionStatuses() {
 				all += fmt.Sprintf(" %d:%.2x", at.Offset, at.HeadDigest)
 			}
 			all += fmt.Sprintf(" (%s)", s.id)

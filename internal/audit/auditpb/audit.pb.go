@@ -444,8 +444,8 @@ func (x *Filter) GetUntil() int64 {
 	return 0
 }
 
-// Place orders the records of all nodes.
-type Place struct {
+// SortKey orders the records of all nodes.
+type SortKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
@@ -454,20 +454,20 @@ type Place struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Place) Reset() {
-	*x = Place{}
+func (x *SortKey) Reset() {
+	*x = SortKey{}
 	mi := &file_audit_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Place) String() string {
+func (x *SortKey) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Place) ProtoMessage() {}
+func (*SortKey) ProtoMessage() {}
 
-func (x *Place) ProtoReflect() protoreflect.Message {
+func (x *SortKey) ProtoReflect() protoreflect.Message {
 	mi := &file_audit_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -480,25 +480,25 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
-func (*Place) Descriptor() ([]byte, []int) {
+func (*SortKey) Descriptor() ([]byte, []int) {
 	return file_audit_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *Place) GetTime() int64 {
+func (x *SortKey) GetTime() int64 {
 	if x != nil {
 		return x.Time
 	}
 	return 0
 }
 
-func (x *Place) GetNode() string {
+func (x *SortKey) GetNode() string {
 	if x != nil {
 		return x.Node
 	}
 	return ""
 }
 
-func (x *Place) GetSequence() uint64 {
+func (x *SortKey) GetSequence() uint64 {
 	if x != nil {
 		return x.Sequence
 	}
@@ -827,7 +827,7 @@ func (*Request_Part) isRequest_Question() {}
 type Newest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Filter        *Filter                `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
-	Before        *Place                 `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
+	Before        *SortKey               `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
 	Limit         uint32                 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -870,7 +870,7 @@ func (x *Newest) GetFilter() *Filter {
 	return nil
 }
 
-func (x *Newest) GetBefore() *Place {
+func (x *Newest) GetBefore() *SortKey {
 	if x != nil {
 		return x.Before
 	}
@@ -1633,7 +1633,7 @@ type Response struct {
 	Damaged       bool                   `protobuf:"varint,3,opt,name=damaged,proto3" json:"damaged,omitempty"`                             // some records could not be read
 	Records       []*Record              `protobuf:"bytes,4,rep,name=records,proto3" json:"records,omitempty"`                              // Newest, Related, Export; for Sum, one for each tally
 	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`                                   // Related, Export: not all records fit
-	Horizon       *Place                 `protobuf:"bytes,6,opt,name=horizon,proto3" json:"horizon,omitempty"`                              // Newest: there may be more records before it
+	Horizon       *SortKey               `protobuf:"bytes,6,opt,name=horizon,proto3" json:"horizon,omitempty"`                              // Newest: there may be more records before it
 	Resume        uint64                 `protobuf:"varint,7,opt,name=resume,proto3" json:"resume,omitempty"`                               // Sum, Check: the next value of from; 0 at the end
 	Bookmark      *Bookmark              `protobuf:"bytes,8,opt,name=bookmark,proto3" json:"bookmark,omitempty"`                            // Export
 	Problems      []*Problem             `protobuf:"bytes,9,rep,name=problems,proto3" json:"problems,omitempty"`                            // Export, Check
@@ -1711,7 +1711,7 @@ func (x *Response) GetMore() bool {
 	return false
 }
 
-func (x *Response) GetHorizon() *Place {
+func (x *Response) GetHorizon() *SortKey {
 	if x != nil {
 		return x.Horizon
 	}
@@ -2003,7 +2003,7 @@ var file_audit_proto_goTypes = []any{
 	(*Head)(nil),      // 1: dsv.audit.v1.Head
 	(*Heads)(nil),     // 2: dsv.audit.v1.Heads
 	(*Filter)(nil),    // 3: dsv.audit.v1.Filter
-	(*Place)(nil),     // 4: dsv.audit.v1.Place
+	(*SortKey)(nil),   // 4: dsv.audit.v1.Place
 	(*Bookmark)(nil),  // 5: dsv.audit.v1.Bookmark
 	(*Cursor)(nil),    // 6: dsv.audit.v1.Cursor
 	(*Request)(nil),   // 7: dsv.audit.v1.Request

@@ -20,9 +20,9 @@ const pageTime = 2 * time.Second
 // listed when the walk passes that. So no event is on two pages, wherever its other records are in the order. A page
 // covers the time through which it has walked.
 func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, limit int) (dsv.AuditEvents, error) {
-	var place *auditpb.Place
+	var place *auditpb.SortKey
 	if after != "" {
-		place = new(auditpb.Place)
+		place = new(auditpb.SortKey)
 		if err := decodeCursor(after, place); err != nil {
 			return dsv.AuditEvents{}, err
 		}
@@ -65,10 +65,10 @@ func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, lim
 // newest returns the records between a horizon and before, the newest first. The horizon is the sort key down to which
 // the result is complete, or nil if no older records exist.
 func (q *Query) newest(
-	ctx context.Context, filters []*auditpb.Filter, before *auditpb.Place, limit int,
-) (records []record, horizon *auditpb.Place) {
-	isBefore := func(p *auditpb.Place) bool { return before == nil || audit.ComparePlaces(p, before) < 0 }
-	beyond := func(p *auditpb.Place) bool { return horizon != nil && audit.ComparePlaces(p, horizon) < 0 }
+	ctx context.Context, filters []*auditpb.Filter, before *auditpb.SortKey, limit int,
+) (records []record, horizon *auditpb.SortKey) {
+	isBefore := func(p *auditpb.SortKey) bool { return before == nil || audit.ComparePlaces(p, before) < 0 }
+	beyond := func(p *auditpb.SortKey) bool { return horizon != nil && audit.ComparePlaces(p, horizon) < 0 }
 	for _, filter := range filters {
 		// A member can have two records of a read: as its gateway, and as a holder.
 		question := &auditpb.Newest{Filter: filter, Before: before, Limit: uint32(2 * limit)}

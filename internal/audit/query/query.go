@@ -163,9 +163,9 @@ type record struct {
 
 func (s *source) record(r *auditpb.Record) record { return record{r, s.name.Node, s.name.ID} }
 
-func (r record) place() *auditpb.Place  { return audit.PlaceOf(r.node, r.Record) }
-func (r record) subject() audit.Subject { return audit.SubjectOf(r.node, r.Record) }
-func (r record) ofHolder() bool         { return r.GivenTo != "" }
+func (r record) place() *auditpb.SortKey { return audit.PlaceOf(r.node, r.Record) }
+func (r record) subject() audit.Subject  { return audit.SubjectOf(r.node, r.Record) }
+func (r record) ofHolder() bool          { return r.GivenTo != "" }
 
 // version returns the number and the state of the version that a record is about.
 func (q *Query) version(r *auditpb.Record) (number uint64, state string) {

@@ -29,8 +29,8 @@ type Edit struct {
 	read    []dsv.Reference // of old, with the versions of the last layer
 	opened  []string        // names whose values were shown
 
-	position dsv.Position             // at which read was taken
-	since    map[dsv.Key]dsv.Position // for each edited secret: that offset, or the offset of its last conflict
+	offset dsv.Position             // at which read was taken
+	since  map[dsv.Key]dsv.Position // for each edited secret: that offset, or the offset of its last conflict
 }
 
 // Edit reads the secrets of a file that is to be edited.
@@ -45,7 +45,7 @@ func (p *Planner) Edit(ctx context.Context, c *client.Client, e *resolve.File) (
 			got.References[i].Version = 0
 		}
 	}
-	ed := &Edit{planner: *p, c: c, old: e, read: got.References, position: got.Position, since: map[dsv.Key]dsv.Position{}}
+	ed := &Edit{planner: *p, c: c, old: e, read: got.References, offset: got.Position, since: map[dsv.Key]dsv.Position{}}
 	ed.planner.Deliberate = func(string) bool { return true } // The values come from the user's editor.
 	ed.Text, ed.opened = e.Parsed.Opened(e.Lookup)
 	return ed, nil
@@ -208,7 +208,7 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 			faults = append(faults, f)
 		case own != nil && own.Version > 0:
 			op.Kind, op.IfVersion = dsv.OpUpdate, &own.Version
-			ed.since[st.Key] = cmp.Or(ed.since[st.Key], ed.position)
+			ed.since[st.Key] = cmp.Or(ed.since[st.Key], ed.offset)
 			fallthrough
 		case own != nil && ed.old.Home(st.Key) != ed.old.NS:
 			if op.JSON, err = ed.keepsMark(ctx, op); err != nil {

@@ -28,9 +28,9 @@ var forwarded = map[string]route{"GET /v1/": passOn, "POST /v1/ns/{ns}/batch": p
 type route func(c *client.Client, r *http.Request, body []byte) (answer, error)
 
 type answer struct {
-	status   int
-	body     []byte
-	position dsv.Position
+	status int
+	body   []byte
+	offset dsv.Position
 }
 
 var (
@@ -127,8 +127,8 @@ func (rl *Relay) forward(w http.ResponseWriter, r *http.Request, ask route) {
 		return
 	}
 	defer clear(got.body)
-	if got.position != (dsv.Position{}) { // The console's writes depend on it.
-		w.Header().Set("DSV-Position", got.position.String())
+	if got.offset != (dsv.Position{}) { // The console's writes depend on it.
+		w.Header().Set("DSV-Position", got.offset.String())
 	}
 	send(w, got.status, got.body)
 }
@@ -140,7 +140,7 @@ func passOn(c *client.Client, r *http.Request, body []byte) (got answer, err err
 		Path:           r.URL.RequestURI(),
 		Body:           body,
 		IdempotencyKey: r.Header.Get("Idempotency-Key"),
-		Position:       &got.position,
+		Position:       &got.offset,
 	})
 	return got, err
 }

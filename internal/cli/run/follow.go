@@ -39,10 +39,10 @@ type Follower[T any] struct {
 // Start watches the namespaces, and sends each result of Read that differs from the previous one.
 // It runs until stop is called, even after ctx is done, because a program may outlive Ctrl-C.
 func (f *Follower[T]) Start(ctx context.Context, c *client.Client, spaces []dsv.Namespace) (_ <-chan T, stop func(), _ error) {
-	positions := map[dsv.Namespace]*dsv.Changes{}
+	offsets := map[dsv.Namespace]*dsv.Changes{}
 	isAway := f.Fallback.InUse()
 	for _, ns := range spaces {
-		positions[ns] = nil
+		offsets[ns] = nil
 		if isAway {
 			continue
 		}
@@ -56,7 +56,7 @@ func (f *Follower[T]) Start(ctx context.Context, c *client.Client, spaces []dsv.
 		if err != nil {
 			return nil, nil, err
 		}
-		positions[ns] = &got
+		offsets[ns] = &got
 	}
 	covered := newCoverage(c, f.Secrets)
 	if !isAway {
@@ -69,7 +69,7 @@ func (f *Follower[T]) Start(ctx context.Context, c *client.Client, spaces []dsv.
 	due <- nil // Something may have changed since it was read.
 	changes := make(chan T)
 	var running sync.WaitGroup
-	for ns, from := range positions {
+	for ns, from := range offsets {
 		running.Go(func() { watchNamespace(ctx, c, ns, from, due) })
 	}
 	running.Go(func() { f.follow(ctx, covered, due, changes) })

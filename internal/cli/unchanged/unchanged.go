@@ -34,8 +34,8 @@ func Write(since dsv.Position, o client.WriteOptions, write func(*client.WriteOp
 func Batch(since map[dsv.Key]dsv.Position, ops []dsv.Op, write func([]dsv.Op) error) error {
 	conditional := slices.Clone(ops)
 	for i, op := range ops {
-		if position := since[op.Key]; position != (dsv.Position{}) {
-			conditional[i].IfUnchangedSince = position.String()
+		if offset := since[op.Key]; offset != (dsv.Position{}) {
+			conditional[i].IfUnchangedSince = offset.String()
 		}
 	}
 	err := write(conditional)
@@ -51,21 +51,21 @@ func mayBeTooOld(err error) bool { return dsv.KindOf(err) == dsv.KindInvalid }
 
 // CurrentOffset returns the current offset for a secret, without reading its value.
 // It tries a request for each of the verbs list, read and history, and returns zero for a caller who has none of them.
-func Now(ctx context.Context, c *client.Client, p dsv.Path) (dsv.Position, error) {
+func CurrentOffset(ctx context.Context, c *client.Client, p dsv.Path) (dsv.Position, error) {
 	names, err := c.List(ctx, p.NS, &dsv.ListOptions{Prefix: p.Key.String(), Limit: 1})
-	position := names.Position
+	offset := names.Position
 	if dsv.KindOf(err) == dsv.KindDenied {
 		var limits dsv.NamespaceLimits
 		limits, err = c.Limits(ctx, p.NS, nil)
-		position = limits.Position
+		offset = limits.Position
 	}
 	if dsv.KindOf(err) == dsv.KindDenied {
 		var metadata dsv.Metadata
 		metadata, err = c.Metadata(ctx, p, nil)
-		position = metadata.Position
+		offset = metadata.Position
 	}
 	if kind := dsv.KindOf(err); kind == dsv.KindDenied || kind == dsv.KindNotFound {
 		return dsv.Position{}, nil
 	}
-	return position, err
+	return offset, err
 }

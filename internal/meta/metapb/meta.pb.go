@@ -547,7 +547,7 @@ func (x *Mark) GetSignature() []byte {
 type Confirm struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Place         int64                  `protobuf:"varint,2,opt,name=place,proto3" json:"place,omitempty"`        // of the MARK
+	MarkOffset    int64                  `protobuf:"varint,2,opt,name=place,proto3" json:"place,omitempty"`        // of the MARK
 	Sum           []byte                 `protobuf:"bytes,3,opt,name=sum,proto3" json:"sum,omitempty"`             // of the first piece of that state
 	Signature     []byte                 `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"` // by the member's key; see package proof
 	unknownFields protoimpl.UnknownFields
@@ -591,9 +591,9 @@ func (x *Confirm) GetNode() string {
 	return ""
 }
 
-func (x *Confirm) GetPlace() int64 {
+func (x *Confirm) GetMarkOffset() int64 {
 	if x != nil {
-		return x.Place
+		return x.MarkOffset
 	}
 	return 0
 }
@@ -2301,7 +2301,7 @@ type ConfigDocument struct {
 	W             uint32                 `protobuf:"varint,8,opt,name=w,proto3" json:"w,omitempty"`
 	Partitions    uint32                 `protobuf:"varint,9,opt,name=partitions,proto3" json:"partitions,omitempty"`
 	Generation    uint32                 `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"` // of the log: 0 is the first
-	Places        []*Place               `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"`          // where it begins, per partition and behind them the control topic; none in the first
+	Starts        []*LogStart            `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"`          // where it begins, per partition and behind them the control topic; none in the first
 	Closed        bool                   `protobuf:"varint,12,opt,name=closed,proto3" json:"closed,omitempty"`         // the log ends here: what stands behind this record says nothing
 	Holders       [][]byte               `protobuf:"bytes,13,rep,name=owners,proto3" json:"owners,omitempty"`          // per partition: who holds its shards, by rank; a byte for each, its place in members
 	NextHolders   [][]byte               `protobuf:"bytes,14,rep,name=next,proto3" json:"next,omitempty"`              // the same once everybody has the shards that he is to take over; none if nobody is
@@ -2416,9 +2416,9 @@ func (x *ConfigDocument) GetGeneration() uint32 {
 	return 0
 }
 
-func (x *ConfigDocument) GetPlaces() []*Place {
+func (x *ConfigDocument) GetStarts() []*LogStart {
 	if x != nil {
-		return x.Places
+		return x.Starts
 	}
 	return nil
 }
@@ -2563,28 +2563,28 @@ func (x *Address) GetApi() string {
 }
 
 // The state of a partition at which a log made anew goes on.
-type Place struct {
+type LogStart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Next          int64                  `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"` // the place of the log's first record
+	Offset        int64                  `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"` // the place of the log's first record
 	Sum           []byte                 `protobuf:"bytes,2,opt,name=sum,proto3" json:"sum,omitempty"`    // SHA-256 of the state before it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Place) Reset() {
-	*x = Place{}
+func (x *LogStart) Reset() {
+	*x = LogStart{}
 	mi := &file_meta_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Place) String() string {
+func (x *LogStart) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Place) ProtoMessage() {}
+func (*LogStart) ProtoMessage() {}
 
-func (x *Place) ProtoReflect() protoreflect.Message {
+func (x *LogStart) ProtoReflect() protoreflect.Message {
 	mi := &file_meta_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2597,18 +2597,18 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
-func (*Place) Descriptor() ([]byte, []int) {
+func (*LogStart) Descriptor() ([]byte, []int) {
 	return file_meta_proto_rawDescGZIP(), []int{27}
 }
 
-func (x *Place) GetNext() int64 {
+func (x *LogStart) GetOffset() int64 {
 	if x != nil {
-		return x.Next
+		return x.Offset
 	}
 	return 0
 }
 
-func (x *Place) GetSum() []byte {
+func (x *LogStart) GetSum() []byte {
 	if x != nil {
 		return x.Sum
 	}
@@ -3166,16 +3166,16 @@ func (x *StoreEntry) GetMemberSignature() []byte {
 
 // The checkpoints of the partition. There is no row before the first MARK.
 type CheckpointRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mark          int64                  `protobuf:"varint,1,opt,name=mark,proto3" json:"mark,omitempty"`                         // place of the newest MARK
-	Moved         int64                  `protobuf:"varint,3,opt,name=moved,proto3" json:"moved,omitempty"`                       // place of the last record that brought its state further, 0 if it is given up
-	Confirmed     []*Confirmation        `protobuf:"bytes,4,rep,name=confirmed,proto3" json:"confirmed,omitempty"`                // by members, of that state; none once enough agree
-	Want          []byte                 `protobuf:"bytes,5,opt,name=want,proto3" json:"want,omitempty"`                          // sum of the piece of that state that comes next; none before enough agree, and when it is whole
-	Whole         int64                  `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`                       // place of the newest MARK whose state is whole in the log, -1 if there is none: nobody needs what stands before it
-	WholeEnd      int64                  `protobuf:"varint,8,opt,name=whole_end,json=wholeEnd,proto3" json:"whole_end,omitempty"` // place of the last piece of that state, or of a stopgap after it
-	Due           bool                   `protobuf:"varint,9,opt,name=due,proto3" json:"due,omitempty"`                           // members or their keys have changed since, so too few of those that have confirmed it may count
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Mark           int64                  `protobuf:"varint,1,opt,name=mark,proto3" json:"mark,omitempty"`                         // place of the newest MARK
+	ProgressOffset int64                  `protobuf:"varint,3,opt,name=moved,proto3" json:"moved,omitempty"`                       // place of the last record that brought its state further, 0 if it is given up
+	Confirmed      []*Confirmation        `protobuf:"bytes,4,rep,name=confirmed,proto3" json:"confirmed,omitempty"`                // by members, of that state; none once enough agree
+	Want           []byte                 `protobuf:"bytes,5,opt,name=want,proto3" json:"want,omitempty"`                          // sum of the piece of that state that comes next; none before enough agree, and when it is whole
+	Whole          int64                  `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`                       // place of the newest MARK whose state is whole in the log, -1 if there is none: nobody needs what stands before it
+	WholeEnd       int64                  `protobuf:"varint,8,opt,name=whole_end,json=wholeEnd,proto3" json:"whole_end,omitempty"` // place of the last piece of that state, or of a stopgap after it
+	Due            bool                   `protobuf:"varint,9,opt,name=due,proto3" json:"due,omitempty"`                           // members or their keys have changed since, so too few of those that have confirmed it may count
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CheckpointRow) Reset() {
@@ -3215,9 +3215,9 @@ func (x *CheckpointRow) GetMark() int64 {
 	return 0
 }
 
-func (x *CheckpointRow) GetMoved() int64 {
+func (x *CheckpointRow) GetProgressOffset() int64 {
 	if x != nil {
-		return x.Moved
+		return x.ProgressOffset
 	}
 	return 0
 }
@@ -4778,7 +4778,7 @@ var file_meta_proto_goTypes = []any{
 	(*Config)(nil),         // 27: dsv.meta.v1.Config
 	(*ConfigDocument)(nil), // 28: dsv.meta.v1.ConfigDocument
 	(*Address)(nil),        // 29: dsv.meta.v1.Address
-	(*Place)(nil),          // 30: dsv.meta.v1.Place
+	(*LogStart)(nil),       // 30: dsv.meta.v1.Place
 	(*Setting)(nil),        // 31: dsv.meta.v1.Setting
 	(*Token)(nil),          // 32: dsv.meta.v1.Token
 	(*HeadRow)(nil),        // 33: dsv.meta.v1.HeadRow

@@ -37,7 +37,7 @@ type Survey struct {
 func Read(ctx context.Context, l *commitlog.Log, want *metapb.Config, ps []dsv.Partition) (*Survey, error) {
 	first, _ := meta.Accept(meta.Config{}, want)
 	s := &Survey{First: want, Configured: map[dsv.Partition]bool{}, Made: map[string]bool{},
-		chain: meta.Chain{ClusterID: first.ClusterID, Generation: int(l.First() / dsv.LogPlaces)}}
+		chain: meta.Chain{ClusterID: first.ClusterID, Generation: int(l.FirstOffset() / dsv.LogPlaces)}}
 	err := Scan(ctx, l, ps, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		err := s.take(rec, m)
 		return s.Configured[rec.Partition] && rec.Partition != commitlog.Control, err

@@ -118,7 +118,7 @@ func (a *apart) goOn(nodes ...int) {
 	time.Sleep(time.Minute)
 	for _, i := range nodes {
 		for rep := a.Nodes[i].Rep; rep.Inspector.Stats().Staged > 0 && !rep.Partitions.StopOf(0).Stopped(); time.Sleep(time.Second) {
-			same := &wire.Info{Positions: rep.Sync.Positions()}
+			same := &wire.Info{Partitions: rep.Sync.PartitionStatuses()}
 			a.Nodes[i].Tell(same, same)
 		}
 	}

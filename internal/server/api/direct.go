@@ -35,11 +35,11 @@ func (c *Call) sessionOf(credential string) (*coordinator.Session, error) {
 		return c.sessionOfBearer(credential)
 	}
 	if c.direct == nil {
-		floor, err := strconv.ParseInt(cmp.Or(c.Header(direct.HeaderFloor), "-1"), 10, 64)
+		minOffset, err := strconv.ParseInt(cmp.Or(c.Header(direct.HeaderFloor), "-1"), 10, 64)
 		if err != nil {
 			return nil, dsv.Invalid(direct.HeaderFloor, "is no offset")
 		}
-		c.direct = &coordinator.Direct{Caller: credential, Key: key, Floor: floor}
+		c.direct = &coordinator.Direct{Caller: credential, Key: key, MinOffset: minOffset}
 	}
 	return c.Gateway.EndToEnd.AuthenticateDirect(c.ctx, c.direct, c.trail)
 }

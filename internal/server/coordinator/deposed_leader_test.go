@@ -61,7 +61,7 @@ func TestALiarAndADeposedLeaderLoseNoUpdate(t *testing.T) {
 		for range 15 { // the liar echoes the reader's offsets
 			time.Sleep(time.Second)
 			honest, _ := n.Peers.Info(ctx, c.Nodes[1].ID)
-			n.Tell(&wire.Info{SettingsStopped: true}, honest, &wire.Info{Positions: n.Rep.Sync.Positions()})
+			n.Tell(&wire.Info{SettingsStopped: true}, honest, &wire.Info{Partitions: n.Rep.Sync.PartitionStatuses()})
 		}
 		_, err := n.Put(path("K"), "old")
 		end()

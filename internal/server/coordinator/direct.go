@@ -26,9 +26,9 @@ import (
 // DirectRequest is the request of an end-to-end client, which compares the responses of several members itself. So this
 // node asks no other node, and cannot sign for the caller.
 type Direct struct {
-	Caller string            // see auth.Signer.Name
-	Key    ed25519.PublicKey // of the connection
-	Floor  int64             // a read waits until this offset is applied, or else for a barrier
+	Caller    string            // see auth.Signer.Name
+	Key       ed25519.PublicKey // of the connection
+	MinOffset int64             // a read waits until this offset is applied, or else for a barrier
 
 	// The gateway sets these, to tell the client which state the response comes from.
 	Config   [sha256.Size]byte

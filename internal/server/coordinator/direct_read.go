@@ -34,7 +34,7 @@ func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
 	countedAt := r.secrets.parts.Applied(r.partition)
 	skipped := !r.q.fresh && r.countOwn()
 	r.pending = skipped
-	r.decided = d.Floor
+	r.decided = d.MinOffset
 	if err := r.settle(ctx); err != nil {
 		return result{}, err
 	}

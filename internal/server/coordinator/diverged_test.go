@@ -168,8 +168,8 @@ func TestShortLogProvesNothing(t *testing.T) {
 		late.Start()
 		late.Ready()
 		index := func() error { _, err := head(late, dsv.ReadOptions{Consistency: dsv.Index}); return err }
-		said := &wire.Info{Settings: late.Rep.Partitions.Tokens().Revision(), Positions: []*wire.Position{{Lost: true}}}
-		other := &wire.Info{Positions: []*wire.Position{{Lost: true, Offset: dsv.LogPlaces}}}
+		said := &wire.Info{Settings: late.Rep.Partitions.Tokens().Revision(), Partitions: []*wire.PartitionStatus{{Lost: true}}}
+		other := &wire.Info{Partitions: []*wire.PartitionStatus{{Lost: true, Offset: dsv.LogPlaces}}}
 		if late.Tell(said, said, other); index() != nil {
 			t.Error("two nodes stop the partition, and they could lie")
 		}

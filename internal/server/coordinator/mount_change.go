@@ -189,7 +189,7 @@ func (t *MountTable) isBehind(ctx context.Context, member dsv.NodeID, pos dsv.Po
 	if err != nil {
 		return false
 	}
-	for _, at := range info.GetPositions() {
+	for _, at := range info.GetPartitions() {
 		if at.GetPartition() == uint32(pos.Partition) {
 			return at.GetOffset() < pos.Offset
 		}

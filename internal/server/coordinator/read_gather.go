@@ -88,7 +88,7 @@ func (sec *Secrets) warnOfShard(holder dsv.NodeID, path dsv.Path) {
 // further than this node has applied, or why the holder failed.
 func (r *quorumRead) accept(reply peer.Reply) bool {
 	answer := reply.Answer
-	newerLog := max(answer.Decided, answer.HoldersChangedAt) >= r.secrets.log.First()+dsv.LogPlaces
+	newerLog := max(answer.Decided, answer.HoldersChangedAt) >= r.secrets.log.FirstOffset()+dsv.LogPlaces
 	if newerLog {
 		r.ahead = errOldLog
 	} else {

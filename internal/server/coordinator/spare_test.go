@@ -23,7 +23,7 @@ func TestASpareMemberConfirmsNobody(t *testing.T) {
 			c.Tick(0)
 			for range 25 {
 				time.Sleep(time.Second)
-				same := &wire.Info{Positions: rep.Sync.Positions()}
+				same := &wire.Info{Partitions: rep.Sync.PartitionStatuses()}
 				rep.Sync.Observe(map[dsv.NodeID]*wire.Info{holders[1]: same, other: same})
 			}
 			if rep.Freshness.Whole() == (other == spare) {
@@ -33,7 +33,7 @@ func TestASpareMemberConfirmsNobody(t *testing.T) {
 		rep = c.Nodes[slices.Index(c.Members(), spare)].Rep // nor does it count itself
 		said := map[dsv.NodeID]*wire.Info{}
 		for _, m := range holders[:3] {
-			said[m] = &wire.Info{Positions: rep.Sync.Positions()}
+			said[m] = &wire.Info{Partitions: rep.Sync.PartitionStatuses()}
 			rep.Sync.Observe(said)
 			if rep.Sync.Observe(said); rep.Freshness.Whole() != (len(said) == 3) {
 				t.Errorf("the spare member hears %d owners: whole %v", len(said), rep.Freshness.Whole())

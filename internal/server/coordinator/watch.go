@@ -85,10 +85,10 @@ func (wt *Watcher) Watch(
 	told := cmp.Or(request.Micros(asOf), time.Now().UnixMicro())
 	out.AsOf = dsv.TimeOf(told)
 	if from == nil {
-		out.Position, err = wt.presentPosition(ctx, s, ns)
+		out.Position, err = wt.currentPosition(ctx, s, ns)
 		return out, err
 	}
-	if from.Partition != p || from.Offset < wt.log.First()-1 {
+	if from.Partition != p || from.Offset < wt.log.FirstOffset()-1 {
 		return out, errPositionGone
 	}
 	if _, err := wt.secrets.waitFresh(ctx, p, dsv.Local, from); err != nil {
@@ -146,7 +146,7 @@ func (wt *Watcher) Watch(
 
 // currentPosition returns the offset at which a new watch begins. An undecided write does not block it: that write's
 // log record will have a later offset, so the watch will report it.
-func (wt *Watcher) presentPosition(ctx context.Context, s *Session, ns dsv.Namespace) (dsv.Position, error) {
+func (wt *Watcher) currentPosition(ctx context.Context, s *Session, ns dsv.Namespace) (dsv.Position, error) {
 	q := query{path: dsv.Path{NS: ns}, by: s, verb: auth.Watch, lookup: lookupNothing}
 	r, err := wt.secrets.read(ctx, &q)
 	if dsv.CodeOf(err) == dsv.CodeLogUnavailable {

@@ -60,7 +60,7 @@ type treeChange struct {
 // begin sets the cursor to the end of the log. A node that pulls log records from peers begins at what it has applied,
 // and so may also report a change from just before the request.
 func (w *treeWatch) begin(ctx context.Context) error {
-	w.cursor = request.TreeCursor{AsOf: time.Now().UnixMicro(), First: w.watcher.log.First()}
+	w.cursor = request.TreeCursor{AsOf: time.Now().UnixMicro(), First: w.watcher.log.FirstOffset()}
 	ends := w.watcher.log.Ends(ctx)
 	for p := range dsv.Partition(w.watcher.parts.Count()) {
 		if err := w.watcher.health.CanRead(p); err != nil {
@@ -79,7 +79,7 @@ func (w *treeWatch) resume(ctx context.Context, cursor string) (err error) {
 	if w.cursor, err = request.ParseTreeCursor(cursor, w.watcher.parts.Count()); err != nil {
 		return err
 	}
-	if w.cursor.First < w.watcher.log.First() {
+	if w.cursor.First < w.watcher.log.FirstOffset() {
 		return errPositionGone
 	}
 	for p, offset := range w.cursor.Offsets {

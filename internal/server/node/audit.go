@@ -43,7 +43,7 @@ func (n *Node) openAudit(ctx context.Context, root *keeper.Root, st store.Store)
 	key := root.Derive("audit")
 	defer key.Wipe()
 	_ = store.View(ctx, st, func(tx store.Txn) error { // A store that cannot be read fails the next step.
-		offset, _, err := control.ReadPosition(tx)
+		offset, _, err := control.ReadOffset(tx)
 		if offset >= 0 && err == nil {
 			n.audit.UsedStore()
 		}

@@ -79,10 +79,10 @@ func (p *peerMonitor) lastAnswer(id dsv.NodeID) *wire.Info {
 func (p *peerMonitor) compareDigests(rep *replica.Replica) {
 	var found []string
 	for _, m := range p.members.all() {
-		positions := p.lastAnswer(m.ID).GetPositions()
-		i := slices.IndexFunc(positions, rep.Sync.Differs)
+		partitions := p.lastAnswer(m.ID).GetPartitions()
+		i := slices.IndexFunc(partitions, rep.Sync.Differs)
 		if i >= 0 {
-			partition := state.PartitionName(dsv.Partition(positions[i].Partition))
+			partition := state.PartitionName(dsv.Partition(partitions[i].Partition))
 			found = append(found,
 				fmt.Sprintf("%s: the state digest differs between %s and %s", partition, p.members.self, m.ID))
 		}

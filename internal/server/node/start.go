@@ -20,7 +20,7 @@ type startProgress struct {
 
 	mu       sync.Mutex
 	steps    map[string]bool // that the node has reached; going back and forth between them is no progress
-	position int64
+	offset   int64
 	advanced time.Time
 }
 
@@ -34,7 +34,7 @@ const maxSteps = 1024
 
 // evaluate returns the finding for a start that is at the given step. A new step or a change of offset, which moves
 // while the node catches up with the log, counts as progress.
-func (s *startProgress) judge(step string, position int64) *health.Finding {
+func (s *startProgress) judge(step string, offset int64) *health.Finding {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.steps == nil {
@@ -44,8 +44,8 @@ func (s *startProgress) judge(step string, position int64) *health.Finding {
 		s.steps[step] = true
 		s.advanced = time.Now()
 	}
-	if position != s.position {
-		s.position = position
+	if offset != s.offset {
+		s.offset = offset
 		s.advanced = time.Now()
 	}
 	if idle := time.Since(s.advanced); idle >= stallAfter {
@@ -71,11 +71,11 @@ func (n *Node) sealFinding() *health.Finding {
 			cause = f.Cause
 		}
 	}
-	var position int64
+	var offset int64
 	if rep := n.Replica(); rep != nil {
-		position = rep.Partitions.StartPosition()
+		offset = rep.Partitions.StartupProgress()
 	}
-	return n.start.judge(cause.Error(), position)
+	return n.start.judge(cause.Error(), offset)
 }
 
 // isStartStep reports whether a normal start passes through findings of a kind.

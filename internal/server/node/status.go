@@ -147,10 +147,10 @@ func (p probe) member(m config.Member) dsv.MemberStatus {
 	if answer == nil {
 		return s
 	}
-	s.Position = answer.Position
+	s.Position = answer.Applied
 	s.Lag = 0
 	o := p.n.opened.Load()
-	for _, at := range answer.Positions {
+	for _, at := range answer.Partitions {
 		if o != nil && int(at.Partition) < o.rep.Partitions.Count() {
 			s.Lag += max(0, o.rep.Partitions.Applied(dsv.Partition(at.Partition))-at.Offset)
 		}

@@ -212,7 +212,7 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	if placement.ValidName(i.Zone) {
 		m.Zone = i.Zone
 	}
-	for p, at := range i.Positions[:max(len(i.Positions)-1, 0)] { // the last is the control topic
+	for p, at := range i.Partitions[:max(len(i.Partitions)-1, 0)] { // the last is the control topic
 		noVote := at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) // See replica.SyncMonitor.PartitionStatuses.
 		if i.Refusing || at.Lost || noVote {
 			m.Stopped = append(m.Stopped, dsv.Partition(p))

@@ -101,7 +101,7 @@ func (a *applier) decode(rec commitlog.Record) entry {
 func (a *applier) stopDiverged(d commitlog.Divergence) {
 	p := a.parts.part(d.Partition)
 	stop := state.Stop{Reason: state.RecordsLost, Detail: d.Reason}
-	if d.Begin > max(p.headNow().Offset+1, a.log.First()) {
+	if d.Begin > max(p.headNow().Offset+1, a.log.FirstOffset()) {
 		stop = stopTrimmed
 	}
 	p.stop.Store(&stop)

@@ -61,17 +61,17 @@ func TestCacheDriftIsAFinding(t *testing.T) {
 		_, err := n.Gateway.Access.VerifyStore(t.Context(), n.Session(), 0)
 		c.Must(errors.Join(err, n.Rep.Health.Check(health.CacheDrift)))
 
-		place := func() meta.Place {
+		logStart := func() meta.Place {
 			at, err := replica.Read(n.Rep.Database, func(tx store.Txn) (meta.Place, error) { return state.Place(tx, commitlog.Control) })
 			c.Must(err)
 			return at
 		}
-		before := place()
+		before := logStart()
 		change(c, n, func(tx store.Txn) error {
 			_, err := tx.DeletePrefix([]byte(datastore.IndexRows))
 			return err
 		})
-		if place() != before {
+		if logStart() != before {
 			t.Error("the snapshot depends on index rows")
 		}
 

@@ -187,14 +187,14 @@ func (c *checkpointer) detectTrimRefused() *health.Finding {
 // all nodes ask at once. It ignores the MARKs of earlier logs.
 func (c *checkpointer) markDue(p *part, row *metapb.CheckpointRow, expired bool) bool {
 	progress := &c.progress[p.id]
-	if progress.moved != row.GetMoved() {
-		progress.moved = row.GetMoved()
+	if progress.moved != row.GetProgressOffset() {
+		progress.moved = row.GetProgressOffset()
 		progress.movedAt = time.Now()
 	}
 	if progress.busy.Load() { // A new MARK would void the work, and this node would miss it.
 		return false
 	}
-	first := c.log.First()
+	first := c.log.FirstOffset()
 	advancing := progress.moved > 0 && time.Since(progress.movedAt) < hook.Override(hook.CheckpointStall, markAgain)
 	if row.GetMark() > max(row.GetWhole(), first) && advancing {
 		return false
@@ -209,7 +209,7 @@ func (c *checkpointer) markDue(p *part, row *metapb.CheckpointRow, expired bool)
 // truncated reports whether a partition lacks its first records, and has no checkpoint that covers them.
 func (c *checkpointer) truncated(p dsv.Partition, row *metapb.CheckpointRow) bool {
 	begin := c.log.LastBegin(p)
-	return begin > c.log.First() && row.GetWhole() < begin
+	return begin > c.log.FirstOffset() && row.GetWhole() < begin
 }
 
 // logTruncated reports whether any partition is truncated. Nodes that have read the lost records go on, but a node

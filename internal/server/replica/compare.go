@@ -40,7 +40,7 @@ type electorate struct {
 //
 // The node is in sync while it misses none of applyDeadline, matchDeadline and agreeDeadline.
 type comparison struct {
-	last []*wire.Position // their latest reports, which this node may have caught up with since
+	last []*wire.PartitionStatus // their latest reports, which this node may have caught up with since
 
 	// agreed is an offset at which k holders had this node's state. Until the state is confirmed, all but k-1 of those
 	// that answered must have had it too.
@@ -61,8 +61,8 @@ func (c *comparison) confirmed() bool { return c.begun && c.byMost >= c.first }
 
 // observe takes the statuses of the other holders that have answered, and reports whether they outvote this node.
 // recognized reports whether the others know this store; it is called with p.mu held.
-func (p *part) observe(others []*wire.Position, e electorate, recognized func() bool) (outvoted bool) {
-	offsets := lists.Map(others, (*wire.Position).GetOffset)
+func (p *part) observe(others []*wire.PartitionStatus, e electorate, recognized func() bool) (outvoted bool) {
+	offsets := lists.Map(others, (*wire.PartitionStatus).GetOffset)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c := &p.others
@@ -101,7 +101,7 @@ func (p *part) observe(others []*wire.Position, e electorate, recognized func() 
 
 // vote notes how far other holders share this node's state. It reports whether at least k have another state, and
 // fewer the same. The caller holds p.mu.
-func (p *part) vote(others []*wire.Position, e electorate) (outvoted bool) {
+func (p *part) vote(others []*wire.PartitionStatus, e electorate) (outvoted bool) {
 	var same []int64
 	differ := 0
 	for _, o := range others {
@@ -126,7 +126,7 @@ func (p *part) vote(others []*wire.Position, e electorate) (outvoted bool) {
 
 // match compares the digests at the newest offset for which both nodes have one. at is -1 if there is no such
 // offset. The caller holds p.mu.
-func (p *part) match(o *wire.Position) (at int64, differs bool) {
+func (p *part) match(o *wire.PartitionStatus) (at int64, differs bool) {
 	at, own, theirs := o.GetDigestOffset(), p.digests[o.GetDigestOffset()], o.GetDigest()
 	if d := p.recent[uint64(o.GetOffset())%digestEvery]; d.offset == o.GetOffset() {
 		at, own, theirs = d.offset, d.digest, o.GetHeadDigest()

@@ -235,7 +235,7 @@ func (s *Shards) readVerified(tx store.Txn, v meta.Version) (state.ShardState, [
 		return found, b, err
 	}
 	clear(b)
-	if v.CommittedOffset < s.log.First() {
+	if v.CommittedOffset < s.log.FirstOffset() {
 		return state.ShardNotAsked, nil, nil
 	}
 	return state.ShardDamaged, nil, nil

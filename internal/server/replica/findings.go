@@ -194,7 +194,7 @@ func (j *joiner) detectStarting() *health.Finding {
 
 // StartupProgress returns a number that changes whenever this node applies a record of a partition that it has not
 // caught up with yet.
-func (ps *Partitions) StartPosition() (sum int64) {
+func (ps *Partitions) StartupProgress() (sum int64) {
 	for _, p := range ps.all {
 		if !p.complete.Load() {
 			sum += ps.Applied(p.id)

@@ -189,34 +189,34 @@ func TestHealthTruthTable(t *testing.T) {
 		{
 			name: "others have another state",
 			enter: func(_ *core.Cluster, n *core.Node) {
-				at := n.Rep.Sync.Positions()
+				at := n.Rep.Sync.PartitionStatuses()
 				at[0].HeadDigest[0] ^= 1
-				tellAll(n, &wire.Info{Positions: at})
+				tellAll(n, &wire.Info{Partitions: at})
 			},
 			want: "read0=log_diverged write0=log_diverged log-damaged not-whole stopped0 outvoted0",
 		},
 		{
 			name: "others have other settings",
 			enter: func(_ *core.Cluster, n *core.Node) {
-				at := n.Rep.Sync.Positions()
+				at := n.Rep.Sync.PartitionStatuses()
 				at[len(at)-1].HeadDigest[0] ^= 1
-				tellAll(n, &wire.Info{Positions: at})
+				tellAll(n, &wire.Info{Partitions: at})
 			},
 			want: "authenticate=log_diverged stalled log-damaged not-whole",
 		},
 		{
 			name: "others have records that the log has lost",
 			enter: func(_ *core.Cluster, n *core.Node) {
-				at := n.Rep.Sync.Positions()
+				at := n.Rep.Sync.PartitionStatuses()
 				at[0].Lost = true
-				tellAll(n, &wire.Info{Positions: at})
+				tellAll(n, &wire.Info{Partitions: at})
 			},
 			want: "read0=log_diverged write0=log_diverged log-damaged not-whole stopped0",
 		},
 		{
 			name: "others follow a newer log",
 			enter: func(_ *core.Cluster, n *core.Node) {
-				tellAll(n, &wire.Info{Positions: []*wire.Position{{Offset: dsv.LogPlaces}}})
+				tellAll(n, &wire.Info{Partitions: []*wire.PartitionStatus{{Offset: dsv.LogPlaces}}})
 			},
 			want: "authenticate=log_diverged stalled left-behind not-whole",
 		},

@@ -89,7 +89,7 @@ func (s *Shards) authorizeHelp(p dsv.Partition, from dsv.NodeID, q HelpRequest) 
 		return nil, errUnconfigured
 	}
 	// Under an older CONFIG, a forged snapshot can have stores that replaced keys have signed.
-	if newest == nil || conf.Sum != newest.Sum || int64(conf.Generation) < generationOf(s.log.First()) {
+	if newest == nil || conf.Sum != newest.Sum || int64(conf.Generation) < generationOf(s.log.FirstOffset()) {
 		return nil, ErrEpoch
 	}
 	if conf.Rank(p, from) != q.Rank {

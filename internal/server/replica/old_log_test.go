@@ -16,7 +16,7 @@ import (
 // lost, so it must refuse callers. Fewer than k others could lie.
 func TestANodeOnAnOldLogRefuses(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		rep, later := c.Nodes[0].Rep, &wire.Info{Positions: []*wire.Position{{Offset: dsv.LogPlaces + 7}}}
+		rep, later := c.Nodes[0].Rep, &wire.Info{Partitions: []*wire.PartitionStatus{{Offset: dsv.LogPlaces + 7}}}
 		if c.Nodes[0].Tell(later, later); rep.Health.CanAuthenticate() != nil {
 			t.Errorf("on the word of two: %v", rep.Health.CanAuthenticate())
 		}
@@ -34,7 +34,7 @@ func TestANodeOnAnOldLogRefuses(t *testing.T) {
 // The members restart in turn for a new log, and reads need those that still wait for their turn.
 func TestANodeOnAClosedLogServesUntilItsTurnHasPassed(t *testing.T) {
 	bubble(t, core.Options{Partitions: 1}, func(t *testing.T, c *core.Cluster) {
-		n, later := c.Nodes[0], &wire.Info{Positions: []*wire.Position{{Offset: dsv.LogPlaces + 7}}}
+		n, later := c.Nodes[0], &wire.Info{Partitions: []*wire.PartitionStatus{{Offset: dsv.LogPlaces + 7}}}
 		c.Hear(1)
 		appendConfig(c, func(next *meta.Config) { next.Closed = true }, commitlog.Control, 0)
 		time.Sleep(time.Second)

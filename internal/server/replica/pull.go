@@ -271,7 +271,7 @@ func (pl *puller) offer() []commitlog.Record {
 		next := current.agreed[0].Offset
 		current.offered.renew(next-1, next, kafkaFirst)
 		late := !pl.log.Delivers(p.id) || current.offered.missed(next-1)
-		if late && sameLog(next, pl.log.First()) {
+		if late && sameLog(next, pl.log.FirstOffset()) {
 			records = append(records, lists.Map(current.agreed, func(r agreedRecord) commitlog.Record { return r.Record })...)
 		}
 	}

@@ -81,7 +81,7 @@ func (in *Inspector) Info() *wire.Info {
 		Epoch:           in.parts.Config().Epoch,
 		Whole:           in.freshness.Whole(),
 		HolderChanges:   in.holders.report(),
-		Positions:       in.sync.Positions(),
+		Partitions:      in.sync.PartitionStatuses(),
 		Stalled:         in.health.Has(health.StallsWrites),
 		Refusing:        in.health.Has(health.ClosesAuthenticate),
 		Level:           meta.Level,
@@ -97,7 +97,7 @@ func (in *Inspector) Info() *wire.Info {
 		info.Displaced = f.Error()
 	}
 	for _, p := range stats.Partitions {
-		info.Position += p.Head.Offset + 1
+		info.Applied += p.Head.Offset + 1
 	}
 	return info
 }

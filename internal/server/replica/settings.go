@@ -134,7 +134,7 @@ func precheckSetting(tx store.Txn, s *metapb.Setting) (offset int64, err error) 
 	if holds, readErr := control.Holds(tx, s); !holds {
 		return -1, cmp.Or(readErr, err)
 	}
-	offset, _, err = control.ReadPosition(tx)
+	offset, _, err = control.ReadOffset(tx)
 	return offset, err
 }
 

@@ -69,13 +69,13 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 		if i < len(conf.Holders) {
 			voters = conf.Holders[i]
 		}
-		others := positionsOf(voters, from, i)
+		others := statusesOf(voters, from, i)
 		self := lists.Count(voters, func(m dsv.NodeID) bool { return m == s.node })
 		s.compare(p, others, electorate{k: s.quorum.K, holders: len(voters), self: self})
 
 		readers := lists.Count(s.parts.votersOf(p.id), func(m dsv.NodeID) bool { return reportsKafka(from[m], i) })
 		p.readers.Store(int64(readers))
-		offsets := lists.Map(positionsOf(conf.Members, from, i), (*wire.Position).GetOffset)
+		offsets := lists.Map(statusesOf(conf.Members, from, i), (*wire.PartitionStatus).GetOffset)
 		s.recent.release(p.id, nthLargest(offsets, max(1, len(conf.Members)-1)))
 	}
 
@@ -96,11 +96,11 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 }
 
 // statusesOf returns the ith partition status of those members that have reported one.
-func positionsOf(members []dsv.NodeID, reports map[dsv.NodeID]*wire.Info, i int) []*wire.Position {
-	var reported []*wire.Position
+func statusesOf(members []dsv.NodeID, reports map[dsv.NodeID]*wire.Info, i int) []*wire.PartitionStatus {
+	var reported []*wire.PartitionStatus
 	for _, m := range members {
-		if positions := reports[m].GetPositions(); i < len(positions) {
-			reported = append(reported, positions[i])
+		if statuses := reports[m].GetPartitions(); i < len(statuses) {
+			reported = append(reported, statuses[i])
 		}
 	}
 	return reported
@@ -109,14 +109,14 @@ func positionsOf(members []dsv.NodeID, reports map[dsv.NodeID]*wire.Info, i int)
 // reportsKafka reports whether a member reads the partition of its ith status from Kafka. A node of release 0.4 tells
 // that only for all partitions together.
 func reportsKafka(report *wire.Info, i int) bool {
-	positions := report.GetPositions()
+	statuses := report.GetPartitions()
 	readsAll := report.GetWhole() && !report.GetStalled()
-	return i < len(positions) && (readsAll || positions[i].GetReadsKafka())
+	return i < len(statuses) && (readsAll || statuses[i].GetReadsKafka())
 }
 
 func (s *SyncMonitor) followsLaterLog(report *wire.Info) bool {
-	return slices.ContainsFunc(report.GetPositions(), func(at *wire.Position) bool {
-		return generationOf(at.GetOffset()) > int64(s.log.Generation())
+	return slices.ContainsFunc(report.GetPartitions(), func(status *wire.PartitionStatus) bool {
+		return generationOf(status.GetOffset()) > int64(s.log.Generation())
 	})
 }
 
@@ -136,7 +136,7 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 	revisions := lists.Map(reports, func(i *wire.Info) int64 { return int64(i.GetSettings()) })
 	revisionOf := func(nodes int) uint64 {
 		revision := nthLargest(revisions, nodes)
-		if revision <= s.log.First() { // What an earlier log had beyond the start of this one was given up.
+		if revision <= s.log.FirstOffset() { // What an earlier log had beyond the start of this one was given up.
 			return 0
 		}
 		return uint64(revision)
@@ -153,7 +153,7 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 		v.behindSince = old.behindSince
 	}
 
-	vouches := func(i *wire.Info) bool { return len(i.GetPositions()) > 0 && i.GetSettings() <= own }
+	vouches := func(i *wire.Info) bool { return len(i.GetPartitions()) > 0 && i.GetSettings() <= own }
 	if lists.Count(reports, vouches) < q.K-1 {
 		v.isolatedSince = cmp.Or(old.isolatedSince, time.Now())
 	}
@@ -170,9 +170,9 @@ func (s *SyncMonitor) findStuck() *health.Finding {
 }
 
 // compare checks a partition against the statuses of the other holders that have answered.
-func (s *SyncMonitor) compare(p *part, others []*wire.Position, e electorate) {
-	lost := lists.Count(others, func(at *wire.Position) bool {
-		return at.GetLost() && generationOf(at.GetOffset()) == int64(s.log.Generation())
+func (s *SyncMonitor) compare(p *part, others []*wire.PartitionStatus, e electorate) {
+	lost := lists.Count(others, func(status *wire.PartitionStatus) bool {
+		return status.GetLost() && generationOf(status.GetOffset()) == int64(s.log.Generation())
 	})
 	p.lossReported.Store(lost > 0)
 	recognized := func() bool { return p == s.parts.control || s.identity.recognized(p.id) }
@@ -191,8 +191,8 @@ func (s *SyncMonitor) inReportOrder() []*part {
 }
 
 // PartitionStatuses returns how far this node is in each partition, and then in the control topic.
-func (s *SyncMonitor) Positions() []*wire.Position {
-	var positions []*wire.Position
+func (s *SyncMonitor) PartitionStatuses() []*wire.PartitionStatus {
+	var statuses []*wire.PartitionStatus
 	for _, p := range s.inReportOrder() {
 		p.mu.Lock()
 		head, at, digest := p.head, p.digestAt, p.digests[p.digestAt]
@@ -202,7 +202,7 @@ func (s *SyncMonitor) Positions() []*wire.Position {
 			head.Digest = [32]byte{}
 			digest = [32]byte{}
 		}
-		positions = append(positions, &wire.Position{
+		statuses = append(statuses, &wire.PartitionStatus{
 			Partition:    uint32(p.id),
 			Offset:       head.Offset,
 			HeadDigest:   head.Digest[:],
@@ -212,18 +212,18 @@ func (s *SyncMonitor) Positions() []*wire.Position {
 			ReadsKafka:   s.parts.readsKafka(p),
 		})
 	}
-	return positions
+	return statuses
 }
 
 // Differs reports whether another node has another state than this one at the same offset.
-func (s *SyncMonitor) Differs(at *wire.Position) bool {
-	p := s.parts.find(at.GetPartition())
+func (s *SyncMonitor) Differs(status *wire.PartitionStatus) bool {
+	p := s.parts.find(status.GetPartition())
 	if p == nil {
 		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	_, differs := p.match(at)
+	_, differs := p.match(status)
 	return differs
 }
 

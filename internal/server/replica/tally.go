@@ -138,6 +138,6 @@ func (t *tally) count(hash [sha256.Size]byte, encoded []byte) {
 
 // isNext reports whether a record continues this node's log. Honest voters may have read another one.
 func (t *tally) isNext(m *wire.LogRecord) bool {
-	samePlace := m.Partition == uint32(t.partition) && m.Offset == t.next
-	return samePlace && bytes.Equal(m.DigestBefore, t.digest[:]) && len(m.DigestAfter) == len(t.digest)
+	sameOffset := m.Partition == uint32(t.partition) && m.Offset == t.next
+	return sameOffset && bytes.Equal(m.DigestBefore, t.digest[:]) && len(m.DigestAfter) == len(t.digest)
 }

@@ -36,7 +36,7 @@ func (r *report) addDisagreement() {
 	var copies []divergence.Copy
 	for _, m := range r.st.Members[1:] {
 		copies = append(copies, r.copyOf(m))
-		if slices.ContainsFunc(r.told[m.Node].GetPositions(), r.Sync.Differs) {
+		if slices.ContainsFunc(r.told[m.Node].GetPartitions(), r.Sync.Differs) {
 			own.Differing = append(own.Differing, m.Node)
 		}
 	}
@@ -50,12 +50,12 @@ func (r *report) addDisagreement() {
 // member whose store this node does not know.
 func (r *report) copyOf(m dsv.MemberStatus) divergence.Copy {
 	info := r.told[m.Node]
-	if len(info.GetPositions()) == 0 || info.Positions[0].Offset < 0 {
+	if len(info.GetPartitions()) == 0 || info.Partitions[0].Offset < 0 {
 		return r.Probe.Copy(m.Node)
 	}
-	c := divergence.Copy{Node: m.Node, Generation: int(info.Positions[0].Offset / dsv.LogPlaces)}
+	c := divergence.Copy{Node: m.Node, Generation: int(info.Partitions[0].Offset / dsv.LogPlaces)}
 	switch {
-	case slices.ContainsFunc(info.Positions, (*wire.Position).GetLost):
+	case slices.ContainsFunc(info.Partitions, (*wire.PartitionStatus).GetLost):
 		c.Stance = divergence.Lost
 	case !info.Stalled && !info.SettingsStopped && m.Stopped == nil:
 		c.Stance = divergence.Follows

@@ -87,7 +87,7 @@ func (r *report) writeMargin() int {
 
 // queryMembers asks the other members for the state of their replicas, and updates their entries. A member that does
 // not respond in time keeps the entry from the NodeView. applied is how far this node has applied the log.
-func (r *report) askMembers(ctx context.Context, members []dsv.MemberStatus, position int64) map[dsv.NodeID]*wire.Info {
+func (r *report) askMembers(ctx context.Context, members []dsv.MemberStatus, applied int64) map[dsv.NodeID]*wire.Info {
 	answers := map[dsv.NodeID]*wire.Info{}
 	infos, errs := r.infos(ctx, members)
 	for i, info := range infos {
@@ -95,7 +95,7 @@ func (r *report) askMembers(ctx context.Context, members []dsv.MemberStatus, pos
 		switch {
 		case errs[i] == nil && info != nil:
 			answers[m.Node] = info
-			r.takeInfo(m, info, position)
+			r.takeInfo(m, info, applied)
 			r.add(r.warningsIn(m.Node, info)...)
 		case dsv.CodeOf(errs[i]) == dsv.CodeSealed:
 			m.Sealed = true
@@ -125,17 +125,17 @@ func (r *report) infos(ctx context.Context, members []dsv.MemberStatus) ([]*wire
 }
 
 // applyInfo updates a member's entry with its response.
-func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, position int64) {
+func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, applied int64) {
 	m.Sealed = false
 	m.Shards, m.Holes, m.Staged = info.Shards, info.Holes, info.Staged
-	m.Position = info.Position
-	m.Lag = max(0, position-info.Position)
+	m.Position = info.Applied
+	m.Lag = max(0, applied-info.Applied)
 	m.Stalled = replica.Stalled(info)
 	m.Level = int(info.Level)
 
 	// With an older CONFIG, the member may not know that it is a holder.
 	hasConfig := info.Epoch == 0 || info.Epoch >= r.Partitions.Config().Epoch
-	m.Whole = info.Whole && hasConfig && !slices.ContainsFunc(info.Positions, r.Sync.Differs)
+	m.Whole = info.Whole && hasConfig && !slices.ContainsFunc(info.Partitions, r.Sync.Differs)
 
 	// A stalled member with older settings than this node would make each request wait for them, so it counts as
 	// refusing.

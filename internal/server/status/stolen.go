@@ -91,11 +91,11 @@ func (c *theftCounter) lastFindings() []*health.Finding {
 func (c *theftCounter) exposedImports() (sum int64) {
 	_ = c.db.View(func(tx store.Txn) error { // Other findings report a store that cannot be read.
 		for p := range dsv.Partition(c.parts.Count()) {
-			place, err := meta.LastExposedImport(tx, p)
+			offset, err := meta.LastExposedImport(tx, p)
 			if err != nil {
 				return err
 			}
-			sum += place
+			sum += offset
 		}
 		return nil
 	})

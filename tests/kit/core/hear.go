@@ -53,7 +53,7 @@ func (n *Node) Tell(said ...*wire.Info) {
 func (n *Node) keepHearing() (end func()) {
 	rep, peers, stop := n.Rep, n.Peers, make(chan struct{})
 	n.running.Store(rep)
-	stops := func(at *wire.Position) bool {
+	stops := func(at *wire.PartitionStatus) bool {
 		return at.GetLost() || rep.Sync.Differs(at) || at.GetOffset() > rep.Partitions.Applied(dsv.Partition(at.GetPartition()))
 	}
 	var wg sync.WaitGroup
@@ -70,8 +70,8 @@ func (n *Node) keepHearing() (end func()) {
 			said := map[dsv.NodeID]*wire.Info{}
 			for _, o := range n.c.Nodes {
 				if other := o.running.Load(); staged >= 5 && o != n && other != nil && peers.Reachable(o.ID) {
-					if at := other.Sync.Positions(); !slices.ContainsFunc(at, stops) {
-						said[o.ID] = &wire.Info{Positions: at}
+					if at := other.Sync.PartitionStatuses(); !slices.ContainsFunc(at, stops) {
+						said[o.ID] = &wire.Info{Partitions: at}
 					}
 				}
 			}

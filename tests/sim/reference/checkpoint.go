@@ -16,22 +16,22 @@ func (m *Machine) mark(r *metapb.Mark) bool {
 	if r.After != c.Mark || !m.signed(keyOf(m.config, r.Node), r.Signature, proof.Mark, two(int(m.partition)), eight(r.After)) {
 		return false
 	}
-	c.Mark, c.Moved, c.Confirmed, c.Want = m.head.Offset, m.head.Offset, nil, nil
+	c.Mark, c.ProgressOffset, c.Confirmed, c.Want = m.head.Offset, m.head.Offset, nil, nil
 	m.checkpoint = c
 	return true
 }
 
 func (m *Machine) confirm(r *metapb.Confirm) bool {
 	c := m.checkpoint
-	if c == nil || r.Place != c.Mark || len(r.Sum) != 32 ||
+	if c == nil || r.MarkOffset != c.Mark || len(r.Sum) != 32 ||
 		slices.ContainsFunc(c.Confirmed, func(o *metapb.Confirmation) bool { return o.Node == r.Node }) ||
-		!m.signed(keyOf(m.config, r.Node), r.Signature, proof.Confirm, two(int(m.partition)), eight(r.Place), r.Sum) {
+		!m.signed(keyOf(m.config, r.Node), r.Signature, proof.Confirm, two(int(m.partition)), eight(r.MarkOffset), r.Sum) {
 		return false
 	}
 	if c.Want != nil || c.WholeEnd > c.Mark || !slices.Contains(table(m.config, m.config.Holders, int(m.partition)), r.Node) {
 		return true // it is not counted
 	}
-	c.Confirmed, c.Moved = append(c.Confirmed, &metapb.Confirmation{Node: r.Node, Sum: r.Sum}), m.head.Offset
+	c.Confirmed, c.ProgressOffset = append(c.Confirmed, &metapb.Confirmation{Node: r.Node, Sum: r.Sum}), m.head.Offset
 	agree := uint32(0)
 	for _, o := range c.Confirmed {
 		if bytes.Equal(o.Sum, r.Sum) {
@@ -53,9 +53,9 @@ func (m *Machine) piece(r *metapb.State) {
 	if !bytes.Equal(c.GetWant(), pieceSum(r)) {
 		return
 	}
-	if c.Want, c.Moved = r.Rest, m.head.Offset; len(r.Rest) == 0 {
+	if c.Want, c.ProgressOffset = r.Rest, m.head.Offset; len(r.Rest) == 0 {
 		if m.stopgap() {
-			c.Moved = 0
+			c.ProgressOffset = 0
 		} else {
 			c.Whole = c.Mark
 		}

@@ -49,22 +49,22 @@ func (m *Machine) configure(c *metapb.Config) bool {
 			row.Stolen[r] = m.head.Offset
 		}
 	}
-	if len(d.Places) > 0 {
+	if len(d.Starts) > 0 {
 		m.beginLog(old, d)
 	}
 	if c := m.checkpoint; c != nil && !(slices.Equal(old.Members, d.Members) && slices.EqualFunc(old.MemberKeys, d.MemberKeys, bytes.Equal)) {
-		c.Due, c.Confirmed, c.Want, c.Moved = true, nil, nil, 0
+		c.Due, c.Confirmed, c.Want, c.ProgressOffset = true, nil, nil, 0
 	}
 	return true
 }
 
 // namesLog reports whether a CONFIG goes on in a log that is open, or makes the new log that it stands in.
 func (m *Machine) namesLog(d *metapb.ConfigDocument) bool {
-	if len(d.Places) == 0 {
+	if len(d.Starts) == 0 {
 		return d.Generation == m.config.GetGeneration() && !m.config.GetClosed()
 	}
-	return m.early() && int64(d.Generation) == m.head.Offset/dsv.LogPlaces && !d.Closed && len(d.Places) == len(d.Holders)+1 &&
-		!slices.ContainsFunc(d.Places, func(p *metapb.Place) bool { return p.Next < 1 || len(p.Sum) != 32 })
+	return m.early() && int64(d.Generation) == m.head.Offset/dsv.LogPlaces && !d.Closed && len(d.Starts) == len(d.Holders)+1 &&
+		!slices.ContainsFunc(d.Starts, func(p *metapb.LogStart) bool { return p.Offset < 1 || len(p.Sum) != 32 })
 }
 
 // beginLog ends the stores that no member's key of a new log has signed. A restore, which gives members new keys, forgets them.

@@ -111,7 +111,7 @@ func (a *author) checkpoint() {
 			mark = c.Mark
 		}
 		mark += pick[int64](a, 0, 0, 0, 0, 0, 0, 0, 0, 0, -1)
-		switch over := c.GetMoved() == 0 || c.GetWholeEnd() > c.GetMark(); {
+		switch over := c.GetProgressOffset() == 0 || c.GetWholeEnd() > c.GetMark(); {
 		case over && !a.odds(4) || a.odds(30):
 			a.add(&metapb.Record{Body: &metapb.Record_Mark{Mark: meta.NewMark(id, p, node, mark, a.signer(node))}})
 		case (c.GetWant() != nil) != a.odds(10):

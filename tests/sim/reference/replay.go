@@ -41,10 +41,10 @@ func (m *Machine) begin(records []commitlog.Record) error {
 		case !read(record.Body, r):
 		case r.GetState() != nil:
 			pieces[string(pieceSum(r.GetState()))] = r.GetState()
-		case r.GetConfirm().GetPlace() >= first:
+		case r.GetConfirm().GetMarkOffset() >= first:
 			sums = append(sums, r.GetConfirm().Sum)
-		case read(r.GetConfig().GetDocument(), d) && len(d.Places) > 0 && int64(d.Generation)*dsv.LogPlaces == first:
-			sums = append(sums, d.Places[min(int(m.partition), len(d.Places)-1)].Sum) // the last is the control topic's
+		case read(r.GetConfig().GetDocument(), d) && len(d.Starts) > 0 && int64(d.Generation)*dsv.LogPlaces == first:
+			sums = append(sums, d.Starts[min(int(m.partition), len(d.Starts)-1)].Sum) // the last is the control topic's
 		}
 	}
 	for _, want := range sums {

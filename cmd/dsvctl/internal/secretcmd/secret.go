@@ -136,7 +136,7 @@ func offsetIf(ctx context.Context, asks bool, c *client.Client, p dsv.Path) (dsv
 	if !asks {
 		return dsv.Position{}, nil
 	}
-	return unchanged.Now(ctx, c, p)
+	return unchanged.CurrentOffset(ctx, c, p)
 }
 
 // noteFieldsReplaced says so if a write of a whole value has taken the place of a JSON object.
