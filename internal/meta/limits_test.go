@@ -66,20 +66,20 @@ func (t *weighed) add(size int) { t.rows, t.bytes = t.rows+1, t.bytes+size+12 }
 // holder adds the most that a holder writes for a decision. It drops what was staged and the destroyed shards, each
 // with a row for a missing shard, and writes such a row for each shard that it did not get.
 func (t *weighed) holder(d Decision) {
-	const shardKey, hole = 30, 4 + dsv.MaxNamespace + 1 + dsv.MaxName + 1 + 8 + 37
+	const shardKey, missingShard = 30, 4 + dsv.MaxNamespace + 1 + dsv.MaxName + 1 + 8 + 37
 	left := uint64(MaxDestroyed)
 	t.add(256<<10 + 7) // the record itself, in the tail
 	t.add(shardKey)
 	for _, o := range d.Ops {
 		t.add(shardKey)
 		if d.Status.State == TxCommitted {
-			t.add(hole)
+			t.add(missingShard)
 		}
 		all := uint64(0)
 		if o.AllGone {
 			all = min(o.GoneThrough-o.GoneAfter, left)
 			left -= all
-			t.add(hole) // how to go on
+			t.add(missingShard) // how to go on
 		}
 		for range uint64(len(o.Gone)) + all {
 			t.add(shardKey)

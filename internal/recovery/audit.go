@@ -39,5 +39,5 @@ func (s *Source) record(conn net.Conn, q *request, refusal error) {
 // answer with an error.
 func (n *Node) HandOverAudit(ctx context.Context) (waiting int, err error) {
 	r, err := n.report(ctx, request{Want: wantAudit})
-	return r.Lacks, err
+	return r.Missing, err
 }

@@ -54,7 +54,7 @@ type Header struct {
 	Node       dsv.NodeID `json:"node"`
 	Time       time.Time  `json:"time"`
 	Generation int        `json:"generation"` // of the log that the store followed
-	Lacks      int        `json:"lacks"`      // shards that the node knew to be missing
+	Missing    int        `json:"lacks"`      // shards that the node knew to be missing
 	// Unsure means that more shards may have been missing: the node had not finished its check, or could not trust the
 	// log.
 	Unsure  bool     `json:"unsure,omitempty"`
@@ -71,8 +71,8 @@ type Header struct {
 // backup.
 func (h Header) Gap() string {
 	switch {
-	case h.Lacks > 0:
-		return fmt.Sprintf("lacked %d shards or more", h.Lacks)
+	case h.Missing > 0:
+		return fmt.Sprintf("lacked %d shards or more", h.Missing)
 	case h.Behind:
 		return "could not read the log to its end, and so may have missed the last writes"
 	case h.Unsure:

@@ -61,13 +61,13 @@ func (s *Source) sendBackup(w io.Writer) (Header, error) {
 	for {
 		retry := false
 		err := store.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
-			h.Lacks, err = state.CountMissing(tx)
+			h.Missing, err = state.CountMissing(tx)
 			if err != nil {
 				return err
 			}
 			h.Unsure = s.Replica != nil && !s.Replica.Whole()
 			current := s.Replica == nil || s.Replica.Current()
-			complete := h.Lacks == 0 && current && !h.Unsure
+			complete := h.Missing == 0 && current && !h.Unsure
 			retry = !complete && patience.Err() == nil
 			switch {
 			case retry:

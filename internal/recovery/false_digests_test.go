@@ -74,7 +74,7 @@ func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 			return answer
 		}
 		m, parts := asked.Load(), new(wire.Parts)
-		for _, l := range m.Lost {
+		for _, l := range m.Missing {
 			parts.Parts = append(parts.Parts, part(m, l.Version))
 		}
 		return wire.Marshal(parts)

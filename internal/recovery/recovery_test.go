@@ -390,7 +390,7 @@ func TestBackup(t *testing.T) {
 		var b bytes.Buffer
 		s.Store = st
 		c.Must(s.SendBackup(&b))
-		if h, err := recovery.NewReader(&b); err != nil || h.Lacks != 1 {
+		if h, err := recovery.NewReader(&b); err != nil || h.Missing != 1 {
 			t.Errorf("a node lacks a shard, and its backup says %v, %v", h, err)
 		}
 		if _, err := recovery.Follow(ctx, st, logConfig(c), slog.New(slog.DiscardHandler)); err == nil {

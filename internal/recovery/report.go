@@ -24,7 +24,7 @@ type Report struct {
 	Epoch      uint64 `json:"epoch"`      // of the CONFIG that it has read in the control topic
 	Follows    bool   `json:"follows"`    // it reads that log, or may do so again
 	Whole      bool   `json:"whole"`      // it has all its shards, as far as it has read: see Client.FreshReport
-	Lacks      int    `json:"lacks"`      // shards that it knows to be missing
+	Missing    int    `json:"lacks"`      // shards that it knows to be missing
 	Restored   bool   `json:"restored"`   // it was restored from a backup, and waits for a rebuilt log
 
 	// ReadToEnd lists the partitions that the node has read to the end of a closed log.
@@ -51,8 +51,8 @@ type Report struct {
 	Brokers []string `json:"brokers"`           // see Client.NextLog
 	Topics  string   `json:"topics"`            // the prefix of the topics on Brokers; earlier versions leave it empty
 	Managed []string `json:"managed,omitempty"` // the topic settings that the node leaves to Brokers
-	// LacksKeepers is how many more keepers must hold the node's root key before it restarts for a rebuilt log.
-	LacksKeepers int `json:"lacks_keepers"`
+	// MissingKeepers is how many more keepers must hold the node's root key before it restarts for a rebuilt log.
+	MissingKeepers int `json:"lacks_keepers"`
 
 	// Clock is the node's time when it sent the report, in microseconds. Earlier versions leave it 0.
 	Clock int64 `json:"clock_us,omitempty"`
@@ -94,7 +94,7 @@ func (s *Source) Report() (Report, error) {
 	r := Report{Level: meta.Level, Follows: s.Host.Follows()}
 	if s.Replica != nil {
 		r.Whole = s.Replica.Whole()
-		r.LacksKeepers = s.Replica.MissingKeepers()
+		r.MissingKeepers = s.Replica.MissingKeepers()
 	}
 	err := store.View(context.Background(), s.Store, func(tx store.Txn) error {
 		if err := s.reportSummary(tx, &r); err != nil {
@@ -129,7 +129,7 @@ func (s *Source) reportSummary(tx store.Txn, r *Report) error {
 	if r.Whole { // tx may show a newer CONFIG, which has made the node a holder of more shards.
 		r.Whole = s.Replica.Config().Epoch >= uint64(len(configs)) && s.Replica.Whole()
 	}
-	r.Lacks, err = state.CountMissing(tx)
+	r.Missing, err = state.CountMissing(tx)
 	if err != nil {
 		return err
 	}

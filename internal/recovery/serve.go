@@ -116,7 +116,7 @@ func (s *Source) answer(conn *tls.Conn, q *request, authorize func() error) erro
 		r, err := s.Host.NextLog(q.Generation)
 		return writeReport(conn, r, err)
 	case wantAudit:
-		return writeReport(conn, Report{Lacks: int(min(s.Audit.Leave(), math.MaxInt32))}, nil)
+		return writeReport(conn, Report{Missing: int(min(s.Audit.Leave(), math.MaxInt32))}, nil)
 	case wantClose:
 		return writeReport(conn, Report{}, s.closeLog(conn))
 	case State, Tail, Shards:

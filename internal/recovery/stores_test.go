@@ -104,8 +104,8 @@ func TestHelpHasALimit(t *testing.T) {
 		for i, n := range c.Nodes[:3] {
 			q.Stores[i] = n.Rep.Identity.ID()
 		}
-		for range peer.MaxLost {
-			q.Lost = append(q.Lost, state.ShardRef{Path: core.Path("app", "K"), Version: 1})
+		for range peer.MaxMissingShards {
+			q.Missing = append(q.Missing, state.ShardRef{Path: core.Path("app", "K"), Version: 1})
 		}
 		parts, err := c.Nodes[0].Rep.Shards.Help(ctx, "n5", q)
 		size := 0

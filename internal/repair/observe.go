@@ -16,7 +16,7 @@ type Reading struct {
 	States  map[int]state.ShardState // by rank, of the holders that have answered
 }
 
-func (r Reading) sawLoss() bool {
+func (r Reading) sawMissing() bool {
 	for _, s := range r.States {
 		if s.Lost() {
 			return true
@@ -64,8 +64,8 @@ func (r *Repairer) Trigger(readings ...Reading) { r.request(readings) }
 func (r *Repairer) request(readings []Reading) (shortages []shortage) {
 	repairing := r.inspector.RepairingNodes()
 	for _, reading := range readings {
-		sawLoss := reading.sawLoss()
-		if !sawLoss && len(repairing) == 0 {
+		sawMissing := reading.sawMissing()
+		if !sawMissing && len(repairing) == 0 {
 			continue
 		}
 		holders, good := r.doubtful(reading, repairing)
@@ -79,7 +79,7 @@ func (r *Repairer) request(readings []Reading) (shortages []shortage) {
 				s.asked++
 			}
 		}
-		if sawLoss && s.asked > 0 {
+		if sawMissing && s.asked > 0 {
 			shortages = append(shortages, s)
 		}
 	}
@@ -98,7 +98,7 @@ func (r *Repairer) doubtful(reading Reading, repairing []dsv.NodeID) (ask []dsv.
 	if err != nil {
 		return nil, 0
 	}
-	sawLoss := reading.sawLoss()
+	sawMissing := reading.sawMissing()
 	presumedGood := 0
 	for rank, h := range holders {
 		switch found := reading.States[rank]; {
@@ -109,7 +109,7 @@ func (r *Repairer) doubtful(reading Reading, repairing []dsv.NodeID) (ask []dsv.
 			ask = append(ask, h)
 		default:
 			presumedGood++
-			if sawLoss {
+			if sawMissing {
 				ask = append(ask, h)
 			}
 		}

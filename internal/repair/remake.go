@@ -37,7 +37,7 @@ type job struct {
 func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (made int, unreadable []state.ShardRef) {
 	ctx, cancel := context.WithTimeout(ctx, repairFor)
 	defer cancel()
-	jobs := lists.Map(missing, func(h state.MissingShard) *job { return &job{MissingShard: h} })
+	jobs := lists.Map(missing, func(m state.MissingShard) *job { return &job{MissingShard: m} })
 	p := missing[0].Set.Tx.Partition
 	for conf := r.parts.ConfigOf(p); conf.Epoch > 0 && len(jobs) > 0; {
 		n := 0 // how many jobs fit into one request
@@ -111,18 +111,18 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	if away || wait == storeless && new(job).helpers(others, q) == nil || ctx.Err() != nil {
 		return made
 	}
-	var lost []state.MissingShard
+	var hopeless []state.MissingShard
 	for _, j := range jobs {
 		// A learner postpones a shard only after wrong parts, and not while holders of other ranks miss theirs: the
 		// holder of its own rank can still help those.
 		if !j.later && (isHolder || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) {
-			lost = append(lost, j.MissingShard)
+			hopeless = append(hopeless, j.MissingShard)
 			v := r.versionOf(j.ShardRef)
 			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "version", v.Public(), "again_in", wait, "author", v.Author)
 		}
 	}
-	if len(lost) > 0 {
-		if err := r.shards.Postpone(ctx, wait, lost...); err != nil {
+	if len(hopeless) > 0 {
+		if err := r.shards.Postpone(ctx, wait, hopeless...); err != nil {
 			r.cfg.Logger.Error("lost shards could not be put off", "err", err)
 		}
 	}
@@ -170,8 +170,8 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		q.Stores[helper%r.member.Quorum.N] = r.parts.StoreOf(jobs[0].Set.Tx.Partition, holders[helper]).ID
 	}
 	for _, j := range jobs {
-		if q.Lost = append(q.Lost, j.ShardRef); len(j.wrong) > 0 {
-			q.Lost[len(q.Lost)-1].Set = dsv.ShareSet{} // This makes each helper check its own shard against its digest.
+		if q.Missing = append(q.Missing, j.ShardRef); len(j.wrong) > 0 {
+			q.Missing[len(q.Missing)-1].Set = dsv.ShareSet{} // This makes each helper check its own shard against its digest.
 		}
 	}
 	h, err := shard.NewHelpers(r.member.Quorum, own, q.Stores)

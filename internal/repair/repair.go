@@ -55,8 +55,8 @@ type Repairer struct {
 
 	slow atomic.Int32 // how many times the size of a request is halved; see adaptToLatency
 
-	Done, Failed atomic.Int64             // repairs of this node's shards since its start
-	unreadable   []atomic.Pointer[losses] // shards that no helpers could repair, by partition, as of its last scan
+	Done, Failed atomic.Int64                       // repairs of this node's shards since its start
+	unreadable   []atomic.Pointer[unreadableShards] // shards that no helpers could repair, by partition, as of its last scan
 }
 
 const (
@@ -84,7 +84,7 @@ func New(cfg Config) *Repairer {
 		started: time.Now().Truncate(time.Microsecond),
 		first:   make(chan struct{}, maxFirst),
 	}
-	r.unreadable = make([]atomic.Pointer[losses], r.parts.Count())
+	r.unreadable = make([]atomic.Pointer[unreadableShards], r.parts.Count())
 	r.requests = requests{tasks: r.tasks, send: cfg.Peers.AskRepair, queues: map[dsv.NodeID]*queue{}}
 	cfg.Peers.Repair = r.repairForRead
 	return r
@@ -97,7 +97,7 @@ func (r *Repairer) Start() { r.tasks.Go(r.loop) }
 func (r *Repairer) Close() { r.tasks.Close() }
 
 // repairForRead repairs this node's shard of one version on behalf of a read, if that shard is missing.
-func (r *Repairer) repairForRead(ctx context.Context, l state.ShardRef) error {
+func (r *Repairer) repairForRead(ctx context.Context, ref state.ShardRef) error {
 	select {
 	case r.first <- struct{}{}:
 		defer func() { <-r.first }()
@@ -107,16 +107,16 @@ func (r *Repairer) repairForRead(ctx context.Context, l state.ShardRef) error {
 	if err := r.health.Refusal(health.StopsApplying, health.DiskLow); err != nil {
 		return err
 	}
-	_, err, _ := r.asked.Do(fmt.Sprint(l.Path, ":", l.Version), func() (any, error) { return nil, r.repairIfDue(ctx, l) })
+	_, err, _ := r.asked.Do(fmt.Sprint(ref.Path, ":", ref.Version), func() (any, error) { return nil, r.repairIfDue(ctx, ref) })
 	return err
 }
 
-func (r *Repairer) repairIfDue(ctx context.Context, l state.ShardRef) error {
-	h, ok, err := r.shards.DueForRepair(l)
+func (r *Repairer) repairIfDue(ctx context.Context, ref state.ShardRef) error {
+	m, ok, err := r.shards.DueForRepair(ref)
 	if err != nil || !ok {
 		return err
 	}
-	if made, _ := r.repair(ctx, []state.MissingShard{h}); made == 0 {
+	if made, _ := r.repair(ctx, []state.MissingShard{m}); made == 0 {
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotEnoughShards, "too few other holders have a good shard of this version")
 	}
 	return nil

@@ -16,8 +16,8 @@ func TestAHolderIsRepairingWhileAShardIsDue(t *testing.T) {
 		n := c.Nodes[4]
 		expect := func(when string, holes int64, repairing bool) {
 			t.Helper()
-			if info := n.Rep.Inspector.Info(); info.Holes != holes || info.Repairing != repairing {
-				t.Errorf("%s: %d holes, repairing %v", when, info.Holes, info.Repairing)
+			if info := n.Rep.Inspector.Info(); info.MissingShards != holes || info.Repairing != repairing {
+				t.Errorf("%s: %d holes, repairing %v", when, info.MissingShards, info.Repairing)
 			}
 		}
 		miss := func(key string) {

@@ -97,7 +97,7 @@ func (r *Repairer) scanAll() (found, made int) {
 // when the first of the missing shards was or will be due.
 func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) (first replica.FirstDue) {
 	var after []byte
-	unreadable := new(losses)
+	unreadable := new(unreadableShards)
 	var pages errgroup.Group
 	pages.SetLimit(max(1, pagesAtOnce/r.parts.Count()))
 	for {

@@ -13,13 +13,13 @@ import (
 const maxNamed = 100
 
 // unreadableShards are the shards of one partition that a scan could not repair.
-type losses struct {
+type unreadableShards struct {
 	mu    sync.Mutex // guards add; nothing changes once the scan has ended
 	count int64
 	first []state.ShardRef
 }
 
-func (l *losses) add(shards ...state.ShardRef) {
+func (l *unreadableShards) add(shards ...state.ShardRef) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.count += int64(len(shards))

@@ -17,15 +17,15 @@ func TestEachHashCombinesAndRepairs(t *testing.T) {
 		if err != nil || Hash(s.Shards[0][0]) != hash {
 			t.Fatalf("hash %d is not used: %v", hash, err)
 		}
-		choices(q, func(lost int, ranks []int) {
+		choices(q, func(missing int, ranks []int) {
 			value, err := Combine(q, b, s.Digests, pick(s, ranks...))
 			if err != nil || !bytes.Equal(value.Reveal(), want) {
 				t.Fatalf("hash %d: %v do not make the value: %v", hash, ranks, err)
 			}
-			h := helpersOf(t, q, lost, ranks)
-			got, err := h.Remake(b.Set, s.PaddedSize, s.Digests[lost], partsOf(t, h, q, s))
-			if err != nil || !bytes.Equal(got, s.Shards[lost]) {
-				t.Fatalf("hash %d: %v do not make %d again: %v", hash, ranks, lost, err)
+			h := helpersOf(t, q, missing, ranks)
+			got, err := h.Remake(b.Set, s.PaddedSize, s.Digests[missing], partsOf(t, h, q, s))
+			if err != nil || !bytes.Equal(got, s.Shards[missing]) {
+				t.Fatalf("hash %d: %v do not make %d again: %v", hash, ranks, missing, err)
 			}
 		})
 		for _, at := range []int{0, offKeyShare, headerSize, len(s.Shards[0]) - 1} {

@@ -21,7 +21,7 @@ import (
 // two choices had the same masks, subtracting their parts would reveal the key.
 type Helpers struct {
 	q       dsv.Quorum
-	lost    int    // rank of the recipient
+	missing int    // rank of the recipient
 	ranks   []int  // ascending
 	factors []byte // of each helper's key share
 	bound   []byte // what the masks are bound to, beside the share set
@@ -29,13 +29,13 @@ type Helpers struct {
 
 // NewHelpers checks a choice of helpers, given as their stores by rank, for the recipient with the rank missing. The
 // helpers are k other ranks, or that rank alone, since a holder and its learner have the same shards.
-func NewHelpers(q dsv.Quorum, lost int, stores map[int]dsv.StoreID) (*Helpers, error) {
-	h := &Helpers{q: q, lost: lost, ranks: slices.Sorted(maps.Keys(stores)), bound: []byte{byte(lost)}}
+func NewHelpers(q dsv.Quorum, missing int, stores map[int]dsv.StoreID) (*Helpers, error) {
+	h := &Helpers{q: q, missing: missing, ranks: slices.Sorted(maps.Keys(stores)), bound: []byte{byte(missing)}}
 	if err := q.Validate(); err != nil {
 		return nil, err
 	}
-	others := len(h.ranks) == q.K && h.ranks[0] >= 0 && h.ranks[q.K-1] < q.N && !slices.Contains(h.ranks, lost)
-	if lost < 0 || lost >= q.N || !others && !slices.Equal(h.ranks, []int{lost}) {
+	others := len(h.ranks) == q.K && h.ranks[0] >= 0 && h.ranks[q.K-1] < q.N && !slices.Contains(h.ranks, missing)
+	if missing < 0 || missing >= q.N || !others && !slices.Equal(h.ranks, []int{missing}) {
 		return nil, dsv.Invalid("helpers", fmt.Sprintf("are not %d other holders", q.K))
 	}
 	xs := make([]byte, len(h.ranks))
@@ -45,7 +45,7 @@ func NewHelpers(q dsv.Quorum, lost int, stores map[int]dsv.StoreID) (*Helpers, e
 		h.bound = append(append(h.bound, byte(rank)), store[:]...)
 	}
 	var err error
-	h.factors, err = factors(xs, placeOf(lost))
+	h.factors, err = factors(xs, placeOf(missing))
 	return h, err
 }
 
@@ -97,12 +97,12 @@ func (h *Helpers) Remake(set dsv.ShareSet, padded int, digest []byte, parts map[
 		addTimes(out[offKeyShare:headerSize], part[:keySize], 1)
 		rows[rank] = part[keySize:]
 	}
-	rows[h.lost], want[h.lost] = append(out[headerSize:headerSize], rows[h.lost]...), true // the library decodes into an empty row that has capacity
+	rows[h.missing], want[h.missing] = append(out[headerSize:headerSize], rows[h.missing]...), true // the library decodes into an empty row that has capacity
 	if err := codeOf(h.q).ReconstructSome(rows, want); err != nil && len(h.ranks) > 1 {
 		return nil, fmt.Errorf("shard: decode: %w", err)
 	}
 	for _, hash := range hashes { // Only the missing shard itself named its hash, so try each.
-		putHeader(out, hash, set, h.lost, h.q, padded)
+		putHeader(out, hash, set, h.missing, h.q, padded)
 		if !bytes.Equal(Digest(out), digest) {
 			continue
 		}

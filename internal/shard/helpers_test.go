@@ -17,13 +17,13 @@ func storeAt(rank int) (s dsv.StoreID) {
 	return s
 }
 
-func helpersOf(t *testing.T, q dsv.Quorum, lost int, ranks []int) *Helpers {
+func helpersOf(t *testing.T, q dsv.Quorum, missing int, ranks []int) *Helpers {
 	t.Helper()
 	stores := map[int]dsv.StoreID{}
 	for _, r := range ranks {
 		stores[r] = storeAt(r)
 	}
-	h, err := NewHelpers(q, lost, stores)
+	h, err := NewHelpers(q, missing, stores)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,14 +41,14 @@ func secretsOf(rank, n int) map[int][]byte {
 }
 
 // choices calls f with every lost rank and every k others.
-func choices(q dsv.Quorum, f func(lost int, ranks []int)) {
+func choices(q dsv.Quorum, f func(missing int, ranks []int)) {
 	subsets(q.N, func(ranks []int) {
 		if len(ranks) != q.K {
 			return
 		}
-		for lost := range q.N {
-			if !slices.Contains(ranks, lost) {
-				f(lost, ranks)
+		for missing := range q.N {
+			if !slices.Contains(ranks, missing) {
+				f(missing, ranks)
 			}
 		}
 	})
@@ -74,16 +74,16 @@ func TestRemake(t *testing.T) {
 	for _, q := range append(quorums, dsv.Quorum{K: 2, N: 4, W: 3}, dsv.Quorum{K: 5, N: 6, W: 6}) {
 		b := testBinding("REMAKE")
 		s := seal(t, q, b, randomBytes(301))
-		choices(q, func(lost int, ranks []int) {
-			h := helpersOf(t, q, lost, ranks)
+		choices(q, func(missing int, ranks []int) {
+			h := helpersOf(t, q, missing, ranks)
 			parts := partsOf(t, h, q, s)
-			got, err := h.Remake(b.Set, s.PaddedSize, s.Digests[lost][:], parts)
-			if err != nil || !bytes.Equal(got, s.Shards[lost]) {
-				t.Fatalf("%v: %v do not make %d again: %v", q, ranks, lost, err)
+			got, err := h.Remake(b.Set, s.PaddedSize, s.Digests[missing][:], parts)
+			if err != nil || !bytes.Equal(got, s.Shards[missing]) {
+				t.Fatalf("%v: %v do not make %d again: %v", q, ranks, missing, err)
 			}
 			for _, at := range []int{0, keySize} {
 				parts[ranks[0]][at] ^= 1
-				if _, err := h.Remake(b.Set, s.PaddedSize, s.Digests[lost][:], parts); !errors.Is(err, ErrDamaged) {
+				if _, err := h.Remake(b.Set, s.PaddedSize, s.Digests[missing][:], parts); !errors.Is(err, ErrDamaged) {
 					t.Fatalf("%v: a wrong part of %d: %v", q, ranks[0], err)
 				}
 				parts[ranks[0]][at] ^= 1
@@ -108,11 +108,11 @@ func TestRemakeTellsNothingElse(t *testing.T) {
 			for _, r := range coalition {
 				known = append(known, equation{share: powers(placeOf(r), q.K)})
 			}
-			choices(q, func(lost int, ranks []int) {
-				if !slices.Contains(coalition, lost) {
+			choices(q, func(missing int, ranks []int) {
+				if !slices.Contains(coalition, missing) {
 					return
 				}
-				h := helpersOf(t, q, lost, ranks)
+				h := helpersOf(t, q, missing, ranks)
 				for i, r := range ranks {
 					e := equation{share: powers(placeOf(r), q.K), masks: map[string]byte{}}
 					for j := range e.share {
@@ -207,8 +207,8 @@ func aboutTheKey(known []equation) int {
 func TestHelpersRefuse(t *testing.T) {
 	q := quorums[1]
 	for name, c := range map[string]struct {
-		lost  int
-		ranks []int
+		missing int
+		ranks   []int
 	}{
 		"too few": {0, []int{1, 2}}, "too many": {0, []int{1, 2, 3, 4}}, "the owner": {0, []int{0, 1, 2}},
 		"no rank": {0, []int{1, 2, 5}}, "below": {0, []int{-1, 2, 3}}, "no owner": {5, []int{1, 2, 3}}, "none": {0, nil},
@@ -217,7 +217,7 @@ func TestHelpersRefuse(t *testing.T) {
 		for _, r := range c.ranks {
 			stores[r] = storeAt(r)
 		}
-		if _, err := NewHelpers(q, c.lost, stores); err == nil {
+		if _, err := NewHelpers(q, c.missing, stores); err == nil {
 			t.Error(name)
 		}
 	}

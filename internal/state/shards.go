@@ -46,7 +46,7 @@ type MissingShard struct {
 
 // Encode returns the value of the row under MissingKey.
 func (m MissingShard) Encode() []byte {
-	return wire.Marshal(&wire.HoleRow{
+	return wire.Marshal(&wire.MissingShardRow{
 		Path:       AppendPath(nil, m.Path),
 		Version:    m.Version,
 		PaddedSize: uint32(m.PaddedSize),
@@ -58,7 +58,7 @@ func (m MissingShard) Encode() []byte {
 
 // DecodeMissing decodes a row under MissingKey.
 func DecodeMissing(key, value []byte) (MissingShard, error) {
-	var row wire.HoleRow
+	var row wire.MissingShardRow
 	rowErr := wire.Unmarshal(value, &row, 0)
 	path, pathErr := decodePath(row.Path)
 	set, setErr := ShareSetOfKey(key)

@@ -853,10 +853,10 @@ func (x *Effect) GetMaxVersions() uint32 {
 	return 0
 }
 
-// Lost names a version whose shard a holder has lost. Sent alone it asks the
+// MissingShard names a version whose shard a holder has lost. Sent alone it asks the
 // holder to make that shard again before all others; the answer, without content,
 // comes when the shard is there.
-type Lost struct {
+type MissingShard struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
@@ -866,20 +866,20 @@ type Lost struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Lost) Reset() {
-	*x = Lost{}
+func (x *MissingShard) Reset() {
+	*x = MissingShard{}
 	mi := &file_wire_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Lost) String() string {
+func (x *MissingShard) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Lost) ProtoMessage() {}
+func (*MissingShard) ProtoMessage() {}
 
-func (x *Lost) ProtoReflect() protoreflect.Message {
+func (x *MissingShard) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -892,32 +892,32 @@ func (x *Lost) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use Lost.ProtoReflect.Descriptor instead.
-func (*Lost) Descriptor() ([]byte, []int) {
+func (*MissingShard) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{12}
 }
 
-func (x *Lost) GetNamespace() string {
+func (x *MissingShard) GetNamespace() string {
 	if x != nil {
 		return x.Namespace
 	}
 	return ""
 }
 
-func (x *Lost) GetKey() string {
+func (x *MissingShard) GetKey() string {
 	if x != nil {
 		return x.Key
 	}
 	return ""
 }
 
-func (x *Lost) GetVersion() uint64 {
+func (x *MissingShard) GetVersion() uint64 {
 	if x != nil {
 		return x.Version
 	}
 	return 0
 }
 
-func (x *Lost) GetShareSet() []byte {
+func (x *MissingShard) GetShareSet() []byte {
 	if x != nil {
 		return x.ShareSet
 	}
@@ -930,7 +930,7 @@ type Help struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rank          uint32                 `protobuf:"varint,1,opt,name=rank,proto3" json:"rank,omitempty"` // of the asking node
 	Helpers       []*Helper              `protobuf:"bytes,2,rep,name=helpers,proto3" json:"helpers,omitempty"`
-	Lost          []*Lost                `protobuf:"bytes,3,rep,name=lost,proto3" json:"lost,omitempty"`
+	Missing       []*MissingShard        `protobuf:"bytes,3,rep,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -979,9 +979,9 @@ func (x *Help) GetHelpers() []*Helper {
 	return nil
 }
 
-func (x *Help) GetLost() []*Lost {
+func (x *Help) GetMissing() []*MissingShard {
 	if x != nil {
-		return x.Lost
+		return x.Missing
 	}
 	return nil
 }
@@ -1139,7 +1139,7 @@ func (x *Part) GetPart() []byte {
 type Info struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Shards           int64                  `protobuf:"varint,1,opt,name=shards,proto3" json:"shards,omitempty"`
-	Holes            int64                  `protobuf:"varint,2,opt,name=holes,proto3" json:"holes,omitempty"`
+	MissingShards    int64                  `protobuf:"varint,2,opt,name=holes,proto3" json:"holes,omitempty"`
 	Staged           int64                  `protobuf:"varint,3,opt,name=staged,proto3" json:"staged,omitempty"`
 	Applied          int64                  `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`                                           // records applied, over all partitions
 	Settings         uint64                 `protobuf:"varint,5,opt,name=settings,proto3" json:"settings,omitempty"`                                           // revision of the settings that the node knows
@@ -1221,9 +1221,9 @@ func (x *Info) GetShards() int64 {
 	return 0
 }
 
-func (x *Info) GetHoles() int64 {
+func (x *Info) GetMissingShards() int64 {
 	if x != nil {
-		return x.Holes
+		return x.MissingShards
 	}
 	return 0
 }
@@ -2962,8 +2962,8 @@ func (x *StagedOp) GetOnlyAdds() bool {
 	return false
 }
 
-// HoleRow is the row 'h' of a replica: see replica.Hole.
-type HoleRow struct {
+// MissingShardRow is the row 'h' of a replica: see replica.Hole.
+type MissingShardRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Path          []byte                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
@@ -2975,20 +2975,20 @@ type HoleRow struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *HoleRow) Reset() {
-	*x = HoleRow{}
+func (x *MissingShardRow) Reset() {
+	*x = MissingShardRow{}
 	mi := &file_wire_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *HoleRow) String() string {
+func (x *MissingShardRow) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*HoleRow) ProtoMessage() {}
+func (*MissingShardRow) ProtoMessage() {}
 
-func (x *HoleRow) ProtoReflect() protoreflect.Message {
+func (x *MissingShardRow) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -3000,47 +3000,47 @@ func (x *HoleRow) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use HoleRow.ProtoReflect.Descriptor instead.
-func (*HoleRow) Descriptor() ([]byte, []int) {
+// Deprecated: Use MissingShardRow.ProtoReflect.Descriptor instead.
+func (*MissingShardRow) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{39}
 }
 
-func (x *HoleRow) GetPath() []byte {
+func (x *MissingShardRow) GetPath() []byte {
 	if x != nil {
 		return x.Path
 	}
 	return nil
 }
 
-func (x *HoleRow) GetVersion() uint64 {
+func (x *MissingShardRow) GetVersion() uint64 {
 	if x != nil {
 		return x.Version
 	}
 	return 0
 }
 
-func (x *HoleRow) GetPaddedSize() uint32 {
+func (x *MissingShardRow) GetPaddedSize() uint32 {
 	if x != nil {
 		return x.PaddedSize
 	}
 	return 0
 }
 
-func (x *HoleRow) GetDigest() []byte {
+func (x *MissingShardRow) GetDigest() []byte {
 	if x != nil {
 		return x.Digest
 	}
 	return nil
 }
 
-func (x *HoleRow) GetState() uint32 {
+func (x *MissingShardRow) GetState() uint32 {
 	if x != nil {
 		return x.State
 	}
 	return 0
 }
 
-func (x *HoleRow) GetDueUs() int64 {
+func (x *MissingShardRow) GetDueUs() int64 {
 	if x != nil {
 		return x.DueUs
 	}
@@ -3334,7 +3334,7 @@ var file_wire_proto_goTypes = []any{
 	(*Wanted)(nil),          // 9: dsv.wire.v1.Wanted
 	(*Answer)(nil),          // 10: dsv.wire.v1.Answer
 	(*Effect)(nil),          // 11: dsv.wire.v1.Effect
-	(*Lost)(nil),            // 12: dsv.wire.v1.Lost
+	(*MissingShard)(nil),    // 12: dsv.wire.v1.Lost
 	(*Help)(nil),            // 13: dsv.wire.v1.Help
 	(*Helper)(nil),          // 14: dsv.wire.v1.Helper
 	(*Parts)(nil),           // 15: dsv.wire.v1.Parts
@@ -3361,7 +3361,7 @@ var file_wire_proto_goTypes = []any{
 	(*Progress)(nil),        // 36: dsv.wire.v1.Progress
 	(*StagedRow)(nil),       // 37: dsv.wire.v1.StagedRow
 	(*StagedOp)(nil),        // 38: dsv.wire.v1.StagedOp
-	(*HoleRow)(nil),         // 39: dsv.wire.v1.HoleRow
+	(*MissingShardRow)(nil), // 39: dsv.wire.v1.MissingShardRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof

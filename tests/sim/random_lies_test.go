@@ -34,7 +34,7 @@ const (
 )
 
 var (
-	requests = map[byte]proto.Message{1: &wire.Stage{}, 2: &wire.Revoke{}, 3: &wire.Fetch{}, 5: &wire.Help{}, 6: &wire.Lost{}, 12: &wire.StageGroup{}, 14: &wire.FetchBatch{}, 15: &wire.Pull{}}
+	requests = map[byte]proto.Message{1: &wire.Stage{}, 2: &wire.Revoke{}, 3: &wire.Fetch{}, 5: &wire.Help{}, 6: &wire.MissingShard{}, 12: &wire.StageGroup{}, 14: &wire.FetchBatch{}, 15: &wire.Pull{}}
 	answers  = map[byte]proto.Message{1: &metapb.Ack{}, 3: &wire.Answer{}, 4: &wire.Info{}, 5: &wire.Parts{}, 12: &wire.StagedGroup{}, 14: &wire.Answer{}, 15: &wire.Pulled{}}
 )
 

@@ -356,13 +356,13 @@ func awaitLearners(ctx context.Context, d *setup.Directory, nodes []*reports.Nod
 			case n.ID == old, n.Err == nil && n.Whole:
 			case n.Err != nil:
 				wait = append(wait, fmt.Sprintf("%s: %v", n.ID, n.Err))
-			case n.Lacks == 0:
+			case n.Missing == 0:
 				wait = append(wait, fmt.Sprintf("%s still reads the log or checks its state", n.ID))
 			case ch.Progress != nil:
-				lacking += n.Lacks
+				lacking += n.Missing
 				wait = append(wait, fmt.Sprintf("%s lacks shards", n.ID))
 			default:
-				wait = append(wait, fmt.Sprintf("%s lacks %d shards", n.ID, n.Lacks))
+				wait = append(wait, fmt.Sprintf("%s lacks %d shards", n.ID, n.Missing))
 			}
 		}
 		if now := strings.Join(wait, "; "); now != printed && ctx.Err() == nil {

@@ -35,7 +35,7 @@ func (b *rebuild) mayClose(nodes []*reported, newest bool) error {
 				"%s does not tell what it has, so this run has not closed the log. Start it and run this again, "+
 					"or add --newest and leave it out of --trust: see docs/runbooks/log-rebuild-refused.md", n.ID))
 		}
-		if n.err == nil && n.LacksKeepers > 0 {
+		if n.err == nil && n.MissingKeepers > 0 {
 			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf(
 				"%s could not follow a new log, so the old one was not closed: start the keepers and run this again. "+
 					"If that node may be compromised, cut it off, and add --newest", n.ID))

@@ -51,9 +51,9 @@ func (b *rebuild) requestReports(ctx context.Context, nodes []*reported, wait bo
 		if !n.Follows {
 			b.printf("%s  has its state ready", n.ID)
 		}
-		if n.LacksKeepers > 0 {
+		if n.MissingKeepers > 0 {
 			b.printf("%s  restarts for the new log only when enough keepers hold its root key: start the keepers (%d more)",
-				n.ID, n.LacksKeepers)
+				n.ID, n.MissingKeepers)
 		}
 	}
 }

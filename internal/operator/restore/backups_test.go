@@ -119,7 +119,7 @@ func TestRestoreBesideALearner(t *testing.T) {
 	})
 	top.Nodes = append(top.Nodes, setup.Node{ID: "n6", Host: "127.0.0.6"})
 	of := func(id dsv.NodeID, at int64, lacks int) backupset.Backup {
-		return backupset.Backup{File: "file", Header: recovery.Header{ClusterID: top.Cluster.ID, Node: id, Time: time.Unix(at, 0), Lacks: lacks, Configs: [][]byte{first, second}}}
+		return backupset.Backup{File: "file", Header: recovery.Header{ClusterID: top.Cluster.ID, Node: id, Time: time.Unix(at, 0), Missing: lacks, Configs: [][]byte{first, second}}}
 	}
 	for name, c := range map[string]struct {
 		files []backupset.Backup

@@ -153,7 +153,7 @@ func TestAdviceOnAMemberWithoutShards(t *testing.T) {
 			{"memory", "", []string{"n2 misses 10 shards", "!mount"}},
 		} {
 			c.Nodes[1].Describe.Set(func(i *wire.Info) {
-				i.Holes, i.Store, i.StoreServer = 10, member.store, member.server
+				i.MissingShards, i.Store, i.StoreServer = 10, member.store, member.server
 			})
 			expect(t, observe(c, 0).findings(c.Token), member.phrases...)
 		}

@@ -22,7 +22,7 @@ func stateOfFirst(c *core.Cluster) dsv.Status {
 
 // n5 is off during a write. Then n2 dies, and n3 dies too or loses its disk. Two shards answer, and the third is on
 // the disk of n2: status must not say that the cluster can do without it.
-func TestHolesCountInTheMargin(t *testing.T) {
+func TestMissingShardsCountInTheMargin(t *testing.T) {
 	long.Only(t)
 	for _, wiped := range []bool{true, false} {
 		bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
@@ -93,7 +93,7 @@ func unavailableIfUnreadable(t *testing.T, c *core.Cluster, k dsv.Path, at int) 
 }
 
 // n3 missed a write. Kafka then loses a record that only n4 and n5 have read: they help no more.
-func TestStatusOfStoppedNodesAndAHole(t *testing.T) {
+func TestStatusOfStoppedNodesAndAMissingShard(t *testing.T) {
 	long.Only(t)
 	bubble(t, core.Options{Disk: true, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		k := core.Path("app", "K")

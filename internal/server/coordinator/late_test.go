@@ -154,12 +154,12 @@ func TestRepairAfterAFruitlessScan(t *testing.T) {
 		time.Sleep(75 * time.Second)
 		on.Store(false)
 		c.Nodes[3].Start()
-		began, holes := time.Now(), c.Nodes[4].Rep.Inspector.Stats().Missing
+		began, missing := time.Now(), c.Nodes[4].Rep.Inspector.Stats().Missing
 		for c.Nodes[4].Rep.Inspector.Stats().Missing > 0 && time.Since(began) < 20*time.Minute {
 			time.Sleep(time.Second)
 		}
 		if d := time.Since(began); d > time.Minute {
-			t.Errorf("%d holes stayed for %v after all nodes were well", holes, d)
+			t.Errorf("%d holes stayed for %v after all nodes were well", missing, d)
 		}
 	})
 }

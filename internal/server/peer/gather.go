@@ -78,7 +78,7 @@ func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.Fetc
 		switch {
 		case h == p.self:
 			g.queue = slices.Insert(g.queue, 0, i)
-		case p.pool.Connected(h) && !p.lacks(h):
+		case p.pool.Connected(h) && !p.missesShards(h):
 			g.queue = append(g.queue, i)
 		default:
 			rest = append(rest, i)
@@ -88,8 +88,8 @@ func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.Fetc
 	return g
 }
 
-func (p *Peers) lacks(n dsv.NodeID) bool {
-	lacks, _ := p.lacking.Load(n)
+func (p *Peers) missesShards(n dsv.NodeID) bool {
+	lacks, _ := p.missingShards.Load(n)
 	return lacks == true
 }
 
@@ -97,7 +97,7 @@ func (p *Peers) lacks(n dsv.NodeID) bool {
 func (g *Gathering) Prefer(f func(rank int) bool) {
 	front, back := make([]int, 0, len(g.queue)), []int{}
 	for _, r := range g.queue {
-		if f(r) && !g.peers.lacks(g.holders[r]) {
+		if f(r) && !g.peers.missesShards(g.holders[r]) {
 			front = append(front, r)
 		} else {
 			back = append(back, r)

@@ -46,7 +46,7 @@ const (
 )
 
 // MaxMissingShards is how many missing shards one request may name.
-const MaxLost = 512
+const MaxMissingShards = 512
 
 // maxSmallResponse bounds an acknowledgement, and a response without its shard, in bytes.
 const maxSmallAnswer = 16 << 10
@@ -160,11 +160,11 @@ func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
 	return a, nil
 }
 
-func encodeLost(l state.ShardRef) *wire.Lost {
-	return &wire.Lost{Namespace: l.Path.NS.String(), Key: l.Path.Key.String(), Version: l.Version, ShareSet: l.Set.Bytes()}
+func encodeMissingShard(l state.ShardRef) *wire.MissingShard {
+	return &wire.MissingShard{Namespace: l.Path.NS.String(), Key: l.Path.Key.String(), Version: l.Version, ShareSet: l.Set.Bytes()}
 }
 
-func decodeLost(m *wire.Lost) (l state.ShardRef, err error) {
+func decodeMissingShard(m *wire.MissingShard) (l state.ShardRef, err error) {
 	l.Version = m.GetVersion()
 	l.Set, _ = dsv.ShareSetFromBytes(m.GetShareSet()) // A malformed share set counts as none.
 	l.Path, err = dsv.ParsePath(m.GetNamespace(), m.GetKey())
@@ -172,7 +172,7 @@ func decodeLost(m *wire.Lost) (l state.ShardRef, err error) {
 }
 
 func encodeHelp(q replica.HelpRequest) []byte {
-	m := &wire.Help{Rank: uint32(q.Rank), Lost: lists.Map(q.Lost, encodeLost)}
+	m := &wire.Help{Rank: uint32(q.Rank), Missing: lists.Map(q.Missing, encodeMissingShard)}
 	for rank, id := range q.Stores {
 		m.Helpers = append(m.Helpers, &wire.Helper{Rank: uint32(rank), Store: id[:]})
 	}
@@ -181,18 +181,18 @@ func encodeHelp(q replica.HelpRequest) []byte {
 
 func decodeHelp(b []byte) (q replica.HelpRequest, err error) {
 	m := new(wire.Help)
-	if wire.Unmarshal(b, m, MaxLost+255) != nil {
+	if wire.Unmarshal(b, m, MaxMissingShards+255) != nil {
 		return q, errMessage
 	}
-	q = replica.HelpRequest{Rank: int(m.Rank), Stores: map[int]dsv.StoreID{}, Lost: make([]state.ShardRef, len(m.Lost))}
+	q = replica.HelpRequest{Rank: int(m.Rank), Stores: map[int]dsv.StoreID{}, Missing: make([]state.ShardRef, len(m.Missing))}
 	for _, h := range m.Helpers {
 		if len(h.Store) != len(dsv.StoreID{}) {
 			return q, errMessage
 		}
 		q.Stores[int(h.Rank)] = dsv.StoreID(h.Store)
 	}
-	for i, l := range m.Lost {
-		if q.Lost[i], err = decodeLost(l); err != nil {
+	for i, l := range m.Missing {
+		if q.Missing[i], err = decodeMissingShard(l); err != nil {
 			return q, err
 		}
 	}

@@ -42,17 +42,17 @@ type Peers struct {
 	// Tracer continues the traces of other nodes. Set it before Unseal; nil traces nothing.
 	Tracer *tracing.Tracer
 
-	self     dsv.NodeID
-	pool     *Pool
-	owed     limit.Quota // see maxAbandonedBytes
-	ranking  ranking
-	local    atomic.Pointer[Local] // nil before SetLocal
-	serving  atomic.Pointer[Local] // the same as local, but nil while the node is sealed
-	reading  limit.Queue           // by member: see readPrepare
-	auditing limit.Queue           // by member: see serveAudit
-	fetching limit.Queue           // by member: see batchesAtOnce
-	pulling  limit.Queue           // by member: see servePull
-	lacking  sync.Map              // dsv.NodeID to bool: true while the member reports that it is not in sync
+	self          dsv.NodeID
+	pool          *Pool
+	owed          limit.Quota // see maxAbandonedBytes
+	ranking       ranking
+	local         atomic.Pointer[Local] // nil before SetLocal
+	serving       atomic.Pointer[Local] // the same as local, but nil while the node is sealed
+	reading       limit.Queue           // by member: see readPrepare
+	auditing      limit.Queue           // by member: see serveAudit
+	fetching      limit.Queue           // by member: see batchesAtOnce
+	pulling       limit.Queue           // by member: see servePull
+	missingShards sync.Map              // dsv.NodeID to bool: true while the member reports that it is not in sync
 
 	firstWrite firstWrite
 }
@@ -157,7 +157,7 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	if len(resp) > maxSmallAnswer+elements<<10 || wire.Unmarshal(resp, info, elements) != nil {
 		return nil, errMessage
 	}
-	p.lacking.Store(to, !info.Whole)
+	p.missingShards.Store(to, !info.Whole)
 	if p.serving.Load() != nil && p.Logins != nil {
 		p.Logins.HeardOfNotes(to, info.GetNotes())
 	}
@@ -177,7 +177,7 @@ func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) 
 	}
 	defer clear(resp)
 	m := new(wire.Parts)
-	if wire.Unmarshal(resp, m, len(q.Lost)) != nil || len(m.Parts) != len(q.Lost) {
+	if wire.Unmarshal(resp, m, len(q.Missing)) != nil || len(m.Parts) != len(q.Missing) {
 		return nil, errMessage
 	}
 	return m.Parts, nil
@@ -188,6 +188,6 @@ func (p *Peers) AskRepair(ctx context.Context, to dsv.NodeID, l state.ShardRef) 
 	if to == p.self {
 		return p.Repair(ctx, l)
 	}
-	_, err := p.pool.Call(ctx, to, kindRepair, wire.Marshal(encodeLost(l)))
+	_, err := p.pool.Call(ctx, to, kindRepair, wire.Marshal(encodeMissingShard(l)))
 	return err
 }

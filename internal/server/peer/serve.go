@@ -56,11 +56,11 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		p.recordHelp(from, parts)
 		return wire.Marshal(&wire.Parts{Parts: parts}), nil
 	case kindRepair:
-		m := new(wire.Lost)
+		m := new(wire.MissingShard)
 		if wire.Unmarshal(req, m, 0) != nil {
 			return nil, errMessage
 		}
-		l, err := decodeLost(m)
+		l, err := decodeMissingShard(m)
 		if err != nil {
 			return nil, err
 		}

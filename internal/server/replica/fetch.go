@@ -138,7 +138,7 @@ func (s *Shards) give(
 	// Only the shard of an existing version is reported. Otherwise anybody could fill the queue of reports.
 	v, ok, err := meta.LookupVersion(tx, p, q.Path, q.Version)
 	if ok && !v.Destroyed && v.ShareSet == q.Set {
-		s.reportLost(tx, v)
+		s.reportMissing(tx, v)
 	}
 	return found, nil, err
 }

@@ -15,9 +15,9 @@ import (
 
 // RepairRequest asks a helper for its parts of the shards that the requester is missing.
 type HelpRequest struct {
-	Rank   int                 // of the node that asks
-	Stores map[int]dsv.StoreID // of the helpers, by rank
-	Lost   []state.ShardRef
+	Rank    int                 // of the node that asks
+	Stores  map[int]dsv.StoreID // of the helpers, by rank
+	Missing []state.ShardRef
 }
 
 // RepairPart is a helper's contribution to one missing shard. Its State is that of the helper's own shard, and it has
@@ -43,7 +43,7 @@ func (s *Shards) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*P
 	}
 	defer unlock()
 
-	parts := make([]*Part, len(q.Lost))
+	parts := make([]*Part, len(q.Missing))
 	secrets := map[dsv.Partition]map[int][]byte{}
 	scrubbed := s.knowsMissing()
 	mayKeep := s.keepsAny(new(shardChanges))
@@ -52,7 +52,7 @@ func (s *Shards) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*P
 		mayHaveDestroyed := !scrubbed || mayKeep || err != nil || leftover != nil
 		tx = meta.InOrder(tx, state.ShardRows)
 		size := 0
-		for i, ref := range q.Lost {
+		for i, ref := range q.Missing {
 			if ctx.Err() != nil || size > HelpBytes {
 				return ctx.Err()
 			}
@@ -151,7 +151,7 @@ func (s *Shards) readCommitted(tx store.Txn, ref state.ShardRef) (state.ShardSta
 	}
 	found, b, err := s.readVerified(tx, v)
 	if found != state.ShardGood {
-		s.reportLost(tx, v)
+		s.reportMissing(tx, v)
 	}
 	return found, b, err
 }

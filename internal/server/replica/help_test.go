@@ -38,9 +38,9 @@ func TestHelp(t *testing.T) {
 				q.Stores[rank] = helper[holders[rank]].Rep.Identity.ID()
 			}
 			for _, key := range []string{"K", "GONE", "LOST", "NEVER"} {
-				q.Lost = append(q.Lost, state.ShardRef{Path: core.Path("app", key), Version: 1})
+				q.Missing = append(q.Missing, state.ShardRef{Path: core.Path("app", key), Version: 1})
 			}
-			q.Lost = append(q.Lost, state.ShardRef{Path: core.Path("app", "K"), Version: 2})
+			q.Missing = append(q.Missing, state.ShardRef{Path: core.Path("app", "K"), Version: 2})
 			if change != nil {
 				change(&q)
 			}
@@ -86,7 +86,7 @@ func TestHelpByShareSet(t *testing.T) {
 			q.Stores[m.Rank(h.NS)] = m.Rep.Identity.ID()
 		}
 		gives := func(key string, set dsv.ShareSet) bool {
-			q.Lost = []state.ShardRef{{Path: core.Path("app", key), Version: 2, Set: set}} // no lookup finds this version
+			q.Missing = []state.ShardRef{{Path: core.Path("app", key), Version: 2, Set: set}} // no lookup finds this version
 			parts, err := n.Rep.Shards.Help(t.Context(), c.Nodes[4].ID, q)
 			c.Must(err)
 			return len(parts[0].GetPart()) > 0
@@ -112,7 +112,7 @@ func TestHelpForEachInTurn(t *testing.T) {
 		n.Applied(0, at)
 		holders, own := c.Config().HoldersOf(core.Path("app", "K").NS), n.Rank(core.Path("app", "K").NS)
 		ask := func(rank int) error {
-			q := replica.HelpRequest{Rank: rank, Stores: map[int]dsv.StoreID{own: n.Rep.Identity.ID()}, Lost: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}}}
+			q := replica.HelpRequest{Rank: rank, Stores: map[int]dsv.StoreID{own: n.Rep.Identity.ID()}, Missing: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}}}
 			for _, m := range c.Nodes {
 				if r := m.Rank(core.Path("app", "K").NS); r != rank && len(q.Stores) < 3 {
 					q.Stores[r] = m.Rep.Identity.ID()
@@ -152,7 +152,7 @@ func TestHelpWithCopiedMaskKey(t *testing.T) {
 		liar, at := c.Replace(nodes[holders[1]], func(s *proof.Store) { s.Mask = copied })
 		n := nodes[holders[3]]
 		n.Applied(0, at)
-		parts, err := n.Rep.Shards.Help(context.Background(), holders[0], replica.HelpRequest{Lost: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}},
+		parts, err := n.Rep.Shards.Help(context.Background(), holders[0], replica.HelpRequest{Missing: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}},
 			Stores: map[int]dsv.StoreID{1: liar.ID, 2: nodes[holders[2]].Rep.Identity.ID(), 3: n.Rep.Identity.ID()}})
 		if err != nil || state.ShardState(parts[0].GetState()) != state.ShardGood {
 			t.Fatalf("%v, %v", parts, err)

@@ -169,22 +169,22 @@ func TestRevocationIsDurable(t *testing.T) {
 }
 
 // noRoomForMissing is a store that has no room for the next notes of missing shards.
-type holeless struct {
+type noRoomForMissing struct {
 	store.Store
 	refuse atomic.Int64
 }
 
-func (h *holeless) Begin(ctx context.Context, m store.Mode) (store.Txn, error) {
+func (h *noRoomForMissing) Begin(ctx context.Context, m store.Mode) (store.Txn, error) {
 	tx, err := h.Store.Begin(ctx, m)
-	return &holelessTxn{tx, h}, err
+	return &noRoomForMissingTxn{tx, h}, err
 }
 
-type holelessTxn struct {
+type noRoomForMissingTxn struct {
 	store.Txn
-	h *holeless
+	h *noRoomForMissing
 }
 
-func (t *holelessTxn) Put(key, value []byte) error {
+func (t *noRoomForMissingTxn) Put(key, value []byte) error {
 	if bytes.HasPrefix(key, []byte("rh")) && t.h.refuse.Add(-1) >= 0 {
 		return store.ErrDiskFull
 	}
@@ -203,7 +203,7 @@ func TestFailedAuditIsMadeAgain(t *testing.T) {
 			_, err := tx.Delete(shardKey(h.Set(0)))
 			return err
 		})
-		st := &holeless{Store: n.Store}
+		st := &noRoomForMissing{Store: n.Store}
 		st.refuse.Store(1)
 		n.Store = st
 		n.Start()

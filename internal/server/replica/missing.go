@@ -19,7 +19,7 @@ func refOf(v meta.Version) state.ShardRef {
 
 // reportMissing queues this node's shard of a version to be noted as missing, unless it is noted already. It does not
 // block.
-func (s *Shards) reportLost(tx store.Txn, v meta.Version) {
+func (s *Shards) reportMissing(tx store.Txn, v meta.Version) {
 	if !state.Absent(tx, state.MissingKey(v.ShareSet)) {
 		return
 	}

@@ -74,7 +74,7 @@ func (in *Inspector) Info() *wire.Info {
 	stats := in.Stats()
 	info := &wire.Info{
 		Shards:          stats.Shards,
-		Holes:           stats.Missing,
+		MissingShards:   stats.Missing,
 		Repairing:       in.shards.anyDue() || !in.shards.knowsMissing(),
 		Staged:          stats.Staged,
 		Settings:        in.parts.Tokens().Revision(),

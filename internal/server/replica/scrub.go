@@ -133,7 +133,7 @@ func (s *scrubber) scrubPartition(ctx context.Context, p dsv.Partition, pace pac
 func (s *scrubber) scrubPage(
 	ctx context.Context, p dsv.Partition, after []byte, known *knownShards,
 ) (next []byte, err error) {
-	var lost []state.ShardRef
+	var missing []state.ShardRef
 	var destroyed []dsv.ShareSet
 	err = s.db.View(func(tx store.Txn) (err error) {
 		var page []meta.Version
@@ -156,7 +156,7 @@ func (s *scrubber) scrubPage(
 				return err
 			}
 			if found.Lost() {
-				lost = append(lost, refOf(v))
+				missing = append(missing, refOf(v))
 			}
 		}
 		return nil
@@ -164,8 +164,8 @@ func (s *scrubber) scrubPage(
 	if err != nil {
 		return nil, err
 	}
-	if len(lost) > 0 {
-		if err := s.shards.NoteMissing(ctx, lost...); err != nil {
+	if len(missing) > 0 {
+		if err := s.shards.NoteMissing(ctx, missing...); err != nil {
 			return nil, err
 		}
 	}

@@ -54,9 +54,9 @@ func TestAudit(t *testing.T) {
 		n.Rep.AwaitScrub()
 		reasons := map[string]state.ShardState{}
 		for p := range 3 {
-			holes, _, err := n.Rep.Shards.Missing(dsv.Partition(p), nil, 100)
+			missingShards, _, err := n.Rep.Shards.Missing(dsv.Partition(p), nil, 100)
 			c.Must(err)
-			for _, h := range holes {
+			for _, h := range missingShards {
 				reasons[h.Path.NS.String()+h.Path.Key.String()] = h.State
 			}
 		}
@@ -179,7 +179,7 @@ func TestAuditBesideUpdates(t *testing.T) {
 
 // A shard that is asked for and is not there is noted as missing, without a restart; one that is there does not,
 // whoever says so.
-func TestFetchFindsHoles(t *testing.T) {
+func TestFetchFindsMissingShards(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		a, b, good := c.Begin("app", create("A", "v")), c.Begin("app", create("B", "v")), c.Begin("app", create("GOOD", "v"))
@@ -211,13 +211,13 @@ func TestFetchFindsHoles(t *testing.T) {
 			}
 			return nil
 		})
-		holes, _, _ := n.Rep.Shards.Missing(0, nil, 10)
+		missingShards, _, _ := n.Rep.Shards.Missing(0, nil, 10)
 		states := map[dsv.ShareSet]state.ShardState{} // missing shards come in the order of their share sets, which is random here
-		for _, h := range holes {
+		for _, h := range missingShards {
 			states[h.Set] = h.State
 		}
-		if len(holes) != 2 || states[a.Set(0)] != state.ShardMissing || states[b.Set(0)] != state.ShardDamaged {
-			t.Errorf("%+v", holes)
+		if len(missingShards) != 2 || states[a.Set(0)] != state.ShardMissing || states[b.Set(0)] != state.ShardDamaged {
+			t.Errorf("%+v", missingShards)
 		}
 		page, next, err := n.Rep.Shards.Missing(0, nil, 1)
 		if err != nil || len(page) != 1 || next == nil {
@@ -230,7 +230,7 @@ func TestFetchFindsHoles(t *testing.T) {
 }
 
 // However often a reader asks for a shard that is known to be lost, another one that he finds is noted.
-func TestAskingAgainForAHole(t *testing.T) {
+func TestFetchingAMissingShardAgain(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		known, other := c.Begin("app", create("A", "v")), c.Begin("app", create("B", "v"))

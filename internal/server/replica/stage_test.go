@@ -37,12 +37,12 @@ func update(key, value string) core.Op {
 }
 
 // quiet is a replica without staged rows and bytes, with that many stored and missing shards.
-func quiet(t *testing.T, n *core.Node, shards, holes int64) {
+func quiet(t *testing.T, n *core.Node, shards, missingShards int64) {
 	t.Helper()
 	st := n.Rep.Inspector.Stats()
-	if st.Staged != 0 || st.StagedBytes != 0 || st.Shards != shards || st.Missing != holes {
+	if st.Staged != 0 || st.StagedBytes != 0 || st.Shards != shards || st.Missing != missingShards {
 		t.Errorf("%s: staged %d (%d bytes), shards %d, holes %d; want none staged, %d shards, %d holes",
-			n.ID, st.Staged, st.StagedBytes, st.Shards, st.Missing, shards, holes)
+			n.ID, st.Staged, st.StagedBytes, st.Shards, st.Missing, shards, missingShards)
 	}
 }
 
@@ -243,9 +243,9 @@ func TestDecisionMovesRows(t *testing.T) {
 		}
 		quiet(t, n, 1, 0)
 		quiet(t, other, 0, 1)
-		holes, _, err := other.Rep.Shards.Missing(0, nil, 10)
-		if err != nil || len(holes) != 1 || holes[0].Set != h1.Set(0) || holes[0].Version != 1 || holes[0].State != state.ShardMissing {
-			t.Fatalf("holes %+v, %v", holes, err)
+		missingShards, _, err := other.Rep.Shards.Missing(0, nil, 10)
+		if err != nil || len(missingShards) != 1 || missingShards[0].Set != h1.Set(0) || missingShards[0].Version != 1 || missingShards[0].State != state.ShardMissing {
+			t.Fatalf("holes %+v, %v", missingShards, err)
 		}
 
 		h2 := c.Begin("app", update("K", "two"))

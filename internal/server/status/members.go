@@ -127,7 +127,7 @@ func (r *report) infos(ctx context.Context, members []dsv.MemberStatus) ([]*wire
 // applyInfo updates a member's entry with its response.
 func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, applied int64) {
 	m.Sealed = false
-	m.Shards, m.Holes, m.Staged = info.Shards, info.Holes, info.Staged
+	m.Shards, m.Holes, m.Staged = info.Shards, info.MissingShards, info.Staged
 	m.Position = info.Applied
 	m.Lag = max(0, applied-info.Applied)
 	m.Stalled = replica.Stalled(info)

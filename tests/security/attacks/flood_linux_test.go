@@ -84,7 +84,7 @@ func TestHostileNodeFloods(t *testing.T) {
 		return err
 	}))
 	for range 13 {
-		help.Lost = append(help.Lost, &wire.Lost{Namespace: big.NS.String(), Key: big.Key.String(), Version: 1})
+		help.Missing = append(help.Missing, &wire.MissingShard{Namespace: big.NS.String(), Key: big.Key.String(), Version: 1})
 	}
 	// A PREPARE with one operation that has 499,000 empty digests.
 	op := bytes.Repeat([]byte{6<<3 | 2, 0}, 499_000)

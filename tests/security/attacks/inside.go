@@ -61,7 +61,7 @@ func repair(ctx context.Context, t *thief) (string, error) {
 
 // remake makes the shard of a rank of the parts of k other holders.
 func (n *stolen) remake(ctx context.Context, v meta.Version, holders []dsv.NodeID, lost int) ([]byte, error) {
-	q := &wire.Help{Rank: uint32(lost), Lost: []*wire.Lost{{Namespace: v.Path.NS.String(), Key: v.Path.Key.String(), Version: v.Number}}}
+	q := &wire.Help{Rank: uint32(lost), Missing: []*wire.MissingShard{{Namespace: v.Path.NS.String(), Key: v.Path.Key.String(), Version: v.Number}}}
 	stores, parts := map[int]dsv.StoreID{}, map[int][]byte{}
 	for rank, id := range holders {
 		if s := n.storeOf(id); rank != lost && id != n.id && len(stores) < n.top.Quorum.K {
