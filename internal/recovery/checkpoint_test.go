@@ -282,7 +282,7 @@ func TestNoCheckpoint(t *testing.T) {
 }
 
 // Somebody had the log lose its first records. The members write the snapshot into it, and others can begin again.
-func TestCutLogIsMended(t *testing.T) {
+func TestCutLogIsRepaired(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		a := c.Nodes[0]
 		write(c, "K", "new", c.Nodes...)

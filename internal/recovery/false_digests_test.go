@@ -26,9 +26,9 @@ import (
 // shards of the other helpers, which want tells too.
 func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 	liar, q, turn := c.Nodes[4], c.Config().Q, make(chan struct{}, 1)
-	var asked atomic.Pointer[wire.Help]
+	var asked atomic.Pointer[wire.RepairRequest]
 	liar.Sees.Set(func(kind byte, request []byte) {
-		if m := new(wire.Help); kind == 5 && proto.Unmarshal(request, m) == nil {
+		if m := new(wire.RepairRequest); kind == 5 && proto.Unmarshal(request, m) == nil {
 			turn <- struct{}{}
 			time.AfterFunc(time.Millisecond, func() { <-turn })
 			asked.Store(m)
@@ -40,7 +40,7 @@ func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 		masks[rank], err = liar.Keys().Mask.ECDH(n.Keys().Mask.PublicKey())
 		c.Must(err)
 	}
-	part := func(m *wire.Help, version uint64) *wire.Part {
+	part := func(m *wire.RepairRequest, version uint64) *wire.Part {
 		stores, ranks := map[int]dsv.StoreID{}, []int{int(m.Rank)}
 		for _, h := range m.Helpers {
 			if stores[int(h.Rank)] = dsv.StoreID(h.Store); h.Rank != 4 {
@@ -73,7 +73,7 @@ func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 		if kind != 5 {
 			return answer
 		}
-		m, parts := asked.Load(), new(wire.Parts)
+		m, parts := asked.Load(), new(wire.RepairResponse)
 		for _, l := range m.Missing {
 			parts.Parts = append(parts.Parts, part(m, l.Version))
 		}

@@ -216,13 +216,13 @@ func TestMaskOfAnotherInAState(t *testing.T) {
 		c.Must(err)
 		known, err := c.Nodes[3].Keys().Mask.ECDH(n1.Keys().Mask.PublicKey())
 		c.Must(err)
-		q := replica.HelpRequest{Rank: 4, Stores: map[int]dsv.StoreID{0: n1.Rep.Identity.ID(), 1: off, 3: off}, Missing: []state.ShardRef{{Path: path, Version: 1}}}
+		q := replica.RepairRequest{Rank: 4, Stores: map[int]dsv.StoreID{0: n1.Rep.Identity.ID(), 1: off, 3: off}, Missing: []state.ShardRef{{Path: path, Version: 1}}}
 		h, err := shard.NewHelpers(c.Config().Q, q.Rank, q.Stores)
 		c.Must(err)
 		open, err := h.Part(third, map[int][]byte{1: known, 3: known})
 		c.Must(err)
 		for try := range 100 {
-			parts, err := c.Nodes[4].Peers.Help(ctx, n1.ID, q)
+			parts, err := c.Nodes[4].Peers.FetchRepairParts(ctx, n1.ID, q)
 			if c.Must(err); bytes.Equal(parts[0].GetPart(), open) {
 				t.Fatalf("at try %d n4 knows both masks over the key share of n1", try)
 			}

@@ -42,8 +42,8 @@ func unmask(c *core.Cluster, path dsv.Path, fake [2]proof.Store) {
 				shards[rank] = has.Shard
 				continue
 			}
-			q := replica.HelpRequest{Rank: 4, Stores: map[int]dsv.StoreID{rank: liar.Rep.Partitions.StoreOf(0, n.ID).ID, 1: fake[0].ID, 2: fake[1].ID}, Missing: []state.ShardRef{{Path: path, Version: 1}}}
-			parts, err := liar.Peers.Help(ctx, n.ID, q)
+			q := replica.RepairRequest{Rank: 4, Stores: map[int]dsv.StoreID{rank: liar.Rep.Partitions.StoreOf(0, n.ID).ID, 1: fake[0].ID, 2: fake[1].ID}, Missing: []state.ShardRef{{Path: path, Version: 1}}}
+			parts, err := liar.Peers.FetchRepairParts(ctx, n.ID, q)
 			if err != nil || state.ShardState(parts[0].GetState()) != state.ShardGood {
 				continue
 			}

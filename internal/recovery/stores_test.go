@@ -100,19 +100,19 @@ func TestHelpHasALimit(t *testing.T) {
 		c := core.New(t, core.Options{})
 		write(c, "K", strings.Repeat("x", dsv.MaxValue), c.Nodes...)
 		time.Sleep(time.Second)
-		q := replica.HelpRequest{Rank: 4, Stores: map[int]dsv.StoreID{}}
+		q := replica.RepairRequest{Rank: 4, Stores: map[int]dsv.StoreID{}}
 		for i, n := range c.Nodes[:3] {
 			q.Stores[i] = n.Rep.Identity.ID()
 		}
 		for range peer.MaxMissingShards {
 			q.Missing = append(q.Missing, state.ShardRef{Path: core.Path("app", "K"), Version: 1})
 		}
-		parts, err := c.Nodes[0].Rep.Shards.Help(ctx, "n5", q)
+		parts, err := c.Nodes[0].Rep.Shards.HelpRepair(ctx, "n5", q)
 		size := 0
 		for _, p := range parts {
 			size += len(p.GetPart())
 		}
-		if err != nil || size == 0 || size > 2*replica.HelpBytes {
+		if err != nil || size == 0 || size > 2*replica.MaxRepairBytes {
 			t.Errorf("an answer of %d bytes, %v", size, err)
 		}
 	})

@@ -32,8 +32,8 @@ func BenchmarkLostDirectory(b *testing.B) {
 		c.Nodes[3].Wipe()
 		c.Nodes[3].Start()
 		var began time.Time
-		for made := int64(0); made < batches*dsv.MaxBatchOps; made = c.Nodes[3].Repair.Done.Load() {
-			if made > 0 && began.IsZero() {
+		for repaired := int64(0); repaired < batches*dsv.MaxBatchOps; repaired = c.Nodes[3].Repair.Done.Load() {
+			if repaired > 0 && began.IsZero() {
 				began = time.Now()
 			}
 			time.Sleep(10 * time.Millisecond)

@@ -42,8 +42,8 @@ func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
 		for _, from := range []*core.Node{old, heir} {
 			for i := range 8 {
 				stores := map[int]dsv.StoreID{ranks[i&1]: []*core.Node{from, other}[i>>1&1].Rep.Identity.ID()}
-				parts, _ := from.Rep.Shards.Help(ctx, other.ID, replica.HelpRequest{Rank: ranks[i>>2], Stores: stores, Missing: []state.ShardRef{lost}})
-				if slices.ContainsFunc(parts, func(p *replica.Part) bool { return len(p.GetPart()) > 0 }) {
+				parts, _ := from.Rep.Shards.HelpRepair(ctx, other.ID, replica.RepairRequest{Rank: ranks[i>>2], Stores: stores, Missing: []state.ShardRef{lost}})
+				if slices.ContainsFunc(parts, func(p *replica.RepairPart) bool { return len(p.GetPart()) > 0 }) {
 					t.Errorf("question %d: %s gives its shard to another rank", i, from.ID)
 				}
 			}

@@ -131,7 +131,7 @@ func TestHelperLiesThenLacks(t *testing.T) {
 		settle(c)
 		var calls atomic.Int64
 		c.Nodes[asked(c, 3)[2]].Lie.Set(func(kind byte, answer []byte) []byte {
-			m := new(wire.Parts)
+			m := new(wire.RepairResponse)
 			if kind != 5 || proto.Unmarshal(answer, m) != nil {
 				return answer
 			}

@@ -34,27 +34,27 @@ type job struct {
 
 // repair repairs missing shards of this node, all in one partition. It returns how many it has repaired, and those for
 // which too few of the holders that answer have a good shard.
-func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (made int, unreadable []state.ShardRef) {
+func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (repaired int, unreadable []state.ShardRef) {
 	ctx, cancel := context.WithTimeout(ctx, repairFor)
 	defer cancel()
 	jobs := lists.Map(missing, func(m state.MissingShard) *job { return &job{MissingShard: m} })
 	p := missing[0].Set.Tx.Partition
 	for conf := r.parts.ConfigOf(p); conf.Epoch > 0 && len(jobs) > 0; {
 		n := 0 // how many jobs fit into one request
-		for size := 0; n < len(jobs) && size <= replica.HelpBytes>>r.slow.Load(); n++ {
+		for size := 0; n < len(jobs) && size <= replica.MaxRepairBytes>>r.slow.Load(); n++ {
 			size += shard.EncodedSize(jobs[n].PaddedSize, r.member.Quorum.K)
 		}
-		made += r.repairGroup(ctx, slices.Concat(conf.Holders[p], conf.Learners(p)), jobs[:n])
+		repaired += r.repairGroup(ctx, slices.Concat(conf.Holders[p], conf.Learners(p)), jobs[:n])
 		unreadable = append(unreadable, lists.Pick(jobs[:n], func(j *job) (state.ShardRef, bool) { return j.ShardRef, j.unreadable })...)
 		jobs = jobs[n:]
 	}
-	return made, unreadable
+	return repaired, unreadable
 }
 
 // repairGroup tries one choice of helpers after the other, until all shards are repaired or no choice is left. A helper
 // is an index into holders, which lists the n holders by rank and then their learners. The learners are included
 // because one of them may have the k-th shard.
-func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs []*job) (made int) {
+func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs []*job) (repaired int) {
 	own, err := r.parts.Rank(jobs[0].Path.NS)
 	if err != nil {
 		return 0
@@ -105,11 +105,11 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		failed = r.try(ctx, holders, own, twin, failed)
 	}
 	jobs = append(jobs, failed...)
-	made = all - len(jobs)
-	r.Done.Add(int64(made))
+	repaired = all - len(jobs)
+	r.Done.Add(int64(repaired))
 	r.Failed.Add(int64(len(jobs)))
 	if away || wait == storeless && new(job).helpers(others, q) == nil || ctx.Err() != nil {
-		return made
+		return repaired
 	}
 	var hopeless []state.MissingShard
 	for _, j := range jobs {
@@ -126,7 +126,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 			r.cfg.Logger.Error("lost shards could not be put off", "err", err)
 		}
 	}
-	return made
+	return repaired
 }
 
 // nextHelpers returns the next k helpers to try, or nil if no choice is left. It leaves out the excluded helpers. The
@@ -165,7 +165,7 @@ func firstChoice(chosen, rest []int, k int, good func([]int) bool) []int {
 
 // tryHelpers repairs shards with one choice of helpers, and returns the jobs that are not done.
 func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choice []int, jobs []*job) (left []*job) {
-	q := replica.HelpRequest{Rank: own, Stores: map[int]dsv.StoreID{}}
+	q := replica.RepairRequest{Rank: own, Stores: map[int]dsv.StoreID{}}
 	for _, helper := range choice {
 		q.Stores[helper%r.member.Quorum.N] = r.parts.StoreOf(jobs[0].Set.Tx.Partition, holders[helper]).ID
 	}
@@ -178,17 +178,17 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	if err != nil {
 		return jobs
 	}
-	answers, refused := make([][]*replica.Part, len(choice)), make([]bool, len(choice))
+	answers, refused := make([][]*replica.RepairPart, len(choice)), make([]bool, len(choice))
 	asking, cancel := context.WithTimeout(ctx, repairFor/4) // This leaves time for other helpers if one does not respond.
 	defer cancel()
 	began, took := time.Now(), make([]time.Duration, len(choice))
 	lists.AtOnce(choice, func(i, helper int) {
 		var err error
-		answers[i], err = r.cfg.Peers.Help(asking, holders[helper], q)
+		answers[i], err = r.cfg.Peers.FetchRepairParts(asking, holders[helper], q)
 		took[i] = time.Since(began)
 		if err != nil {
 			r.cfg.Logger.Debug("no help with lost shards", "from", holders[helper], "err", err)
-			answers[i] = make([]*replica.Part, len(jobs)) // Nothing is known of this helper's shards.
+			answers[i] = make([]*replica.RepairPart, len(jobs)) // Nothing is known of this helper's shards.
 			_, refused[i] = errors.AsType[*dsv.Error](err)
 		}
 		if err == nil || refused[i] {
@@ -198,7 +198,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		}
 	})
 	r.pace(holders, choice, took)
-	var remade []replica.Repaired
+	var repaired []replica.Repaired
 	for i, j := range jobs {
 		sleep.Yield(i)
 		parts, lacks := map[int][]byte{}, len(j.lacks)
@@ -215,11 +215,11 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 			}
 		}
 		if len(parts) == len(choice) {
-			b, err := h.Remake(j.Set, j.PaddedSize, j.Digest, parts)
+			b, err := h.Repair(j.Set, j.PaddedSize, j.Digest, parts)
 			if err == nil {
 				defer clear(b)
 				r.blame(holders, choice, j)
-				remade, j.unreadable = append(remade, replica.Repaired{ShardRef: j.ShardRef, Shard: b}), false
+				repaired, j.unreadable = append(repaired, replica.Repaired{ShardRef: j.ShardRef, Shard: b}), false
 				continue
 			}
 		}
@@ -228,13 +228,13 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		}
 		left = append(left, j)
 	}
-	if len(remade) == 0 {
+	if len(repaired) == 0 {
 		return left
 	}
 	if hook.FailPoint(hook.BeforeRepair) {
 		return left
 	}
-	if err := r.shards.StoreRepaired(ctx, remade); err != nil {
+	if err := r.shards.StoreRepaired(ctx, repaired); err != nil {
 		r.cfg.Logger.Warn("shards that were made again could not be stored", "err", err)
 		for _, j := range jobs {
 			j.later, j.lacks = true, append(j.lacks, choice...)

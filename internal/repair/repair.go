@@ -85,7 +85,7 @@ func New(cfg Config) *Repairer {
 		first:   make(chan struct{}, maxFirst),
 	}
 	r.unreadable = make([]atomic.Pointer[unreadableShards], r.parts.Count())
-	r.requests = requests{tasks: r.tasks, send: cfg.Peers.AskRepair, queues: map[dsv.NodeID]*queue{}}
+	r.requests = requests{tasks: r.tasks, send: cfg.Peers.RequestRepair, queues: map[dsv.NodeID]*queue{}}
 	cfg.Peers.Repair = r.repairForRead
 	return r
 }
@@ -116,7 +116,7 @@ func (r *Repairer) repairIfDue(ctx context.Context, ref state.ShardRef) error {
 	if err != nil || !ok {
 		return err
 	}
-	if made, _ := r.repair(ctx, []state.MissingShard{m}); made == 0 {
+	if repaired, _ := r.repair(ctx, []state.MissingShard{m}); repaired == 0 {
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotEnoughShards, "too few other holders have a good shard of this version")
 	}
 	return nil

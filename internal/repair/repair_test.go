@@ -267,7 +267,7 @@ func TestLyingHelper(t *testing.T) {
 				if kind != 5 { // Help
 					return answer
 				}
-				m := new(wire.Parts)
+				m := new(wire.RepairResponse)
 				if err := wire.Unmarshal(answer, m, 1); err != nil {
 					t.Errorf("%v", err)
 				}

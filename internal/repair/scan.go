@@ -31,9 +31,9 @@ func (r *Repairer) loop() {
 	fewest, fewestSince := int64(math.MaxInt64), time.Now()
 	for sleep.For(r.tasks.Ctx, wait) {
 		began := time.Now()
-		var found, made int
+		var found, repaired int
 		if r.shouldScan() {
-			found, made = r.scanAll()
+			found, repaired = r.scanAll()
 			stats := r.inspector.Stats()
 			if stats.Missing < fewest {
 				fewest, fewestSince = stats.Missing, time.Now()
@@ -44,7 +44,7 @@ func (r *Repairer) loop() {
 			}
 		}
 		wait = scanEvery
-		if made == 0 { // There may be many shards that cannot be repaired now.
+		if repaired == 0 { // There may be many shards that cannot be repaired now.
 			wait = min(max(wait, 10*time.Since(began)), longestRest)
 		}
 	}
@@ -72,7 +72,7 @@ func (r *Repairer) endFilling() {
 const pagesAtOnce = 2
 
 // scanAll scans all partitions. It returns how many due shards it found, and how many it repaired.
-func (r *Repairer) scanAll() (found, made int) {
+func (r *Repairer) scanAll() (found, repaired int) {
 	var f, m atomic.Int64
 	r.shards.Survey(func() (first replica.FirstDue) {
 		byPartition := make([]replica.FirstDue, r.parts.Count())
@@ -95,7 +95,7 @@ func (r *Repairer) scanAll() (found, made int) {
 
 // scan repairs the due shards of one partition. It counts how many it found, and how many it repaired. It returns
 // when the first of the missing shards was or will be due.
-func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) (first replica.FirstDue) {
+func (r *Repairer) scan(p dsv.Partition, found, repaired *atomic.Int64) (first replica.FirstDue) {
 	var after []byte
 	unreadable := new(unreadableShards)
 	var pages errgroup.Group
@@ -123,8 +123,8 @@ func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) (first repli
 		found.Add(int64(len(due)))
 		if len(due) > 0 {
 			pages.Go(func() error {
-				repaired, failed := r.repair(r.tasks.Ctx, due)
-				made.Add(int64(repaired))
+				n, failed := r.repair(r.tasks.Ctx, due)
+				repaired.Add(int64(n))
 				unreadable.add(failed...)
 				return nil
 			})

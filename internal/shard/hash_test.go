@@ -23,7 +23,7 @@ func TestEachHashCombinesAndRepairs(t *testing.T) {
 				t.Fatalf("hash %d: %v do not make the value: %v", hash, ranks, err)
 			}
 			h := helpersOf(t, q, missing, ranks)
-			got, err := h.Remake(b.Set, s.PaddedSize, s.Digests[missing], partsOf(t, h, q, s))
+			got, err := h.Repair(b.Set, s.PaddedSize, s.Digests[missing], partsOf(t, h, q, s))
 			if err != nil || !bytes.Equal(got, s.Shards[missing]) {
 				t.Fatalf("hash %d: %v do not make %d again: %v", hash, ranks, missing, err)
 			}

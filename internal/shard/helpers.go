@@ -85,7 +85,7 @@ func (h *Helpers) Part(own Shard, secrets map[int][]byte) ([]byte, error) {
 
 // Repair computes the missing shard from the parts of all helpers, by rank, and checks it against its digest.
 // ErrDamaged means that at least one part is wrong, and it is impossible to tell which.
-func (h *Helpers) Remake(set dsv.ShareSet, padded int, digest []byte, parts map[int][]byte) ([]byte, error) {
+func (h *Helpers) Repair(set dsv.ShareSet, padded int, digest []byte, parts map[int][]byte) ([]byte, error) {
 	size := fragmentSize(padded, h.q.K)
 	out := make([]byte, headerSize+size)
 	rows, want := make([][]byte, h.q.N), make([]bool, h.q.N)

@@ -70,20 +70,20 @@ func partsOf(t *testing.T, h *Helpers, q dsv.Quorum, s Sealed) map[int][]byte {
 }
 
 // Whoever helps, the lost shard is the very same; and one wrong part is noticed.
-func TestRemake(t *testing.T) {
+func TestRepair(t *testing.T) {
 	for _, q := range append(quorums, dsv.Quorum{K: 2, N: 4, W: 3}, dsv.Quorum{K: 5, N: 6, W: 6}) {
 		b := testBinding("REMAKE")
 		s := seal(t, q, b, randomBytes(301))
 		choices(q, func(missing int, ranks []int) {
 			h := helpersOf(t, q, missing, ranks)
 			parts := partsOf(t, h, q, s)
-			got, err := h.Remake(b.Set, s.PaddedSize, s.Digests[missing][:], parts)
+			got, err := h.Repair(b.Set, s.PaddedSize, s.Digests[missing][:], parts)
 			if err != nil || !bytes.Equal(got, s.Shards[missing]) {
 				t.Fatalf("%v: %v do not make %d again: %v", q, ranks, missing, err)
 			}
 			for _, at := range []int{0, keySize} {
 				parts[ranks[0]][at] ^= 1
-				if _, err := h.Remake(b.Set, s.PaddedSize, s.Digests[missing][:], parts); !errors.Is(err, ErrDamaged) {
+				if _, err := h.Repair(b.Set, s.PaddedSize, s.Digests[missing][:], parts); !errors.Is(err, ErrDamaged) {
 					t.Fatalf("%v: a wrong part of %d: %v", q, ranks[0], err)
 				}
 				parts[ranks[0]][at] ^= 1
@@ -97,7 +97,7 @@ func TestRemake(t *testing.T) {
 // shares say. What they know are equations: the unknowns are the polynomial and
 // each mask whose secret two others share. They ask with their own mask keys, and again while
 // their stores have those of any other holder.
-func TestRemakeTellsNothingElse(t *testing.T) {
+func TestRepairRevealsNothingElse(t *testing.T) {
 	for _, q := range append(quorums[:2:2], dsv.Quorum{K: 2, N: 4, W: 3}, dsv.Quorum{K: 3, N: 4, W: 4}, dsv.Quorum{K: 4, N: 6, W: 5}) {
 		set := testBinding("COALITION").Set
 		subsets(q.N, func(coalition []int) {

@@ -924,9 +924,9 @@ func (x *MissingShard) GetShareSet() []byte {
 	return nil
 }
 
-// Help asks a holder for its parts of shards that the asking node has lost. See
+// RepairRequest asks a holder for its parts of shards that the asking node has lost. See
 // shard.Helpers.
-type Help struct {
+type RepairRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rank          uint32                 `protobuf:"varint,1,opt,name=rank,proto3" json:"rank,omitempty"` // of the asking node
 	Helpers       []*Helper              `protobuf:"bytes,2,rep,name=helpers,proto3" json:"helpers,omitempty"`
@@ -935,20 +935,20 @@ type Help struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Help) Reset() {
-	*x = Help{}
+func (x *RepairRequest) Reset() {
+	*x = RepairRequest{}
 	mi := &file_wire_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Help) String() string {
+func (x *RepairRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Help) ProtoMessage() {}
+func (*RepairRequest) ProtoMessage() {}
 
-func (x *Help) ProtoReflect() protoreflect.Message {
+func (x *RepairRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -961,25 +961,25 @@ func (x *Help) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use Help.ProtoReflect.Descriptor instead.
-func (*Help) Descriptor() ([]byte, []int) {
+func (*RepairRequest) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{13}
 }
 
-func (x *Help) GetRank() uint32 {
+func (x *RepairRequest) GetRank() uint32 {
 	if x != nil {
 		return x.Rank
 	}
 	return 0
 }
 
-func (x *Help) GetHelpers() []*Helper {
+func (x *RepairRequest) GetHelpers() []*Helper {
 	if x != nil {
 		return x.Helpers
 	}
 	return nil
 }
 
-func (x *Help) GetMissing() []*MissingShard {
+func (x *RepairRequest) GetMissing() []*MissingShard {
 	if x != nil {
 		return x.Missing
 	}
@@ -1038,28 +1038,28 @@ func (x *Helper) GetStore() []byte {
 	return nil
 }
 
-// Parts answers Help: one part for each lost shard.
-type Parts struct {
+// RepairResponse answers Help: one part for each lost shard.
+type RepairResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []*Part                `protobuf:"bytes,1,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Parts) Reset() {
-	*x = Parts{}
+func (x *RepairResponse) Reset() {
+	*x = RepairResponse{}
 	mi := &file_wire_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Parts) String() string {
+func (x *RepairResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Parts) ProtoMessage() {}
+func (*RepairResponse) ProtoMessage() {}
 
-func (x *Parts) ProtoReflect() protoreflect.Message {
+func (x *RepairResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1072,11 +1072,11 @@ func (x *Parts) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use Parts.ProtoReflect.Descriptor instead.
-func (*Parts) Descriptor() ([]byte, []int) {
+func (*RepairResponse) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{15}
 }
 
-func (x *Parts) GetParts() []*Part {
+func (x *RepairResponse) GetParts() []*Part {
 	if x != nil {
 		return x.Parts
 	}
@@ -3335,9 +3335,9 @@ var file_wire_proto_goTypes = []any{
 	(*Answer)(nil),          // 10: dsv.wire.v1.Answer
 	(*Effect)(nil),          // 11: dsv.wire.v1.Effect
 	(*MissingShard)(nil),    // 12: dsv.wire.v1.Lost
-	(*Help)(nil),            // 13: dsv.wire.v1.Help
+	(*RepairRequest)(nil),   // 13: dsv.wire.v1.Help
 	(*Helper)(nil),          // 14: dsv.wire.v1.Helper
-	(*Parts)(nil),           // 15: dsv.wire.v1.Parts
+	(*RepairResponse)(nil),  // 15: dsv.wire.v1.Parts
 	(*Part)(nil),            // 16: dsv.wire.v1.Part
 	(*Info)(nil),            // 17: dsv.wire.v1.Info
 	(*PartitionStatus)(nil), // 18: dsv.wire.v1.Position

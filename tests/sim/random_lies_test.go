@@ -34,8 +34,8 @@ const (
 )
 
 var (
-	requests = map[byte]proto.Message{1: &wire.Stage{}, 2: &wire.Revoke{}, 3: &wire.Fetch{}, 5: &wire.Help{}, 6: &wire.MissingShard{}, 12: &wire.StageGroup{}, 14: &wire.FetchBatch{}, 15: &wire.Pull{}}
-	answers  = map[byte]proto.Message{1: &metapb.Ack{}, 3: &wire.Answer{}, 4: &wire.Info{}, 5: &wire.Parts{}, 12: &wire.StagedGroup{}, 14: &wire.Answer{}, 15: &wire.Pulled{}}
+	requests = map[byte]proto.Message{1: &wire.Stage{}, 2: &wire.Revoke{}, 3: &wire.Fetch{}, 5: &wire.RepairRequest{}, 6: &wire.MissingShard{}, 12: &wire.StageGroup{}, 14: &wire.FetchBatch{}, 15: &wire.Pull{}}
+	answers  = map[byte]proto.Message{1: &metapb.Ack{}, 3: &wire.Answer{}, 4: &wire.Info{}, 5: &wire.RepairResponse{}, 12: &wire.StagedGroup{}, 14: &wire.Answer{}, 15: &wire.Pulled{}}
 )
 
 type frame struct {
@@ -198,7 +198,7 @@ func (l *relay) lie(f frame) []frame {
 		a.Decided, a.Staged, a.HoldersOffset = -1, nil, 0
 		f.body = wire.Marshal(a)
 	case how < 18 && kind == 5: // its help with lost shards looks good, and one bit of each part is wrong
-		parts := new(wire.Parts)
+		parts := new(wire.RepairResponse)
 		_ = proto.Unmarshal(f.body, parts)
 		for _, p := range parts.Parts {
 			if len(p.Part) > 0 {

@@ -35,7 +35,7 @@ func (t *Type[T]) RepairIndex(ctx context.Context, st store.Store) (ids []string
 	for len(faults) > 0 && err == nil {
 		err = store.Transact(ctx, st, store.ReadWrite, store.Txn.CommitNoSync, func(tx store.Txn) error {
 			for rows := 0; rows < repairRows && len(faults) > 0; faults = faults[1:] {
-				written, err := t.mend(tx, faults[0])
+				written, err := t.repairFault(tx, faults[0])
 				if err != nil {
 					return err
 				}
@@ -101,7 +101,7 @@ func (t *Type[T]) findIndexFaults(tx store.Txn) ([]indexFault, error) {
 
 // repairFault repairs the index rows of one item. It reads the item again, which may have changed since the fault was
 // found.
-func (t *Type[T]) mend(tx store.Txn, f indexFault) (written int, err error) {
+func (t *Type[T]) repairFault(tx store.Txn, f indexFault) (written int, err error) {
 	due, err := t.dueIndexKeys(tx, f.id)
 	if err != nil {
 		return 0, err

@@ -26,7 +26,7 @@ func (n *node) corrupt(change auth.Change) {
 	n.settings.Store(n.Settings().With(n.Settings().Revision(), []auth.Change{change}))
 }
 
-func TestDriftIsReportedOnceAndMended(t *testing.T) {
+func TestDriftIsReportedOnceAndRepaired(t *testing.T) {
 	role := func(n *node) string {
 		r := dsv.Role{Rules: []dsv.Rule{{Prefix: "a", Verbs: []string{"read"}}}}
 		r.Name = "r"
@@ -134,7 +134,7 @@ func TestCommitsDuringAReloadAreNoDrift(t *testing.T) {
 	})
 }
 
-func TestMendingUndoesNoRevocation(t *testing.T) {
+func TestRepairUndoesNoRevocation(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		id := n.grant(0)
 		n.corrupt(auth.Change{Type: "token", ID: id})

@@ -19,9 +19,9 @@ var errGap = errors.New("cache: commits were missed during the reload")
 
 // reload compares the cache and the indexes with the settings in the store, and repairs them.
 func (c *Cache) reload(ctx context.Context) (dsv.StoreReport, error) {
-	found, err := c.mendCache(ctx)
+	found, err := c.repairCache(ctx)
 	for errors.Is(err, errGap) {
-		found, err = c.mendCache(ctx)
+		found, err = c.repairCache(ctx)
 	}
 	report := dsv.StoreReport{Settings: found.settings, Revision: found.stored}
 	message := "the settings cache differed from the store, and is mended"
@@ -33,7 +33,7 @@ func (c *Cache) reload(ctx context.Context) (dsv.StoreReport, error) {
 		c.note(&report, drift, message, "cache_revision", found.cached, "store_revision", found.stored)
 	}
 	if err == nil {
-		err = c.mendIndexes(ctx, &report)
+		err = c.repairIndexes(ctx, &report)
 	}
 	return report, err
 }
@@ -51,7 +51,7 @@ func (c *Cache) note(report *dsv.StoreReport, d dsv.Drift, message string, attri
 // repairCache compares the cache with a snapshot of the store from the same moment, and corrects the cache. Commits
 // continue meanwhile. The settings that they change are newer than the snapshot, so they are left alone. The only error
 // that comes with differences is control.ErrDigest.
-func (c *Cache) mendCache(ctx context.Context) (comparison, error) {
+func (c *Cache) repairCache(ctx context.Context) (comparison, error) {
 	var (
 		tx      store.Txn
 		cached  *auth.TokenSet
@@ -96,7 +96,7 @@ func (c *Cache) mendCache(ctx context.Context) (comparison, error) {
 
 // repairIndexes repairs all indexes. Faults are drift only if the indexes were complete before: snapshots, backups and
 // earlier versions of DSV write settings without index rows.
-func (c *Cache) mendIndexes(ctx context.Context, report *dsv.StoreReport) error {
+func (c *Cache) repairIndexes(ctx context.Context, report *dsv.StoreReport) error {
 	wereComplete := c.Indexed()
 	for _, index := range control.Indexes() {
 		ids, err := index.RepairIndex(ctx, c.cfg.Store)

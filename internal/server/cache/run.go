@@ -39,7 +39,7 @@ func (c *Cache) followLoop(ctx context.Context) (err error) {
 }
 
 func (c *Cache) reloadLoop(ctx context.Context) error {
-	if err := c.mendIndexes(ctx, new(dsv.StoreReport)); err != nil && ctx.Err() == nil {
+	if err := c.repairIndexes(ctx, new(dsv.StoreReport)); err != nil && ctx.Err() == nil {
 		c.cfg.Logger.Warn("the settings are not indexed; queries read them all until a reload succeeds", "err", err)
 	}
 	for c.reloads.begin(ctx) {

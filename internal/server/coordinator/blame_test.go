@@ -44,7 +44,7 @@ type sharedBuffer struct {
 func (b *sharedBuffer) Write(p []byte) (int, error) { b.Lock(); defer b.Unlock(); return b.b.Write(p) }
 
 // A repair that is postponed for ten minutes, since a holder has no store, is not tried each second.
-func TestPutOff(t *testing.T) {
+func TestPostponedRepair(t *testing.T) {
 	long.Only(t)
 	log := new(sharedBuffer)
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true, Log: log}, func(t *testing.T, c *core.Cluster) {

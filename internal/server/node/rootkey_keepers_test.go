@@ -56,7 +56,7 @@ func holdsShare(t *testing.T, dial func(context.Context, string, string) (net.Co
 
 // A node that has its root key but waits for the log keeps its keepers filled:
 // when each of them restarts meanwhile, the key is not lost.
-func TestKeepersAreRefilledBeforeTheVaultIsOpen(t *testing.T) {
+func TestKeepersGetTheirSharesBeforeTheNodeIsUnsealed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		cfg, err := config.Parse([]byte(configtest.Good()), t.TempDir(), nil)

@@ -53,8 +53,8 @@ func (p *Peers) fetch(
 
 // auditRepair writes an audit record with the number of parts that another node gets for its repair. The repair goes on
 // even if the audit record cannot be written.
-func (p *Peers) recordHelp(to dsv.NodeID, parts []*replica.Part) {
-	n := lists.Count(parts, func(part *replica.Part) bool { return len(part.GetPart()) > 0 })
+func (p *Peers) auditRepair(to dsv.NodeID, parts []*replica.RepairPart) {
+	n := lists.Count(parts, func(part *replica.RepairPart) bool { return len(part.GetPart()) > 0 })
 	if n > 0 {
 		_ = p.Audit.Record(audit.Entry{Operation: dsv.AuditRepair, Caller: audit.Named("node", string(to)), Count: uint64(n)})
 	}

@@ -22,12 +22,12 @@ import (
 
 // Kinds of requests between nodes, each with a message of package wire.
 const (
-	kindStage  = 1
-	kindRevoke = 2
-	kindFetch  = 3
-	kindInfo   = 4
-	kindHelp   = 5
-	kindRepair = 6
+	kindStage       = 1
+	kindRevoke      = 2
+	kindFetch       = 3
+	kindInfo        = 4
+	kindRepairParts = 5
+	kindRepair      = 6
 
 	kindEndorse   = 7
 	kindPutNotes  = 8
@@ -171,20 +171,20 @@ func decodeMissingShard(m *wire.MissingShard) (l state.ShardRef, err error) {
 	return l, err
 }
 
-func encodeHelp(q replica.HelpRequest) []byte {
-	m := &wire.Help{Rank: uint32(q.Rank), Missing: lists.Map(q.Missing, encodeMissingShard)}
+func encodeRepairRequest(q replica.RepairRequest) []byte {
+	m := &wire.RepairRequest{Rank: uint32(q.Rank), Missing: lists.Map(q.Missing, encodeMissingShard)}
 	for rank, id := range q.Stores {
 		m.Helpers = append(m.Helpers, &wire.Helper{Rank: uint32(rank), Store: id[:]})
 	}
 	return wire.Marshal(m)
 }
 
-func decodeHelp(b []byte) (q replica.HelpRequest, err error) {
-	m := new(wire.Help)
+func decodeRepairRequest(b []byte) (q replica.RepairRequest, err error) {
+	m := new(wire.RepairRequest)
 	if wire.Unmarshal(b, m, MaxMissingShards+255) != nil {
 		return q, errMessage
 	}
-	q = replica.HelpRequest{Rank: int(m.Rank), Stores: map[int]dsv.StoreID{}, Missing: make([]state.ShardRef, len(m.Missing))}
+	q = replica.RepairRequest{Rank: int(m.Rank), Stores: map[int]dsv.StoreID{}, Missing: make([]state.ShardRef, len(m.Missing))}
 	for _, h := range m.Helpers {
 		if len(h.Store) != len(dsv.StoreID{}) {
 			return q, errMessage

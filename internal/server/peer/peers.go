@@ -170,13 +170,13 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 func (p *Peers) Told(by dsv.NodeID) uint64 { return cmp.Or(p.pool.remote(by), &remote{}).told.Load() }
 
 // FetchRepairParts asks a helper for its contributions to the repair of shards that this node is missing.
-func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) ([]*replica.Part, error) {
-	resp, err := p.pool.Call(ctx, to, kindHelp, encodeHelp(q))
+func (p *Peers) FetchRepairParts(ctx context.Context, to dsv.NodeID, q replica.RepairRequest) ([]*replica.RepairPart, error) {
+	resp, err := p.pool.Call(ctx, to, kindRepairParts, encodeRepairRequest(q))
 	if err != nil {
 		return nil, err
 	}
 	defer clear(resp)
-	m := new(wire.Parts)
+	m := new(wire.RepairResponse)
 	if wire.Unmarshal(resp, m, len(q.Missing)) != nil || len(m.Parts) != len(q.Missing) {
 		return nil, errMessage
 	}
@@ -184,7 +184,7 @@ func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) 
 }
 
 // RequestRepair asks a holder to repair its shard of a version ahead of all others. It returns when that is done.
-func (p *Peers) AskRepair(ctx context.Context, to dsv.NodeID, l state.ShardRef) error {
+func (p *Peers) RequestRepair(ctx context.Context, to dsv.NodeID, l state.ShardRef) error {
 	if to == p.self {
 		return p.Repair(ctx, l)
 	}

@@ -44,17 +44,17 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 			return nil, errMessage
 		}
 		return nil, local.Shards.Abort(ctx, from, t)
-	case kindHelp:
-		q, err := decodeHelp(req)
+	case kindRepairParts:
+		q, err := decodeRepairRequest(req)
 		if err != nil {
 			return nil, err
 		}
-		parts, err := local.Shards.Help(ctx, from, q)
+		parts, err := local.Shards.HelpRepair(ctx, from, q)
 		if err != nil {
 			return nil, err
 		}
-		p.recordHelp(from, parts)
-		return wire.Marshal(&wire.Parts{Parts: parts}), nil
+		p.auditRepair(from, parts)
+		return wire.Marshal(&wire.RepairResponse{Parts: parts}), nil
 	case kindRepair:
 		m := new(wire.MissingShard)
 		if wire.Unmarshal(req, m, 0) != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // A late PREPARE of a committed transaction stores the missing shard, and nothing else.
-func TestLateFill(t *testing.T) {
+func TestLatePrepareStoresMissingShard(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]
 		all := func(h *core.Hand, but int) int64 {
@@ -56,7 +56,7 @@ func TestLateFill(t *testing.T) {
 }
 
 // A damaged shard counts as missing, and a late PREPARE repairs it too, without counting twice.
-func TestLateFillHealsDamage(t *testing.T) {
+func TestLatePrepareRepairsDamage(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"))

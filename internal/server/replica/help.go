@@ -14,7 +14,7 @@ import (
 )
 
 // RepairRequest asks a helper for its parts of the shards that the requester is missing.
-type HelpRequest struct {
+type RepairRequest struct {
 	Rank    int                 // of the node that asks
 	Stores  map[int]dsv.StoreID // of the helpers, by rank
 	Missing []state.ShardRef
@@ -22,17 +22,17 @@ type HelpRequest struct {
 
 // RepairPart is a helper's contribution to one missing shard. Its State is that of the helper's own shard, and it has
 // bytes only with ShardGood. A nil RepairPart stands for ShardNotAsked: the helper cannot tell.
-type Part = wire.Part
+type RepairPart = wire.Part
 
 // MaxRepairBytes bounds the parts in one response, not counting the last one. Further parts are nil.
-const HelpBytes = 1 << 20
+const MaxRepairBytes = 1 << 20
 
 // HelpRepair returns this node's part of each shard that the node from is missing.
 //
 // Only the holder or the learner of a rank gets the shards of that rank repaired. All helpers must be the current
 // stores of holders or learners, because the parts are masked with secrets that only those stores share. A helper that
 // has the requester's own rank instead returns a plain copy of its shard.
-func (s *Shards) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*Part, error) {
+func (s *Shards) HelpRepair(ctx context.Context, from dsv.NodeID, q RepairRequest) ([]*RepairPart, error) {
 	helpers, err := shard.NewHelpers(s.quorum, q.Rank, q.Stores)
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (s *Shards) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*P
 	}
 	defer unlock()
 
-	parts := make([]*Part, len(q.Missing))
+	parts := make([]*RepairPart, len(q.Missing))
 	secrets := map[dsv.Partition]map[int][]byte{}
 	scrubbed := s.knowsMissing()
 	mayKeep := s.keepsAny(new(shardChanges))
@@ -53,7 +53,7 @@ func (s *Shards) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*P
 		tx = meta.InOrder(tx, state.ShardRows)
 		size := 0
 		for i, ref := range q.Missing {
-			if ctx.Err() != nil || size > HelpBytes {
+			if ctx.Err() != nil || size > MaxRepairBytes {
 				return ctx.Err()
 			}
 			p := s.parts.PartitionOf(ref.Path.NS)
@@ -80,7 +80,7 @@ func (s *Shards) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*P
 
 // authorizeHelp checks a request for one partition. It returns the secret that this store shares with each other
 // helper there, by rank.
-func (s *Shards) authorizeHelp(p dsv.Partition, from dsv.NodeID, q HelpRequest) (map[int][]byte, error) {
+func (s *Shards) authorizeHelp(p dsv.Partition, from dsv.NodeID, q RepairRequest) (map[int][]byte, error) {
 	if err := s.health.CanRead(p); err != nil {
 		return nil, err
 	}
@@ -120,18 +120,18 @@ func (s *Shards) authorizeHelp(p dsv.Partition, from dsv.NodeID, q HelpRequest) 
 }
 
 // partOf returns this node's part of one missing shard.
-func (s *Shards) partOf(tx store.Txn, h *shard.Helpers, ref state.ShardRef, shared map[int][]byte) (*Part, error) {
+func (s *Shards) partOf(tx store.Txn, h *shard.Helpers, ref state.ShardRef, shared map[int][]byte) (*RepairPart, error) {
 	found, b, err := s.readCommitted(tx, ref)
 	defer clear(b)
 	if err != nil || found != state.ShardGood {
-		return &Part{State: uint32(found)}, err
+		return &RepairPart{State: uint32(found)}, err
 	}
 	own, err := shard.Parse(b)
 	if err != nil {
 		return nil, err
 	}
 	part, err := h.Part(own, shared)
-	return &Part{State: uint32(state.ShardGood), Part: part}, err
+	return &RepairPart{State: uint32(state.ShardGood), Part: part}, err
 }
 
 // readCommitted reads this node's shard of a version that is not destroyed. A shard that is here and is not staged

@@ -32,8 +32,8 @@ func TestHelp(t *testing.T) {
 		}
 		n := helper[holders[1]]
 		change(c, n, func(tx store.Txn) error { _, err := tx.Delete(shardKey(h.Set(2))); return err })
-		ask := func(from int, change func(*replica.HelpRequest)) ([]*replica.Part, error) {
-			q := replica.HelpRequest{Stores: map[int]dsv.StoreID{}}
+		ask := func(from int, change func(*replica.RepairRequest)) ([]*replica.RepairPart, error) {
+			q := replica.RepairRequest{Stores: map[int]dsv.StoreID{}}
 			for rank := 1; rank <= 3; rank++ {
 				q.Stores[rank] = helper[holders[rank]].Rep.Identity.ID()
 			}
@@ -44,7 +44,7 @@ func TestHelp(t *testing.T) {
 			if change != nil {
 				change(&q)
 			}
-			return n.Rep.Shards.Help(context.Background(), holders[from], q)
+			return n.Rep.Shards.HelpRepair(context.Background(), holders[from], q)
 		}
 		parts, err := ask(0, nil)
 		if err != nil || len(parts) != 5 {
@@ -57,17 +57,17 @@ func TestHelp(t *testing.T) {
 		}
 		for name, c := range map[string]struct {
 			from   int
-			change func(*replica.HelpRequest)
+			change func(*replica.RepairRequest)
 		}{
 			"another owner's rank": {4, nil},
-			"a helper's own rank":  {1, func(q *replica.HelpRequest) { q.Rank = 1 }},
-			"too few helpers":      {0, func(q *replica.HelpRequest) { delete(q.Stores, 3) }},
-			"a store not in force": {0, func(q *replica.HelpRequest) { q.Stores[3] = dsv.StoreID{1} }},
-			"a choice without helper": {0, func(q *replica.HelpRequest) {
+			"a helper's own rank":  {1, func(q *replica.RepairRequest) { q.Rank = 1 }},
+			"too few helpers":      {0, func(q *replica.RepairRequest) { delete(q.Stores, 3) }},
+			"a store not in force": {0, func(q *replica.RepairRequest) { q.Stores[3] = dsv.StoreID{1} }},
+			"a choice without helper": {0, func(q *replica.RepairRequest) {
 				q.Stores[4] = helper[holders[4]].Rep.Identity.ID()
 				delete(q.Stores, 1)
 			}},
-			"no rank": {0, func(q *replica.HelpRequest) { q.Rank = 5 }},
+			"no rank": {0, func(q *replica.RepairRequest) { q.Rank = 5 }},
 		} {
 			if parts, err := ask(c.from, c.change); err == nil {
 				t.Errorf("%s: %v", name, parts)
@@ -81,13 +81,13 @@ func TestHelpByShareSet(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h, n := c.Begin("app", create("K", "v"), create("GONE", "v")), c.Nodes[0]
 		n.Applied(0, h.All())
-		q := replica.HelpRequest{Rank: c.Nodes[4].Rank(h.NS), Stores: map[int]dsv.StoreID{}}
+		q := replica.RepairRequest{Rank: c.Nodes[4].Rank(h.NS), Stores: map[int]dsv.StoreID{}}
 		for _, m := range c.Nodes[:3] {
 			q.Stores[m.Rank(h.NS)] = m.Rep.Identity.ID()
 		}
 		gives := func(key string, set dsv.ShareSet) bool {
 			q.Missing = []state.ShardRef{{Path: core.Path("app", key), Version: 2, Set: set}} // no lookup finds this version
-			parts, err := n.Rep.Shards.Help(t.Context(), c.Nodes[4].ID, q)
+			parts, err := n.Rep.Shards.HelpRepair(t.Context(), c.Nodes[4].ID, q)
 			c.Must(err)
 			return len(parts[0].GetPart()) > 0
 		}
@@ -112,7 +112,7 @@ func TestHelpForEachInTurn(t *testing.T) {
 		n.Applied(0, at)
 		holders, own := c.Config().HoldersOf(core.Path("app", "K").NS), n.Rank(core.Path("app", "K").NS)
 		ask := func(rank int) error {
-			q := replica.HelpRequest{Rank: rank, Stores: map[int]dsv.StoreID{own: n.Rep.Identity.ID()}, Missing: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}}}
+			q := replica.RepairRequest{Rank: rank, Stores: map[int]dsv.StoreID{own: n.Rep.Identity.ID()}, Missing: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}}}
 			for _, m := range c.Nodes {
 				if r := m.Rank(core.Path("app", "K").NS); r != rank && len(q.Stores) < 3 {
 					q.Stores[r] = m.Rep.Identity.ID()
@@ -120,7 +120,7 @@ func TestHelpForEachInTurn(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
-			_, err := n.Rep.Shards.Help(ctx, holders[rank], q)
+			_, err := n.Rep.Shards.HelpRepair(ctx, holders[rank], q)
 			return err
 		}
 		greedy, other := (own+1)%5, (own+2)%5
@@ -152,7 +152,7 @@ func TestHelpWithCopiedMaskKey(t *testing.T) {
 		liar, at := c.Replace(nodes[holders[1]], func(s *proof.Store) { s.Mask = copied })
 		n := nodes[holders[3]]
 		n.Applied(0, at)
-		parts, err := n.Rep.Shards.Help(context.Background(), holders[0], replica.HelpRequest{Missing: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}},
+		parts, err := n.Rep.Shards.HelpRepair(context.Background(), holders[0], replica.RepairRequest{Missing: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}},
 			Stores: map[int]dsv.StoreID{1: liar.ID, 2: nodes[holders[2]].Rep.Identity.ID(), 3: n.Rep.Identity.ID()}})
 		if err != nil || state.ShardState(parts[0].GetState()) != state.ShardGood {
 			t.Fatalf("%v, %v", parts, err)

@@ -71,7 +71,7 @@ func TestHostileNodeFloods(t *testing.T) {
 	must(t, err)
 	defer via.Close()
 
-	help := &wire.Help{}
+	help := &wire.RepairRequest{}
 	must(t, n.view(func(tx store.Txn) error {
 		p := meta.PartitionOf(big.NS, n.top.Log.Partitions)
 		conf, _, _ := meta.ReadConfig(tx, p)

@@ -61,7 +61,7 @@ func repair(ctx context.Context, t *thief) (string, error) {
 
 // remake makes the shard of a rank of the parts of k other holders.
 func (n *stolen) remake(ctx context.Context, v meta.Version, holders []dsv.NodeID, lost int) ([]byte, error) {
-	q := &wire.Help{Rank: uint32(lost), Missing: []*wire.MissingShard{{Namespace: v.Path.NS.String(), Key: v.Path.Key.String(), Version: v.Number}}}
+	q := &wire.RepairRequest{Rank: uint32(lost), Missing: []*wire.MissingShard{{Namespace: v.Path.NS.String(), Key: v.Path.Key.String(), Version: v.Number}}}
 	stores, parts := map[int]dsv.StoreID{}, map[int][]byte{}
 	for rank, id := range holders {
 		if s := n.storeOf(id); rank != lost && id != n.id && len(stores) < n.top.Quorum.K {
@@ -73,12 +73,12 @@ func (n *stolen) remake(ctx context.Context, v meta.Version, holders []dsv.NodeI
 		return nil, err
 	}
 	for rank := range stores {
-		a := new(wire.Parts)
+		a := new(wire.RepairResponse)
 		b, err := n.pool.Call(ctx, holders[rank], kindHelp, wire.Marshal(q))
 		if err = cmp.Or(err, wire.Unmarshal(b, a, 1)); err != nil || len(a.Parts) == 0 {
 			return nil, cmp.Or(err, errors.New("the answer has no part"))
 		}
 		parts[rank] = a.Parts[0].Part
 	}
-	return h.Remake(v.ShareSet, v.PaddedSize, v.Digests[lost], parts)
+	return h.Repair(v.ShareSet, v.PaddedSize, v.Digests[lost], parts)
 }
