@@ -99,16 +99,16 @@ const TxIDSize = 26
 // TxIDOf returns the id of a transaction that a gateway carries out. The nonce is 2 bytes of the SHA-256 of the
 // gateway's name and 14 bytes of the SHA-256 of preimage. The gateway draws 32 random bytes as preimage and reveals
 // them in COMMIT. So nobody else can commit the transaction first, or prepare another transaction under its id.
-func TxIDOf(p Partition, t0 int64, coordinator NodeID, preimage []byte) TxID {
+func TxIDOf(p Partition, t0 int64, gateway NodeID, preimage []byte) TxID {
 	t := TxID{Partition: p, T0: t0}
-	name, sum := sha256.Sum256([]byte(coordinator)), sha256.Sum256(preimage)
+	name, sum := sha256.Sum256([]byte(gateway)), sha256.Sum256(preimage)
 	copy(t.Nonce[copy(t.Nonce[:], name[:2]):], sum[:])
 	return t
 }
 
 // Of reports whether t can be the id of a transaction of that gateway.
-func (t TxID) Of(coordinator NodeID) bool {
-	name := sha256.Sum256([]byte(coordinator))
+func (t TxID) Of(gateway NodeID) bool {
+	name := sha256.Sum256([]byte(gateway))
 	return t.Nonce[0] == name[0] && t.Nonce[1] == name[1]
 }
 

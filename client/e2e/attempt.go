@@ -44,17 +44,17 @@ type attempt struct {
 
 // prepare sends PREPARE and the shards to the holders and learners. It returns nil once w holders have acknowledged.
 // After an error the attempt cannot take effect.
-func (a *attempt) stage(ctx context.Context, w *request.Write, coordinator dsv.NodeID, begun direct.Begun) error {
+func (a *attempt) stage(ctx context.Context, w *request.Write, gateway dsv.NodeID, begun direct.Begun) error {
 	if ctx.Err() != nil { // A staged write would make reads of its secrets use the log until it expires.
 		return errAgain
 	}
 	c := a.cluster
 	_, _ = rand.Read(a.preimage[:])
-	a.tx = dsv.TxIDOf(c.partitionOf(w.NS), begun.T0, coordinator, a.preimage[:])
+	a.tx = dsv.TxIDOf(c.partitionOf(w.NS), begun.T0, gateway, a.preimage[:])
 	a.acks = make([]*metapb.Ack, c.Q.N)
 	holders := c.holders(w.NS)
 	members := slices.Concat(holders, c.ranked(c.Learners(a.tx.Partition)))
-	messages, err := a.seal(w, coordinator, begun.Basis, members)
+	messages, err := a.seal(w, gateway, begun.Basis, members)
 	if err != nil {
 		return err
 	}
@@ -93,8 +93,8 @@ func (a *attempt) stage(ctx context.Context, w *request.Write, coordinator dsv.N
 }
 
 // seal builds PREPARE, and returns a message for each member with the shards of its rank.
-func (a *attempt) seal(w *request.Write, coordinator dsv.NodeID, basis request.Basis, members []member) ([]message, error) {
-	prepare, shards, err := w.Seal(&a.cluster.Config, a.tx, coordinator, basis)
+func (a *attempt) seal(w *request.Write, gateway dsv.NodeID, basis request.Basis, members []member) ([]message, error) {
+	prepare, shards, err := w.Seal(&a.cluster.Config, a.tx, gateway, basis)
 	defer crypt.Wipe(slices.Concat(shards...))
 	if err != nil {
 		return nil, err

@@ -37,12 +37,12 @@ func (t *transaction) run(ctx context.Context) error {
 		if err := request.CheckPositions(c.partitionOf(t.NS), t.asked...); err != nil {
 			return err
 		}
-		coordinator, begun, err := t.begin(ctx, c)
+		gateway, begun, err := t.begin(ctx, c)
 		if err != nil {
 			return err
 		}
-		if err = t.try(ctx, c, coordinator.name, begun); passing(err) {
-			coordinator.noteTrouble() // It may have lied, so another one begins the next attempt.
+		if err = t.try(ctx, c, gateway.name, begun); passing(err) {
+			gateway.noteTrouble() // It may have lied, so another one begins the next attempt.
 		}
 		return err
 	})
@@ -92,7 +92,7 @@ func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun
 }
 
 // try writes once, unless the write repeats an earlier one or would change nothing.
-func (t *transaction) try(ctx context.Context, c *cluster, coordinator dsv.NodeID, begun direct.Begun) error {
+func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, begun direct.Begun) error {
 	if err := t.checkProtected(ctx, c); err != nil {
 		return err
 	}
@@ -122,8 +122,8 @@ func (t *transaction) try(ctx context.Context, c *cluster, coordinator dsv.NodeI
 		todo = t.Keeping(same.Number)
 	}
 	a := &attempt{t: t, cluster: c}
-	if err := a.stage(ctx, &todo, coordinator, begun); err != nil {
-		return t.doubt(c, coordinator, err)
+	if err := a.stage(ctx, &todo, gateway, begun); err != nil {
+		return t.doubt(c, gateway, err)
 	}
 	verdict, err := a.commit(ctx)
 	if err != nil {
@@ -134,11 +134,11 @@ func (t *transaction) try(ctx context.Context, c *cluster, coordinator dsv.NodeI
 
 // suspectGateway handles an error of prepare. An invalid PREPARE may be the gateway's fault, so it returns errRetryNow
 // until k gateways, of which one is honest, have led to an invalid PREPARE.
-func (t *transaction) doubt(c *cluster, coordinator dsv.NodeID, refusal error) error {
+func (t *transaction) doubt(c *cluster, gateway dsv.NodeID, refusal error) error {
 	if dsv.KindOf(refusal) != dsv.KindInvalid {
 		return refusal
 	}
-	t.doubted = append(t.doubted, coordinator)
+	t.doubted = append(t.doubted, gateway)
 	if len(t.doubted) < c.Q.K {
 		return errAgain
 	}

@@ -148,7 +148,7 @@ func (m *machine) admit(conf *Config, p *Commit) (_ *transaction, void string, e
 		return nil, void, nil
 	case p.Tx.Partition != m.p:
 		return nil, VoidPartition, nil
-	case len(p.preimage) != preimageSize || dsv.TxIDOf(m.p, p.Tx.T0, dsv.NodeID(p.Msg.GetCoordinator()), p.preimage) != p.Tx:
+	case len(p.preimage) != preimageSize || dsv.TxIDOf(m.p, p.Tx.T0, dsv.NodeID(p.Msg.GetGateway()), p.preimage) != p.Tx:
 		return nil, VoidPreimage, nil
 	case p.Msg.GetEpoch() != conf.Epoch, conf.Level >= earlyCommitLevel && m.in.Offset/dsv.LogPlaces > int64(conf.Generation): // or it precedes the CONFIG of a rebuilt log
 		return nil, VoidEpoch, nil

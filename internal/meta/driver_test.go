@@ -126,7 +126,7 @@ func (d *driver) prepare(preimage []byte) *metapb.Prepare {
 	id := dsv.TxIDOf(d.w.p, d.w.e+pick(d, int64(0), 0, 0, -9*second, 9*second), "n1", preimage)
 	space := pick(d, spaces[0], spaces[0], spaces[0], spaces[0], spaces[0], spaces[1], spaces[2])
 	p := &metapb.Prepare{
-		Coordinator: "n1", Namespace: space,
+		Gateway: "n1", Namespace: space,
 		RequestedAtUs: int64(d.seq), Caller: pick(d, "alice", "bob"),
 		IdempotencyKey: pick(d, "", "", "", "k1", "k2"), Epoch: 1,
 	}

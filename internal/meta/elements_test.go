@@ -35,7 +35,7 @@ func TestMaxElements(t *testing.T) {
 // Whoever may write to the log must not have a node check more signatures than an honest COMMIT has.
 func TestFalseAcksCostLittle(t *testing.T) {
 	tx := dsv.TxIDOf(0, 1, "n1", make([]byte, 32))
-	c := &metapb.Commit{Prepare: wire.Marshal(&metapb.Prepare{Txid: tx.Bytes(), Coordinator: "n1", Namespace: "app", Ops: []*metapb.Op{{Key: "K", Kind: metapb.OpKind_DELETE}}})}
+	c := &metapb.Commit{Prepare: wire.Marshal(&metapb.Prepare{Txid: tx.Bytes(), Gateway: "n1", Namespace: "app", Ops: []*metapb.Op{{Key: "K", Kind: metapb.OpKind_DELETE}}})}
 	for rank := range uint32(maxMembers) {
 		c.Acks = append(c.Acks, &metapb.Ack{Holder: rank, StoreId: make([]byte, 32), Size: 1, Signature: make([]byte, 64)})
 	}

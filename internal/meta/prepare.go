@@ -103,7 +103,7 @@ func validInherited(l *metapb.Limits) bool {
 }
 
 func validTexts(p *metapb.Prepare) bool {
-	_, err := dsv.ParseNodeID(p.GetCoordinator())
+	_, err := dsv.ParseNodeID(p.GetGateway())
 	return err == nil && text(p.GetCaller(), MaxCaller) && text(p.GetRequestId(), MaxRequestID) &&
 		text(p.GetIdempotencyKey(), dsv.MaxIdempotency) && text(p.GetCallerName(), MaxCaller)
 }

@@ -105,7 +105,7 @@ func (w *twin) valid(c *metapb.Commit) *twinTx {
 	id, _ := dsv.TxIDFromBytes(p.GetTxid())
 	w.seen[id] = true
 	n, err := dsv.ParseNamespace(p.GetNamespace())
-	sum, name := sha256.Sum256(c.GetPreimage()), sha256.Sum256([]byte(p.GetCoordinator()))
+	sum, name := sha256.Sum256(c.GetPreimage()), sha256.Sum256([]byte(p.GetGateway()))
 	if _, seen := w.txs[id]; seen || id.Partition != w.p || w.e > id.T0+10*second || err != nil || PartitionOf(n, w.cfg.Partitions) != w.p || string(id.Nonce[:]) != string(name[:2])+string(sum[:14]) {
 		return nil
 	}

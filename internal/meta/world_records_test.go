@@ -127,7 +127,7 @@ func idem(key string) func(*metapb.Prepare) {
 // prepare makes a valid PREPARE, which commitOf then takes as it is at that time.
 func (w *world) prepare(id dsv.TxID, ops []*metapb.Op, change ...func(*metapb.Prepare)) *metapb.Prepare {
 	p := &metapb.Prepare{
-		Txid: id.Bytes(), Coordinator: "n1", Namespace: testNS, Ops: ops,
+		Txid: id.Bytes(), Gateway: "n1", Namespace: testNS, Ops: ops,
 		RequestedAtUs: w.now - 5, Caller: "alice", RequestId: "r", Epoch: w.cfg.Epoch,
 	}
 	for _, c := range change {

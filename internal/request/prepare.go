@@ -62,10 +62,10 @@ func (o Op) needsKnownVersion(level uint32) bool {
 
 // Seal encrypts every value and splits it. It returns the encoded PREPARE, and the shards by operation and rank.
 // The caller wipes those, also after an error.
-func (w *Write) Seal(conf *meta.Config, tx dsv.TxID, coordinator dsv.NodeID, basis Basis) (prepare []byte, shards [][][]byte, err error) {
+func (w *Write) Seal(conf *meta.Config, tx dsv.TxID, gateway dsv.NodeID, basis Basis) (prepare []byte, shards [][][]byte, err error) {
 	p := &metapb.Prepare{
 		Txid:           tx.Bytes(),
-		Coordinator:    string(coordinator),
+		Gateway:        string(gateway),
 		Namespace:      w.NS.String(),
 		RequestedAtUs:  w.RequestedAt.UnixMicro(),
 		Caller:         w.Caller,

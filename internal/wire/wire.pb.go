@@ -2804,7 +2804,7 @@ func (x *Progress) GetReadsKafka() bool {
 // StagedRow remembers a stage without its shards.
 type StagedRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Coordinator   string                 `protobuf:"bytes,1,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
+	Gateway       string                 `protobuf:"bytes,1,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
 	Prepare       []byte                 `protobuf:"bytes,2,opt,name=prepare,proto3" json:"prepare,omitempty"` // SHA-256 of what the coordinator sent
 	Namespace     string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Bytes         uint32                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"` // of its shards, for the limit on staged bytes
@@ -2846,9 +2846,9 @@ func (*StagedRow) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{37}
 }
 
-func (x *StagedRow) GetCoordinator() string {
+func (x *StagedRow) GetGateway() string {
 	if x != nil {
-		return x.Coordinator
+		return x.Gateway
 	}
 	return ""
 }

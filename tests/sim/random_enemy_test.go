@@ -185,7 +185,7 @@ func (e *enemy) destroy(rnd *rand.Rand, rep *replica.Replica, tx store.Txn, ns d
 		return err
 	}
 	p, c := rep.Partitions.PartitionOf(ns), &metapb.Commit{Preimage: noise(rnd, 32)}
-	c.Prepare, err = proto.Marshal(&metapb.Prepare{Txid: dsv.TxIDOf(p, rep.Partitions.EstimateE(p), e.id, c.Preimage).Bytes(), Coordinator: string(e.id), Namespace: ns.String(),
+	c.Prepare, err = proto.Marshal(&metapb.Prepare{Txid: dsv.TxIDOf(p, rep.Partitions.EstimateE(p), e.id, c.Preimage).Bytes(), Gateway: string(e.id), Namespace: ns.String(),
 		Ops: []*metapb.Op{{Key: pick(rnd, keys), Kind: metapb.OpKind_DESTROY, All: true}}, Caller: "token:0123456789abcdef", Epoch: rep.Partitions.ConfigOf(rep.Partitions.PartitionOf(ns)).Epoch})
 	if err != nil {
 		return err

@@ -669,7 +669,7 @@ func (x *Row) GetValue() []byte {
 type Prepare struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Txid           []byte                 `protobuf:"bytes,1,opt,name=txid,proto3" json:"txid,omitempty"`
-	Coordinator    string                 `protobuf:"bytes,2,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
+	Gateway        string                 `protobuf:"bytes,2,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
 	Namespace      string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"` // one namespace per transaction
 	Ops            []*Op                  `protobuf:"bytes,4,rep,name=ops,proto3" json:"ops,omitempty"`             // 1 to 256, no two on one key
 	RequestedAtUs  int64                  `protobuf:"varint,5,opt,name=requested_at_us,json=requestedAtUs,proto3" json:"requested_at_us,omitempty"`
@@ -721,9 +721,9 @@ func (x *Prepare) GetTxid() []byte {
 	return nil
 }
 
-func (x *Prepare) GetCoordinator() string {
+func (x *Prepare) GetGateway() string {
 	if x != nil {
-		return x.Coordinator
+		return x.Gateway
 	}
 	return ""
 }

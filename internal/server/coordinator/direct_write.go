@@ -127,7 +127,7 @@ func (h Holder) Stage(ctx context.Context, q direct.Stage, prepare []byte, shard
 	h.s.Trail.OmitSuccess()
 	return h.server.shards.Stage(ctx, replica.StageRequest{
 		Prepare:  p,
-		From:     dsv.NodeID(p.Msg.GetCoordinator()),
+		From:     dsv.NodeID(p.Msg.GetGateway()),
 		Shards:   shards,
 		EndToEnd: true,
 		Account:  h.s.Caller.Account,
@@ -217,7 +217,7 @@ func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, 
 	if err != nil {
 		return nil, err
 	}
-	id := dsv.TxIDOf(p.Tx.Partition, p.Tx.T0, dsv.NodeID(p.Msg.GetCoordinator()), q.Preimage)
+	id := dsv.TxIDOf(p.Tx.Partition, p.Tx.T0, dsv.NodeID(p.Msg.GetGateway()), q.Preimage)
 	if len(q.Preimage) != sha256.Size || id != p.Tx || len(q.Acks) > len(holders) {
 		return nil, direct.ErrMalformed
 	}

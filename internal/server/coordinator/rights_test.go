@@ -187,7 +187,7 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 		as := "" // who the write says it is of
 		stage := func(from *core.Node, p peer.Proof, kind metapb.OpKind) error {
 			q := h.StageRequest(to)
-			q.Msg.Coordinator, q.Msg.Ops[0].Kind = string(from.ID), kind
+			q.Msg.Gateway, q.Msg.Ops[0].Kind = string(from.ID), kind
 			q.Msg.Caller = cmp.Or(as, "token:"+p.Caller.ID)
 			b, err := proto.Marshal(q.Msg)
 			c.Must(err)

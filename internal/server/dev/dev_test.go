@@ -62,12 +62,12 @@ func token(t testing.TB, c *dev.Cluster) dsv.Secret {
 
 func session(t *testing.T, c *dev.Cluster, id dsv.NodeID) (*coordinator.Gateway, *coordinator.Session) {
 	t.Helper()
-	co := c.Node(id).Gateway()
-	s, err := co.Auth.Authenticate(t.Context(), token(t, c))
+	gw := c.Node(id).Gateway()
+	s, err := gw.Auth.Authenticate(t.Context(), token(t, c))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return co, s
+	return gw, s
 }
 
 func path(t *testing.T, ns, key string) dsv.Path {
@@ -81,9 +81,9 @@ func path(t *testing.T, ns, key string) dsv.Path {
 
 func TestCreateIsReadOnEveryNode(t *testing.T) {
 	c := cluster(t, dev.Options{})
-	co, s := session(t, c, "n1")
+	gw, s := session(t, c, "n1")
 	p := path(t, "team-a/app", "DB_PASSWORD")
-	w, err := co.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, coordinator.Meta{})
+	w, err := gw.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, coordinator.Meta{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,9 +91,9 @@ func TestCreateIsReadOnEveryNode(t *testing.T) {
 		t.Fatalf("version %d, want 1", w.Version)
 	}
 	for i := 1; i <= 5; i++ {
-		co, s := session(t, c, dsv.NodeID(fmt.Sprintf("n%d", i)))
+		gw, s := session(t, c, dsv.NodeID(fmt.Sprintf("n%d", i)))
 		start := time.Now()
-		f, err := co.Secrets.Get(t.Context(), s, p, dsv.ReadOptions{})
+		f, err := gw.Secrets.Get(t.Context(), s, p, dsv.ReadOptions{})
 		if err != nil {
 			t.Fatalf("n%d: %v", i, err)
 		}
@@ -111,14 +111,14 @@ func TestMemory(t *testing.T) {
 	t.Setenv("TMPDIR", dir)
 	c := cluster(t, dev.Options{Memory: true})
 	wantNames(t, c)
-	co, s := session(t, c, "n1")
+	gw, s := session(t, c, "n1")
 	p := path(t, "team-a/app", "DB_PASSWORD")
-	if _, err := co.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, coordinator.Meta{}); err != nil {
+	if _, err := gw.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, coordinator.Meta{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range []dsv.NodeID{"n1", "n2", "n3"} {
-		co, s := session(t, c, id)
-		f, err := co.Secrets.Get(t.Context(), s, p, dsv.ReadOptions{})
+		gw, s := session(t, c, id)
+		f, err := gw.Secrets.Get(t.Context(), s, p, dsv.ReadOptions{})
 		if err != nil || string(f.Value.Reveal()) != "hunter2" {
 			t.Fatalf("%s: %v, %v", id, f.Version, err)
 		}
@@ -182,9 +182,9 @@ func TestAStartAfterARebuild(t *testing.T) {
 	if err := errors.Join(tool.Close(), c.Close()); err != nil || !errors.Is(ctx.Err(), context.Canceled) {
 		t.Fatal(err, err1)
 	}
-	co, s := session(t, cluster(t, opt), "n1")
+	gw, s := session(t, cluster(t, opt), "n1")
 	p := path(t, "a", "K")
-	if _, err := co.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{}); err != nil {
+	if _, err := gw.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{}); err != nil {
 		t.Error(err)
 	}
 }

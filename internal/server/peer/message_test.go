@@ -32,7 +32,7 @@ func testPath(t testing.TB) dsv.Path {
 
 func testStage(t testing.TB) (replica.StageRequest, *wire.Proof) {
 	p := testPath(t)
-	prepare, err := proto.Marshal(&metapb.Prepare{Txid: dsv.TxIDOf(3, 77, "n1", nil).Bytes(), Coordinator: "n1", Namespace: p.NS.String(), Ops: []*metapb.Op{
+	prepare, err := proto.Marshal(&metapb.Prepare{Txid: dsv.TxIDOf(3, 77, "n1", nil).Bytes(), Gateway: "n1", Namespace: p.NS.String(), Ops: []*metapb.Op{
 		{Kind: metapb.OpKind_CREATE, Key: p.Key.String(), Digests: [][]byte{make([]byte, 32)}}, {Kind: metapb.OpKind_DELETE, Key: "OTHER"},
 	}})
 	if err != nil {

@@ -89,7 +89,7 @@ func dropStagedRow(tx store.Txn, t dsv.TxID, out *shardChanges) (*state.Staged, 
 	}
 	out.unstaged = append(out.unstaged, t)
 	out.staged--
-	out.freed = append(out.freed, freedRoom{st.Coordinator, st.Bytes})
+	out.freed = append(out.freed, freedRoom{st.Gateway, st.Bytes})
 	return st, nil
 }
 

@@ -171,7 +171,7 @@ func (r *reader) transaction(kind metapb.OpKind) (p *metapb.Prepare, c *metapb.C
 	if meta.HasShards(kind) {
 		op.Digests, op.PaddedSize = [][]byte{make([]byte, 32), make([]byte, 32), make([]byte, 32)}, 64
 	}
-	p = &metapb.Prepare{Txid: dsv.TxIDOf(0, r.rep.Partitions.Head(0).E, "n1", preimage).Bytes(), Coordinator: "n1", Namespace: ns.String(), Ops: []*metapb.Op{op},
+	p = &metapb.Prepare{Txid: dsv.TxIDOf(0, r.rep.Partitions.Head(0).E, "n1", preimage).Bytes(), Gateway: "n1", Namespace: ns.String(), Ops: []*metapb.Op{op},
 		RequestedAtUs: 1, Caller: "c", RequestId: "r", IdempotencyKey: fmt.Sprint("i", r.txs), Epoch: 1}
 	c = &metapb.Commit{Preimage: preimage}
 	var keys []proof.Store // of the holders

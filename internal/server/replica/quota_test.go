@@ -47,7 +47,7 @@ func TestStagedBytesAreBounded(t *testing.T) {
 }
 
 // A hostile node prepares without end and commits nothing. The others still find room for what they prepare.
-func TestStagedBytesOfOneCoordinator(t *testing.T) {
+func TestStagedBytesOfOneGateway(t *testing.T) {
 	bubble(t, core.Options{StagedBytes: 30_000}, func(t *testing.T, c *core.Cluster) {
 		value := strings.Repeat("v", 600)
 		for i := range 100 {

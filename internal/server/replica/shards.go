@@ -71,8 +71,8 @@ type shardChanges struct {
 }
 
 type freedRoom struct {
-	coordinator string
-	bytes       uint32
+	gateway string
+	bytes   uint32
 }
 
 func newShards(
@@ -132,7 +132,7 @@ func (s *Shards) loadStaged(t dsv.TxID, st *state.Staged) error {
 		paths = nil
 	}
 	s.counts.staged.Add(1)
-	s.counts.stagedBytes.Release(st.Coordinator, -int64(st.Bytes)) // It is taken whatever the limit is.
+	s.counts.stagedBytes.Release(st.Gateway, -int64(st.Bytes)) // It is taken whatever the limit is.
 	// The age survives the restart, because the brokers can make a node restart.
 	s.staged[t.Partition].begin(t, st, paths, time.UnixMicro(st.SinceUs))
 	s.staged[t.Partition].written(t, true)
@@ -168,7 +168,7 @@ func (s *Shards) publish(out *shardChanges) {
 	s.counts.staged.Add(out.staged)
 	s.counts.damaged.Add(out.damaged)
 	for _, f := range out.freed {
-		s.counts.stagedBytes.Release(f.coordinator, int64(f.bytes))
+		s.counts.stagedBytes.Release(f.gateway, int64(f.bytes))
 	}
 }
 

@@ -154,7 +154,7 @@ func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err e
 // checkPrepare refuses a request that this node must not store, and otherwise builds its rows. If ctx has ended, it
 // does not wait for any record. passed has the earlier requests of the same group that were accepted.
 func (s *Shards) check(ctx context.Context, q StageRequest, passed []*stage) (*stage, error) {
-	if string(q.From) != q.Msg.GetCoordinator() || !q.Tx.Of(q.From) {
+	if string(q.From) != q.Msg.GetGateway() || !q.Tx.Of(q.From) {
 		return nil, ErrNotGateway
 	}
 	p := q.Tx.Partition
@@ -243,7 +243,7 @@ func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Stage
 		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
 	}
 	st := &state.Staged{
-		Coordinator: cmp.Or(q.Account, string(q.From)),
+		Gateway:     cmp.Or(q.Account, string(q.From)),
 		Prepare:     q.Digest[:],
 		Namespace:   q.NS.String(),
 		Bytes:       uint32(len(ops)) * opBytes,
@@ -299,14 +299,14 @@ func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 		if time.Since(time.UnixMicro(st.SinceUs)).Abs() > abortWithin {
 			return nil // It is left to expire.
 		}
-		if st.Coordinator != string(from) {
+		if st.Gateway != string(from) {
 			return ErrNotGateway
 		}
 		if err := dropStagedShards(tx, t, st, out); err != nil {
 			return err
 		}
 		left := min(st.Bytes, uint32(len(st.Ops))*opBytes)
-		out.freed = append(out.freed, freedRoom{st.Coordinator, st.Bytes - left})
+		out.freed = append(out.freed, freedRoom{st.Gateway, st.Bytes - left})
 		st.Bytes = left
 		st.Revoked = true
 		return tx.Put(state.StagedKey(t), wire.Marshal(st))

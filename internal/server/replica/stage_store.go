@@ -102,7 +102,7 @@ func (s *Shards) reserve(st *stage) error {
 		return ErrOverdue
 	}
 	size := int64(st.staged.Bytes)
-	if !s.counts.stagedBytes.Take(st.staged.Coordinator, size, s.maxStaged-size) {
+	if !s.counts.stagedBytes.Take(st.staged.Gateway, size, s.maxStaged-size) {
 		return ErrStagedFull
 	}
 	index.begin(st.Tx, st.staged, paths, time.Now())
@@ -127,7 +127,7 @@ func (s *Shards) write(ctx context.Context, stages ...*stage) error {
 	for _, st := range stages {
 		s.staged[st.Tx.Partition].written(st.Tx, err == nil)
 		if err != nil {
-			s.counts.stagedBytes.Release(st.staged.Coordinator, int64(st.staged.Bytes))
+			s.counts.stagedBytes.Release(st.staged.Gateway, int64(st.staged.Bytes))
 			continue
 		}
 		s.counts.staged.Add(1)

@@ -83,7 +83,7 @@ func TestStageIsRefused(t *testing.T) {
 		want("from another node than its coordinator", err, replica.ErrNotGateway)
 		// Who has seen a PREPARE must not take its id for one of his own: the holder would refuse the first.
 		q = h.StageRequest(holder)
-		q.From, q.Msg.Coordinator = "n2", "n2"
+		q.From, q.Msg.Gateway = "n2", "n2"
 		b, err := proto.Marshal(q.Msg)
 		c.Must(err)
 		q.Prepare = meta.ReadPrepare(b)

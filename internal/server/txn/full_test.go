@@ -14,7 +14,7 @@ import (
 
 // A node whose disk is full cannot learn what becomes of a write: it refuses at
 // once, and nothing reaches the log.
-func TestFullDiskOfTheCoordinator(t *testing.T) {
+func TestFullDiskOfTheGateway(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		disk := n.FillableDisk()

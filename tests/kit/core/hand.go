@@ -123,7 +123,7 @@ func (h *Hand) Alter(op int, f func(rank int, shard []byte)) {
 
 // Prepare is what a coordinator would send.
 func (h *Hand) Prepare() *meta.Prepare {
-	p := &metapb.Prepare{Txid: h.Tx.Bytes(), Coordinator: string(h.from), Namespace: h.NS.String(), Caller: h.Caller, IdempotencyKey: h.Idem, Epoch: h.c.conf.Epoch}
+	p := &metapb.Prepare{Txid: h.Tx.Bytes(), Gateway: string(h.from), Namespace: h.NS.String(), Caller: h.Caller, IdempotencyKey: h.Idem, Epoch: h.c.conf.Epoch}
 	p.Inherited = h.Limits
 	p.RequestedAtUs = h.AskedAt
 	for i, o := range h.ops {

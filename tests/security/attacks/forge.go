@@ -123,7 +123,7 @@ func (t *thief) forge(ctx context.Context, op *metapb.Op) (dsv.Path, *metapb.Com
 	now := time.Now().UnixMicro()
 	prepare, err := proto.Marshal(&metapb.Prepare{
 		Txid:          dsv.TxIDOf(meta.PartitionOf(victim.NS, t.top.Log.Partitions), now, "n1", preimage).Bytes(),
-		Coordinator:   "n1",
+		Gateway:       "n1",
 		Namespace:     victim.NS.String(),
 		Ops:           []*metapb.Op{op},
 		RequestedAtUs: now,

@@ -82,7 +82,7 @@ func addSeeds(f *testing.F) {
 	add(0, &metapb.Prepare{Caller: "token:0000000000000000"}, nil, nil, nil)
 	add(0, &metapb.Prepare{CallerName: "somebody"}, nil, nil, nil)
 	add(0, &metapb.Prepare{Namespace: "unprotected"}, nil, nil, nil)
-	add(0, &metapb.Prepare{Coordinator: "n9", RequestedAtUs: -1}, nil, nil, nil)
+	add(0, &metapb.Prepare{Gateway: "n9", RequestedAtUs: -1}, nil, nil, nil)
 	add(0, &metapb.Prepare{Txid: bytes.Repeat([]byte{0x7f}, len(dsv.TxID{}.Bytes()))}, nil, nil, nil)
 	add(0, &metapb.Prepare{RequestId: "other", RequestedAtUs: 1 << 62}, nil, nil, nil)
 	add(0, nil, &metapb.Op{Kind: metapb.OpKind_UPDATE, IfVersion: new(uint64(3))}, nil, nil)

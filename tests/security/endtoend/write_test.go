@@ -186,7 +186,7 @@ func TestAnotherWriteUnderTheSameID(t *testing.T) {
 		reuse.Do(func() {
 			var commit direct.Commit
 			prepare := meta.ReadPrepare(crypt.Must(directtest.Decode(x.body, &commit))[0])
-			d := draft{path: path, tx: prepare.Tx, preimage: commit.Preimage, coordinator: dsv.NodeID(prepare.Msg.GetCoordinator())}
+			d := draft{path: path, tx: prepare.Tx, preimage: commit.Preimage, coordinator: dsv.NodeID(prepare.Msg.GetGateway())}
 			if err := rival.write(rival.seal(d, "theirs")); err != nil {
 				t.Error(err)
 			}

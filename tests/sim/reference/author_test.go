@@ -189,14 +189,14 @@ func (a *author) unacknowledged(p *metapb.Prepare) *metapb.Commit {
 	c := &metapb.Commit{Preimage: a.random()}
 	e := a.m.head.EUs + min(max(a.now-a.m.head.LastAppendUs, 0), 5*second) // at this record
 	id := dsv.TxIDOf(a.m.partition, e+pick[int64](a, 0, 0, 0, -second, 9*second, -life), "n1", c.Preimage)
-	p.Coordinator, p.Epoch = "n1", a.config.Epoch
+	p.Gateway, p.Epoch = "n1", a.config.Epoch
 	op := pick(a, p.Ops...)
 	a.sometimes(7,
 		func() { id.T0 = e - life - 1 },
 		func() { id.Partition++ },
 		func() { id.Nonce[pick(a, 0, 2, 15)]++ },
 		func() { p.Epoch = pick(a, p.Epoch-1, p.Epoch+1) },
-		func() { p.Coordinator = pick(a, "", "n2") },
+		func() { p.Gateway = pick(a, "", "n2") },
 		func() { p.Namespace = pick(a, "", "a//b", "b", "c", "d") },
 		func() {
 			*pick(a, &p.Caller, &p.RequestId, &p.IdempotencyKey) = strings.Repeat("x", pick(a, 128, 129, 256, 257))

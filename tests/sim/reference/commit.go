@@ -28,7 +28,7 @@ func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
 	}
 	id, err := dsv.TxIDFromBytes(p.Txid)
 	if err != nil || id.Partition != m.partition || len(c.Preimage) != 32 ||
-		!bytes.Equal(id.Nonce[:], slices.Concat(sum([]byte(p.Coordinator))[:2], sum(c.Preimage)[:14])) {
+		!bytes.Equal(id.Nonce[:], slices.Concat(sum([]byte(p.Gateway))[:2], sum(c.Preimage)[:14])) {
 		return nil
 	}
 	for i, a := range c.Acks {
@@ -90,7 +90,7 @@ func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
 
 func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 	_, badNamespace := dsv.ParseNamespace(p.Namespace)
-	_, badCoordinator := dsv.ParseNodeID(p.Coordinator)
+	_, badCoordinator := dsv.ParseNodeID(p.Gateway)
 	home := new(big.Int).SetBytes(sum([]byte(p.Namespace)))
 	home.Mod(home, big.NewInt(int64(m.config.Partitions)))
 	ok := badNamespace == nil && badCoordinator == nil && home.Int64() == int64(m.partition) &&
