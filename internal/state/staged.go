@@ -72,7 +72,7 @@ const maxUndecided = 20_000
 func Undecided(tx store.Txn) (secrets, ids []string, more int, err error) {
 	err = EachStaged(tx, func(t dsv.TxID, s *Staged) error {
 		status, err := meta.LookupTx(tx, t)
-		if err != nil || s.Revoked || status.State.Final() {
+		if err != nil || s.Aborted || status.State.Final() {
 			return err
 		}
 		paths, err := ChangedBy(s)

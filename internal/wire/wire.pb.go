@@ -407,28 +407,28 @@ func (x *StagedGroup) GetSignature() []byte {
 	return nil
 }
 
-// Revoke takes a Stage back. It has no answer.
-type Revoke struct {
+// Abort takes a Stage back. It has no answer.
+type Abort struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Txid          []byte                 `protobuf:"bytes,1,opt,name=txid,proto3" json:"txid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Revoke) Reset() {
-	*x = Revoke{}
+func (x *Abort) Reset() {
+	*x = Abort{}
 	mi := &file_wire_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Revoke) String() string {
+func (x *Abort) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Revoke) ProtoMessage() {}
+func (*Abort) ProtoMessage() {}
 
-func (x *Revoke) ProtoReflect() protoreflect.Message {
+func (x *Abort) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -441,11 +441,11 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
-func (*Revoke) Descriptor() ([]byte, []int) {
+func (*Abort) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *Revoke) GetTxid() []byte {
+func (x *Abort) GetTxid() []byte {
 	if x != nil {
 		return x.Txid
 	}
@@ -2809,7 +2809,7 @@ type StagedRow struct {
 	Namespace     string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Bytes         uint32                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"` // of its shards, for the limit on staged bytes
 	Ops           []*StagedOp            `protobuf:"bytes,5,rep,name=ops,proto3" json:"ops,omitempty"`
-	Revoked       bool                   `protobuf:"varint,6,opt,name=revoked,proto3" json:"revoked,omitempty"`                            // the shards are gone; reads still name the transaction
+	Aborted       bool                   `protobuf:"varint,6,opt,name=revoked,proto3" json:"revoked,omitempty"`                            // the shards are gone; reads still name the transaction
 	SinceUs       int64                  `protobuf:"varint,7,opt,name=since_us,json=sinceUs,proto3" json:"since_us,omitempty"`             // when it was staged, by this node's clock
 	MaxVersions   uint32                 `protobuf:"varint,8,opt,name=max_versions,json=maxVersions,proto3" json:"max_versions,omitempty"` // that its PREPARE has inherited
 	unknownFields protoimpl.UnknownFields
@@ -2881,9 +2881,9 @@ func (x *StagedRow) GetOps() []*StagedOp {
 	return nil
 }
 
-func (x *StagedRow) GetRevoked() bool {
+func (x *StagedRow) GetAborted() bool {
 	if x != nil {
-		return x.Revoked
+		return x.Aborted
 	}
 	return false
 }
@@ -3328,7 +3328,7 @@ var file_wire_proto_goTypes = []any{
 	(*Stage)(nil),           // 3: dsv.wire.v1.Stage
 	(*StageGroup)(nil),      // 4: dsv.wire.v1.StageGroup
 	(*StagedGroup)(nil),     // 5: dsv.wire.v1.StagedGroup
-	(*Revoke)(nil),          // 6: dsv.wire.v1.Revoke
+	(*Abort)(nil),           // 6: dsv.wire.v1.Revoke
 	(*Fetch)(nil),           // 7: dsv.wire.v1.Fetch
 	(*FetchBatch)(nil),      // 8: dsv.wire.v1.FetchBatch
 	(*Wanted)(nil),          // 9: dsv.wire.v1.Wanted

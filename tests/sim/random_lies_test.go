@@ -34,7 +34,7 @@ const (
 )
 
 var (
-	requests = map[byte]proto.Message{1: &wire.Stage{}, 2: &wire.Revoke{}, 3: &wire.Fetch{}, 5: &wire.RepairRequest{}, 6: &wire.MissingShard{}, 12: &wire.StageGroup{}, 14: &wire.FetchBatch{}, 15: &wire.Pull{}}
+	requests = map[byte]proto.Message{1: &wire.Stage{}, 2: &wire.Abort{}, 3: &wire.Fetch{}, 5: &wire.RepairRequest{}, 6: &wire.MissingShard{}, 12: &wire.StageGroup{}, 14: &wire.FetchBatch{}, 15: &wire.Pull{}}
 	answers  = map[byte]proto.Message{1: &metapb.Ack{}, 3: &wire.Answer{}, 4: &wire.Info{}, 5: &wire.RepairResponse{}, 12: &wire.StagedGroup{}, 14: &wire.Answer{}, 15: &wire.Pulled{}}
 )
 
@@ -166,7 +166,7 @@ func (l *relay) hear(f frame, hostile bool) []frame {
 		if len(l.asked) > 0 && l.rnd.IntN(5) == 0 { // it asks what it has heard others ask
 			body := pick(l.rnd, l.asked[max(0, len(l.asked)-10):])
 			if stage := new(wire.Stage); body[0] == 1 && l.rnd.IntN(2) == 0 && proto.Unmarshal(body[requestHead:], stage) == nil { // it revokes another's write
-				body = slices.Concat([]byte{2}, body[1:requestHead], wire.Marshal(&wire.Revoke{Txid: meta.ReadPrepare(stage.Prepare).Msg.GetTxid()}))
+				body = slices.Concat([]byte{2}, body[1:requestHead], wire.Marshal(&wire.Abort{Txid: meta.ReadPrepare(stage.Prepare).Msg.GetTxid()}))
 			} else if l.rnd.IntN(2) == 0 {
 				body = append(slices.Clone(body[:requestHead]), changed(l.rnd, requests[body[0]], body[requestHead:])...)
 			}

@@ -23,7 +23,7 @@ import (
 // Kinds of requests between nodes, each with a message of package wire.
 const (
 	kindStage       = 1
-	kindRevoke      = 2
+	kindAbort       = 2
 	kindFetch       = 3
 	kindInfo        = 4
 	kindRepairParts = 5

@@ -141,7 +141,7 @@ func (p *Peers) Abort(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 		}
 		return
 	}
-	p.pool.Go(to, kindRevoke, wire.Marshal(&wire.Revoke{Txid: t.Bytes()}), func([]byte, error) {})(func() {}) // abandoned at once
+	p.pool.Go(to, kindAbort, wire.Marshal(&wire.Abort{Txid: t.Bytes()}), func([]byte, error) {})(func() {}) // abandoned at once
 }
 
 // maxOldChanges is how many changes a node of release 0.4 or earlier adds to its Info.

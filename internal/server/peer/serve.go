@@ -36,8 +36,8 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		return p.serveStageGroup(ctx, local, from, req)
 	case kindFetchBatch:
 		return p.serveFetchBatch(ctx, local, from, req)
-	case kindRevoke:
-		m := new(wire.Revoke)
+	case kindAbort:
+		m := new(wire.Abort)
 		err1 := wire.Unmarshal(req, m, 0)
 		t, err2 := dsv.TxIDFromBytes(m.Txid)
 		if err1 != nil || err2 != nil {

@@ -34,7 +34,7 @@ func (s *Shards) decide(tx store.Txn, d *meta.Decision, budget *int, out *shardC
 	if err != nil {
 		return err
 	}
-	staged := st != nil && !st.Revoked && [32]byte(st.Prepare) == d.Digest
+	staged := st != nil && !st.Aborted && [32]byte(st.Prepare) == d.Digest
 	keep := committed && staged
 	if st != nil && !keep {
 		if err := dropStagedShards(tx, d.Tx, st, out); err != nil {
@@ -97,7 +97,7 @@ func dropStagedRow(tx store.Txn, t dsv.TxID, out *shardChanges) (*state.Staged, 
 func dropStagedShards(tx store.Txn, t dsv.TxID, st *state.Staged, out *shardChanges) error {
 	var sets []dsv.ShareSet
 	for i, o := range st.Ops {
-		if meta.HasShards(metapb.OpKind(o.Kind)) && !st.Revoked {
+		if meta.HasShards(metapb.OpKind(o.Kind)) && !st.Aborted {
 			sets = append(sets, dsv.ShareSet{Tx: t, Op: uint16(i)})
 		}
 	}

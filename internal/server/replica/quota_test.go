@@ -62,16 +62,16 @@ func TestStagedBytesOfOneGateway(t *testing.T) {
 // What has no shards takes memory too, also when it was staged and taken back.
 func TestStagedMarkersAreBounded(t *testing.T) {
 	bubble(t, core.Options{StagedBytes: 30_000}, func(t *testing.T, c *core.Cluster) {
-		for _, revoke := range []bool{false, true} {
+		for _, abort := range []bool{false, true} {
 			var err error
 			for i := 0; err == nil && i < 100; i++ {
 				h := c.Begin("app", core.Op{Kind: metapb.OpKind_DELETE, Key: fmt.Sprint("K", i)})
-				if err = h.TryStage(0); err == nil && revoke {
+				if err = h.TryStage(0); err == nil && abort {
 					c.Must(h.Revoke(0))
 				}
 			}
 			if !errors.Is(err, replica.ErrStagedFull) {
-				t.Errorf("taken back %v: after 100 markers: %v", revoke, err)
+				t.Errorf("taken back %v: after 100 markers: %v", abort, err)
 			}
 			c.Settled(time.Minute)
 		}

@@ -293,7 +293,7 @@ func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 	defer s.latch.lock(t)()
 	return s.change(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
 		st, err := state.ReadStaged(tx, t)
-		if err != nil || st == nil || st.Revoked { // It is decided, was never here, or is aborted already.
+		if err != nil || st == nil || st.Aborted { // It is decided, was never here, or is aborted already.
 			return err
 		}
 		if time.Since(time.UnixMicro(st.SinceUs)).Abs() > abortWithin {
@@ -308,7 +308,7 @@ func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 		left := min(st.Bytes, uint32(len(st.Ops))*opBytes)
 		out.freed = append(out.freed, freedRoom{st.Gateway, st.Bytes - left})
 		st.Bytes = left
-		st.Revoked = true
+		st.Aborted = true
 		return tx.Put(state.StagedKey(t), wire.Marshal(st))
 	})
 }

@@ -64,7 +64,7 @@ func (s *Shards) skipKnown(stages []*stage) (late []Repaired, _ error) {
 				shards, err := s.lateShards(tx, st, status) // What is left out gets repaired.
 				late = append(late, shards...)
 				st.skipped = cmp.Or(err, errCommitted)
-			case status.State != meta.TxNone, earlier != nil && earlier.Revoked:
+			case status.State != meta.TxNone, earlier != nil && earlier.Aborted:
 				st.skipped = ErrTooLate
 			case earlier != nil && [32]byte(earlier.Prepare) != st.Digest:
 				st.skipped = ErrOtherBytes

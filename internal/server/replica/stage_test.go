@@ -186,7 +186,7 @@ func TestStageTwice(t *testing.T) {
 	})
 }
 
-func TestRevokeIsItsCoordinators(t *testing.T) {
+func TestOnlyTheGatewayMayAbort(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v")).Stage(0)
 		rep := c.Nodes[0].Rep
@@ -365,7 +365,7 @@ func TestSweep(t *testing.T) {
 }
 
 // Who takes a node does not destroy what it has coordinated long before, at holders that have not read the COMMIT.
-func TestALateRevokeDestroysNothing(t *testing.T) {
+func TestALateAbortDestroysNothing(t *testing.T) {
 	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		c.CutLog(4)

@@ -50,7 +50,7 @@ func (a *attempt) giveUp(cause error) (Result, error) {
 	if a.handed() {
 		return Result{Tx: a.tx}, request.UnknownOutcome(a.tx)
 	}
-	a.revoke()
+	a.abort()
 	if hook.FailPoint(hook.AfterAbort) {
 		cause = hook.ErrDropped
 	}
@@ -74,7 +74,7 @@ func (a *attempt) deadline(events <-chan replica.Event) (Result, error) {
 var errStopped = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Phase: dsv.PhaseOrdering, Detail: "this node has stopped; nothing took effect", Err: replica.ErrStopped}
 
 // abort asks every holder and learner to remove what it has staged. It does not wait for them.
-func (a *attempt) revoke() {
+func (a *attempt) abort() {
 	if hook.FailPoint(hook.BeforeAbort) {
 		return
 	}

@@ -89,7 +89,7 @@ func TestHostileNodeFloods(t *testing.T) {
 	// A PREPARE with one operation that has 499,000 empty digests.
 	op := bytes.Repeat([]byte{6<<3 | 2, 0}, 499_000)
 	prepare := protowire.AppendBytes(protowire.AppendTag(nil, 4, protowire.BytesType), op)
-	revoke := wire.Marshal(&wire.Revoke{Txid: dsv.TxIDOf(0, 1, "n1", []byte(rand.Text())).Bytes()})
+	revoke := wire.Marshal(&wire.Abort{Txid: dsv.TxIDOf(0, 1, "n1", []byte(rand.Text())).Bytes()})
 
 	ops := bytes.Repeat([]byte{4<<3 | 2, 0}, meta.MaxElements)
 	for _, f := range []struct {
