@@ -31,12 +31,12 @@ const (
 
 // attempt is one try of a transaction, under its own transaction id.
 type attempt struct {
-	t        *transaction
-	cluster  *cluster
-	tx       dsv.TxID
-	preimage [32]byte // of tx; no member sees it before COMMIT
-	prepare  []byte
-	holders  []member // those that have acknowledged come first
+	t           *transaction
+	cluster     *cluster
+	tx          dsv.TxID
+	preimage    [32]byte // of tx; no member sees it before COMMIT
+	prepareBody []byte
+	holders     []member // those that have acknowledged come first
 
 	mu   sync.Mutex
 	acks []*metapb.Ack // by rank; late ones are added while COMMIT is under way
@@ -44,7 +44,7 @@ type attempt struct {
 
 // prepare sends PREPARE and the shards to the holders and learners. It returns nil once w holders have acknowledged.
 // After an error the attempt cannot take effect.
-func (a *attempt) stage(ctx context.Context, w *request.Write, gateway dsv.NodeID, begun direct.Begun) error {
+func (a *attempt) prepare(ctx context.Context, w *request.Write, gateway dsv.NodeID, begun direct.Begun) error {
 	if ctx.Err() != nil { // A staged write would make reads of its secrets use the log until it expires.
 		return errAgain
 	}
@@ -103,7 +103,7 @@ func (a *attempt) seal(w *request.Write, gateway dsv.NodeID, basis request.Basis
 	if err := request.CheckLevel(meta.ReadPrepare(prepare), a.cluster.Level); err != nil {
 		return nil, err
 	}
-	a.prepare = prepare
+	a.prepareBody = prepare
 	return lists.Map(members, func(m member) message {
 		parts := make([][]byte, 1+len(shards))
 		parts[0] = prepare
@@ -112,7 +112,7 @@ func (a *attempt) seal(w *request.Write, gateway dsv.NodeID, basis request.Basis
 				parts[1+i] = byRank[m.rank]
 			}
 		}
-		return a.t.post(direct.PathStage, direct.Stage{IdempotencyKey: a.t.key}, parts...)
+		return a.t.post(direct.PathPrepare, direct.Prepare{IdempotencyKey: a.t.key}, parts...)
 	}), nil
 }
 
@@ -179,5 +179,5 @@ func (a *attempt) commitMessage() message {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	acks := lists.Pick(a.acks, func(ack *metapb.Ack) (*metapb.Ack, bool) { return ack, ack != nil })
-	return a.t.post(direct.PathCommit, direct.Commit{Preimage: a.preimage[:], Acks: acks}, a.prepare)
+	return a.t.post(direct.PathCommit, direct.Commit{Preimage: a.preimage[:], Acks: acks}, a.prepareBody)
 }

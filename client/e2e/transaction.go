@@ -122,7 +122,7 @@ func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, b
 		todo = t.Keeping(same.Number)
 	}
 	a := &attempt{t: t, cluster: c}
-	if err := a.stage(ctx, &todo, gateway, begun); err != nil {
+	if err := a.prepare(ctx, &todo, gateway, begun); err != nil {
 		return t.doubt(c, gateway, err)
 	}
 	verdict, err := a.commit(ctx)

@@ -10,7 +10,7 @@ import (
 )
 
 func FuzzSplit(f *testing.F) {
-	for _, seed := range [][]byte{nil, {0, 0, 0}, {255, 255, 255, 255, 1}, Encode(Stage{}, nil, []byte("shard")), make([]byte, lengthSize*(maxParts+1))} {
+	for _, seed := range [][]byte{nil, {0, 0, 0}, {255, 255, 255, 255, 1}, Encode(Prepare{}, nil, []byte("shard")), make([]byte, lengthSize*(maxParts+1))} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {

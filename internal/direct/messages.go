@@ -19,7 +19,7 @@ const (
 	PathCopy    = "/e2e/copy"    // Move; metapb.Copy
 	PathKey     = "/e2e/key"     // Key; Verdict
 	PathBegin   = "/e2e/begin"   // Begin; BeginResponse
-	PathStage   = "/e2e/stage"   // Prepare, then PREPARE, then a part for the shard of each operation; metapb.Ack
+	PathPrepare = "/e2e/stage"   // Prepare, then PREPARE, then a part for the shard of each operation; metapb.Ack
 	PathCommit  = "/e2e/commit"  // Commit, then PREPARE; Verdict
 	PathOutcome = "/e2e/outcome" // Outcome; Verdict
 	PathChild   = "/e2e/child"   // Child; ChildTerms
@@ -140,7 +140,7 @@ type Begun struct {
 }
 
 // Prepare is the first part of a prepare request. The PREPARE and the holder's shards follow it.
-type Stage struct {
+type Prepare struct {
 	IdempotencyKey string `json:"idempotency_key,omitempty"` // as in Key
 }
 

@@ -45,7 +45,7 @@ type Root struct {
 
 // Signed reports whether the store's signature is valid.
 func (r Root) Signed(cluster string) bool {
-	return proof.Verify(r.Store[:], r.Signature[:], proof.Stage, cluster, binary.BigEndian.AppendUint64(nil, uint64(r.Size)), r.Hash[:])
+	return proof.Verify(r.Store[:], r.Signature[:], proof.Prepare, cluster, binary.BigEndian.AppendUint64(nil, uint64(r.Size)), r.Hash[:])
 }
 
 // Acknowledge returns a store's acknowledgements of PREPAREs, which are given by their SHA-256. One signature covers
@@ -53,7 +53,7 @@ func (r Root) Signed(cluster string) bool {
 func Acknowledge(cluster string, s proof.Store, prepares ...[32]byte) []*metapb.Ack {
 	size := uint32(len(prepares))
 	root, paths := proof.Tree(prepares)
-	signature := proof.Sign(s.Sign, proof.Stage, cluster, binary.BigEndian.AppendUint64(nil, uint64(size)), root[:])
+	signature := proof.Sign(s.Sign, proof.Prepare, cluster, binary.BigEndian.AppendUint64(nil, uint64(size)), root[:])
 	return AcksOf(s.ID[:], signature, paths)
 }
 

@@ -29,7 +29,7 @@ const (
 	Confirm Label = "confirm" // the member's key: partition (2 bytes), offset of the MARK, checksum of the snapshot there
 	Backup  Label = "backup"  // the member's key: SHA-256 of the backup
 	Hello   Label = "hello"   // the store's key, before its JOIN the member's: 32 bytes of the TLS connection's exporter
-	Stage   Label = "stage"   // the store's key: size and root of the tree of acknowledgements
+	Prepare Label = "stage"   // the store's key: size and root of the tree of acknowledgements
 	Setting Label = "setting" // the author's key: type, id, revision, author, SHA-256 of the value; see auth.Scope for the cluster id
 	Caller  Label = "caller"  // the token's key: token id, store id of the receiver
 	Command Label = "command" // an admin token's or operator's key: store id of the receiver, 32 bytes of the exporter, the command

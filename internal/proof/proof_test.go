@@ -67,7 +67,7 @@ func TestVectors(t *testing.T) {
 			t.Errorf("%d %s: counts for something else", i, s.Label)
 		}
 	}
-	for _, l := range []Label{Config, Join, Mark, Confirm, Backup, Hello, Stage, Setting, Caller, Command, Answer} {
+	for _, l := range []Label{Config, Join, Mark, Confirm, Backup, Hello, Prepare, Setting, Caller, Command, Answer} {
 		if !seen[l] {
 			t.Errorf("no vector of %s", l)
 		}

@@ -240,8 +240,8 @@ func (x *Proof) GetSpan() []byte {
 	return nil
 }
 
-// Stage gives a holder its part of a transaction. The answer is a metapb.Ack.
-type Stage struct {
+// PrepareRequest gives a holder its part of a transaction. The answer is a metapb.Ack.
+type PrepareRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Proof         *Proof                 `protobuf:"bytes,1,opt,name=proof,proto3" json:"proof,omitempty"`
 	Prepare       []byte                 `protobuf:"bytes,2,opt,name=prepare,proto3" json:"prepare,omitempty"` // a metapb.Prepare, the same bytes for all holders
@@ -250,20 +250,20 @@ type Stage struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Stage) Reset() {
-	*x = Stage{}
+func (x *PrepareRequest) Reset() {
+	*x = PrepareRequest{}
 	mi := &file_wire_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Stage) String() string {
+func (x *PrepareRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Stage) ProtoMessage() {}
+func (*PrepareRequest) ProtoMessage() {}
 
-func (x *Stage) ProtoReflect() protoreflect.Message {
+func (x *PrepareRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -276,53 +276,53 @@ func (x *Stage) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use Stage.ProtoReflect.Descriptor instead.
-func (*Stage) Descriptor() ([]byte, []int) {
+func (*PrepareRequest) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *Stage) GetProof() *Proof {
+func (x *PrepareRequest) GetProof() *Proof {
 	if x != nil {
 		return x.Proof
 	}
 	return nil
 }
 
-func (x *Stage) GetPrepare() []byte {
+func (x *PrepareRequest) GetPrepare() []byte {
 	if x != nil {
 		return x.Prepare
 	}
 	return nil
 }
 
-func (x *Stage) GetShards() [][]byte {
+func (x *PrepareRequest) GetShards() [][]byte {
 	if x != nil {
 		return x.Shards
 	}
 	return nil
 }
 
-// StageGroup gives a holder its parts of several transactions, from level 5 on. The answer is a StagedGroup.
-type StageGroup struct {
+// PrepareGroupRequest gives a holder its parts of several transactions, from level 5 on. The answer is a PrepareGroupResponse.
+type PrepareGroupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Stages        []*Stage               `protobuf:"bytes,1,rep,name=stages,proto3" json:"stages,omitempty"`
+	Requests      []*PrepareRequest      `protobuf:"bytes,1,rep,name=stages,proto3" json:"stages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *StageGroup) Reset() {
-	*x = StageGroup{}
+func (x *PrepareGroupRequest) Reset() {
+	*x = PrepareGroupRequest{}
 	mi := &file_wire_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *StageGroup) String() string {
+func (x *PrepareGroupRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*StageGroup) ProtoMessage() {}
+func (*PrepareGroupRequest) ProtoMessage() {}
 
-func (x *StageGroup) ProtoReflect() protoreflect.Message {
+func (x *PrepareGroupRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -334,20 +334,20 @@ func (x *StageGroup) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use StageGroup.ProtoReflect.Descriptor instead.
-func (*StageGroup) Descriptor() ([]byte, []int) {
+// Deprecated: Use PrepareGroupRequest.ProtoReflect.Descriptor instead.
+func (*PrepareGroupRequest) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *StageGroup) GetStages() []*Stage {
+func (x *PrepareGroupRequest) GetRequests() []*PrepareRequest {
 	if x != nil {
-		return x.Stages
+		return x.Requests
 	}
 	return nil
 }
 
-// StagedGroup acknowledges stages with one signature, over the tree of their PREPAREs.
-type StagedGroup struct {
+// PrepareGroupResponse acknowledges stages with one signature, over the tree of their PREPAREs.
+type PrepareGroupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Staged        []bool                 `protobuf:"varint,1,rep,packed,name=staged,proto3" json:"staged,omitempty"` // for each stage; the others have to be sent alone
 	StoreId       []byte                 `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
@@ -356,20 +356,20 @@ type StagedGroup struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *StagedGroup) Reset() {
-	*x = StagedGroup{}
+func (x *PrepareGroupResponse) Reset() {
+	*x = PrepareGroupResponse{}
 	mi := &file_wire_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *StagedGroup) String() string {
+func (x *PrepareGroupResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*StagedGroup) ProtoMessage() {}
+func (*PrepareGroupResponse) ProtoMessage() {}
 
-func (x *StagedGroup) ProtoReflect() protoreflect.Message {
+func (x *PrepareGroupResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -381,26 +381,26 @@ func (x *StagedGroup) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use StagedGroup.ProtoReflect.Descriptor instead.
-func (*StagedGroup) Descriptor() ([]byte, []int) {
+// Deprecated: Use PrepareGroupResponse.ProtoReflect.Descriptor instead.
+func (*PrepareGroupResponse) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *StagedGroup) GetStaged() []bool {
+func (x *PrepareGroupResponse) GetStaged() []bool {
 	if x != nil {
 		return x.Staged
 	}
 	return nil
 }
 
-func (x *StagedGroup) GetStoreId() []byte {
+func (x *PrepareGroupResponse) GetStoreId() []byte {
 	if x != nil {
 		return x.StoreId
 	}
 	return nil
 }
 
-func (x *StagedGroup) GetSignature() []byte {
+func (x *PrepareGroupResponse) GetSignature() []byte {
 	if x != nil {
 		return x.Signature
 	}
@@ -3322,51 +3322,51 @@ func file_wire_proto_rawDescGZIP() []byte {
 
 var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_wire_proto_goTypes = []any{
-	(*Hello)(nil),           // 0: dsv.wire.v1.Hello
-	(*StoreProof)(nil),      // 1: dsv.wire.v1.StoreProof
-	(*Proof)(nil),           // 2: dsv.wire.v1.Proof
-	(*Stage)(nil),           // 3: dsv.wire.v1.Stage
-	(*StageGroup)(nil),      // 4: dsv.wire.v1.StageGroup
-	(*StagedGroup)(nil),     // 5: dsv.wire.v1.StagedGroup
-	(*Abort)(nil),           // 6: dsv.wire.v1.Revoke
-	(*Fetch)(nil),           // 7: dsv.wire.v1.Fetch
-	(*FetchBatch)(nil),      // 8: dsv.wire.v1.FetchBatch
-	(*Wanted)(nil),          // 9: dsv.wire.v1.Wanted
-	(*Answer)(nil),          // 10: dsv.wire.v1.Answer
-	(*Effect)(nil),          // 11: dsv.wire.v1.Effect
-	(*MissingShard)(nil),    // 12: dsv.wire.v1.Lost
-	(*RepairRequest)(nil),   // 13: dsv.wire.v1.Help
-	(*Helper)(nil),          // 14: dsv.wire.v1.Helper
-	(*RepairResponse)(nil),  // 15: dsv.wire.v1.Parts
-	(*Part)(nil),            // 16: dsv.wire.v1.Part
-	(*Info)(nil),            // 17: dsv.wire.v1.Info
-	(*PartitionStatus)(nil), // 18: dsv.wire.v1.Position
-	(*Pull)(nil),            // 19: dsv.wire.v1.Pull
-	(*PullRange)(nil),       // 20: dsv.wire.v1.PullRange
-	(*Pulled)(nil),          // 21: dsv.wire.v1.Pulled
-	(*PulledRange)(nil),     // 22: dsv.wire.v1.PulledRange
-	(*LogRecord)(nil),       // 23: dsv.wire.v1.LogRecord
-	(*HolderChanges)(nil),   // 24: dsv.wire.v1.Owners
-	(*Endorse)(nil),         // 25: dsv.wire.v1.Endorse
-	(*Endorsement)(nil),     // 26: dsv.wire.v1.Endorsement
-	(*Renew)(nil),           // 27: dsv.wire.v1.Renew
-	(*Note)(nil),            // 28: dsv.wire.v1.Note
-	(*Notes)(nil),           // 29: dsv.wire.v1.Notes
-	(*NoteCursor)(nil),      // 30: dsv.wire.v1.NoteCursor
-	(*NoteList)(nil),        // 31: dsv.wire.v1.NoteList
-	(*Renewed)(nil),         // 32: dsv.wire.v1.Renewed
-	(*Audit)(nil),           // 33: dsv.wire.v1.Audit
-	(*Error)(nil),           // 34: dsv.wire.v1.Error
-	(*State)(nil),           // 35: dsv.wire.v1.State
-	(*Progress)(nil),        // 36: dsv.wire.v1.Progress
-	(*StagedRow)(nil),       // 37: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),        // 38: dsv.wire.v1.StagedOp
-	(*MissingShardRow)(nil), // 39: dsv.wire.v1.MissingShardRow
+	(*Hello)(nil),                // 0: dsv.wire.v1.Hello
+	(*StoreProof)(nil),           // 1: dsv.wire.v1.StoreProof
+	(*Proof)(nil),                // 2: dsv.wire.v1.Proof
+	(*PrepareRequest)(nil),       // 3: dsv.wire.v1.Stage
+	(*PrepareGroupRequest)(nil),  // 4: dsv.wire.v1.PrepareGroupRequest
+	(*PrepareGroupResponse)(nil), // 5: dsv.wire.v1.PrepareGroupResponse
+	(*Abort)(nil),                // 6: dsv.wire.v1.Revoke
+	(*Fetch)(nil),                // 7: dsv.wire.v1.Fetch
+	(*FetchBatch)(nil),           // 8: dsv.wire.v1.FetchBatch
+	(*Wanted)(nil),               // 9: dsv.wire.v1.Wanted
+	(*Answer)(nil),               // 10: dsv.wire.v1.Answer
+	(*Effect)(nil),               // 11: dsv.wire.v1.Effect
+	(*MissingShard)(nil),         // 12: dsv.wire.v1.Lost
+	(*RepairRequest)(nil),        // 13: dsv.wire.v1.Help
+	(*Helper)(nil),               // 14: dsv.wire.v1.Helper
+	(*RepairResponse)(nil),       // 15: dsv.wire.v1.Parts
+	(*Part)(nil),                 // 16: dsv.wire.v1.Part
+	(*Info)(nil),                 // 17: dsv.wire.v1.Info
+	(*PartitionStatus)(nil),      // 18: dsv.wire.v1.Position
+	(*Pull)(nil),                 // 19: dsv.wire.v1.Pull
+	(*PullRange)(nil),            // 20: dsv.wire.v1.PullRange
+	(*Pulled)(nil),               // 21: dsv.wire.v1.Pulled
+	(*PulledRange)(nil),          // 22: dsv.wire.v1.PulledRange
+	(*LogRecord)(nil),            // 23: dsv.wire.v1.LogRecord
+	(*HolderChanges)(nil),        // 24: dsv.wire.v1.Owners
+	(*Endorse)(nil),              // 25: dsv.wire.v1.Endorse
+	(*Endorsement)(nil),          // 26: dsv.wire.v1.Endorsement
+	(*Renew)(nil),                // 27: dsv.wire.v1.Renew
+	(*Note)(nil),                 // 28: dsv.wire.v1.Note
+	(*Notes)(nil),                // 29: dsv.wire.v1.Notes
+	(*NoteCursor)(nil),           // 30: dsv.wire.v1.NoteCursor
+	(*NoteList)(nil),             // 31: dsv.wire.v1.NoteList
+	(*Renewed)(nil),              // 32: dsv.wire.v1.Renewed
+	(*Audit)(nil),                // 33: dsv.wire.v1.Audit
+	(*Error)(nil),                // 34: dsv.wire.v1.Error
+	(*State)(nil),                // 35: dsv.wire.v1.State
+	(*Progress)(nil),             // 36: dsv.wire.v1.Progress
+	(*StagedRow)(nil),            // 37: dsv.wire.v1.StagedRow
+	(*StagedOp)(nil),             // 38: dsv.wire.v1.StagedOp
+	(*MissingShardRow)(nil),      // 39: dsv.wire.v1.MissingShardRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof
 	2,  // 1: dsv.wire.v1.Stage.proof:type_name -> dsv.wire.v1.Proof
-	3,  // 2: dsv.wire.v1.StageGroup.stages:type_name -> dsv.wire.v1.Stage
+	3,  // 2: dsv.wire.v1.PrepareGroupRequest.stages:type_name -> dsv.wire.v1.Stage
 	2,  // 3: dsv.wire.v1.Fetch.proof:type_name -> dsv.wire.v1.Proof
 	2,  // 4: dsv.wire.v1.FetchBatch.proof:type_name -> dsv.wire.v1.Proof
 	9,  // 5: dsv.wire.v1.FetchBatch.wanted:type_name -> dsv.wire.v1.Wanted

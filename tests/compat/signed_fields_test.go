@@ -43,7 +43,7 @@ func TestSignedFields(t *testing.T) {
 
 	prepares := make([][32]byte, 7)
 	root, _ := proof.Tree(prepares)
-	want(proof.Stage, store.ID[:], meta.Acknowledge("cluster", store, prepares...)[0].Signature, seven, string(root[:]))
+	want(proof.Prepare, store.ID[:], meta.Acknowledge("cluster", store, prepares...)[0].Signature, seven, string(root[:]))
 
 	setting, value := &auth.Setting{Type: "token", Id: "id", Revision: 7, Value: []byte("value")}, sha256.Sum256([]byte("value"))
 	token.Sign("cluster", setting)

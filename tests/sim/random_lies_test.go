@@ -34,8 +34,8 @@ const (
 )
 
 var (
-	requests = map[byte]proto.Message{1: &wire.Stage{}, 2: &wire.Abort{}, 3: &wire.Fetch{}, 5: &wire.RepairRequest{}, 6: &wire.MissingShard{}, 12: &wire.StageGroup{}, 14: &wire.FetchBatch{}, 15: &wire.Pull{}}
-	answers  = map[byte]proto.Message{1: &metapb.Ack{}, 3: &wire.Answer{}, 4: &wire.Info{}, 5: &wire.RepairResponse{}, 12: &wire.StagedGroup{}, 14: &wire.Answer{}, 15: &wire.Pulled{}}
+	requests = map[byte]proto.Message{1: &wire.PrepareRequest{}, 2: &wire.Abort{}, 3: &wire.Fetch{}, 5: &wire.RepairRequest{}, 6: &wire.MissingShard{}, 12: &wire.PrepareGroupRequest{}, 14: &wire.FetchBatch{}, 15: &wire.Pull{}}
+	answers  = map[byte]proto.Message{1: &metapb.Ack{}, 3: &wire.Answer{}, 4: &wire.Info{}, 5: &wire.RepairResponse{}, 12: &wire.PrepareGroupResponse{}, 14: &wire.Answer{}, 15: &wire.Pulled{}}
 )
 
 type frame struct {
@@ -165,7 +165,7 @@ func (l *relay) hear(f frame, hostile bool) []frame {
 		out := l.lie(f)
 		if len(l.asked) > 0 && l.rnd.IntN(5) == 0 { // it asks what it has heard others ask
 			body := pick(l.rnd, l.asked[max(0, len(l.asked)-10):])
-			if stage := new(wire.Stage); body[0] == 1 && l.rnd.IntN(2) == 0 && proto.Unmarshal(body[requestHead:], stage) == nil { // it revokes another's write
+			if stage := new(wire.PrepareRequest); body[0] == 1 && l.rnd.IntN(2) == 0 && proto.Unmarshal(body[requestHead:], stage) == nil { // it revokes another's write
 				body = slices.Concat([]byte{2}, body[1:requestHead], wire.Marshal(&wire.Abort{Txid: meta.ReadPrepare(stage.Prepare).Msg.GetTxid()}))
 			} else if l.rnd.IntN(2) == 0 {
 				body = append(slices.Clone(body[:requestHead]), changed(l.rnd, requests[body[0]], body[requestHead:])...)

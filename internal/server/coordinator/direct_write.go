@@ -113,7 +113,7 @@ func (h Holder) Copy(ctx context.Context, q direct.Move) (*metapb.Copy, error) {
 
 // Prepare durably stores this holder's part of a write, after making both a gateway's checks and a holder's. maxValue
 // is the size of the largest value that this node accepts.
-func (h Holder) Stage(ctx context.Context, q direct.Stage, prepare []byte, shards [][]byte, maxValue int) (*metapb.Ack, error) {
+func (h Holder) Prepare(ctx context.Context, q direct.Prepare, prepare []byte, shards [][]byte, maxValue int) (*metapb.Ack, error) {
 	p, err := h.readPrepare(ctx, prepare)
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (h Holder) Stage(ctx context.Context, q direct.Stage, prepare []byte, shard
 		return nil, err
 	}
 	h.s.Trail.OmitSuccess()
-	return h.server.shards.Stage(ctx, replica.StageRequest{
+	return h.server.shards.Prepare(ctx, replica.PrepareRequest{
 		Prepare:  p,
 		From:     dsv.NodeID(p.Msg.GetGateway()),
 		Shards:   shards,

@@ -23,10 +23,10 @@ func steal(c *core.Cluster, times int) (play func()) {
 	own, from := n5.Keys(), c.Tick(0)
 	c.CutLog(4) // its honest code would stop at the JOIN
 	c.DelayLog(0, 2*time.Millisecond)
-	stages := 0
+	prepares := 0
 	n5.Lie.Set(func(kind byte, b []byte) []byte {
 		if kind == 1 {
-			if stages++; stages <= times {
+			if prepares++; prepares <= times {
 				c.Replace(n5)
 			}
 		}

@@ -114,7 +114,7 @@ func TestHoldersGiveNoNodeAProtectedShard(t *testing.T) {
 	})
 }
 
-func TestHoldersStageOnlyOnTheCallersSide(t *testing.T) {
+func TestHoldersPrepareOnlyOnTheCallersSide(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		shards := c.Nodes[1].Rep.Shards
 		c.DelayLog(1, 100*time.Millisecond)
@@ -127,7 +127,7 @@ func TestHoldersStageOnlyOnTheCallersSide(t *testing.T) {
 			t.Errorf("a stage that overtakes its CONFIG: %v", err)
 		}
 		c.Begin("app", create("W", "v")).Stage(1) // Unlike a group, this waits until the others know the CONFIG.
-		acks, err := shards.StageGroup(ctx, []replica.StageRequest{early.StageRequest(1), c.Begin("app", create("G", "v")).StageRequest(1)})
+		acks, err := shards.PrepareGroup(ctx, []replica.PrepareRequest{early.StageRequest(1), c.Begin("app", create("G", "v")).StageRequest(1)})
 		if err != nil || acks[0] != nil || acks[1] == nil {
 			t.Errorf("a group: %v, %v", acks, err)
 		}
@@ -159,7 +159,7 @@ func TestHoldersStageOnlyOnTheCallersSide(t *testing.T) {
 					encoded, _ := proto.Marshal(q.Msg)
 					q.Prepare = meta.ReadPrepare(encoded)
 				}
-				if _, err := shards.Stage(ctx, q); dsv.CodeOf(err) != want {
+				if _, err := shards.Prepare(ctx, q); dsv.CodeOf(err) != want {
 					t.Errorf("%s, end-to-end %v: %v, want %q", row.what, endToEnd, err, want)
 				}
 			}

@@ -185,7 +185,7 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 			}
 		}
 		as := "" // who the write says it is of
-		stage := func(from *core.Node, p peer.Proof, kind metapb.OpKind) error {
+		prepare := func(from *core.Node, p peer.Proof, kind metapb.OpKind) error {
 			q := h.StageRequest(to)
 			q.Msg.Gateway, q.Msg.Ops[0].Kind = string(from.ID), kind
 			q.Msg.Caller = cmp.Or(as, "token:"+p.Caller.ID)
@@ -193,18 +193,18 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 			c.Must(err)
 			q.Prepare = meta.ReadPrepare(b)
 			done := make(chan error, 1)
-			from.Peers.Stage(ctx, c.Nodes[to].ID, q, p, func(_ *metapb.Ack, err error) { done <- err })
+			from.Peers.Prepare(ctx, c.Nodes[to].ID, q, p, func(_ *metapb.Ack, err error) { done <- err })
 			return <-done
 		}
 		writer, _ := c.Grant("updater", auth.Update, "app")
 		c.Eventually(time.Minute, func() error { _, err := c.Nodes[to].Gateway.Auth.Authenticate(ctx, writer); return err })
-		kind(t, "update only, for a put", stage(liar, peer.Proof{Caller: c.Signer(writer), Verbs: auth.Update}, metapb.OpKind_PUT), dsv.KindDenied)
-		kind(t, "revoked", stage(liar, peer.Proof{Caller: c.Signer(gone), Verbs: auth.AllVerbs}, metapb.OpKind_PUT), dsv.KindUnauthenticated)
-		kind(t, "an unknown kind", stage(liar, peer.Proof{Caller: c.Signer(c.Token)}, 77), dsv.KindInvalid)
+		kind(t, "update only, for a put", prepare(liar, peer.Proof{Caller: c.Signer(writer), Verbs: auth.Update}, metapb.OpKind_PUT), dsv.KindDenied)
+		kind(t, "revoked", prepare(liar, peer.Proof{Caller: c.Signer(gone), Verbs: auth.AllVerbs}, metapb.OpKind_PUT), dsv.KindUnauthenticated)
+		kind(t, "an unknown kind", prepare(liar, peer.Proof{Caller: c.Signer(c.Token)}, 77), dsv.KindInvalid)
 		as = "token:" + c.Signer(c.Token).ID
-		kind(t, "in another caller's name", stage(liar, peer.Proof{Caller: c.Signer(writer), Verbs: auth.AllVerbs}, metapb.OpKind_UPDATE), dsv.KindInvalid)
+		kind(t, "in another caller's name", prepare(liar, peer.Proof{Caller: c.Signer(writer), Verbs: auth.AllVerbs}, metapb.OpKind_UPDATE), dsv.KindInvalid)
 		as = ""
-		if err := stage(liar, peer.Proof{Caller: c.Signer(writer), Verbs: auth.AllVerbs}, metapb.OpKind_UPDATE); err != nil {
+		if err := prepare(liar, peer.Proof{Caller: c.Signer(writer), Verbs: auth.AllVerbs}, metapb.OpKind_UPDATE); err != nil {
 			t.Errorf("what it may: %v", err)
 		}
 		if n := c.Nodes[to].Rep.Inspector.Stats().Staged; n != 1 {

@@ -22,7 +22,7 @@ import (
 
 // Kinds of requests between nodes, each with a message of package wire.
 const (
-	kindStage       = 1
+	kindPrepare     = 1
 	kindAbort       = 2
 	kindFetch       = 3
 	kindInfo        = 4
@@ -36,7 +36,7 @@ const (
 
 	kindAudit = 11
 
-	kindStageGroup = 12
+	kindPrepareGroup = 12
 
 	kindRenew = 13
 
@@ -76,8 +76,8 @@ func (p Proof) to(store dsv.StoreID) *wire.Proof {
 }
 
 // decodePrepareRequest returns a message with copies of the shards. The caller must wipe them, also after an error.
-func decodeStage(b []byte) (m *wire.Stage, err error) {
-	m = new(wire.Stage)
+func decodePrepareRequest(b []byte) (m *wire.PrepareRequest, err error) {
+	m = new(wire.PrepareRequest)
 	if wire.Unmarshal(b, m, dsv.MaxBatchOps) != nil { // m may be partly filled
 		err = errMessage
 	}

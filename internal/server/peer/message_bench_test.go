@@ -14,7 +14,7 @@ import (
 // fetchPair is a fetch as a strict read sends it and the answer with the shard of
 // a small secret.
 func fetchPair(b *testing.B) (replica.FetchRequest, *wire.Proof, replica.Answer) {
-	q, proof := testStage(b)
+	q, proof := testPrepareRequest(b)
 	return replica.FetchRequest{Path: testPath(b), Set: dsv.ShareSet{Tx: q.Tx, Op: 1}}, proof,
 		replica.Answer{Store: dsv.StoreID{1}, Decided: 1 << 20, State: state.ShardGood, Shard: make([]byte, 300)}
 }

@@ -30,7 +30,7 @@ func testPath(t testing.TB) dsv.Path {
 	return p
 }
 
-func testStage(t testing.TB) (replica.StageRequest, *wire.Proof) {
+func testPrepareRequest(t testing.TB) (replica.PrepareRequest, *wire.Proof) {
 	p := testPath(t)
 	prepare, err := proto.Marshal(&metapb.Prepare{Txid: dsv.TxIDOf(3, 77, "n1", nil).Bytes(), Gateway: "n1", Namespace: p.NS.String(), Ops: []*metapb.Op{
 		{Kind: metapb.OpKind_CREATE, Key: p.Key.String(), Digests: [][]byte{make([]byte, 32)}}, {Kind: metapb.OpKind_DELETE, Key: "OTHER"},
@@ -38,7 +38,7 @@ func testStage(t testing.TB) (replica.StageRequest, *wire.Proof) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	q := replica.StageRequest{Prepare: meta.ReadPrepare(prepare), Shards: [][]byte{[]byte("shard"), nil}}
+	q := replica.PrepareRequest{Prepare: meta.ReadPrepare(prepare), Shards: [][]byte{[]byte("shard"), nil}}
 	sent := Proof{Caller: auth.NewSigner("test", auth.NewToken()), Verbs: auth.Create, Revision: 9}
 	return q, sent.to(dsv.StoreID{1})
 }
@@ -51,8 +51,8 @@ var comparing = cmp.Options{
 }
 
 func TestMessagesComeBackAsTheyWent(t *testing.T) {
-	q, p := testStage(t)
-	m, err := decodeStage(encodeStage(q, p))
+	q, p := testPrepareRequest(t)
+	m, err := decodePrepareRequest(encodePrepareRequest(q, p))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,9 +81,9 @@ func TestMessagesComeBackAsTheyWent(t *testing.T) {
 }
 
 // A caller gets what there is of a malformed prepare request, to wipe it.
-func TestMalformedStage(t *testing.T) {
-	b := append(encodeStage(testStage(t)), 1<<3|2, 3, 1<<3|2, 1, 0xff) // a token that is no UTF-8
-	m, err := decodeStage(b)
+func TestMalformedPrepareRequest(t *testing.T) {
+	b := append(encodePrepareRequest(testPrepareRequest(t)), 1<<3|2, 3, 1<<3|2, 1, 0xff) // a token that is no UTF-8
+	m, err := decodePrepareRequest(b)
 	if err == nil || string(m.Shards[0]) != "shard" {
 		t.Errorf("%v, %v", m, err)
 	}
@@ -94,7 +94,7 @@ func TestMalformedStage(t *testing.T) {
 func TestHostileMessagesAllocateLittle(t *testing.T) {
 	long.Slow(t)
 	for name, decode := range map[string]func([]byte) error{
-		"stage":  func(b []byte) error { _, err := decodeStage(b); return err },
+		"stage":  func(b []byte) error { _, err := decodePrepareRequest(b); return err },
 		"answer": func(b []byte) error { _, err := decodeAnswer(b, len(b)); return err },
 		"error":  func(b []byte) error { _ = decodeError(b); return errMessage },
 	} {
@@ -113,8 +113,8 @@ func TestHostileMessagesAllocateLittle(t *testing.T) {
 
 // After a prepare request was handled, no copy of its shards is left.
 func TestServeWipesWhatItDecoded(t *testing.T) {
-	q, p := testStage(t)
-	q2, err := decodeStage(encodeStage(q, p))
+	q, p := testPrepareRequest(t)
+	q2, err := decodePrepareRequest(encodePrepareRequest(q, p))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,12 +125,12 @@ func TestServeWipesWhatItDecoded(t *testing.T) {
 }
 
 func FuzzMessages(f *testing.F) {
-	q, p := testStage(f)
-	f.Add(encodeStage(q, p))
+	q, p := testPrepareRequest(f)
+	f.Add(encodePrepareRequest(q, p))
 	f.Add(encodeFetch(replica.FetchRequest{Path: testPath(f)}, p))
 	f.Add(encodeAnswer(replica.Answer{Staged: []dsv.TxID{q.Tx}}))
 	f.Fuzz(func(_ *testing.T, b []byte) { // no panic, no endless work
-		_, _ = decodeStage(b)
+		_, _ = decodePrepareRequest(b)
 		_, _, _ = decodeFetch(b)
 		_, _ = decodeAnswer(b, len(b))
 		_ = decodeError(b)
@@ -153,8 +153,8 @@ func TestAnAnswerIsNoLargerThanItsQuestionAllows(t *testing.T) {
 	}
 }
 
-func encodeStage(q replica.StageRequest, p *wire.Proof) []byte {
-	return wire.Marshal(&wire.Stage{Proof: p, Prepare: q.Bytes, Shards: q.Shards})
+func encodePrepareRequest(q replica.PrepareRequest, p *wire.Proof) []byte {
+	return wire.Marshal(&wire.PrepareRequest{Proof: p, Prepare: q.Bytes, Shards: q.Shards})
 }
 
 // A gateway recognizes ErrOtherStore by its code, and by its text only if an older node has sent it.

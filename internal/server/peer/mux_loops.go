@@ -224,7 +224,7 @@ func (m *mux) serve(id uint64, req []byte) {
 	kind, left, body := splitRequest(req)
 	nearlyFull := int(m.remote.handling.Load()) > m.pool.cfg.MaxInFlight*7/8 || m.remote.held.Load() > (framesHeld-1)*int64(m.pool.cfg.MaxFrame)
 	// Writes may wait for a stalled disk, so they are refused early to leave room for reads.
-	if nearlyFull && (kind == kindStage || kind == kindStageGroup || kind == kindAbort) {
+	if nearlyFull && (kind == kindPrepare || kind == kindPrepareGroup || kind == kindAbort) {
 		m.finish(id, req, nil, errTooMany)
 		return
 	}

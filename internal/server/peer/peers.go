@@ -86,11 +86,11 @@ func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Conn
 // Prepare is the first phase of a write: it asks one holder to stage its shards. done is called once, with the holder's
 // acknowledgement when the shards are durable there. For this node itself that happens before Prepare returns. Another
 // node may never respond, so done stays in memory until it does, or until the returned AbandonFunc is called.
-func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest, proof Proof, done func(*metapb.Ack, error)) GiveUp {
+func (p *Peers) Prepare(ctx context.Context, to dsv.NodeID, q replica.PrepareRequest, proof Proof, done func(*metapb.Ack, error)) GiveUp {
 	if to == p.self {
 		if local := p.serving.Load(); local != nil {
-			span := proof.Span.Child(spanStage)
-			ack, err := local.Shards.Stage(ctx, q)
+			span := proof.Span.Child(spanPrepare)
+			ack, err := local.Shards.Prepare(ctx, q)
 			span.End(err)
 			done(ack, err)
 		} else {
@@ -103,9 +103,9 @@ func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest
 		done(nil, err)
 		return answered
 	}
-	frame := wire.Marshal(&wire.Stage{Proof: signed, Prepare: q.Bytes, Shards: q.Shards})
+	frame := wire.Marshal(&wire.PrepareRequest{Proof: signed, Prepare: q.Bytes, Shards: q.Shards})
 	defer clear(frame) // Pool.Go copies it.
-	return p.pool.Go(to, kindStage, frame, func(resp []byte, err error) {
+	return p.pool.Go(to, kindPrepare, frame, func(resp []byte, err error) {
 		a := new(metapb.Ack)
 		if err == nil && (len(resp) > maxSmallAnswer || wire.Unmarshal(resp, a, 0) != nil) {
 			err = errMessage

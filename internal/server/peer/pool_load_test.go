@@ -55,7 +55,7 @@ func TestTooManyAtOnce(t *testing.T) {
 func TestWritesLeavePlacesForReads(t *testing.T) {
 	hang := func(cfg *PoolConfig) {
 		cfg.MaxInFlight, cfg.MaxFrame, cfg.Handler = 32, 100_000, func(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
-			if kind == kindStage || kind == kindAbort {
+			if kind == kindPrepare || kind == kindAbort {
 				kind = kindHang
 			}
 			return testHandler(ctx, from, kind, req)
@@ -64,7 +64,7 @@ func TestWritesLeavePlacesForReads(t *testing.T) {
 	for _, size := range []int{0, 50_000} {
 		bubble(t, false, hang, pair, func(t *testing.T, c *cluster) {
 			for i := range 40 {
-				c.pool("n1").Go("n2", []byte{kindStage, kindAbort}[i%2], make([]byte, size), func([]byte, error) {})
+				c.pool("n1").Go("n2", []byte{kindPrepare, kindAbort}[i%2], make([]byte, size), func([]byte, error) {})
 				synctest.Wait()
 			}
 			if _, err := c.pool("n1").Call(t.Context(), "n2", kindEcho, make([]byte, 55_000)); err != nil {

@@ -30,10 +30,10 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
 	switch kind {
-	case kindStage:
-		return p.serveStage(ctx, local, from, req)
-	case kindStageGroup:
-		return p.serveStageGroup(ctx, local, from, req)
+	case kindPrepare:
+		return p.servePrepare(ctx, local, from, req)
+	case kindPrepareGroup:
+		return p.servePrepareGroup(ctx, local, from, req)
 	case kindFetchBatch:
 		return p.serveFetchBatch(ctx, local, from, req)
 	case kindAbort:
@@ -77,10 +77,10 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 	return nil, dsv.Invalid("kind", "is not one this node knows")
 }
 
-func (p *Peers) serveStage(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
-	m, err := decodeStage(req)
+func (p *Peers) servePrepare(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
+	m, err := decodePrepareRequest(req)
 	defer crypt.Wipe(m.Shards)
-	span := p.Tracer.Continue(m.Proof.GetSpan(), spanStage)
+	span := p.Tracer.Continue(m.Proof.GetSpan(), spanPrepare)
 	defer func() { span.End(err) }()
 	if err == nil {
 		// Wait before decoding, since a decoded PREPARE takes more memory.
@@ -89,15 +89,15 @@ func (p *Peers) serveStage(ctx context.Context, local *Local, from dsv.NodeID, r
 	if err != nil {
 		return nil, err
 	}
-	q := replica.StageRequest{From: from, Shards: m.Shards}
+	q := replica.PrepareRequest{From: from, Shards: m.Shards}
 	q.Prepare, err = p.readPrepare(ctx, local, from, m.Prepare)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.authorizeStage(ctx, local, q.Prepare, m.Proof); err != nil {
+	if err := p.authorizePrepare(ctx, local, q.Prepare, m.Proof); err != nil {
 		return nil, err
 	}
-	ack, err := local.Shards.Stage(ctx, q)
+	ack, err := local.Shards.Prepare(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (p *Peers) serveStage(ctx context.Context, local *Local, from dsv.NodeID, r
 }
 
 // authorizePrepare returns an error unless the proof identifies a caller who may make all operations of a PREPARE.
-func (p *Peers) authorizeStage(ctx context.Context, local *Local, q *meta.Prepare, proof *wire.Proof) error {
+func (p *Peers) authorizePrepare(ctx context.Context, local *Local, q *meta.Prepare, proof *wire.Proof) error {
 	if !namesItsCaller(q.Msg, proof) {
 		return dsv.Invalid("caller", "is not who has signed")
 	}

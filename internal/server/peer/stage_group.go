@@ -17,13 +17,13 @@ import (
 
 // PrepareGroup is Prepare for several transactions in one message, each with its own proof. Unless the whole message
 // fails, done gets an acknowledgement for each request, or nil for one that has to be sent alone.
-func (p *Peers) StageGroup(
-	ctx context.Context, to dsv.NodeID, requests []replica.StageRequest, proofs []Proof, done func([]*metapb.Ack, error),
+func (p *Peers) PrepareGroup(
+	ctx context.Context, to dsv.NodeID, requests []replica.PrepareRequest, proofs []Proof, done func([]*metapb.Ack, error),
 ) GiveUp {
 	if to == p.self {
 		if local := p.serving.Load(); local != nil {
 			spans := localGroupSpans(proofs)
-			acks, err := local.Shards.StageGroup(ctx, requests)
+			acks, err := local.Shards.PrepareGroup(ctx, requests)
 			spans.end(err)
 			done(acks, err)
 		} else {
@@ -31,30 +31,30 @@ func (p *Peers) StageGroup(
 		}
 		return answered
 	}
-	m := new(wire.StageGroup)
+	m := new(wire.PrepareGroupRequest)
 	digests := make([][32]byte, len(requests))
 	for i, q := range requests {
-		stage := new(wire.Stage) // It stays empty for a store that must not get the shards.
+		prepare := new(wire.PrepareRequest) // It stays empty for a store that must not get the shards.
 		if signed, err := p.proof(proofs[i], q.NS, to); err == nil {
-			stage = &wire.Stage{Proof: signed, Prepare: q.Bytes, Shards: q.Shards}
+			prepare = &wire.PrepareRequest{Proof: signed, Prepare: q.Bytes, Shards: q.Shards}
 		}
-		m.Stages = append(m.Stages, stage)
+		m.Requests = append(m.Requests, prepare)
 		digests[i] = q.Digest
 	}
 	frame := wire.Marshal(m)
 	defer clear(frame) // Pool.Go copies it.
-	return p.pool.Go(to, kindStageGroup, frame, func(resp []byte, err error) {
+	return p.pool.Go(to, kindPrepareGroup, frame, func(resp []byte, err error) {
 		if err != nil {
 			done(nil, err)
 			return
 		}
-		done(decodeStagedGroup(resp, digests))
+		done(decodePrepareGroupResponse(resp, digests))
 	})
 }
 
-// decodeStagedGroup returns the acknowledgements of the PREPAREs with these digests. It verifies no signature.
-func decodeStagedGroup(b []byte, digests [][32]byte) ([]*metapb.Ack, error) {
-	m := new(wire.StagedGroup)
+// decodePrepareGroupResponse returns the acknowledgements of the PREPAREs with these digests. It verifies no signature.
+func decodePrepareGroupResponse(b []byte, digests [][32]byte) ([]*metapb.Ack, error) {
+	m := new(wire.PrepareGroupResponse)
 	if len(b) > maxSmallAnswer || wire.Unmarshal(b, m, 0) != nil || len(m.Staged) != len(digests) {
 		return nil, errMessage
 	}
@@ -75,27 +75,27 @@ func decodeStagedGroup(b []byte, digests [][32]byte) ([]*metapb.Ack, error) {
 	return acks, nil
 }
 
-func (p *Peers) serveStageGroup(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
-	m := new(wire.StageGroup)
+func (p *Peers) servePrepareGroup(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
+	m := new(wire.PrepareGroupRequest)
 	defer func() {
-		for _, stage := range m.Stages {
-			crypt.Wipe(stage.Shards)
+		for _, prepare := range m.Requests {
+			crypt.Wipe(prepare.Shards)
 		}
 	}()
 	if wire.Unmarshal(req, m, 2*meta.MaxGroupOps) != nil { // Each request counts, and each shard.
 		return nil, errMessage
 	}
-	spans := p.remoteGroupSpans(m.Stages)
+	spans := p.remoteGroupSpans(m.Requests)
 	defer func() { spans.end(err) }()
-	requests, err := p.readGroup(ctx, local, from, m.Stages)
+	requests, err := p.readGroup(ctx, local, from, m.Requests)
 	if err != nil {
 		return nil, err
 	}
-	acks, err := local.Shards.StageGroup(ctx, requests)
+	acks, err := local.Shards.PrepareGroup(ctx, requests)
 	if err != nil {
 		return nil, err
 	}
-	answer := &wire.StagedGroup{Staged: lists.Map(acks, func(ack *metapb.Ack) bool { return ack != nil })}
+	answer := &wire.PrepareGroupResponse{Staged: lists.Map(acks, func(ack *metapb.Ack) bool { return ack != nil })}
 	if i := slices.Index(answer.Staged, true); i >= 0 {
 		answer.StoreId = acks[i].StoreId
 		answer.Signature = acks[i].Signature
@@ -106,8 +106,8 @@ func (p *Peers) serveStageGroup(ctx context.Context, local *Local, from dsv.Node
 // readGroup returns a request for each entry of the group. A request stays empty unless it can be authorized without
 // waiting. Like readPrepare, it works on one message of each member at a time.
 func (p *Peers) readGroup(
-	ctx context.Context, local *Local, from dsv.NodeID, stages []*wire.Stage,
-) ([]replica.StageRequest, error) {
+	ctx context.Context, local *Local, from dsv.NodeID, prepares []*wire.PrepareRequest,
+) ([]replica.PrepareRequest, error) {
 	unlock, err := p.reading.Lock(ctx, string(from))
 	if err != nil {
 		return nil, err
@@ -116,14 +116,14 @@ func (p *Peers) readGroup(
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	requests := make([]replica.StageRequest, len(stages))
-	for i, m := range stages {
+	requests := make([]replica.PrepareRequest, len(prepares))
+	for i, m := range prepares {
 		if len(m.Prepare) > meta.MaxGroupedPrepare {
 			return nil, errMessage
 		}
 		prepare, err := local.Shards.ReadPrepare(m.Prepare)
-		if err == nil && prepare.Groupable() && p.authorizeStage(sleep.Never, local, prepare, m.Proof) == nil {
-			requests[i] = replica.StageRequest{Prepare: prepare, From: from, Shards: m.Shards}
+		if err == nil && prepare.Groupable() && p.authorizePrepare(sleep.Never, local, prepare, m.Proof) == nil {
+			requests[i] = replica.PrepareRequest{Prepare: prepare, From: from, Shards: m.Shards}
 		}
 	}
 	return requests, nil

@@ -7,9 +7,9 @@ import (
 
 // The names of this package's spans. A holder's spans are the same for its own requests and for those of others.
 const (
-	spanGather = "gather"
-	spanFetch  = "holder fetch"
-	spanStage  = "holder stage"
+	spanGather  = "gather"
+	spanFetch   = "holder fetch"
+	spanPrepare = "holder stage"
 )
 
 // groupSpans has one span for each traced write of a group, since each belongs to a trace of its own.
@@ -17,14 +17,14 @@ type groupSpans []*tracing.Span
 
 func localGroupSpans(proofs []Proof) (spans groupSpans) {
 	for _, proof := range proofs {
-		spans.add(proof.Span.Child(spanStage), len(proofs))
+		spans.add(proof.Span.Child(spanPrepare), len(proofs))
 	}
 	return spans
 }
 
-func (p *Peers) remoteGroupSpans(stages []*wire.Stage) (spans groupSpans) {
-	for _, stage := range stages {
-		spans.add(p.Tracer.Continue(stage.GetProof().GetSpan(), spanStage), len(stages))
+func (p *Peers) remoteGroupSpans(prepares []*wire.PrepareRequest) (spans groupSpans) {
+	for _, prepare := range prepares {
+		spans.add(p.Tracer.Continue(prepare.GetProof().GetSpan(), spanPrepare), len(prepares))
 	}
 	return spans
 }

@@ -25,17 +25,17 @@ type signer struct {
 	keys  proof.Store
 	roots *roots // learns the roots that are signed here, so that they need no verification
 
-	mu     sync.Mutex
-	stages int // calls of Prepare under way, including those that wait for a signature
-	leaves [][32]byte
-	waits  []chan *metapb.Ack
-	timer  *time.Timer // fires when the oldest waiter has waited for maxSignDelay
+	mu       sync.Mutex
+	inFlight int // calls of Prepare under way, including those that wait for a signature
+	leaves   [][32]byte
+	waits    []chan *metapb.Ack
+	timer    *time.Timer // fires when the oldest waiter has waited for maxSignDelay
 }
 
 // begin notes that a call of Prepare is under way. The caller must end it with acknowledge or cancel.
 func (s *signer) begin() {
 	s.mu.Lock()
-	s.stages++
+	s.inFlight++
 	s.mu.Unlock()
 }
 
@@ -43,7 +43,7 @@ func (s *signer) begin() {
 func (s *signer) giveUp() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stages--
+	s.inFlight--
 	s.signIfReady()
 }
 
@@ -70,7 +70,7 @@ func (s *signer) signOverdue() {
 
 // signIfReady signs if a full batch is waiting, or all PREPAREs that are under way. The caller holds s.mu.
 func (s *signer) signIfReady() {
-	if len(s.waits) >= min(signAtOnce, s.stages) {
+	if len(s.waits) >= min(signAtOnce, s.inFlight) {
 		s.sign()
 	}
 }
@@ -84,7 +84,7 @@ func (s *signer) sign() {
 	for i, a := range s.signTree(s.leaves) {
 		s.waits[i] <- a
 	}
-	s.stages -= len(s.waits)
+	s.inFlight -= len(s.waits)
 	s.leaves, s.waits = nil, nil
 }
 

@@ -184,7 +184,7 @@ func TestPutSettingOutcome(t *testing.T) {
 
 // A node that was away gets PREPAREs before it has read the records that their gateways took T0 from: it waits for
 // those.
-func TestFirstStageAfterAnAbsence(t *testing.T) {
+func TestFirstPrepareAfterAnAbsence(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]
 		n.Stop()

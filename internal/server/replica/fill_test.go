@@ -33,7 +33,7 @@ func TestLatePrepareStoresMissingShard(t *testing.T) {
 		bad := h1.StageRequest(4) // the right share set and rank, another content
 		bad.Shards[0] = append([]byte(nil), bad.Shards[0]...)
 		bad.Shards[0][len(bad.Shards[0])-1] ^= 1
-		if _, err := n.Rep.Shards.Stage(context.Background(), bad); err == nil {
+		if _, err := n.Rep.Shards.Prepare(context.Background(), bad); err == nil {
 			t.Error("a shard that does not fit its digest was taken")
 		}
 		quiet(t, n, 0, 3)

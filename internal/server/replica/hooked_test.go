@@ -122,7 +122,7 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 			return ctx
 		}
 		h := c.Begin("app", create("K", "v"))
-		_, _ = n.Rep.Shards.Stage(leave(), h.StageRequest(0))
+		_, _ = n.Rep.Shards.Prepare(leave(), h.StageRequest(0))
 		if s := n.Rep.Inspector.Stats(); s.Staged != 1 || s.Shards != 1 || s.StagedBytes <= 0 {
 			t.Errorf("after a stage: %+v", s)
 		}
@@ -134,7 +134,7 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 		h.Stage(1, 2, 3, 4)
 		n.Applied(0, h.Commit())
 		quiet(t, n, 0, 1)
-		_, _ = n.Rep.Shards.Stage(leave(), h.StageRequest(0))
+		_, _ = n.Rep.Shards.Prepare(leave(), h.StageRequest(0))
 		quiet(t, n, 1, 0)
 		change(c, n, func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), []byte("x")) })
 		_ = n.Rep.Shards.NoteMissing(leave(), state.ShardRef{Path: core.Path("app", "K"), Version: 1})

@@ -30,7 +30,7 @@ func (s *Shards) InheritedLimits(ns dsv.Namespace) (*metapb.Limits, error) {
 //
 // It waits a moment for a change that this node has staged, or that only the gateway has applied. If a staged change
 // stays undecided, only a write that carries a limit on versions is refused.
-func (s *Shards) checkLimits(ctx context.Context, q StageRequest, level uint32) error {
+func (s *Shards) checkLimits(ctx context.Context, q PrepareRequest, level uint32) error {
 	if level < meta.OptionsLevel || !slices.ContainsFunc(q.Msg.GetOps(), meta.ObeysLimits) {
 		return nil
 	}
@@ -55,7 +55,7 @@ func (s *Shards) checkLimits(ctx context.Context, q StageRequest, level uint32) 
 }
 
 // sharesLimitsCheck reports whether checkLimits would accept q for the same reasons for which it accepted other.
-func (q StageRequest) hasLimitsOf(other *stage) bool {
+func (q PrepareRequest) hasLimitsOf(other *checkedPrepare) bool {
 	return q.NS == other.NS && q.Msg.GetEpoch() == other.Msg.GetEpoch() &&
 		slices.ContainsFunc(other.Msg.GetOps(), meta.ObeysLimits) &&
 		proto.Equal(q.Msg.GetInherited(), other.Msg.GetInherited())

@@ -27,8 +27,8 @@ func withTrimming(t *testing.T, f func(t *testing.T, c *trimming)) {
 	})
 }
 
-// do commits operations, and returns their transaction and offset. Without stageAt, all nodes prepare it.
-func (c *trimming) do(ops []core.Op, stageAt ...int) (*core.Hand, int64) {
+// do commits operations, and returns their transaction and offset. Without prepareAt, all nodes prepare it.
+func (c *trimming) do(ops []core.Op, prepareAt ...int) (*core.Hand, int64) {
 	for i := range ops {
 		if ops[i].Kind == metapb.OpKind_PUT {
 			ops[i].Options = &metapb.OpOptions{Metadata: &metapb.MetadataChange{MaxVersions: new(c.limit), MayDestroy: true}}
@@ -36,10 +36,10 @@ func (c *trimming) do(ops []core.Op, stageAt ...int) (*core.Hand, int64) {
 	}
 	h := c.Begin("app", ops...)
 	var offset int64
-	if stageAt == nil {
+	if prepareAt == nil {
 		offset = h.All()
 	} else {
-		offset = h.Stage(stageAt...).Commit()
+		offset = h.Stage(prepareAt...).Commit()
 	}
 	c.n.Applied(0, offset)
 	if state := h.Status(0).State.String(); state != dsv.Committed {
@@ -48,8 +48,8 @@ func (c *trimming) do(ops []core.Op, stageAt ...int) (*core.Hand, int64) {
 	return h, offset
 }
 
-func (c *trimming) put(stageAt ...int) (*core.Hand, int64) {
-	return c.do([]core.Op{{Kind: metapb.OpKind_PUT, Key: "K", Value: "v"}}, stageAt...)
+func (c *trimming) put(prepareAt ...int) (*core.Hand, int64) {
+	return c.do([]core.Op{{Kind: metapb.OpKind_PUT, Key: "K", Value: "v"}}, prepareAt...)
 }
 
 // stored returns how many shards a backup would have.

@@ -22,7 +22,7 @@ func (ps *Partitions) Protected() dsv.Protected {
 // checkProtection refuses an ordinary write under a protected prefix, and an end-to-end write of a value outside of
 // one. conf is the CONFIG of the PREPARE's epoch. This cannot be checked together with the caller's rights, because the
 // holder may reach that epoch only afterwards.
-func (s *Shards) checkProtection(q StageRequest, conf *meta.Config) error {
+func (s *Shards) checkProtection(q PrepareRequest, conf *meta.Config) error {
 	check, protected := checkOrdinaryOp, s.parts.Protected()
 	if q.EndToEnd {
 		check, protected = checkEndToEndOp, conf.Protected

@@ -58,8 +58,8 @@ var (
 	}
 )
 
-// StageRequest asks a holder to store its part of one transaction durably.
-type StageRequest struct {
+// PrepareRequest asks a holder to store its part of one transaction durably.
+type PrepareRequest struct {
 	*meta.Prepare
 	From   dsv.NodeID // the node that asks
 	Shards [][]byte   // one for each operation; empty where the operation writes no value
@@ -94,9 +94,9 @@ func (s *Shards) ReadPrepare(b []byte) (*meta.Prepare, error) {
 // committed already, it stores the late shards and returns no acknowledgement.
 //
 // The caller must have authorized the request.
-func (s *Shards) Stage(ctx context.Context, q StageRequest) (*metapb.Ack, error) {
+func (s *Shards) Prepare(ctx context.Context, q PrepareRequest) (*metapb.Ack, error) {
 	s.signer.begin()
-	durable, err := s.stage(ctx, q)
+	durable, err := s.checkAndStore(ctx, q)
 	if durable {
 		// The wait comes after the write: reads must see the staged transaction before this store applies another
 		// holder change.
@@ -123,8 +123,8 @@ func (s *Shards) Acknowledged(a *metapb.Ack, prepare [32]byte) bool {
 }
 
 // checkedPrepare is a request that has passed checkPrepare, with the rows to store for it.
-type stage struct {
-	StageRequest
+type checkedPrepare struct {
+	PrepareRequest
 	rank   int
 	staged *state.Staged
 	rows   []store.Row
@@ -132,7 +132,7 @@ type stage struct {
 	skipped error // why storePrepares has not written the rows
 }
 
-func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err error) {
+func (s *Shards) checkAndStore(ctx context.Context, q PrepareRequest) (durable bool, err error) {
 	st, err := s.check(ctx, q, nil)
 	if err != nil {
 		return false, err
@@ -153,7 +153,7 @@ func (s *Shards) stage(ctx context.Context, q StageRequest) (durable bool, err e
 
 // checkPrepare refuses a request that this node must not store, and otherwise builds its rows. If ctx has ended, it
 // does not wait for any record. passed has the earlier requests of the same group that were accepted.
-func (s *Shards) check(ctx context.Context, q StageRequest, passed []*stage) (*stage, error) {
+func (s *Shards) check(ctx context.Context, q PrepareRequest, passed []*checkedPrepare) (*checkedPrepare, error) {
 	if string(q.From) != q.Msg.GetGateway() || !q.Tx.Of(q.From) {
 		return nil, ErrNotGateway
 	}
@@ -197,12 +197,12 @@ func (s *Shards) check(ctx context.Context, q StageRequest, passed []*stage) (*s
 	if err != nil {
 		return nil, err
 	}
-	return &stage{StageRequest: q, rank: rank, staged: st, rows: rows}, nil
+	return &checkedPrepare{PrepareRequest: q, rank: rank, staged: st, rows: rows}, nil
 }
 
 // catchUp waits a moment for the records that the gateway has applied and this node has not. After a quiet time the
 // request can arrive before them.
-func (s *Shards) catchUp(ctx context.Context, q StageRequest) {
+func (s *Shards) catchUp(ctx context.Context, q PrepareRequest) {
 	p := s.parts.part(q.Tx.Partition)
 	deadline := time.Now().Add(maxRecordsWait)
 	for s.tooEarly(q.Tx) || q.Msg.GetEpoch() > s.parts.ConfigOf(p.id).Epoch || s.lacksVersion(q) {
@@ -222,7 +222,7 @@ func (s *Shards) tooEarly(t dsv.TxID) bool {
 
 // lacksVersion reports whether a DESTROY knows of a version that this node has not applied. Its gateway may read a
 // forged log, and in the true log a later write would get that version's number.
-func (s *Shards) lacksVersion(q StageRequest) bool {
+func (s *Shards) lacksVersion(q PrepareRequest) bool {
 	for i, o := range q.Msg.GetOps() {
 		if o.KnownVersion == nil {
 			continue
@@ -237,7 +237,7 @@ func (s *Shards) lacksVersion(q StageRequest) bool {
 
 // stageRows validates the shards, and returns the rows to store: one for each shard, encrypted, and a last one for
 // the transaction.
-func (s *Shards) stageRows(q StageRequest, rank int, level uint32) (*state.Staged, []store.Row, error) {
+func (s *Shards) stageRows(q PrepareRequest, rank int, level uint32) (*state.Staged, []store.Row, error) {
 	ops := q.Msg.GetOps()
 	if len(q.Shards) != len(ops) {
 		return nil, nil, dsv.Invalid("shards", "must be one for each operation")

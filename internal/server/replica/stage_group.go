@@ -15,16 +15,16 @@ import (
 // or fails another, and the gateway learns the cause by sending that one alone.
 //
 // A request without a PREPARE is skipped. The caller must have authorized all others.
-func (s *Shards) StageGroup(ctx context.Context, requests []StageRequest) ([]*metapb.Ack, error) {
-	stages := make([]*stage, len(requests))
-	var checked []*stage
+func (s *Shards) PrepareGroup(ctx context.Context, requests []PrepareRequest) ([]*metapb.Ack, error) {
+	batch := make([]*checkedPrepare, len(requests))
+	var checked []*checkedPrepare
 	for i, q := range requests {
-		if q.Prepare == nil || slices.ContainsFunc(checked, func(other *stage) bool { return other.Tx == q.Tx }) {
+		if q.Prepare == nil || slices.ContainsFunc(checked, func(other *checkedPrepare) bool { return other.Tx == q.Tx }) {
 			continue
 		}
 		if st, err := s.check(sleep.Never, q, checked); err == nil {
 			s.prepares.remember(q.Prepare)
-			stages[i] = st
+			batch[i] = st
 			checked = append(checked, st)
 		}
 	}
@@ -34,7 +34,7 @@ func (s *Shards) StageGroup(ctx context.Context, requests []StageRequest) ([]*me
 	if err := s.store(ctx, checked...); err != nil {
 		return nil, err
 	}
-	durable := slices.DeleteFunc(checked, func(st *stage) bool {
+	durable := slices.DeleteFunc(checked, func(st *checkedPrepare) bool {
 		return st.skipped != nil || s.holders.await(sleep.Never, st.Tx.Partition) != nil // As in Prepare, after the write.
 	})
 	if len(durable) > 1 && hook.FailPoint(hook.GroupBeforeSignature) {
@@ -44,8 +44,8 @@ func (s *Shards) StageGroup(ctx context.Context, requests []StageRequest) ([]*me
 	if len(durable) == 0 {
 		return acks, nil
 	}
-	for i, ack := range s.signer.signTree(lists.Map(durable, func(st *stage) [32]byte { return st.Digest })) {
-		acks[slices.Index(stages, durable[i])] = ack
+	for i, ack := range s.signer.signTree(lists.Map(durable, func(st *checkedPrepare) [32]byte { return st.Digest })) {
+		acks[slices.Index(batch, durable[i])] = ack
 	}
 	return acks, nil
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// stageGroup reports which of the transactions the first node acknowledges in one group.
-func stageGroup(t *testing.T, c *core.Cluster, hands ...*core.Hand) []bool {
-	requests := lists.Map(hands, func(h *core.Hand) replica.StageRequest { return h.StageRequest(0) })
-	acks, err := c.Nodes[0].Rep.Shards.StageGroup(t.Context(), requests)
+// prepareGroup reports which of the transactions the first node acknowledges in one group.
+func prepareGroup(t *testing.T, c *core.Cluster, hands ...*core.Hand) []bool {
+	requests := lists.Map(hands, func(h *core.Hand) replica.PrepareRequest { return h.StageRequest(0) })
+	acks, err := c.Nodes[0].Rep.Shards.PrepareGroup(t.Context(), requests)
 	c.Must(err)
 	return lists.Map(acks, func(ack *metapb.Ack) bool { return ack != nil })
 }
@@ -25,7 +25,7 @@ func TestForgedLimitsDoNotPassBehindOtherWrites(t *testing.T) {
 			h.Limits = &metapb.Limits{MaxVersions: 1}
 			return h
 		}
-		got := stageGroup(t, c,
+		got := prepareGroup(t, c,
 			c.Begin("app", create("A", "v")),
 			forged(core.Op{Kind: metapb.OpKind_DELETE, Key: "B"}), // Limits mean nothing to a delete.
 			forged(create("C", "v")),
@@ -38,13 +38,13 @@ func TestForgedLimitsDoNotPassBehindOtherWrites(t *testing.T) {
 	})
 }
 
-func TestGroupDoesNotReplaceAnEarlierStage(t *testing.T) {
+func TestGroupDoesNotReplaceAnEarlierPrepare(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		staged := c.Begin("app", create("A", "v")).Stage(0)
 		staged.Caller = "another"
 		aborted := c.Begin("app", create("B", "v")).Stage(0)
 		c.Must(c.Nodes[0].Rep.Shards.Abort(t.Context(), core.Gateway, aborted.Tx))
-		got := stageGroup(t, c, staged, aborted, c.Begin("app", create("C", "v")))
+		got := prepareGroup(t, c, staged, aborted, c.Begin("app", create("C", "v")))
 		if want := []bool{false, false, true}; !slices.Equal(got, want) {
 			t.Errorf("acknowledged: %v, want %v", got, want)
 		}

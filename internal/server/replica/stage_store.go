@@ -25,9 +25,9 @@ var (
 // storePrepares durably writes, in one transaction, the requests that are new and within the quota. It sets skipped on
 // all others. It also stores the late shards of transactions that have committed already. The transactions must be
 // distinct. After an error, no request may be acknowledged.
-func (s *Shards) store(ctx context.Context, stages ...*stage) error {
-	defer s.latch.lock(lists.Map(stages, func(st *stage) dsv.TxID { return st.Tx })...)()
-	late, err := s.skipKnown(stages)
+func (s *Shards) store(ctx context.Context, batch ...*checkedPrepare) error {
+	defer s.latch.lock(lists.Map(batch, func(st *checkedPrepare) dsv.TxID { return st.Tx })...)()
+	late, err := s.skipKnown(batch)
 	if err != nil {
 		return err
 	}
@@ -36,8 +36,8 @@ func (s *Shards) store(ctx context.Context, stages ...*stage) error {
 			return err
 		}
 	}
-	var reserved []*stage
-	for _, st := range stages {
+	var reserved []*checkedPrepare
+	for _, st := range batch {
 		if st.skipped == nil {
 			st.skipped = s.reserve(st)
 		}
@@ -53,9 +53,9 @@ func (s *Shards) store(ctx context.Context, stages ...*stage) error {
 
 // skipKnown sets skipped on the requests whose transaction is decided or staged already, and returns the shards of
 // those that have committed. The caller holds their latches.
-func (s *Shards) skipKnown(stages []*stage) (late []Repaired, _ error) {
+func (s *Shards) skipKnown(batch []*checkedPrepare) (late []Repaired, _ error) {
 	err := s.db.View(func(tx store.Txn) error {
-		for _, st := range stages {
+		for _, st := range batch {
 			status, earlier, err := s.readProgress(tx, st.Tx)
 			switch {
 			case err != nil:
@@ -89,7 +89,7 @@ func (s *Shards) readProgress(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.S
 
 // reserve charges a new transaction to its gateway's quota, and indexes it. Unless it fails, the caller must call
 // writePrepares.
-func (s *Shards) reserve(st *stage) error {
+func (s *Shards) reserve(st *checkedPrepare) error {
 	if s.tooEarly(st.Tx) {
 		return ErrTooEarly
 	}
@@ -110,12 +110,12 @@ func (s *Shards) reserve(st *stage) error {
 }
 
 // writePrepares durably stores the rows of all requests, or of none.
-func (s *Shards) write(ctx context.Context, stages ...*stage) error {
+func (s *Shards) write(ctx context.Context, batch ...*checkedPrepare) error {
 	err := s.db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
 		if hook.FailPoint(hook.BeforeStore) {
 			return hook.ErrDropped
 		}
-		for _, st := range stages {
+		for _, st := range batch {
 			for _, row := range st.rows {
 				if err := tx.Put(row.Key, row.Value); err != nil {
 					return err
@@ -124,7 +124,7 @@ func (s *Shards) write(ctx context.Context, stages ...*stage) error {
 		}
 		return nil
 	})
-	for _, st := range stages {
+	for _, st := range batch {
 		s.staged[st.Tx.Partition].written(st.Tx, err == nil)
 		if err != nil {
 			s.counts.stagedBytes.Release(st.staged.Gateway, int64(st.staged.Bytes))
@@ -137,7 +137,7 @@ func (s *Shards) write(ctx context.Context, stages ...*stage) error {
 }
 
 // lateShards returns the shards to store of a request that came after its COMMIT.
-func (s *Shards) lateShards(tx store.Txn, st *stage, status meta.TxStatus) (late []Repaired, _ error) {
+func (s *Shards) lateShards(tx store.Txn, st *checkedPrepare, status meta.TxStatus) (late []Repaired, _ error) {
 	for i, b := range st.Shards {
 		// The caller was authorized to write only where an operation has shards, and the request may have
 		// another PREPARE than the one that committed.

@@ -46,7 +46,7 @@ func quiet(t *testing.T, n *core.Node, shards, missingShards int64) {
 	}
 }
 
-func TestStageIsRefused(t *testing.T) {
+func TestPrepareIsRefused(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6}, func(t *testing.T, c *core.Cluster) {
 		time.Sleep(time.Minute) // so that a T0 can lie long ago
 		c.Nodes[0].Applied(0, c.Tick(0))
@@ -79,7 +79,7 @@ func TestStageIsRefused(t *testing.T) {
 		h = c.Begin("app", create("K", "v"))
 		q := h.StageRequest(holder)
 		q.From = "n2"
-		_, err = n.Rep.Shards.Stage(context.Background(), q)
+		_, err = n.Rep.Shards.Prepare(context.Background(), q)
 		want("from another node than its coordinator", err, replica.ErrNotGateway)
 		// Who has seen a PREPARE must not take its id for one of his own: the holder would refuse the first.
 		q = h.StageRequest(holder)
@@ -87,7 +87,7 @@ func TestStageIsRefused(t *testing.T) {
 		b, err := proto.Marshal(q.Msg)
 		c.Must(err)
 		q.Prepare = meta.ReadPrepare(b)
-		_, err = n.Rep.Shards.Stage(context.Background(), q)
+		_, err = n.Rep.Shards.Prepare(context.Background(), q)
 		want("under the id of another coordinator", err, replica.ErrNotGateway)
 		for name, s := range map[string][]byte{
 			"the shard of another rank":      h.Shard(0, (n.Rank(h.NS)+1)%5),
@@ -97,16 +97,16 @@ func TestStageIsRefused(t *testing.T) {
 		} {
 			q = h.StageRequest(holder)
 			q.Shards = [][]byte{s}
-			_, err = n.Rep.Shards.Stage(context.Background(), q)
+			_, err = n.Rep.Shards.Prepare(context.Background(), q)
 			want(name, err, invalid)
 		}
 		q.Shards = nil
-		_, err = n.Rep.Shards.Stage(context.Background(), q)
+		_, err = n.Rep.Shards.Prepare(context.Background(), q)
 		want("nothing", err, invalid)
 
 		q = c.Begin("app", create("K", "v")).StageRequest(holder)
 		q.Msg.Ops[0].PaddedSize = 1 << 31
-		_, err = n.Rep.Shards.Stage(context.Background(), q)
+		_, err = n.Rep.Shards.Prepare(context.Background(), q)
 		want("another size than that of the shard", err, invalid)
 
 		lost := c.Begin("app", update("LOST", "v"))
@@ -124,7 +124,7 @@ func TestStageIsRefused(t *testing.T) {
 	})
 }
 
-func TestStageNeedsJoin(t *testing.T) {
+func TestPrepareNeedsJoin(t *testing.T) {
 	bubble(t, core.Options{Stopped: true}, func(t *testing.T, c *core.Cluster) {
 		for _, n := range c.Nodes[1:] {
 			n.Start()
@@ -154,7 +154,7 @@ func TestStageNeedsJoin(t *testing.T) {
 	})
 }
 
-func TestStageTwice(t *testing.T) {
+func TestPrepareTwice(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("A", "v"), create("B", "w"), core.Op{Kind: metapb.OpKind_PUT, Key: "C", Value: "x"})
 		h.Stage(0, 0, 0)
@@ -165,7 +165,7 @@ func TestStageTwice(t *testing.T) {
 		// Another gateway who saw the id cannot get an acknowledgement for what it did not store.
 		q := h.StageRequest(0)
 		q.From = "n5"
-		if _, err := c.Nodes[0].Rep.Shards.Stage(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
+		if _, err := c.Nodes[0].Rep.Shards.Prepare(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("a stage of another coordinator under the same id: %v, want denied", err)
 		}
 		h.Caller = "other"
@@ -265,7 +265,7 @@ func TestDecisionMovesRows(t *testing.T) {
 }
 
 // A PREPARE and its decision at one moment: whatever comes first, no row is left over and none is lost.
-func TestStageRacesDecision(t *testing.T) {
+func TestPrepareRacesDecision(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]
 		const rounds = 40
@@ -281,7 +281,7 @@ func TestStageRacesDecision(t *testing.T) {
 			var wg sync.WaitGroup
 			var err error
 			q := h.StageRequest(4)
-			wg.Go(func() { _, err = n.Rep.Shards.Stage(context.Background(), q) })
+			wg.Go(func() { _, err = n.Rep.Shards.Prepare(context.Background(), q) })
 			n.Applied(0, h.Commit())
 			wg.Wait()
 			a, ferr := h.Answer(4, 0)
@@ -304,14 +304,14 @@ func TestStageRacesDecision(t *testing.T) {
 }
 
 // A PREPARE whose caller is gone: the rows are either counted or not there.
-func TestStageWhoseCallerLeaves(t *testing.T) {
+func TestPrepareWhoseCallerLeaves(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		for i := range 60 {
 			h := c.Begin("app", create("K", "v"))
 			ctx, cancel := context.WithCancel(context.Background())
 			var wg sync.WaitGroup
-			wg.Go(func() { _, _ = n.Rep.Shards.Stage(ctx, h.StageRequest(0)) })
+			wg.Go(func() { _, _ = n.Rep.Shards.Prepare(ctx, h.StageRequest(0)) })
 			if i%2 == 0 {
 				wg.Go(cancel)
 			}

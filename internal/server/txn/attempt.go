@@ -59,8 +59,8 @@ type attempt struct {
 type step uint8
 
 const (
-	stepUnstaged   step = iota // no PREPARE was sent yet
-	stepStaging                // the PREPAREs were sent, but no COMMIT yet
+	stepNew        step = iota // no PREPARE was sent yet
+	stepPreparing              // the PREPAREs were sent, but no COMMIT yet
 	stepCommitting             // the newest COMMIT was sent to the log, and has not been applied yet
 	stepRecommit               // the newest COMMIT was void because of its acknowledgements, so another is needed
 )
@@ -93,18 +93,18 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 		g := q.enter(a)
 		a.req.Withdraw()
 		g.await(ctx, a)
-		if a.step == stepUnstaged && ctx.Err() != nil { // A staged write would force reads of its secrets to use the log until it expires.
+		if a.step == stepNew && ctx.Err() != nil { // A staged write would force reads of its secrets to use the log until it expires.
 			return Result{Tx: a.tx}, quorumError(0, a.need, nil, nil)
 		}
 	}
-	if a.step == stepUnstaged {
+	if a.step == stepNew {
 		a.req.Withdraw()
-		a.step = stepStaging
-		a.phases.enter(phaseStage)
+		a.step = stepPreparing
+		a.phases.enter(phasePrepare)
 		if err := a.askLog(); err != nil {
 			return Result{}, err
 		}
-		a.stageAll()
+		a.prepareAll()
 	}
 	return a.await(ctx, events)
 }
@@ -183,7 +183,7 @@ func (a *attempt) onProbe(err error) {
 }
 
 // prepareAll sends every holder the PREPARE and its shards. A learner gets the same as the holder that it replaces.
-func (a *attempt) stageAll() {
+func (a *attempt) prepareAll() {
 	if hook.FailPoint(hook.BeforePrepare) {
 		return
 	}
@@ -191,17 +191,17 @@ func (a *attempt) stageAll() {
 		if rank == a.need-1 && hook.FailPoint(hook.AmidPrepare) {
 			break
 		}
-		a.stageAtHolder(rank)
+		a.prepareHolder(rank)
 	}
 	for rank, h := range a.learners {
 		if h != "" {
-			a.stage(h, rank, func(*metapb.Ack, error) {})
+			a.sendPrepare(h, rank, func(*metapb.Ack, error) {})
 		}
 	}
 }
 
-func (a *attempt) stageAtHolder(rank int) {
-	a.stage(a.holders[rank], rank, func(ack *metapb.Ack, err error) {
+func (a *attempt) prepareHolder(rank int) {
+	a.sendPrepare(a.holders[rank], rank, func(ack *metapb.Ack, err error) {
 		a.acks <- ackMsg{rank, ack, err}
 		notify(a.wake)
 	})
@@ -210,7 +210,7 @@ func (a *attempt) stageAtHolder(rank int) {
 func (a *attempt) onAck(m ackMsg) {
 	if m.err == errAlone {
 		a.resent = append(a.resent, m.rank)
-		a.stageAtHolder(m.rank)
+		a.prepareHolder(m.rank)
 		return
 	}
 	if m.err == nil && !a.r.shards.Acknowledged(m.ack, a.prepare.Digest) {

@@ -92,7 +92,7 @@ func (g *group) run() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.askLog()
-	g.stageAll()
+	g.prepareAll()
 	for len(g.members) > 0 && ctx.Err() == nil {
 		g.mu.Unlock()
 		select {
@@ -164,7 +164,7 @@ func byPartition(attempts []*attempt) (out [][]*attempt) {
 	return out
 }
 
-func (g *group) stageAll() {
+func (g *group) prepareAll() {
 	if len(g.members) == 0 {
 		return
 	}
@@ -172,28 +172,28 @@ func (g *group) stageAll() {
 		return
 	}
 	for _, a := range g.members {
-		a.step = stepStaging
-		a.phases.enter(phaseStage)
+		a.step = stepPreparing
+		a.phases.enter(phasePrepare)
 	}
 	first := g.members[0]
 	for rank, holder := range first.holders {
 		if len(g.members) > 1 && rank == first.need-1 && hook.FailPoint(hook.GroupAmidPrepare) {
 			break
 		}
-		g.stage(holder)
+		g.sendPrepare(holder)
 	}
 }
 
 // sendPrepare sends one holder the PREPAREs and shards of all members in one message. Each member gets its reply, even
 // if it was released meanwhile.
-func (g *group) stage(to dsv.NodeID) {
-	var requests []replica.StageRequest
+func (g *group) sendPrepare(to dsv.NodeID) {
+	var requests []replica.PrepareRequest
 	var proofs []peer.Proof
 	var ranks []int
 	var answers []chan ackMsg
 	for _, a := range g.members {
 		rank := slices.Index(a.holders, to)
-		requests = append(requests, a.stageRequest(to, rank))
+		requests = append(requests, a.prepareRequest(to, rank))
 		proofs = append(proofs, a.proof())
 		ranks = append(ranks, rank)
 		answers = append(answers, a.acks)
@@ -209,13 +209,13 @@ func (g *group) stage(to dsv.NodeID) {
 			}
 		})
 	}
-	send := func() peer.GiveUp { return g.r.peers.StageGroup(g.r.tasks.Ctx, to, requests, proofs, done) }
+	send := func() peer.GiveUp { return g.r.peers.PrepareGroup(g.r.tasks.Ctx, to, requests, proofs, done) }
 	if to != g.r.member.Node {
 		giveUp := shareGiveUp(send(), len(g.members))
 		for _, a := range g.members {
 			a.giveUps = append(a.giveUps, giveUp)
 		}
-	} else if !g.r.stageHere(send, requests...) {
+	} else if !g.r.prepareLocally(send, requests...) {
 		done(nil, replica.ErrStopped)
 	}
 }

@@ -207,7 +207,7 @@ func TestSlowWriteHoldsNoOtherBack(t *testing.T) {
 }
 
 // One holder is silent, so the writes need another that takes them only alone: it has not read of their token yet.
-func TestGroupActsOnTheAnswerToAResentStage(t *testing.T) {
+func TestGroupActsOnTheAnswerToAResentPrepare(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		warm(t, c, 0)
 		c.Cut(0, 4)
@@ -227,7 +227,7 @@ func TestGroupActsOnTheAnswerToAResentStage(t *testing.T) {
 	})
 }
 
-func TestCallerWhoLeavesTheQueueStagesNothing(t *testing.T) {
+func TestCallerWhoLeavesTheQueuePreparesNothing(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		warm(t, c, 0)
 		w := puts(c, 1)

@@ -188,7 +188,7 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err err
 	a.phases.request = req.Proof.Span
 	a.phases.enter(phaseSplit)
 	defer func() { a.phases.end(res, err) }()
-	if err := a.seal(conf); err != nil {
+	if err := a.buildPrepare(conf); err != nil {
 		return Result{}, err
 	}
 	if err := r.clock.CheckWriteTime(ctx, a.prepare); err != nil {
@@ -199,7 +199,7 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err err
 
 // buildPrepare encrypts every value, splits it into shards, and builds the PREPARE, which is the same for all holders
 // and for the log.
-func (a *attempt) seal(conf *meta.Config) error {
+func (a *attempt) buildPrepare(conf *meta.Config) error {
 	basis, err := replica.Read(a.r.db, func(tx store.Txn) (request.Basis, error) { return a.req.ReadBasis(tx, conf) })
 	if err != nil {
 		return err
@@ -216,22 +216,22 @@ func (a *attempt) seal(conf *meta.Config) error {
 
 // sendPrepare sends a node the PREPARE with the shards of a rank, and calls done with the reply, at most once. It does
 // not block.
-func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
+func (a *attempt) sendPrepare(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
 	r := a.r
-	q := a.stageRequest(to, rank)
+	q := a.prepareRequest(to, rank)
 	proof := a.proof()
-	send := func() peer.GiveUp { return r.peers.Stage(r.tasks.Ctx, to, q, proof, done) }
+	send := func() peer.GiveUp { return r.peers.Prepare(r.tasks.Ctx, to, q, proof, done) }
 	if to != r.member.Node {
 		a.giveUps = append(a.giveUps, send())
-	} else if !r.stageHere(send, q) {
+	} else if !r.prepareLocally(send, q) {
 		done(nil, replica.ErrStopped)
 	}
 }
 
 // prepareRequest returns the PREPARE with the shards of a rank. A request to this node gets copies of the shards, since
 // it can outlast the attempt, which wipes the originals.
-func (a *attempt) stageRequest(to dsv.NodeID, rank int) replica.StageRequest {
-	q := replica.StageRequest{Prepare: a.prepare, From: a.r.member.Node, Shards: make([][]byte, len(a.shards))}
+func (a *attempt) prepareRequest(to dsv.NodeID, rank int) replica.PrepareRequest {
+	q := replica.PrepareRequest{Prepare: a.prepare, From: a.r.member.Node, Shards: make([][]byte, len(a.shards))}
 	for i, shards := range a.shards {
 		switch {
 		case shards == nil:
@@ -246,7 +246,7 @@ func (a *attempt) stageRequest(to dsv.NodeID, rank int) replica.StageRequest {
 
 // prepareLocally runs send, a PREPARE to this node, on a new goroutine, and then wipes the requests' shards. If the
 // runner is closed, it only wipes them, and returns false.
-func (r *Runner) stageHere(send func() peer.GiveUp, requests ...replica.StageRequest) bool {
+func (r *Runner) prepareLocally(send func() peer.GiveUp, requests ...replica.PrepareRequest) bool {
 	wipe := func() {
 		for _, q := range requests {
 			crypt.Wipe(q.Shards)

@@ -10,10 +10,10 @@ import (
 
 // The phases of an attempt, in their order. They are the names of its spans.
 const (
-	phaseSplit  = "split"
-	phaseQueue  = "wait for group"
-	phaseStage  = "stage"
-	phaseCommit = "log commit"
+	phaseSplit   = "split"
+	phaseQueue   = "wait for group"
+	phasePrepare = "stage"
+	phaseCommit  = "log commit"
 )
 
 // errRetried is how errRetry appears in a trace.

@@ -38,7 +38,7 @@ func TestOneEndpointIsEnoughAndConnectionsAreKept(t *testing.T) {
 
 // At each step in turn, the first member that is asked hangs until the test ends.
 func TestAMemberThatHangsStallsNoCall(t *testing.T) {
-	for _, step := range []string{direct.PathBegin, direct.PathStage, direct.PathCommit, direct.PathOutcome, direct.PathRead, "/secrets", "/watch"} {
+	for _, step := range []string{direct.PathBegin, direct.PathPrepare, direct.PathCommit, direct.PathOutcome, direct.PathRead, "/secrets", "/watch"} {
 		var hanging atomic.Value
 		c := pinned(t, client.Config{}, before(func(member dsv.NodeID, r *http.Request) error {
 			if strings.HasSuffix(r.URL.Path, step) {

@@ -145,8 +145,8 @@ func (h *Hand) Prepare() *meta.Prepare {
 
 // StageRequest is what a node would be sent. A node that is no holder gets the
 // first holder's part.
-func (h *Hand) StageRequest(i int) replica.StageRequest {
-	q := replica.StageRequest{Prepare: h.Prepare(), From: h.from, Shards: make([][]byte, len(h.ops))}
+func (h *Hand) StageRequest(i int) replica.PrepareRequest {
+	q := replica.PrepareRequest{Prepare: h.Prepare(), From: h.from, Shards: make([][]byte, len(h.ops))}
 	for n, s := range h.sealed {
 		if s.Shards != nil {
 			q.Shards[n] = s.Shards[max(h.c.Nodes[i].Rank(h.NS), 0)]
@@ -157,7 +157,7 @@ func (h *Hand) StageRequest(i int) replica.StageRequest {
 
 // TryStage stores the part of node i there and notes its acknowledgement.
 func (h *Hand) TryStage(i int) error {
-	ack, err := h.c.Nodes[i].Rep.Shards.Stage(context.Background(), h.StageRequest(i))
+	ack, err := h.c.Nodes[i].Rep.Shards.Prepare(context.Background(), h.StageRequest(i))
 	if err == nil {
 		h.acks[h.c.Nodes[i].Rank(h.NS)] = ack
 	}

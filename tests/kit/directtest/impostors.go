@@ -99,7 +99,7 @@ func (m *Impostors) serve(w http.ResponseWriter, r *http.Request) {
 		answer(m.view.Told)
 	case direct.PathBegin:
 		answer(direct.Begun{T0: 1})
-	case direct.PathStage:
+	case direct.PathPrepare:
 		body, _ := io.ReadAll(r.Body)
 		m.mu.Lock()
 		m.stages = append(m.stages, body)

@@ -121,7 +121,7 @@ func (t *thief) combineStages(bodies [][]byte) (string, error) {
 	sets := map[dsv.ShareSet]map[int][]byte{}
 	most := 0
 	for _, body := range bodies {
-		parts, err := directtest.Decode(body, new(direct.Stage))
+		parts, err := directtest.Decode(body, new(direct.Prepare))
 		if err != nil {
 			return "", err
 		}

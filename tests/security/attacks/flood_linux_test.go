@@ -100,9 +100,9 @@ func TestHostileNodeFloods(t *testing.T) {
 		pause time.Duration
 	}{
 		{"help-unread", kindHelp, wire.Marshal(help), false, 5 * time.Millisecond},
-		{"stage", 1, wire.Marshal(&wire.Stage{Prepare: prepare}), true, 0},
-		{"ops", 1, wire.Marshal(&wire.Stage{Prepare: ops}), true, 0},
-		{"waiting", 1, wire.Marshal(&wire.Stage{Prepare: prepare, Proof: &wire.Proof{Revision: 1 << 50}}), true, 0},
+		{"stage", 1, wire.Marshal(&wire.PrepareRequest{Prepare: prepare}), true, 0},
+		{"ops", 1, wire.Marshal(&wire.PrepareRequest{Prepare: ops}), true, 0},
+		{"waiting", 1, wire.Marshal(&wire.PrepareRequest{Prepare: prepare, Proof: &wire.Proof{Revision: 1 << 50}}), true, 0},
 		{"revoke", 2, revoke, true, 0},
 		{"info", 4, nil, true, 0},
 	} {

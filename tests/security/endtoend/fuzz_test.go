@@ -43,7 +43,7 @@ func FuzzPrepareAndCommit(f *testing.F) {
 		commit := &metapb.Commit{Preimage: d.preimage}
 		for rank, member := range h.Config.HoldersOf(d.path.NS) {
 			ack := new(metapb.Ack)
-			if skipped>>rank&1 == 0 && h.accepts(t, member, direct.PathStage, direct.Encode(direct.Stage{}, prepare, d.shards[rank]), ack) {
+			if skipped>>rank&1 == 0 && h.accepts(t, member, direct.PathPrepare, direct.Encode(direct.Prepare{}, prepare, d.shards[rank]), ack) {
 				ack.Holder = uint32(rank)
 				commit.Acks = append(commit.Acks, ack)
 			}

@@ -108,7 +108,7 @@ func (h *hand) write(d draft) error {
 	commit := direct.Commit{Preimage: d.preimage}
 	for rank, member := range h.Config.HoldersOf(d.path.NS) {
 		ack := new(metapb.Ack)
-		if err := h.call(member, direct.PathStage, direct.Encode(direct.Stage{}, prepare, d.shards[rank]), ack); err != nil {
+		if err := h.call(member, direct.PathPrepare, direct.Encode(direct.Prepare{}, prepare, d.shards[rank]), ack); err != nil {
 			return err
 		}
 		ack.Holder = uint32(rank)

@@ -37,8 +37,8 @@ func TestReadsBesideAStagedPutWithoutTheLog(t *testing.T) {
 	must(t, s.StopLog())
 	for _, d := range drafts {
 		for rank, member := range h.Config.HoldersOf(d.path.NS) {
-			body := direct.Encode(direct.Stage{}, crypt.Must(proto.Marshal(d.prepare)), d.shards[rank])
-			must(t, h.call(member, direct.PathStage, body, new(metapb.Ack)))
+			body := direct.Encode(direct.Prepare{}, crypt.Must(proto.Marshal(d.prepare)), d.shards[rank])
+			must(t, h.call(member, direct.PathPrepare, body, new(metapb.Ack)))
 		}
 	}
 

@@ -38,7 +38,7 @@ func TestWritesBesideALiar(t *testing.T) {
 			"a version far ahead": begins(func(b *direct.Begun) { b.Basis.Known = map[int]uint64{0: 99} }),
 			"a refusal to begin":  s.refuses(dsv.KindDenied, dsv.CodeDenied),
 		},
-		direct.PathStage: {
+		direct.PathPrepare: {
 			"a false signature":  s.falseAck(),
 			"a short store id":   acks(func(a *metapb.Ack) { a.StoreId = a.StoreId[:len(a.StoreId)/2] }),
 			"another rank":       acks(func(a *metapb.Ack) { a.Holder = 3 }),
@@ -161,7 +161,7 @@ func TestTheCoordinatorCannotAbort(t *testing.T) {
 				stage.EndToEnd = true
 				stage.Account = "token:0000000000000000"
 			}
-			_, err := c.Nodes[1].Rep.Shards.Stage(t.Context(), stage)
+			_, err := c.Nodes[1].Rep.Shards.Prepare(t.Context(), stage)
 			must(t, err)
 			if err := write.Revoke(1); (dsv.KindOf(err) == dsv.KindDenied) != endToEnd {
 				t.Errorf("an abort in %s gives %v", ns, err)
@@ -180,7 +180,7 @@ func TestAnotherWriteUnderTheSameID(t *testing.T) {
 	var reuse sync.Once
 	var reused atomic.Bool
 	lie := func(x exchange) directtest.Answer {
-		if x.URL.Path == direct.PathStage && !reused.Load() {
+		if x.URL.Path == direct.PathPrepare && !reused.Load() {
 			return s.falseAck()(x)
 		}
 		reuse.Do(func() {
@@ -194,6 +194,6 @@ func TestAnotherWriteUnderTheSameID(t *testing.T) {
 		})
 		return x.truth()
 	}
-	put(t, s.deceived(t, five.N, lie, direct.PathStage, direct.PathCommit), path, "ours")
+	put(t, s.deceived(t, five.N, lie, direct.PathPrepare, direct.PathCommit), path, "ours")
 	wantValue(t, s.honest(t), path, 2, "ours")
 }

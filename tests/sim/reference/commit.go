@@ -150,7 +150,7 @@ func (m *Machine) holders(c *metapb.Commit) (ranks []uint32) {
 		}
 		root, ok := proof.RootOf([32]byte(sum(c.Prepare)), a.Index, a.Size, a.Path)
 		if ok && bytes.Equal(a.StoreId, m.stores[owners[a.Holder]].GetStoreId()) &&
-			m.signed(a.StoreId, a.Signature, proof.Stage, eight(int64(a.Size)), root[:]) {
+			m.signed(a.StoreId, a.Signature, proof.Prepare, eight(int64(a.Size)), root[:]) {
 			ranks = append(ranks, a.Holder)
 		}
 	}

@@ -46,7 +46,7 @@ func (p Protocol) Routes() []api.Route {
 		loginStep(direct.PathLoginTerms, coordinator.DirectLogin.Terms),
 		loginStep(direct.PathLoginEndorse, coordinator.DirectLogin.Endorse),
 		withParts(direct.PathRead, read),
-		withParts(direct.PathStage, stage),
+		withParts(direct.PathPrepare, prepare),
 		withParts(direct.PathCommit, commit),
 		plain(direct.PathRights, coordinator.Holder.Rights),
 		plain(direct.PathCopy, coordinator.Holder.Copy),
@@ -124,7 +124,7 @@ func read(c *api.Call, h coordinator.Holder, q direct.Read, _ [][]byte) error {
 	return send(c, got.Items, err, append([][]byte{progress}, got.Shards...)...)
 }
 
-func stage(c *api.Call, h coordinator.Holder, q direct.Stage, parts [][]byte) error {
+func prepare(c *api.Call, h coordinator.Holder, q direct.Prepare, parts [][]byte) error {
 	if len(parts) == 0 {
 		return direct.ErrMalformed
 	}
@@ -133,7 +133,7 @@ func stage(c *api.Call, h coordinator.Holder, q direct.Stage, parts [][]byte) er
 	deadline, _ := c.Context().Deadline()
 	ctx, cancel := context.WithDeadline(context.WithoutCancel(c.Context()), deadline)
 	defer cancel()
-	ack, err := h.Stage(ctx, q, parts[0], parts[1:], c.MaxValue())
+	ack, err := h.Prepare(ctx, q, parts[0], parts[1:], c.MaxValue())
 	return send(c, ack, err)
 }
 
