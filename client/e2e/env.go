@@ -28,7 +28,7 @@ func (s *session) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o
 	}
 	secrets := envSecrets{s: s, denied: map[dsv.Path]bool{}}
 	out, err := envfile.Process(ctx, secrets, envfile.Request{EnvRequest: r, Namespace: ns, Meta: metaOf(o)})
-	secrets.recordDenied(ctx)
+	secrets.auditDenied(ctx)
 	if err != nil {
 		return dsv.Env{}, err
 	}
@@ -46,7 +46,7 @@ const maxDenied = 16
 
 // auditDenied reads the refused references from the holders, without their values, so that the refusals reach the audit
 // log. Holders audit only what they refuse themselves.
-func (e envSecrets) recordDenied(ctx context.Context) {
+func (e envSecrets) auditDenied(ctx context.Context) {
 	for p := range e.denied {
 		_, err := e.s.read(ctx, p.NS, []request.Question{{Key: p.Key}}, dsv.Local)
 		if dsv.KindOf(err) == dsv.KindUnavailable {

@@ -17,7 +17,7 @@ const (
 	// removes it.
 	Label = "dsv.attached-under"
 	// RotationRecordLabel, on a secret, tells commands where its rotation record is. Nodes ignore it.
-	RecordLabel = "dsv.record-under"
+	RotationRecordLabel = "dsv.record-under"
 
 	// DefaultRoot is the namespace above the rotation records, unless the file of a rotation names another.
 	DefaultRoot = "rotation"
@@ -37,13 +37,13 @@ func SecretOf(record dsv.Path, labels dsv.Labels) (dsv.Path, bool) {
 
 // MayBeRotationRecord reports whether a secret is an attached rotation record or lies under DefaultRoot, where the
 // rotation records of release 0.4 have no label.
-func MayBeRecord(p dsv.Path, labels dsv.Labels) bool {
+func MayBeRotationRecord(p dsv.Path, labels dsv.Labels) bool {
 	_, isAttached := SecretOf(p, labels)
 	return isAttached || strings.HasPrefix(p.NS.String(), DefaultRoot+"/")
 }
 
 // RotationRecordUnder returns the name that a secret's rotation record has under a root.
-func RecordUnder(root string, secret dsv.Path) (dsv.Path, error) {
+func RotationRecordUnder(root string, secret dsv.Path) (dsv.Path, error) {
 	return dsv.ParsePath(root+"/"+secret.NS.String(), secret.Key.String())
 }
 
@@ -54,15 +54,15 @@ func RootOf(record, secret dsv.Path) string {
 
 // RotationRecordOf returns where the rotation record of a secret with these labels would be, and false if the secret is
 // not rotated. Release 0.4 set no RotationRecordLabel, so without that label it returns the path under DefaultRoot.
-func RecordOf(secret dsv.Path, labels dsv.Labels) (dsv.Path, bool) {
-	root := labels.Get(RecordLabel)
+func RotationRecordOf(secret dsv.Path, labels dsv.Labels) (dsv.Path, bool) {
+	root := labels.Get(RotationRecordLabel)
 	if root == "" && labels.Get(dsv.RenewedByLabel) != Renewer {
 		return dsv.Path{}, false
 	}
 	if root == "" {
 		root = DefaultRoot
 	}
-	record, err := RecordUnder(root, secret)
+	record, err := RotationRecordUnder(root, secret)
 	return record, err == nil
 }
 

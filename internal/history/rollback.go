@@ -108,10 +108,10 @@ func (s Secret) rotation() string {
 	if renewer := s.Labels.Get(dsv.RenewedByLabel); renewer != "" {
 		return "it is renewed by " + renewer
 	}
-	if secret, isRecord := attachment.SecretOf(s.Path, s.Labels); isRecord {
+	if secret, isRotationRecord := attachment.SecretOf(s.Path, s.Labels); isRotationRecord {
 		return "it is the rotation record of " + secret.String()
 	}
-	if attachment.MayBeRecord(s.Path, s.Labels) {
+	if attachment.MayBeRotationRecord(s.Path, s.Labels) {
 		return "it lies among the records of dsvctl rotate"
 	}
 	return ""

@@ -11,7 +11,7 @@ import (
 // recordAudit writes an audit record for a request that copies data or closes the log. refusal is why the request was
 // not authorized. The request proceeds even if the audit record cannot be written, since no shard that it returns can
 // be decrypted without the key custodians.
-func (s *Source) record(conn net.Conn, q *request, refusal error) {
+func (s *Source) recordAudit(conn net.Conn, q *request, refusal error) {
 	e := audit.Entry{Operation: dsv.AuditAdmin}
 	switch q.Want {
 	case wantBackup:

@@ -45,7 +45,7 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	}
 	authorize := func() error { return from.authorize(q, fields) }
 	err = authorize()
-	from.record(conn, q, err)
+	from.recordAudit(conn, q, err)
 	if err != nil {
 		_ = writeReport(conn, Report{}, err)
 		return

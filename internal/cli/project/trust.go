@@ -24,22 +24,22 @@ type Trust struct {
 func TrustOf(getenv func(string) string) Trust { return Trust{userdir.State(getenv, "projects")} }
 
 // entryPath returns the file of a project's entry, or "" if there can be none. A relative path would lie in the project.
-func (t Trust) recordPath(project string) string {
+func (t Trust) entryPath(project string) string {
 	if !filepath.IsAbs(t.dir) {
 		return ""
 	}
 	return filepath.Join(t.dir, fmt.Sprintf("%x.json", sha256.Sum256([]byte(project))))
 }
 
-func record(f File) []byte {
+func encodeTrustEntry(f File) []byte {
 	text, _ := json.Marshal(f) // Strings always encode.
 	return text
 }
 
 // Accepts reports whether the user has accepted these settings at this path.
 func (t Trust) Accepts(f File) bool {
-	saved, err := textfile.ReadBytes(t.recordPath(f.Path), textfile.MaxSize)
-	return err == nil && bytes.Equal(saved, record(f))
+	saved, err := textfile.ReadBytes(t.entryPath(f.Path), textfile.MaxSize)
+	return err == nil && bytes.Equal(saved, encodeTrustEntry(f))
 }
 
 // Accept lets a file take effect for as long as it has the settings of f.
@@ -58,7 +58,7 @@ func (t Trust) Forget(ctx context.Context, path string) error {
 
 // saveDecision writes the entry with one suffix, and removes the entry of the opposite decision.
 func (t Trust) decide(ctx context.Context, f File, suffix, opposite string) error {
-	path := t.recordPath(f.Path)
+	path := t.entryPath(f.Path)
 	if path == "" {
 		return errors.New("there is no place to record whether " + f.Path + " is accepted: set HOME or XDG_STATE_HOME")
 	}
@@ -68,12 +68,12 @@ func (t Trust) decide(ctx context.Context, f File, suffix, opposite string) erro
 	if err := os.Remove(path + opposite); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return write(ctx, path+suffix, record(f), 0o600)
+	return write(ctx, path+suffix, encodeTrustEntry(f), 0o600)
 }
 
 // IsForgotten reports whether the user's last decision on a project file was Forget.
 func (t Trust) IsForgotten(project string) bool {
-	path := t.recordPath(project)
+	path := t.entryPath(project)
 	return path != "" && exists(path+forgottenSuffix) && !exists(path)
 }
 
@@ -86,7 +86,7 @@ func exists(path string) bool {
 // A file that has changed since is an error: without it, the user's commands would go to another cluster.
 func (t Trust) Find(dir string) (_ File, ignored []string, _ error) {
 	for _, path := range Above(dir) {
-		if !exists(t.recordPath(path)) {
+		if !exists(t.entryPath(path)) {
 			ignored = append(ignored, path)
 			continue
 		}

@@ -14,7 +14,7 @@ func (e *Entry) root() string { return attachment.RootOf(e.Record, e.Secret) }
 func (e *Entry) labels() dsv.Labels {
 	all := map[string]string{dsv.RenewedByLabel: attachment.Renewer}
 	if e.Target != nil {
-		all[attachment.RecordLabel] = e.root()
+		all[attachment.RotationRecordLabel] = e.root()
 	}
 	labels, _ := dsv.LabelsOf(all) // ReadFile has checked the root.
 	return labels

@@ -23,11 +23,11 @@ import (
 
 // These are the defaults and limits of a rotation file.
 const (
-	defaultRecords = attachment.DefaultRoot
-	defaultWait    = 24 * time.Hour
-	defaultGrace   = time.Hour
-	defaultTimeout = 30 * time.Second
-	longestTime    = 10 * 365 * 24 * time.Hour
+	defaultRecordsRoot = attachment.DefaultRoot
+	defaultWait        = 24 * time.Hour
+	defaultGrace       = time.Hour
+	defaultTimeout     = 30 * time.Second
+	longestTime        = 10 * 365 * 24 * time.Hour
 )
 
 // Entry is one secret of a rotation file.
@@ -108,7 +108,7 @@ func (s *spec) targets() map[string]block {
 // ReadFile returns the entries of a rotation file, sorted by name. The error has a line for each invalid entry.
 // Other files that it refers to are read only when needed, so a monitor can run without them.
 func ReadFile(name string) ([]Entry, error) {
-	doc := document{Records: defaultRecords}
+	doc := document{Records: defaultRecordsRoot}
 	var decoder yamlfile.Decoder
 	if err := decoder.Read(name, &doc); err != nil {
 		return nil, err
@@ -197,7 +197,7 @@ func (s *spec) entry(secret dsv.Path, records dsv.Namespace, dir string) (Entry,
 	if auth.PrefixOf(secret.NS).Covers(records) {
 		return e, dsv.Invalid("", "would have its record in "+records.String()+", which its readers may read: choose another namespace with the key records")
 	}
-	if e.Record, err = attachment.RecordUnder(records.String(), secret); err != nil {
+	if e.Record, err = attachment.RotationRecordUnder(records.String(), secret); err != nil {
 		return e, dsv.Invalid("", "cannot have a record in "+records.String()+": its "+err.Error())
 	}
 	return e, nil

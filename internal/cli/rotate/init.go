@@ -192,8 +192,8 @@ func (j *job) refusedOf(ctx context.Context, all []target.Credential) (refused [
 
 // firstRecord returns the rotation record for a setup. It keeps the published password if that belongs to one of the
 // target's users, and the previous password if that still works. It generates the others.
-func (j *job) firstRecord(ctx context.Context, s *state, reset bool) (record, error) {
-	r := record{Setup: true, Reset: reset, Base: s.secret.Version, Strict: !s.record.isLegacy()}
+func (j *job) firstRecord(ctx context.Context, s *state, reset bool) (rotationRecord, error) {
+	r := rotationRecord{Setup: true, Reset: reset, Base: s.secret.Version, Strict: !s.record.isLegacy()}
 	r.To = target.Credential{Username: j.userAfter(s.published.Username), Password: j.newPassword()}
 	switch err := j.test(ctx, r.To); {
 	case err == nil:
@@ -216,7 +216,7 @@ func (j *job) firstRecord(ctx context.Context, s *state, reset bool) (record, er
 }
 
 // findPrevious searches for a second working password, in the old rotation record and in the previous version.
-func (j *job) findPrevious(ctx context.Context, s *state, r *record) error {
+func (j *job) findPrevious(ctx context.Context, s *state, r *rotationRecord) error {
 	before, err := j.credentialOf(ctx, r.Base)
 	if err != nil {
 		return err

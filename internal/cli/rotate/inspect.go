@@ -11,7 +11,7 @@ import (
 )
 
 // isLegacy reports whether release 0.4 made the setup or the last rotation.
-func (r record) isLegacy() bool { return !r.To.IsZero() && !r.Strict }
+func (r rotationRecord) isLegacy() bool { return !r.To.IsZero() && !r.Strict }
 
 // inspect fails if the next publication would harm programs. The result then has the statements that fix the problem.
 func (j *job) inspect(ctx context.Context, s *state, isSetup bool) error {

@@ -27,7 +27,7 @@ func (b Rollback) Check(ctx context.Context) error {
 	if secret, isRecord := attachment.SecretOf(b.Secret, b.Old.Labels); isRecord {
 		return b.refusal("is an outdated record of the rotation of %s", secret)
 	}
-	path, isRotated := attachment.RecordOf(b.Secret, b.Old.Labels)
+	path, isRotated := attachment.RotationRecordOf(b.Secret, b.Old.Labels)
 	if !isRotated {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (b Rollback) Check(ctx context.Context) error {
 	if err != nil && !isDenied && !isAbsent(err) {
 		return err
 	}
-	var r record
+	var r rotationRecord
 	switch hasRecord := json.Unmarshal(found.Value.Reveal(), &r) == nil && !r.To.IsZero(); {
 	case hasRecord && r.To == credentialIn(b.Old):
 		return nil
@@ -46,7 +46,7 @@ func (b Rollback) Check(ctx context.Context) error {
 		return nil
 	case hasRecord:
 		return b.requireRecent(ctx, 1, "has a password that rotation has ended, so logins with it would fail")
-	case isDenied && b.Old.Labels.Get(attachment.RecordLabel) != "":
+	case isDenied && b.Old.Labels.Get(attachment.RotationRecordLabel) != "":
 		return b.requireRecent(ctx, 1, "has a password that rotation may have ended, and this token may not read the record "+path.String())
 	}
 	return b.requireRecent(ctx, 2, "has a value that rotation has ended")

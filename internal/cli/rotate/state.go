@@ -24,7 +24,7 @@ import (
 const recordFormat = 1
 
 // rotationRecord is the value of a secret's rotation record. The rotation is finished once the secret has the password To.
-type record struct {
+type rotationRecord struct {
 	Format int               `json:"format"`
 	Base   uint64            `json:"base"`          // the version of the secret before the first one with To
 	From   target.Credential `json:"from,omitzero"` // stays valid until the next rotation
@@ -39,22 +39,22 @@ type record struct {
 }
 
 // valid returns the credentials that work once the rotation is finished.
-func (r record) valid() []target.Credential {
+func (r rotationRecord) valid() []target.Credential {
 	return slices.DeleteFunc([]target.Credential{r.To, r.From}, target.Credential.IsZero)
 }
 
 // revoked returns the credential that the rotation revokes.
-func (r record) ended() target.Credential {
+func (r rotationRecord) ended() target.Credential {
 	return target.Credential{Username: r.To.Username, Password: r.Old}
 }
 
 // versionsToRevoke returns the versions whose password the rotation after r revokes.
-func (r record) ending() versions { return versions{r.Since, r.Base} }
+func (r rotationRecord) ending() versions { return versions{r.Since, r.Base} }
 
 // state is a secret and its rotation record, as one call of loadState has read them.
 type state struct {
-	record record    // zero if there is none that fits the file
-	stored dsv.Found // the rotation record's version, without its value
+	record rotationRecord // zero if there is none that fits the file
+	stored dsv.Found      // the rotation record's version, without its value
 
 	secret    current
 	published target.Credential
@@ -91,22 +91,22 @@ func (j *job) look(ctx context.Context) (s *state, err error) {
 
 // readRecord reads the rotation record. It ignores one that names other users than the file does, so that whoever can
 // write it cannot point a worker at those users.
-func (j *job) readRecord(ctx context.Context) (r record, found dsv.Found, err error) {
+func (j *job) readRecord(ctx context.Context) (r rotationRecord, found dsv.Found, err error) {
 	found, err = j.client.Get(ctx, j.Record, nil)
 	defer found.Value.Wipe()
 	switch {
 	case isAbsent(err):
-		return record{}, found, nil
+		return rotationRecord{}, found, nil
 	case err != nil:
-		return record{}, found, err
+		return rotationRecord{}, found, err
 	case json.Unmarshal(found.Value.Reveal(), &r) != nil || r.Format < recordFormat:
-		return record{}, found, fmt.Errorf("%s is no record of a rotation: delete it, or choose another namespace with the key records", j.Record)
+		return rotationRecord{}, found, fmt.Errorf("%s is no record of a rotation: delete it, or choose another namespace with the key records", j.Record)
 	case r.Format > recordFormat:
-		return record{}, found, fmt.Errorf("a later release has written the record %s: upgrade dsvctl", j.Record)
+		return rotationRecord{}, found, fmt.Errorf("a later release has written the record %s: upgrade dsvctl", j.Record)
 	}
 	j.passwords = append(j.passwords, r.From.Password, r.To.Password, r.Old)
 	if !j.isOurs(r.To) || !r.From.IsZero() && r.From.Username != j.userAfter(r.To.Username) {
-		return record{}, found, nil
+		return rotationRecord{}, found, nil
 	}
 	return r, found, nil
 }
@@ -126,7 +126,7 @@ func (j *job) userAfter(user string) string {
 }
 
 // storeRecord writes the next rotation record, unless another worker has written one since s was read.
-func (j *job) store(ctx context.Context, s *state, r record) error {
+func (j *job) store(ctx context.Context, s *state, r rotationRecord) error {
 	r.Format = recordFormat
 	value := dsv.SecretOf(encode(r))
 	defer value.Wipe()

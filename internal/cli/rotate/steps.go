@@ -106,7 +106,7 @@ func (j *job) beginIfDue(ctx context.Context, s *state) error {
 		j.keepDueDate(ctx, s.secret, published)
 		return err
 	}
-	next := record{
+	next := rotationRecord{
 		Base:  s.secret.Version,
 		From:  s.published,
 		To:    target.Credential{Username: j.userAfter(s.published.Username), Password: j.newPassword()},
@@ -231,7 +231,7 @@ func (j *job) verifySetup(ctx context.Context, valid []target.Credential) error 
 }
 
 // apply sets the password of a rotation record, and waits until it works.
-func (j *job) apply(ctx context.Context, r record) error {
+func (j *job) apply(ctx context.Context, r rotationRecord) error {
 	change := target.Change{Secret: j.Secret.String(), Base: r.Base, From: r.From, To: r.To, Old: r.Old, Legacy: r.isLegacy()}
 	change.Wanted = func(ctx context.Context) error {
 		// Compare the values, since version numbers are reused after a restore.

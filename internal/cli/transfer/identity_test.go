@@ -227,9 +227,9 @@ func (t syncs) destroysByHand() {
 func (t syncs) rotationRecords() {
 	ctx := t.Context()
 	from, to := t.secret()
-	record, _ := attachment.RecordUnder("records", from)
-	itsCopy, _ := attachment.RecordUnder("records", to)
-	labels, _ := dsv.LabelsOf(map[string]string{attachment.RecordLabel: "records"})
+	record, _ := attachment.RotationRecordUnder("records", from)
+	itsCopy, _ := attachment.RotationRecordUnder("records", to)
+	labels, _ := dsv.LabelsOf(map[string]string{attachment.RotationRecordLabel: "records"})
 	t.must(t.c.SetMetadata(ctx, from, dsv.MetadataChange{Labels: labels}, nil))
 	expect := func(what string, isNamed bool, options Sync) {
 		t.Helper()

@@ -22,7 +22,7 @@ func (m *Move) Run(ctx context.Context) error {
 	if len(faults) > 0 {
 		return refusal(faults, "the move is not complete, and this run has purged nothing")
 	}
-	if faults, err = recordsFirst(ctx, m.Note, "moved", m.Secrets, m.records, purgeSource); err != nil {
+	if faults, err = rotationRecordsFirst(ctx, m.Note, "moved", m.Secrets, m.numRotationRecords, purgeSource); err != nil {
 		return m.interrupted(err)
 	}
 	if len(faults) == 0 && m.isWhole() {

@@ -33,7 +33,7 @@ type Move struct {
 	Warnings       []string // what will be different under the new names
 	ReadersUnknown bool     // the Observer could not query who gains access
 
-	records int // how many of the first Secrets are rotation records that move with their secrets
+	numRotationRecords int // how many of the first Secrets are rotation records that move with their secrets
 }
 
 // MovedSecret is one secret of a Move.
@@ -53,7 +53,7 @@ func (m *Move) isWhole() bool { return m.From.Key.IsZero() }
 func (m *Move) Plan(ctx context.Context) error {
 	err := m.plan(ctx)
 	isMissing := dsv.KindOf(err) == dsv.KindNotFound && (!m.isWhole() || len(m.Secrets) == 0)
-	if isMissing && m.noteFollowed(ctx) {
+	if isMissing && m.noteMovedRotationRecords(ctx) {
 		m.Secrets = nil
 		m.Warnings = nil
 		return nil
@@ -68,14 +68,14 @@ func (m *Move) plan(ctx context.Context) error {
 	if err := m.check(ctx, m.Secrets); err != nil {
 		return err
 	}
-	records, err := m.findRecords(ctx)
+	records, err := m.findRotationRecords(ctx)
 	if err == nil && len(records) > 0 {
 		err = m.check(ctx, records)
 	}
 	if err != nil {
 		return err
 	}
-	m.records = len(records)
+	m.numRotationRecords = len(records)
 	m.Secrets = append(records, m.Secrets...)
 	sources := lists.Map(m.Secrets, func(s *Moved) dsv.Path { return s.From })
 	if err := locksOf(m.Client).refuse(ctx, sources, "nothing was moved"); err != nil {

@@ -21,7 +21,7 @@ func (m *Move) warnOfReaders(ctx context.Context) error {
 	}
 	var mu sync.Mutex
 	gained := map[*Moved][]string{}
-	_, err := collectFaults(ctx, m.Note, "checked", m.Secrets[m.records:], func(ctx context.Context, s *Moved) (*dsv.Fault, error) {
+	_, err := collectFaults(ctx, m.Note, "checked", m.Secrets[m.numRotationRecords:], func(ctx context.Context, s *Moved) (*dsv.Fault, error) {
 		readers, err := m.newReaders(ctx, s)
 		mu.Lock()
 		defer mu.Unlock()

@@ -34,7 +34,7 @@ func (m *Move) findWarnings(ctx context.Context) error {
 			m.warn("%s is renewed by %s, which knows only the old name. Stop that first, and give it the new name: "+
 				"see docs/reference/secrets.md#moves", s.From, renewer)
 		}
-		if secret, isRecord := attachment.SecretOf(s.From, s.History.Labels); isRecord && i >= m.records {
+		if secret, isRecord := attachment.SecretOf(s.From, s.History.Labels); isRecord && i >= m.numRotationRecords {
 			m.warn("%s is the rotation record of %s, whose rights will no longer guard its passwords", s.From, secret)
 		}
 	}

@@ -15,13 +15,13 @@ import (
 )
 
 // RotationRecords finds the rotation records of secrets. A rotation record contains the passwords of its secret too.
-type Records struct {
+type RotationRecords struct {
 	Client *client.Client
 	Note   output.NoteFunc
 }
 
 // describe returns a secret as a list would, or nil if it does not exist. One of the verbs list and history is enough.
-func (r Records) describe(ctx context.Context, p dsv.Path) (*migrate.Listed, error) {
+func (r RotationRecords) describe(ctx context.Context, p dsv.Path) (*migrate.Listed, error) {
 	names, err := r.Client.List(ctx, p.NS, &dsv.ListOptions{Prefix: p.Key.String(), Limit: 1, Deleted: true})
 	if err == nil && len(names.Names) > 0 && names.Names[0].Key == p.Key.String() {
 		name := names.Names[0]
@@ -42,14 +42,14 @@ func (r Records) describe(ctx context.Context, p dsv.Path) (*migrate.Listed, err
 
 // find returns the rotation record of a secret that has the given labels, or nil.
 // It returns a fault if the token cannot access that record.
-func (r Records) find(ctx context.Context, secret dsv.Path, labels dsv.Labels) (*migrate.Listed, *dsv.Fault, error) {
-	path, isRotated := attachment.RecordOf(secret, labels)
+func (r RotationRecords) find(ctx context.Context, secret dsv.Path, labels dsv.Labels) (*migrate.Listed, *dsv.Fault, error) {
+	path, isRotated := attachment.RotationRecordOf(secret, labels)
 	if !isRotated {
 		return nil, nil, nil
 	}
 	record, err := r.describe(ctx, path)
 	switch isDenied := dsv.KindOf(err) == dsv.KindDenied; {
-	case isDenied && labels.Get(attachment.RecordLabel) != "":
+	case isDenied && labels.Get(attachment.RotationRecordLabel) != "":
 		return nil, faultOf(path, dsv.CodeDenied, "has the passwords of %s too, and takes a token with the same rights", secret), nil
 	case isDenied:
 		r.noteUnseen(secret, path)
@@ -64,15 +64,15 @@ func (r Records) find(ctx context.Context, secret dsv.Path, labels dsv.Labels) (
 	return record, nil, nil
 }
 
-func (r Records) noteUnseen(secret, record dsv.Path) {
+func (r RotationRecords) noteUnseen(secret, record dsv.Path) {
 	r.Note("note: if %s has a rotation record, such as %s, that keeps its passwords. This token cannot tell", secret, record)
 }
 
 // findByPath is like find, but first reads the secret's labels.
-func (r Records) of(ctx context.Context, secret dsv.Path) (*migrate.Listed, *dsv.Fault, error) {
+func (r RotationRecords) of(ctx context.Context, secret dsv.Path) (*migrate.Listed, *dsv.Fault, error) {
 	own, err := r.describe(ctx, secret)
 	if dsv.KindOf(err) == dsv.KindDenied {
-		if usual, err := attachment.RecordUnder(attachment.DefaultRoot, secret); err == nil {
+		if usual, err := attachment.RotationRecordUnder(attachment.DefaultRoot, secret); err == nil {
 			r.noteUnseen(secret, usual)
 		}
 		return nil, nil, nil
@@ -85,14 +85,14 @@ func (r Records) of(ctx context.Context, secret dsv.Path) (*migrate.Listed, *dsv
 
 // IsWithheld reports whether a secret whose value was denied is an attached rotation record.
 // That is the only reason to deny a value to a caller who may call Head on it.
-func (r Records) IsWithheld(ctx context.Context, p dsv.Path) bool {
+func (r RotationRecords) IsWithheld(ctx context.Context, p dsv.Path) bool {
 	_, err := r.Client.Head(ctx, p, nil)
 	return err == nil || dsv.KindOf(err) == dsv.KindNotFound
 }
 
 // WarnBeforeDestroy warns that the rotation record of a secret keeps the passwords of the versions that
 // are to be destroyed.
-func (r Records) Tell(ctx context.Context, secret dsv.Path) error {
+func (r RotationRecords) Tell(ctx context.Context, secret dsv.Path) error {
 	const warning = "WARNING: the rotation record %s has these passwords too, and keeps them: see dsvctl secret history %[1]s"
 	record, fault, err := r.of(ctx, secret)
 	switch {
@@ -106,7 +106,7 @@ func (r Records) Tell(ctx context.Context, secret dsv.Path) error {
 
 // ToPurge returns the rotation record that must be purged with a secret, or the zero Path.
 // It fails if that record cannot be purged.
-func (r Records) ToPurge(ctx context.Context, secret dsv.Path) (dsv.Path, error) {
+func (r RotationRecords) ToPurge(ctx context.Context, secret dsv.Path) (dsv.Path, error) {
 	const outcome = "nothing was purged"
 	record, fault, err := r.of(ctx, secret)
 	if fault != nil {
@@ -129,7 +129,7 @@ func (r Records) ToPurge(ctx context.Context, secret dsv.Path) (dsv.Path, error)
 }
 
 // outside returns those rotation records of the secrets that lie outside tree.
-func (r Records) outside(ctx context.Context, tree migrate.Cluster, secrets []migrate.Listed) (records []migrate.Listed, faults []dsv.Fault, _ error) {
+func (r RotationRecords) outside(ctx context.Context, tree migrate.Cluster, secrets []migrate.Listed) (records []migrate.Listed, faults []dsv.Fault, _ error) {
 	for _, s := range secrets {
 		switch record, fault, err := r.find(ctx, s.Path, s.Labels); {
 		case err != nil:
@@ -145,13 +145,13 @@ func (r Records) outside(ctx context.Context, tree migrate.Cluster, secrets []mi
 
 // Unprotected finds the rotation records of the secrets under prefix.
 // It returns those that protected does not cover, and the prefixes that would cover them.
-func (r Records) Unprotected(ctx context.Context, prefix string, protected dsv.Protected) (records []dsv.Path, missing dsv.Protected, _ error) {
+func (r RotationRecords) Unprotected(ctx context.Context, prefix string, protected dsv.Protected) (records []dsv.Path, missing dsv.Protected, _ error) {
 	secrets, err := migrate.Cluster{Client: r.Client, Namespace: prefix, Below: true}.List(ctx, dsv.ListOptions{Deleted: true})
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, s := range secrets {
-		path, isRotated := attachment.RecordOf(s.Path, s.Labels)
+		path, isRotated := attachment.RotationRecordOf(s.Path, s.Labels)
 		if !isRotated || protected.Covers(path.NS.String()) {
 			continue
 		}
@@ -170,7 +170,7 @@ func (r Records) Unprotected(ctx context.Context, prefix string, protected dsv.P
 // rotationRecordsFirst is like collectFaults, but finishes the first items, which are rotation records, before it
 // starts on the rest. A rotation record can be found only through its secret, so this order lets an interrupted
 // command be repeated.
-func recordsFirst[T any](
+func rotationRecordsFirst[T any](
 	ctx context.Context, note output.NoteFunc, verb string, items []T, records int, do func(context.Context, T) (*dsv.Fault, error),
 ) ([]dsv.Fault, error) {
 	if records > 0 {
@@ -182,10 +182,10 @@ func recordsFirst[T any](
 }
 
 // findRotationRecords returns a move for the rotation record of each inspected secret that has one.
-func (m *Move) findRecords(ctx context.Context) (records []*Moved, _ error) {
+func (m *Move) findRotationRecords(ctx context.Context) (records []*Moved, _ error) {
 	var faults []dsv.Fault
 	for _, s := range m.Secrets {
-		record, fault, err := Records{m.Client, m.Note}.find(ctx, s.From, s.History.Labels)
+		record, fault, err := RotationRecords{m.Client, m.Note}.find(ctx, s.From, s.History.Labels)
 		if err != nil {
 			return nil, err
 		}
@@ -196,7 +196,7 @@ func (m *Move) findRecords(ctx context.Context) (records []*Moved, _ error) {
 			continue
 		}
 		from := record.Path
-		to, err := attachment.RecordUnder(attachment.RootOf(from, s.From), s.Path)
+		to, err := attachment.RotationRecordUnder(attachment.RootOf(from, s.From), s.Path)
 		switch {
 		case err != nil:
 			faults = append(faults, *faultOf(from, dsv.CodeInvalid, "is the rotation record of %s, and cannot follow it: its new %v", s.From, err))
@@ -216,30 +216,30 @@ func (m *Move) findRecords(ctx context.Context) (records []*Moved, _ error) {
 // noteMovedRotationRecords prints a note for each rotation record that an earlier move has already taken to
 // the target, and reports whether it found any. Scripts for release 0.4 move a rotation record in a separate
 // step, after its secret.
-func (m *Move) noteFollowed(ctx context.Context) (found bool) {
+func (m *Move) noteMovedRotationRecords(ctx context.Context) (found bool) {
 	if !m.isWhole() {
-		return m.noteIfFollowed(ctx, m.From, m.To)
+		return m.noteIfRotationRecordMoved(ctx, m.From, m.To)
 	}
 	target := migrate.Cluster{Client: m.Client, Namespace: m.To.NS.String(), Below: m.Below}
 	listed, _ := target.List(ctx, dsv.ListOptions{Deleted: true}) // Without an answer, the source counts as missing.
 	for _, l := range listed {
 		below := strings.TrimPrefix(l.Path.NS.String(), target.Namespace)
 		from, err := dsv.ParsePath(m.From.NS.String()+below, l.Path.Key.String())
-		if err == nil && attachment.MayBeRecord(l.Path, l.Labels) && m.noteIfFollowed(ctx, from, l.Path) {
+		if err == nil && attachment.MayBeRotationRecord(l.Path, l.Labels) && m.noteIfRotationRecordMoved(ctx, from, l.Path) {
 			found = true
 		}
 	}
 	return found
 }
 
-func (m *Move) noteIfFollowed(ctx context.Context, from, to dsv.Path) bool {
+func (m *Move) noteIfRotationRecordMoved(ctx context.Context, from, to dsv.Path) bool {
 	_, err := m.Client.Metadata(ctx, from, nil)
 	if dsv.CodeOf(err) != dsv.CodeNotFound {
 		return false
 	}
 	movedTo := dsv.AsError(err).MovedTo
 	there, err := migrate.Cluster{Client: m.Client, Namespace: to.NS.String()}.History(ctx, to.Key.String())
-	if err != nil || there.Origin == nil || !there.Origin.Imported || !attachment.MayBeRecord(to, there.Labels) {
+	if err != nil || there.Origin == nil || !there.Origin.Imported || !attachment.MayBeRotationRecord(to, there.Labels) {
 		return false
 	}
 	if movedTo != to.String() && (movedTo != "" || there.Origin.Metadata.Level >= meta.GoneLevel) {

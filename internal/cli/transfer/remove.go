@@ -27,8 +27,8 @@ type Removal struct {
 	Secrets []migrate.Listed // Plan sets it
 	Since   dsv.Time         // Run sets it to the time of its first delete of a live secret
 
-	records int        // how many of the first Secrets are rotation records outside the namespace
-	mu      sync.Mutex // guards Since
+	numRotationRecords int        // how many of the first Secrets are rotation records outside the namespace
+	mu                 sync.Mutex // guards Since
 }
 
 func (r *Removal) tree() migrate.Cluster {
@@ -61,11 +61,11 @@ func (r *Removal) Plan(ctx context.Context) error {
 	if r.Purge {
 		verb = auth.Destroy
 		var records []migrate.Listed
-		records, faults, err = Records{r.Client, r.Note}.outside(ctx, r.tree(), listed)
+		records, faults, err = RotationRecords{r.Client, r.Note}.outside(ctx, r.tree(), listed)
 		if err != nil {
 			return err
 		}
-		r.records = len(records)
+		r.numRotationRecords = len(records)
 		listed = append(records, listed...)
 	}
 	for _, l := range listed {
@@ -93,7 +93,7 @@ func (r *Removal) Plan(ctx context.Context) error {
 // Run removes what Plan has found. A secret that was written since then stays, and makes it fail.
 func (r *Removal) Run(ctx context.Context) error {
 	var done atomic.Int64
-	faults, err := recordsFirst(ctx, r.Note, r.Outcome(), r.Secrets, r.records, func(ctx context.Context, l migrate.Listed) (*dsv.Fault, error) {
+	faults, err := rotationRecordsFirst(ctx, r.Note, r.Outcome(), r.Secrets, r.numRotationRecords, func(ctx context.Context, l migrate.Listed) (*dsv.Fault, error) {
 		switch written, err := r.remove(ctx, l); {
 		case dsv.CodeOf(err) == dsv.CodeVersionMismatch:
 			return faultOf(l.Path, dsv.CodeVersionMismatch, "has changed since it was listed, so it stays"), nil

@@ -151,7 +151,7 @@ func (t Target) arrivalOf(name string) (arrival, error) {
 func withoutRenewer(labels dsv.Labels) dsv.Labels {
 	rest := labels.Map()
 	delete(rest, dsv.RenewedByLabel)
-	delete(rest, attachment.RecordLabel)
+	delete(rest, attachment.RotationRecordLabel)
 	labels, _ = dsv.LabelsOf(rest) // A subset of valid labels is valid.
 	return labels
 }

@@ -150,7 +150,7 @@ func (s *Sync) Run(ctx context.Context) error {
 		}
 		faults = append(faults, more...)
 	}
-	if err := s.warnOfRecords(ctx); err != nil {
+	if err := s.warnOfRotationRecords(ctx); err != nil {
 		return err
 	}
 	s.tellDifferences(work)

@@ -12,20 +12,20 @@ import (
 
 // warnOfRotationRecords names the rotation records that the copies lack, and the commands that would import them.
 // This is no failure, since scripts import rotation records in a later step, and maybe with other tokens.
-func (s *Sync) warnOfRecords(ctx context.Context) error {
+func (s *Sync) warnOfRotationRecords(ctx context.Context) error {
 	roots := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(s.source.secrets)) {
 		secret := s.source.secrets[name]
-		record, isRotated := attachment.RecordOf(secret.Path, secret.Labels)
+		record, isRotated := attachment.RotationRecordOf(secret.Path, secret.Labels)
 		if !isRotated || s.except.match(name) {
 			continue
 		}
 		root := attachment.RootOf(record, secret.Path)
 		wanted, err := Under(path.Join(root, s.To), name)
-		if err == nil && s.decidesOn(record, wanted) {
+		if err == nil && s.handlesRotationRecord(record, wanted) {
 			continue
 		}
-		isBehind, err := s.leavesRecord(ctx, name, wanted)
+		isBehind, err := s.isRotationRecordBehind(ctx, name, wanted)
 		if err != nil {
 			return err
 		}
@@ -43,7 +43,7 @@ func (s *Sync) warnOfRecords(ctx context.Context) error {
 
 // handlesRotationRecord reports whether this run imports a rotation record to the path where the copy of its secret
 // expects it, or excludes it by --except.
-func (s *Sync) decidesOn(record, wanted dsv.Path) bool {
+func (s *Sync) handlesRotationRecord(record, wanted dsv.Path) bool {
 	if !s.source.Covers(record.NS) {
 		return false
 	}
@@ -54,16 +54,16 @@ func (s *Sync) decidesOn(record, wanted dsv.Path) bool {
 
 // isRotationRecordBehind reports whether a secret has a rotation record at the source whose last version
 // the target may lack.
-func (s *Sync) leavesRecord(ctx context.Context, name string, wanted dsv.Path) (bool, error) {
+func (s *Sync) isRotationRecordBehind(ctx context.Context, name string, wanted dsv.Path) (bool, error) {
 	secret := s.source.secrets[name]
-	original, unreachable, err := Records{s.Source, s.Note}.find(ctx, secret.Path, secret.Labels)
+	original, unreachable, err := RotationRecords{s.Source, s.Note}.find(ctx, secret.Path, secret.Labels)
 	if original == nil {
 		return unreachable != nil, atSource(err)
 	}
 	if wanted == (dsv.Path{}) {
 		return true, nil
 	}
-	copied, err := Records{s.Target, s.Note}.describe(ctx, wanted)
+	copied, err := RotationRecords{s.Target, s.Note}.describe(ctx, wanted)
 	if dsv.KindOf(err) == dsv.KindDenied {
 		return true, nil
 	}

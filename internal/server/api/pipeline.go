@@ -25,7 +25,7 @@ func (s *Server) serve(e *endpoint, w http.ResponseWriter, r *http.Request) {
 			s.cfg.Log.Error("handler panicked", "request_id", c.ID, "route", e.Pattern, "stack", string(debug.Stack()))
 			c.fail(dsv.E(dsv.KindInternal, dsv.CodeInternal, ""))
 		}
-		s.record(c, time.Since(start))
+		s.finishRequest(c, time.Since(start))
 	}()
 	if s.draining.Load() {
 		w.Header().Set("Connection", "close")
@@ -37,7 +37,7 @@ func (s *Server) serve(e *endpoint, w http.ResponseWriter, r *http.Request) {
 
 // finishRequest writes the audit record, span, metric and debug log line of a request. It runs for every request that
 // has a route, whatever the outcome.
-func (s *Server) record(c *Call, took time.Duration) {
+func (s *Server) finishRequest(c *Call, took time.Duration) {
 	c.finishTrail()
 	c.endSpan()
 	route := c.Route

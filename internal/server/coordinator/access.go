@@ -85,7 +85,7 @@ func (a Access) place() dsv.Path {
 // or a part of it. One request may be authorized more than once.
 func (s *Session) Authorize(a Access) error {
 	err := s.decide(a)
-	s.recordAccess(a, err)
+	s.auditAccess(a, err)
 	return s.explain(a, err)
 }
 

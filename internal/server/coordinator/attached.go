@@ -39,7 +39,7 @@ func (g attachmentGuard) authorizePair(record, secret dsv.Path) error {
 	if denial == nil {
 		return nil
 	}
-	g.by.recordAccess(OnSecret(auth.Read, record), denial)
+	g.by.auditAccess(OnSecret(auth.Read, record), denial)
 	detail := fmt.Sprintf("%s has the passwords of %s, and %s", record, secret, denial.Detail)
 	return &dsv.Error{Kind: denial.Kind, Code: denial.Code, Detail: detail, Err: auth.ErrExplained}
 }

@@ -15,19 +15,19 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-var attachedRecord = core.Path("rotation/app/pay", "K")
+var attachedRotationRecord = core.Path("rotation/app/pay", "K")
 
-func changeRecord(n *core.Node, s *coordinator.Session, op dsv.Op) error {
-	op.Key = attachedRecord.Key
-	return errOf(n.Gateway.Secrets.Write(ctx, s, attachedRecord.NS, op, coordinator.Meta{}))
+func changeRotationRecord(n *core.Node, s *coordinator.Session, op dsv.Op) error {
+	op.Key = attachedRotationRecord.Key
+	return errOf(n.Gateway.Secrets.Write(ctx, s, attachedRotationRecord.NS, op, coordinator.Meta{}))
 }
 
-// attachRecord writes two versions and attaches them. It returns a token with all verbs on the record alone.
-func attachRecord(c *core.Cluster) dsv.Secret {
+// attachRotationRecord writes two versions and attaches them. It returns a token with all verbs on the record alone.
+func attachRotationRecord(c *core.Cluster) dsv.Secret {
 	n := c.Nodes[0]
-	c.Must(errOf(n.Put(attachedRecord, "old")))
-	c.Must(errOf(n.Put(attachedRecord, "new")))
-	c.Must(changeRecord(n, n.Session(), dsv.Op{Kind: dsv.OpSetMetadata, Metadata: attachment.Under("rotation")}))
+	c.Must(errOf(n.Put(attachedRotationRecord, "old")))
+	c.Must(errOf(n.Put(attachedRotationRecord, "new")))
+	c.Must(changeRotationRecord(n, n.Session(), dsv.Op{Kind: dsv.OpSetMetadata, Metadata: attachment.Under("rotation")}))
 	token, _ := c.Grant("outsider", auth.SecretVerbs, "rotation")
 	time.Sleep(time.Second)
 	return token
@@ -36,16 +36,16 @@ func attachRecord(c *core.Cluster) dsv.Secret {
 func TestAnAttachedRecordTakesTheRightToItsSecret(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		outsider := n.As(attachRecord(c))
+		outsider := n.As(attachRotationRecord(c))
 		wantReads := func(s *coordinator.Session, want dsv.Code) {
 			t.Helper()
-			both := []coordinator.Question{{Key: attachedRecord.Key, Value: true}, {Key: attachedRecord.Key, Version: 1, Value: true}}
+			both := []coordinator.Question{{Key: attachedRotationRecord.Key, Value: true}, {Key: attachedRotationRecord.Key, Version: 1, Value: true}}
 			for what, err := range map[string]error{
-				"get":     errOf(n.Gateway.Secrets.Get(ctx, s, attachedRecord, dsv.ReadOptions{})),
-				"version": errOf(n.Gateway.Secrets.Get(ctx, s, attachedRecord, dsv.ReadOptions{Version: 1, Consistency: dsv.Local})),
-				"time":    errOf(n.Gateway.Secrets.Get(ctx, s, attachedRecord, dsv.ReadOptions{At: time.Now().Add(-time.Millisecond)})),
-				"batch":   errOf(n.Gateway.Secrets.Read(ctx, s, attachedRecord.NS, both, dsv.Strict)),
-				"entry":   errOf(n.Gateway.Secrets.Entry(ctx, s, attachedRecord, 1)),
+				"get":     errOf(n.Gateway.Secrets.Get(ctx, s, attachedRotationRecord, dsv.ReadOptions{})),
+				"version": errOf(n.Gateway.Secrets.Get(ctx, s, attachedRotationRecord, dsv.ReadOptions{Version: 1, Consistency: dsv.Local})),
+				"time":    errOf(n.Gateway.Secrets.Get(ctx, s, attachedRotationRecord, dsv.ReadOptions{At: time.Now().Add(-time.Millisecond)})),
+				"batch":   errOf(n.Gateway.Secrets.Read(ctx, s, attachedRotationRecord.NS, both, dsv.Strict)),
+				"entry":   errOf(n.Gateway.Secrets.Entry(ctx, s, attachedRotationRecord, 1)),
 			} {
 				if dsv.CodeOf(err) != want || err != nil && !strings.Contains(err.Error(), "passwords of app/pay:K") {
 					t.Errorf("%s: %v, want %q", what, err, want)
@@ -61,17 +61,17 @@ func TestAnAttachedRecordTakesTheRightToItsSecret(t *testing.T) {
 			{Kind: dsv.OpSetMetadata, Metadata: attachment.Under("rotation/app")},
 			{Kind: dsv.OpPut, Value: dsv.SecretOf([]byte("v")), Metadata: &dsv.MetadataChange{ReplaceLabels: true}},
 		} {
-			if err := changeRecord(n, outsider, op); dsv.CodeOf(err) != dsv.CodeLocked {
+			if err := changeRotationRecord(n, outsider, op); dsv.CodeOf(err) != dsv.CodeLocked {
 				t.Errorf("%+v: %v", op.Metadata, err)
 			}
 		}
 		for _, value := range []string{"new", "bad"} { // The answer "unchanged" would confirm a guess.
-			if err := changeRecord(n, outsider, dsv.Op{Kind: dsv.OpPut, Value: dsv.SecretOf([]byte(value))}); dsv.CodeOf(err) != dsv.CodeDenied {
+			if err := changeRotationRecord(n, outsider, dsv.Op{Kind: dsv.OpPut, Value: dsv.SecretOf([]byte(value))}); dsv.CodeOf(err) != dsv.CodeDenied {
 				t.Errorf("a put of %q: %v", value, err)
 			}
 		}
-		c.Must(changeRecord(n, outsider, dsv.Op{Kind: dsv.OpDelete}))
-		c.Must(changeRecord(n, outsider, dsv.Op{Kind: dsv.OpUndelete}))
+		c.Must(changeRotationRecord(n, outsider, dsv.Op{Kind: dsv.OpDelete}))
+		c.Must(changeRotationRecord(n, outsider, dsv.Op{Kind: dsv.OpUndelete}))
 		time.Sleep(time.Second)
 		wantReads(outsider, dsv.CodeDenied)
 
@@ -79,8 +79,8 @@ func TestAnAttachedRecordTakesTheRightToItsSecret(t *testing.T) {
 		time.Sleep(time.Second)
 		wantReads(n.Session(), dsv.CodeProtected)
 
-		c.Must(changeRecord(n, n.Session(), dsv.Op{Kind: dsv.OpPurge}))
-		c.Must(errOf(n.Put(attachedRecord, "another secret")))
+		c.Must(changeRotationRecord(n, n.Session(), dsv.Op{Kind: dsv.OpPurge}))
+		c.Must(errOf(n.Put(attachedRotationRecord, "another secret")))
 		time.Sleep(time.Second)
 		wantReads(n.Session(), "")
 	})
@@ -89,18 +89,18 @@ func TestAnAttachedRecordTakesTheRightToItsSecret(t *testing.T) {
 // The node that asks checks nothing here, and one holder knows the attachment only from its disk.
 func TestHoldersCheckAnAttachmentThemselves(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		outsider := attachRecord(c)
+		outsider := attachRotationRecord(c)
 		c.Nodes[1].Stop()
 		c.Nodes[1].Start()
 		c.Nodes[1].Ready()
 		time.Sleep(5 * time.Second)
-		v, _ := c.Newest(0, attachedRecord)
+		v, _ := c.Newest(0, attachedRotationRecord)
 		wantShards := func(token dsv.Secret, want int) {
 			t.Helper()
 			for _, q := range []replica.FetchRequest{
-				{Path: attachedRecord, Set: v.ShareSet, Version: v.Number},
-				{Path: attachedRecord, Set: v.ShareSet, Version: 99, Local: true},
-				{Path: dsv.Path{NS: attachedRecord.NS}, Local: true, Batch: []state.ShardRef{{Path: attachedRecord, Set: v.ShareSet, Version: v.Number}}},
+				{Path: attachedRotationRecord, Set: v.ShareSet, Version: v.Number},
+				{Path: attachedRotationRecord, Set: v.ShareSet, Version: 99, Local: true},
+				{Path: dsv.Path{NS: attachedRotationRecord.NS}, Local: true, Batch: []state.ShardRef{{Path: attachedRotationRecord, Set: v.ShareSet, Version: v.Number}}},
 			} {
 				g := c.Nodes[0].Peers.Gather(ctx, c.Members()[1:], q, peer.Proof{Caller: c.Signer(token), Verbs: auth.Read})
 				g.More(4)

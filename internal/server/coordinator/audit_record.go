@@ -38,7 +38,7 @@ var verbOperations = map[auth.Verb]dsv.AuditOp{
 
 // auditAccess writes an audit record for a denial. For an allowed access it only annotates the request, since the
 // outcome is still open.
-func (s *Session) recordAccess(a Access, denial error) {
+func (s *Session) auditAccess(a Access, denial error) {
 	e := audit.Entry{Operation: verbOperations[a.Verbs], Path: a.place()}
 	if a.isSearch() && s.Trail != nil {
 		e.Path = knownPart(s.db, s.parts, e.Path)
@@ -56,7 +56,7 @@ func (s *Session) recordAccess(a Access, denial error) {
 }
 
 // auditFetch writes an audit record with the outcome of the last request for shards, if there was one.
-func (r *quorumRead) recordFetch(err error) {
+func (r *quorumRead) auditFetch(err error) {
 	if r.asked.Set.IsZero() {
 		return
 	}
@@ -90,7 +90,7 @@ var kindOperations = map[metapb.OpKind]dsv.AuditOp{
 }
 
 // auditWrites writes an audit record for each operation of a transaction.
-func (s *Session) recordWrites(req *txn.Request, written []dsv.Written, err error) {
+func (s *Session) auditWrites(req *txn.Request, written []dsv.Written, err error) {
 	for i, op := range req.Ops {
 		e := audit.Entry{
 			Operation: cmp.Or(kindOperations[op.Kind], dsv.AuditConfigure),
@@ -127,7 +127,7 @@ func (s *Session) recordWrites(req *txn.Request, written []dsv.Written, err erro
 
 // auditSetting annotates the request's audit record with a signed setting. Anybody can send a setting, so its author
 // and contents are included only once this node has verified them and sent it to the log.
-func (a *AccessAdmin) describeSetting(ctx context.Context, set *metapb.Setting, err error) {
+func (a *AccessAdmin) auditSetting(ctx context.Context, set *metapb.Setting, err error) {
 	e := audit.Entry{Operation: dsv.AuditAdmin, Detail: "setting"}
 	if err == nil || dsv.KindOf(err) == dsv.KindUnknownOutcome {
 		e.Caller = authorOf(a.db, set.Author)
@@ -185,7 +185,7 @@ func (au *Authenticator) refusedSigner(signer *auth.Signer) audit.Caller {
 
 // auditLogin annotates the request's audit record with a login. For a refusal it includes only the reason's code and
 // the name of the claim, since the error's text may quote the JWT.
-func describeLogin(ctx context.Context, method string, l dsv.Login, err error) {
+func auditLogin(ctx context.Context, method string, l dsv.Login, err error) {
 	e := audit.Entry{
 		Operation: dsv.AuditLogin,
 		Caller:    audit.Caller{ID: l.Caller, Name: l.Name},
@@ -206,6 +206,6 @@ func describeLogin(ctx context.Context, method string, l dsv.Login, err error) {
 	audit.TrailOf(ctx).Describe(e)
 }
 
-func (s *Session) describeRevocation(chain *auth.Chain) {
+func (s *Session) auditRevocation(chain *auth.Chain) {
 	s.Trail.Describe(audit.Entry{Operation: dsv.AuditRequest, Detail: "revoke " + chain.Accessor().String() + " of " + chain.CallerID()})
 }

@@ -131,7 +131,7 @@ func (lg *Logins) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef)
 	}
 	// If this node already has the revocation note, it sends it again, since an earlier try may have reached too few
 	// members.
-	s.describeRevocation(chain)
+	s.auditRevocation(chain)
 	return lg.loginService.Revoke(ctx, signer, chain)
 }
 

@@ -41,7 +41,7 @@ func (l DirectLogin) Endorse(ctx context.Context, q direct.Login) ([]byte, error
 	if err != nil {
 		return nil, l.failure(ctx, described, err)
 	}
-	describeLogin(ctx, "jwt", described, nil)
+	auditLogin(ctx, "jwt", described, nil)
 	return signature, nil
 }
 
@@ -51,6 +51,6 @@ func (l DirectLogin) failure(ctx context.Context, known dsv.Login, err error) er
 	if err == nil {
 		return nil
 	}
-	describeLogin(ctx, "jwt", known, err)
+	auditLogin(ctx, "jwt", known, err)
 	return cmp.Or(l.server.health.Refusal(health.TokensUnread), err)
 }

@@ -42,7 +42,7 @@ func (h Holder) Revoke(ctx context.Context, q direct.Token) (ended bool, _ error
 	case chain == nil:
 		return false, errStaticToken
 	}
-	h.s.describeRevocation(chain)
+	h.s.auditRevocation(chain)
 	err = h.server.loginService.TakeRevocation(ctx, chain, q.Revocation)
 	switch {
 	case dsv.KindOf(err) != dsv.KindUnauthenticated:

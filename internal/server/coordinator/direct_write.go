@@ -207,7 +207,7 @@ func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (di
 		return direct.Verdict{}, replica.LogError(err)
 	}
 	v, err := h.awaitVerdict(context.WithoutCancel(ctx), p.Tx, p.Msg.GetEpoch()) // The write is audited even if the client disconnects.
-	h.recordCommit(p, v)
+	h.auditCommit(p, v)
 	return v, err
 }
 
@@ -235,7 +235,7 @@ func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, 
 	return nil, dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, "too few acknowledgements are signed by the nodes' stores")
 }
 
-func (h Holder) recordCommit(p *meta.Prepare, v direct.Verdict) {
+func (h Holder) auditCommit(p *meta.Prepare, v direct.Verdict) {
 	req := &txn.Request{Write: request.WriteOf(p)}
 	var err error
 	switch v.Status.State {
@@ -246,5 +246,5 @@ func (h Holder) recordCommit(p *meta.Prepare, v direct.Verdict) {
 	case meta.TxExpired:
 		err = request.ErrLate
 	}
-	h.s.recordWrites(req, request.Results(p.NS, v.Status, p.Tx, v.Position()), err)
+	h.s.auditWrites(req, request.Results(p.NS, v.Status, p.Tx, v.Position()), err)
 }

@@ -102,7 +102,7 @@ func (sec *Secrets) WriteEntry(
 			req.Ops[0].Options = cmp.Or(req.Ops[0].Options, new(metapb.OpOptions))
 			req.Ops[0].Options.IfPlain = new(wasPlain)
 		}
-		written, _, refusal := sec.run(ctx, s, req, request.CompareNothing)
+		written, _, refusal := sec.runAudited(ctx, s, req, request.CompareNothing)
 		if refusal == nil {
 			return written[0], wasPlain, nil
 		}

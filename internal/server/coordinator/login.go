@@ -52,7 +52,7 @@ func newLogins(cfg Config, authn *Authenticator) *Logins {
 // Login exchanges a JWT for a pass, which the caller wipes. A refusal is a [dsv.LoginRefused]. With an error, the
 // result still names issuer, binding and caller, as far as they are known.
 func (lg *Logins) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Login, err error) {
-	defer func() { describeLogin(ctx, "jwt", l, err) }()
+	defer func() { auditLogin(ctx, "jwt", l, err) }()
 	if err := cmp.Or(lg.health.CanAuthenticate(), lg.checkLoginLevel()); err != nil {
 		return dsv.Login{}, err
 	}
@@ -67,7 +67,7 @@ func (lg *Logins) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Login, e
 
 // LoginAppRole returns a child of the static token dsv.ROLE_ID.SECRET_ID. Wrong guesses lock nobody out.
 func (lg *Logins) LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret, life auth.Lifetime) (l dsv.Login, err error) {
-	defer func() { describeLogin(ctx, "approle", l, err) }()
+	defer func() { auditLogin(ctx, "approle", l, err) }()
 	token, err := auth.JoinAppRole(strings.TrimSpace(roleID), secretID)
 	if err != nil {
 		return dsv.Login{}, errAppRole

@@ -202,7 +202,7 @@ func (sec *Secrets) SetLimits(
 	}
 	req := sec.request(s, ns, nil, m)
 	req.Ops = []request.Op{s.author().SetLimits(ns, change)}
-	_, pos, err := sec.run(ctx, s, req, request.CompareNothing)
+	_, pos, err := sec.runAudited(ctx, s, req, request.CompareNothing)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}

@@ -107,7 +107,7 @@ func (t *MountTable) checkPurges(ctx context.Context, s *Session, path dsv.Names
 				return err
 			}
 			err := t.eachPurge(ctx, s, ns, func(purges []dsv.Op) error {
-				_, err := t.secrets.recordsToPurge(s, ns, purges)
+				_, err := t.secrets.rotationRecordsToPurge(s, ns, purges)
 				return err
 			})
 			if err != nil {

@@ -40,7 +40,7 @@ type mountRows interface {
 	waitEnd(context.Context, dsv.Partition, map[dsv.Partition]int64) error
 	waitApplied(context.Context, dsv.Position) error
 	request(*Session, dsv.Namespace, []dsv.Op, Meta) *txn.Request
-	run(context.Context, *Session, *txn.Request, request.Comparison) ([]dsv.Written, dsv.Position, error)
+	runAudited(context.Context, *Session, *txn.Request, request.Comparison) ([]dsv.Written, dsv.Position, error)
 }
 
 // mountContents is the part of Secrets that finds and removes what lies in a mount, with the caller's rights.
@@ -48,7 +48,7 @@ type mountContents interface {
 	Namespaces(context.Context, *Session, dsv.ListOptions) (dsv.Namespaces, error)
 	List(context.Context, *Session, dsv.Namespace, dsv.ListOptions, ...parse.Selector) (dsv.Names, error)
 	Batch(context.Context, *Session, dsv.Namespace, []dsv.Op, Meta) (dsv.BatchResult, error)
-	recordsToPurge(*Session, dsv.Namespace, []dsv.Op) ([]rotatedSecret, error)
+	rotationRecordsToPurge(*Session, dsv.Namespace, []dsv.Op) ([]rotatedSecret, error)
 	Limits(context.Context, *Session, dsv.Namespace, dsv.ReadOptions) (dsv.NamespaceLimits, error)
 	SetLimits(context.Context, *Session, dsv.Namespace, dsv.LimitsChange, Meta) (dsv.NamespaceLimits, error)
 }

@@ -20,15 +20,15 @@ type rotatedSecret struct{ secret, record dsv.Path }
 
 // runWithRotationRecords runs the transaction for ops and audits it, like runAudited. If it purges secrets, it then
 // purges their rotation records too.
-func (sec *Secrets) runWithRecords(
+func (sec *Secrets) runWithRotationRecords(
 	ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op, compare request.Comparison,
 ) ([]dsv.Written, dsv.Position, error) {
-	rotated, err := sec.recordsToPurge(s, req.NS, ops)
+	rotated, err := sec.rotationRecordsToPurge(s, req.NS, ops)
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
 	written, position, err := sec.transact(ctx, s, req, compare)
-	if err != nil && dsv.KindOf(err) == dsv.KindNotFound && sec.purgesRecordsAgain(s, req.NS, ops) {
+	if err != nil && dsv.KindOf(err) == dsv.KindNotFound && sec.repeatsRotationRecordPurge(s, req.NS, ops) {
 		p := sec.parts.PartitionOf(req.NS)
 		position = dsv.Position{Partition: p, Offset: sec.parts.Applied(p)}
 		written = lists.Map(ops, func(op dsv.Op) dsv.Written {
@@ -36,19 +36,19 @@ func (sec *Secrets) runWithRecords(
 		})
 		err = nil
 	}
-	s.recordWrites(req, written, err)
+	s.auditWrites(req, written, err)
 	if err == nil {
-		err = sec.purgeRecords(ctx, s, rotated, Meta{RequestID: req.RequestID})
+		err = sec.purgeRotationRecords(ctx, s, rotated, Meta{RequestID: req.RequestID})
 	}
 	return written, position, err
 }
 
 // rotationRecordOf returns the rotation record that a secret's labels name. found is false unless that record is
 // attached to the secret.
-func (sec *Secrets) recordOf(secret dsv.Path) (record dsv.Path, found bool, err error) {
+func (sec *Secrets) rotationRecordOf(secret dsv.Path) (record dsv.Path, found bool, err error) {
 	err = sec.db.View(func(tx store.Txn) error {
 		labels, err := meta.LookupLabels(tx, sec.parts.PartitionOf(secret.NS), secret)
-		if record, found = attachment.RecordOf(secret, labels); !found {
+		if record, found = attachment.RotationRecordOf(secret, labels); !found {
 			return err
 		}
 		owner, isAttached, err := sec.shards.AttachedTo(tx, record)
@@ -66,13 +66,13 @@ func isPlainPurge(op dsv.Op) bool {
 
 // rotationRecordsToPurge returns the secrets that ops purge and that have a rotation record. It fails if such a record
 // could not be purged too.
-func (sec *Secrets) recordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (rotated []rotatedSecret, _ error) {
+func (sec *Secrets) rotationRecordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (rotated []rotatedSecret, _ error) {
 	for _, op := range ops {
 		if !isPlainPurge(op) {
 			continue
 		}
 		secret := dsv.Path{NS: ns, Key: op.Key}
-		record, found, err := sec.recordOf(secret)
+		record, found, err := sec.rotationRecordOf(secret)
 		if err != nil {
 			return nil, err
 		}
@@ -95,11 +95,11 @@ func (sec *Secrets) recordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (
 // purgeRotationRecords purges the rotation records of secrets that have just been purged, even if the caller has
 // disconnected. The records come second, because a condition may keep the secret from being purged. Clients do not
 // retry the error that it returns, since a retry would find no secret.
-func (sec *Secrets) purgeRecords(ctx context.Context, s *Session, rotated []rotatedSecret, m Meta) error {
+func (sec *Secrets) purgeRotationRecords(ctx context.Context, s *Session, rotated []rotatedSecret, m Meta) error {
 	var left []dsv.Path
 	var cause error
 	for _, r := range rotated {
-		_, isBack, err := sec.recordOf(r.secret) // An idempotency key also answers for an earlier secret of that name.
+		_, isBack, err := sec.rotationRecordOf(r.secret) // An idempotency key also answers for an earlier secret of that name.
 		if err == nil && !isBack {
 			purge := dsv.Op{Kind: dsv.OpPurge, Key: r.record.Key}
 			_, err = sec.Write(context.WithoutCancel(ctx), s, r.record.NS, purge, m)
@@ -119,7 +119,7 @@ func (sec *Secrets) purgeRecords(ctx context.Context, s *Session, rotated []rota
 // repeatsRotationRecordPurge reports whether every operation purges a rotation record at its default path, where both
 // the record and its secret are already purged. Such a request succeeds, because scripts written for release 0.4 purge
 // rotation records in a separate step after their secrets.
-func (sec *Secrets) purgesRecordsAgain(s *Session, ns dsv.Namespace, ops []dsv.Op) bool {
+func (sec *Secrets) repeatsRotationRecordPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) bool {
 	var paths []dsv.Path
 	for _, op := range ops {
 		record := dsv.Path{NS: ns, Key: op.Key}

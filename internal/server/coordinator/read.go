@@ -157,7 +157,7 @@ func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
 		defer release()
 	}
 	res, err := r.run(ctx)
-	r.recordFetch(err)
+	r.auditFetch(err)
 	return res, err
 }
 

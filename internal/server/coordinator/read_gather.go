@@ -14,7 +14,7 @@ import (
 // sendRequests starts a round of requests to the holders. It requests shards only if the matched version has a value.
 func (r *quorumRead) ask(ctx context.Context) {
 	r.close() // the round before, if there was one
-	r.recordFetch(nil)
+	r.auditFetch(nil)
 	clear(r.shards.states)
 	r.holdersChangedAt = r.secrets.parts.Head(r.partition).HoldersChangedAt
 	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed, Next: max(r.applied+1, 0), Mounts: r.q.mounts}

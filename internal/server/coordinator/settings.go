@@ -34,7 +34,7 @@ func (a *AccessAdmin) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 		Signature: q.Signature,
 	}
 	revision, stray, err := a.settings.PutSetting(ctx, set)
-	a.describeSetting(ctx, set, err)
+	a.auditSetting(ctx, set, err)
 	if err != nil {
 		return dsv.SettingApplied{}, request.WithOp(err, q.Type, "")
 	}

@@ -33,7 +33,7 @@ func (sec *Secrets) Write(ctx context.Context, s *Session, ns dsv.Namespace, op 
 		}
 		options.MovedTo = to
 	}
-	out, _, err := sec.runWithRecords(ctx, s, req, []dsv.Op{op}, request.ComparisonOf(op, m))
+	out, _, err := sec.runWithRotationRecords(ctx, s, req, []dsv.Op{op}, request.ComparisonOf(op, m))
 	if err != nil || len(out) == 0 {
 		return dsv.Written{}, request.WithOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
 	}
@@ -54,7 +54,7 @@ func (sec *Secrets) Batch(
 	if ops[0].Kind == dsv.OpGet {
 		out, err = sec.batchGet(ctx, s, ns, ops)
 	} else {
-		out.Written, out.Position, err = sec.runWithRecords(ctx, s, sec.request(s, ns, ops, m), ops, request.CompareNothing)
+		out.Written, out.Position, err = sec.runWithRotationRecords(ctx, s, sec.request(s, ns, ops, m), ops, request.CompareNothing)
 	}
 	return out, request.WithOp(err, "batch", ns.String())
 }
@@ -67,11 +67,11 @@ func (sec *Secrets) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) 
 }
 
 // runAudited calls transact, and writes an audit record for each operation.
-func (sec *Secrets) run(
+func (sec *Secrets) runAudited(
 	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
 ) ([]dsv.Written, dsv.Position, error) {
 	written, position, err := sec.transact(ctx, s, req, compare)
-	s.recordWrites(req, written, err)
+	s.auditWrites(req, written, err)
 	return written, position, err
 }
 

@@ -69,7 +69,7 @@ func (d *dataDir) hasRoomForAudit() bool {
 	return free < 0 || free >= floor+floor/2
 }
 
-func (n *Node) recordUnseal(custodian string) {
+func (n *Node) auditUnseal(custodian string) {
 	n.audit.RecordSealed(audit.Entry{Operation: dsv.AuditUnseal, Caller: audit.Named("custodian", custodian)})
 }
 

@@ -34,7 +34,7 @@ var errNewKey = errors.New("an administrator has asked for a new root key: this 
 //
 // mustRun returns why the cluster cannot do without the node's store now. checkRestart returns why the node could
 // not start again.
-func (k *rootKey) beginRotation(mustRun func() []string, checkRestart func() error, records *audit.Log) error {
+func (k *rootKey) beginRotation(mustRun func() []string, checkRestart func() error, auditLog *audit.Log) error {
 	// From here on the node reports to its peers that it is not in sync. If two nodes are asked to rotate at once, at
 	// least one therefore sees the other in mustRun.
 	if exists(k.dir.retiredDir()) || k.rotating.Swap(true) {
@@ -44,7 +44,7 @@ func (k *rootKey) beginRotation(mustRun func() []string, checkRestart func() err
 	defer func() { // This also runs after a panic, which ends only the request.
 		if !begun {
 			_ = os.Remove(k.dir.movingDir())
-			_ = records.CancelHandover()
+			_ = auditLog.CancelHandover()
 			k.rotating.Store(false)
 		}
 	}()
@@ -58,7 +58,7 @@ func (k *rootKey) beginRotation(mustRun func() []string, checkRestart func() err
 		return k.refuseRotation(obstacles...)
 	}
 
-	if err := records.Handover(); err != nil {
+	if err := auditLog.Handover(); err != nil {
 		return k.refuseRotation("its audit log would be lost: " + err.Error())
 	}
 

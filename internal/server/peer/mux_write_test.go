@@ -51,5 +51,5 @@ func TestTheOutboxIsBounded(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("it holds %d bytes", len(box.records))
+	t.Errorf("it holds %d bytes", len(box.tlsRecords))
 }

@@ -16,9 +16,9 @@ type outbox struct {
 	net.Conn
 	socket dial.TryWriter
 
-	mu      sync.Mutex
-	holding bool
-	records []byte
+	mu         sync.Mutex
+	holding    bool
+	tlsRecords []byte
 }
 
 // maxOutbox is reached only by a peer that makes TLS answer again and again, and reads nothing.
@@ -37,10 +37,10 @@ func (o *outbox) Write(b []byte) (int, error) {
 	if !o.holding {
 		return o.Conn.Write(b)
 	}
-	if len(o.records) > maxOutbox {
+	if len(o.tlsRecords) > maxOutbox {
 		return 0, errFlooded
 	}
-	o.records = append(o.records, b...)
+	o.tlsRecords = append(o.tlsRecords, b...)
 	return len(b), nil
 }
 
@@ -61,11 +61,11 @@ func (o *outbox) tryFlush() bool {
 
 func (o *outbox) send(write func([]byte) (int, error)) (left int, err error) {
 	o.mu.Lock()
-	records := o.records
+	records := o.tlsRecords
 	o.mu.Unlock()
 	n, err := write(records)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.records = append(o.records[:0], o.records[n:]...)
-	return len(o.records), err
+	o.tlsRecords = append(o.tlsRecords[:0], o.tlsRecords[n:]...)
+	return len(o.tlsRecords), err
 }

@@ -83,7 +83,7 @@ func NewPool(cfg PoolConfig) *Pool {
 	cfg.MaxInFlight = cmp.Or(cfg.MaxInFlight, DefaultMaxInFlight)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.ServerTLS != nil {
-		cfg.ServerTLS = wholeRecords(cfg.ServerTLS)
+		cfg.ServerTLS = withFullTLSRecords(cfg.ServerTLS)
 	}
 	p := &Pool{
 		cfg: cfg, log: cfg.Logger, tooMany: encodeError(errTooMany), maxQueued: 2 * cfg.MaxFrame,
@@ -131,7 +131,7 @@ func (p *Pool) remote(id dsv.NodeID) *remote { return (*p.remotes.Load())[id] }
 
 // withFullTLSRecords turns off the small TLS records that crypto/tls begins with, which would cut every batch into many
 // writes.
-func wholeRecords(c *tls.Config) *tls.Config {
+func withFullTLSRecords(c *tls.Config) *tls.Config {
 	c = c.Clone()
 	c.DynamicRecordSizingDisabled = true
 	return c

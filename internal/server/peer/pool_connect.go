@@ -140,7 +140,7 @@ func establish(ctx context.Context, raw net.Conn, hellos func(context.Context, n
 func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores, n uint64) (*mux, error) {
 	var config *tls.Config
 	if p.cfg.ClientTLS != nil {
-		config = wholeRecords(p.cfg.ClientTLS(r.id))
+		config = withFullTLSRecords(p.cfg.ClientTLS(r.id))
 	}
 	l, err := p.handshake(ctx, raw, tls.Client, config)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // AttachedTo returns the secret to which the rotation record at path is attached, as tx sees it. It returns false if
 // path is not an attached rotation record.
 func (s *Shards) AttachedTo(tx store.Txn, path dsv.Path) (dsv.Path, bool, error) {
-	if _, may := s.db.attached.namespaces.Load(path.NS); !may {
+	if _, may := s.db.rotationRecords.namespaces.Load(path.NS); !may {
 		return dsv.Path{}, false, nil
 	}
 	labels, err := meta.LookupLabels(tx, s.parts.PartitionOf(path.NS), path)
@@ -25,7 +25,7 @@ func (s *Shards) AttachedTo(tx store.Txn, path dsv.Path) (dsv.Path, bool, error)
 
 // checkRotationRecords refuses the shards of an attached rotation record, unless the caller may read the secret that it
 // is attached to through a gateway.
-func (s *Shards) checkAttached(tx store.Txn, q FetchRequest) error {
+func (s *Shards) checkRotationRecords(tx store.Txn, q FetchRequest) error {
 	if q.Caller == nil || q.Probe {
 		return nil
 	}
@@ -50,15 +50,15 @@ func (s *Shards) checkAttached(tx store.Txn, q FetchRequest) error {
 // rotationRecordIndex lists the namespaces that may have an attached rotation record, so that reads in other namespaces
 // need not look up labels. A namespace is added before its row is committed, and stays until the node restarts. So the
 // index covers whatever a store transaction can see.
-type attachedIndex struct{ namespaces sync.Map }
+type rotationRecordIndex struct{ namespaces sync.Map }
 
-func (x *attachedIndex) note(row store.Row) {
+func (x *rotationRecordIndex) note(row store.Row) {
 	if path, may := meta.MayAttach(row); may {
 		x.namespaces.Store(path.NS, true)
 	}
 }
 
-func (x *attachedIndex) load(tx store.Txn, p dsv.Partition) error {
+func (x *rotationRecordIndex) load(tx store.Txn, p dsv.Partition) error {
 	return store.Scan(tx, meta.LabelsPrefix(p), func(row store.Row) error {
 		x.note(row)
 		return nil
@@ -69,7 +69,7 @@ func (x *attachedIndex) load(tx store.Txn, p dsv.Partition) error {
 // checkpoint.
 type indexingStore struct {
 	store.Store
-	index *attachedIndex
+	index *rotationRecordIndex
 }
 
 func (s indexingStore) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
@@ -82,7 +82,7 @@ func (s indexingStore) Begin(ctx context.Context, mode store.Mode) (store.Txn, e
 
 type indexingTxn struct {
 	store.Txn
-	index *attachedIndex
+	index *rotationRecordIndex
 }
 
 func (t indexingTxn) Put(key, value []byte) error {

@@ -10,14 +10,14 @@ import (
 
 // Database runs store transactions, and turns the errors of the store into those for clients.
 type Database struct {
-	store     store.Store
-	onFailure func(error) // is called when the disk has failed
-	attached  attachedIndex
+	store           store.Store
+	onFailure       func(error) // is called when the disk has failed
+	rotationRecords rotationRecordIndex
 }
 
 func newDatabase(st store.Store, onFailure func(error)) *Database {
 	db := &Database{onFailure: onFailure}
-	db.store = indexingStore{st, &db.attached}
+	db.store = indexingStore{st, &db.rotationRecords}
 	return db
 }
 

@@ -97,7 +97,7 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	a.Decided = -1
 	mayHaveDestroyed := s.mayHaveDestroyed()
 	err = s.db.View(func(tx store.Txn) (err error) {
-		if err := s.checkAttached(tx, q); err != nil {
+		if err := s.checkRotationRecords(tx, q); err != nil {
 			return err
 		}
 		if len(q.Batch) > 0 {

@@ -275,7 +275,7 @@ func (r *Replica) load(tx store.Txn) error {
 		p.conf.Store(&conf)
 	}
 	for _, p := range r.Partitions.data {
-		if err := r.Database.attached.load(tx, p.id); err != nil {
+		if err := r.Database.rotationRecords.load(tx, p.id); err != nil {
 			return err
 		}
 		if err := r.loadPart(tx, p); err != nil {

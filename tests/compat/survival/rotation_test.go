@@ -57,7 +57,7 @@ var rotationLines = []line{{
 }}
 
 func (c *cell) recordOf(key string) dsv.Path {
-	record, err := attachment.RecordUnder(c.name+"/records", c.path(key))
+	record, err := attachment.RotationRecordUnder(c.name+"/records", c.path(key))
 	c.must(err)
 	return record
 }

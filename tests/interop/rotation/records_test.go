@@ -71,7 +71,7 @@ func TestAFailingPassAttachesAnUnfinishedRecord(t *testing.T) {
 	wantOfVault(http.StatusOK)
 	w.pass(scheduled, rotate.Failed, "read only")
 	wantOfVault(http.StatusForbidden)
-	if secret, err := w.owner.Metadata(w.ctx, w.secret, nil); secret.Labels.Get(attachment.RecordLabel) != "rotation" {
+	if secret, err := w.owner.Metadata(w.ctx, w.secret, nil); secret.Labels.Get(attachment.RotationRecordLabel) != "rotation" {
 		t.Errorf("the secret has the labels %v: %v", secret.Labels, err)
 	}
 	plan, err := w.owner.PlanRollback(w.ctx, w.record.NS, dsv.RollbackOptions{At: time.Unix(1, 0)})

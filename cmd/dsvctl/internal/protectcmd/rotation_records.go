@@ -54,7 +54,7 @@ func (o *protectOptions) unprotectedRotationRecords(
 		return nil, nil, err
 	}
 	for _, prefix := range added {
-		found, prefixes, err := transfer.Records{Client: c, Note: o.app.Note}.Unprotected(ctx, prefix, me.Protected.With(added...))
+		found, prefixes, err := transfer.RotationRecords{Client: c, Note: o.app.Note}.Unprotected(ctx, prefix, me.Protected.With(added...))
 		if err != nil {
 			failed = err
 		}

@@ -73,7 +73,7 @@ func secretDestroy(a *cmdutil.App) *cobra.Command {
 		if all == (len(versions) > 0) {
 			return dsv.Written{}, cmdutil.Usage("name the versions with --versions, or give --all")
 		}
-		rotationRecords := transfer.Records{Client: c, Note: a.Note}
+		rotationRecords := transfer.RotationRecords{Client: c, Note: a.Note}
 		if err := rotationRecords.Tell(cmd.Context(), p); err != nil {
 			return dsv.Written{}, err
 		}
@@ -100,7 +100,7 @@ func secretPurge(a *cmdutil.App) *cobra.Command {
 		Use: "purge ([NS:]KEY | -r NS:)", Short: "Destroy all versions, and remove the history, labels and limits", Args: cmdutil.Args(1, 1),
 		Example: "  dsvctl secret purge shop/dev:OLD_KEY\n  dsvctl secret purge -r shop/dev: --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		rotationRecord, err := transfer.Records{Client: c, Note: a.Note}.ToPurge(cmd.Context(), p)
+		rotationRecord, err := transfer.RotationRecords{Client: c, Note: a.Note}.ToPurge(cmd.Context(), p)
 		if err != nil {
 			return err
 		}

@@ -85,7 +85,7 @@ func (o *ReadOptions) ReadNames(
 	attrs = map[string]transfer.Attributes{}
 	all, err := transfer.Gather(ctx, a.Note, names, func(ctx context.Context, name string) (dsv.Secret, error) {
 		p, found, err := o.getFrom(ctx, a, c, layers, name)
-		withheld := dsv.KindOf(err) == dsv.KindDenied && transfer.Records{Client: c}.IsWithheld(ctx, p)
+		withheld := dsv.KindOf(err) == dsv.KindDenied && transfer.RotationRecords{Client: c}.IsWithheld(ctx, p)
 		mu.Lock()
 		defer mu.Unlock()
 		if withheld {

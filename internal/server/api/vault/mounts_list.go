@@ -41,10 +41,10 @@ func (c *call) mounts() (object, error) {
 		return nil, err
 	}
 	mounts := object{}
-	hasRecords := map[string]bool{} // by first segment
+	hasRecordedMounts := map[string]bool{} // by first segment
 	for _, mount := range recorded {
 		name := c.nameOf(mount.Path)
-		hasRecords[firstSegment(name)] = true
+		hasRecordedMounts[firstSegment(name)] = true
 		if name != "" && !mount.Disabled && !isBuiltIn(name) {
 			mounts[name+"/"] = describeMount(mount)
 		}
@@ -59,7 +59,7 @@ func (c *call) mounts() (object, error) {
 		if name == "" || err != nil || mounts[name+"/"] != nil || !c.Session.Can(coordinator.InMount(path)) {
 			continue
 		}
-		if hasRecords[name] { // Beside kv/prod/, kv/ is a mount only while it has secrets of its own.
+		if hasRecordedMounts[name] { // Beside kv/prod/, kv/ is a mount only while it has secrets of its own.
 			outside, err := c.Gateway.Mounts.Unmounted(c.Context(), c.Session, path)
 			if err != nil {
 				return nil, err

@@ -12,7 +12,7 @@ import (
 // rotated writes the secret NS:db and its record under kept, with the labels that a worker gives them.
 func (u user) rotated(t *testing.T, ns string) (secret dsv.Path) {
 	t.Helper()
-	for name, label := range map[string]string{ns: attachment.RecordLabel, "kept/" + ns: attachment.Label} {
+	for name, label := range map[string]string{ns: attachment.RotationRecordLabel, "kept/" + ns: attachment.Label} {
 		u.want(t, "PUT "+name+"/data/db"+anyData, 200, "")
 		u.want(t, "PUT "+name+`/metadata/db {"custom_metadata":{"`+label+`":"kept"}}`, 204, "")
 	}
@@ -39,7 +39,7 @@ func testPurgesTakeRecordsAlong(t *testing.T, u user) {
 	}
 
 	// A script for release 0.4 purges the record in a step of its own.
-	for name, label := range map[string]string{"rot/old": attachment.RecordLabel, "rotation/rot/old": attachment.Label} {
+	for name, label := range map[string]string{"rot/old": attachment.RotationRecordLabel, "rotation/rot/old": attachment.Label} {
 		u.want(t, "PUT "+name+"/data/db"+anyData, 200, "")
 		u.want(t, "PUT "+name+`/metadata/db {"custom_metadata":{"`+label+`":"rotation"}}`, 204, "")
 	}
@@ -61,7 +61,7 @@ func testPurgesTakeRecordsAlong(t *testing.T, u user) {
 	}
 
 	// A label alone must not make a purge take another secret along.
-	u.want(t, `PUT rot/other/metadata/db {"custom_metadata":{"`+attachment.RecordLabel+`":"kept"}}`, 204, "")
+	u.want(t, `PUT rot/other/metadata/db {"custom_metadata":{"`+attachment.RotationRecordLabel+`":"kept"}}`, 204, "")
 	u.want(t, "PUT kept/rot/other/data/db"+anyData, 200, "")
 	u.want(t, "DELETE rot/other/metadata/db", 204, "")
 	u.want(t, "GET kept/rot/other/data/db", 200, "")

@@ -57,9 +57,9 @@ func (c *call) ensure(op dsv.Op) error {
 	if err != nil && !isAbsent(err) {
 		return err
 	}
-	record, isRotated := attachment.RecordOf(c.Path, written.Labels)
-	if op.Kind == dsv.OpDestroy && isRotated && written.Labels.Get(attachment.RecordLabel) != "" {
-		c.warn("The rotation record " + record.String() + " has these passwords too, and keeps them.")
+	rotationRecord, isRotated := attachment.RotationRecordOf(c.Path, written.Labels)
+	if op.Kind == dsv.OpDestroy && isRotated && written.Labels.Get(attachment.RotationRecordLabel) != "" {
+		c.warn("The rotation record " + rotationRecord.String() + " has these passwords too, and keeps them.")
 	}
 	return c.done()
 }
