@@ -65,7 +65,7 @@ func (s *Source) sendBackup(w io.Writer) (Header, error) {
 			if err != nil {
 				return err
 			}
-			h.Unsure = s.Replica != nil && !s.Replica.Whole()
+			h.Unsure = s.Replica != nil && !s.Replica.InSync()
 			current := s.Replica == nil || s.Replica.Current()
 			complete := h.Missing == 0 && current && !h.Unsure
 			retry = !complete && patience.Err() == nil

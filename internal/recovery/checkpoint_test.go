@@ -246,7 +246,7 @@ func TestALearnerBeginsWithACheckpoint(t *testing.T) {
 		}
 		learner.Start()
 		c.Eventually(time.Minute, func() error {
-			if !learner.Rep.Freshness.Whole() {
+			if !learner.Rep.Freshness.InSync() {
 				return errors.New("the heir is not whole")
 			}
 			return nil

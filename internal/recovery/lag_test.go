@@ -66,7 +66,7 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 		c.Must(s.SendBackup(&b))
 		if r, err := recovery.NewReader(&b); err == nil {
 			_, has := c.Newest(0, core.Path("app", "K"))
-			t.Errorf("backup given: lacks %d, has K %v, whole %v, at %d, others at %d", r.Missing, has, n.Rep.Freshness.Whole(), n.Rep.Partitions.Applied(0), c.Nodes[1].Rep.Partitions.Applied(0))
+			t.Errorf("backup given: lacks %d, has K %v, whole %v, at %d, others at %d", r.Missing, has, n.Rep.Freshness.InSync(), n.Rep.Partitions.Applied(0), c.Nodes[1].Rep.Partitions.Applied(0))
 		}
 	})
 }

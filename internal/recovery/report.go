@@ -23,7 +23,7 @@ type Report struct {
 	Generation int    `json:"generation"` // of the log that it follows
 	Epoch      uint64 `json:"epoch"`      // of the CONFIG that it has read in the control topic
 	Follows    bool   `json:"follows"`    // it reads that log, or may do so again
-	Whole      bool   `json:"whole"`      // it has all its shards, as far as it has read: see Client.FreshReport
+	InSync     bool   `json:"whole"`      // it has all its shards, as far as it has read: see Client.FreshReport
 	Missing    int    `json:"lacks"`      // shards that it knows to be missing
 	Restored   bool   `json:"restored"`   // it was restored from a backup, and waits for a rebuilt log
 
@@ -93,7 +93,7 @@ func printableLine(s string) string {
 func (s *Source) Report() (Report, error) {
 	r := Report{Level: meta.Level, Follows: s.Host.Follows()}
 	if s.Replica != nil {
-		r.Whole = s.Replica.Whole()
+		r.InSync = s.Replica.InSync()
 		r.MissingKeepers = s.Replica.MissingKeepers()
 	}
 	err := store.View(context.Background(), s.Store, func(tx store.Txn) error {
@@ -126,8 +126,8 @@ func (s *Source) reportSummary(tx store.Txn, r *Report) error {
 		return err
 	}
 	r.Configs = meta.WriteChain(configs)
-	if r.Whole { // tx may show a newer CONFIG, which has made the node a holder of more shards.
-		r.Whole = s.Replica.Config().Epoch >= uint64(len(configs)) && s.Replica.Whole()
+	if r.InSync { // tx may show a newer CONFIG, which has made the node a holder of more shards.
+		r.InSync = s.Replica.Config().Epoch >= uint64(len(configs)) && s.Replica.InSync()
 	}
 	r.Missing, err = state.CountMissing(tx)
 	if err != nil {

@@ -149,10 +149,10 @@ func (s *Source) reportFor(q *request) (Report, error) {
 	}
 	fresh := true
 	if q.Fresh {
-		fresh = s.Replica != nil && s.Replica.Whole() && s.Replica.Fresh(false)
+		fresh = s.Replica != nil && s.Replica.InSync() && s.Replica.Fresh(false)
 	}
 	r, err := s.Report()
-	r.Whole = r.Whole && fresh
+	r.InSync = r.InSync && fresh
 	return r, err
 }
 

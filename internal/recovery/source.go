@@ -49,7 +49,7 @@ type Replica interface {
 	Leave(generation int)
 
 	// InSync reports whether the node has all its shards.
-	Whole() bool
+	InSync() bool
 	// CanApply returns why the node would not read the log to its end now, or nil.
 	CanApply() error
 	// MissingKeepers returns the value of Report.MissingKeepers. A node without a replica need not restart.

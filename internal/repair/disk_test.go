@@ -39,8 +39,8 @@ func TestNewDisk(t *testing.T) {
 		all(t, c, 12)
 		c.Eventually(time.Minute, func() error {
 			for _, n := range c.Nodes {
-				if !n.Rep.Freshness.Whole() || n.Rep.Shards.Filling() {
-					return fmt.Errorf("%s: whole %v, filling %v", n.ID, n.Rep.Freshness.Whole(), n.Rep.Shards.Filling())
+				if !n.Rep.Freshness.InSync() || n.Rep.Shards.Filling() {
+					return fmt.Errorf("%s: whole %v, filling %v", n.ID, n.Rep.Freshness.InSync(), n.Rep.Shards.Filling())
 				}
 			}
 			return nil
@@ -107,8 +107,8 @@ func TestNewDiskWhileOthersAreAway(t *testing.T) {
 			}
 			return nil
 		})
-		if holes := fresh.Rep.Inspector.Stats().Missing; holes != 1 || fresh.Rep.Freshness.Whole() {
-			t.Errorf("%d holes, whole: %v", holes, fresh.Rep.Freshness.Whole())
+		if holes := fresh.Rep.Inspector.Stats().Missing; holes != 1 || fresh.Rep.Freshness.InSync() {
+			t.Errorf("%d holes, whole: %v", holes, fresh.Rep.Freshness.InSync())
 		}
 		c.Nodes[3].Start()
 		all(t, c, 2)

@@ -97,7 +97,7 @@ func TestHolesThatStay(t *testing.T) {
 		}
 		settle(c)
 		time.Sleep(time.Minute)
-		if victim.Rep.Freshness.Whole() {
+		if victim.Rep.Freshness.InSync() {
 			t.Error("the node has all its shards")
 		}
 		victim.Stop()
@@ -113,7 +113,7 @@ func TestHolesThatStay(t *testing.T) {
 			c.Must(err)
 		}
 		time.Sleep(time.Second)
-		if !victim.Rep.Freshness.Whole() {
+		if !victim.Rep.Freshness.InSync() {
 			t.Error("it still lacks some")
 		}
 	})

@@ -53,7 +53,7 @@ func replaced(t *testing.T, late bool) {
 			fresh.Start()
 		}
 		c.Eventually(time.Minute, func() error {
-			if !fresh.Rep.Freshness.Whole() {
+			if !fresh.Rep.Freshness.InSync() {
 				return fmt.Errorf("n6 lacks %d shards: %v", fresh.Rep.Inspector.Stats().Missing, fresh.Rep.Health.Check(health.DelaysStart))
 			}
 			return nil
@@ -81,7 +81,7 @@ func replaced(t *testing.T, late bool) {
 		old.Stop()
 		c.Eventually(time.Minute, func() error {
 			for _, n := range c.Nodes {
-				if n.Rep != nil && !n.Rep.Freshness.Whole() {
+				if n.Rep != nil && !n.Rep.Freshness.InSync() {
 					return errors.New("not all have the CONFIG yet")
 				}
 			}

@@ -51,7 +51,7 @@ func TestAHolderIsRepairingWhileAShardIsDue(t *testing.T) {
 func claimRepairing(c *core.Cluster) {
 	c.Nodes[asked(c, 5)[4]].Describe.Set(func(info *wire.Info) {
 		info.Repairing = true
-		info.Whole = false
+		info.InSync = false
 	})
 	c.Hear(1)
 }

@@ -38,7 +38,7 @@ func TestAnHeirCopiesASpoiledShard(t *testing.T) {
 		spoiled(c, old).Stage(0, 1, 2, 3, 4).Commit()
 		appoint(c, old, heir)
 		heir.Start()
-		if time.Sleep(time.Minute); !heir.Rep.Freshness.Whole() || heir.Rep.Inspector.Stats().Shards != 1 {
+		if time.Sleep(time.Minute); !heir.Rep.Freshness.InSync() || heir.Rep.Inspector.Stats().Shards != 1 {
 			t.Errorf("%+v", heir.Rep.Inspector.Stats())
 		}
 	})

@@ -1147,7 +1147,7 @@ type Info struct {
 	DiskFree         int64                  `protobuf:"varint,7,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`                           // bytes
 	DiskFloor        int64                  `protobuf:"varint,8,opt,name=disk_floor,json=diskFloor,proto3" json:"disk_floor,omitempty"`                        // with less free the node takes no new shards
 	StaleKeepers     bool                   `protobuf:"varint,9,opt,name=stale_keepers,json=staleKeepers,proto3" json:"stale_keepers,omitempty"`               // see dsv.MemberStatus
-	Whole            bool                   `protobuf:"varint,10,opt,name=whole,proto3" json:"whole,omitempty"`                                                // see dsv.MemberStatus
+	InSync           bool                   `protobuf:"varint,10,opt,name=whole,proto3" json:"whole,omitempty"`                                                // see dsv.MemberStatus
 	HolderChanges    []*HolderChanges       `protobuf:"bytes,11,rep,name=owners,proto3" json:"owners,omitempty"`                                               // of each partition
 	Partitions       []*PartitionStatus     `protobuf:"bytes,12,rep,name=positions,proto3" json:"positions,omitempty"`                                         // of each partition, then of the control topic
 	Changes          [][]byte               `protobuf:"bytes,13,rep,name=changes,proto3" json:"changes,omitempty"`                                             // ignored; it stays, since 0.4 sends more of them than Unmarshal allows of unknown fields
@@ -1277,9 +1277,9 @@ func (x *Info) GetStaleKeepers() bool {
 	return false
 }
 
-func (x *Info) GetWhole() bool {
+func (x *Info) GetInSync() bool {
 	if x != nil {
-		return x.Whole
+		return x.InSync
 	}
 	return false
 }

@@ -84,7 +84,7 @@ func membersChange(t *testing.T, q dsv.Quorum) {
 		c.Must(err)
 		c.Enforce(next, commitlog.Control)
 		c.Eventually(5*time.Minute, func() error {
-			if !fresh.Rep.Freshness.Whole() {
+			if !fresh.Rep.Freshness.InSync() {
 				return fmt.Errorf("%s lacks %d shards: %v", fresh.ID, fresh.Rep.Inspector.Stats().Missing, fresh.Rep.Health.Check(health.DelaysStart))
 			}
 			return nil

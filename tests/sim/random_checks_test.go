@@ -122,7 +122,7 @@ func (r *run) checkEnd() {
 			if rep == nil {
 				return fmt.Errorf("%s has no open store", s.id)
 			}
-			if st := rep.Inspector.Stats(); !rep.Freshness.Whole() || st.Staged != 0 || st.StagedBytes != 0 {
+			if st := rep.Inspector.Stats(); !rep.Freshness.InSync() || st.Staged != 0 || st.StagedBytes != 0 {
 				return fmt.Errorf("%s has %d staged rows (%d bytes) and %d holes; ready: %v, sound: %v, current: %v; the nodes are at%s",
 					s.id, st.Staged, st.StagedBytes, st.Missing, rep.Health.Check(health.DelaysStart), rep.Health.Check(health.LogDamaged), rep.Freshness.Current(), r.places())
 			}

@@ -76,7 +76,7 @@ func (s *slot) replica() *replica.Replica {
 
 func (s *slot) whole() bool {
 	r := s.replica()
-	return r != nil && r.Freshness.Whole()
+	return r != nil && r.Freshness.InSync()
 }
 
 func (w *world) start(i int) { w.boot(w.nodes[i], false) }

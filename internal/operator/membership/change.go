@@ -110,7 +110,7 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 		return err
 	}
 	inSync := inSyncOf(reports.Ask(ctx, nodes, l.Found.Config.Epoch, (*recovery.Node).FreshReport))
-	for _, n := range reports.Filter(nodes, func(n *reports.Node) bool { return n.Err != nil || !n.Whole }) {
+	for _, n := range reports.Filter(nodes, func(n *reports.Node) bool { return n.Err != nil || !n.InSync }) {
 		d.Printf("%s  %v", n.ID, cmp.Or(n.Err, errors.New("does not count: it lacks shards, cannot read and write the log, or hears too few others")))
 	}
 	marginNow, marginMeanwhile := l.Found.Config.MinHolders(inSync)-next.Q.K, next.MinHolders(inSync)-next.Q.K
@@ -353,7 +353,7 @@ func awaitLearners(ctx context.Context, d *setup.Directory, nodes []*reports.Nod
 		lacking := 0
 		for _, n := range nodes {
 			switch {
-			case n.ID == old, n.Err == nil && n.Whole:
+			case n.ID == old, n.Err == nil && n.InSync:
 			case n.Err != nil:
 				wait = append(wait, fmt.Sprintf("%s: %v", n.ID, n.Err))
 			case n.Missing == 0:
@@ -389,7 +389,7 @@ func writesGoOn(c meta.Config, old dsv.NodeID, inSync []dsv.NodeID) bool {
 
 // inSyncOf returns the nodes that have reported that they have all their shards.
 func inSyncOf(nodes []*reports.Node) []dsv.NodeID {
-	return lists.Pick(nodes, func(n *reports.Node) (dsv.NodeID, bool) { return n.ID, n.Err == nil && n.Whole })
+	return lists.Pick(nodes, func(n *reports.Node) (dsv.NodeID, bool) { return n.ID, n.Err == nil && n.InSync })
 }
 
 // markCompromised remembers the host of a compromised node, unless its successor takes that address. The topology may

@@ -34,7 +34,7 @@ func TestSpoiledRevocation(t *testing.T) {
 			t.Fatal("the revocation was not spoiled")
 		}
 		c.Hear(3)
-		if _, err := n.Gateway.Auth.Authenticate(ctx, text); dsv.CodeOf(err) != dsv.CodeLogDiverged || n.Rep.Freshness.Whole() {
+		if _, err := n.Gateway.Auth.Authenticate(ctx, text); dsv.CodeOf(err) != dsv.CodeLogDiverged || n.Rep.Freshness.InSync() {
 			t.Errorf("the revoked token gets %v, or the node counts as whole", err)
 		}
 		c.Must(c.Nodes[1].Rep.Health.Check(health.LogDamaged)) // one node contradicts nobody
@@ -96,8 +96,8 @@ func TestSpoiledAndPadded(t *testing.T) {
 			for range pad {
 				c.Tick(0)
 			}
-			if c.Hear(1); n.Rep.Freshness.Whole() || pad == 1 && n.Rep.Partitions.StopOf(0).Reason != state.Outvoted || !c.Nodes[1].Rep.Freshness.Whole() {
-				t.Errorf("%d more records: whole %v, outvoted %v; another node is whole: %v", pad, n.Rep.Freshness.Whole(), n.Rep.Partitions.StopOf(0).Reason == state.Outvoted, c.Nodes[1].Rep.Freshness.Whole())
+			if c.Hear(1); n.Rep.Freshness.InSync() || pad == 1 && n.Rep.Partitions.StopOf(0).Reason != state.Outvoted || !c.Nodes[1].Rep.Freshness.InSync() {
+				t.Errorf("%d more records: whole %v, outvoted %v; another node is whole: %v", pad, n.Rep.Freshness.InSync(), n.Rep.Partitions.StopOf(0).Reason == state.Outvoted, c.Nodes[1].Rep.Freshness.InSync())
 			}
 		})
 	}
@@ -124,7 +124,7 @@ func TestNotCurrentRightAfterHeal(t *testing.T) {
 		}
 		for s := range 15 {
 			c.Hear(1)
-			if _, has := c.Newest(0, core.Path("app", "K")); !has && n.Rep.Freshness.Current() && n.Rep.Freshness.Whole() {
+			if _, has := c.Newest(0, core.Path("app", "K")); !has && n.Rep.Freshness.Current() && n.Rep.Freshness.InSync() {
 				t.Errorf("second %d: current and whole without K", s)
 			}
 		}
@@ -157,7 +157,7 @@ func TestASpoiledLogWithoutTheOldJoins(t *testing.T) {
 		}
 		for range 2 {
 			for range 12 {
-				if c.Hear(1); n.Rep.Freshness.Whole() {
+				if c.Hear(1); n.Rep.Freshness.InSync() {
 					t.Fatal("it counts as whole, and has no shard")
 				}
 			}
@@ -196,15 +196,15 @@ func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
 			for range 300 { // so that the heads never meet
 				c.Tick(0)
 			}
-			if c.Hear(3); !apart && n.Rep.Freshness.Whole() || n.Rep.Sync.Confirmed() {
-				t.Errorf("apart %v: it has no shard, and is whole %v, confirmed %v", apart, n.Rep.Freshness.Whole(), n.Rep.Sync.Confirmed())
+			if c.Hear(3); !apart && n.Rep.Freshness.InSync() || n.Rep.Sync.Confirmed() {
+				t.Errorf("apart %v: it has no shard, and is whole %v, confirmed %v", apart, n.Rep.Freshness.InSync(), n.Rep.Sync.Confirmed())
 			}
 		})
 	}
 }
 
 // Two of four nodes are cut from Kafka, and still answer. The other two were confirmed before, and stay in sync.
-func TestNodesThatLagLeaveTheOthersWhole(t *testing.T) {
+func TestNodesThatLagLeaveTheOthersInSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Repair: true, Nodes: 4, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}})
 		c.Hear(3)
@@ -215,8 +215,8 @@ func TestNodesThatLagLeaveTheOthersWhole(t *testing.T) {
 			c.Tick(0)
 			c.Hear(1)
 		}
-		if !c.Nodes[0].Rep.Freshness.Whole() || c.Nodes[3].Rep.Freshness.Whole() {
-			t.Errorf("whole: the first node %v, one that lags %v", c.Nodes[0].Rep.Freshness.Whole(), c.Nodes[3].Rep.Freshness.Whole())
+		if !c.Nodes[0].Rep.Freshness.InSync() || c.Nodes[3].Rep.Freshness.InSync() {
+			t.Errorf("whole: the first node %v, one that lags %v", c.Nodes[0].Rep.Freshness.InSync(), c.Nodes[3].Rep.Freshness.InSync())
 		}
 	})
 }

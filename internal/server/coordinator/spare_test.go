@@ -26,8 +26,8 @@ func TestASpareMemberConfirmsNobody(t *testing.T) {
 				same := &wire.Info{Partitions: rep.Sync.PartitionStatuses()}
 				rep.Sync.Observe(map[dsv.NodeID]*wire.Info{holders[1]: same, other: same})
 			}
-			if rep.Freshness.Whole() == (other == spare) {
-				t.Errorf("step %d: whole %v", i, rep.Freshness.Whole())
+			if rep.Freshness.InSync() == (other == spare) {
+				t.Errorf("step %d: whole %v", i, rep.Freshness.InSync())
 			}
 		}
 		rep = c.Nodes[slices.Index(c.Members(), spare)].Rep // nor does it count itself
@@ -35,8 +35,8 @@ func TestASpareMemberConfirmsNobody(t *testing.T) {
 		for _, m := range holders[:3] {
 			said[m] = &wire.Info{Partitions: rep.Sync.PartitionStatuses()}
 			rep.Sync.Observe(said)
-			if rep.Sync.Observe(said); rep.Freshness.Whole() != (len(said) == 3) {
-				t.Errorf("the spare member hears %d owners: whole %v", len(said), rep.Freshness.Whole())
+			if rep.Sync.Observe(said); rep.Freshness.InSync() != (len(said) == 3) {
+				t.Errorf("the spare member hears %d owners: whole %v", len(said), rep.Freshness.InSync())
 			}
 		}
 	})
@@ -60,8 +60,8 @@ func TestAMemberWithAnotherStateSavesNothing(t *testing.T) {
 			others = append(others, dsv.MemberStatus{Node: m.ID})
 		}
 		s, err := coordinator.New(n.GatewayConfig(others)).Cluster.Status(ctx, n.Session())
-		if c.Must(err); !odd.Rep.Freshness.Whole() || s.Margin != 1 || len(s.Members[1].MustRun) == 0 {
-			t.Errorf("it says whole: %v; margin %d; n2 must run: %q", odd.Rep.Freshness.Whole(), s.Margin, s.Members[1].MustRun)
+		if c.Must(err); !odd.Rep.Freshness.InSync() || s.Margin != 1 || len(s.Members[1].MustRun) == 0 {
+			t.Errorf("it says whole: %v; margin %d; n2 must run: %q", odd.Rep.Freshness.InSync(), s.Margin, s.Members[1].MustRun)
 		}
 	})
 }

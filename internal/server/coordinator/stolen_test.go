@@ -54,7 +54,7 @@ func TestStolenMachines(t *testing.T) {
 			c.Enforce(next, commitlog.Control, 0)
 			c.Eventually(time.Minute, func() error {
 				for _, n := range c.Nodes {
-					if n.Rep != nil && slices.Contains(next.Members, n.ID) && (n.Rep.Partitions.Config().Epoch < c.Config().Epoch || !n.Rep.Freshness.Whole()) {
+					if n.Rep != nil && slices.Contains(next.Members, n.ID) && (n.Rep.Partitions.Config().Epoch < c.Config().Epoch || !n.Rep.Freshness.InSync()) {
 						return errors.New(string(n.ID) + " lacks shards")
 					}
 				}

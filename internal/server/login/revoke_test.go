@@ -132,12 +132,12 @@ func TestANodeIsNotWholeWithoutTheNotes(t *testing.T) {
 		whole := func() bool {
 			info, err := w.Nodes[0].Peers.Info(t.Context(), fresh.ID)
 			w.Must(err)
-			return info.GetWhole()
+			return info.GetInSync()
 		}
 		w.Cut(4, 1)
 		fresh.Logins.HeardOfNotes(w.Nodes[1].ID, w.Nodes[1].Logins.NewestNote())
-		if !fresh.Rep.Freshness.Whole() || whole() {
-			t.Errorf("it has all shards: %v; and counts as whole, though it could not fetch notes: %v", fresh.Rep.Freshness.Whole(), whole())
+		if !fresh.Rep.Freshness.InSync() || whole() {
+			t.Errorf("it has all shards: %v; and counts as whole, though it could not fetch notes: %v", fresh.Rep.Freshness.InSync(), whole())
 		}
 		w.Heal(4, 1)
 		w.Hear(12)

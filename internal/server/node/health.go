@@ -204,7 +204,7 @@ func (n *Node) exposedCredentials() []*health.Finding {
 
 // mayReportInSync reports whether this node may report itself as in sync: it has compared its state with the other
 // members, reaches its database, and is not about to stop or to give up its store.
-func (n *Node) settled() bool {
+func (n *Node) mayReportInSync() bool {
 	leaving := n.key.rotating.Load() || n.stopping.Load() || n.diskless()
 	return !n.seal.isSet() && !leaving && !n.parts().databaseAway()
 }

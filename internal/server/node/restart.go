@@ -17,7 +17,7 @@ func (n *Node) rotate(mustRun func() []string) error {
 	}
 	needsStore := func() []string {
 		why := mustRun()
-		if !n.Replica().Freshness.Whole() {
+		if !n.Replica().Freshness.InSync() {
 			why = append(why, "it does not have all its shards yet")
 		}
 		return why

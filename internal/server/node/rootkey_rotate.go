@@ -139,5 +139,5 @@ func isRepaired(rep *replica.Replica) bool {
 	if rep.Shards.Filling() {
 		return false
 	}
-	return rep.Freshness.Whole() && rep.Freshness.Current() && rep.Sync.Confirmed()
+	return rep.Freshness.InSync() && rep.Freshness.Current() && rep.Sync.Confirmed()
 }

@@ -78,7 +78,9 @@ func (r sourceReplica) Append(p dsv.Partition, rec *metapb.Record, done func(int
 }
 
 // InSync also requires the replica to be current, because a node that is isolated does not know what it lacks.
-func (r sourceReplica) Whole() bool { return r.n.settled() && r.rep.Freshness.Whole() && r.Current() }
+func (r sourceReplica) InSync() bool {
+	return r.n.mayReportInSync() && r.rep.Freshness.InSync() && r.Current()
+}
 
 func (r sourceReplica) CanApply() error {
 	if r.n.dir.isFull() {

@@ -51,12 +51,12 @@ func (n *Node) describe(info *wire.Info) {
 
 	o := n.opened.Load()
 	if o == nil {
-		info.Whole = false
+		info.InSync = false
 		return
 	}
 	info.Unreadable = o.repair.Unreadable()
 	// A node that is in contact with too few others does not know what it lacks, so it must also be current.
-	info.Whole = info.Whole && o.rep.Freshness.Current() && n.settled()
+	info.InSync = info.InSync && o.rep.Freshness.Current() && n.mayReportInSync()
 }
 
 // addWarning makes the status of other nodes, of any version, show a finding for the sender of info. The cause must be

@@ -157,7 +157,7 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	if len(resp) > maxSmallAnswer+elements<<10 || wire.Unmarshal(resp, info, elements) != nil {
 		return nil, errMessage
 	}
-	p.missingShards.Store(to, !info.Whole)
+	p.missingShards.Store(to, !info.InSync)
 	if p.serving.Load() != nil && p.Logins != nil {
 		p.Logins.HeardOfNotes(to, info.GetNotes())
 	}

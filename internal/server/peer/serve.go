@@ -237,7 +237,7 @@ func namesItsCaller(m *metapb.Prepare, proof *wire.Proof) bool {
 // info returns what this node reports about itself.
 func (p *Peers) info(local *Local) *wire.Info {
 	info := local.Inspector.Info()
-	info.Whole = info.Whole && !p.LacksNotes()
+	info.InSync = info.InSync && !p.LacksNotes()
 	if p.Logins != nil {
 		info.Notes = p.Logins.NewestNote()
 	}

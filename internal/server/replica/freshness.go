@@ -34,7 +34,7 @@ type Freshness struct {
 // InSync reports whether this node has all its shards, as far as it knows: it keeps up with the log, has scrubbed its
 // shards after an unclean close, and misses none. While a partition is damaged no node is in sync, because a
 // replacement could not read that partition.
-func (f *Freshness) Whole() bool {
+func (f *Freshness) InSync() bool {
 	if !f.shards.knowsMissing() || f.shards.counts.missing.Load() != 0 {
 		return false
 	}
@@ -50,7 +50,7 @@ func (f *Freshness) Current() bool {
 	if f.shards.Filling() && !f.shards.knowsMissing() {
 		return false
 	}
-	return f.sync.inSync()
+	return f.sync.peersShowCurrent()
 }
 
 // ProbeFresh reports whether this node applies, within ten seconds, everything that is in the log now.

@@ -54,7 +54,7 @@ func symptoms(n *core.Node) string {
 	flag("log-closed", r.Health.Has(health.LogClosed))
 	flag("log-truncated", r.Health.Has(health.LogTruncated))
 	flag("filling", r.Shards.Filling())
-	flag("not-whole", !r.Freshness.Whole())
+	flag("not-whole", !r.Freshness.InSync())
 	flag("stopped0", r.Partitions.StopOf(0).Stopped())
 	flag("records-lost0", r.Partitions.StopOf(0).Reason == state.RecordsLost)
 	flag("outvoted0", r.Partitions.StopOf(0).Reason == state.Outvoted)

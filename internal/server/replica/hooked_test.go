@@ -209,7 +209,7 @@ func TestFailedAuditIsMadeAgain(t *testing.T) {
 		n.Start()
 		n.Ready()
 		c.Eventually(time.Minute, func() error {
-			if n.Rep.Freshness.Whole() {
+			if n.Rep.Freshness.InSync() {
 				t.Fatal("it says that it has all its shards")
 			}
 			if n.Rep.Inspector.Stats().Missing != 1 {

@@ -79,7 +79,7 @@ func (in *Inspector) Info() *wire.Info {
 		Staged:          stats.Staged,
 		Settings:        in.parts.Tokens().Revision(),
 		Epoch:           in.parts.Config().Epoch,
-		Whole:           in.freshness.Whole(),
+		InSync:          in.freshness.InSync(),
 		HolderChanges:   in.holders.report(),
 		Partitions:      in.sync.PartitionStatuses(),
 		Stalled:         in.health.Has(health.StallsWrites),

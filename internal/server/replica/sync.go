@@ -110,7 +110,7 @@ func statusesOf(members []dsv.NodeID, reports map[dsv.NodeID]*wire.Info, i int) 
 // that only for all partitions together.
 func reportsKafka(report *wire.Info, i int) bool {
 	statuses := report.GetPartitions()
-	readsAll := report.GetWhole() && !report.GetStalled()
+	readsAll := report.GetInSync() && !report.GetStalled()
 	return i < len(statuses) && (readsAll || statuses[i].GetReadsKafka())
 }
 
@@ -242,7 +242,7 @@ func (s *SyncMonitor) Confirmed() bool {
 
 // peersShowCurrent reports whether, in every partition, k-1 others have answered and show this node to be up to date. A
 // partition that has stopped passes only if the log has lost records that this node has.
-func (s *SyncMonitor) inSync() bool {
+func (s *SyncMonitor) peersShowCurrent() bool {
 	for _, p := range s.parts.all {
 		p.mu.Lock()
 		heard := len(p.others.last)

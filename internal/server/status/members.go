@@ -70,8 +70,8 @@ func (r *report) margin() int {
 		hasShards := !mostlyEmpty(m) && m.Unreadable <= 0 && (repairable || m.Holes <= 0)
 		return r.servesReaders(m) && hasShards
 	})
-	whole := r.fewest(func(m dsv.MemberStatus) bool { return r.servesReaders(m) && m.Whole })
-	return max(whole-k, min(0, usable-k))
+	inSync := r.fewest(func(m dsv.MemberStatus) bool { return r.servesReaders(m) && m.Whole })
+	return max(inSync-k, min(0, usable-k))
 }
 
 // writeMargin returns how many more holders of some secret may fail before it cannot be written. A member that pulls
@@ -135,7 +135,7 @@ func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, applied int64) {
 
 	// With an older CONFIG, the member may not know that it is a holder.
 	hasConfig := info.Epoch == 0 || info.Epoch >= r.Partitions.Config().Epoch
-	m.Whole = info.Whole && hasConfig && !slices.ContainsFunc(info.Partitions, r.Sync.Differs)
+	m.Whole = info.InSync && hasConfig && !slices.ContainsFunc(info.Partitions, r.Sync.Differs)
 
 	// A stalled member with older settings than this node would make each request wait for them, so it counts as
 	// refusing.

@@ -126,7 +126,7 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 	r.addLog(ctx, stats.Partitions, &self)
 	r.addReplicaFindings(stats)
 	r.own = rp.cfg.Inspector.Info()
-	self.Whole = r.own.Whole && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
+	self.Whole = r.own.InSync && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
 	self.Stalled = replica.Stalled(r.own)
 	r.cutAlone = rp.cfg.Health.Has(health.LogThroughPeers, health.LogCutOff)
 	r.addMembers(ctx, self)

@@ -87,8 +87,8 @@ func (f FakeReplica) StopOf(p dsv.Partition) state.Stop {
 	return f.Stops(p)
 }
 
-// Whole implements recovery.Replica.
-func (f FakeReplica) Whole() bool { return !f.NotWhole }
+// InSync implements recovery.Replica.
+func (f FakeReplica) InSync() bool { return !f.NotWhole }
 
 // Current implements recovery.Replica.
 func (f FakeReplica) Current() bool { return f.IsCurrent == nil || f.IsCurrent() }
