@@ -205,7 +205,7 @@ func (m *machine) applyBody() error {
 		return m.group(c)
 	case *metapb.Record_Join:
 		return m.join(c, b.Join)
-	case *metapb.Record_Tick:
+	case *metapb.Record_Barrier:
 		return nil
 	case *metapb.Record_Mark:
 		return m.mark(c, b.Mark)

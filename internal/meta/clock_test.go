@@ -24,7 +24,7 @@ func TestEveryRecordMovesTheClocksVoidOnesToo(t *testing.T) {
 		}
 	}
 	step(1000, 1000, 0, nil)                          // the first record starts E
-	step(1700, 1700, 700, &metapb.Tick{})             // void: not configured
+	step(1700, 1700, 700, &metapb.Barrier{})          // void: not configured
 	step(1500, 1700, 700, &metapb.Config{})           // void: malformed; a step back moves neither
 	step(1600, 1700, 800, &metapb.Setting{})          // from the previous append, not from T
 	step(1600, 1700, 800, nil)                        // no time passed
@@ -41,7 +41,7 @@ func TestClocksSurviveAbsurdAppendTimes(t *testing.T) {
 	w := newWorld(t)
 	for _, at := range []int64{math.MaxInt64, math.MinInt64, math.MaxInt64, 0, math.MaxInt64 - 1} {
 		w.now = at
-		w.do(&metapb.Tick{})
+		w.do(&metapb.Barrier{})
 		w.now = at // run would move it on
 		for _, kind := range []metapb.OpKind{put, del} {
 			id := w.txid()
@@ -64,7 +64,7 @@ func TestOffsetsHaveNoGap(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Apply(tx, Input{Offset: off, Record: record(&metapb.Tick{})}); !errors.Is(err, ErrGap) {
+		if _, err := Apply(tx, Input{Offset: off, Record: record(&metapb.Barrier{})}); !errors.Is(err, ErrGap) {
 			t.Fatalf("offset %d after %d: %v", off, before.Offset, err)
 		}
 		if h := must(ReadHead(tx, 0))(t); h != before {
@@ -83,10 +83,10 @@ func TestOffsetsHaveNoGap(t *testing.T) {
 	})
 }
 
-func TestTicksAndForeignBodiesDoNothingElse(t *testing.T) {
+func TestBarriersAndForeignBodiesDoNothingElse(t *testing.T) {
 	w := newWorld(t)
 	before := w.dump()
-	if eff := w.do(&metapb.Tick{}); eff.Void != "" || len(w.dump()) != len(before) {
+	if eff := w.do(&metapb.Barrier{}); eff.Void != "" || len(w.dump()) != len(before) {
 		t.Fatalf("void %q, or it wrote a row", eff.Void)
 	}
 	w.voided(VoidUnreadable, nil)
@@ -102,7 +102,7 @@ func TestOneRecordEndsNothingYoung(t *testing.T) {
 		w := newWorld(t)
 		id := w.begin([]*metapb.Op{w.op(create, "A")})
 		w.pass(jump)
-		w.do(&metapb.Tick{})
+		w.do(&metapb.Barrier{})
 		w.pass(jump)
 		if d := w.only(w.do(w.commitOf(id)), id); d.Status.State != TxCommitted {
 			t.Fatalf("COMMIT after %d s: %v", jump/second, d.Status.State)

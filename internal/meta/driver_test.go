@@ -58,7 +58,7 @@ func generate(seed uint64) []Input {
 		if d.w.cfg != nil && d.odds(2500) {
 			for range 24*3600/5 + 5 { // a day passes
 				d.now += 5 * second
-				d.add(Input{Partition: d.w.p, Offset: int64(len(d.log)), AppendTime: d.now, Record: record(&metapb.Tick{})})
+				d.add(Input{Partition: d.w.p, Offset: int64(len(d.log)), AppendTime: d.now, Record: record(&metapb.Barrier{})})
 			}
 		}
 	}
@@ -92,7 +92,7 @@ func (d *driver) next(off int64) Input {
 			in.Record = record(d.join())
 		}
 	default:
-		in.Record = record(pick[any](d, nil, &metapb.Tick{}, &metapb.Setting{Type: "x"},
+		in.Record = record(pick[any](d, nil, &metapb.Barrier{}, &metapb.Setting{Type: "x"},
 			first(&d.cfg), &metapb.Config{Document: []byte("x")}))
 	}
 	return in

@@ -130,11 +130,11 @@ func TestDecodeRefuses(t *testing.T) {
 		r.GetCommit().GetAcks()[0].ProtoReflect().SetUnknown([]byte{0xa2, 0x06, 0x01, 'x'})
 		inAck = marshal(r)
 	}
-	inTick := record(&metapb.Tick{})
-	inTick.GetTick().ProtoReflect().SetUnknown([]byte{0xa2, 0x06, 0x01, 'x'})
+	inBarrier := record(&metapb.Barrier{})
+	inBarrier.GetBarrier().ProtoReflect().SetUnknown([]byte{0xa2, 0x06, 0x01, 'x'})
 	for name, b := range map[string][]byte{
 		"nothing": nil, "cut": b[:len(b)-1], "text": []byte("hello"), "unknown field": unknown, "in an ack": inAck,
-		"in a tick": marshal(inTick), "another body": {0x08, 1, 0xa2, 0x06, 0},
+		"in a tick": marshal(inBarrier), "another body": {0x08, 1, 0xa2, 0x06, 0},
 		"no body": marshal(&metapb.Record{Version: 1}), "version 0": marshal(&metapb.Record{Body: good.Body}),
 		"a CONFIG that older versions cannot read": marshal(&metapb.Record{Version: 2, Body: &metapb.Record_Config{Config: &metapb.Config{}}}),
 		"a later version":                          marshal(&metapb.Record{Version: Level + 1, Body: good.Body}),

@@ -116,7 +116,7 @@ func (s *script) body(verb string, args []string) any {
 		s.cfg.Level = 1 // what these records did then, they do for ever
 		return first(&s.cfg)
 	case "tick":
-		return &metapb.Tick{}
+		return &metapb.Barrier{}
 	case "setting":
 		return &metapb.Setting{Type: "token", Id: "x"}
 	case "garbage":

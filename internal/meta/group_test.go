@@ -134,11 +134,11 @@ func TestGroupBeforeAnotherBodyIsUnreadable(t *testing.T) {
 		return b
 	}
 	group := encode(&metapb.Record{Body: &metapb.Record_Group{Group: &metapb.Group{}}})
-	tick := encode(TickRecord())
-	if rec := Decode(slices.Concat(group, tick)); rec != nil {
+	barrier := encode(BarrierRecord())
+	if rec := Decode(slices.Concat(group, barrier)); rec != nil {
 		t.Errorf("a GROUP and a TICK were read as %v", rec)
 	}
-	if Decode(slices.Concat(tick, tick)) == nil {
+	if Decode(slices.Concat(barrier, barrier)) == nil {
 		t.Error("two TICKs are unreadable, though earlier versions read them")
 	}
 }

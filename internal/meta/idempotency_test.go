@@ -130,7 +130,7 @@ func TestAnswersAreKeptForADayAtLeast(t *testing.T) {
 		first := w.run([]*metapb.Op{w.op(put, "A")}, idem("k"))
 		for left := days*24*hour - minute; left > 0; left -= pace {
 			w.pass(pace)
-			w.do(&metapb.Tick{})
+			w.do(&metapb.Barrier{})
 		}
 		if d := w.run([]*metapb.Op{w.op(put, "A")}, idem("k")); d.Status.DuplicateOf != first.Tx {
 			t.Errorf("a record every %d s, %d days later: %+v", pace/second, days, d.Status)

@@ -124,7 +124,7 @@ func TestFirstJoinReplacesNothing(t *testing.T) {
 
 func TestBeforeConfigEverythingIsVoid(t *testing.T) {
 	w := bareWorld(t)
-	for _, body := range []any{&metapb.Tick{}, w.join("n1", 1, 1), w.commitOf(w.begin([]*metapb.Op{w.op(put, "A")})), &metapb.Setting{}} {
+	for _, body := range []any{&metapb.Barrier{}, w.join("n1", 1, 1), w.commitOf(w.begin([]*metapb.Op{w.op(put, "A")})), &metapb.Setting{}} {
 		w.voided(VoidUnconfigured, body)
 	}
 	w.voided(VoidUnreadable, nil)

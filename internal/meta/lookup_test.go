@@ -103,7 +103,7 @@ func TestPartitionsInOneStoreAreStrangers(t *testing.T) {
 	b.do(config)
 	b.do(b.join("n1", 1, 1))
 	b.pass(3 * hour)
-	b.do(&metapb.Tick{})
+	b.do(&metapb.Barrier{})
 	if a.head() != head {
 		t.Fatal("a record of one partition moved the other's head")
 	}

@@ -124,7 +124,7 @@ func (r *run) step(in Input) {
 			r.fatalf("Apply: %w", err)
 		}
 		r.compare(in, eff, void, decided)
-		if in.Record.GetTick() != nil { // spares a day of them
+		if in.Record.GetBarrier() != nil { // spares a day of them
 			return
 		}
 		if err := AssertInvariants(tx, in.Partition); err != nil {

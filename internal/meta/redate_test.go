@@ -20,7 +20,7 @@ const jump = 200 * 24 * hour
 // jumpOnce has the broker date one record ahead.
 func (w *world) jumpOnce() {
 	w.pass(jump)
-	w.do(&metapb.Tick{})
+	w.do(&metapb.Barrier{})
 	w.pass(-jump)
 }
 

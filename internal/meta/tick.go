@@ -6,6 +6,6 @@ import (
 
 // BarrierRecord returns a new barrier (TICK on the wire): a record that changes nothing but the clocks of its
 // partition.
-func TickRecord() *metapb.Record {
-	return &metapb.Record{Version: FirstLevel, Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
+func BarrierRecord() *metapb.Record {
+	return &metapb.Record{Version: FirstLevel, Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}}
 }

@@ -69,7 +69,7 @@ func (w *twin) judge(in Input) (ok bool, decided *twinTx) {
 		return w.config(rec.GetConfig()), nil
 	case w.cfg == nil:
 		return false, nil
-	case rec.GetTick() != nil:
+	case rec.GetBarrier() != nil:
 		return true, nil
 	case rec.GetJoin() != nil:
 		return w.join(rec.GetJoin()), nil

@@ -123,7 +123,7 @@ func TestIntervals(t *testing.T) {
 	w.ok(undelete, "A")
 	want(3, Interval{From: b + 1, To: b + 2}, Interval{From: b + 3, To: 0})
 	w.now = b + 20*second
-	w.do(&metapb.Tick{})
+	w.do(&metapb.Barrier{})
 	w.ok(del, "A")
 	c := w.now
 	want(3, Interval{From: b + 1, To: b + 2}, Interval{From: b + 3, To: c})

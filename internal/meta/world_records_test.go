@@ -53,8 +53,8 @@ func record(body any) *metapb.Record {
 		r.Body = &metapb.Record_Commit{Commit: b}
 	case *metapb.Join:
 		r.Body = &metapb.Record_Join{Join: b}
-	case *metapb.Tick:
-		r.Body = &metapb.Record_Tick{Tick: b}
+	case *metapb.Barrier:
+		r.Body = &metapb.Record_Barrier{Barrier: b}
 	case *metapb.Config:
 		r.Body = &metapb.Record_Config{Config: b}
 	case *metapb.Setting:

@@ -184,7 +184,7 @@ func (w *world) passE(us int64) {
 		for ; us > 0; us -= MaxStep {
 			w.pass(min(us, MaxStep))
 			w.off++
-			in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Record: record(&metapb.Tick{})}
+			in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Record: record(&metapb.Barrier{})}
 			w.log = append(w.log, in)
 			must(run.Apply(in))(w.t)
 		}

@@ -330,7 +330,7 @@ func TestTrimmedLogMadeAnew(t *testing.T) {
 		}
 		for now := m.FirstOffset(); now <= m.FirstOffset(); time.Sleep(time.Second) {
 			for range 30 {
-				c.AppendAs(m.Log, 0, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}})
+				c.AppendAs(m.Log, 0, &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}})
 			}
 			var err error
 			now, err = faults.Begin(ctx, m.Log, 0)

@@ -19,7 +19,7 @@ import (
 
 // mayClose answers Client.MayClose.
 func (s *Source) mayClose() error {
-	if err := s.appendEverywhere(10*time.Second, meta.TickRecord()); err != nil {
+	if err := s.appendEverywhere(10*time.Second, meta.BarrierRecord()); err != nil {
 		return err
 	}
 	return s.Replica.CanApply()

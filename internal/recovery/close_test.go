@@ -67,7 +67,7 @@ func TestClosedLog(t *testing.T) {
 		c.Must(closeLog(c, a))
 		c.Must(closeLog(c, c.Nodes[1]))
 		c.Tick(0)
-		c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}})
+		c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}})
 		off.Start()
 		lost(c)
 		var first recovery.Report
@@ -218,7 +218,7 @@ func (f atLog) Write(b []byte) (int, error) { f(); return len(b), nil }
 // choose again, although records go on coming.
 func TestFirstStateIsTrimmedMeanwhile(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
-		m, tick := begin(c, 0), &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
+		m, tick := begin(c, 0), &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}}
 		m.fill(c, c.Nodes[0].Store)
 		limited, stop := context.WithTimeout(ctx, 3*time.Minute)
 		var wg sync.WaitGroup

@@ -235,7 +235,7 @@ func TestOffsetsOfTwoLogs(t *testing.T) {
 		}
 		var lost int64
 		for range 100 {
-			lost = c.Append(0, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}})
+			lost = c.Append(0, &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}})
 		}
 		off.Applied(0, lost)
 		off.Stop()

@@ -38,7 +38,7 @@ func TestNewLogLostBeforeItsConfig(t *testing.T) {
 			n.Stop()
 		}
 		m := begin(c, 0)
-		c.AppendAs(m.Log, 0, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}})
+		c.AppendAs(m.Log, 0, &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}})
 		for _, n := range c.Nodes {
 			c.Must(state.SetGeneration(ctx, n.Store, state.Generation{Number: 1, Whole: true}, false))
 			n.Start()

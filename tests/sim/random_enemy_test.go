@@ -171,7 +171,7 @@ func (e *enemy) forge(rnd *rand.Rand, rep *replica.Replica, tx store.Txn, ns dsv
 		rec.Body = &metapb.Record_Setting{Setting: s}
 		return err
 	case kind < 25:
-		rec.Body = &metapb.Record_Tick{Tick: &metapb.Tick{Nonce: rnd.Uint64N(3)}}
+		rec.Body = &metapb.Record_Barrier{Barrier: &metapb.Barrier{Nonce: rnd.Uint64N(3)}}
 	default:
 		return e.destroy(rnd, rep, tx, ns, rec)
 	}

@@ -298,10 +298,10 @@ func (x *Record) GetJoin() *Join {
 	return nil
 }
 
-func (x *Record) GetTick() *Tick {
+func (x *Record) GetBarrier() *Barrier {
 	if x != nil {
-		if x, ok := x.Body.(*Record_Tick); ok {
-			return x.Tick
+		if x, ok := x.Body.(*Record_Barrier); ok {
+			return x.Barrier
 		}
 	}
 	return nil
@@ -373,8 +373,8 @@ type Record_Join struct {
 	Join *Join `protobuf:"bytes,5,opt,name=join,proto3,oneof"`
 }
 
-type Record_Tick struct {
-	Tick *Tick `protobuf:"bytes,6,opt,name=tick,proto3,oneof"`
+type Record_Barrier struct {
+	Barrier *Barrier `protobuf:"bytes,6,opt,name=tick,proto3,oneof"`
 }
 
 type Record_Config struct {
@@ -405,7 +405,7 @@ func (*Record_Commit) isRecord_Body() {}
 
 func (*Record_Join) isRecord_Body() {}
 
-func (*Record_Tick) isRecord_Body() {}
+func (*Record_Barrier) isRecord_Body() {}
 
 func (*Record_Config) isRecord_Body() {}
 
@@ -2192,27 +2192,27 @@ func (x *Join) GetFormerSignature() []byte {
 	return nil
 }
 
-type Tick struct {
+type Barrier struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nonce         uint64                 `protobuf:"varint,1,opt,name=nonce,proto3" json:"nonce,omitempty"` // by which its writer knows it again; the machine ignores it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Tick) Reset() {
-	*x = Tick{}
+func (x *Barrier) Reset() {
+	*x = Barrier{}
 	mi := &file_meta_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Tick) String() string {
+func (x *Barrier) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Tick) ProtoMessage() {}
+func (*Barrier) ProtoMessage() {}
 
-func (x *Tick) ProtoReflect() protoreflect.Message {
+func (x *Barrier) ProtoReflect() protoreflect.Message {
 	mi := &file_meta_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -2225,11 +2225,11 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
-func (*Tick) Descriptor() ([]byte, []int) {
+func (*Barrier) Descriptor() ([]byte, []int) {
 	return file_meta_proto_rawDescGZIP(), []int{23}
 }
 
-func (x *Tick) GetNonce() uint64 {
+func (x *Barrier) GetNonce() uint64 {
 	if x != nil {
 		return x.Nonce
 	}
@@ -4774,7 +4774,7 @@ var file_meta_proto_goTypes = []any{
 	(*GroupCommit)(nil),    // 23: dsv.meta.v1.GroupCommit
 	(*GroupAck)(nil),       // 24: dsv.meta.v1.GroupAck
 	(*Join)(nil),           // 25: dsv.meta.v1.Join
-	(*Tick)(nil),           // 26: dsv.meta.v1.Tick
+	(*Barrier)(nil),        // 26: dsv.meta.v1.Tick
 	(*Config)(nil),         // 27: dsv.meta.v1.Config
 	(*ConfigDocument)(nil), // 28: dsv.meta.v1.ConfigDocument
 	(*Address)(nil),        // 29: dsv.meta.v1.Address
@@ -4863,7 +4863,7 @@ func file_meta_proto_init() {
 	file_meta_proto_msgTypes[0].OneofWrappers = []any{
 		(*Record_Commit)(nil),
 		(*Record_Join)(nil),
-		(*Record_Tick)(nil),
+		(*Record_Barrier)(nil),
 		(*Record_Config)(nil),
 		(*Record_Setting)(nil),
 		(*Record_State)(nil),

@@ -54,7 +54,7 @@ func (l *newLog) readClocks(ctx context.Context, answered []*reported) error {
 	}
 	slices.Sort(leads)
 
-	if err := recovery.Append(ctx, l.Log, meta.TickRecord(), logio.DataPartitions(l.Log)...); err != nil {
+	if err := recovery.Append(ctx, l.Log, meta.BarrierRecord(), logio.DataPartitions(l.Log)...); err != nil {
 		return failure.Log("topics", err)
 	}
 	appended := time.Now()

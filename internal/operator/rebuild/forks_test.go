@@ -259,7 +259,7 @@ func TestALiarWindsNoClock(t *testing.T) {
 			for j := range 36 {
 				a.edit(func(tx store.Txn) error {
 					head, _ := meta.ReadHead(tx, 0)
-					run, barrier := meta.NewRun(tx), &metapb.Record{Version: 1, Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
+					run, barrier := meta.NewRun(tx), &metapb.Record{Version: 1, Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}}
 					body, _ := meta.Encode(barrier)
 					for i := range int64(1000) {
 						at := time.Now().UnixMicro() - (1-i%2)*5e6

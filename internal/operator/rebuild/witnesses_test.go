@@ -119,7 +119,7 @@ func (a *apart) barriers(n int, at time.Time) func(store.Store) {
 	return a.edit(func(tx store.Txn) error {
 		head, err := meta.ReadHead(tx, 0)
 		a.Must(err)
-		run, barrier := meta.NewRun(tx), &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
+		run, barrier := meta.NewRun(tx), &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}}
 		body, _ := meta.Encode(barrier)
 		for i := range int64(n) {
 			_, err := run.Apply(meta.Input{Offset: head.Offset + 1 + i, AppendTime: at.UnixMicro(), Record: barrier})

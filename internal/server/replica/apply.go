@@ -36,10 +36,10 @@ type applier struct {
 	recent   *RecentRecords
 	puller   *puller
 
-	fail     func(error)
-	onTick   func(p dsv.Partition, nonce uint64) // is called inside the transaction
-	onMark   func(context.Context, entry) error  // is called before any later record is applied
-	onConfig func(meta.Config)                   // may be nil
+	fail      func(error)
+	onBarrier func(p dsv.Partition, nonce uint64) // is called inside the transaction
+	onMark    func(context.Context, entry) error  // is called before any later record is applied
+	onConfig  func(meta.Config)                   // may be nil
 
 	announced uint64                // the epoch that onConfig was last called with
 	blocked   atomic.Pointer[error] // why no record is applied for now, or nil
@@ -316,8 +316,8 @@ func (a *applier) applySetting(tx store.Txn, rec entry, out *applied) error {
 	if err != nil {
 		return err
 	}
-	if tick := rec.m.GetTick(); tick != nil {
-		a.onTick(rec.Partition, tick.GetNonce())
+	if barrier := rec.m.GetBarrier(); barrier != nil {
+		a.onBarrier(rec.Partition, barrier.GetNonce())
 	}
 	if setting.Config != nil {
 		out.confs[commitlog.Control] = *setting.Config
@@ -343,8 +343,8 @@ func (a *applier) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 	if err := a.followCommits(tx, rec, &eff, out); err != nil {
 		return err
 	}
-	if tick := rec.m.GetTick(); tick != nil {
-		a.onTick(rec.Partition, tick.GetNonce())
+	if barrier := rec.m.GetBarrier(); barrier != nil {
+		a.onBarrier(rec.Partition, barrier.GetNonce())
 	}
 	if eff.Config != nil {
 		if err := a.followConfig(tx, rec, eff, out); err != nil {

@@ -287,7 +287,7 @@ func TestNoRecordStopsTheReplica(t *testing.T) {
 	for _, base := range []*metapb.Record{
 		{Body: &metapb.Record_Join{Join: meta.NewJoin(r.conf.ClusterID, 0, "n2", 2, storeOf(t, 7), r.key)}},
 		r.first,
-		{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}},
+		{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}},
 	} {
 		for _, m := range mutations(base.ProtoReflect()) {
 			rec := proto.CloneOf(base)

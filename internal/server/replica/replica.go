@@ -189,19 +189,19 @@ func (r *Replica) assemble(cfg Config) {
 		progress:    make([]checkpointProgress, cfg.Partitions),
 	}
 	r.applier = &applier{
-		env:      e,
-		db:       db,
-		parts:    parts,
-		identity: r.Identity,
-		shards:   r.Shards,
-		holders:  r.holders,
-		notifier: r.Notifier,
-		recent:   r.Recent,
-		puller:   r.puller,
-		fail:     life.fail,
-		onTick:   r.Appender.tickApplied,
-		onMark:   r.checkpointer.markApplied,
-		onConfig: cfg.Changed,
+		env:       e,
+		db:        db,
+		parts:     parts,
+		identity:  r.Identity,
+		shards:    r.Shards,
+		holders:   r.holders,
+		notifier:  r.Notifier,
+		recent:    r.Recent,
+		puller:    r.puller,
+		fail:      life.fail,
+		onBarrier: r.Appender.barrierApplied,
+		onMark:    r.checkpointer.markApplied,
+		onConfig:  cfg.Changed,
 	}
 }
 

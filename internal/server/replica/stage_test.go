@@ -358,8 +358,8 @@ func TestSweep(t *testing.T) {
 			t.Errorf("it took %v", d)
 		}
 		quiet(t, c.Nodes[0], 0, 0)
-		if ticks := c.Nodes[0].Rep.Partitions.Applied(0) - before; ticks > 16 {
-			t.Errorf("%d records for it: a TICK per ttl and node is enough", ticks)
+		if barriers := c.Nodes[0].Rep.Partitions.Applied(0) - before; barriers > 16 {
+			t.Errorf("%d records for it: a TICK per ttl and node is enough", barriers)
 		}
 	})
 }

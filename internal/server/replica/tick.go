@@ -99,10 +99,10 @@ func (a *Appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 		return dsv.Position{}, err
 	}
 	before := a.parts.Applied(p)
-	tick := meta.TickRecord()
-	tick.GetTick().Nonce = rand.Uint64() | 1
-	a.barriers[p].nonce.Store(tick.GetTick().Nonce)
-	offset, _, err := a.send(a.life.tasks.Ctx, p, tick)
+	rec := meta.BarrierRecord()
+	rec.GetBarrier().Nonce = rand.Uint64() | 1
+	a.barriers[p].nonce.Store(rec.GetBarrier().Nonce)
+	offset, _, err := a.send(a.life.tasks.Ctx, p, rec)
 	switch {
 	case a.life.tasks.Ctx.Err() != nil:
 		return dsv.Position{}, ErrStopped
@@ -125,8 +125,8 @@ func (a *Appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 	return dsv.Position{}, ErrLogSilent
 }
 
-// tickApplied notes that a BARRIER was read, which may be that of the barrier under way.
-func (a *Appender) tickApplied(p dsv.Partition, nonce uint64) {
+// barrierApplied notes that a BARRIER was read, which may be that of the barrier under way.
+func (a *Appender) barrierApplied(p dsv.Partition, nonce uint64) {
 	a.barriers[p].nonce.CompareAndSwap(nonce, 0)
 }
 

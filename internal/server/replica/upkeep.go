@@ -57,16 +57,16 @@ func (u *upkeep) settleLoop(ctx context.Context) {
 				u.env.logger.Warn("expired staged shards could not be removed; this node tries again",
 					"partition", p.id, "err", err)
 			}
-			if u.needsTick(p) || u.standsBehind(p) {
+			if u.needsBarrier(p) || u.standsBehind(p) {
 				u.appender.nextBarrier(p.id) // Unlike a plain Append, this notices if the record takes the offset of a lost one.
 			}
 		}
 	}
 }
 
-// needsTick reports whether this node should append a BARRIER now. It reports true only one time in three, so that not
+// needsBarrier reports whether this node should append a BARRIER now. It reports true only one time in three, so that not
 // all nodes append one at once.
-func (u *upkeep) needsTick(p *part) bool {
+func (u *upkeep) needsBarrier(p *part) bool {
 	waiting := !u.shards.staged[p.id].empty() && u.parts.Idle(p.id) >= quietFor
 	return waiting && !u.env.log.Blocked(p.id) && rand.IntN(3) == 0
 }

@@ -29,7 +29,7 @@ func (pr *prober) ask(p dsv.Partition, done func(error)) error {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	if len(pr.waiting[p]) == 0 {
-		if err := pr.appender.Append(p, meta.TickRecord(), func(_ int64, err error) { pr.answer(p, err) }); err != nil {
+		if err := pr.appender.Append(p, meta.BarrierRecord(), func(_ int64, err error) { pr.answer(p, err) }); err != nil {
 			return err
 		}
 	}

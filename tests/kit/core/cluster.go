@@ -270,7 +270,7 @@ func (c *Cluster) CutShort(f func()) {
 
 // Tick moves the clocks of a partition.
 func (c *Cluster) Tick(p dsv.Partition) int64 {
-	return c.Append(p, &metapb.Record{Version: 1, Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}})
+	return c.Append(p, &metapb.Record{Version: 1, Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}})
 }
 
 // Must ends the test on an error.

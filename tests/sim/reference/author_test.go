@@ -59,7 +59,7 @@ func newAuthorAt(seed uint64, level uint32) *author {
 	a := &author{Rand: rand.New(rand.NewPCG(seed, 0)), now: 1_700_000_000 * second, keys: map[string]ed25519.PrivateKey{}, stores: map[string][]proof.Store{}}
 	ns, _ := dsv.ParseNamespace(namespaces[0])
 	a.m = New(meta.PartitionOf(ns, 3), "")
-	a.add(&metapb.Record{Body: &metapb.Record_Tick{Tick: new(metapb.Tick)}})
+	a.add(&metapb.Record{Body: &metapb.Record_Barrier{Barrier: new(metapb.Barrier)}})
 	first := meta.Config{Cluster: "test", Partitions: 3, Level: level, Operators: [][]byte{a.newKey(), a.newKey()},
 		Q: pick(a, dsv.Quorum{K: 2, N: 4, W: 3}, dsv.Quorum{K: 2, N: 4, W: 3}, dsv.Quorum{K: 3, N: 5, W: 4})}
 	for i := range first.Q.N + 1 {
@@ -107,7 +107,7 @@ func (a *author) write(n int) {
 func (a *author) wait(us int64) {
 	for end := a.m.head.EUs + us; a.m.head.EUs < end; {
 		a.now += 5 * second
-		a.addBytes(marshal(&metapb.Record{Version: 1, Body: &metapb.Record_Tick{Tick: new(metapb.Tick)}}))
+		a.addBytes(marshal(&metapb.Record{Version: 1, Body: &metapb.Record_Barrier{Barrier: new(metapb.Barrier)}}))
 	}
 }
 

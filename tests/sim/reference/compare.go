@@ -75,7 +75,7 @@ func (m *Machine) compareChunk(tx store.Txn, records []commitlog.Record, first i
 		if err == nil {
 			err = m.Follow(r, effects)
 		}
-		if n := len(m.outcomes) / 1000; err == nil && record.GetTick() == nil && (first+i)%(1+10*n*n) == 0 && m.Digest() != effects.Head.Digest {
+		if n := len(m.outcomes) / 1000; err == nil && record.GetBarrier() == nil && (first+i)%(1+10*n*n) == 0 && m.Digest() != effects.Head.Digest {
 			err = cmp.Or(m.otherRows(tx), fmt.Errorf("the same rows, but another digest; the reference has the head %v", m.head))
 		}
 		if err != nil {

@@ -122,7 +122,7 @@ func (m *Machine) judge(body []byte) (outcomes []*metapb.TxRow, counts bool) {
 		m.piece(b.State)
 		return nil, true
 	}
-	return nil, r.GetTick() != nil
+	return nil, r.GetBarrier() != nil
 }
 
 // early reports whether the record stands in a log made anew, before the CONFIG that makes that log.
