@@ -211,8 +211,8 @@ func (m *machine) applyBody() error {
 		return m.mark(c, b.Mark)
 	case *metapb.Record_Confirm:
 		return m.confirm(c, b.Confirm)
-	case *metapb.Record_State:
-		return m.state(c, b.State)
+	case *metapb.Record_Chunk:
+		return m.applyChunk(c, b.Chunk)
 	}
 	return m.void(VoidKind)
 }

@@ -45,7 +45,7 @@ func (c *Chain) Add(pb *metapb.Config) bool {
 			if next.Generation == c.Generation {
 				c.ends = nil
 			}
-			if next.Generation == c.Generation && next.Places != nil {
+			if next.Generation == c.Generation && next.Starts != nil {
 				c.TooOld = nil
 			}
 			c.ends = append(c.ends, chainEnd{next, append(slices.Clip(e.all), pb)})

@@ -21,10 +21,10 @@ import (
 
 // RowsSum is the SHA-256 of the rows in a chunk of a snapshot: each row's key and value, each preceded by its length in
 // 4 bytes.
-func RowsSum(piece *metapb.State) []byte {
+func RowsSum(chunk *metapb.Chunk) []byte {
 	h := sha256.New()
 	var size [4]byte
-	for _, r := range piece.GetRows() {
+	for _, r := range chunk.GetRows() {
 		for _, b := range [][]byte{r.GetKey(), r.GetValue()} {
 			binary.BigEndian.PutUint32(size[:], uint32(len(b)))
 			_, _ = h.Write(size[:])
@@ -44,11 +44,11 @@ func ChainSum(rows, rest []byte) []byte {
 
 // VerifyChunk reports whether a chunk has the checksum want. If so, it returns the checksum of the next chunk, or nil
 // if this is the last.
-func NextPiece(piece *metapb.State, want []byte) (rest []byte, ok bool) {
-	if len(want) == 0 || !bytes.Equal(ChainSum(RowsSum(piece), piece.GetRest()), want) {
+func VerifyChunk(chunk *metapb.Chunk, want []byte) (rest []byte, ok bool) {
+	if len(want) == 0 || !bytes.Equal(ChainSum(RowsSum(chunk), chunk.GetNextSum()), want) {
 		return want, false
 	}
-	return piece.GetRest(), true
+	return chunk.GetNextSum(), true
 }
 
 // NewMark returns a member's MARK. after is the offset of the previous MARK, or -1 if there is none.
@@ -91,7 +91,7 @@ func (m *machine) mark(c Config, r *metapb.Mark) error {
 		return err
 	}
 	if old == nil {
-		row.Mark, row.Whole = -1, -1
+		row.Mark, row.Complete = -1, -1
 	}
 	if r.GetAfter() != row.GetMark() {
 		return m.void(VoidNumber)
@@ -100,7 +100,7 @@ func (m *machine) mark(c Config, r *metapb.Mark) error {
 		return m.void(VoidSignature)
 	}
 	row.Mark, row.ProgressOffset = m.in.Offset, m.in.Offset
-	row.Confirmed, row.Want = nil, nil
+	row.Confirmed, row.NextSum = nil, nil
 	return m.put(checkpointKey(m.p), old, row)
 }
 
@@ -117,7 +117,7 @@ func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 		return m.void(VoidNumber)
 	case !c.Confirmed(m.p, r):
 		return m.void(VoidSignature)
-	case len(row.GetWant()) > 0 || row.GetWholeEnd() > row.GetMark():
+	case len(row.GetNextSum()) > 0 || row.GetCompleteEnd() > row.GetMark():
 		return nil // enough holders have agreed already
 	case !c.Holds(int(m.p), dsv.NodeID(r.GetNode())):
 		return nil // not a holder: its CONFIRM counts only for a node that starts from this snapshot
@@ -126,7 +126,7 @@ func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 	row.ProgressOffset = m.in.Offset
 	agree := lists.Count(row.GetConfirmed(), func(o *metapb.Confirmation) bool { return bytes.Equal(o.GetSum(), r.GetSum()) })
 	if agree >= c.Q.K && (agree > c.Q.N-c.Q.K || c.stopgap(row)) {
-		row.Want, row.Confirmed = r.GetSum(), nil
+		row.NextSum, row.Confirmed = r.GetSum(), nil
 	}
 	return m.put(checkpointKey(m.p), old, row)
 }
@@ -139,23 +139,23 @@ func (c Config) stopgap(row *metapb.CheckpointRow) bool {
 
 // applyChunk applies a chunk of a snapshot. Only the next chunk of the pending checkpoint has an effect. The chunks at
 // the start of a rebuilt log have none here.
-func (m *machine) state(c Config, piece *metapb.State) error {
+func (m *machine) applyChunk(c Config, chunk *metapb.Chunk) error {
 	row, old, err := get[metapb.CheckpointRow](m.tx, checkpointKey(m.p))
-	if err != nil || len(row.GetWant()) == 0 {
+	if err != nil || len(row.GetNextSum()) == 0 {
 		return err
 	}
-	rest, ok := NextPiece(piece, row.GetWant())
+	rest, ok := VerifyChunk(chunk, row.GetNextSum())
 	if !ok {
 		return nil
 	}
-	row.Want, row.ProgressOffset = rest, m.in.Offset
+	row.NextSum, row.ProgressOffset = rest, m.in.Offset
 	if len(rest) == 0 {
 		if c.stopgap(row) {
 			row.ProgressOffset = 0 // so that the next checkpoint does not wait for this one
 		} else {
-			row.Whole = row.GetMark()
+			row.Complete = row.GetMark()
 		}
-		row.WholeEnd, row.Due = m.in.Offset, false
+		row.CompleteEnd, row.Due = m.in.Offset, false
 	}
 	return m.put(checkpointKey(m.p), old, row)
 }
@@ -167,6 +167,6 @@ func (m *machine) renewCheckpoint() error {
 	if err != nil || old == nil {
 		return err
 	}
-	row.Due, row.Confirmed, row.Want, row.ProgressOffset = true, nil, nil, 0
+	row.Due, row.Confirmed, row.NextSum, row.ProgressOffset = true, nil, nil, 0
 	return m.put(checkpointKey(m.p), old, row)
 }

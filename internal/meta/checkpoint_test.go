@@ -9,16 +9,16 @@ import (
 )
 
 // chainOf links chunks and returns the checksum of the first.
-func chainOf(pieces ...*metapb.State) (sum []byte) {
-	for i := len(pieces) - 1; i >= 0; i-- {
-		pieces[i].Rest = sum
-		sum = ChainSum(RowsSum(pieces[i]), sum)
+func chainOf(chunks ...*metapb.Chunk) (sum []byte) {
+	for i := len(chunks) - 1; i >= 0; i-- {
+		chunks[i].NextSum = sum
+		sum = ChainSum(RowsSum(chunks[i]), sum)
 	}
 	return sum
 }
 
-func piece(key string) *metapb.State {
-	return &metapb.State{Rows: []*metapb.Row{{Key: []byte(key), Value: []byte("v")}}}
+func chunk(key string) *metapb.Chunk {
+	return &metapb.Chunk{Rows: []*metapb.Row{{Key: []byte(key), Value: []byte("v")}}}
 }
 
 func (w *world) mark(after int64) *metapb.Mark {
@@ -47,8 +47,8 @@ func TestCheckpoint(t *testing.T) {
 	do(w.mark(-1), "")
 	mark := w.off
 	do(w.mark(-1), VoidNumber) // of another node at the same time
-	a, b := piece("a"), piece("b")
-	sum, lie := chainOf(a, b), chainOf(piece("forged"))
+	a, b := chunk("a"), chunk("b")
+	sum, lie := chainOf(a, b), chainOf(chunk("forged"))
 	do(confirm("n1", mark, lie), "")
 	do(confirm("n2", mark, sum), "")
 	do(confirm("n2", mark, sum), VoidNumber)
@@ -58,23 +58,23 @@ func TestCheckpoint(t *testing.T) {
 	do(forged, VoidSignature)
 	do(confirm("n3", mark, sum), "")
 	do(a, "")
-	if row := at(); len(row.Want) > 0 || len(row.Confirmed) != 3 {
+	if row := at(); len(row.NextSum) > 0 || len(row.Confirmed) != 3 {
 		t.Fatalf("two of three agree: %v", row)
 	}
 	do(confirm("n4", mark, sum), "")
-	for _, p := range []*metapb.State{b, piece("a"), piece("forged"), a, a} {
+	for _, p := range []*metapb.Chunk{b, chunk("a"), chunk("forged"), a, a} {
 		do(p, "")
 	}
-	if at().Whole >= 0 {
+	if at().Complete >= 0 {
 		t.Fatal("it is whole without its last piece")
 	}
 	do(b, "")
-	if row := at(); row.Whole != mark || row.WholeEnd != w.off || len(row.Want) > 0 {
+	if row := at(); row.Complete != mark || row.CompleteEnd != w.off || len(row.NextSum) > 0 {
 		t.Errorf("it is whole: %v", row)
 	}
 	do(confirm("n5", mark, sum), "") // late
 	do(w.mark(mark), "")
-	if row := at(); row.Whole != mark || row.Mark != w.off {
+	if row := at(); row.Complete != mark || row.Mark != w.off {
 		t.Errorf("another one begins: %v", row)
 	}
 	next := w.cfg
@@ -95,7 +95,7 @@ func TestHoldersConfirm(t *testing.T) {
 	}
 	w.do(must(next.Sign(keyOf("operator-1"), w.cfg))(t))
 	w.do(w.mark(-1))
-	mark, sum := w.off, chainOf(piece("a"))
+	mark, sum := w.off, chainOf(chunk("a"))
 	confirmed := func(nodes ...dsv.NodeID) bool {
 		for _, n := range nodes {
 			if eff := w.do(NewConfirm(next.ClusterID, w.p, n, mark, sum, keyOf(string(n)))); eff.Void != "" {
@@ -104,7 +104,7 @@ func TestHoldersConfirm(t *testing.T) {
 		}
 		var row *metapb.CheckpointRow
 		w.read(func(tx store.Txn) { row = must(ReadCheckpoint(tx, w.p))(t) })
-		return len(row.Want) > 0
+		return len(row.NextSum) > 0
 	}
 	if confirmed("x1", "x2", "n1", "n2") {
 		t.Error("two owners are enough")
@@ -123,19 +123,19 @@ func TestStopgapAfterAChangeOfMembers(t *testing.T) {
 	var row *metapb.CheckpointRow
 	write := func(after int64, confirmers ...dsv.NodeID) (mark int64, written bool) {
 		w.do(w.mark(after))
-		mark, a := w.off, piece("a")
+		mark, a := w.off, chunk("a")
 		for _, n := range confirmers {
 			w.do(NewConfirm(w.cfg.ClusterID, w.p, n, mark, chainOf(a), keyOf(string(n))))
 		}
 		w.do(a)
 		w.read(func(tx store.Txn) { row = must(ReadCheckpoint(tx, w.p))(t) })
-		return mark, row.WholeEnd == w.off
+		return mark, row.CompleteEnd == w.off
 	}
-	whole, _ := write(-1, "n1", "n2", "n3")
+	complete, _ := write(-1, "n1", "n2", "n3")
 	next := w.cfg.Add("n5", publicOf("n5"))
 	w.do(must(next.Sign(keyOf("operator-1"), w.cfg))(t))
-	second, written := write(whole, "n3", "n4")
-	if !written || row.Due || row.Whole != whole {
+	second, written := write(complete, "n3", "n4")
+	if !written || row.Due || row.Complete != complete {
 		t.Errorf("k owners: %v", row)
 	}
 	if _, written := write(second, "n3", "n4"); written {

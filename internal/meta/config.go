@@ -28,12 +28,12 @@ type Config struct {
 	Operators  [][]byte     // Ed25519 keys; any of them signs the next CONFIG
 	Q          dsv.Quorum
 	Partitions int
-	Generation int     // of the log: 0 is the first
-	Places     []Place // of a rebuilt log: one for each partition, then the control topic's; nil unless this CONFIG begins that log
-	Closed     bool    // this generation ends with this CONFIG
-	Level      uint32  // the highest level of the records that may follow
-	Software   string  // the version of DSV that raised the level, for messages
-	Salt       []byte  // see meta.proto
+	Generation int        // of the log: 0 is the first
+	Starts     []LogStart // of a rebuilt log: one for each partition, then the control topic's; nil unless this CONFIG begins that log
+	Closed     bool       // this generation ends with this CONFIG
+	Level      uint32     // the highest level of the records that may follow
+	Software   string     // the version of DSV that raised the level, for messages
+	Salt       []byte     // see meta.proto
 
 	Protected dsv.Protected // A prefix that one CONFIG protects is protected by all later ones.
 
@@ -48,7 +48,7 @@ type Config struct {
 }
 
 // LogStart says where a partition of a rebuilt log starts: at which offset, and from which snapshot.
-type Place struct {
+type LogStart struct {
 	Next int64             // offset of the log's first record
 	Sum  [sha256.Size]byte // checksum of the snapshot: see state.SnapshotSums
 }
@@ -76,7 +76,7 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 		c.Level = cmp.Or(c.Level, Level)
 	}
 	if c.Generation <= before.Generation {
-		c.Generation, c.Places = before.Generation, nil
+		c.Generation, c.Starts = before.Generation, nil
 	} else {
 		c.Closed = false
 	}
@@ -89,7 +89,7 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software, Salt: c.Salt,
 		Holders: c.encodeHolders(c.Holders), NextHolders: c.encodeHolders(c.NextHolders), Removed: convert[string](c.Removed), Stolen: convert[string](c.Stolen)}
 	doc.Protected = c.Protected
-	doc.Starts = lists.Map(c.Places, func(p Place) *metapb.LogStart { return &metapb.LogStart{Offset: p.Next, Sum: p.Sum[:]} })
+	doc.Starts = lists.Map(c.Starts, func(p LogStart) *metapb.LogStart { return &metapb.LogStart{Offset: p.Next, Sum: p.Sum[:]} })
 	for _, a := range c.Addresses {
 		doc.Addresses = append(doc.Addresses, &metapb.Address{Member: string(a.Member), Peer: a.Peer, Gossip: a.Gossip, Api: a.API})
 	}
@@ -160,7 +160,7 @@ func acceptUpTo(maxLevel uint32, before Config, pb *metapb.Config) (c Config, vo
 		return c, VoidConfigured
 	case before.Epoch > 0 && !c.keepsRanks(before):
 		return c, VoidRank
-	case c.Generation < before.Generation, (c.Generation > before.Generation) != (c.Places != nil), c.Closed && c.Places != nil, before.Closed && c.Places == nil:
+	case c.Generation < before.Generation, (c.Generation > before.Generation) != (c.Starts != nil), c.Closed && c.Starts != nil, before.Closed && c.Starts == nil:
 		return c, VoidMalformed
 	}
 	signed := func(key []byte) bool {
@@ -198,7 +198,7 @@ func (c Config) valid() bool {
 		slices.ContainsFunc(slices.Concat(c.MemberKeys, c.Operators), func(key []byte) bool { return len(key) != ed25519.PublicKeySize }),
 		c.Level < FirstLevel,
 		c.Partitions < 1 || c.Partitions > maxPartitions,
-		c.Places != nil && len(c.Places) != c.Partitions+1:
+		c.Starts != nil && len(c.Starts) != c.Partitions+1:
 		return false
 	}
 	return c.validHolders() && c.validProtected()
@@ -251,7 +251,7 @@ func configUpTo(maxLevel uint32, document []byte, before Config) (c Config, err 
 		if len(p.GetSum()) != sha256.Size || p.GetOffset() < 1 {
 			return c, fmt.Errorf("%w: a place is malformed", ErrRecord)
 		}
-		c.Places = append(c.Places, Place{p.GetOffset(), [sha256.Size]byte(p.GetSum())})
+		c.Starts = append(c.Starts, LogStart{p.GetOffset(), [sha256.Size]byte(p.GetSum())})
 	}
 	return c, nil
 }
@@ -350,7 +350,7 @@ func (m *machine) applyConfig(pb *metapb.Config) error {
 	if void == VoidTooOld {
 		return c.TooOld()
 	}
-	if void == "" && (c.Places != nil && int64(c.Generation) != m.in.Offset/dsv.LogPlaces || int(m.p) >= c.Partitions && m.p != maxPartitions) {
+	if void == "" && (c.Starts != nil && int64(c.Generation) != m.in.Offset/dsv.LogPlaces || int(m.p) >= c.Partitions && m.p != maxPartitions) {
 		void = VoidMalformed
 	}
 	if void != "" {

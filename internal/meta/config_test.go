@@ -169,7 +169,7 @@ func TestConfigOfAnotherLog(t *testing.T) {
 	w := newWorld(t)
 	made := func(generation int) *metapb.Config {
 		c := w.cfg
-		c.Generation, c.Places = generation, []Place{{Next: 1}, {Next: 1}}
+		c.Generation, c.Starts = generation, []LogStart{{Next: 1}, {Next: 1}}
 		return must(c.Sign(keyOf("operator-1"), w.cfg))(t)
 	}
 	w.voided(VoidMalformed, made(1))

@@ -13,8 +13,8 @@ import (
 )
 
 // HasConfigRow reports whether a chunk of a partition's snapshot has the row of the active CONFIG.
-func HasConfigRow(p dsv.Partition, piece *metapb.State) bool {
-	return slices.ContainsFunc(piece.GetRows(), func(r *metapb.Row) bool { return bytes.Equal(r.GetKey(), configKey(p)) })
+func HasConfigRow(p dsv.Partition, chunk *metapb.Chunk) bool {
+	return slices.ContainsFunc(chunk.GetRows(), func(r *metapb.Row) bool { return bytes.Equal(r.GetKey(), configKey(p)) })
 }
 
 // RetainedVersions collects the versions of a snapshot that are not destroyed. Add the chunks in order.
@@ -25,11 +25,11 @@ type Kept struct {
 }
 
 // Add processes the next chunk.
-func (k *Kept) Add(piece *metapb.State) error {
+func (k *Kept) Add(chunk *metapb.Chunk) error {
 	if k.Sets == nil {
 		k.Sets, k.Committed, k.destroyed = map[string]dsv.Path{}, map[string]bool{}, map[dsv.Path]uint64{}
 	}
-	for _, r := range piece.GetRows() {
+	for _, r := range chunk.GetRows() {
 		key, v, tx := r.GetKey(), new(metapb.VersionRow), new(metapb.TxRow)
 		if path, n, ok := versionOfKey(key); ok && key[prefixLen-1] == kindVersion {
 			if proto.Unmarshal(r.GetValue(), v) == nil && !v.GetDestroyed() && n > k.destroyed[path] {
@@ -54,13 +54,13 @@ type Diff struct {
 }
 
 // AddBase processes a chunk of the base.
-func (d *Diff) Base(piece *metapb.State) {
+func (d *Diff) Base(chunk *metapb.Chunk) {
 	if d.base == nil {
 		d.base, d.destroyed = map[[sha256.Size]byte]bool{}, map[dsv.Path]uint64{}
 		d.lastSet = map[dsv.Path]int64{}
 		d.mounts = map[string]*metapb.Mount{}
 	}
-	for _, r := range piece.GetRows() {
+	for _, r := range chunk.GetRows() {
 		if mount := mountOfRow(r); mount != nil {
 			d.mounts[mount.GetPath()] = mount
 		}
@@ -79,8 +79,8 @@ func (d *Diff) Base(piece *metapb.State) {
 
 // MissingFromBase returns the secrets and mounts for which a chunk of another snapshot has a change that the base
 // lacks.
-func (d *Diff) Lacks(piece *metapb.State) (paths []string) {
-	for _, r := range piece.GetRows() {
+func (d *Diff) Lacks(chunk *metapb.Chunk) (paths []string) {
+	for _, r := range chunk.GetRows() {
 		if mount := mountOfRow(r); mount != nil {
 			known := d.mounts[mount.GetPath()]
 			if mount.GetRevision() >= known.GetRevision() && !proto.Equal(mount, known) {

@@ -26,12 +26,12 @@ type limitsChange struct {
 }
 
 // Add processes a chunk of the snapshot.
-func (l *LimitRows) Add(piece *metapb.State) {
+func (l *LimitRows) Add(chunk *metapb.Chunk) {
 	if l.encoded == nil {
 		l.encoded = map[string]string{}
 		l.applied = map[dsv.TxID]bool{}
 	}
-	for _, r := range piece.GetRows() {
+	for _, r := range chunk.GetRows() {
 		key := r.GetKey()
 		if len(key) < prefixLen {
 			continue

@@ -15,13 +15,13 @@ func TestDiffAtEqualTimes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	state := func(deletedBy string, all *metapb.Destruction) *metapb.State {
+	snapshot := func(deletedBy string, all *metapb.Destruction) *metapb.Chunk {
 		row, _ := proto.Marshal(&metapb.VersionRow{Interval: &metapb.Interval{FromUs: 1, ToUs: 2, DeletedBy: deletedBy}, DestructionOfAll: all})
-		return &metapb.State{Rows: []*metapb.Row{{Key: versionKey(0, path, 1), Value: row}}}
+		return &metapb.Chunk{Rows: []*metapb.Row{{Key: versionKey(0, path, 1), Value: row}}}
 	}
-	replaced, deleted, destroyed := state("", nil), state("a", nil), state("a", &metapb.Destruction{By: "a"})
+	replaced, deleted, destroyed := snapshot("", nil), snapshot("a", nil), snapshot("a", &metapb.Destruction{By: "a"})
 	for i, c := range []struct {
-		base, own *metapb.State
+		base, own *metapb.Chunk
 		lacks     bool
 	}{{replaced, deleted, true}, {deleted, destroyed, true}, {destroyed, deleted, false}} {
 		var d Diff

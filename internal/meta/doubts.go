@@ -45,13 +45,13 @@ type original struct {
 func (o original) hasKeyOfCopy() bool { return o.Path.Key == o.of.Path.Key }
 
 // AddNewest processes a chunk of a partition's newest snapshot.
-func (d *Doubts) AddNewest(piece *metapb.State) error {
-	secretRows{}.read(piece, func(path dsv.Path, n uint64, v *metapb.VersionRow) {
+func (d *Doubts) AddNewest(chunk *metapb.Chunk) error {
+	secretRows{}.read(chunk, func(path dsv.Path, n uint64, v *metapb.VersionRow) {
 		if v.GetImported() != nil {
 			d.imports = append(d.imports, imported{Location{path, n}, v.GetRequestedAtUs(), v.GetImported().GetAtUs()})
 		}
 	})
-	return d.fates.Add(piece)
+	return d.fates.Add(chunk)
 }
 
 // Any reports whether there can be suspect versions, given the newest snapshots. If not, AddRestored is not needed.
@@ -78,11 +78,11 @@ func (d *Doubts) endedCopies() map[int64][]imported {
 }
 
 // AddRestored processes a chunk of a snapshot that is restored.
-func (d *Doubts) AddRestored(piece *metapb.State) error {
+func (d *Doubts) AddRestored(chunk *metapb.Chunk) error {
 	if d.secrets == nil {
 		d.secrets = secretRows{}
 	}
-	d.secrets.read(piece, func(path dsv.Path, n uint64, v *metapb.VersionRow) {
+	d.secrets.read(chunk, func(path dsv.Path, n uint64, v *metapb.VersionRow) {
 		secret := d.secrets[path]
 		survives := !v.GetDestroyed() && n > secret.GetDestroyedTo()
 		doubt := Doubt{Location: Location{path, n}, Public: n - secret.GetPurgedTo()}

@@ -37,8 +37,8 @@ func (f *Fates) of(path dsv.Path) *fate {
 }
 
 // Add processes a chunk of a snapshot.
-func (f *Fates) Add(piece *metapb.State) error {
-	for _, r := range piece.GetRows() {
+func (f *Fates) Add(chunk *metapb.Chunk) error {
+	for _, r := range chunk.GetRows() {
 		f.AddRow(r)
 	}
 	return nil

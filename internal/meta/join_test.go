@@ -158,9 +158,9 @@ func TestStoresOfRemovedMembers(t *testing.T) {
 		return s
 	}
 	anew := func(c Config) Config {
-		c.Generation, c.Places = c.Generation+1, make([]Place, c.Partitions+1)
-		for i := range c.Places {
-			c.Places[i].Next = 1
+		c.Generation, c.Starts = c.Generation+1, make([]LogStart, c.Partitions+1)
+		for i := range c.Starts {
+			c.Starts[i].Next = 1
 		}
 		w.off = int64(c.Generation)*dsv.LogPlaces - 1
 		return c

@@ -132,7 +132,7 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 	// The offsets of a rebuilt log take more bytes in each row.
 	rebuilt := w.cfg
 	rebuilt.Generation = 100
-	rebuilt.Places = []Place{{Next: 1}, {Next: 1}}
+	rebuilt.Starts = []LogStart{{Next: 1}, {Next: 1}}
 	w.off = int64(rebuilt.Generation)*dsv.LogPlaces - 1
 	if eff := w.do(must(rebuilt.Sign(keyOf("operator-1"), w.cfg))(t)); eff.Void != "" {
 		t.Fatal(eff.Void)

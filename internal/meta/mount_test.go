@@ -8,22 +8,22 @@ import (
 )
 
 func TestADiffNamesTheMountsThatTheBaseLacks(t *testing.T) {
-	state := func(mounts ...*metapb.Mount) *metapb.State {
-		piece := new(metapb.State)
+	snapshot := func(mounts ...*metapb.Mount) *metapb.Chunk {
+		chunk := new(metapb.Chunk)
 		for _, mount := range mounts {
 			mount.Version = 2
 			value, err := deterministic.Marshal(mount)
 			if err != nil {
 				t.Fatal(err)
 			}
-			piece.Rows = append(piece.Rows, &metapb.Row{Key: keyOfMount(0, mount), Value: value})
+			chunk.Rows = append(chunk.Rows, &metapb.Row{Key: keyOfMount(0, mount), Value: value})
 		}
-		return piece
+		return chunk
 	}
 	at := func(path string, revision uint64) *metapb.Mount { return &metapb.Mount{Path: path, Revision: revision} }
 	var diff Diff
-	diff.Base(state(at("same", 1), at("behind", 2), at("ended", 1)))
-	got := diff.Lacks(state(at("same", 1), at("behind", 1), at("new", 1), &metapb.Mount{Path: "ended", Revision: 2, Disabled: true}))
+	diff.Base(snapshot(at("same", 1), at("behind", 2), at("ended", 1)))
+	got := diff.Lacks(snapshot(at("same", 1), at("behind", 1), at("new", 1), &metapb.Mount{Path: "ended", Revision: 2, Disabled: true}))
 	if !slices.Equal(got, []string{"the mount new", "the mount ended"}) {
 		t.Error(got)
 	}

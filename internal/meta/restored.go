@@ -35,8 +35,8 @@ type Survivors struct {
 type secretRows map[dsv.Path]*metapb.SecretRow
 
 // read stores the secrets of a chunk, and calls visit with each of its versions.
-func (s secretRows) read(piece *metapb.State, visit func(dsv.Path, uint64, *metapb.VersionRow)) {
-	for _, r := range piece.GetRows() {
+func (s secretRows) read(chunk *metapb.Chunk, visit func(dsv.Path, uint64, *metapb.VersionRow)) {
+	for _, r := range chunk.GetRows() {
 		key := r.GetKey()
 		if len(key) < prefixLen {
 			continue
@@ -56,11 +56,11 @@ func (s secretRows) read(piece *metapb.State, visit func(dsv.Path, uint64, *meta
 }
 
 // Add processes the next chunk.
-func (s *Survivors) Add(piece *metapb.State) error {
+func (s *Survivors) Add(chunk *metapb.Chunk) error {
 	if s.bySet == nil {
 		s.secrets, s.bySet = secretRows{}, map[string]Ended{}
 	}
-	s.secrets.read(piece, func(path dsv.Path, n uint64, v *metapb.VersionRow) {
+	s.secrets.read(chunk, func(path dsv.Path, n uint64, v *metapb.VersionRow) {
 		secret, set := s.secrets[path], string(v.GetShareSet())
 		if !v.GetDestroyed() && n > secret.GetDestroyedTo() {
 			live := secret.GetLive() && n == secret.GetLastVersion()
@@ -72,7 +72,7 @@ func (s *Survivors) Add(piece *metapb.State) error {
 
 // DestroyedIn returns the survivors that are destroyed in a later snapshot. read must call its argument with the chunks
 // of that snapshot in order, and may restart from the first.
-func (s *Survivors) EndedIn(read func(each func(*metapb.State) error) error) ([]Ended, error) {
+func (s *Survivors) EndedIn(read func(each func(*metapb.Chunk) error) error) ([]Ended, error) {
 	secrets := secretRows{}
 	var ended []Ended
 	found := map[string]bool{} // the share sets in ended
@@ -86,9 +86,9 @@ func (s *Survivors) EndedIn(read func(each func(*metapb.State) error) error) ([]
 			found[e.Set] = true
 		}
 	}
-	err := read(func(piece *metapb.State) error {
-		secrets.read(piece, visit)
-		return fates.Add(piece)
+	err := read(func(chunk *metapb.Chunk) error {
+		secrets.read(chunk, visit)
+		return fates.Add(chunk)
 	})
 
 	for i, e := range ended {

@@ -79,9 +79,9 @@ func (w *world) checkpoint(before func(body any)) {
 	})
 	bodies := []any{w.mark(after)}
 	for _, n := range w.cfg.Members[:3] {
-		bodies = append(bodies, NewConfirm(w.cfg.ClusterID, w.p, n, w.off+1, chainOf(piece("a")), keyOf(string(n))))
+		bodies = append(bodies, NewConfirm(w.cfg.ClusterID, w.p, n, w.off+1, chainOf(chunk("a")), keyOf(string(n))))
 	}
-	for _, b := range append(bodies, piece("a")) {
+	for _, b := range append(bodies, chunk("a")) {
 		before(b)
 		w.do(b)
 	}

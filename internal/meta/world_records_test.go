@@ -63,8 +63,8 @@ func record(body any) *metapb.Record {
 		r.Body = &metapb.Record_Mark{Mark: b}
 	case *metapb.Confirm:
 		r.Body = &metapb.Record_Confirm{Confirm: b}
-	case *metapb.State:
-		r.Body = &metapb.Record_State{State: b}
+	case *metapb.Chunk:
+		r.Body = &metapb.Record_Chunk{Chunk: b}
 	case nil:
 		return nil
 	default:

@@ -18,7 +18,7 @@ func (s *Source) recordAudit(conn net.Conn, q *request, refusal error) {
 		e.Operation = dsv.AuditBackup
 	case wantClose:
 		e.Detail = "close the log"
-	case State, Tail, Shards:
+	case Snapshot, Tail, Shards:
 		e.Detail = "copy of the metadata"
 	default:
 		return

@@ -59,6 +59,6 @@ func onlyRaisesLevel(before, next meta.Config) bool {
 	next.Epoch = before.Epoch
 	next.Salt = before.Salt
 	next.Sum = before.Sum
-	next.Places = before.Places // Only the first CONFIG of a rebuilt log has them.
+	next.Starts = before.Starts // Only the first CONFIG of a rebuilt log has them.
 	return reflect.DeepEqual(before, next)
 }

@@ -130,7 +130,7 @@ func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header, mayWait bool)
 		return err
 	}
 	err = cutChunks(tx, key, func(rows []*metapb.Row) error {
-		plain := crypt.Must(proto.Marshal(&metapb.State{Rows: rows}))
+		plain := crypt.Must(proto.Marshal(&metapb.Chunk{Rows: rows}))
 		nonce := mac(key, "nonce", plain)[:nonceSize:nonceSize]
 		return writeFrame(out, aead.Seal(nonce, nonce, plain, nil))
 	})
@@ -158,7 +158,7 @@ func cutChunks(tx store.Txn, key dsv.Secret, each func([]*metapb.Row) error) err
 		}
 		return size >= minChunkBytes && mac(key, "cut", rows[len(rows)-1].GetKey())[0]%cutOneIn == 0
 	}
-	err := state.EachBackupChunk(tx, func(page *metapb.State) error {
+	err := state.EachBackupChunk(tx, func(page *metapb.Chunk) error {
 		for _, row := range page.GetRows() {
 			rowSize := proto.Size(row)
 			if endsBefore(rowSize) {

@@ -18,7 +18,7 @@ func behindATrim(c *core.Cluster, n *core.Node) {
 }
 
 // A command was interrupted, so the control topic lacks a CONFIG that a partition has.
-func TestAStateIsTakenWhileTheControlTopicLacksAConfig(t *testing.T) {
+func TestASnapshotIsInstalledWhileTheControlTopicLacksAConfig(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		away := c.Nodes[3]
 		c.Enforce(c.Config(), 0)
@@ -31,7 +31,7 @@ func TestAStateIsTakenWhileTheControlTopicLacksAConfig(t *testing.T) {
 }
 
 // By these rows a node notices at its start that Kafka has lost records which it had read.
-func TestAStateLeavesWhatOtherPartitionsHaveRead(t *testing.T) {
+func TestASnapshotLeavesWhatOtherPartitionsHaveRead(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		away := c.Nodes[3]
 		behindATrim(c, away)

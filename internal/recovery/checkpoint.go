@@ -89,7 +89,7 @@ func (c *catchUp) findCheckpoints(
 		return nil
 	}
 	if conf.Epoch == 0 { // Keys that were replaced could confirm a snapshot.
-		return fmt.Errorf("%w: the control topic has lost its first records: run dsvctl log rebuild --close", ErrNoState)
+		return fmt.Errorf("%w: the control topic has lost its first records: run dsvctl log rebuild --close", ErrNoSnapshot)
 	}
 	if conf.Epoch < c.known.Epoch { // A command that closes the log was interrupted.
 		conf = c.known
@@ -120,13 +120,13 @@ func (c *catchUp) findCheckpoints(
 			return false, nil
 		}
 		s.addConfirm(conf, m.GetConfirm())
-		rest, ok := meta.NextPiece(m.GetState(), s.nextChunk)
+		rest, ok := meta.VerifyChunk(m.GetChunk(), s.nextChunk)
 		if !ok {
 			return false, nil
 		}
 		idle.Reset(snapshotPatience)
 		if compare {
-			s.changes.Base(m.GetState())
+			s.changes.Base(m.GetChunk())
 		}
 		s.nextChunk = rest
 		if len(rest) > 0 {
@@ -194,21 +194,21 @@ func (s *checkpointSearch) addConfirm(conf meta.Config, confirm *metapb.Confirm)
 func (s *checkpointSearch) failure(k int) error {
 	if s.nextChunk != nil {
 		return fmt.Errorf("%w: the state of partition %d at place %d, which %d members have confirmed, is not whole yet",
-			ErrNoState, s.partition, s.offset, k)
+			ErrNoSnapshot, s.partition, s.offset, k)
 	}
 	return fmt.Errorf("%w: partition %d of the log begins at offset %d, and there is no state in it yet that %d "+
 		"members have confirmed. Wait some minutes, then see docs/runbooks/node-sealed.md",
-		ErrNoState, s.partition, s.offset, k)
+		ErrNoSnapshot, s.partition, s.offset, k)
 }
 
 // keepsChanges refuses a snapshot that lacks a change which the store has. No record undoes a change. But k holders
 // confirm whatever the brokers have shown them, and brokers can omit or reorder records.
 func keepsChanges(tx store.Txn, p dsv.Partition, snapshot *meta.Diff) error {
 	return store.Scan(tx, meta.Prefix(p), func(r store.Row) error {
-		row := &metapb.State{Rows: []*metapb.Row{{Key: r.Key, Value: r.Value}}}
+		row := &metapb.Chunk{Rows: []*metapb.Row{{Key: r.Key, Value: r.Value}}}
 		if snapshot.Lacks(row) != nil {
 			return fmt.Errorf("%w: the one that the log has of partition %d lacks changes which this node has: "+
-				"run dsvctl log rebuild --close", ErrNoState, p)
+				"run dsvctl log rebuild --close", ErrNoSnapshot, p)
 		}
 		return nil
 	})

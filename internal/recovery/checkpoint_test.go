@@ -59,7 +59,7 @@ func TestTrimmedLog(t *testing.T) {
 		for i := range 300 { // more than one chunk has room for
 			write(c, fmt.Sprint("KEY-", i), "v", a)
 		}
-		if sums, _ := stateOf(c, a.Store); len(sums) < 2 {
+		if sums, _ := snapshotOf(c, a.Store); len(sums) < 2 {
 			t.Error("the state has one piece")
 		}
 		c.Broker.Fake().ShufflePartitionLeaders() // another leader epoch
@@ -81,7 +81,7 @@ func TestTrimmedLog(t *testing.T) {
 		write(c, "K", "newer", away, a, b, wiped)
 		c.AllHold(core.Path("app", "K").NS, 4+300)
 		for _, n := range c.Nodes[1:] {
-			sameState(c, a, n, 0)
+			sameSnapshot(c, a, n, 0)
 		}
 	})
 }
@@ -99,14 +99,14 @@ func TestForgedCheckpoint(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, b, liar := c.Nodes[0], c.Nodes[1], c.Nodes[3]
 		write(c, "K", "old", c.Nodes...)
-		oldSums, oldPieces := stateOf(c, a.Store)
-		old := placeOf(c, a.Store, 0).Next - 1
+		oldSums, oldChunks := snapshotOf(c, a.Store)
+		old := logStartOf(c, a.Store, 0).Next - 1
 		write(c, "K", "new", c.Nodes...)
 		for _, n := range c.Nodes {
 			n.Stop()
 		}
-		sums, pieces := stateOf(c, a.Store)
-		now := placeOf(c, a.Store, 0).Next - 1
+		sums, chunks := snapshotOf(c, a.Store)
+		now := logStartOf(c, a.Store, 0).Next - 1
 		l := c.OpenLog("tool", dsv.NewIncarnation())
 		c.Must(l.Trim(ctx, 0, now))
 		confirm := func(sum []byte, offset int64, nodes ...*core.Node) {
@@ -114,38 +114,38 @@ func TestForgedCheckpoint(t *testing.T) {
 				c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: n.Confirm(0, offset, sum)}})
 			}
 		}
-		write := func(pieces []*metapb.State) {
-			for _, p := range pieces {
-				c.Append(0, &metapb.Record{Body: &metapb.Record_State{State: p}})
+		write := func(chunks []*metapb.Chunk) {
+			for _, p := range chunks {
+				c.Append(0, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: p}})
 			}
 		}
 		confirm(oldSums[0], now, liar, liar)
 		confirm(oldSums[0], old, a, b, liar)
-		write(oldPieces)
+		write(oldChunks)
 		confirm(sums[0], now, a, liar)
-		write(oldPieces)
-		write(pieces)
+		write(oldChunks)
+		write(chunks)
 		st := badger.OpenMemory()
 		defer st.Close()
 		_, err := recovery.Follow(ctx, st, logConfig(c), slog.New(slog.DiscardHandler))
 		c.Must(err)
-		if x, y := placeOf(c, a.Store, 0), placeOf(c, st, 0); x != y {
+		if x, y := logStartOf(c, a.Store, 0), logStartOf(c, st, 0); x != y {
 			t.Errorf("the state is %v, and it takes %v", x, y)
 		}
 	})
 }
 
-func stateOf(c *core.Cluster, st store.Store) (sums [][]byte, pieces []*metapb.State) {
+func snapshotOf(c *core.Cluster, st store.Store) (sums [][]byte, chunks []*metapb.Chunk) {
 	view(c, st, func(tx store.Txn) (err error) {
 		if sums, err = state.SnapshotSums(tx, 0, state.NoPause); err != nil {
 			return err
 		}
-		return state.EachChunk(tx, 0, sums, func(p *metapb.State) error {
-			pieces = append(pieces, p)
+		return state.EachChunk(tx, 0, sums, func(p *metapb.Chunk) error {
+			chunks = append(chunks, p)
 			return nil
 		})
 	})
-	return sums, pieces
+	return sums, chunks
 }
 
 // The snapshot of a large cluster takes longer to read than anybody waits for its next chunk.
@@ -159,8 +159,8 @@ func TestLargeCheckpoint(t *testing.T) {
 		for _, n := range c.Nodes {
 			n.Stop()
 		}
-		sums, pieces := stateOf(c, a.Store)
-		now := placeOf(c, a.Store, 0).Next - 1
+		sums, chunks := snapshotOf(c, a.Store)
+		now := logStartOf(c, a.Store, 0).Next - 1
 		c.Must(c.OpenLog("tool", dsv.NewIncarnation()).Trim(ctx, 0, now))
 		for _, n := range []*core.Node{a, b} {
 			c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: n.Confirm(0, now, sums[0])}})
@@ -177,12 +177,12 @@ func TestLargeCheckpoint(t *testing.T) {
 			t.Errorf("the state has no piece: %v", err)
 		}
 		go begin()
-		for _, p := range pieces {
+		for _, p := range chunks {
 			time.Sleep(50 * time.Second)
-			c.Append(0, &metapb.Record{Body: &metapb.Record_State{State: p}})
+			c.Append(0, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: p}})
 		}
-		if err := <-done; err != nil || len(pieces) < 2 {
-			t.Errorf("%d pieces: %v", len(pieces), err)
+		if err := <-done; err != nil || len(chunks) < 2 {
+			t.Errorf("%d pieces: %v", len(chunks), err)
 		}
 	})
 }
@@ -196,9 +196,9 @@ func TestPartOfACheckpoint(t *testing.T) {
 		b.Stop()
 		c.Must(state.SetGeneration(ctx, b.Store, state.Generation{}, true))
 		c.Must(state.DropSnapshot(ctx, b.Store, 0))
-		_, pieces := stateOf(c, a.Store)
-		pieces[0].Rows = pieces[0].Rows[:len(pieces[0].Rows)/2]
-		c.Must(state.AddChunk(ctx, b.Store, 0, pieces[0]))
+		_, chunks := snapshotOf(c, a.Store)
+		chunks[0].Rows = chunks[0].Rows[:len(chunks[0].Rows)/2]
+		c.Must(state.AddChunk(ctx, b.Store, 0, chunks[0]))
 		follow(c, b)
 		b.Start()
 		b.Ready()

@@ -110,7 +110,7 @@ func (n *Node) report(ctx context.Context, q request, body ...[]byte) (Report, e
 }
 
 // Rows calls each with every chunk of a partition's Snapshot, Tail or Shards, in order.
-func (n *Node) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+func (n *Node) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.Chunk) error) error {
 	conn, err := n.connect(ctx, request{Want: what, Partition: p})
 	if err != nil {
 		return err
@@ -122,7 +122,7 @@ func (n *Node) Rows(ctx context.Context, what string, p dsv.Partition, each func
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		chunk := new(metapb.State)
+		chunk := new(metapb.Chunk)
 		if err := readMessage(conn, chunk); err != nil {
 			return err
 		}
@@ -137,9 +137,9 @@ func (n *Node) Rows(ctx context.Context, what string, p dsv.Partition, each func
 
 // isLastChunk reports whether chunk ends its series. A chunk of a snapshot has the checksum of the rest, if there is
 // any. The other series mark their last chunk.
-func isLastChunk(what string, chunk *metapb.State) bool {
-	if what == State {
-		return len(chunk.GetRest()) == 0
+func isLastChunk(what string, chunk *metapb.Chunk) bool {
+	if what == Snapshot {
+		return len(chunk.GetNextSum()) == 0
 	}
 	return chunk.GetLast()
 }

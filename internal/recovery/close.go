@@ -64,7 +64,7 @@ func onlyCloses(configs []*metapb.Config, last *metapb.Config) bool {
 	got, void := meta.Accept(want, last)
 	want.Epoch = got.Epoch
 	want.Sum = got.Sum
-	want.Places = nil
+	want.Starts = nil
 	want.Closed = true
 	return void == "" && reflect.DeepEqual(got, want)
 }

@@ -78,7 +78,7 @@ func TestClosedLog(t *testing.T) {
 			if i == 0 {
 				first = r
 			}
-			if len(r.Ended) != 2 || !slices.Equal(r.Places, first.Places) {
+			if len(r.Ended) != 2 || !slices.Equal(r.Starts, first.Starts) {
 				t.Errorf("%s has %+v, and another one %+v", n.ID, r, first)
 			}
 		}
@@ -193,11 +193,11 @@ func TestNewLogWithoutItsBeginning(t *testing.T) {
 		for _, n := range c.Nodes {
 			n.Stop()
 		}
-		was, m := placeOf(c, a.Store, 0), begin(c, 0)
+		was, m := logStartOf(c, a.Store, 0), begin(c, 0)
 		m.fill(c, a.Store)
 		c.Must(m.Trim(ctx, 0, m.FirstOffset()+1))
 		g, err := recovery.Follow(ctx, a.Store, logConfig(c), slog.New(slog.DiscardHandler))
-		if !errors.Is(err, recovery.ErrNoState) || !g.Whole || g.Number != 0 || placeOf(c, a.Store, 0) != was {
+		if !errors.Is(err, recovery.ErrNoSnapshot) || !g.Complete || g.Number != 0 || logStartOf(c, a.Store, 0) != was {
 			t.Errorf("it follows %+v: %v", g, err)
 		}
 		m = begin(c, 1)
@@ -216,7 +216,7 @@ func (f atLog) Write(b []byte) (int, error) { f(); return len(b), nil }
 
 // The snapshot that a rebuilt log begins with is trimmed away just when a node has chosen it. The node must give up and
 // choose again, although records go on coming.
-func TestFirstStateIsTrimmedMeanwhile(t *testing.T) {
+func TestFirstSnapshotIsTrimmedMeanwhile(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		m, tick := begin(c, 0), &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}}
 		m.fill(c, c.Nodes[0].Store)
@@ -232,7 +232,7 @@ func TestFirstStateIsTrimmedMeanwhile(t *testing.T) {
 		_, err := recovery.Follow(limited, st, logConfig(c), slog.New(slog.NewTextHandler(trim, nil)))
 		stop()
 		wg.Wait()
-		if c.Must(st.Close()); !errors.Is(err, recovery.ErrNoState) {
+		if c.Must(st.Close()); !errors.Is(err, recovery.ErrNoSnapshot) {
 			t.Errorf("it ends with %v", err)
 		}
 	})

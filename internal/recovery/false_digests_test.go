@@ -132,7 +132,7 @@ func TestRepairForgesNoValue(t *testing.T) {
 
 // Holders believe the digests of the present log more than their own shards. So no snapshot may pass a version off as
 // such.
-func TestNoVersionOfTheNewLogInAState(t *testing.T) {
+func TestNoVersionOfTheNewLogInASnapshot(t *testing.T) {
 	key := binary.BigEndian.AppendUint64(append(meta.Prefix(0), "vapp\x00K\x00"...), 1)
 	for _, at := range []int64{dsv.LogPlaces - 1, dsv.LogPlaces} {
 		value, _ := proto.Marshal(&metapb.VersionRow{ShareSet: dsv.ShareSet{}.Bytes(), CommittedOffset: at})

@@ -76,7 +76,7 @@ func copyOf(c *core.Cluster, n *core.Node) store.Store {
 	st := badger.OpenMemory()
 	c.T.Cleanup(func() { _ = st.Close() })
 	n.View(func(tx store.Txn) error {
-		return state.EachBackupChunk(tx, func(rows *metapb.State) error { return state.AddBackupChunk(ctx, st, rows) })
+		return state.EachBackupChunk(tx, func(rows *metapb.Chunk) error { return state.AddBackupChunk(ctx, st, rows) })
 	})
 	return st
 }
@@ -99,8 +99,8 @@ func rebuildFrom(c *core.Cluster, st store.Store, nodes ...*core.Node) {
 		for p := range dsv.Partition(c.Config().Partitions) {
 			sums, err := state.SnapshotSums(tx, p, state.NoPause)
 			c.Must(err)
-			c.Must(state.EachChunk(tx, p, sums, func(piece *metapb.State) error {
-				_, err := state.ValidateChunk(p, piece, all, c.Config(), c.Config().Generation+1)
+			c.Must(state.EachChunk(tx, p, sums, func(chunk *metapb.Chunk) error {
+				_, err := state.ValidateChunk(p, chunk, all, c.Config(), c.Config().Generation+1)
 				return err
 			}))
 		}
@@ -131,7 +131,7 @@ func startFrom(c *core.Cluster, st store.Store, before func(*commitlog.Log), nod
 // n5 gives the snapshots of two partitions for a rebuilt log, and names there the stores of n1 and n2 as its own. So it
 // is sent what a caller signs for these. That must not get it their shards, whether they follow the new log already or
 // not.
-func TestStoreOfAnotherInAState(t *testing.T) {
+func TestStoreOfAnotherInASnapshot(t *testing.T) {
 	t.Run("they follow", func(t *testing.T) { storeOfAnother(t, 0) })
 	t.Run("not yet", func(t *testing.T) { storeOfAnother(t, 2) })
 }
@@ -193,7 +193,7 @@ func storeOfAnother(t *testing.T, late int) {
 // n4 and n5 give the snapshots for a rebuilt log while n2 is off, and n4 names there the store of n2 as its own. n5
 // asks n1 for help beside these two. n4 must not know both masks of that part: the key share under them would be their
 // third.
-func TestMaskOfAnotherInAState(t *testing.T) {
+func TestMaskOfAnotherInASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Partitions: 2}) // in the other one n4 keeps its store
 		n1, off, path := c.Nodes[0], c.Nodes[1].Rep.Identity.ID(), secretIn(c, 0)
@@ -232,7 +232,7 @@ func TestMaskOfAnotherInAState(t *testing.T) {
 
 // n5 gives the snapshot of one partition, where a destroyed version has the shards of a secret in another. All nodes
 // would remove these.
-func TestStateDestroysNothingElsewhere(t *testing.T) {
+func TestSnapshotDestroysNothingElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Partitions: 2})
 		for p := range dsv.Partition(2) {
@@ -242,7 +242,7 @@ func TestStateDestroysNothingElsewhere(t *testing.T) {
 				v, _, err := meta.Newest(tx, p, secretIn(c, p))
 				row := &metapb.Row{Key: binary.BigEndian.AppendUint64(fmt.Appendf(meta.Prefix(1), "v%s\x00K\x00", secretIn(c, 1).NS), 1)}
 				row.Value, _ = proto.Marshal(&metapb.VersionRow{ShareSet: v.ShareSet.Bytes(), Destroyed: true})
-				if _, err := state.ValidateChunk(1, &metapb.State{Rows: []*metapb.Row{row}}, nil, c.Config(), c.Config().Generation+1); (err == nil) != (p == 1) {
+				if _, err := state.ValidateChunk(1, &metapb.Chunk{Rows: []*metapb.Row{row}}, nil, c.Config(), c.Config().Generation+1); (err == nil) != (p == 1) {
 					t.Errorf("with shards of partition %d: %v", p, err)
 				}
 				return err
@@ -265,7 +265,7 @@ func TestTheftsInAState(t *testing.T) {
 }
 
 // A snapshot must not destroy versions that are written after it.
-func TestStateDestroysNothingLater(t *testing.T) {
+func TestSnapshotDestroysNothingLater(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		for i, row := range []*metapb.SecretRow{
 			{LastVersion: 1, DestroyedTo: 1, PurgedTo: 1},

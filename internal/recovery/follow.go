@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// ErrNoState means that the log lacks records which a store needs, and has no snapshot in their place.
-var ErrNoState = errors.New("a state is missing")
+// ErrNoSnapshot means that the log lacks records which a store needs, and has no snapshot in their place.
+var ErrNoSnapshot = errors.New("a state is missing")
 
 // ErrRestoredWithoutLog means that a store from a backup has found no rebuilt log.
 var ErrRestoredWithoutLog = errors.New("this node was made from a backup, and a backup cannot join a living cluster. " +
@@ -39,13 +39,13 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	if err != nil {
 		return stored, err
 	}
-	if !stored.Whole { // The partitions may be from an abandoned log, or from different moments of a backup.
+	if !stored.Complete { // The partitions may be from an abandoned log, or from different moments of a backup.
 		c.known = c.control
 	}
-	if !stored.Whole && !stored.Restored { // The node has stopped while it loaded snapshots.
+	if !stored.Complete && !stored.Restored { // The node has stopped while it loaded snapshots.
 		done, err := state.Unspool(ctx, st, stored.Number)
 		if done || err != nil {
-			return state.Generation{Number: stored.Number, Whole: done}, err
+			return state.Generation{Number: stored.Number, Complete: done}, err
 		}
 	}
 
@@ -55,11 +55,11 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 		return stored, err
 	}
 	if newest == stored.Number {
-		c.onlySettings = stored.Whole && newest > 0 && c.control.Epoch == 0
+		c.onlySettings = stored.Complete && newest > 0 && c.control.Epoch == 0
 		switch {
 		case stored.Restored:
 			return stored, ErrRestoredWithoutLog
-		case stored.Whole && !c.onlySettings:
+		case stored.Complete && !c.onlySettings:
 			trimmed, err := trimmedPartitions(ctx, st, cfg)
 			if err != nil || len(trimmed) == 0 {
 				return stored, nil // If the log has a fault, the replica will find and report it.
@@ -71,7 +71,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	if err := c.plan(ctx, cfg); err != nil {
 		return stored, err
 	}
-	next := state.Generation{Number: newest, Whole: true}
+	next := state.Generation{Number: newest, Complete: true}
 	if len(c.replace) == 0 {
 		err = state.SetGeneration(ctx, st, next, false)
 	} else {
@@ -79,7 +79,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 		if err := c.spool(ctx, cfg); err != nil {
 			return stored, errors.Join(err, state.DropSpool(ctx, st))
 		}
-		next.Whole, err = state.Unspool(ctx, st, newest)
+		next.Complete, err = state.Unspool(ctx, st, newest)
 	}
 	if err == nil && newest > stored.Number {
 		log.Warn("the log was made anew; this node follows it", "generation", newest)
@@ -143,19 +143,19 @@ func (c *catchUp) plan(ctx context.Context, cfg commitlog.Config) error {
 		return err
 	}
 
-	followsAlready := c.stored.Whole && c.stored.Number == cfg.Generation
+	followsAlready := c.stored.Complete && c.stored.Number == cfg.Generation
 	trimmed := map[dsv.Partition]commitlog.Span{}
 	for i, p := range l.Partitions() {
 		span := spans[i]
 		isTrimmed := span.Begin > l.FirstOffset()
-		var start meta.Place
-		if topic.first.Places != nil {
-			start = topic.first.Places[i]
+		var start meta.LogStart
+		if topic.first.Starts != nil {
+			start = topic.first.Starts[i]
 		}
 		replace := false
 		err := store.View(ctx, c.st, func(tx store.Txn) error {
 			if !followsAlready {
-				own, err := state.Place(tx, p)
+				own, err := state.LogStartOf(tx, p)
 				replace = own != start || isTrimmed
 				return err
 			}
@@ -174,7 +174,7 @@ func (c *catchUp) plan(ctx context.Context, cfg commitlog.Config) error {
 			continue
 		case isTrimmed:
 			trimmed[p] = span
-		case topic.first.Places != nil:
+		case topic.first.Starts != nil:
 			c.nextChunk[p] = start.Sum[:]
 			c.lastOffset[p] = span.End - 1 // The snapshot may be trimmed away before it is read.
 		}
@@ -201,9 +201,9 @@ func (c *catchUp) spool(ctx context.Context, cfg commitlog.Config) error {
 	var spooled uint32
 	err = Read(ctx, l, snapshotPatience, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
-		if rest, ok := meta.NextPiece(m.GetState(), c.nextChunk[p]); ok {
+		if rest, ok := meta.VerifyChunk(m.GetChunk(), c.nextChunk[p]); ok {
 			spooled++
-			if err := state.Spool(ctx, c.st, p, spooled, m.GetState()); err != nil {
+			if err := state.Spool(ctx, c.st, p, spooled, m.GetChunk()); err != nil {
 				return false, err
 			}
 			c.nextChunk[p] = rest
@@ -213,12 +213,12 @@ func (c *catchUp) spool(ctx context.Context, cfg commitlog.Config) error {
 		}
 		last := c.lastOffset[p]
 		if last > 0 && rec.Offset >= last && c.nextChunk[p] != nil {
-			return false, fmt.Errorf("%w: that of partition %d was deleted meanwhile", ErrNoState, p)
+			return false, fmt.Errorf("%w: that of partition %d was deleted meanwhile", ErrNoSnapshot, p)
 		}
 		return len(c.nextChunk) == 0, nil
 	})
 	if errors.Is(err, errStalled) {
-		return fmt.Errorf("%w: %w", ErrNoState, err)
+		return fmt.Errorf("%w: %w", ErrNoSnapshot, err)
 	}
 	return err
 }

@@ -38,7 +38,7 @@ func FuzzBackup(f *testing.F) {
 	_ = writeFrame(&good, must(json.Marshal(Header{Format: backupFormat, ClusterID: c.ClusterID, Node: "n1", Configs: [][]byte{must(proto.Marshal(config))}})))
 	for _, row := range []string{"a", "b"} {
 		nonce := mac(key, "nonce", []byte(row))[:nonceSize:nonceSize]
-		_ = writeFrame(&good, aead.Seal(nonce, nonce, must(proto.Marshal(&metapb.State{Rows: []*metapb.Row{{Key: []byte(row)}}})), nil))
+		_ = writeFrame(&good, aead.Seal(nonce, nonce, must(proto.Marshal(&metapb.Chunk{Rows: []*metapb.Row{{Key: []byte(row)}}})), nil))
 	}
 	sum := sha256.Sum256(good.Bytes())
 	_ = writeFrame(&good, mac(key, "seal", sum[:]))
@@ -70,7 +70,7 @@ func FuzzBackup(f *testing.F) {
 			t.Fatal(err)
 		}
 		rows := 0
-		_, err = decryptBackup(path, key, func(s *metapb.State) error { rows += len(s.Rows); return nil })
+		_, err = decryptBackup(path, key, func(s *metapb.Chunk) error { rows += len(s.Rows); return nil })
 		if (err == nil) != bytes.Equal(b, good.Bytes()) || err == nil && rows != 2 {
 			t.Fatalf("%d rows, %v", rows, err)
 		}

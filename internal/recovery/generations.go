@@ -163,16 +163,16 @@ func (r *controlReader) add(m *metapb.Record) (abandoned bool) {
 	}
 	if m.GetConfig() != nil && r.chain.Add(m.GetConfig()) {
 		topic.active, _ = r.chain.Now()
-		if topic.active.Places != nil && topic.active.Generation == r.chain.Generation {
+		if topic.active.Starts != nil && topic.active.Generation == r.chain.Generation {
 			topic.first = topic.active
 		}
 	}
 	if !r.filled && isFilled(m.GetSetting(), topic.first, r.keyID) {
 		r.filled = true
-		r.nextChunk = topic.first.Places[topic.first.Partitions].Sum[:]
+		r.nextChunk = topic.first.Starts[topic.first.Partitions].Sum[:]
 	}
 
-	rest, ok := meta.NextPiece(m.GetState(), r.nextChunk)
+	rest, ok := meta.VerifyChunk(m.GetChunk(), r.nextChunk)
 	if !ok {
 		return false
 	}

@@ -62,7 +62,7 @@ func TestBackupForDismissedAdministrator(t *testing.T) {
 
 // Somebody with the log key poses as the tool, and writes among the chunks of a snapshot. Nodes that need the snapshot
 // still find the right one.
-func TestFalsePiecesOfAState(t *testing.T) {
+func TestForgedChunksOfASnapshot(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, empty := c.Nodes[0], c.Nodes[1]
 		write(c, "K", "v", a, empty)
@@ -73,8 +73,8 @@ func TestFalsePiecesOfAState(t *testing.T) {
 		m.beside = func(p dsv.Partition) {
 			if p != commitlog.Control {
 				for _, key := range []string{"m\x00\x00x", "something else"} {
-					piece := &metapb.State{Rows: []*metapb.Row{{Key: []byte(key), Value: []byte("x")}}}
-					c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_State{State: piece}})
+					chunk := &metapb.Chunk{Rows: []*metapb.Row{{Key: []byte(key), Value: []byte("x")}}}
+					c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}})
 				}
 			}
 		}
@@ -82,7 +82,7 @@ func TestFalsePiecesOfAState(t *testing.T) {
 		c.Must(empty.Store.Close())
 		empty.Store = nil
 		follow(c, empty)
-		if x, y := placeOf(c, a.Store, 0), placeOf(c, empty.Store, 0); x != y {
+		if x, y := logStartOf(c, a.Store, 0), logStartOf(c, empty.Store, 0); x != y {
 			t.Errorf("it has %v, and the log %v", y, x)
 		}
 	})
@@ -103,7 +103,7 @@ func TestStrangerCompletesANewLog(t *testing.T) {
 
 // A snapshot has a forged admin token, and also a tombstone for it. The token can still be revoked. dsvctl does so with
 // all tokens of a backup.
-func TestFalseTokenOfAState(t *testing.T) {
+func TestForgedTokenInASnapshot(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a := c.Nodes[0]
 		for _, n := range c.Nodes {
@@ -141,7 +141,7 @@ func TestStrangersInANewLog(t *testing.T) {
 		m := begin(c, 0)
 		old := c.Config()
 		given := old
-		given.Generation, given.Places = 1, []meta.Place{{Next: 1}, {Next: 1}}
+		given.Generation, given.Starts = 1, []meta.LogStart{{Next: 1}, {Next: 1}}
 		pb, err := given.Sign(c.Operator, old)
 		c.Must(err)
 		cfg := c.LogConfig("stranger", dsv.NewIncarnation())

@@ -27,7 +27,7 @@ func checkpointRow(n *core.Node) (row *metapb.CheckpointRow) {
 }
 
 // One late CONFIRM of an older MARK must not hide the snapshot that members write after a change of members.
-func TestALateConfirmHidesNoState(t *testing.T) {
+func TestALateConfirmHidesNoSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Nodes: 6, Strangers: 1, Repair: true, KeepLog: 168 * time.Hour})
 		n1, n2, n4, h, n6 := c.Nodes[0], c.Nodes[1], c.Nodes[3], c.Nodes[4], c.Nodes[5]
@@ -37,7 +37,7 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 		h.Stop()  // stands for: he keeps his CONFIRM
 		c.Must(n1.Rep.Appender.Append(0, n1.Mark(0, -1), nil))
 		time.Sleep(time.Second)
-		a := checkpointRow(n1).GetWhole()
+		a := checkpointRow(n1).GetComplete()
 		n4.Start()
 		n4.Ready()
 		h.Start()
@@ -60,7 +60,7 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 		h.Ready()
 		c.DelayLog(4, 20*time.Millisecond) // so that time passes between the last CONFIRM and the chunks
 		c.Must(h.Rep.Appender.Append(0, h.Mark(0, m0), nil))
-		for end := time.Now().Add(time.Minute); len(checkpointRow(n1).GetWant()) == 0; time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(time.Minute); len(checkpointRow(n1).GetNextSum()) == 0; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatal("the state is not confirmed")
 			}
@@ -87,20 +87,20 @@ func TestACheckpointThatLacksVersionsIsRefused(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := core.New(t, core.Options{})
 			n := c.Nodes[0]
-			var pieces []*metapb.State
+			var chunks []*metapb.Chunk
 			var sum []byte
-			copyState := func() {
+			copySnapshot := func() {
 				n.View(func(tx store.Txn) error {
 					sums, err := state.SnapshotSums(tx, 0, state.NoPause)
 					c.Must(err)
-					pieces, sum = nil, sums[0]
-					return state.EachChunk(tx, 0, sums, func(piece *metapb.State) error { pieces = append(pieces, proto.CloneOf(piece)); return nil })
+					chunks, sum = nil, sums[0]
+					return state.EachChunk(tx, 0, sums, func(chunk *metapb.Chunk) error { chunks = append(chunks, proto.CloneOf(chunk)); return nil })
 				})
 			}
-			copyState()
+			copySnapshot()
 			write(c, "K", "v", c.Nodes...)
 			if time.Sleep(time.Second); !lacks {
-				copyState()
+				copySnapshot()
 			}
 			for _, n := range c.Nodes {
 				n.Stop()
@@ -110,11 +110,11 @@ func TestACheckpointThatLacksVersionsIsRefused(t *testing.T) {
 			for _, member := range c.Nodes[:3] {
 				c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: member.Confirm(0, offset, sum)}})
 			}
-			for _, piece := range pieces {
-				c.Append(0, &metapb.Record{Body: &metapb.Record_State{State: piece}})
+			for _, chunk := range chunks {
+				c.Append(0, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}})
 			}
 			c.Must(c.OpenLog("tool", dsv.NewIncarnation()).Trim(ctx, 0, offset))
-			if _, err := recovery.Behind(ctx, n.Store, logConfig(c)); lacks != errors.Is(err, recovery.ErrNoState) || !lacks && err != nil {
+			if _, err := recovery.Behind(ctx, n.Store, logConfig(c)); lacks != errors.Is(err, recovery.ErrNoSnapshot) || !lacks && err != nil {
 				t.Errorf("the state lacks a version: %v; %v", lacks, err)
 			}
 		})

@@ -76,7 +76,7 @@ func unmask(c *core.Cluster, path dsv.Path, fake [2]proof.Store) {
 
 // n5 knows the keys that n2 and n3 had before they got new ones. It signs stores of its own for them, in a snapshot
 // that skips the CONFIGs of the new log, which would retire these.
-func TestReplacedKeysInAState(t *testing.T) {
+func TestReplacedKeysInASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		path, fake, next := core.Path("app", "K"), [2]proof.Store{core.NewStore(), core.NewStore()}, c.Config()
@@ -119,7 +119,7 @@ func TestReplacedKeysInAState(t *testing.T) {
 
 // n5 has a key of the operator that was replaced long ago. Its snapshot has the CONFIG from before that, and in the new
 // log it is first with a CONFIG of its own, which gives n2 and n3 keys that it has.
-func TestReplacedOperatorInAState(t *testing.T) {
+func TestReplacedOperatorInASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		path, fake, first, stolen := core.Path("app", "K"), [2]proof.Store{core.NewStore(), core.NewStore()}, c.Config(), c.Operator
@@ -134,7 +134,7 @@ func TestReplacedOperatorInAState(t *testing.T) {
 		st, row := copyOf(c, c.Nodes[4]), new(metapb.ConfigRow)
 		forge(c, st, 0, append(meta.Prefix(0), 'c'), row, func() { row.Document = configs(c, st)[0].GetDocument() })
 		own := first
-		own.Generation, own.Places, own.MemberKeys = 1, []meta.Place{{Next: 1}, {Next: 1}}, slices.Clone(first.MemberKeys)
+		own.Generation, own.Starts, own.MemberKeys = 1, []meta.LogStart{{Next: 1}, {Next: 1}}, slices.Clone(first.MemberKeys)
 		own.MemberKeys[1], own.MemberKeys[2] = fake[0].ID[:], fake[1].ID[:]
 		pb, err := own.Sign(stolen, first)
 		c.Must(err)

@@ -44,9 +44,9 @@ const (
 
 // The kinds of rows that Client.Rows and Source.Rows deliver of a partition.
 const (
-	State  = "state"  // its snapshot: the rows that are the same on every node
-	Tail   = "tail"   // its last records, see state.EachTailChunk
-	Shards = "shards" // the list of the node's shards, see state.EachShardListChunk
+	Snapshot = "state"  // its snapshot: the rows that are the same on every node
+	Tail     = "tail"   // its last records, see state.EachTailChunk
+	Shards   = "shards" // the list of the node's shards, see state.EachShardListChunk
 )
 
 // signedFields returns what both the client and the node sign. It includes keying material of the connection, so a

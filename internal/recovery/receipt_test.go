@@ -29,7 +29,7 @@ func TestASetNeedsTheCopiesOfMovedSecrets(t *testing.T) {
 	}
 }
 
-func TestASetNeedsTheShardsOfOneState(t *testing.T) {
+func TestASetNeedsTheShardsOfOneSnapshot(t *testing.T) {
 	var conf meta.Config
 	conf.Q = dsv.Quorum{N: 3, K: 2, W: 3}
 	conf.Members = []dsv.NodeID{"n1", "n2", "n3"}

@@ -45,21 +45,21 @@ func view(c *core.Cluster, st store.Store, f func(store.Txn) error) {
 	c.Must(errors.Join(f(tx), tx.Abort()))
 }
 
-// placeOf is what a store says of a partition.
-func placeOf(c *core.Cluster, st store.Store, p dsv.Partition) (at meta.Place) {
+// logStartOf is what a store says of a partition.
+func logStartOf(c *core.Cluster, st store.Store, p dsv.Partition) (at meta.LogStart) {
 	c.T.Helper()
 	view(c, st, func(tx store.Txn) (err error) {
-		at, err = state.Place(tx, p)
+		at, err = state.LogStartOf(tx, p)
 		return err
 	})
 	return at
 }
 
 // sameSnapshot waits until two nodes are at the same offset of a partition, and compares their snapshots.
-func sameState(c *core.Cluster, a, b *core.Node, p dsv.Partition) {
+func sameSnapshot(c *core.Cluster, a, b *core.Node, p dsv.Partition) {
 	c.T.Helper()
 	c.Eventually(time.Minute, func() error {
-		x, y := placeOf(c, a.Store, p), placeOf(c, b.Store, p)
+		x, y := logStartOf(c, a.Store, p), logStartOf(c, b.Store, p)
 		if x.Next != y.Next {
 			return fmt.Errorf("%s is at %d, and %s at %d", a.ID, x.Next, b.ID, y.Next)
 		}
@@ -101,12 +101,12 @@ func (m making) fill(c *core.Cluster, st store.Store, but ...dsv.Partition) {
 		now, _, err := meta.ReadConfig(tx, commitlog.Control)
 		c.Must(err)
 		next := now
-		next.Generation, next.Places = m.generation, nil
+		next.Generation, next.Starts = m.generation, nil
 		if m.keys != nil {
 			next.MemberKeys = m.keys
 		}
 		for _, p := range m.Partitions() {
-			next.Places = append(next.Places, placeOf(c, st, p))
+			next.Starts = append(next.Starts, logStartOf(c, st, p))
 		}
 		pb, err := next.Sign(c.Operator, now)
 		c.Must(err)
@@ -126,8 +126,8 @@ func (m making) fill(c *core.Cluster, st store.Store, but ...dsv.Partition) {
 			}
 			sums, err := state.SnapshotSums(tx, p, state.NoPause)
 			c.Must(err)
-			c.Must(state.EachChunk(tx, p, sums, func(piece *metapb.State) error {
-				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_State{State: piece}})
+			c.Must(state.EachChunk(tx, p, sums, func(chunk *metapb.Chunk) error {
+				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}})
 				return nil
 			}))
 		}
@@ -220,7 +220,7 @@ func TestLogMadeAnewTwice(t *testing.T) {
 		a.Start()
 		a.Ready()
 		read(c, a, "newer")
-		sameState(c, a, b, commitlog.Control)
+		sameSnapshot(c, a, b, commitlog.Control)
 	})
 }
 
@@ -296,13 +296,13 @@ func TestTwoMakeTheLogAnew(t *testing.T) {
 		l, err := commitlog.Open(ctx, cfg)
 		c.Must(err)
 		defer l.Close()
-		c.AppendAs(l, commitlog.Control, &metapb.Record{Body: &metapb.Record_State{State: &metapb.State{Last: true}}})
+		c.AppendAs(l, commitlog.Control, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: &metapb.Chunk{Last: true}}})
 		newest(c, second.generation)
 	})
 }
 
 // A node that has begun to install a snapshot serves none, and begins again.
-func TestPartOfAState(t *testing.T) {
+func TestPartOfASnapshot(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, b := c.Nodes[0], c.Nodes[1]
 		write(c, "K", "v", a, b)
@@ -317,7 +317,7 @@ func TestPartOfAState(t *testing.T) {
 			t.Errorf("it gives %+v", r)
 		}
 		follow(c, b)
-		sameState(c, a, b, 0)
+		sameSnapshot(c, a, b, 0)
 	})
 }
 
@@ -345,7 +345,7 @@ func TestBackup(t *testing.T) {
 		key := dsv.SecretOf(bytes.Repeat([]byte{7}, 32))
 		s := recovery.Source{Host: core.Follows(false), Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1,
 			Backup: recovery.Backup{Cluster: "test", Node: n.ID, Key: key, Member: n.Config().MemberKey, Shares: func() ([]byte, error) { return []byte("shares"), nil }}}
-		backup := func(key, value string) (string, meta.Place) {
+		backup := func(key, value string) (string, meta.LogStart) {
 			write(c, key, value, n)
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))
@@ -354,7 +354,7 @@ func TestBackup(t *testing.T) {
 			if err := check(&b); err != nil {
 				t.Errorf("a good one: %v", err)
 			}
-			return path, placeOf(c, n.Store, 0)
+			return path, logStartOf(c, n.Store, 0)
 		}
 		older, offset := backup("A", "a")
 		newer, _ := backup("B", "b")
@@ -381,7 +381,7 @@ func TestBackup(t *testing.T) {
 		}
 		c.Must(recovery.Restore(ctx, newer, st, key)) // and then the operator finds that it was the wrong one
 		c.Must(recovery.Restore(ctx, older, st, key))
-		if now := placeOf(c, st, 0); now != offset {
+		if now := logStartOf(c, st, 0); now != offset {
 			t.Errorf("the store has %v, and the backup %v", now, offset)
 		}
 		tx, err := st.Begin(ctx, store.ReadWrite)

@@ -18,7 +18,7 @@ func backUp(c *core.Cluster) (copies []store.Store) {
 		st := badger.OpenMemory()
 		c.Must(state.SetGeneration(ctx, st, state.Generation{Restored: true}, true))
 		n.View(func(tx store.Txn) error {
-			return state.EachBackupChunk(tx, func(rows *metapb.State) error { return state.AddBackupChunk(ctx, st, rows) })
+			return state.EachBackupChunk(tx, func(rows *metapb.Chunk) error { return state.AddBackupChunk(ctx, st, rows) })
 		})
 		copies = append(copies, st)
 	}

@@ -31,7 +31,7 @@ type Report struct {
 	Ended []int `json:"ends"`
 	// Starts has the next offset and the snapshot's checksum of each partition, and last those of the control topic. A
 	// rebuilt log can start from these.
-	Places []meta.Place `json:"places"`
+	Starts []meta.LogStart `json:"places"`
 
 	Undecided   []string `json:"undecided"`    // secrets with a staged change whose outcome the node does not know
 	UndecidedIn []string `json:"undecided_in"` // the transaction of each
@@ -42,7 +42,7 @@ type Report struct {
 	// Damaged are the partitions in which the log has lost records that the node has applied.
 	Damaged []int `json:"damaged"`
 	// Outvoted has the starts that k other members have contradicted. Starts has a zero value for these.
-	Outvoted map[int]meta.Place `json:"outvoted"`
+	Outvoted map[int]meta.LogStart `json:"outvoted"`
 	// NotStarted lists the partitions in which the node has not read the first CONFIG of its log.
 	Unopened []int `json:"unopened"`
 	// Error says why the node has refused the request, or could not answer it.
@@ -117,7 +117,7 @@ func (s *Source) reportSummary(tx store.Txn, r *Report) error {
 	}
 	r.Generation = g.Number
 	r.Restored = g.Restored
-	if !g.Whole && !g.Restored {
+	if !g.Complete && !g.Restored {
 		return errors.New("this node has only a part of a state: it has begun to take the state of another log")
 	}
 
@@ -144,7 +144,7 @@ func (s *Source) reportPartitions(tx store.Txn, r *Report) (err error) {
 	if err != nil {
 		return err
 	}
-	r.Outvoted = map[int]meta.Place{}
+	r.Outvoted = map[int]meta.LogStart{}
 	for i := range s.Partitions + 1 {
 		p := PartitionAt(i, s.Partitions)
 		conf, _, err := meta.ReadConfig(tx, p)
@@ -157,7 +157,7 @@ func (s *Source) reportPartitions(tx store.Txn, r *Report) (err error) {
 		if conf.Generation < r.Generation {
 			r.Unopened = append(r.Unopened, i)
 		}
-		place, err := state.Place(tx, p)
+		start, err := state.LogStartOf(tx, p)
 		if err != nil {
 			return err
 		}
@@ -166,10 +166,10 @@ func (s *Source) reportPartitions(tx store.Txn, r *Report) (err error) {
 			stop = s.Replica.StopOf(p)
 		}
 		if stop.Reason == state.Outvoted {
-			r.Outvoted[i] = place
-			place = meta.Place{} // An earlier dsvctl does not know Outvoted, and must not take this snapshot.
+			r.Outvoted[i] = start
+			start = meta.LogStart{} // An earlier dsvctl does not know Outvoted, and must not take this snapshot.
 		}
-		r.Places = append(r.Places, place)
+		r.Starts = append(r.Starts, start)
 		if stop.Reason == state.RecordsLost {
 			r.Damaged = append(r.Damaged, i)
 		}

@@ -42,7 +42,7 @@ func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) e
 	}
 
 	// The first pass only verifies, so that no row of a bad backup is written.
-	h, err := decryptBackup(path, key, func(*metapb.State) error { return nil })
+	h, err := decryptBackup(path, key, func(*metapb.Chunk) error { return nil })
 	if err != nil {
 		return fmt.Errorf("%s is damaged, or this node has another root key, since it began without the backup: "+
 			"then delete its data directory, and put the backup there again: %w", path, err)
@@ -53,7 +53,7 @@ func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) e
 	if err := state.DropBackupRows(ctx, st); err != nil { // An earlier attempt may have left some.
 		return err
 	}
-	_, err = decryptBackup(path, key, func(rows *metapb.State) error { return state.AddBackupChunk(ctx, st, rows) })
+	_, err = decryptBackup(path, key, func(rows *metapb.Chunk) error { return state.AddBackupChunk(ctx, st, rows) })
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) e
 }
 
 // decryptBackup is Reader.Decrypt for the backup at path.
-func decryptBackup(path string, key dsv.Secret, each func(*metapb.State) error) (Header, error) {
+func decryptBackup(path string, key dsv.Secret, each func(*metapb.Chunk) error) (Header, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return Header{}, err
@@ -77,7 +77,7 @@ func decryptBackup(path string, key dsv.Secret, each func(*metapb.State) error) 
 
 // Decrypt reads the backup to its end, and calls each with all its rows, in batches. The rows are authentic and
 // complete only if it returns no error.
-func (r *Reader) Decrypt(key dsv.Secret, each func(*metapb.State) error) error {
+func (r *Reader) Decrypt(key dsv.Secret, each func(*metapb.Chunk) error) error {
 	if err := r.decryptChunks(key, each); err != nil {
 		return err
 	}
@@ -85,11 +85,11 @@ func (r *Reader) Decrypt(key dsv.Secret, each func(*metapb.State) error) error {
 }
 
 // decryptChunks reads up to and including the seal, and calls each with the rows before it, in batches.
-func (r *Reader) decryptChunks(key dsv.Secret, each func(*metapb.State) error) error {
+func (r *Reader) decryptChunks(key dsv.Secret, each func(*metapb.Chunk) error) error {
 	aead := backupCipher(key)
 	var plain []byte // Encoded messages that follow each other decode as one.
 	flush := func() error {
-		batch := new(metapb.State)
+		batch := new(metapb.Chunk)
 		if err := proto.Unmarshal(plain, batch); err != nil {
 			return err
 		}

@@ -52,7 +52,7 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	}
 
 	authorized()
-	if q.Want == State || q.Want == wantBackup {
+	if q.Want == Snapshot || q.Want == wantBackup {
 		log.Warn("this node gives a copy of what it has", "to", q.Author, "what", q.Want, "partition", q.Partition)
 	}
 	_ = conn.SetDeadline(time.Now().Add(transferTimeout))
@@ -119,8 +119,8 @@ func (s *Source) answer(conn *tls.Conn, q *request, authorize func() error) erro
 		return writeReport(conn, Report{Missing: int(min(s.Audit.Leave(), math.MaxInt32))}, nil)
 	case wantClose:
 		return writeReport(conn, Report{}, s.closeLog(conn))
-	case State, Tail, Shards:
-		return s.Rows(context.Background(), q.Want, q.Partition, func(chunk *metapb.State) error {
+	case Snapshot, Tail, Shards:
+		return s.Rows(context.Background(), q.Want, q.Partition, func(chunk *metapb.Chunk) error {
 			return writeFrame(stream, crypt.Must(proto.Marshal(chunk)))
 		})
 	case wantBackup:

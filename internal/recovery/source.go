@@ -57,7 +57,7 @@ type Replica interface {
 }
 
 // Rows calls each with every chunk of a partition's Snapshot, Tail or Shards. All chunks are from one transaction.
-func (s *Source) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+func (s *Source) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.Chunk) error) error {
 	return store.View(ctx, s.Store, func(tx store.Txn) error {
 		switch what {
 		case Tail:

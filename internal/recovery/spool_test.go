@@ -31,7 +31,7 @@ func (d *dying) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
 }
 
 // A node crashes at each step of installing a snapshot, and the new log is lost then. It still has a complete snapshot.
-func TestACrashLeavesAWholeState(t *testing.T) {
+func TestACrashLeavesACompleteSnapshot(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, b := c.Nodes[0], c.Nodes[1]
 		write(c, "K", "old", a, b)
@@ -41,13 +41,13 @@ func TestACrashLeavesAWholeState(t *testing.T) {
 			n.Stop()
 		}
 		begin(c, 0).fill(c, a.Store)
-		before, _ := stateOf(c, b.Store)
-		after, _ := stateOf(c, a.Store)
+		before, _ := snapshotOf(c, b.Store)
+		after, _ := snapshotOf(c, a.Store)
 		noLog, quiet, resumed := commitlog.Config{}, slog.New(slog.DiscardHandler), 0
 		for steps, crashed := 0, true; crashed; steps++ {
 			st := badger.OpenMemory()
 			view(c, b.Store, func(tx store.Txn) error {
-				return state.EachBackupChunk(tx, func(p *metapb.State) error { return state.AddBackupChunk(ctx, st, p) })
+				return state.EachBackupChunk(tx, func(p *metapb.Chunk) error { return state.AddBackupChunk(ctx, st, p) })
 			})
 			_, err := recovery.Follow(ctx, &dying{st, steps}, logConfig(c), quiet)
 			crashed = err != nil
@@ -60,7 +60,7 @@ func TestACrashLeavesAWholeState(t *testing.T) {
 				r, err = s.Report()
 				c.Must(err)
 			}
-			if got, _ := stateOf(c, st); string(got[0]) != string([][][]byte{before, after}[r.Generation][0]) {
+			if got, _ := snapshotOf(c, st); string(got[0]) != string([][][]byte{before, after}[r.Generation][0]) {
 				t.Errorf("after %d steps it follows log %d with another state", steps, r.Generation)
 			}
 			c.Must(st.Close())

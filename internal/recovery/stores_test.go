@@ -25,7 +25,7 @@ import (
 
 // A node gives the snapshot for a rebuilt log. With keys of its own in another's store it could take the masks off the
 // parts of shards, or sign in that one's name.
-func TestForeignKeysInAState(t *testing.T) {
+func TestForeignKeysInASnapshot(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		liar := c.Nodes[3].Keys()
 		for name, change := range map[string]func(*metapb.StoreEntry){
@@ -40,7 +40,7 @@ func TestForeignKeysInAState(t *testing.T) {
 				change(stores.Stores[0])
 				row.Value, _ = proto.Marshal(stores)
 				configs, err := control.Configs(tx)
-				if _, err := state.ValidateChunk(0, &metapb.State{Rows: []*metapb.Row{row}}, configs, c.Config(), c.Config().Generation+1); (err == nil) != (name == "nothing") {
+				if _, err := state.ValidateChunk(0, &metapb.Chunk{Rows: []*metapb.Row{row}}, configs, c.Config(), c.Config().Generation+1); (err == nil) != (name == "nothing") {
 					t.Errorf("%s is changed: %v", name, err)
 				}
 				return err
@@ -163,7 +163,7 @@ func TestForgedStoreEndsWithTheNewLog(t *testing.T) {
 		b, _ = proto.Marshal(row)
 		c.Must(tx.Put(key, b))
 		next := c.Config()
-		next.Generation, next.Places = 1, []meta.Place{{Next: 1}, {Next: 1}}
+		next.Generation, next.Starts = 1, []meta.LogStart{{Next: 1}, {Next: 1}}
 		pb, err := next.Sign(c.Operator, c.Config())
 		c.Must(err)
 		_, err = meta.NewRun(tx).Apply(meta.Input{Offset: dsv.LogPlaces, Record: &metapb.Record{Body: &metapb.Record_Config{Config: pb}}})

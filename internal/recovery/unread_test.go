@@ -21,8 +21,8 @@ func judged(c *core.Cluster, n *core.Node) (verdict error) {
 		_, now, err := meta.ReadChain(list, c.Config().ClusterID)
 		c.Must(err)
 		sums, err := state.SnapshotSums(tx, 0, state.NoPause)
-		verdict = state.EachChunk(tx, 0, sums, func(piece *metapb.State) error {
-			_, err := state.ValidateChunk(0, piece, configs, now, 2)
+		verdict = state.EachChunk(tx, 0, sums, func(chunk *metapb.Chunk) error {
+			_, err := state.ValidateChunk(0, chunk, configs, now, 2)
 			return err
 		})
 		return err
@@ -40,7 +40,7 @@ func TestNewLogLostBeforeItsConfig(t *testing.T) {
 		m := begin(c, 0)
 		c.AppendAs(m.Log, 0, &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}})
 		for _, n := range c.Nodes {
-			c.Must(state.SetGeneration(ctx, n.Store, state.Generation{Number: 1, Whole: true}, false))
+			c.Must(state.SetGeneration(ctx, n.Store, state.Generation{Number: 1, Complete: true}, false))
 			n.Start()
 			n.Applied(0, dsv.LogPlaces)
 			n.Stop()

@@ -48,7 +48,7 @@ func TestAMarkUnderAnothersSeal(t *testing.T) {
 		c.AppendAs(c.OpenLog("thief", own.Incarnation), 0, c.Nodes[1].Mark(0, -1))
 		time.Sleep(5 * time.Second)
 		for _, r := range c.ReadLog(0) {
-			if r.Record.GetState() != nil {
+			if r.Record.GetChunk() != nil {
 				t.Fatal("n1 has written its state for a MARK of n2")
 			}
 		}

@@ -24,12 +24,12 @@ func backupPrefixes() [][]byte {
 }
 
 // EachBackupChunk calls each with every chunk of a backup. Shards that are known to be damaged are left out.
-func EachBackupChunk(tx store.Txn, each func(*metapb.State) error) error {
+func EachBackupChunk(tx store.Txn, each func(*metapb.Chunk) error) error {
 	return cutUndamaged(tx, backupPrefixes(), each)
 }
 
 // AddBackupChunk writes one chunk of a backup. It skips rows that do not belong in a backup.
-func AddBackupChunk(ctx context.Context, st store.Store, chunk *metapb.State) error {
+func AddBackupChunk(ctx context.Context, st store.Store, chunk *metapb.Chunk) error {
 	return addRows(ctx, st, chunk, backupPrefixes())
 }
 
@@ -40,8 +40,8 @@ func DropBackupRows(ctx context.Context, st store.Store) error {
 
 // EachShardListChunk calls each with every chunk of a list of this node's shards in a partition, staged ones
 // included. The key of a row is a share set, and there are no values.
-func EachShardListChunk(tx store.Txn, p dsv.Partition, each func(*metapb.State) error) error {
-	return cutUndamaged(tx, [][]byte{ShardPrefix(p)}, func(chunk *metapb.State) error {
+func EachShardListChunk(tx store.Txn, p dsv.Partition, each func(*metapb.Chunk) error) error {
+	return cutUndamaged(tx, [][]byte{ShardPrefix(p)}, func(chunk *metapb.Chunk) error {
 		for _, r := range chunk.GetRows() {
 			r.Key = r.GetKey()[prefixLen:]
 			r.Value = nil
@@ -51,7 +51,7 @@ func EachShardListChunk(tx store.Txn, p dsv.Partition, each func(*metapb.State) 
 }
 
 // cutUndamaged is cutChunks without the shards that are known to be damaged.
-func cutUndamaged(tx store.Txn, prefixes [][]byte, each func(*metapb.State) error) error {
+func cutUndamaged(tx store.Txn, prefixes [][]byte, each func(*metapb.Chunk) error) error {
 	damaged := map[string]bool{}
 	scanErr := store.Scan(tx, []byte(missingRows), func(row store.Row) error {
 		m, err := DecodeMissing(row.Key, row.Value)
@@ -60,7 +60,7 @@ func cutUndamaged(tx store.Txn, prefixes [][]byte, each func(*metapb.State) erro
 		}
 		return nil
 	})
-	cutErr := cutChunks(tx, prefixes, func(chunk *metapb.State) error {
+	cutErr := cutChunks(tx, prefixes, func(chunk *metapb.Chunk) error {
 		chunk.Rows = slices.DeleteFunc(chunk.Rows, func(r *metapb.Row) bool { return damaged[string(r.GetKey())] })
 		return each(chunk)
 	})

@@ -30,15 +30,15 @@ func updateNoSync(ctx context.Context, st store.Store, f func(store.Txn) error) 
 
 // cutChunks cuts the rows under prefixes into chunks, and calls each with them. There is at least one chunk, and the
 // last one has Last set.
-func cutChunks(tx store.Txn, prefixes [][]byte, each func(*metapb.State) error) error {
-	chunk, size := new(metapb.State), 0
+func cutChunks(tx store.Txn, prefixes [][]byte, each func(*metapb.Chunk) error) error {
+	chunk, size := new(metapb.Chunk), 0
 	for _, prefix := range prefixes {
 		err := store.Scan(tx, prefix, func(r store.Row) error {
 			if size > 0 && size+len(r.Key)+len(r.Value) > chunkBytes {
 				if err := each(chunk); err != nil {
 					return err
 				}
-				chunk, size = new(metapb.State), 0
+				chunk, size = new(metapb.Chunk), 0
 			}
 			size += len(r.Key) + len(r.Value) + rowOverhead
 			chunk.Rows = append(chunk.Rows, &metapb.Row{Key: r.Key, Value: r.Value})
@@ -53,7 +53,7 @@ func cutChunks(tx store.Txn, prefixes [][]byte, each func(*metapb.State) error) 
 }
 
 // addRows writes those rows of a chunk that lie under prefixes. It does not wait for the disk.
-func addRows(ctx context.Context, st store.Store, chunk *metapb.State, prefixes [][]byte) error {
+func addRows(ctx context.Context, st store.Store, chunk *metapb.Chunk, prefixes [][]byte) error {
 	return updateNoSync(ctx, st, func(tx store.Txn) error {
 		for _, r := range chunk.GetRows() {
 			if !hasAnyPrefix(r.GetKey(), prefixes) {

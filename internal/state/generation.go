@@ -11,7 +11,7 @@ import (
 // Generation is the log that a store follows.
 type Generation struct {
 	Number   int  // The first log is 0.
-	Whole    bool // It is false while the node installs the log's snapshots, and the store is unusable then.
+	Complete bool // It is false while the node installs the log's snapshots, and the store is unusable then.
 	Restored bool // The store has the rows of a backup, and waits for a rebuilt log.
 }
 
@@ -19,7 +19,7 @@ const (
 	generationKey = "rg"
 
 	// The last byte of the row is one of these flags, or 0.
-	wholeFlag    = 'w'
+	completeFlag = 'w'
 	restoredFlag = 'r'
 )
 
@@ -30,13 +30,13 @@ func ReadGeneration(tx store.Txn) (Generation, error) {
 	case err != nil:
 		return Generation{}, err
 	case row == nil:
-		return Generation{Whole: true}, nil
+		return Generation{Complete: true}, nil
 	case len(row) != 5:
 		return Generation{}, ErrRow
 	}
 	return Generation{
 		Number:   int(binary.BigEndian.Uint32(row)),
-		Whole:    row[4] == wholeFlag,
+		Complete: row[4] == completeFlag,
 		Restored: row[4] == restoredFlag,
 	}, nil
 }
@@ -44,8 +44,8 @@ func ReadGeneration(tx store.Txn) (Generation, error) {
 func (g Generation) encode() []byte {
 	var flag byte
 	switch {
-	case g.Whole:
-		flag = wholeFlag
+	case g.Complete:
+		flag = completeFlag
 	case g.Restored:
 		flag = restoredFlag
 	}

@@ -72,7 +72,7 @@ func CatchUp(ctx context.Context, st store.Store, p dsv.Partition, configs []*me
 			if void != "" {
 				continue
 			}
-			if next.Places != nil && !slices.EqualFunc(next.MemberKeys, current.MemberKeys, slices.Equal) {
+			if next.Starts != nil && !slices.EqualFunc(next.MemberKeys, current.MemberKeys, slices.Equal) {
 				return errors.New("the first log after a restore is lost, which had revoked the old tokens: restore again")
 			}
 			current = next

@@ -27,7 +27,7 @@ func InSnapshot(p dsv.Partition, key []byte) bool { return hasAnyPrefix(key, sna
 // ones, so the first one identifies the snapshot. pause is called after each chunk, and its error ends the work.
 func SnapshotSums(tx store.Txn, p dsv.Partition, pause func() error) ([][]byte, error) {
 	var sums [][]byte
-	err := cutChunks(tx, snapshotPrefixes(p), func(chunk *metapb.State) error {
+	err := cutChunks(tx, snapshotPrefixes(p), func(chunk *metapb.Chunk) error {
 		sums = append(sums, meta.RowsSum(chunk))
 		return pause()
 	})
@@ -43,12 +43,12 @@ func SnapshotSums(tx store.Txn, p dsv.Partition, pause func() error) ([][]byte, 
 func NoPause() error { return nil }
 
 // EachChunk calls each with every chunk of a partition's snapshot. sums are the SnapshotSums of the same tx.
-func EachChunk(tx store.Txn, p dsv.Partition, sums [][]byte, each func(*metapb.State) error) error {
-	return cutChunks(tx, snapshotPrefixes(p), func(chunk *metapb.State) error {
+func EachChunk(tx store.Txn, p dsv.Partition, sums [][]byte, each func(*metapb.Chunk) error) error {
+	return cutChunks(tx, snapshotPrefixes(p), func(chunk *metapb.Chunk) error {
 		chunk.Last = false // The last chunk of a snapshot is the one without a NextSum.
 		sums = sums[1:]
 		if len(sums) > 0 {
-			chunk.Rest = sums[0]
+			chunk.NextSum = sums[0]
 		}
 		return each(chunk)
 	})
@@ -56,13 +56,13 @@ func EachChunk(tx store.Txn, p dsv.Partition, sums [][]byte, each func(*metapb.S
 
 // LogStartOf returns where a rebuilt log would start from this store's copy of a partition: the offset of the next
 // record, and the checksum of the snapshot.
-func Place(tx store.Txn, p dsv.Partition) (meta.Place, error) {
+func LogStartOf(tx store.Txn, p dsv.Partition) (meta.LogStart, error) {
 	sums, err := SnapshotSums(tx, p, NoPause)
 	if err != nil {
-		return meta.Place{}, err
+		return meta.LogStart{}, err
 	}
 	applied, err := appliedOffset(tx, p)
-	at := meta.Place{Next: applied + 1}
+	at := meta.LogStart{Next: applied + 1}
 	copy(at.Sum[:], sums[0])
 	return at, err
 }
@@ -80,7 +80,7 @@ func appliedOffset(tx store.Txn, p dsv.Partition) (int64, error) {
 // its own. Otherwise it returns the ids of the active tokens in the chunk. configs are the CONFIGs that have taken
 // effect, now is the newest of them, and newLog is the generation of the log that is to begin with the snapshot.
 func ValidateChunk(
-	p dsv.Partition, chunk *metapb.State, configs []*metapb.Config, now meta.Config, newLog int,
+	p dsv.Partition, chunk *metapb.Chunk, configs []*metapb.Config, now meta.Config, newLog int,
 ) (tokenIDs []string, err error) {
 	for _, r := range chunk.GetRows() {
 		if err := meta.JudgeRow(p, r, configs, now, newLog); err != nil {
@@ -97,7 +97,7 @@ func ValidateChunk(
 }
 
 // AddChunk writes one chunk of a partition's snapshot. It skips the rows that do not belong to that snapshot.
-func AddChunk(ctx context.Context, st store.Store, p dsv.Partition, chunk *metapb.State) error {
+func AddChunk(ctx context.Context, st store.Store, p dsv.Partition, chunk *metapb.Chunk) error {
 	return addRows(ctx, st, chunk, snapshotPrefixes(p))
 }
 

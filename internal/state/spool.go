@@ -16,7 +16,7 @@ import (
 // to rebuild the log from.
 
 // Spool stores chunk number n of a partition's new snapshot. Chunk 0 is nil, and stands for dropping the old snapshot.
-func Spool(ctx context.Context, st store.Store, p dsv.Partition, n uint32, chunk *metapb.State) error {
+func Spool(ctx context.Context, st store.Store, p dsv.Partition, n uint32, chunk *metapb.Chunk) error {
 	row, err := proto.MarshalOptions{Deterministic: true}.Marshal(chunk)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func Unspool(ctx context.Context, st store.Store, generation int) (done bool, er
 		}
 		page.After = rows[0].Key
 	}
-	if err := SetGeneration(ctx, st, Generation{Number: generation, Whole: true}, true); err != nil {
+	if err := SetGeneration(ctx, st, Generation{Number: generation, Complete: true}, true); err != nil {
 		return false, err
 	}
 	return true, DropSpool(ctx, st)
@@ -65,7 +65,7 @@ func install(ctx context.Context, st store.Store, generation int, row store.Row)
 		}
 		return DropSnapshot(ctx, st, p)
 	}
-	chunk := new(metapb.State)
+	chunk := new(metapb.Chunk)
 	if err := proto.Unmarshal(row.Value, chunk); err != nil {
 		return err
 	}

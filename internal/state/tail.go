@@ -51,7 +51,7 @@ func KeepInTail(tx store.Txn, rec commitlog.Record, void bool) error {
 }
 
 // EachTailChunk calls each with every chunk of a partition's tail.
-func EachTailChunk(tx store.Txn, p dsv.Partition, each func(*metapb.State) error) error {
+func EachTailChunk(tx store.Txn, p dsv.Partition, each func(*metapb.Chunk) error) error {
 	return cutChunks(tx, [][]byte{partitionKey(tailRows, p)}, each)
 }
 
@@ -62,7 +62,7 @@ type Tail struct {
 }
 
 // Add processes a chunk from EachTailChunk. It returns ErrRow if the chunks have more than a real tail can have.
-func (t *Tail) Add(chunk *metapb.State) error {
+func (t *Tail) Add(chunk *metapb.Chunk) error {
 	if t.rows == nil {
 		t.rows = map[int64][]byte{}
 	}

@@ -60,7 +60,7 @@ func unknownField(t *testing.T, dir string) {
 	st, id := badger.OpenMemory(), w.nodes[4].replica().Member.ClusterID
 	defer st.Close()
 	w.must(w.nodes[4].replica().Database.View(func(tx store.Txn) error {
-		return state.EachBackupChunk(tx, func(p *metapb.State) error { return state.AddBackupChunk(ctx, st, p) })
+		return state.EachBackupChunk(tx, func(p *metapb.Chunk) error { return state.AddBackupChunk(ctx, st, p) })
 	}))
 	w.stopNode(4)
 	w.must(store.Transact(ctx, st, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
@@ -91,14 +91,14 @@ func unknownField(t *testing.T, dir string) {
 				if err != nil {
 					return
 				}
-				if q.Want != recovery.State && q.Want != recovery.Tail {
+				if q.Want != recovery.Snapshot && q.Want != recovery.Tail {
 					r, _ := src.Report()
 					_ = q.Send(json.Marshal(r))
 					return
 				}
-				_ = src.Rows(ctx, q.Want, q.Partition, func(p *metapb.State) error {
+				_ = src.Rows(ctx, q.Want, q.Partition, func(p *metapb.Chunk) error {
 					b, err := proto.Marshal(p)
-					if q.Want == recovery.State && q.Partition == 0 {
+					if q.Want == recovery.Snapshot && q.Partition == 0 {
 						b = append(b, 0x78, 1) // field 15 = 1
 					}
 					return q.Send(b, err)

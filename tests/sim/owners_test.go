@@ -104,8 +104,8 @@ func TestNoCheckpointBeforeTheTrim(t *testing.T) {
 				time.Sleep(100 * time.Millisecond)
 				_, _ = rep.Appender.Barrier(context.Background(), 0)
 				row, err := replica.Read(rep.Database, func(tx store.Txn) (*metapb.CheckpointRow, error) { return meta.ReadCheckpoint(tx, 0) })
-				if w.must(err); row.GetWhole() > 0 {
-					seen[row.GetWhole()] = true
+				if w.must(err); row.GetComplete() > 0 {
+					seen[row.GetComplete()] = true
 				}
 			}
 			return len(seen)

@@ -35,9 +35,9 @@ func (w *world) rivals(top setup.Topology, restored bool) []*metapb.Config {
 	two, err := closed.Sign(key, first)
 	w.must(err)
 	next := closed
-	next.Generation, next.Places = 1, nil
+	next.Generation, next.Starts = 1, nil
 	for range next.Partitions + 1 {
-		next.Places = append(next.Places, meta.Place{Next: 1})
+		next.Starts = append(next.Starts, meta.LogStart{Next: 1})
 	}
 	if restored {
 		next.MemberKeys = nil

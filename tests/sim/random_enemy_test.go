@@ -151,7 +151,7 @@ func (e *enemy) forge(rnd *rand.Rand, rep *replica.Replica, tx store.Txn, ns dsv
 	case kind < 10:
 		rec.Body = &metapb.Record_Confirm{Confirm: meta.NewConfirm(cluster, p, who, mark, noise(rnd, 32), e.member)}
 	case kind < 14:
-		rec.Body = &metapb.Record_State{State: &metapb.State{Rows: []*metapb.Row{{Key: append(meta.Prefix(p), noise(rnd, 3)...), Value: noise(rnd, 9)}}}}
+		rec.Body = &metapb.Record_Chunk{Chunk: &metapb.Chunk{Rows: []*metapb.Row{{Key: append(meta.Prefix(p), noise(rnd, 3)...), Value: noise(rnd, 9)}}}}
 	case kind < 16:
 		stores, err := meta.Stores(tx, p)
 		s := proof.NewStore(noise(rnd, proof.SeedSize))

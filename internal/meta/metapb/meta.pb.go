@@ -325,10 +325,10 @@ func (x *Record) GetSetting() *Setting {
 	return nil
 }
 
-func (x *Record) GetState() *State {
+func (x *Record) GetChunk() *Chunk {
 	if x != nil {
-		if x, ok := x.Body.(*Record_State); ok {
-			return x.State
+		if x, ok := x.Body.(*Record_Chunk); ok {
+			return x.Chunk
 		}
 	}
 	return nil
@@ -385,8 +385,8 @@ type Record_Setting struct {
 	Setting *Setting `protobuf:"bytes,9,opt,name=setting,proto3,oneof"`
 }
 
-type Record_State struct {
-	State *State `protobuf:"bytes,10,opt,name=state,proto3,oneof"`
+type Record_Chunk struct {
+	Chunk *Chunk `protobuf:"bytes,10,opt,name=state,proto3,oneof"`
 }
 
 type Record_Mark struct {
@@ -411,7 +411,7 @@ func (*Record_Config) isRecord_Body() {}
 
 func (*Record_Setting) isRecord_Body() {}
 
-func (*Record_State) isRecord_Body() {}
+func (*Record_Chunk) isRecord_Body() {}
 
 func (*Record_Mark) isRecord_Body() {}
 
@@ -422,29 +422,29 @@ func (*Record_Group) isRecord_Body() {}
 // One piece of the state of a partition, or of a backup. A log that was made anew begins with a
 // state, and one that is trimmed has one behind each MARK. Nodes that lack what is not in the log
 // any more read it before they follow the log.
-type State struct {
+type Chunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Last          bool                   `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"` // of a backup
 	Rows          []*Row                 `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`  // in the order of their keys
-	Rest          []byte                 `protobuf:"bytes,4,opt,name=rest,proto3" json:"rest,omitempty"`  // of the state of a partition: sum of the piece behind this one, none in the last
+	NextSum       []byte                 `protobuf:"bytes,4,opt,name=rest,proto3" json:"rest,omitempty"`  // of the state of a partition: sum of the piece behind this one, none in the last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *State) Reset() {
-	*x = State{}
+func (x *Chunk) Reset() {
+	*x = Chunk{}
 	mi := &file_meta_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *State) String() string {
+func (x *Chunk) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*State) ProtoMessage() {}
+func (*Chunk) ProtoMessage() {}
 
-func (x *State) ProtoReflect() protoreflect.Message {
+func (x *Chunk) ProtoReflect() protoreflect.Message {
 	mi := &file_meta_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -457,27 +457,27 @@ func (x *State) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
-func (*State) Descriptor() ([]byte, []int) {
+func (*Chunk) Descriptor() ([]byte, []int) {
 	return file_meta_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *State) GetLast() bool {
+func (x *Chunk) GetLast() bool {
 	if x != nil {
 		return x.Last
 	}
 	return false
 }
 
-func (x *State) GetRows() []*Row {
+func (x *Chunk) GetRows() []*Row {
 	if x != nil {
 		return x.Rows
 	}
 	return nil
 }
 
-func (x *State) GetRest() []byte {
+func (x *Chunk) GetNextSum() []byte {
 	if x != nil {
-		return x.Rest
+		return x.NextSum
 	}
 	return nil
 }
@@ -3170,9 +3170,9 @@ type CheckpointRow struct {
 	Mark           int64                  `protobuf:"varint,1,opt,name=mark,proto3" json:"mark,omitempty"`                         // place of the newest MARK
 	ProgressOffset int64                  `protobuf:"varint,3,opt,name=moved,proto3" json:"moved,omitempty"`                       // place of the last record that brought its state further, 0 if it is given up
 	Confirmed      []*Confirmation        `protobuf:"bytes,4,rep,name=confirmed,proto3" json:"confirmed,omitempty"`                // by members, of that state; none once enough agree
-	Want           []byte                 `protobuf:"bytes,5,opt,name=want,proto3" json:"want,omitempty"`                          // sum of the piece of that state that comes next; none before enough agree, and when it is whole
-	Whole          int64                  `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`                       // place of the newest MARK whose state is whole in the log, -1 if there is none: nobody needs what stands before it
-	WholeEnd       int64                  `protobuf:"varint,8,opt,name=whole_end,json=wholeEnd,proto3" json:"whole_end,omitempty"` // place of the last piece of that state, or of a stopgap after it
+	NextSum        []byte                 `protobuf:"bytes,5,opt,name=want,proto3" json:"want,omitempty"`                          // sum of the piece of that state that comes next; none before enough agree, and when it is whole
+	Complete       int64                  `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`                       // place of the newest MARK whose state is whole in the log, -1 if there is none: nobody needs what stands before it
+	CompleteEnd    int64                  `protobuf:"varint,8,opt,name=whole_end,json=wholeEnd,proto3" json:"whole_end,omitempty"` // place of the last piece of that state, or of a stopgap after it
 	Due            bool                   `protobuf:"varint,9,opt,name=due,proto3" json:"due,omitempty"`                           // members or their keys have changed since, so too few of those that have confirmed it may count
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -3229,23 +3229,23 @@ func (x *CheckpointRow) GetConfirmed() []*Confirmation {
 	return nil
 }
 
-func (x *CheckpointRow) GetWant() []byte {
+func (x *CheckpointRow) GetNextSum() []byte {
 	if x != nil {
-		return x.Want
+		return x.NextSum
 	}
 	return nil
 }
 
-func (x *CheckpointRow) GetWhole() int64 {
+func (x *CheckpointRow) GetComplete() int64 {
 	if x != nil {
-		return x.Whole
+		return x.Complete
 	}
 	return 0
 }
 
-func (x *CheckpointRow) GetWholeEnd() int64 {
+func (x *CheckpointRow) GetCompleteEnd() int64 {
 	if x != nil {
-		return x.WholeEnd
+		return x.CompleteEnd
 	}
 	return 0
 }
@@ -4752,7 +4752,7 @@ var file_meta_proto_goTypes = []any{
 	(OpKind)(0),            // 1: dsv.meta.v1.OpKind
 	(TxState)(0),           // 2: dsv.meta.v1.TxState
 	(*Record)(nil),         // 3: dsv.meta.v1.Record
-	(*State)(nil),          // 4: dsv.meta.v1.State
+	(*Chunk)(nil),          // 4: dsv.meta.v1.State
 	(*Mark)(nil),           // 5: dsv.meta.v1.Mark
 	(*Confirm)(nil),        // 6: dsv.meta.v1.Confirm
 	(*Row)(nil),            // 7: dsv.meta.v1.Row
@@ -4866,7 +4866,7 @@ func file_meta_proto_init() {
 		(*Record_Barrier)(nil),
 		(*Record_Config)(nil),
 		(*Record_Setting)(nil),
-		(*Record_State)(nil),
+		(*Record_Chunk)(nil),
 		(*Record_Mark)(nil),
 		(*Record_Confirm)(nil),
 		(*Record_Group)(nil),

@@ -196,17 +196,17 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	setuptest.Must(t, err)
 	defer forged.Close()
 	first, _ := meta.Accept(meta.Config{}, log.Found.Configs[0])
-	chunk, fork := &metapb.State{}, first
+	chunk, fork := &metapb.Chunk{}, first
 	fork.Generation = 1
 	for range forged.Partitions() {
-		fork.Places = append(fork.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))})
+		fork.Starts = append(fork.Starts, meta.LogStart{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))})
 	}
 	pb, err := fork.Sign(compromised, first)
 	setuptest.Must(t, err)
 	setuptest.Must(t, setuptest.AppendConfig(ctx, forged, log.Found.Configs[0], commitlog.Control))
 	setuptest.Must(t, setuptest.AppendConfig(ctx, forged, pb, commitlog.Control))
 	setuptest.Must(t, logio.AppendSetting(ctx, forged, recovery.Filled(fork, compromised, ours.Key, false)))
-	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: chunk}})
+	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}})
 	setuptest.Must(t, err)
 	setuptest.Must(t, setuptest.AppendRaw(ctx, forged, body, commitlog.Control))
 	if g, err := recovery.Newer(ctx, ours, was); g != 0 || err != nil {

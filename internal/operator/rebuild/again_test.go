@@ -31,8 +31,8 @@ func (f taking) Write(b []byte) (int, error) {
 func TestNewLogLostWhileAllLoadItsSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k, ctx := newApart(t), core.Path("app", "K"), t.Context()
-		var settings []*metapb.State
-		a.Must(a.reports()[4].source.Rows(ctx, recovery.State, commitlog.Control, func(p *metapb.State) error { settings = append(settings, p); return nil }))
+		var settings []*metapb.Chunk
+		a.Must(a.reports()[4].source.Rows(ctx, recovery.Snapshot, commitlog.Control, func(p *metapb.Chunk) error { settings = append(settings, p); return nil }))
 		a.Tick(commitlog.Control)
 		time.Sleep(time.Second)
 		for i := range 4 {

@@ -107,10 +107,10 @@ func (r *attacked) higherLog() {
 	forged, err := commitlog.Open(ctx, cfg)
 	r.Must(err)
 	defer forged.Close()
-	chunk, fork := &metapb.State{}, r.old
+	chunk, fork := &metapb.Chunk{}, r.old
 	fork.Generation = cfg.Generation
 	for range forged.Partitions() {
-		fork.Places = append(fork.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))})
+		fork.Starts = append(fork.Starts, meta.LogStart{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))})
 	}
 	pb, err := fork.Sign(r.compromised, r.old)
 	r.Must(err)
@@ -118,12 +118,12 @@ func (r *attacked) higherLog() {
 		r.Must(setuptest.AppendConfig(ctx, forged, c, forged.Partitions()...))
 	}
 	r.Must(logio.AppendSetting(ctx, forged, recovery.Filled(fork, r.compromised, r.tool().Key, false)))
-	r.Must(recovery.Append(ctx, forged, &metapb.Record{Body: &metapb.Record_State{State: chunk}}, forged.Partitions()...))
+	r.Must(recovery.Append(ctx, forged, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}}, forged.Partitions()...))
 }
 
 // rewrite deletes all records of the present log. In their place it puts a history with members' keys of the attacker,
 // and a snapshot that these confirm.
-func (r *attacked) rewrite(state func(end int64) *metapb.State) {
+func (r *attacked) rewrite(state func(end int64) *metapb.Chunk) {
 	ctx, forged := r.t.Context(), r.OpenLog("thief", dsv.NewIncarnation())
 	defer forged.Close()
 	instead := func(p dsv.Partition, write func(end int64)) {
@@ -150,20 +150,20 @@ func (r *attacked) rewrite(state func(end int64) *metapb.State) {
 			c := meta.NewConfirm(r.old.ClusterID, 0, id, end, meta.ChainSum(meta.RowsSum(chunk), nil), member)
 			r.Must(recovery.Append(ctx, forged, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: c}}, 0))
 		}
-		r.Must(recovery.Append(ctx, forged, &metapb.Record{Body: &metapb.Record_State{State: chunk}}, 0))
+		r.Must(recovery.Append(ctx, forged, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}}, 0))
 	})
 }
 
-func emptySnapshot(int64) *metapb.State { return new(metapb.State) }
+func emptySnapshot(int64) *metapb.Chunk { return new(metapb.Chunk) }
 
 // forgedSnapshot is the true snapshot without its secret, and with the attacker as the only operator. These rows can be
 // computed from the log.
-func (r *attacked) forgedSnapshot(end int64) *metapb.State {
+func (r *attacked) forgedSnapshot(end int64) *metapb.Chunk {
 	mine := r.Config()
 	mine.Operators = [][]byte{r.compromised.Public().(ed25519.PublicKey)}
 	doc, err := mine.Sign(r.compromised, r.Config())
 	r.Must(err)
-	chunk, digest := new(metapb.State), make([]byte, sha256.Size)
+	chunk, digest := new(metapb.Chunk), make([]byte, sha256.Size)
 	var head *metapb.HeadRow
 	var headRow *metapb.Row
 	r.Nodes[0].View(func(tx store.Txn) error {
@@ -230,13 +230,13 @@ func TestAReplacedKeyGetsNoSnapshot(t *testing.T) {
 	long.Only(t)
 	for name, replace := range replacements {
 		t.Run(name, func(t *testing.T) {
-			var rows []*metapb.State
+			var rows []*metapb.Chunk
 			thief := recovery.Node{Author: auth.Operator}
 			attack(t, func(r *attacked) {
 				replace(r)
 				rows, thief.Cluster, thief.Key = rowsOf(r.Nodes[4]), r.old.ClusterID, r.compromised
 			})
-			if err := restarted(t, thief, rows).Node.Rows(t.Context(), recovery.State, 0, func(*metapb.State) error { return nil }); err == nil || errors.Is(err, recovery.ErrUnproven) {
+			if err := restarted(t, thief, rows).Node.Rows(t.Context(), recovery.Snapshot, 0, func(*metapb.Chunk) error { return nil }); err == nil || errors.Is(err, recovery.ErrUnproven) {
 				t.Errorf("the replaced key is not refused: %v", err)
 			}
 		})
@@ -246,7 +246,7 @@ func TestAReplacedKeyGetsNoSnapshot(t *testing.T) {
 // The control topic has lost records, so only the other partitions have the newest CONFIG. A node that is made from a
 // backup must tell of it: else no log could be made of its state.
 func TestABackupHasEveryConfig(t *testing.T) {
-	var rows []*metapb.State
+	var rows []*metapb.Chunk
 	as := recovery.Node{Author: auth.Operator}
 	attack(t, func(r *attacked) {
 		loseASetting(r.Cluster)
@@ -269,7 +269,7 @@ func TestNoNodeTakesASnapshotOfAShorterHistory(t *testing.T) {
 				for i := range r.Nodes {
 					r.CutLog(i)
 				}
-				r.rewrite(map[string]func(int64) *metapb.State{"empty": emptySnapshot, "seized": r.forgedSnapshot}[name])
+				r.rewrite(map[string]func(int64) *metapb.Chunk{"empty": emptySnapshot, "seized": r.forgedSnapshot}[name])
 				for i := range r.Nodes {
 					r.HealLog(i)
 				}

@@ -72,7 +72,7 @@ func (b *rebuild) checkAllBackups(answered []*reported) error {
 // shards of. It returns them as chooseSnapshots does, and tells the operator what is lost.
 func (b *rebuild) backupSnapshots(
 	ctx context.Context, nodes []*reported, newest bool,
-) (snapshotIDs []meta.Place, from [][]*reported, err error) {
+) (snapshotIDs []meta.LogStart, from [][]*reported, err error) {
 	_, conf, _ := newestChain(nodes, b.clusterID()) // run has checked the error.
 	b.revocations = nil
 	b.destroyed = make([][]meta.Ended, b.partitions()+1)
@@ -84,7 +84,7 @@ func (b *rebuild) backupSnapshots(
 		if err != nil {
 			return nil, nil, err
 		}
-		snapshotIDs = append(snapshotIDs, same[0].Places[p])
+		snapshotIDs = append(snapshotIDs, same[0].Starts[p])
 		from = append(from, same)
 	}
 	b.printDoubts(ctx, nodes, from)
@@ -108,9 +108,9 @@ func (b *rebuild) backupSnapshot(
 			"the backups differ in %s, as after any write between them, so nothing was done. Name all nodes whose "+
 				"backups you are sure of, with --trust NODE,NODE,NODE: see docs/runbooks/restore-refused.md", name))
 	}
-	snapshotID := deciding.Places[p]
+	snapshotID := deciding.Starts[p]
 
-	asNew := filter(nodes, func(n *reported) bool { return n.Places[p].Next >= snapshotID.Next })
+	asNew := filter(nodes, func(n *reported) bool { return n.Starts[p].Next >= snapshotID.Next })
 	lacksShards := p < b.partitions() && countHolders(asNew, conf, p) < k
 	if lacksShards && !newest {
 		return nil, failure.Conflict("--trust", fmt.Sprintf("leaves out %s, whose backup of %s is older, so later writes would "+
@@ -118,9 +118,9 @@ func (b *rebuild) backupSnapshot(
 			ids(without(nodes, asNew)), name))
 	}
 
-	same = filter(nodes, func(n *reported) bool { return n.Places[p] == snapshotID })
+	same = filter(nodes, func(n *reported) bool { return n.Starts[p] == snapshotID })
 	c := b.bestRestorable(ctx, same, nodes, conf, p)
-	newer := filter(c.rivals, func(n *reported) bool { return n.Places[p].Next > snapshotID.Next })
+	newer := filter(c.rivals, func(n *reported) bool { return n.Starts[p].Next > snapshotID.Next })
 	if countHolders(newer, conf, p) >= k && !newest && !b.trusts(deciding) {
 		return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
 			"the backups of %s have changes in %s that nothing proves. Name those that you are sure of with "+
@@ -179,7 +179,7 @@ func (b *rebuild) decidingBackup(ctx context.Context, nodes []*reported, conf me
 			continue
 		}
 		hasOlder := i+1 < len(c.witnesses)
-		hasTwin := c.witnesses[i-1].Places[p] == c.witnesses[i].Places[p]
+		hasTwin := c.witnesses[i-1].Starts[p] == c.witnesses[i].Starts[p]
 		if hasOlder || hasTwin {
 			return c.witnesses[i]
 		}

@@ -33,8 +33,8 @@ func TestBackupOfALearnerChoosesNoSnapshot(t *testing.T) {
 		b := rebuildIn(&setup.Directory{Out: io.Discard, Topology: top})
 		var nodes []*reported
 		for _, id := range slices.Sorted(maps.Keys(c.offsets)) {
-			snapshotIDs := slices.Repeat([]meta.Place{{Next: c.offsets[id], Sum: blankSum}}, top.Log.Partitions+1)
-			report := recovery.Report{Configs: [][]byte{first, second}, Places: snapshotIDs}
+			snapshotIDs := slices.Repeat([]meta.LogStart{{Next: c.offsets[id], Sum: blankSum}}, top.Log.Partitions+1)
+			report := recovery.Report{Configs: [][]byte{first, second}, Starts: snapshotIDs}
 			b.trust = append(b.trust, string(id))
 			nodes = append(nodes, &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: report})
 		}

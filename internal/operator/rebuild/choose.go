@@ -17,15 +17,15 @@ import (
 // nodes that have that snapshot. restored says that the snapshots come from backups. newest is Options.Newest.
 func (b *rebuild) chooseSnapshots(
 	ctx context.Context, nodes []*reported, newest bool,
-) (snapshotIDs []meta.Place, from [][]*reported, restored bool, err error) {
+) (snapshotIDs []meta.LogStart, from [][]*reported, restored bool, err error) {
 	answered := b.answered(nodes)
 	if len(answered) == 0 {
 		return nil, nil, false, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 			"no node has told its state: start the nodes, and unseal them, then run this again")
 	}
 	for _, n := range answered {
-		for p := range n.Places {
-			n.Places[p] = cmp.Or(n.Outvoted[p], n.Places[p])
+		for p := range n.Starts {
+			n.Starts[p] = cmp.Or(n.Outvoted[p], n.Starts[p])
 		}
 	}
 	if b.readToEnd(answered) {
@@ -147,7 +147,7 @@ func (b *rebuild) chooseSnapshot(ctx context.Context, answered []*reported, conf
 		if n.Restored {
 			return false
 		}
-		needed := tooFew && n.Places[p].Next > 0
+		needed := tooFew && n.Starts[p].Next > 0
 		return !n.outvoted(p) || vouched(n) || needed
 	})
 	all := b.candidates(ctx, nodes, p)
@@ -191,13 +191,13 @@ func (b *rebuild) chooseSnapshot(ctx context.Context, answered []*reported, conf
 // end of the closed log, and even if it is outvoted: after Kafka has lost records, one liar can give the majority to
 // the nodes that never read them.
 func (b *rebuild) vouchedFor(n *reported, answered []*reported, p int) bool {
-	if n.Places[p].Next <= 0 {
+	if n.Starts[p].Next <= 0 {
 		return false
 	}
 	sharers := lists.Count(answered, func(other *reported) bool {
 		// Nodes that were outvoted together may have stopped a barrier apart.
 		outvotedTogether := b.trusts(n) && other.outvoted(p) && n.outvoted(p)
-		return b.trusts(other) && (other.Places[p] == n.Places[p] || outvotedTogether)
+		return b.trusts(other) && (other.Starts[p] == n.Starts[p] || outvotedTogether)
 	})
 	return sharers >= b.quorum().K
 }

@@ -63,8 +63,8 @@ type failingSource struct {
 	refuse *int
 }
 
-func (s failingSource) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
-	if what == recovery.State && p == 0 && *s.refuse > 0 {
+func (s failingSource) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.Chunk) error) error {
+	if what == recovery.Snapshot && p == 0 && *s.refuse > 0 {
 		*s.refuse--
 		return context.DeadlineExceeded
 	}

@@ -87,7 +87,7 @@ func (b *rebuild) checkClocks(ctx context.Context, l *newLog, nodes []*reported)
 // setTimeBack corrects each snapshot whose time is ahead. It makes a copy in st, and puts that into snapshotIDs and from
 // instead of the nodes. A log that is lost is rebuilt even on a broker with a wrong clock, since writes wait for it.
 func (b *rebuild) setTimeBack(
-	ctx context.Context, l *newLog, nodes []*reported, st store.Store, snapshotIDs []meta.Place, from [][]*reported,
+	ctx context.Context, l *newLog, nodes []*reported, st store.Store, snapshotIDs []meta.LogStart, from [][]*reported,
 ) error {
 	if err := l.readClocks(ctx, b.answered(nodes)); err != nil {
 		return err
@@ -136,7 +136,7 @@ var errHeadRead = errors.New("the head is read")
 
 // latestDate returns T of a partition's snapshot, or the latest date of the settings. The head is among the first rows.
 func latestDate(ctx context.Context, p dsv.Partition, same []*reported) (latest int64, err error) {
-	read := func(chunk *metapb.State) error {
+	read := func(chunk *metapb.Chunk) error {
 		for _, row := range chunk.GetRows() {
 			if p == commitlog.Control {
 				latest = max(latest, control.DateInRow(row))
@@ -203,7 +203,7 @@ func (b *rebuild) redateSecrets(ctx context.Context, st store.Store, p dsv.Parti
 func (b *rebuild) redateSettings(ctx context.Context, st store.Store, now int64) error {
 	var future []*metapb.Row
 	copied := &recovery.Source{Store: st}
-	err := copied.Rows(ctx, recovery.State, commitlog.Control, func(chunk *metapb.State) error {
+	err := copied.Rows(ctx, recovery.Snapshot, commitlog.Control, func(chunk *metapb.Chunk) error {
 		for _, row := range chunk.GetRows() {
 			if control.DateInRow(row) > now {
 				future = append(future, row)

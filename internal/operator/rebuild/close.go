@@ -164,7 +164,7 @@ func sameKeys(a, b meta.Config) bool {
 // leaveLog makes nodes leave a log that is not closed. Kafka may only have hidden that log, and what is written there
 // from now on would be lost. It fails if a node has moved on since its report.
 func leaveLog(ctx context.Context, nodes []*reported) error {
-	sameSnapshot := func(now, before meta.Place) bool { return now == before || now.Next <= 0 }
+	sameSnapshot := func(now, before meta.LogStart) bool { return now == before || now.Next <= 0 }
 	errs := make([]error, len(nodes))
 	lists.AtOnce(nodes, func(i int, n *reported) {
 		var now recovery.Report
@@ -173,7 +173,7 @@ func leaveLog(ctx context.Context, nodes []*reported) error {
 			now, err = n.Leave(ctx, n.Generation)
 			return err
 		})
-		if err != nil || len(now.Undecided) > len(n.Undecided) || !slices.EqualFunc(now.Places, n.Places, sameSnapshot) {
+		if err != nil || len(now.Undecided) > len(n.Undecided) || !slices.EqualFunc(now.Starts, n.Starts, sameSnapshot) {
 			errs[i] = failure.Conflict(string(n.ID), "does not confirm the state that it has told, so no new log was made. "+
 				"Writes wait: run this again, with --close if it asks for that. If this comes back, stop that node")
 		}

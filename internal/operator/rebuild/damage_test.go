@@ -35,7 +35,7 @@ func reportsOf(c *core.Cluster) (out []*reported) {
 	return out
 }
 
-func eachChunk(n *core.Node, each func(*metapb.State) error) {
+func eachChunk(n *core.Node, each func(*metapb.Chunk) error) {
 	n.View(func(tx store.Txn) error {
 		sums, err := state.SnapshotSums(tx, 0, state.NoPause)
 		if err != nil {
@@ -99,8 +99,8 @@ func TestRebuildNamesWhatTheLogLost(t *testing.T) {
 		}
 		var diff meta.Diff
 		var got []string
-		eachChunk(c.Nodes[4], func(p *metapb.State) error { diff.Base(p); return nil })
-		eachChunk(c.Nodes[0], func(p *metapb.State) error { got = append(got, diff.Lacks(p)...); return nil })
+		eachChunk(c.Nodes[4], func(p *metapb.Chunk) error { diff.Base(p); return nil })
+		eachChunk(c.Nodes[0], func(p *metapb.Chunk) error { got = append(got, diff.Lacks(p)...); return nil })
 		if got = slices.Compact(got); len(got) != 1 || got[0] != k.String() {
 			t.Errorf("it names %q", got)
 		}
@@ -122,7 +122,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 			t.Errorf("rebuild --close --newest: %v", err)
 		}
 		configs, now, _ := r.closedChain(reportsOf(c), c.Operator)
-		eachChunk(c.Nodes[0], func(p *metapb.State) error {
+		eachChunk(c.Nodes[0], func(p *metapb.Chunk) error {
 			_, err := state.ValidateChunk(0, p, configs, now, now.Generation+1)
 			return err
 		})
@@ -234,7 +234,7 @@ func TestRestoreWaitsForAllBackups(t *testing.T) {
 	r.trust = []string{"n1", "n2", "n3"}
 	setuptest.Must(t, os.WriteFile(r.dir.Layout().RestoreNotes(), []byte("n1\nn2\nn3\n"), 0o600))
 	said := func(id dsv.NodeID, next int64) *reported {
-		return &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: recovery.Report{Restored: true, Places: []meta.Place{{Next: next, Sum: blankSum}, {Next: 1}}, Configs: [][]byte{first}}}
+		return &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: recovery.Report{Restored: true, Starts: []meta.LogStart{{Next: next, Sum: blankSum}, {Next: 1}}, Configs: [][]byte{first}}}
 	}
 	for _, late := range []error{recovery.ErrNotOpen, recovery.ErrNew} {
 		nodes := []*reported{said("n1", 5), said("n2", 9), {Node: recovery.Node{ID: "n3"}, err: late}}

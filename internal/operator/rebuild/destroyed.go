@@ -37,7 +37,7 @@ func (b *rebuild) bestRestorable(ctx context.Context, same, nodes []*reported, c
 	if wanted.lostValues() == 0 {
 		return wanted
 	}
-	older := filter(nodes, func(n *reported) bool { return n.Places[p].Next < same[0].Places[p].Next })
+	older := filter(nodes, func(n *reported) bool { return n.Starts[p].Next < same[0].Starts[p].Next })
 	for _, earlier := range slices.Backward(bySnapshot(older, p)) {
 		if !slices.ContainsFunc(earlier, b.trusts) {
 			continue
@@ -57,7 +57,7 @@ func (b *rebuild) bestRestorable(ctx context.Context, same, nodes []*reported, c
 // of an untrusted backup destroys nothing that could be read.
 func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, conf meta.Config, index int) restorable {
 	r := restorable{choice: b.evaluate(ctx, candidate{same: same, witnesses: same}, nodes, conf, index)}
-	later := filter(r.rivals, func(n *reported) bool { return n.Places[index].Next > same[0].Places[index].Next })
+	later := filter(r.rivals, func(n *reported) bool { return n.Starts[index].Next > same[0].Starts[index].Next })
 	if index == b.partitions() || len(later) == 0 {
 		return r
 	}
@@ -71,7 +71,7 @@ func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, con
 	bySet := map[string]meta.Ended{}
 	var moved []meta.Ended
 	for _, group := range bySnapshot(later, index) {
-		ended, err := survivors.EndedIn(func(each func(*metapb.State) error) error {
+		ended, err := survivors.EndedIn(func(each func(*metapb.Chunk) error) error {
 			return readSnapshot(ctx, group, p, each)
 		})
 		if err != nil {
@@ -134,7 +134,7 @@ func (b *rebuild) printDestroyed(destroyed []meta.Ended) {
 
 // markDestroyed destroys b.destroyed in a copy of each snapshot that has some. It makes the copy in st, and puts it
 // into snapshotIDs and from instead of the nodes.
-func (b *rebuild) markDestroyed(ctx context.Context, st store.Store, snapshotIDs []meta.Place, from [][]*reported) error {
+func (b *rebuild) markDestroyed(ctx context.Context, st store.Store, snapshotIDs []meta.LogStart, from [][]*reported) error {
 	for i, destroyed := range b.destroyed {
 		if len(destroyed) == 0 {
 			continue
@@ -161,6 +161,6 @@ func (b *rebuild) markDestroyed(ctx context.Context, st store.Store, snapshotIDs
 }
 
 // copyIn returns what stands for a node whose snapshot was copied into st, and has changed there.
-func copyIn(st store.Store, of *reported, snapshotIDs []meta.Place) []*reported {
-	return []*reported{{Node: of.Node, Report: recovery.Report{Places: snapshotIDs}, source: &recovery.Source{Store: st}}}
+func copyIn(st store.Store, of *reported, snapshotIDs []meta.LogStart) []*reported {
+	return []*reported{{Node: of.Node, Report: recovery.Report{Starts: snapshotIDs}, source: &recovery.Source{Store: st}}}
 }

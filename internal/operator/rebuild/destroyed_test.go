@@ -20,11 +20,11 @@ func restoredFrom(t *testing.T, c *core.Cluster, n *core.Node) *reported {
 	st := badger.OpenMemory()
 	t.Cleanup(func() { _ = st.Close() })
 	n.View(func(tx store.Txn) error {
-		return state.EachBackupChunk(tx, func(chunk *metapb.State) error { return state.AddBackupChunk(t.Context(), st, chunk) })
+		return state.EachBackupChunk(tx, func(chunk *metapb.Chunk) error { return state.AddBackupChunk(t.Context(), st, chunk) })
 	})
 	snapshotID, err := snapshotIDIn(t.Context(), st, 0)
 	c.Must(err)
-	report := recovery.Report{Restored: true, Places: []meta.Place{snapshotID, {}}}
+	report := recovery.Report{Restored: true, Starts: []meta.LogStart{snapshotID, {}}}
 	return &reported{Node: recovery.Node{ID: n.ID}, Report: report, source: &recovery.Source{Store: st}}
 }
 
@@ -67,7 +67,7 @@ func TestRestoreMarksOnlyWhatLaterBackupsHaveDestroyed(t *testing.T) {
 		// What the new log gets must be a snapshot that nodes accept.
 		copies, installed := badger.OpenMemory(), badger.OpenMemory()
 		defer func() { _, _ = copies.Close(), installed.Close() }()
-		snapshotIDs, from := []meta.Place{same[0].Places[0], {}}, [][]*reported{same, nil}
+		snapshotIDs, from := []meta.LogStart{same[0].Starts[0], {}}, [][]*reported{same, nil}
 		c.Must(b.markDestroyed(t.Context(), copies, snapshotIDs, from))
 		c.Must(copySnapshot(t.Context(), installed, 0, from[0]...))
 		c.Must(store.View(t.Context(), installed, func(tx store.Txn) error {

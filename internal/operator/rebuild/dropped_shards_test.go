@@ -70,7 +70,7 @@ type breaks struct {
 	broken bool
 }
 
-func (b *breaks) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+func (b *breaks) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.Chunk) error) error {
 	if what == recovery.Tail && !b.broken {
 		b.broken = true
 		return errors.New("connection reset by peer")

@@ -40,7 +40,7 @@ func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.Pr
 
 // catchUp fixes the snapshots of partitions in which the last log was lost before the nodes had read its first CONFIG.
 // It applies the missed CONFIGs to a copy in st, and puts that copy into snapshotIDs and from instead of the nodes.
-func (l *newLog) catchUp(ctx context.Context, st store.Store, snapshotIDs []meta.Place, from [][]*reported) error {
+func (l *newLog) catchUp(ctx context.Context, st store.Store, snapshotIDs []meta.LogStart, from [][]*reported) error {
 	for i, same := range from {
 		missedConfig := slices.ContainsFunc(same, func(n *reported) bool {
 			return n.Generation < l.now.Generation || slices.Contains(n.Unopened, i)
@@ -70,7 +70,7 @@ func (l *newLog) revokeOldTokens(
 	ctx context.Context, from *reported, keep []string, deletions []*auth.Setting, key ed25519.PrivateKey,
 ) error {
 	var tokens []string
-	err := from.snapshot(ctx, commitlog.Control, func(chunk *metapb.State) error {
+	err := from.snapshot(ctx, commitlog.Control, func(chunk *metapb.Chunk) error {
 		ids, err := state.ValidateChunk(commitlog.Control, chunk, l.configs, l.now, l.cfg.Generation)
 		tokens = append(tokens, ids...)
 		return err
@@ -157,7 +157,7 @@ func (l *newLog) isRival(record *metapb.Config, byEpoch []meta.Config) bool {
 		if void == meta.VoidTooOld {
 			return true
 		}
-		beginsOtherLog := conf.Places != nil && conf.Generation != l.cfg.Generation
+		beginsOtherLog := conf.Starts != nil && conf.Generation != l.cfg.Generation
 		if void == "" && !beginsOtherLog && conf.Sum != byEpoch[epoch].Sum {
 			return true
 		}
@@ -182,15 +182,15 @@ func (l *newLog) fillPartition(ctx context.Context, p dsv.Partition, same []*rep
 // writeSnapshot validates and writes each chunk of the snapshot that a node sends.
 func (l *newLog) writeSnapshot(ctx context.Context, p dsv.Partition, from *reported) error {
 	hasConfig := false
-	return from.snapshot(ctx, p, func(chunk *metapb.State) error {
+	return from.snapshot(ctx, p, func(chunk *metapb.Chunk) error {
 		hasConfig = hasConfig || meta.HasConfigRow(p, chunk)
-		isLast := len(chunk.GetRest()) == 0
+		isLast := len(chunk.GetNextSum()) == 0
 		if isLast && !hasConfig {
 			return errors.New("it has no CONFIG, so anybody could bring one of their own")
 		}
 		if _, err := state.ValidateChunk(p, chunk, l.configs, l.now, l.cfg.Generation); err != nil {
 			return err
 		}
-		return recovery.Append(ctx, l.Log, &metapb.Record{Body: &metapb.Record_State{State: chunk}}, p)
+		return recovery.Append(ctx, l.Log, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}}, p)
 	})
 }

@@ -87,8 +87,8 @@ type lateSource struct {
 	refuse int
 }
 
-func (c *lateSource) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
-	if what == recovery.State && p == 0 && c.refuse > 0 {
+func (c *lateSource) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.Chunk) error) error {
+	if what == recovery.Snapshot && p == 0 && c.refuse > 0 {
 		c.refuse--
 		return errors.New("connection reset by peer")
 	}
@@ -161,7 +161,7 @@ func TestTwoLiarsMakeNoToken(t *testing.T) {
 func TestALiarBreaksTheTails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newApart(t)
-		big := &metapb.Record{Version: 1, Body: &metapb.Record_State{State: &metapb.State{Rows: []*metapb.Row{{Key: []byte("x"), Value: make([]byte, 256<<10)}}}}}
+		big := &metapb.Record{Version: 1, Body: &metapb.Record_Chunk{Chunk: &metapb.Chunk{Rows: []*metapb.Row{{Key: []byte("x"), Value: make([]byte, 256<<10)}}}}}
 		for i := range 4 {
 			_, err := a.Nodes[0].Put(core.Path("app", fmt.Sprint("K", i+1)), "v")
 			a.Must(err)
@@ -286,8 +286,8 @@ func TestFalseReports(t *testing.T) {
 	for name, lie := range map[string]func(*reported){
 		"unopened": func(n *reported) { n.Unopened = []int{0, 1, 7, -1} },
 		"damaged":  func(n *reported) { n.Damaged, n.Ended = []int{0, 1}, []int{0, 1} },
-		"next":     func(n *reported) { n.Places[0].Next, n.Places[1].Next = 1<<63-1, -5 },
-		"low":      func(n *reported) { n.Places[0].Next, n.Generation = 1, 1<<23 },
+		"next":     func(n *reported) { n.Starts[0].Next, n.Starts[1].Next = 1<<63-1, -5 },
+		"low":      func(n *reported) { n.Starts[0].Next, n.Generation = 1, 1<<23 },
 		"configs":  func(n *reported) { n.Configs = [][]byte{{1}} },
 		"restored": func(n *reported) { n.Restored = true },
 	} {
@@ -314,7 +314,7 @@ func TestLargeRecordsFitBesideTheTail(t *testing.T) {
 		a := newApart(t)
 		a.CutLog(0)
 		for i := range 80 {
-			a.Append(0, &metapb.Record{Version: 1, Body: &metapb.Record_State{State: &metapb.State{Rows: []*metapb.Row{{Key: []byte("x"), Value: make([]byte, 256<<10-i)}}}}})
+			a.Append(0, &metapb.Record{Version: 1, Body: &metapb.Record_Chunk{Chunk: &metapb.Chunk{Rows: []*metapb.Row{{Key: []byte("x"), Value: make([]byte, 256<<10-i)}}}}})
 		}
 		a.HealLog(0)
 		a.Eventually(time.Minute, func() error { _, err := a.Nodes[0].Put(core.Path("app", "K"), "v"); return err })

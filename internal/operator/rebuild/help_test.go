@@ -30,5 +30,5 @@ func rebuildIn(r *setup.Directory) *rebuild { return &rebuild{dir: r} }
 
 func nodeAtFirstConfig(r *setup.Directory) []*reported {
 	first, _ := base64.StdEncoding.DecodeString(r.Topology.Config)
-	return []*reported{{Report: recovery.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.Topology.Log.Partitions+1)}}}
+	return []*reported{{Report: recovery.Report{Configs: [][]byte{first}, Starts: make([]meta.LogStart, r.Topology.Log.Partitions+1)}}}
 }

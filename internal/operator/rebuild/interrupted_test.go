@@ -50,7 +50,7 @@ func TestOneNodeBringsNoLog(t *testing.T) {
 	all, closed, err := rebuildIn(r).closedChain(nodeAtFirstConfig(r), key)
 	setuptest.Must(t, err)
 	next := closed
-	next.Generation, next.Places = 1, slices.Repeat([]meta.Place{{Next: 1}}, next.Partitions+1)
+	next.Generation, next.Starts = 1, slices.Repeat([]meta.LogStart{{Next: 1}}, next.Partitions+1)
 	pb, err := next.Sign(key, closed)
 	setuptest.Must(t, err)
 	later := meta.WriteChain(append(all, pb))
@@ -135,7 +135,7 @@ func TestNoConfigBesideOneThatWasSent(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, _ := base64.StdEncoding.DecodeString(r.Topology.Config)
-	stopped := &reported{Report: recovery.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.Topology.Log.Partitions+1)}}
+	stopped := &reported{Report: recovery.Report{Configs: [][]byte{first}, Starts: make([]meta.LogStart, r.Topology.Log.Partitions+1)}}
 	configs, _, err := rebuildIn(r).closedChain([]*reported{stopped}, key)
 	setuptest.Must(t, err)
 	if err := rebuildIn(r).closeLog(ctx, []*reported{stopped}, configs, commitlog.Config{}); err != nil {

@@ -27,8 +27,8 @@ import (
 // Two nodes are away, and one of the others says that it comes from a backup.
 func TestLiarSaysRestored(t *testing.T) {
 	said := func(id dsv.NodeID, next int64, sum byte, restored bool) *reported {
-		at := meta.Place{Next: next, Sum: [32]byte{sum}}
-		return &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: recovery.Report{Places: []meta.Place{at, at}, Configs: make([][]byte, 1), Restored: restored}}
+		at := meta.LogStart{Next: next, Sum: [32]byte{sum}}
+		return &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: recovery.Report{Starts: []meta.LogStart{at, at}, Configs: make([][]byte, 1), Restored: restored}}
 	}
 	dead := &reported{err: recovery.ErrNotOpen}
 	for _, lie := range []bool{false, true} {
@@ -91,7 +91,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 			c.Must(logio.AppendSetting(ctx, l.Log, s))
 		}
 		next := l.now
-		next.Generation, next.Places = l.cfg.Generation, snapshotIDs
+		next.Generation, next.Starts = l.cfg.Generation, snapshotIDs
 		pb, err := next.Sign(c.Operator, l.now)
 		c.Must(err)
 		for i, p := range l.Partitions() {
@@ -108,9 +108,9 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 			c.Must(err)
 			sums, err := state.SnapshotSums(tx, p, state.NoPause)
 			c.Must(err)
-			c.Must(state.EachChunk(tx, p, sums, func(chunk *metapb.State) error {
+			c.Must(state.EachChunk(tx, p, sums, func(chunk *metapb.Chunk) error {
 				_, err := state.ValidateChunk(p, chunk, l.configs, l.now, l.now.Generation+1)
-				c.AppendAs(l.Log, p, &metapb.Record{Body: &metapb.Record_State{State: chunk}})
+				c.AppendAs(l.Log, p, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}})
 				return err
 			}))
 			_ = tx.Abort()

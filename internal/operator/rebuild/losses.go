@@ -32,15 +32,15 @@ type losses struct {
 
 // snapshotDiff finds the changes that a base snapshot lacks. It takes all chunks of the base first.
 type snapshotDiff interface {
-	Base(*metapb.State)
-	Lacks(*metapb.State) []string
+	Base(*metapb.Chunk)
+	Lacks(*metapb.Chunk) []string
 }
 
 // compare reads the snapshots that nodes have of a partition, and finds the changes that c lacks.
 func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, index int) losses {
 	base := c.same[0]
 	p := recovery.PartitionAt(index, b.partitions())
-	others := filter(without(nodes, c.witnesses), func(n *reported) bool { return n.Places[index] != base.Places[index] })
+	others := filter(without(nodes, c.witnesses), func(n *reported) bool { return n.Starts[index] != base.Starts[index] })
 	if len(others) == 0 {
 		return losses{}
 	}
@@ -50,7 +50,7 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 		diff = settings
 	}
 	var baseLimits meta.LimitRows
-	baseErr := readSnapshot(ctx, c.same, p, func(chunk *metapb.State) error {
+	baseErr := readSnapshot(ctx, c.same, p, func(chunk *metapb.Chunk) error {
 		diff.Base(chunk)
 		if index < b.partitions() {
 			baseLimits.Add(chunk)
@@ -64,7 +64,7 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 		var limits meta.LimitRows
 		err := baseErr
 		if err == nil {
-			err = readSnapshot(ctx, same, p, func(chunk *metapb.State) error {
+			err = readSnapshot(ctx, same, p, func(chunk *metapb.Chunk) error {
 				names = append(names, diff.Lacks(chunk)...)
 				if index < b.partitions() {
 					limits.Add(chunk)
@@ -153,7 +153,7 @@ func (b *rebuild) listShards(
 ) (haveShard map[string][]*reported, allListed bool) {
 	haveShard, allListed = map[string][]*reported{}, true
 	for _, n := range nodes {
-		add := func(chunk *metapb.State) error {
+		add := func(chunk *metapb.Chunk) error {
 			for _, row := range chunk.GetRows() {
 				set := string(row.GetKey())
 				if kept.Sets[set] != (dsv.Path{}) && !slices.Contains(haveShard[set], n) {
@@ -219,7 +219,7 @@ func revisionOf(item control.PolicyRow) uint64 {
 	return item.Item.GetRevision()
 }
 
-func (d settingsDiff) Base(chunk *metapb.State) {
+func (d settingsDiff) Base(chunk *metapb.Chunk) {
 	for _, row := range chunk.GetRows() {
 		d.keys[string(row.GetKey())] = true
 		d.logouts.base(row)
@@ -233,7 +233,7 @@ func (d settingsDiff) Base(chunk *metapb.State) {
 }
 
 // Lacks names the settings whose last change the base lacks. What the base has revoked or deleted is no loss.
-func (d settingsDiff) Lacks(chunk *metapb.State) (names []string) {
+func (d settingsDiff) Lacks(chunk *metapb.Chunk) (names []string) {
 	for _, row := range chunk.GetRows() {
 		s, revoked := settingOf(row)
 		if _, live := d.live[s]; live && revoked {

@@ -26,15 +26,15 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-func rowsOf(n *core.Node) (all []*metapb.State) {
+func rowsOf(n *core.Node) (all []*metapb.Chunk) {
 	n.View(func(tx store.Txn) error {
-		return state.EachBackupChunk(tx, func(p *metapb.State) error { all = append(all, p); return nil })
+		return state.EachBackupChunk(tx, func(p *metapb.Chunk) error { all = append(all, p); return nil })
 	})
 	return all
 }
 
 // restarted is a node that has these rows, and knows of no damage.
-func restarted(t *testing.T, as recovery.Node, rows []*metapb.State) *reported {
+func restarted(t *testing.T, as recovery.Node, rows []*metapb.Chunk) *reported {
 	st := badger.OpenMemory()
 	for _, p := range rows {
 		setuptest.Must(t, state.AddBackupChunk(t.Context(), st, p))
@@ -61,7 +61,7 @@ func restarted(t *testing.T, as recovery.Node, rows []*metapb.State) *reported {
 func TestRebuildComparesRows(t *testing.T) {
 	long.Only(t)
 	var as recovery.Node
-	var before, lost, far []*metapb.State
+	var before, lost, far []*metapb.Chunk
 	var token string
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true})
@@ -91,14 +91,14 @@ func TestRebuildComparesRows(t *testing.T) {
 		far = rowsOf(c.Nodes[4])
 	})
 	for name, c := range map[string]struct {
-		rows        [5][]*metapb.State
+		rows        [5][]*metapb.Chunk
 		from, not   string
 		says        []string
 		needsNewest bool
 	}{
-		"k have the write":  {[5][]*metapb.State{lost, lost, lost, lost, far}, "n1, n2, n3, n4", "may be lost", []string{"nothing is lost"}, false},
-		"one has the write": {[5][]*metapb.State{lost, far, far, far, far}, "n2, n3, n4, n5", "SAFE", []string{"a change of app:OLD", token}, true},
-		"others are behind": {[5][]*metapb.State{lost, before, before, before, before}, "n1", "app:", []string{token}, true},
+		"k have the write":  {[5][]*metapb.Chunk{lost, lost, lost, lost, far}, "n1, n2, n3, n4", "may be lost", []string{"nothing is lost"}, false},
+		"one has the write": {[5][]*metapb.Chunk{lost, far, far, far, far}, "n2, n3, n4, n5", "SAFE", []string{"a change of app:OLD", token}, true},
+		"others are behind": {[5][]*metapb.Chunk{lost, before, before, before, before}, "n1", "app:", []string{token}, true},
 	} {
 		out := new(strings.Builder)
 		r := &rebuild{dir: &setup.Directory{Out: out, Topology: setup.Topology{Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}}
@@ -128,7 +128,7 @@ func TestLiarBeyondAClosedPartition(t *testing.T) {
 		loseASetting(c)
 		r, out := closeCore(c)
 		nodes := reportsOf(c)
-		nodes[4].Places[0].Next++
+		nodes[4].Starts[0].Next++
 		_, from, _, err := r.chooseSnapshots(t.Context(), nodes, true)
 		if err != nil || ids(from[0]) != "n1, n2, n3, n4" || !strings.Contains(out.String(), "n5  has not read") {
 			t.Errorf("%v; it says:\n%s", err, out)

@@ -32,7 +32,7 @@ func (b *rebuild) indexDestroys(ctx context.Context, nodes []*reported, conf met
 func (b *rebuild) newestReadable(ctx context.Context, nodes []*reported, p int) []*reported {
 	groups := bySnapshot(nodes, p)
 	for _, same := range slices.Backward(groups[1:]) {
-		err := readSnapshot(ctx, same, dsv.Partition(p), func(*metapb.State) error { return nil })
+		err := readSnapshot(ctx, same, dsv.Partition(p), func(*metapb.Chunk) error { return nil })
 		if err == nil {
 			return same
 		}
@@ -56,7 +56,7 @@ func (b *rebuild) checkMoves(ctx context.Context, from [][]*reported, conf meta.
 	}
 	offsets := make([]int64, b.partitions())
 	for p := range offsets {
-		offsets[p] = from[p][0].Places[p].Next - 1
+		offsets[p] = from[p][0].Starts[p].Next - 1
 		if slices.ContainsFunc(from[p], b.trusts) {
 			continue // indexDestroys has read this snapshot, or a later one.
 		}

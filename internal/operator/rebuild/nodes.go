@@ -64,7 +64,7 @@ func (b *rebuild) answered(nodes []*reported) []*reported {
 		if n.err != nil || len(n.Configs) == 0 {
 			return false
 		}
-		return n.Follows || len(n.Places) == b.partitions()+1
+		return n.Follows || len(n.Starts) == b.partitions()+1
 	})
 }
 

@@ -103,7 +103,7 @@ func TestTrustCounts(t *testing.T) {
 			from := len(a.Records(0))
 			a.CutLog(0)
 			a.CutLog(1)
-			a.Append(0, &metapb.Record{Version: 1, Body: &metapb.Record_State{State: &metapb.State{Rows: []*metapb.Row{{Key: []byte("x"), Value: make([]byte, 256<<10)}}}}})
+			a.Append(0, &metapb.Record{Version: 1, Body: &metapb.Record_Chunk{Chunk: &metapb.Chunk{Rows: []*metapb.Row{{Key: []byte("x"), Value: make([]byte, 256<<10)}}}}})
 			_, err = a.Nodes[2].Put(core.Path("app", "OTHER"), "v")
 			a.Must(err)
 			_, err = a.Nodes[2].Put(k, "rotated")
@@ -129,11 +129,11 @@ func TestTrustCounts(t *testing.T) {
 // sends gives one chunk for partition 0.
 type sends struct {
 	*recovery.Source
-	chunk *metapb.State
+	chunk *metapb.Chunk
 }
 
-func (s sends) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
-	if what == recovery.State && p == 0 {
+func (s sends) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.Chunk) error) error {
+	if what == recovery.Snapshot && p == 0 {
 		return each(s.chunk)
 	}
 	return s.Source.Rows(ctx, what, p, each)
@@ -194,9 +194,9 @@ func TestDecoysInABackup(t *testing.T) {
 				return tx.Put(hk, b)
 			}))
 			if !strings.HasPrefix(how, "control") {
-				chunk := &metapb.State{Rows: decoys}
-				a.Must(liar.source.Rows(t.Context(), recovery.State, 0, func(p *metapb.State) error { chunk.Rows = append(chunk.Rows, p.Rows...); return nil }))
-				liar.Places[0].Sum = [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))
+				chunk := &metapb.Chunk{Rows: decoys}
+				a.Must(liar.source.Rows(t.Context(), recovery.Snapshot, 0, func(p *metapb.Chunk) error { chunk.Rows = append(chunk.Rows, p.Rows...); return nil }))
+				liar.Starts[0].Sum = [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))
 				liar.source = sends{liar.source.(*recovery.Source), chunk}
 			}
 			nodes[1], nodes[0].err, nodes[4].err, a.tool.restoring = liar, recovery.ErrNew, recovery.ErrNew, true

@@ -83,9 +83,9 @@ type phases struct {
 	memberKeys [][]byte         // the members' new keys in a restore; set by detectRestore
 
 	// selectSnapshots sets these.
-	snapshotIDs []meta.Place  // by partition, the offset and checksum of the chosen snapshot
-	from        [][]*reported // by partition, the nodes that have that snapshot
-	fromBackups bool          // the nodes have loaded those snapshots from backups
+	snapshotIDs []meta.LogStart // by partition, the offset and checksum of the chosen snapshot
+	from        [][]*reported   // by partition, the nodes that have that snapshot
+	fromBackups bool            // the nodes have loaded those snapshots from backups
 
 	// writeNewLog sets these.
 	next   meta.Config    // the first CONFIG of the new log
@@ -288,7 +288,7 @@ func (p *phases) writeNewLog(ctx context.Context) (err error) {
 	b := p.b
 	p.next = p.log.now
 	p.next.Generation = p.log.cfg.Generation
-	p.next.Places = p.snapshotIDs
+	p.next.Starts = p.snapshotIDs
 	// Restored nodes may have loaded the snapshots of a first log that was lost before they had read it.
 	restored := p.fromBackups || b.restoring
 	if restored {

@@ -51,7 +51,7 @@ func (b *rebuild) countPolicyWitnesses(ctx context.Context, nodes []*reported) p
 	witnesses := policyWitnesses{same: map[rowText]int{}, versions: map[settingID][]control.PolicyRow{}}
 	for _, n := range nodes {
 		has := map[rowText]control.PolicyRow{}
-		err := readSnapshot(ctx, []*reported{n}, commitlog.Control, func(chunk *metapb.State) error {
+		err := readSnapshot(ctx, []*reported{n}, commitlog.Control, func(chunk *metapb.Chunk) error {
 			for _, row := range chunk.GetRows() {
 				if item, ok := control.ReadPolicyRow(row); ok {
 					has[rowText{string(row.GetKey()), string(row.GetValue())}] = item
@@ -80,7 +80,7 @@ func (b *rebuild) countPolicyWitnesses(ctx context.Context, nodes []*reported) p
 // It also goes if any backup knows that it was deleted or restricted.
 func (b *rebuild) policyDeletions(ctx context.Context, nodes []*reported, taken *reported) ([]*auth.Setting, error) {
 	var rows []*metapb.Row
-	err := taken.snapshot(ctx, commitlog.Control, func(chunk *metapb.State) error {
+	err := taken.snapshot(ctx, commitlog.Control, func(chunk *metapb.Chunk) error {
 		for _, row := range chunk.GetRows() {
 			if item, ok := control.ReadPolicyRow(row); ok && !item.Deleted {
 				rows = append(rows, row)

@@ -107,12 +107,12 @@ func (b *rebuild) forgetIfUnusable(ctx context.Context, cfg commitlog.Config, ge
 	defer func() { _ = empty.Close() }()
 	cfg.Generation = generation
 	_, err := recovery.Behind(ctx, empty, cfg)
-	if !errors.Is(err, recovery.ErrNoState) {
+	if !errors.Is(err, recovery.ErrNoSnapshot) {
 		return false, err
 	}
 	b.printf("log   no node can follow the log that was made last, so it is given up: %v", err)
 	configs, last, err := b.dir.KnownConfigs()
-	if err == nil && last.Generation == generation && last.Places != nil {
+	if err == nil && last.Generation == generation && last.Starts != nil {
 		err = b.dir.RememberConfigs(configs[:len(configs)-1])
 	}
 	return true, err

@@ -25,7 +25,7 @@ import (
 func TestRebuildBesideALiar(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		said := func(settings, sum byte) *reported {
-			return &reported{source: blank{}, Report: recovery.Report{Places: []meta.Place{{Next: 9, Sum: [32]byte{sum}}, {Next: int64(settings), Sum: [32]byte{settings}}}, Configs: make([][]byte, 1)}}
+			return &reported{source: blank{}, Report: recovery.Report{Starts: []meta.LogStart{{Next: 9, Sum: [32]byte{sum}}, {Next: int64(settings), Sum: [32]byte{settings}}}, Configs: make([][]byte, 1)}}
 		}
 		r := &rebuild{dir: &setup.Directory{Out: io.Discard, Topology: setup.Topology{Nodes: make([]setup.Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}}}}
 		nodes := []*reported{said(7, 1), said(5, 0), said(5, 0), said(5, 0)}
@@ -46,7 +46,7 @@ func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
 		said := func(next int64, lie byte) *reported {
 			sum := blankSum
 			sum[0] += lie
-			return &reported{source: blank{}, Report: recovery.Report{Places: []meta.Place{{Next: 9}, {Next: next, Sum: sum}}, Configs: make([][]byte, 1)}}
+			return &reported{source: blank{}, Report: recovery.Report{Starts: []meta.LogStart{{Next: 9}, {Next: next, Sum: sum}}, Configs: make([][]byte, 1)}}
 		}
 		dead := &reported{err: recovery.ErrNotOpen}
 		for name, c := range map[string]struct {
@@ -69,7 +69,7 @@ func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
 				t.Errorf("%s: %v, %v", name, snapshotIDs, err)
 			}
 			c.nodes[0].ID, r.trust = "n1", []string{"n1"}
-			if snapshotIDs, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, true); err != nil || snapshotIDs[1] != (meta.Place{Next: 5, Sum: blankSum}) {
+			if snapshotIDs, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, true); err != nil || snapshotIDs[1] != (meta.LogStart{Next: 5, Sum: blankSum}) {
 				t.Errorf("%s, with --trust: %v, %v", name, snapshotIDs, err)
 			}
 		}
@@ -110,19 +110,19 @@ func TestRebuildTakesTheNewestSnapshot(t *testing.T) { synctest.Test(t, rebuildT
 
 func rebuildTakesTheNewestSnapshot(t *testing.T) {
 	said := func(next int64, change ...func(*recovery.Report)) *reported {
-		n := &reported{source: blank{}, Report: recovery.Report{Places: []meta.Place{{Next: next}, {Next: 1}}, Configs: make([][]byte, 1)}}
+		n := &reported{source: blank{}, Report: recovery.Report{Starts: []meta.LogStart{{Next: next}, {Next: 1}}, Configs: make([][]byte, 1)}}
 		for _, c := range change {
 			c(&n.Report)
 		}
 		return n
 	}
-	follows := func(r *recovery.Report) { r.Follows, r.Places = true, nil }
+	follows := func(r *recovery.Report) { r.Follows, r.Starts = true, nil }
 	top, first, sign := setuptest.SignedConfigs(t)
-	restored := func(r *recovery.Report) { r.Restored, r.Configs, r.Places[0].Sum = true, [][]byte{first}, blankSum }
+	restored := func(r *recovery.Report) { r.Restored, r.Configs, r.Starts[0].Sum = true, [][]byte{first}, blankSum }
 	last := sign(func(c *meta.Config) { c.Closed = true })
 	ended := func(r *recovery.Report) { r.Ended, r.Configs = []int{0, 1}, [][]byte{first, last} }
-	damaged := func(r *recovery.Report) { r.Places[0].Sum[0]++ }
-	plain := func(r *recovery.Report) { r.Places[0].Sum = blankSum } // it can be compared, and has no change
+	damaged := func(r *recovery.Report) { r.Starts[0].Sum[0]++ }
+	plain := func(r *recovery.Report) { r.Starts[0].Sum = blankSum } // it can be compared, and has no change
 	cut := func(r *recovery.Report) { r.Damaged = []int{0} }
 	silent, empty := &reported{err: recovery.ErrNotOpen}, &reported{err: recovery.ErrNew}
 	for name, c := range map[string]struct {
@@ -187,7 +187,7 @@ func TestRebuildSaysWhatIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		top, first, _ := setuptest.SignedConfigs(t)
 		said := func(next, settings int64, damaged ...int) *reported {
-			return &reported{source: blank{}, Report: recovery.Report{Places: []meta.Place{{Next: next}, {Next: settings}}, Configs: [][]byte{first}, Damaged: damaged}}
+			return &reported{source: blank{}, Report: recovery.Report{Starts: []meta.LogStart{{Next: next}, {Next: settings}}, Configs: [][]byte{first}, Damaged: damaged}}
 		}
 		for words, nodes := range map[string][]*reported{
 			"revoked last may count again": {said(9, 5), said(9, 4), said(9, 4), said(9, 4)},

@@ -33,7 +33,7 @@ type reported struct {
 
 // rowSource delivers the rows of a partition, as recovery.Node and recovery.Source do.
 type rowSource interface {
-	Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error
+	Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.Chunk) error) error
 }
 
 // nodesOf returns all nodes of the topology, not yet asked. key signs the requests to them.
@@ -43,7 +43,7 @@ func nodesOf(d *setup.Directory, key ed25519.PrivateKey) ([]*reported, error) {
 }
 
 // outvoted reports whether k others have contradicted the node's snapshot of a partition, or it has reported none.
-func (n *reported) outvoted(p int) bool { return n.Places[p].Next <= 0 || n.Outvoted[p].Next > 0 }
+func (n *reported) outvoted(p int) bool { return n.Starts[p].Next <= 0 || n.Outvoted[p].Next > 0 }
 
 // holds reports whether the node is a holder of a partition. Every node holds the control topic.
 func (n *reported) holds(conf meta.Config, p int) bool {
@@ -76,12 +76,12 @@ func (n *reported) withinBudget(ctx context.Context, transfer func(context.Conte
 
 // snapshot calls each with every chunk of the snapshot that the node has reported for a partition. It fails if the node
 // sends anything else.
-func (n *reported) snapshot(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	index := min(int(p), len(n.Places)-1) // The control topic is the last.
-	want := n.Places[index].Sum[:]
+func (n *reported) snapshot(ctx context.Context, p dsv.Partition, each func(*metapb.Chunk) error) error {
+	index := min(int(p), len(n.Starts)-1) // The control topic is the last.
+	want := n.Starts[index].Sum[:]
 	var lastKey []byte
-	return n.source.Rows(ctx, recovery.State, p, func(chunk *metapb.State) error {
-		rest, ok := meta.NextPiece(chunk, want)
+	return n.source.Rows(ctx, recovery.Snapshot, p, func(chunk *metapb.Chunk) error {
+		rest, ok := meta.VerifyChunk(chunk, want)
 		if !ok {
 			return errors.New("it is not the state that the node has reported")
 		}
@@ -99,7 +99,7 @@ func (n *reported) snapshot(ctx context.Context, p dsv.Partition, each func(*met
 
 // readSnapshot calls each with the chunks of a snapshot that all of same have reported. It asks one node after the
 // other until one has sent all chunks, so each may see a chunk more than once.
-func readSnapshot(ctx context.Context, same []*reported, p dsv.Partition, each func(*metapb.State) error) (err error) {
+func readSnapshot(ctx context.Context, same []*reported, p dsv.Partition, each func(*metapb.Chunk) error) (err error) {
 	for _, n := range same {
 		err = n.withinBudget(ctx, func(ctx context.Context) error { return n.snapshot(ctx, p, each) })
 		if err == nil {

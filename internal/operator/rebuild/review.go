@@ -15,7 +15,7 @@ import (
 // what may be lost. counted are those of nodes whose reports count. In doubt it refuses, unless newest is set.
 func (b *rebuild) newestSnapshots(
 	ctx context.Context, nodes, counted []*reported, newest bool,
-) (snapshotIDs []meta.Place, from [][]*reported, err error) {
+) (snapshotIDs []meta.LogStart, from [][]*reported, err error) {
 	counted = filter(counted, func(n *reported) bool { return !n.Follows })
 	uncounted := without(nodes, counted)
 	trustedUncounted := filter(uncounted, b.trusts)
@@ -35,7 +35,7 @@ func (b *rebuild) newestSnapshots(
 		if err := v.add(ctx, c, p); err != nil {
 			return nil, nil, err
 		}
-		snapshotIDs = append(snapshotIDs, c.same[0].Places[p])
+		snapshotIDs = append(snapshotIDs, c.same[0].Starts[p])
 		from = append(from, c.same)
 	}
 	if err := v.conclude(uncounted, newest); err != nil {

@@ -45,7 +45,7 @@ func readBackupTokens(ctx context.Context, nodes []*reported) (backupTokens, err
 	all := backupTokens{rows: map[dsv.NodeID]map[string]string{}, revokedAt: map[string]dsv.NodeID{}}
 	for _, n := range nodes {
 		all.rows[n.ID] = map[string]string{}
-		err := n.snapshot(ctx, commitlog.Control, func(chunk *metapb.State) error {
+		err := n.snapshot(ctx, commitlog.Control, func(chunk *metapb.Chunk) error {
 			for _, row := range chunk.GetRows() {
 				if id, revoked := control.RevokedTokenID(row.GetKey()); revoked {
 					all.revokedAt[id] = n.ID

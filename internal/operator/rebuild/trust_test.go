@@ -23,7 +23,7 @@ func TestAFalseLogNumberDoesNotDefeatTrust(t *testing.T) {
 			a.CutLog(1)
 			a.CutLog(2)
 			a.snap(0)
-			a.Append(0, &metapb.Record{Version: 1, Body: &metapb.Record_State{State: &metapb.State{Rows: []*metapb.Row{{Key: []byte("x"), Value: make([]byte, 256<<10)}}}}})
+			a.Append(0, &metapb.Record{Version: 1, Body: &metapb.Record_Chunk{Chunk: &metapb.Chunk{Rows: []*metapb.Row{{Key: []byte("x"), Value: make([]byte, 256<<10)}}}}})
 			_, err = a.Nodes[3].Put(k, "rotated")
 			a.Must(err)
 			time.Sleep(200 * time.Millisecond)

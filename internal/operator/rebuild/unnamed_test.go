@@ -156,7 +156,7 @@ func TestARestoreNamesAMissingShard(t *testing.T) {
 // A node lists its shards over its real connection, without their bytes.
 func TestListOfShards(t *testing.T) {
 	var as recovery.Node
-	var none, many []*metapb.State
+	var none, many []*metapb.Chunk
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		as = recovery.Node{Cluster: c.Config().ClusterID, Author: auth.Operator, Key: append([]byte(nil), c.Operator...)}
@@ -173,9 +173,9 @@ func TestListOfShards(t *testing.T) {
 		time.Sleep(time.Second)
 		many = rowsOf(c.Nodes[0])
 	})
-	for want, rows := range map[int][]*metapb.State{0: none, 30: many} {
+	for want, rows := range map[int][]*metapb.Chunk{0: none, 30: many} {
 		n, got := restarted(t, as, rows), 0
-		err := n.source.Rows(t.Context(), recovery.Shards, 0, func(p *metapb.State) error {
+		err := n.source.Rows(t.Context(), recovery.Shards, 0, func(p *metapb.Chunk) error {
 			for _, r := range p.Rows {
 				if got++; len(r.Value) > 0 {
 					t.Error("a shard is sent")

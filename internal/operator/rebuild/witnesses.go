@@ -26,11 +26,11 @@ type candidate struct {
 
 // bySnapshot groups nodes by their snapshot of a partition, the oldest first. A node without one is a group by itself.
 func bySnapshot(nodes []*reported, p int) (groups [][]*reported) {
-	byOffset := func(a, b *reported) int { return cmp.Compare(a.Places[p].Next, b.Places[p].Next) }
+	byOffset := func(a, b *reported) int { return cmp.Compare(a.Starts[p].Next, b.Starts[p].Next) }
 	for len(nodes) > 0 {
 		oldest := slices.MinFunc(nodes, byOffset)
 		same := filter(nodes, func(n *reported) bool {
-			return n == oldest || n.Places[p] == oldest.Places[p] && n.Places[p].Next > 0
+			return n == oldest || n.Starts[p] == oldest.Starts[p] && n.Starts[p].Next > 0
 		})
 		groups = append(groups, same)
 		nodes = without(nodes, same)
@@ -65,7 +65,7 @@ func olderWitnesses(ctx context.Context, same []*reported, older []candidate, in
 		if err != nil {
 			continue
 		}
-		leadsHere := func(from *reported) bool { return from.reaches(ctx, p, tail, n.Places[index]) }
+		leadsHere := func(from *reported) bool { return from.reaches(ctx, p, tail, n.Starts[index]) }
 		for _, c := range older {
 			if len(c.witnesses) > len(witnesses) && slices.ContainsFunc(c.same, leadsHere) {
 				witnesses = c.witnesses
@@ -76,8 +76,8 @@ func olderWitnesses(ctx context.Context, same []*reported, older []candidate, in
 }
 
 // reaches reports whether replaying the records of tail on the node's snapshot gives the snapshot at goal.
-func (n *reported) reaches(ctx context.Context, p dsv.Partition, tail *state.Tail, goal meta.Place) bool {
-	records := tail.Between(p, n.Generation, n.Places[p].Next, goal.Next)
+func (n *reported) reaches(ctx context.Context, p dsv.Partition, tail *state.Tail, goal meta.LogStart) bool {
+	records := tail.Between(p, n.Generation, n.Starts[p].Next, goal.Next)
 	if records == nil {
 		return false
 	}
@@ -92,13 +92,13 @@ func (n *reported) reaches(ctx context.Context, p dsv.Partition, tail *state.Tai
 
 // copySnapshot writes the snapshot of a partition that all of same have into st.
 func copySnapshot(ctx context.Context, st store.Store, p dsv.Partition, same ...*reported) error {
-	return readSnapshot(ctx, same, p, func(chunk *metapb.State) error { return state.AddChunk(ctx, st, p, chunk) })
+	return readSnapshot(ctx, same, p, func(chunk *metapb.Chunk) error { return state.AddChunk(ctx, st, p, chunk) })
 }
 
 // snapshotIDIn returns the offset and the checksum of a partition in st.
-func snapshotIDIn(ctx context.Context, st store.Store, p dsv.Partition) (snapshotID meta.Place, err error) {
+func snapshotIDIn(ctx context.Context, st store.Store, p dsv.Partition) (snapshotID meta.LogStart, err error) {
 	err = store.View(ctx, st, func(tx store.Txn) (err error) {
-		snapshotID, err = state.Place(tx, p)
+		snapshotID, err = state.LogStartOf(tx, p)
 		return err
 	})
 	return snapshotID, err
@@ -121,14 +121,14 @@ func (b *rebuild) proven(all []candidate, nodes []*reported, conf meta.Config, p
 
 	sharedByK := func(c candidate) bool { return countHolders(c.same, conf, p) >= k }
 	overtaken := slices.ContainsFunc(all, func(c candidate) bool {
-		return sharedByK(c) && c.same[0].Places[p].Next > best.same[0].Places[p].Next
+		return sharedByK(c) && c.same[0].Starts[p].Next > best.same[0].Starts[p].Next
 	})
 	if sharedByK(best) && !overtaken {
 		return best, true
 	}
 	holders := filter(best.witnesses, func(n *reported) bool { return n.holds(conf, p) })
 	contested := slices.ContainsFunc(without(nodes, best.witnesses), func(n *reported) bool {
-		return len(holders) < k || n.Places[p].Next >= holders[k-1].Places[p].Next
+		return len(holders) < k || n.Starts[p].Next >= holders[k-1].Starts[p].Next
 	})
 	return best, !contested
 }
@@ -138,7 +138,7 @@ func (b *rebuild) errUnproven(nodes []*reported, p int) error {
 	text := fmt.Sprintf("the nodes have different states of %s, and nothing proves which is true. "+
 		"Kafka may have lost records, or a node is compromised:", b.partitionName(p))
 	for _, same := range bySnapshot(nodes, p) {
-		text += fmt.Sprintf("\n  %s has read up to place %d", ids(same), same[0].Places[p].Next-1)
+		text += fmt.Sprintf("\n  %s has read up to place %d", ids(same), same[0].Starts[p].Next-1)
 	}
 	text += "\nStart more nodes and run this again. If all run that can, name all that you are sure of with " +
 		"--trust NODE,NODE: see docs/runbooks/log-rebuild-refused.md"

@@ -30,17 +30,17 @@ type blank struct{}
 
 var blankSum = [32]byte(meta.ChainSum(meta.RowsSum(nil), nil))
 
-func (blank) Rows(_ context.Context, what string, _ dsv.Partition, each func(*metapb.State) error) error {
-	if what != recovery.State {
+func (blank) Rows(_ context.Context, what string, _ dsv.Partition, each func(*metapb.Chunk) error) error {
+	if what != recovery.Snapshot {
 		return nil
 	}
-	return each(new(metapb.State))
+	return each(new(metapb.Chunk))
 }
 
 // apart is a cluster whose log was lost under writes: each node has applied one write more than the node before it.
 type apart struct {
 	*core.Cluster
-	rows [5][]*metapb.State // of each node, with its tail
+	rows [5][]*metapb.Chunk // of each node, with its tail
 	tool *rebuild
 	said *strings.Builder
 }
@@ -200,7 +200,7 @@ type withShardsOf struct {
 	later store.Store
 }
 
-func (w withShardsOf) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+func (w withShardsOf) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.Chunk) error) error {
 	if what != recovery.Shards {
 		return w.Source.Rows(ctx, what, p, each)
 	}
@@ -324,7 +324,7 @@ func (a *apart) fillLog(nodes []*reported, after int) *newLog {
 	c.T.Cleanup(func() { _, _ = copies.Close(), l.Close() })
 	c.Must(l.catchUp(ctx, copies, snapshotIDs, from))
 	next := l.now
-	next.Generation, next.Places = l.cfg.Generation, snapshotIDs
+	next.Generation, next.Starts = l.cfg.Generation, snapshotIDs
 	pb, err := next.Sign(c.Operator, l.now)
 	c.Must(err)
 	filled := recovery.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false)

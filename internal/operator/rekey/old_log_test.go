@@ -31,7 +31,7 @@ func TestNoKeyIsReplacedOnAnOldLog(t *testing.T) {
 	defer st.Close()
 	configs, _, err := r.KnownConfigs()
 	setuptest.Must(t, err)
-	setuptest.Must(t, state.SetGeneration(ctx, st, state.Generation{Number: 1, Whole: true}, false))
+	setuptest.Must(t, state.SetGeneration(ctx, st, state.Generation{Number: 1, Complete: true}, false))
 	setuptest.Must(t, store.Transact(ctx, st, store.ReadWriteReserve, store.Txn.Commit, func(tx store.Txn) error {
 		_, err := meta.KeepConfig(tx, commitlog.Control, 0, configs[0])
 		return err

@@ -67,7 +67,7 @@ func (f *logFollower) chooseGeneration(ctx context.Context, st store.Store) (sta
 	if err != nil {
 		return g, err
 	}
-	if hasConfig && g.Whole && !f.expectNew {
+	if hasConfig && g.Complete && !f.expectNew {
 		_ = state.DropSpool(ctx, st) // A crash can leave a spool. If this fails, the next start tries again.
 		return g, nil
 	}
@@ -110,8 +110,8 @@ func (f *logFollower) adoptNewest(ctx context.Context, st store.Store, hadState 
 		if err == nil || ctx.Err() != nil || permanent {
 			return g, err
 		}
-		unavailable := errors.Is(err, recovery.ErrNoState) || errors.Is(err, commitlog.ErrUnreachable)
-		if unavailable && hadState && g.Whole {
+		unavailable := errors.Is(err, recovery.ErrNoSnapshot) || errors.Is(err, commitlog.ErrUnreachable)
+		if unavailable && hadState && g.Complete {
 			return g, nil
 		}
 		if last.set(err) {

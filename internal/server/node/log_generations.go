@@ -65,7 +65,7 @@ func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current s
 
 		var alarm *health.Finding
 		switch {
-		case found && errors.Is(err, recovery.ErrNoState):
+		case found && errors.Is(err, recovery.ErrNoSnapshot):
 			alarm = health.NewLogUnfollowed.Newf(
 				"the log was rebuilt, and this node cannot follow it (%w): run dsvctl log rebuild again", err)
 		case ctx.Err() != nil:

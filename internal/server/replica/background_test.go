@@ -59,7 +59,7 @@ func TestCheckpointsOfManyPartitionsAtOnce(t *testing.T) {
 	for p, end := dsv.Partition(0), time.Now().Add(30*time.Second); p < partitions; time.Sleep(10 * time.Millisecond) {
 		n.View(func(tx store.Txn) error {
 			row, err := meta.ReadCheckpoint(tx, p)
-			if row.GetWhole() > 0 {
+			if row.GetComplete() > 0 {
 				p++
 			}
 			return err

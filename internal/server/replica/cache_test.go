@@ -61,8 +61,8 @@ func TestCacheDriftIsAFinding(t *testing.T) {
 		_, err := n.Gateway.Access.VerifyStore(t.Context(), n.Session(), 0)
 		c.Must(errors.Join(err, n.Rep.Health.Check(health.CacheDrift)))
 
-		logStart := func() meta.Place {
-			at, err := replica.Read(n.Rep.Database, func(tx store.Txn) (meta.Place, error) { return state.Place(tx, commitlog.Control) })
+		logStart := func() meta.LogStart {
+			at, err := replica.Read(n.Rep.Database, func(tx store.Txn) (meta.LogStart, error) { return state.LogStartOf(tx, commitlog.Control) })
 			c.Must(err)
 			return at
 		}

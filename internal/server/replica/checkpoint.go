@@ -128,7 +128,7 @@ func (c *checkpointer) trim(ctx context.Context, p dsv.Partition) (row *metapb.C
 
 // expired reports whether this store has known of the newest complete checkpoint for keepLog, or there is none.
 func (c *checkpointer) expired(ctx context.Context, p dsv.Partition, row *metapb.CheckpointRow) (bool, error) {
-	if row.GetWhole() <= 0 {
+	if row.GetComplete() <= 0 {
 		return true, nil
 	}
 	key := state.CheckpointSeenKey(p)
@@ -136,7 +136,7 @@ func (c *checkpointer) expired(ctx context.Context, p dsv.Partition, row *metapb
 	if err != nil {
 		return false, err
 	}
-	offset := binary.BigEndian.AppendUint64(nil, uint64(row.GetWhole()))
+	offset := binary.BigEndian.AppendUint64(nil, uint64(row.GetComplete()))
 	if len(seen) == 16 && bytes.HasPrefix(seen, offset) {
 		age := time.Since(time.UnixMicro(int64(binary.BigEndian.Uint64(seen[8:]))))
 		if age >= 0 { // Otherwise the clock was set back, and the wait begins again.
@@ -160,10 +160,10 @@ func (c *checkpointer) deleteRecords(ctx context.Context, p dsv.Partition, row *
 		c.trimRefusal.Store(nil)
 	}
 	c.progress[p].begin = begin
-	if row.GetWhole() <= begin || row.GetDue() || !expired {
+	if row.GetComplete() <= begin || row.GetDue() || !expired {
 		return nil
 	}
-	err = c.log.Trim(ctx, p, row.GetWhole())
+	err = c.log.Trim(ctx, p, row.GetComplete())
 	if !errors.Is(err, commitlog.ErrRefused) {
 		return err
 	}
@@ -196,12 +196,12 @@ func (c *checkpointer) markDue(p *part, row *metapb.CheckpointRow, expired bool)
 	}
 	first := c.log.FirstOffset()
 	advancing := progress.moved > 0 && time.Since(progress.movedAt) < hook.Override(hook.CheckpointStall, markAgain)
-	if row.GetMark() > max(row.GetWhole(), first) && advancing {
+	if row.GetMark() > max(row.GetComplete(), first) && advancing {
 		return false
 	}
 	// The next checkpoint waits until the log is trimmed, which maybe only another node has the right to do.
-	trimmed := expired && row.GetWhole() <= c.log.LastBegin(p.id)
-	grown := p.headNow().Offset-max(row.GetWholeEnd(), first) >= minNewRecords
+	trimmed := expired && row.GetComplete() <= c.log.LastBegin(p.id)
+	grown := p.headNow().Offset-max(row.GetCompleteEnd(), first) >= minNewRecords
 	due := trimmed && grown || row.GetDue() || c.truncated(p.id, row)
 	return due && rand.IntN(3) == 0
 }
@@ -209,7 +209,7 @@ func (c *checkpointer) markDue(p *part, row *metapb.CheckpointRow, expired bool)
 // truncated reports whether a partition lacks its first records, and has no checkpoint that covers them.
 func (c *checkpointer) truncated(p dsv.Partition, row *metapb.CheckpointRow) bool {
 	begin := c.log.LastBegin(p)
-	return begin > c.log.FirstOffset() && row.GetWhole() < begin
+	return begin > c.log.FirstOffset() && row.GetComplete() < begin
 }
 
 // logTruncated reports whether any partition is truncated. Nodes that have read the lost records go on, but a node
@@ -282,8 +282,8 @@ func (c *checkpointer) takePart(ctx context.Context, tx store.Txn, mark entry) e
 		return err
 	}
 	rest := pacer(ctx)
-	return state.EachChunk(tx, p, sums, func(chunk *metapb.State) error {
-		if err := c.appendWithRetry(ctx, p, &metapb.Record{Body: &metapb.Record_State{State: chunk}}); err != nil {
+	return state.EachChunk(tx, p, sums, func(chunk *metapb.Chunk) error {
+		if err := c.appendWithRetry(ctx, p, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}}); err != nil {
 			return err
 		}
 		return rest()
@@ -322,9 +322,9 @@ func (c *checkpointer) awaitConfirmed(ctx context.Context, p dsv.Partition, mark
 			return err
 		case row.GetMark() != mark:
 			return errors.New("another checkpoint has begun")
-		case bytes.Equal(row.GetWant(), sum):
+		case bytes.Equal(row.GetNextSum(), sum):
 			return nil
-		case len(row.GetWant()) > 0:
+		case len(row.GetNextSum()) > 0:
 			return errors.New("the other members have another state than this node")
 		}
 		if !sleep.For(ctx, 100*time.Millisecond) {

@@ -16,7 +16,7 @@ import (
 )
 
 // Nodes take a snapshot as it is. So whoever sends it to dsvctl puts no keys into it that nobody signed.
-func TestKeysInAState(t *testing.T) {
+func TestKeysInASnapshot(t *testing.T) {
 	c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}})
 	n := c.Nodes[0]
 	now := c.Config()
@@ -27,8 +27,8 @@ func TestKeysInAState(t *testing.T) {
 	good := func(p dsv.Partition) (tokens []string) {
 		sums, err := state.SnapshotSums(tx, p, state.NoPause)
 		c.Must(err)
-		c.Must(state.EachChunk(tx, p, sums, func(piece *metapb.State) error {
-			ids, err := state.ValidateChunk(p, piece, configs, now, now.Generation+1)
+		c.Must(state.EachChunk(tx, p, sums, func(chunk *metapb.Chunk) error {
+			ids, err := state.ValidateChunk(p, chunk, configs, now, now.Generation+1)
 			tokens = append(tokens, ids...)
 			return err
 		}))
@@ -43,11 +43,11 @@ func TestKeysInAState(t *testing.T) {
 	later.Removed = []dsv.NodeID{"gone"}
 	b, err := proto.Marshal(&metapb.StoresRow{Stores: []*metapb.StoreEntry{{Node: "gone"}}})
 	c.Must(err)
-	if _, err := state.ValidateChunk(0, &metapb.State{Rows: []*metapb.Row{{Key: append(meta.Prefix(0), 'j'), Value: b}}}, configs, later, later.Generation+1); err != nil {
+	if _, err := state.ValidateChunk(0, &metapb.Chunk{Rows: []*metapb.Row{{Key: append(meta.Prefix(0), 'j'), Value: b}}}, configs, later, later.Generation+1); err != nil {
 		t.Errorf("the store of a member that was removed: %v", err)
 	}
 
-	pieces := map[string]*metapb.State{}
+	chunks := map[string]*metapb.Chunk{}
 	mine := now
 	mine.Operators = [][]byte{make([]byte, 32)}
 	pb, err := mine.Sign(c.Operator, now)
@@ -59,14 +59,14 @@ func TestKeysInAState(t *testing.T) {
 	}
 	row := conf(&metapb.ConfigRow{ClusterId: now.ClusterID, Document: pb.Document})
 	put := func(name string, key string, value []byte) {
-		pieces[name] = &metapb.State{Rows: []*metapb.Row{{Key: []byte(key), Value: value}}}
+		chunks[name] = &metapb.Chunk{Rows: []*metapb.Row{{Key: []byte(key), Value: value}}}
 	}
 	put("the operator's keys", string(meta.Prefix(commitlog.Control))+"c", row)
 	put("a chain", "rc\x00\x00\x00\x00\x00\x00\x00\x09", conf(pb))
 	put("a token under another id", "dtoken:0123456789abcdef", conf(&metapb.Token{Id: c.Admin.ID}))
 	put("a token that no id names", "dtoken:x", conf(&metapb.Token{Id: "x"}))
-	for name, piece := range pieces {
-		if _, err := state.ValidateChunk(commitlog.Control, piece, configs, now, now.Generation+1); err == nil {
+	for name, chunk := range chunks {
+		if _, err := state.ValidateChunk(commitlog.Control, chunk, configs, now, now.Generation+1); err == nil {
 			t.Errorf("%s: taken", name)
 		}
 	}
@@ -75,7 +75,7 @@ func TestKeysInAState(t *testing.T) {
 		"a store of no member":   {Key: append(meta.Prefix(0), 'j'), Value: conf(&metapb.StoresRow{Stores: []*metapb.StoreEntry{{Node: "zz"}}})},
 		"stores that are no row": {Key: append(meta.Prefix(0), 'j'), Value: []byte("x")},
 	} {
-		if _, err := state.ValidateChunk(0, &metapb.State{Rows: []*metapb.Row{r}}, configs, now, now.Generation+1); err == nil {
+		if _, err := state.ValidateChunk(0, &metapb.Chunk{Rows: []*metapb.Row{r}}, configs, now, now.Generation+1); err == nil {
 			t.Errorf("%s: taken", name)
 		}
 	}

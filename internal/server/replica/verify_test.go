@@ -186,9 +186,9 @@ func TestRevokedTokenStaysRevoked(t *testing.T) {
 		n.Start()
 		n.Ready()
 		settings(kept)
-		state := func(n *core.Node) (at meta.Place) { // with the sum that finds damage at the next start
+		state := func(n *core.Node) (at meta.LogStart) { // with the sum that finds damage at the next start
 			n.View(func(tx store.Txn) (err error) {
-				at, err = state.Place(tx, commitlog.Control)
+				at, err = state.LogStartOf(tx, commitlog.Control)
 				return err
 			})
 			return at

@@ -67,13 +67,13 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 			TLS:    &tls.Config{InsecureSkipVerify: true, NextProtos: []string{recovery.Protocol}}}
 	}
 	var report recovery.Report
-	for end := time.Now().Add(15 * time.Second); report.Places == nil && time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+	for end := time.Now().Add(15 * time.Second); report.Starts == nil && time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 		report, err = node(0).Report(ctx)
 		must(t, err)
 	}
-	state := map[dsv.Partition][]*metapb.State{}
+	state := map[dsv.Partition][]*metapb.Chunk{}
 	for _, p := range []dsv.Partition{0, 1, commitlog.Control} {
-		must(t, node(0).Rows(ctx, recovery.State, p, func(s *metapb.State) error { state[p] = append(state[p], s); return nil }))
+		must(t, node(0).Rows(ctx, recovery.Snapshot, p, func(s *metapb.Chunk) error { state[p] = append(state[p], s); return nil }))
 	}
 	must(t, c.Node(0).Kill())
 	files := setup.Identity(lay.Node("n1"))
@@ -130,7 +130,7 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 	const round = 5 * time.Second // nodes look for a new log in turn, by the clock: n2 is next
 	time.Sleep(time.Until(time.Now().Truncate(round).Add(round)))
 	for _, s := range state[commitlog.Control] {
-		must(t, recovery.Append(ctx, old, &metapb.Record{Body: &metapb.Record_State{State: s}}, commitlog.Control))
+		must(t, recovery.Append(ctx, old, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: s}}, commitlog.Control))
 	}
 	const follows = "this node follows it\""
 	for end := time.Now().Add(12 * time.Second); time.Now().Before(end) && !(c.Node(1).Said(follows) && c.Node(2).Said(follows)); {

@@ -11,12 +11,12 @@ import (
 func (m *Machine) mark(r *metapb.Mark) bool {
 	c := m.checkpoint
 	if c == nil {
-		c = &metapb.CheckpointRow{Mark: -1, Whole: -1}
+		c = &metapb.CheckpointRow{Mark: -1, Complete: -1}
 	}
 	if r.After != c.Mark || !m.signed(keyOf(m.config, r.Node), r.Signature, proof.Mark, two(int(m.partition)), eight(r.After)) {
 		return false
 	}
-	c.Mark, c.ProgressOffset, c.Confirmed, c.Want = m.head.Offset, m.head.Offset, nil, nil
+	c.Mark, c.ProgressOffset, c.Confirmed, c.NextSum = m.head.Offset, m.head.Offset, nil, nil
 	m.checkpoint = c
 	return true
 }
@@ -28,7 +28,7 @@ func (m *Machine) confirm(r *metapb.Confirm) bool {
 		!m.signed(keyOf(m.config, r.Node), r.Signature, proof.Confirm, two(int(m.partition)), eight(r.MarkOffset), r.Sum) {
 		return false
 	}
-	if c.Want != nil || c.WholeEnd > c.Mark || !slices.Contains(table(m.config, m.config.Holders, int(m.partition)), r.Node) {
+	if c.NextSum != nil || c.CompleteEnd > c.Mark || !slices.Contains(table(m.config, m.config.Holders, int(m.partition)), r.Node) {
 		return true // it is not counted
 	}
 	c.Confirmed, c.ProgressOffset = append(c.Confirmed, &metapb.Confirmation{Node: r.Node, Sum: r.Sum}), m.head.Offset
@@ -39,7 +39,7 @@ func (m *Machine) confirm(r *metapb.Confirm) bool {
 		}
 	}
 	if d := m.config; agree >= d.K && (agree >= d.N-d.K+1 || m.stopgap()) {
-		c.Confirmed, c.Want = nil, r.Sum
+		c.Confirmed, c.NextSum = nil, r.Sum
 	}
 	return true
 }
@@ -48,25 +48,25 @@ func (m *Machine) confirm(r *metapb.Confirm) bool {
 func (m *Machine) stopgap() bool { return m.config.Level >= 2 && m.checkpoint.Due }
 
 // piece takes the next piece of the state that enough members have confirmed.
-func (m *Machine) piece(r *metapb.State) {
+func (m *Machine) piece(r *metapb.Chunk) {
 	c := m.checkpoint
-	if !bytes.Equal(c.GetWant(), pieceSum(r)) {
+	if !bytes.Equal(c.GetNextSum(), pieceSum(r)) {
 		return
 	}
-	if c.Want, c.ProgressOffset = r.Rest, m.head.Offset; len(r.Rest) == 0 {
+	if c.NextSum, c.ProgressOffset = r.NextSum, m.head.Offset; len(r.NextSum) == 0 {
 		if m.stopgap() {
 			c.ProgressOffset = 0
 		} else {
-			c.Whole = c.Mark
+			c.Complete = c.Mark
 		}
-		c.Want, c.WholeEnd, c.Due = nil, m.head.Offset, false
+		c.NextSum, c.CompleteEnd, c.Due = nil, m.head.Offset, false
 	}
 }
 
-func pieceSum(r *metapb.State) []byte {
+func pieceSum(r *metapb.Chunk) []byte {
 	var rows []byte
 	for _, row := range r.Rows {
 		rows = slices.Concat(rows, sized(row.Key), sized(row.Value))
 	}
-	return sum(sum(rows), r.Rest)
+	return sum(sum(rows), r.NextSum)
 }

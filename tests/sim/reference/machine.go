@@ -118,8 +118,8 @@ func (m *Machine) judge(body []byte) (outcomes []*metapb.TxRow, counts bool) {
 		return nil, m.mark(b.Mark)
 	case *metapb.Record_Confirm:
 		return nil, m.confirm(b.Confirm)
-	case *metapb.Record_State:
-		m.piece(b.State)
+	case *metapb.Record_Chunk:
+		m.piece(b.Chunk)
 		return nil, true
 	}
 	return nil, r.GetBarrier() != nil

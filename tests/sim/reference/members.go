@@ -53,7 +53,7 @@ func (m *Machine) configure(c *metapb.Config) bool {
 		m.beginLog(old, d)
 	}
 	if c := m.checkpoint; c != nil && !(slices.Equal(old.Members, d.Members) && slices.EqualFunc(old.MemberKeys, d.MemberKeys, bytes.Equal)) {
-		c.Due, c.Confirmed, c.Want, c.ProgressOffset = true, nil, nil, 0
+		c.Due, c.Confirmed, c.NextSum, c.ProgressOffset = true, nil, nil, 0
 	}
 	return true
 }

@@ -102,8 +102,8 @@ func (a *author) propose(c meta.Config, operator []byte) {
 
 // checkpoint takes a checkpoint some steps further. Every state has the same two pieces.
 func (a *author) checkpoint() {
-	last := &metapb.State{Rows: []*metapb.Row{{Key: []byte("b")}}}
-	first := &metapb.State{Rows: []*metapb.Row{{Key: []byte("a"), Value: []byte("1")}}, Rest: meta.ChainSum(meta.RowsSum(last), nil)}
+	last := &metapb.Chunk{Rows: []*metapb.Row{{Key: []byte("b")}}}
+	first := &metapb.Chunk{Rows: []*metapb.Row{{Key: []byte("a"), Value: []byte("1")}}, NextSum: meta.ChainSum(meta.RowsSum(last), nil)}
 	for range 3 {
 		c, node, id, p := a.m.checkpoint, pick(a, a.config.Members...), a.config.ClusterID, a.m.partition
 		mark := int64(-1)
@@ -111,13 +111,13 @@ func (a *author) checkpoint() {
 			mark = c.Mark
 		}
 		mark += pick[int64](a, 0, 0, 0, 0, 0, 0, 0, 0, 0, -1)
-		switch over := c.GetProgressOffset() == 0 || c.GetWholeEnd() > c.GetMark(); {
+		switch over := c.GetProgressOffset() == 0 || c.GetCompleteEnd() > c.GetMark(); {
 		case over && !a.odds(4) || a.odds(30):
 			a.add(&metapb.Record{Body: &metapb.Record_Mark{Mark: meta.NewMark(id, p, node, mark, a.signer(node))}})
-		case (c.GetWant() != nil) != a.odds(10):
-			a.add(&metapb.Record{Body: &metapb.Record_State{State: pick(a, first, last)}})
+		case (c.GetNextSum() != nil) != a.odds(10):
+			a.add(&metapb.Record{Body: &metapb.Record_Chunk{Chunk: pick(a, first, last)}})
 		default:
-			state := meta.ChainSum(meta.RowsSum(first), first.Rest)
+			state := meta.ChainSum(meta.RowsSum(first), first.NextSum)
 			a.sometimes(10, func() { state = a.random() }, func() { state = state[1:] })
 			a.add(&metapb.Record{Body: &metapb.Record_Confirm{Confirm: meta.NewConfirm(id, p, node, mark, state, a.signer(node))}})
 		}

@@ -35,12 +35,12 @@ func (m *Machine) Replay(records []commitlog.Record) error {
 
 // begin loads the state that the CONFIG of a new log names, or else one that a CONFIRM names.
 func (m *Machine) begin(records []commitlog.Record) error {
-	first, pieces, sums := records[0].Offset, map[string]*metapb.State{}, [][]byte(nil)
+	first, pieces, sums := records[0].Offset, map[string]*metapb.Chunk{}, [][]byte(nil)
 	for _, record := range records {
 		switch r, d := new(metapb.Record), new(metapb.ConfigDocument); {
 		case !read(record.Body, r):
-		case r.GetState() != nil:
-			pieces[string(pieceSum(r.GetState()))] = r.GetState()
+		case r.GetChunk() != nil:
+			pieces[string(pieceSum(r.GetChunk()))] = r.GetChunk()
 		case r.GetConfirm().GetMarkOffset() >= first:
 			sums = append(sums, r.GetConfirm().Sum)
 		case read(r.GetConfig().GetDocument(), d) && len(d.Starts) > 0 && int64(d.Generation)*dsv.LogPlaces == first:
@@ -49,8 +49,8 @@ func (m *Machine) begin(records []commitlog.Record) error {
 	}
 	for _, want := range sums {
 		var rows []*metapb.Row
-		for piece := pieces[string(want)]; piece != nil; piece = pieces[string(piece.Rest)] {
-			if rows = append(rows, piece.Rows...); len(piece.Rest) == 0 {
+		for piece := pieces[string(want)]; piece != nil; piece = pieces[string(piece.NextSum)] {
+			if rows = append(rows, piece.Rows...); len(piece.NextSum) == 0 {
 				return m.Load(rows)
 			}
 		}

@@ -69,9 +69,9 @@ func (p *partition) findSnapshots(all sources, conf meta.Config) error {
 
 // findEnded sets the ended versions of each snapshot. Only secrets in which the backups differ can have any.
 func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, destroys *meta.Fates) error {
-	chunks := map[*source]*metapb.State{}
+	chunks := map[*source]*metapb.Chunk{}
 	for _, src := range all {
-		chunk := new(metapb.State)
+		chunk := new(metapb.Chunk)
 		chunks[src] = chunk
 		err := store.Scan(&src.metadata, meta.Prefix(p.id), func(row store.Row) error {
 			if path, _ := meta.SecretOfRow(row.Key); differs[path] {
@@ -90,7 +90,7 @@ func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, destroys *
 		}
 		snap.ended = map[string]meta.Ended{}
 		for _, src := range snap.newer {
-			ended, err := survivors.EndedIn(func(each func(*metapb.State) error) error { return each(chunks[src]) })
+			ended, err := survivors.EndedIn(func(each func(*metapb.Chunk) error) error { return each(chunks[src]) })
 			if err != nil {
 				return err
 			}

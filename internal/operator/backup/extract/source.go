@@ -69,7 +69,7 @@ func (src *source) decrypt(ctx context.Context, r *recovery.Reader, keys []*peop
 	src.shards = state.NewShardCipher(src.shardKey, r.Node)
 	src.Header = r.Header
 
-	err = r.Decrypt(key, func(batch *metapb.State) error {
+	err = r.Decrypt(key, func(batch *metapb.Chunk) error {
 		if !yield(batch.GetRows()) {
 			return errClosed
 		}

@@ -129,10 +129,10 @@ func RebuildLog(t *testing.T, l setup.Layout) {
 	defer log.Close()
 	Must(t, r.RememberConfigs(configs))
 	Must(t, AppendConfig(ctx, old.Log, configs[1], old.Partitions()...))
-	chunk, next := &metapb.State{}, closed
+	chunk, next := &metapb.Chunk{}, closed
 	next.Generation = generation
 	for range log.Partitions() {
-		next.Places = append(next.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))})
+		next.Starts = append(next.Starts, meta.LogStart{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))})
 	}
 	pb, err := next.Sign(key, closed)
 	Must(t, err)
@@ -140,7 +140,7 @@ func RebuildLog(t *testing.T, l setup.Layout) {
 		Must(t, AppendConfig(ctx, log, c, log.Partitions()...))
 	}
 	Must(t, logio.AppendSetting(ctx, log, recovery.Filled(next, key, cfg.Key, false)))
-	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: chunk}})
+	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}})
 	Must(t, err)
 	Must(t, AppendRaw(ctx, log, body, commitlog.Control))
 }
