@@ -157,7 +157,7 @@ func TestStoresOfRemovedMembers(t *testing.T) {
 		w.read(func(tx store.Txn) { s = must(Stores(tx, 0))(t) })
 		return s
 	}
-	anew := func(c Config) Config {
+	rebuilt := func(c Config) Config {
 		c.Generation, c.Starts = c.Generation+1, make([]LogStart, c.Partitions+1)
 		for i := range c.Starts {
 			c.Starts[i].Next = 1
@@ -177,11 +177,11 @@ func TestStoresOfRemovedMembers(t *testing.T) {
 	if s := stores(); s[holder] != gone {
 		t.Errorf("removed: %+v", s[holder])
 	}
-	change(anew(w.cfg))
+	change(rebuilt(w.cfg))
 	if s := stores(); s[holder] != gone || len(s) != len(w.cfg.Members)+1 {
 		t.Errorf("a log made anew: %+v", s)
 	}
-	restored := anew(w.cfg)
+	restored := rebuilt(w.cfg)
 	restored.MemberKeys = slices.Clone(restored.MemberKeys)
 	for i, m := range restored.Members {
 		restored.MemberKeys[i] = publicOf("new " + string(m))

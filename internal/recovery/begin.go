@@ -11,8 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// ErrOther means that two tools rebuild the log at the same time.
-var ErrOther = errors.New("somebody else is rebuilding the log at the same time: " +
+// ErrConcurrentRebuild means that two tools rebuild the log at the same time.
+var ErrConcurrentRebuild = errors.New("somebody else is rebuilding the log at the same time: " +
 	"agree on who goes on, then run this again")
 
 // MaxGenerationsAhead is how far a generation may be ahead of the newest one that the operator has signed. Generation
@@ -70,7 +70,7 @@ func (c claimant) clientFor(generation int) commitlog.Config {
 // lastUsed returns the highest generation that must not be taken again.
 func (c claimant) lastUsed() int { return max(c.current.Generation, c.used) }
 
-// claimAlone claims the generation that l has open, and fails with ErrOther if another tool is at work too.
+// claimAlone claims the generation that l has open, and fails with ErrConcurrentRebuild if another tool is at work too.
 func (c claimant) claimAlone(ctx context.Context, l *commitlog.Log, cfg commitlog.Config) error {
 	if err := claim(ctx, l, cfg, c.key); err != nil {
 		return err
@@ -80,7 +80,7 @@ func (c claimant) claimAlone(ctx context.Context, l *commitlog.Log, cfg commitlo
 		return err
 	}
 	if topic.claimants(c.conf.Operators, cfg.ClusterID) > 1 {
-		return ErrOther
+		return ErrConcurrentRebuild
 	}
 	// Another tool may have taken another generation meanwhile. Each claims its own before it checks the others, so at
 	// least one of the two sees the other.
@@ -89,7 +89,7 @@ func (c claimant) claimAlone(ctx context.Context, l *commitlog.Log, cfg commitlo
 }
 
 // abandonOthers abandons all later generations, except for own and those that are unused. It returns a generation
-// that is free, or ErrOther if a later one is complete.
+// that is free, or ErrConcurrentRebuild if a later one is complete.
 func (c claimant) abandonOthers(ctx context.Context, own int) (free int, err error) {
 	later, err := commitlog.Generations(ctx, c.current)
 	if err != nil {
@@ -117,7 +117,7 @@ func (c claimant) abandonOthers(ctx context.Context, own int) (free int, err err
 		return 0, err
 	}
 	if newest != c.current.Generation {
-		return 0, ErrOther
+		return 0, ErrConcurrentRebuild
 	}
 	if free == 0 {
 		free = c.lastUsed() + 1

@@ -308,7 +308,7 @@ func TestCutLogIsRepaired(t *testing.T) {
 
 // A trimmed log is rebuilt. Nodes go on, also one that had fallen behind the old one, and the new log is trimmed as
 // well.
-func TestTrimmedLogMadeAnew(t *testing.T) {
+func TestTrimmedLogRebuilt(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		a, wiped, away := c.Nodes[0], c.Nodes[2], c.Nodes[3]
 		write(c, "K", "old", c.Nodes...)

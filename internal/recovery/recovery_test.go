@@ -171,7 +171,7 @@ func write(c *core.Cluster, key, value string, nodes ...*core.Node) {
 
 // The log is rebuilt twice while a node is off. It follows the newest one, and so does a node with an empty disk. A
 // token that was revoked stays so, also where the settings are damaged later.
-func TestLogMadeAnewTwice(t *testing.T) {
+func TestLogRebuiltTwice(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a, b, b2, off := c.Nodes[0], c.Nodes[1], c.Nodes[2], c.Nodes[3]
 		_, gone := c.Grant("gone", auth.Read, "")
@@ -268,7 +268,7 @@ func TestOffsetsOfTwoLogs(t *testing.T) {
 
 // Of two operators who rebuild the log at the same time, one at most succeeds. What others write into topics of such
 // names says nothing.
-func TestTwoMakeTheLogAnew(t *testing.T) {
+func TestTwoRebuildTheLog(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		for _, n := range c.Nodes {
 			n.Stop()
@@ -287,7 +287,7 @@ func TestTwoMakeTheLogAnew(t *testing.T) {
 		second.fill(c, st)
 		newest(c, second.generation)
 		cfg := logConfig(c)
-		if _, _, err := recovery.Begin(ctx, cfg, c.Config(), c.Operator, 0); !errors.Is(err, recovery.ErrOther) {
+		if _, _, err := recovery.Begin(ctx, cfg, c.Config(), c.Operator, 0); !errors.Is(err, recovery.ErrConcurrentRebuild) {
 			t.Errorf("a third one begins: %v", err)
 		}
 

@@ -33,8 +33,8 @@ func Log(what string, err error) error {
 		return nil
 	case errors.Is(err, recovery.ErrUnreadable):
 		return LogGone(err.Error())
-	case errors.Is(err, recovery.ErrOther):
-		return Conflict(what, recovery.ErrOther.Error())
+	case errors.Is(err, recovery.ErrConcurrentRebuild):
+		return Conflict(what, recovery.ErrConcurrentRebuild.Error())
 	case wrong:
 		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: what, Err: err,
 			Detail: "the topics are not as they must be: dsvctl init corrects those that the nodes follow. " +

@@ -348,7 +348,7 @@ func (p *phases) verifyNewLog(ctx context.Context) error {
 	for _, known := range []meta.Config{p.log.now, p.next} {
 		found, err := recovery.Newer(ctx, p.cfg, known)
 		if err != nil || found != generation {
-			return failure.Log("topics", cmp.Or(err, recovery.ErrOther))
+			return failure.Log("topics", cmp.Or(err, recovery.ErrConcurrentRebuild))
 		}
 	}
 	unusable, err := p.b.forgetIfUnusable(ctx, p.cfg, generation)
