@@ -34,23 +34,23 @@ func readRestores(tx store.Txn) (restores []restore, _ error) {
 	}
 	var before *metapb.ConfigDocument
 	for _, c := range configs {
-		now := new(metapb.ConfigDocument)
-		if err := proto.Unmarshal(c.GetDocument(), now); err != nil {
+		current := new(metapb.ConfigDocument)
+		if err := proto.Unmarshal(c.GetDocument(), current); err != nil {
 			return nil, errRow
 		}
 		var r restore
-		if id, marked := bytes.CutPrefix(now.GetSalt(), []byte(restorePrefix)); marked {
+		if id, marked := bytes.CutPrefix(current.GetSalt(), []byte(restorePrefix)); marked {
 			r.id = string(id)
 		}
 		for _, member := range before.GetMembers() {
-			if now.Generation > before.Generation && !bytes.Equal(memberKey(before, member), memberKey(now, member)) {
+			if current.Generation > before.Generation && !bytes.Equal(memberKey(before, member), memberKey(current, member)) {
 				r.members = append(r.members, member)
 			}
 		}
 		if r.id != "" || r.members != nil {
 			restores = append(restores, r)
 		}
-		before = now
+		before = current
 	}
 	return restores, nil
 }

@@ -26,8 +26,8 @@ type Chain struct {
 }
 
 type chainEnd struct {
-	now Config
-	all []*metapb.Config // the sequence up to newest, oldest first
+	newest Config
+	all    []*metapb.Config // the sequence up to newest, oldest first
 }
 
 // Add processes the next CONFIG of the topic, and reports whether it extends a valid sequence.
@@ -36,12 +36,12 @@ func (c *Chain) Add(pb *metapb.Config) bool {
 		c.ends = []chainEnd{{}}
 	}
 	for _, e := range c.ends {
-		next, void := Accept(e.now, pb)
+		next, void := Accept(e.newest, pb)
 		switch {
 		case next.ClusterID != c.ClusterID || next.Generation > c.Generation:
 		case void == VoidTooOld && Includes(e.all, c.Known):
 			c.TooOld = next.TooOld()
-		case void == "" && !slices.ContainsFunc(c.ends, func(e chainEnd) bool { return e.now.Sum == next.Sum }):
+		case void == "" && !slices.ContainsFunc(c.ends, func(e chainEnd) bool { return e.newest.Sum == next.Sum }):
 			if next.Generation == c.Generation {
 				c.ends = nil
 			}
@@ -56,17 +56,17 @@ func (c *Chain) Add(pb *metapb.Config) bool {
 }
 
 // Newest returns the newest CONFIG and the sequence that leads to it. Before the first, it returns the zero Config.
-func (c *Chain) Now() (Config, []*metapb.Config) {
+func (c *Chain) Newest() (Config, []*metapb.Config) {
 	if c.ends == nil {
 		return Config{}, nil
 	}
 	e := c.ends[len(c.ends)-1]
-	return e.now, e.all
+	return e.newest, e.all
 }
 
 // ReadChain decodes and verifies all CONFIGs of a cluster, oldest first, and also returns the newest. It drops fields
 // that no signature covers, because nodes would refuse a record that has them.
-func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, now Config, err error) {
+func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, newest Config, err error) {
 	return readChainUpTo(Level, all, cluster)
 }
 
@@ -74,29 +74,29 @@ func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, now Config, 
 // A client applies no records, and has to keep working when its cluster is upgraded.
 func ReadChainAsClient(all [][]byte, cluster string) (Config, error) {
 	const anyLevel = 1<<32 - 1
-	_, now, err := readChainUpTo(anyLevel, all, cluster)
-	return now, err
+	_, newest, err := readChainUpTo(anyLevel, all, cluster)
+	return newest, err
 }
 
-func readChainUpTo(maxLevel uint32, all [][]byte, cluster string) (out []*metapb.Config, now Config, err error) {
+func readChainUpTo(maxLevel uint32, all [][]byte, cluster string) (out []*metapb.Config, newest Config, err error) {
 	for _, b := range all {
 		c := new(metapb.Config)
 		if len(b) > MaxRecord || (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(b, c) != nil {
-			return nil, now, errors.New("it has a CONFIG that cannot be read")
+			return nil, newest, errors.New("it has a CONFIG that cannot be read")
 		}
-		next, void := acceptUpTo(maxLevel, now, c)
+		next, void := acceptUpTo(maxLevel, newest, c)
 		if void == VoidTooOld {
-			return nil, now, next.TooOld()
+			return nil, newest, next.TooOld()
 		}
 		if void != "" || next.ClusterID != cluster {
-			return nil, now, errors.New("it has a CONFIG that is not of this cluster")
+			return nil, newest, errors.New("it has a CONFIG that is not of this cluster")
 		}
-		now, out = next, append(out, c)
+		newest, out = next, append(out, c)
 	}
 	if len(out) == 0 {
-		return nil, now, errors.New("it has no CONFIG")
+		return nil, newest, errors.New("it has no CONFIG")
 	}
-	return out, now, nil
+	return out, newest, nil
 }
 
 // Includes reports whether c is among all CONFIGs of a cluster. Only Epoch and Sum are compared, and the zero Config is

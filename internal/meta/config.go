@@ -264,18 +264,18 @@ func convert[To, From ~string](list []From) []To {
 // ValidateRow returns an error for a row of an untrusted snapshot that is implausible, such as one with a CONFIG or a
 // member that the cluster never had. Nodes install a snapshot unchecked, and then authenticate everybody by the keys in
 // it. newLog is the generation of the log that is to begin with the snapshot.
-func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Config, newLog int) error {
+func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, current Config, newLog int) error {
 	switch {
 	case bytes.Equal(r.GetKey(), configKey(p)):
 		row := new(metapb.ConfigRow)
-		if proto.Unmarshal(r.GetValue(), row) != nil || row.GetClusterId() != now.ClusterID || !HasConfig(configs, row.GetDocument()) {
+		if proto.Unmarshal(r.GetValue(), row) != nil || row.GetClusterId() != current.ClusterID || !HasConfig(configs, row.GetDocument()) {
 			return errors.New("it has a CONFIG that never counted")
 		}
-		if n := len(row.GetStolen()); n != 0 && n != now.Q.N {
+		if n := len(row.GetStolen()); n != 0 && n != current.Q.N {
 			return errors.New("its marks of thefts are not one for each holder")
 		}
-		if c, _ := configOf(row.GetDocument(), now); c.Generation != now.Generation { // see applyConfig: the partition would accept no later CONFIG
-			return fmt.Errorf("it is of log %d, and another node tells of log %d: stop that node if it may be in foreign hands, else stop those that still follow the older log", c.Generation, now.Generation)
+		if c, _ := configOf(row.GetDocument(), current); c.Generation != current.Generation { // see applyConfig: the partition would accept no later CONFIG
+			return fmt.Errorf("it is of log %d, and another node tells of log %d: stop that node if it may be in foreign hands, else stop those that still follow the older log", c.Generation, current.Generation)
 		}
 	case bytes.Equal(r.GetKey(), headKey(p)):
 		if row := new(metapb.HeadRow); proto.Unmarshal(r.GetValue(), row) != nil || max(row.GetOffset(), row.GetHoldersOffset())/dsv.LogPlaces >= int64(newLog) {
@@ -299,10 +299,10 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 			return err
 		}
 		for _, s := range row.GetStores() {
-			if node := dsv.NodeID(s.GetNode()); !slices.Contains(now.Members, node) && !slices.Contains(now.Removed, node) {
+			if node := dsv.NodeID(s.GetNode()); !slices.Contains(current.Members, node) && !slices.Contains(current.Removed, node) {
 				return fmt.Errorf("it has a store of %q, which never was a member", node)
 			}
-			if len(s.GetStoreId()) > 0 && !joined(p, s, configs, now.ClusterID) {
+			if len(s.GetStoreId()) > 0 && !joined(p, s, configs, current.ClusterID) {
 				return fmt.Errorf("it has a store that %s has not signed", s.GetNode())
 			}
 		}

@@ -69,22 +69,22 @@ func (m *machine) join(c Config, j *metapb.Join) error {
 	if !ok {
 		stores.Stores = slices.Insert(stores.Stores, i, &metapb.StoreEntry{Node: j.GetNode()})
 	}
-	now := stores.Stores[i]
-	if j.GetNumber() != now.GetNumber()+1 {
+	entry := stores.Stores[i]
+	if j.GetNumber() != entry.GetNumber()+1 {
 		return m.void(VoidNumber)
 	}
 	fields, goesOn := joinFields(m.p, j), len(j.GetFormerSignature()) > 0
 	if !proof.Verify(c.MemberKeys[member], j.GetMemberSignature(), proof.Join, c.ClusterID, fields...) ||
 		!proof.Verify(j.GetStoreId(), j.GetSignature(), proof.Join, c.ClusterID, fields...) ||
-		goesOn && !proof.Verify(now.GetStoreId(), j.GetFormerSignature(), proof.Join, c.ClusterID, fields...) {
+		goesOn && !proof.Verify(entry.GetStoreId(), j.GetFormerSignature(), proof.Join, c.ClusterID, fields...) {
 		return m.void(VoidSignature)
 	}
-	if now.GetNumber() > 0 && !goesOn {
-		now.Since, m.head.HoldersOffset = m.in.Offset, m.in.Offset
+	if entry.GetNumber() > 0 && !goesOn {
+		entry.Since, m.head.HoldersOffset = m.in.Offset, m.in.Offset
 	}
 	m.eff.Join = &Join{Node: dsv.NodeID(j.GetNode()), StoreID: dsv.StoreID(j.GetStoreId())}
-	copy(m.eff.Join.Replaces[:], now.GetStoreId())
-	now.Number, now.StoreId, now.MaskKey, now.MemberSignature = j.GetNumber(), j.GetStoreId(), j.GetMaskKey(), j.GetMemberSignature()
+	copy(m.eff.Join.Replaces[:], entry.GetStoreId())
+	entry.Number, entry.StoreId, entry.MaskKey, entry.MemberSignature = j.GetNumber(), j.GetStoreId(), j.GetMaskKey(), j.GetMemberSignature()
 	m.stores = nil
 	return m.put(storesKey(m.p), old, stores)
 }
@@ -95,21 +95,21 @@ func (m *machine) join(c Config, j *metapb.Join) error {
 //
 // A rebuilt log that gives the members new keys is a restore from backups, and deletes the entries of the old stores.
 // Those cannot connect to the new nodes, so they serve no read, and nobody has to wait for them.
-func (m *machine) endStores(before, now Config) error {
+func (m *machine) endStores(before, current Config) error {
 	stores, old, err := get[metapb.StoresRow](m.tx, storesKey(m.p))
 	if err != nil || old == nil {
 		return err
 	}
 	renewed := func(node dsv.NodeID) bool {
-		was, is := slices.Index(before.Members, node), slices.Index(now.Members, node)
-		return was >= 0 && is >= 0 && !bytes.Equal(before.MemberKeys[was], now.MemberKeys[is])
+		was, is := slices.Index(before.Members, node), slices.Index(current.Members, node)
+		return was >= 0 && is >= 0 && !bytes.Equal(before.MemberKeys[was], current.MemberKeys[is])
 	}
-	restored := now.Generation > before.Generation && slices.ContainsFunc(now.Members, renewed)
+	restored := current.Generation > before.Generation && slices.ContainsFunc(current.Members, renewed)
 	stores.Stores = slices.DeleteFunc(stores.Stores, func(s *metapb.StoreEntry) bool {
 		node := dsv.NodeID(s.GetNode())
-		stays := slices.Contains(now.Members, node)
+		stays := slices.Contains(current.Members, node)
 		// The snapshot of a rebuilt log may come from a single node, which may know member keys that were replaced.
-		forged := now.Generation > before.Generation && len(s.GetStoreId()) > 0 && !now.signedStore(m.p, s)
+		forged := current.Generation > before.Generation && len(s.GetStoreId()) > 0 && !current.signedStore(m.p, s)
 		if !stays && slices.Contains(before.Members, node) || renewed(node) || forged {
 			s.StoreId, s.MaskKey, s.MemberSignature, s.Since = nil, nil, nil, m.in.Offset
 			return restored || !stays && !before.Holds(int(m.p), node)

@@ -68,10 +68,10 @@ func (c Config) MinHolders(members []dsv.NodeID) int { return c.MinHoldersWithSh
 
 // MinHoldersWithShards is MinHolders for a CONFIG that is not active yet. A holder counts only in the partitions where
 // it has a rank in current, because even a member that is in sync has no shards of other partitions.
-func (c Config) MinHoldersWithShards(now Config, members []dsv.NodeID) int {
+func (c Config) MinHoldersWithShards(current Config, members []dsv.NodeID) int {
 	least := c.Q.N
 	for p, holders := range c.Holders {
-		absent := func(m dsv.NodeID) bool { return !slices.Contains(members, m) || now.Rank(dsv.Partition(p), m) < 0 }
+		absent := func(m dsv.NodeID) bool { return !slices.Contains(members, m) || current.Rank(dsv.Partition(p), m) < 0 }
 		least = min(least, len(slices.DeleteFunc(slices.Clone(holders), absent)))
 	}
 	return least

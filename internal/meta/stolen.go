@@ -67,14 +67,14 @@ func (m *machine) importExposure(in *metapb.Imported, v *metapb.VersionRow) erro
 
 // addCompromised returns t updated with the members that the CONFIG current, which follows before, removes as
 // compromised.
-func (m *machine) stolenBy(t thefts, before, now Config) thefts {
-	if before.Epoch == 0 || int(m.p) >= now.Partitions {
+func (m *machine) stolenBy(t thefts, before, current Config) thefts {
+	if before.Epoch == 0 || int(m.p) >= current.Partitions {
 		return t
 	}
-	for _, s := range now.Stolen {
+	for _, s := range current.Stolen {
 		if r := before.Rank(m.p, s); r >= 0 { // it was a member until now
 			if t == nil {
-				t = make(thefts, now.Q.N)
+				t = make(thefts, current.Q.N)
 			}
 			t[r] = m.in.Offset
 		}

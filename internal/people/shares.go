@@ -119,7 +119,7 @@ func ReadFile(path string) ([]byte, error) {
 }
 
 // ActiveGroup returns the custodians who can rebuild root from a share file, in the form of Group.String, or dsv.Nobody.
-func InForce(path string, root *keeper.Root) string {
+func ActiveGroup(path string, root *keeper.Root) string {
 	list, _ := readShares(path)
 	check := root.Check()
 	ids := lists.Pick(list, func(s Share) ([]byte, bool) { return s.KeyID, bytes.Equal(s.Check, check.Value[:]) })

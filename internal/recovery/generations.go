@@ -130,7 +130,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, known meta.Config) (
 	})
 
 	topic := r.topic
-	_, configs := r.chain.Now()
+	_, configs := r.chain.Newest()
 	switch {
 	case err == nil && uint64(len(configs)) >= known.Epoch && !meta.Includes(configs, known):
 		err = errForeign
@@ -162,7 +162,7 @@ func (r *controlReader) add(m *metapb.Record) (abandoned bool) {
 		topic.claims = append(topic.claims, m.GetSetting())
 	}
 	if m.GetConfig() != nil && r.chain.Add(m.GetConfig()) {
-		topic.active, _ = r.chain.Now()
+		topic.active, _ = r.chain.Newest()
 		if topic.active.Starts != nil && topic.active.Generation == r.chain.Generation {
 			topic.first = topic.active
 		}

@@ -80,10 +80,10 @@ func appliedOffset(tx store.Txn, p dsv.Partition) (int64, error) {
 // its own. Otherwise it returns the ids of the active tokens in the chunk. configs are the CONFIGs that have taken
 // effect, now is the newest of them, and newLog is the generation of the log that is to begin with the snapshot.
 func ValidateChunk(
-	p dsv.Partition, chunk *metapb.Chunk, configs []*metapb.Config, now meta.Config, newLog int,
+	p dsv.Partition, chunk *metapb.Chunk, configs []*metapb.Config, current meta.Config, newLog int,
 ) (tokenIDs []string, err error) {
 	for _, r := range chunk.GetRows() {
-		if err := meta.JudgeRow(p, r, configs, now, newLog); err != nil {
+		if err := meta.JudgeRow(p, r, configs, current, newLog); err != nil {
 			return nil, err
 		}
 		if err := control.ValidateRow(r, configs, newLog); err != nil {

@@ -76,7 +76,7 @@ func (s *Survey) take(rec commitlog.Record, m *metapb.Record) error {
 	if s.chain.Add(c) {
 		s.Claim = nil
 	}
-	s.Config, s.Configs = s.chain.Now()
+	s.Config, s.Configs = s.chain.Newest()
 	return nil
 }
 

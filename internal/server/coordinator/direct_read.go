@@ -28,7 +28,7 @@ func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
 	d := r.q.by.Direct
 	r.holdersChangedAt = r.secrets.parts.Head(r.partition).HoldersChangedAt
 	d.Config = r.secrets.parts.ConfigOf(r.partition).Sum
-	if !r.secrets.parts.CurrentStore(r.partition, r.secrets.member.Node, r.secrets.identity.ID()) {
+	if !r.secrets.parts.IsCurrentStore(r.partition, r.secrets.member.Node, r.secrets.identity.ID()) {
 		return result{}, replica.ErrNotJoined
 	}
 	countedAt := r.secrets.parts.Applied(r.partition)

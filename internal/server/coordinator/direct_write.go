@@ -225,7 +225,7 @@ func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, 
 	for rank, holder := range holders {
 		i := slices.IndexFunc(q.Acks, func(a *metapb.Ack) bool { return int(a.GetHolder()) == rank })
 		signed := i >= 0 && h.server.shards.Acknowledged(q.Acks[i], p.Digest)
-		if signed && h.server.parts.CurrentStore(p.Tx.Partition, holder, dsv.StoreID(q.Acks[i].GetStoreId())) {
+		if signed && h.server.parts.IsCurrentStore(p.Tx.Partition, holder, dsv.StoreID(q.Acks[i].GetStoreId())) {
 			commit.Acks = append(commit.Acks, q.Acks[i])
 		}
 		if len(commit.Acks) == h.server.member.Quorum.W { // Every node would have to verify any further one.

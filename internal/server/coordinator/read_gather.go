@@ -99,7 +99,7 @@ func (r *quorumRead) accept(reply peer.Reply) bool {
 		}
 	}
 	if reply.Err == nil {
-		if r.confirmed || !newerLog && r.secrets.parts.CurrentStore(r.partition, reply.Node, answer.Store) {
+		if r.confirmed || !newerLog && r.secrets.parts.IsCurrentStore(r.partition, reply.Node, answer.Store) {
 			return true
 		}
 	}

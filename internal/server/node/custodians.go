@@ -122,7 +122,7 @@ func (c *custodians) refresh(root *keeper.Root) {
 	if c.renewal.set(err) {
 		c.log.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
 	}
-	c.group.Store(people.InForce(c.dir.sharesFile(), root))
+	c.group.Store(people.ActiveGroup(c.dir.sharesFile(), root))
 }
 
 // renew writes new shares of root, unless the present ones are for the group in groupFile.

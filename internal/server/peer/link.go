@@ -79,7 +79,7 @@ func (m *mux) recheck() error {
 			return err
 		}
 	}
-	return m.pool.inForce(m.remote.id, &m.link)
+	return m.pool.checkActiveStore(m.remote.id, &m.link)
 }
 
 // currentCert returns the certificate that c presents now, or nil if c has a fixed one.
@@ -106,7 +106,7 @@ type Stores interface {
 const admitFor = time.Second
 
 // checkActiveStore returns an error unless the other end of l has proved that it has the node's active store.
-func (p *Pool) inForce(node dsv.NodeID, l *link) error {
+func (p *Pool) checkActiveStore(node dsv.NodeID, l *link) error {
 	stores, err := p.cfg.Stores()
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (p *Pool) inForce(node dsv.NodeID, l *link) error {
 func (p *Pool) letIn(ctx context.Context, r *remote, l *link, h *wire.Hello) error {
 	l.proofs = h.GetStores()
 	for end := time.Now().Add(admitFor); ; {
-		err := p.inForce(r.id, l)
+		err := p.checkActiveStore(r.id, l)
 		if err == nil {
 			r.told.Store(h.Settings)
 		}

@@ -98,10 +98,10 @@ func (s *Shards) authorizeHelp(p dsv.Partition, from dsv.NodeID, q RepairRequest
 	shared := map[int][]byte{}
 	for rank, id := range q.Stores {
 		helper := conf.Holders[p][rank]
-		if learner := conf.Learners(p)[rank]; s.parts.CurrentStore(p, learner, id) {
+		if learner := conf.Learners(p)[rank]; s.parts.IsCurrentStore(p, learner, id) {
 			helper = learner
 		}
-		if !s.parts.CurrentStore(p, helper, id) {
+		if !s.parts.IsCurrentStore(p, helper, id) {
 			return nil, ErrNotJoined
 		}
 		if helper == s.node {

@@ -174,7 +174,7 @@ func (id *StoreIdentity) OwnStores(p dsv.Partition) []dsv.StoreID {
 
 // joined reports whether this store is the current one of this node in a partition.
 func (id *StoreIdentity) joined(p dsv.Partition) bool {
-	return id.parts.CurrentStore(p, id.node, id.keys.ID)
+	return id.parts.IsCurrentStore(p, id.node, id.keys.ID)
 }
 
 // recognized reports whether other nodes know this directory in a partition, by its present id or a former one.
@@ -258,7 +258,7 @@ func (id *StoreIdentity) isCurrentOf(node dsv.NodeID, claimed []byte) bool {
 	}
 	return slices.ContainsFunc(id.parts.data, func(p *part) bool {
 		conf := p.conf.Load()
-		if !id.parts.CurrentStore(p.id, node, storeID) {
+		if !id.parts.IsCurrentStore(p.id, node, storeID) {
 			return false
 		}
 		return conf == nil || bytes.Equal(conf.KeyOf(node), id.parts.Config().KeyOf(node))

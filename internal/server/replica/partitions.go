@@ -248,9 +248,9 @@ func (ps *Partitions) StoreOf(p dsv.Partition, n dsv.NodeID) meta.Store {
 	return (*ps.part(p).stores.Load())[n]
 }
 
-// CurrentStore reports whether id is the current store of a node in a partition. Only the acknowledgements and
+// IsCurrentStore reports whether id is the current store of a node in a partition. Only the acknowledgements and
 // answers of that store count.
-func (ps *Partitions) CurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
+func (ps *Partitions) IsCurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
 	s, joined := (*ps.part(p).stores.Load())[n]
 	return joined && !s.Ended && s.ID == id
 }

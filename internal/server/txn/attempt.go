@@ -236,7 +236,7 @@ func (a *attempt) onAck(m ackMsg) {
 func (a *attempt) countAcks() {
 	a.good = a.good[:0]
 	for rank, ack := range a.acked {
-		if ack != nil && a.r.parts.CurrentStore(a.tx.Partition, a.holders[rank], dsv.StoreID(ack.GetStoreId())) {
+		if ack != nil && a.r.parts.IsCurrentStore(a.tx.Partition, a.holders[rank], dsv.StoreID(ack.GetStoreId())) {
 			a.good = append(a.good, ack)
 		}
 	}

@@ -107,7 +107,7 @@ func TestAckBeforeItsJoinIsRead(t *testing.T) {
 		warm(t, c, 0)
 		c.Nodes[3].Stop()
 		c.DelayLog(0, 450*time.Millisecond)
-		read := func() bool { return c.Nodes[0].Rep.Partitions.CurrentStore(0, "n5", c.Nodes[4].Rep.Identity.ID()) }
+		read := func() bool { return c.Nodes[0].Rep.Partitions.IsCurrentStore(0, "n5", c.Nodes[4].Rep.Identity.ID()) }
 		for try := 0; try == 0 || read(); try++ { // it may take longer to connect again than to read the JOIN
 			if try == 10 {
 				t.Fatal("it has always read the JOIN already: this shows nothing")

@@ -31,7 +31,7 @@ const listAllSettings = `SELECT r.rolname, d.datname, pg_catalog.unnest(s.setcon
 LEFT JOIN pg_catalog.pg_roles r ON r.oid = s.setrole LEFT JOIN pg_catalog.pg_database d ON d.oid = s.setdatabase ORDER BY 1, 2, 3`
 
 // effective returns the setting that a login gets, or nil for the server's default.
-func (all settings) inForce(role, database, name string) *setting {
+func (all settings) effective(role, database, name string) *setting {
 	for _, scope := range [][2]string{{role, database}, {role, ""}, {"", database}, {"", ""}} {
 		for i, s := range all {
 			if s.role == scope[0] && s.database == scope[1] && strings.EqualFold(s.name, name) {
@@ -61,13 +61,13 @@ func (t *Target) checkSettings(ctx context.Context, found *target.Findings, in t
 		if database == "" {
 			database = next.database
 		}
-		if s.role == "" || all.inForce(s.role, database, s.name) != &all[i] {
+		if s.role == "" || all.effective(s.role, database, s.name) != &all[i] {
 			continue
 		}
 		isHarmless := reporting().MatchString(s.name) || in.Proven && tuning().MatchString(s.name)
 		matters := database == next.database && !isHarmless
-		has := all.inForce(next.name, database, s.name)
-		want := all.inForce(other, database, s.name)
+		has := all.effective(next.name, database, s.name)
+		want := all.effective(other, database, s.name)
 		switch {
 		case s.role == t.Role, s.role == in.Stranger && !slices.Contains(t.Pair, s.role):
 			if s.name != "role" && !has.isOwn() && (in.First || !want.isOwn()) && !isSame(ctx, next, has, &s) {
