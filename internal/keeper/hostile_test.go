@@ -71,10 +71,10 @@ func TestGenerationsAreNotUsedUp(t *testing.T) {
 			w.obtain(w.client("n1"), w.old(check))
 
 			// The attacker has the root key, and splits it as well.
-			thief := c.split.again(generation, 2)
-			defer thief.wipe()
+			attacker := c.split.again(generation, 2)
+			defer attacker.wipe()
 			for i, k := range w.k {
-				k.plant(t, "n1", 9, shareOf(thief, i))
+				k.plant(t, "n1", 9, shareOf(attacker, i))
 			}
 			err := w.sealed(w.client("n1"), w.old(check), time.Minute)
 			if !strings.Contains(err.Error(), "generation that nobody") {

@@ -40,7 +40,7 @@ type Config struct {
 	Holders     [][]dsv.NodeID // of each partition: the n members that hold its shards, in rank order (rank = shard index)
 	NextHolders [][]dsv.NodeID // the holders once all learners have taken over; nil if there are no learners
 	Removed     []dsv.NodeID   // former members; sorted, distinct
-	Stolen      []dsv.NodeID   // those of Removed that were removed as compromised; sorted, distinct
+	Compromised []dsv.NodeID   // those of Removed that were removed as compromised; sorted, distinct
 	Addresses   []Address      // of members that came after the first CONFIG, sorted
 
 	ClusterID string            // SHA-256 of the first CONFIG, in hex
@@ -87,7 +87,7 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 	doc := &metapb.ConfigDocument{Cluster: c.Cluster, Epoch: c.Epoch, Members: convert[string](c.Members), MemberKeys: c.MemberKeys,
 		Operators: c.Operators, N: uint32(c.Q.N), K: uint32(c.Q.K), W: uint32(c.Q.W), Partitions: uint32(c.Partitions),
 		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software, Salt: c.Salt,
-		Holders: c.encodeHolders(c.Holders), NextHolders: c.encodeHolders(c.NextHolders), Removed: convert[string](c.Removed), Stolen: convert[string](c.Stolen)}
+		Holders: c.encodeHolders(c.Holders), NextHolders: c.encodeHolders(c.NextHolders), Removed: convert[string](c.Removed), Compromised: convert[string](c.Compromised)}
 	doc.Protected = c.Protected
 	doc.Starts = lists.Map(c.Starts, func(p LogStart) *metapb.LogStart { return &metapb.LogStart{Offset: p.Next, Sum: p.Sum[:]} })
 	for _, a := range c.Addresses {
@@ -183,7 +183,7 @@ func (c Config) TooOld() error {
 
 // valid reports whether a CONFIG is well-formed.
 func (c Config) valid() bool {
-	for _, list := range [][]dsv.NodeID{c.Members, c.Removed, c.Stolen} {
+	for _, list := range [][]dsv.NodeID{c.Members, c.Removed, c.Compromised} {
 		for i, m := range list {
 			if _, err := dsv.ParseNodeID(string(m)); err != nil || i > 0 && list[i-1] >= m {
 				return false
@@ -239,7 +239,7 @@ func configUpTo(maxLevel uint32, document []byte, before Config) (c Config, err 
 		return c, c.TooOld()
 	}
 	c.Protected = doc.GetProtected()
-	c.Removed, c.Stolen = convert[dsv.NodeID](doc.GetRemoved()), convert[dsv.NodeID](doc.GetStolen())
+	c.Removed, c.Compromised = convert[dsv.NodeID](doc.GetRemoved()), convert[dsv.NodeID](doc.GetCompromised())
 	if c.Holders, err = c.decodeHolders(doc.GetHolders()); err == nil {
 		c.NextHolders, err = c.decodeHolders(doc.GetNextHolders())
 	}
@@ -271,7 +271,7 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, current 
 		if proto.Unmarshal(r.GetValue(), row) != nil || row.GetClusterId() != current.ClusterID || !HasConfig(configs, row.GetDocument()) {
 			return errors.New("it has a CONFIG that never counted")
 		}
-		if n := len(row.GetStolen()); n != 0 && n != current.Q.N {
+		if n := len(row.GetCompromisedBefore()); n != 0 && n != current.Q.N {
 			return errors.New("its marks of thefts are not one for each holder")
 		}
 		if c, _ := configOf(row.GetDocument(), current); c.Generation != current.Generation { // see applyConfig: the partition would accept no later CONFIG
@@ -360,7 +360,7 @@ func (m *machine) applyConfig(pb *metapb.Config) error {
 	if err != nil {
 		return err
 	}
-	row = &metapb.ConfigRow{ClusterId: c.ClusterID, Document: pb.GetDocument(), Stolen: m.stolenBy(row.GetStolen(), before, c),
+	row = &metapb.ConfigRow{ClusterId: c.ClusterID, Document: pb.GetDocument(), CompromisedBefore: m.addCompromised(row.GetCompromisedBefore(), before, c),
 		ExposedImport: row.GetExposedImport()}
 	if err := m.put(configKey(m.p), old, row); err != nil {
 		return err

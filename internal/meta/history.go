@@ -24,11 +24,11 @@ type Version struct {
 	ShareSetE       int64    // the clock E at that COMMIT
 	Holders         []uint32 // ranks that had acknowledged at that COMMIT; nil once destroyed
 
-	Destruction *metapb.Destruction // nil if it is not known; only History knows it for all versions
-	ofAll       *metapb.Destruction
-	Stolen      int // how many different shards of it an attacker has; only History sets it
-	WasStolen   int // for a destroyed version, whose CompromisedShards is 0, an upper bound of the same
-	exposure    metapb.Exposure
+	Destruction              *metapb.Destruction // nil if it is not known; only History knows it for all versions
+	ofAll                    *metapb.Destruction
+	CompromisedShards        int // how many different shards of it an attacker has; only History sets it
+	CompromisedBeforeDestroy int // for a destroyed version, whose CompromisedShards is 0, an upper bound of the same
+	exposure                 metapb.Exposure
 
 	JSON     bool
 	Expires  int64          // µs; 0 = never. Intervals and Live ignore it: see At
@@ -248,16 +248,16 @@ func readHistory(
 	if err != nil || !ok {
 		return nil, err
 	}
-	thefts, err := exposuresOf(tx, p)
+	exposed, err := exposuresOf(tx, p)
 	if err != nil {
 		return nil, err
 	}
 	add := func(it store.Row) error {
 		v, err := versionOfRow(s, tx, p, it)
-		if shards := thefts.shardsAt(v.CommittedOffset, v.exposure); v.Destroyed {
-			v.WasStolen = shards
+		if shards := exposed.shardsAt(v.CommittedOffset, v.exposure); v.Destroyed {
+			v.CompromisedBeforeDestroy = shards
 		} else {
-			v.Stolen = shards
+			v.CompromisedShards = shards
 		}
 		if versions = append(versions, v); err == nil && count != nil {
 			err = count(v)

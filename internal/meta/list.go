@@ -11,14 +11,14 @@ const maxListedLabels = 1 << 20
 
 // Listed is one secret of a List.
 type Listed struct {
-	Key     dsv.Key
-	Version uint64 // the last one, as callers know it
-	Live    bool
-	Changed int64 // offset of the record that decided its newest change
-	Stolen  int   // how many different shards of that version an attacker has
-	Expires int64
-	Due     int64
-	Labels  dsv.Labels // if the query asks for them
+	Key               dsv.Key
+	Version           uint64 // the last one, as callers know it
+	Live              bool
+	Changed           int64 // offset of the record that decided its newest change
+	CompromisedShards int   // how many different shards of that version an attacker has
+	Expires           int64
+	Due               int64
+	Labels            dsv.Labels // if the query asks for them
 
 	SyncMark string
 	Purged   bool
@@ -72,7 +72,7 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 	if q.After != "" {
 		page.After = append(secretPrefix(p, q.NS, len(q.After)), q.After...)
 	}
-	thefts, err := exposuresOf(tx, p)
+	exposed, err := exposuresOf(tx, p)
 	if err != nil {
 		return nil, false, err
 	}
@@ -107,7 +107,7 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 			more = true
 			return false, nil
 		}
-		l.Stolen, err = thefts.of(tx, p, dsv.Path{NS: q.NS, Key: l.Key}, row)
+		l.CompromisedShards, err = exposed.ofLastVersion(tx, p, dsv.Path{NS: q.NS, Key: l.Key}, row)
 		names = append(names, l)
 		for name, value := range l.Labels.All() {
 			labelBytes += len(name) + len(value)

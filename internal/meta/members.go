@@ -114,10 +114,10 @@ func (c Config) Retire(old dsv.NodeID) Config {
 }
 
 // RemoveCompromised is RemoveMember, and also marks the member as compromised.
-func (c Config) Rob(old dsv.NodeID) Config {
+func (c Config) RemoveCompromised(old dsv.NodeID) Config {
 	c = c.Retire(old)
-	c.Stolen = append(slices.Clone(c.Stolen), old)
-	slices.Sort(c.Stolen)
+	c.Compromised = append(slices.Clone(c.Compromised), old)
+	slices.Sort(c.Compromised)
 	return c
 }
 

@@ -95,7 +95,7 @@ func (c Config) validHolders() bool {
 	}
 	member := func(m dsv.NodeID) bool { return slices.Contains(c.Members, m) }
 	if slices.ContainsFunc(c.Removed, member) || len(c.Removed) > maxRemoved ||
-		slices.ContainsFunc(c.Stolen, func(m dsv.NodeID) bool { return !slices.Contains(c.Removed, m) }) {
+		slices.ContainsFunc(c.Compromised, func(m dsv.NodeID) bool { return !slices.Contains(c.Removed, m) }) {
 		return false
 	}
 	for i, a := range c.Addresses {
@@ -111,8 +111,8 @@ func (c Config) validHolders() bool {
 func (c Config) keepsRanks(before Config) bool {
 	leaving := slices.DeleteFunc(slices.Clone(before.Members), func(m dsv.NodeID) bool { return slices.Contains(c.Members, m) })
 	removed := slices.Sorted(slices.Values(append(leaving, before.Removed...)))
-	stolen := slices.DeleteFunc(slices.Clone(c.Stolen), func(m dsv.NodeID) bool { return !slices.Contains(before.Removed, m) })
-	if !slices.Equal(removed, c.Removed) || !slices.Equal(stolen, before.Stolen) {
+	compromised := slices.DeleteFunc(slices.Clone(c.Compromised), func(m dsv.NodeID) bool { return !slices.Contains(before.Removed, m) })
+	if !slices.Equal(removed, c.Removed) || !slices.Equal(compromised, before.Compromised) {
 		return false
 	}
 	for p := range dsv.Partition(c.Partitions) {

@@ -85,7 +85,7 @@ func TestAHolderKeepsItsRank(t *testing.T) {
 			give(c.Holders, "a", "h")
 		}},
 		"removed and there": {VoidMalformed, func(c *Config) { c.Removed = []dsv.NodeID{"g"} }},
-		"stolen and there":  {VoidMalformed, func(c *Config) { c.Stolen = []dsv.NodeID{"g"} }},
+		"stolen and there":  {VoidMalformed, func(c *Config) { c.Compromised = []dsv.NodeID{"g"} }},
 		"a new member takes its place": {"", func(c *Config) {
 			leave(c, "a")
 			c.Members = append(c.Members, "h")
@@ -107,7 +107,7 @@ func TestAHolderKeepsItsRank(t *testing.T) {
 			t.Errorf("who was removed comes back: void %q", void)
 		}
 		late := two
-		late.Stolen = []dsv.NodeID{"a"}
+		late.Compromised = []dsv.NodeID{"a"}
 		if void := nextOf(t, &late, two); void != VoidRank {
 			t.Errorf("who was removed before is stolen: void %q", void)
 		}

@@ -14,18 +14,18 @@ import (
 
 // compromiseOffsets has for each rank of a partition the offset at which it was last reported as compromised, or 0. It
 // is nil if no rank ever was.
-type thefts []int64
+type compromiseOffsets []int64
 
 // exposures has what is needed to compute how far the versions of a partition are exposed.
 type exposures struct {
-	thefts   thefts
-	imported int64 // the offset of the newest import of an exposed version, or 0
-	k        int   // is set with imported
+	compromisedAt compromiseOffsets
+	imported      int64 // the offset of the newest import of an exposed version, or 0
+	k             int   // is set with imported
 }
 
 func exposuresOf(tx store.Txn, p dsv.Partition) (exposures, error) {
 	row, _, err := get[metapb.ConfigRow](tx, configKey(p))
-	t := exposures{thefts: row.GetStolen(), imported: row.GetExposedImport()}
+	t := exposures{compromisedAt: row.GetCompromisedBefore(), imported: row.GetExposedImport()}
 	if err != nil || t.imported == 0 {
 		return t, err
 	}
@@ -35,7 +35,7 @@ func exposuresOf(tx store.Txn, p dsv.Partition) (exposures, error) {
 }
 
 // newest returns the offset of the last record that can have exposed a version, or 0.
-func (t exposures) newest() int64 { return slices.Max(append([]int64{t.imported}, t.thefts...)) }
+func (t exposures) newest() int64 { return slices.Max(append([]int64{t.imported}, t.compromisedAt...)) }
 
 // LastExposedImport returns the offset of a partition's newest import of an exposed version, or 0.
 func LastExposedImport(tx store.Txn, p dsv.Partition) (int64, error) {
@@ -67,14 +67,14 @@ func (m *machine) importExposure(in *metapb.Imported, v *metapb.VersionRow) erro
 
 // addCompromised returns t updated with the members that the CONFIG current, which follows before, removes as
 // compromised.
-func (m *machine) stolenBy(t thefts, before, current Config) thefts {
+func (m *machine) addCompromised(t compromiseOffsets, before, current Config) compromiseOffsets {
 	if before.Epoch == 0 || int(m.p) >= current.Partitions {
 		return t
 	}
-	for _, s := range current.Stolen {
+	for _, s := range current.Compromised {
 		if r := before.Rank(m.p, s); r >= 0 { // it was a member until now
 			if t == nil {
-				t = make(thefts, current.Q.N)
+				t = make(compromiseOffsets, current.Q.N)
 			}
 			t[r] = m.in.Offset
 		}
@@ -83,7 +83,7 @@ func (m *machine) stolenBy(t thefts, before, current Config) thefts {
 }
 
 // ofLastVersion returns how many different shards of a secret's last version an attacker has, or 0 if it is destroyed.
-func (t exposures) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow) (n int, err error) {
+func (t exposures) ofLastVersion(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow) (n int, err error) {
 	if t.newest() == 0 || s.GetLastVersion() <= s.GetDestroyedTo() {
 		return 0, nil
 	}
@@ -97,7 +97,7 @@ func (t exposures) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.Se
 // shardsAt returns how many different shards an attacker has of a version that was committed at an offset. An import
 // splits the value again, so shards from before and after the import do not add up.
 func (t exposures) shardsAt(committed int64, imported metapb.Exposure) int {
-	here := lists.Count(t.thefts, func(offset int64) bool { return committed < offset })
+	here := lists.Count(t.compromisedAt, func(offset int64) bool { return committed < offset })
 	switch imported {
 	case metapb.Exposure_NEAR:
 		return max(here, t.k-1)
@@ -147,20 +147,20 @@ type Exposed struct {
 // The import of an exposed version counts as a compromise. clean is the offset of a compromise for which an earlier
 // call found no exposed secret. If that is still the newest, the scan is skipped, because only a new compromise can
 // expose a secret.
-func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Exposed, theft int64, err error) {
+func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Exposed, lastCompromise int64, err error) {
 	t, err := exposuresOf(tx, p)
 	if err != nil || t.newest() == 0 {
 		return nil, 0, err
 	}
-	if theft = t.newest(); theft == clean {
-		return nil, theft, nil
+	if lastCompromise = t.newest(); lastCompromise == clean {
+		return nil, lastCompromise, nil
 	}
 	err = eachSecret(tx, p, func(_ store.Row, path dsv.Path, row *metapb.SecretRow) error {
 		e := Exposed{NS: path.NS}
 		if len(out) > 0 && out[len(out)-1].NS == path.NS {
 			e, out = out[len(out)-1], out[:len(out)-1]
 		}
-		n, err := t.of(tx, p, path, row)
+		n, err := t.ofLastVersion(tx, p, path, row)
 		if err != nil {
 			return err
 		}
@@ -176,5 +176,5 @@ func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Expos
 		}
 		return err
 	})
-	return out, theft, err
+	return out, lastCompromise, err
 }

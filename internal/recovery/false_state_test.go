@@ -252,11 +252,11 @@ func TestSnapshotDestroysNothingElsewhere(t *testing.T) {
 }
 
 // With too few entries for compromised ranks, all nodes would go on, and crash when n5 is removed as compromised.
-func TestTheftsInAState(t *testing.T) {
+func TestCompromisedRanksInASnapshot(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		all := configs(c, c.Nodes[0].Store)
 		for _, n := range []int{0, 1, c.Config().Q.N} {
-			value, _ := proto.Marshal(&metapb.ConfigRow{ClusterId: c.Config().ClusterID, Document: all[0].GetDocument(), Stolen: make([]int64, n)})
+			value, _ := proto.Marshal(&metapb.ConfigRow{ClusterId: c.Config().ClusterID, Document: all[0].GetDocument(), CompromisedBefore: make([]int64, n)})
 			if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: value}, all, c.Config(), 1); (err == nil) != (n != 1) {
 				t.Errorf("with %d marks: %v", n, err)
 			}

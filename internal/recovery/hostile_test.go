@@ -90,7 +90,7 @@ func TestForgedChunksOfASnapshot(t *testing.T) {
 
 // A tool has written its CONFIG and broken off. Whoever has the key of the log copies it into the control topic, with
 // the true settings. Nodes must not drop their snapshots for a log that has none.
-func TestStrangerCompletesANewLog(t *testing.T) {
+func TestAttackerCompletesANewLog(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a := c.Nodes[0]
 		a.Stop()
@@ -130,7 +130,7 @@ func TestForgedTokenInASnapshot(t *testing.T) {
 
 // Whoever has the key of the log writes into each new one before the tool does, also what the operator has signed for
 // one that was given up. The log is made all the same, and its partitions have one CONFIG.
-func TestStrangersInANewLog(t *testing.T) {
+func TestAttackersInANewLog(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		a := c.Nodes[0]
 		write(c, "K", "old", c.Nodes...)
@@ -177,7 +177,7 @@ func configs(c *core.Cluster, st store.Store) (all []*metapb.Config) {
 
 // An attacker makes a log with an operator key that was replaced. A node that knows the CONFIG that replaced it ignores
 // that log.
-func TestNewLogOfAThief(t *testing.T) {
+func TestNewLogOfAnAttacker(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		for _, n := range c.Nodes {
 			n.Stop()

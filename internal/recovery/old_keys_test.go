@@ -122,7 +122,7 @@ func TestReplacedKeysInASnapshot(t *testing.T) {
 func TestReplacedOperatorInASnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		path, fake, first, stolen := core.Path("app", "K"), [2]proof.Store{core.NewStore(), core.NewStore()}, c.Config(), c.Operator
+		path, fake, first, compromised := core.Path("app", "K"), [2]proof.Store{core.NewStore(), core.NewStore()}, c.Config(), c.Operator
 		next, fresh := first, core.NewStore()
 		next.Operators = [][]byte{fresh.ID[:]}
 		c.Enforce(next, commitlog.Control, 0)
@@ -136,7 +136,7 @@ func TestReplacedOperatorInASnapshot(t *testing.T) {
 		own := first
 		own.Generation, own.Starts, own.MemberKeys = 1, []meta.LogStart{{Next: 1}, {Next: 1}}, slices.Clone(first.MemberKeys)
 		own.MemberKeys[1], own.MemberKeys[2] = fake[0].ID[:], fake[1].ID[:]
-		pb, err := own.Sign(stolen, first)
+		pb, err := own.Sign(compromised, first)
 		c.Must(err)
 		c.Nodes[1].Stop()
 		c.Nodes[2].Stop()

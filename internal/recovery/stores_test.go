@@ -53,13 +53,13 @@ func TestForeignKeysInASnapshot(t *testing.T) {
 func TestNewKeyEndsTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		stolen, binding := c.Nodes[4].Rep, make([]byte, 32)
+		compromised, binding := c.Nodes[4].Rep, make([]byte, 32)
 		next, fresh := c.Config(), core.NewStore().ID
 		next.MemberKeys = append(next.MemberKeys[:4:4], fresh[:])
 		c.Enforce(next, commitlog.Control, 0)
 		time.Sleep(time.Second)
-		if err := c.Nodes[0].Rep.Identity.Admit("n5", binding, stolen.Identity.Hello(binding).Stores); err == nil || stolen.Lifecycle.Err() == nil {
-			t.Errorf("the store is let in (%v), or its node goes on (%v)", err, stolen.Lifecycle.Err())
+		if err := c.Nodes[0].Rep.Identity.Admit("n5", binding, compromised.Identity.Hello(binding).Stores); err == nil || compromised.Lifecycle.Err() == nil {
+			t.Errorf("the store is let in (%v), or its node goes on (%v)", err, compromised.Lifecycle.Err())
 		}
 		write(c, "K", "v", c.Nodes[:4]...)
 	})

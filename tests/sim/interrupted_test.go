@@ -30,7 +30,7 @@ func TestAnInterruptedChangeSaysWhatIsLeftToDo(t *testing.T) {
 		w.crash(1, false)
 		w.net.DelayBoth("operator", brokerHost, 20*time.Millisecond)
 		fresh := w.newSlot(5)
-		ch := membership.Change{Old: "n2", New: fresh.described(), Stolen: true}
+		ch := membership.Change{Old: "n2", New: fresh.described(), Compromised: true}
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		go func() {

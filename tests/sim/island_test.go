@@ -117,7 +117,7 @@ func TestMembersChangeFarFromKafka(t *testing.T) {
 			w.net.DelayBoth(host(i), brokerHost, 100*time.Millisecond)
 		}
 		time.Sleep(3 * time.Second)
-		w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{Old: "n2", New: w.newSlot(5).described(), Stolen: true, Dry: true}))
+		w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{Old: "n2", New: w.newSlot(5).described(), Compromised: true, Dry: true}))
 		if h, err := w.backup(0); err != nil || h.Gap() != "" {
 			w.t.Errorf("the backup: %q, %v", h.Gap(), err)
 		}

@@ -170,8 +170,8 @@ func (l *life) step() {
 		if x == 1 || l.quorum.K < 3 { // with k = 2 the command waits for all owners
 			l.allOn()
 		}
-		ch := membership.Change{Old: l.running().id, Stolen: x == 1}
-		if ch.Stolen {
+		ch := membership.Change{Old: l.running().id, Compromised: x == 1}
+		if ch.Compromised {
 			l.drop(ch.Old)
 		}
 		if ch = l.join(ch); x == 2 && slices.Contains(l.config().Members, ch.Old) { // one that owns nothing leaves at once
@@ -261,7 +261,7 @@ func (l *life) join(ch membership.Change) membership.Change {
 	l.ids++
 	l.newMachine(s)
 	ch.New = s.described()
-	l.note("%s comes for %q, stolen: %v", s.id, ch.Old, ch.Stolen)
+	l.note("%s comes for %q, stolen: %v", s.id, ch.Old, ch.Compromised)
 	l.until(func() error {
 		if err := l.change(ch); !slices.Contains(l.config().Members, s.id) {
 			return fmt.Errorf("%s is no member: %v", s.id, err)
@@ -275,7 +275,7 @@ func (l *life) join(ch membership.Change) membership.Change {
 
 func (l *life) finish(ch membership.Change) {
 	l.note("%s leaves", ch.Old)
-	if l.until(func() error { return l.change(ch) }); !ch.Stolen {
+	if l.until(func() error { return l.change(ch) }); !ch.Compromised {
 		l.drop(ch.Old)
 	}
 }

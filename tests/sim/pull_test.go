@@ -453,7 +453,7 @@ func TestPullsOutlastTheTheftOfAVoter(t *testing.T) {
 		w.net.CutBoth(host(1), "operator")
 		fresh := w.newSlot(5)
 		boot := &trigger{on: "waiting: n6", f: func() { w.boot(fresh, false) }}
-		w.must(w.changeMembers(w.t.Context(), boot, membership.Change{Old: "n2", New: fresh.described(), Stolen: true}))
+		w.must(w.changeMembers(w.t.Context(), boot, membership.Change{Old: "n2", New: fresh.described(), Compromised: true}))
 		w.nodes = append(w.nodes, fresh)
 		time.Sleep(10 * time.Second)
 

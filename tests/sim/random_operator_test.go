@@ -68,7 +68,7 @@ func (r *run) operate(rnd *rand.Rand, command func(context.Context, *setup.Direc
 func (r *run) change(rnd *rand.Rand, old, fresh *slot, gone bool) {
 	ch := membership.Change{Gone: gone}
 	if old != nil {
-		ch.Old, ch.Stolen, old.leaving = old.id, gone && r.enemy.is(old), true
+		ch.Old, ch.Compromised, old.leaving = old.id, gone && r.enemy.is(old), true
 		r.publish()
 	}
 	if fresh != nil {

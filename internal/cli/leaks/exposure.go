@@ -16,7 +16,7 @@ import (
 type Exposure func(dsv.Version) bool
 
 // ByCompromise is the Exposure of the versions that had too many shards on compromised machines.
-func ByTheft(v dsv.Version) bool { return v.Stolen || v.WasStolen }
+func ByCompromise(v dsv.Version) bool { return v.Stolen || v.WasStolen }
 
 // WrittenBefore returns the Exposure of the versions that are older than a time, or were imported with their history.
 // For a version that a broker's clock has dated in the future, the time of its request counts.

@@ -26,7 +26,7 @@ type Origin struct {
 	Metadata dsv.Metadata
 	Arrived  dsv.Time // when the secret got its current name
 	Imported bool     // it was created by an import
-	Stolen   []uint64 // the versions that a compromise has exposed, if the cluster is too old to report their Exposure
+	Exposed  []uint64 // the versions that a compromise has exposed, if the cluster is too old to report their Exposure
 }
 
 // Names implements [Source]. It leaves out what the token may not list.
@@ -83,7 +83,7 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 		}
 		h.Versions = append(h.Versions, versionOf(v, stored.Authors))
 		if v.Stolen && v.Exposure == "" {
-			h.Origin.Stolen = append(h.Origin.Stolen, v.Version)
+			h.Origin.Exposed = append(h.Origin.Exposed, v.Version)
 		}
 	}
 	if len(h.Versions) == 0 {

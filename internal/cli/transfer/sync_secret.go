@@ -83,7 +83,7 @@ func (s *Sync) catchUp(ctx context.Context, p *pair) (*dsv.Fault, error) {
 	if !s.Prune {
 		p.kept = migrate.LossOf(source, copied).Trimmed
 	}
-	exposed := s.source.secrets[p.name].Stolen || source.Origin != nil && len(source.Origin.Stolen) > 0
+	exposed := s.source.secrets[p.name].Stolen || source.Origin != nil && len(source.Origin.Exposed) > 0
 	p.losesExposure = exposed && !slices.ContainsFunc(source.Versions, func(v migrate.Version) bool { return v.Exposure != "" })
 	state, ops := p.steps(source, copied, divergence != "")
 	if len(ops) == 0 {

@@ -2307,7 +2307,7 @@ type ConfigDocument struct {
 	NextHolders   [][]byte               `protobuf:"bytes,14,rep,name=next,proto3" json:"next,omitempty"`              // the same once everybody has the shards that he is to take over; none if nobody is
 	Removed       []string               `protobuf:"bytes,15,rep,name=removed,proto3" json:"removed,omitempty"`        // who was a member; sorted, distinct
 	Addresses     []*Address             `protobuf:"bytes,16,rep,name=addresses,proto3" json:"addresses,omitempty"`    // of members that came later, sorted
-	Stolen        []string               `protobuf:"bytes,17,rep,name=stolen,proto3" json:"stolen,omitempty"`          // those of removed whose machine was stolen; sorted, distinct
+	Compromised   []string               `protobuf:"bytes,17,rep,name=stolen,proto3" json:"stolen,omitempty"`          // those of removed whose machine was stolen; sorted, distinct
 	Salt          []byte                 `protobuf:"bytes,18,opt,name=salt,proto3" json:"salt,omitempty"`              // nobody but the operator knows it in advance, so no node knows the next CONFIG's id
 	Level         uint32                 `protobuf:"varint,20,opt,name=level,proto3" json:"level,omitempty"`           // of records that may stand behind it; who does not understand these stops in front of it
 	Software      string                 `protobuf:"bytes,21,opt,name=software,proto3" json:"software,omitempty"`      // the version of DSV that raised the level, for people
@@ -2458,9 +2458,9 @@ func (x *ConfigDocument) GetAddresses() []*Address {
 	return nil
 }
 
-func (x *ConfigDocument) GetStolen() []string {
+func (x *ConfigDocument) GetCompromised() []string {
 	if x != nil {
-		return x.Stolen
+		return x.Compromised
 	}
 	return nil
 }
@@ -2968,13 +2968,13 @@ func (x *HeadRow) GetHoldersOffset() int64 {
 
 // The CONFIG in force.
 type ConfigRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // SHA-256 of the first document, in hex
-	Document      []byte                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
-	Stolen        []int64                `protobuf:"varint,3,rep,packed,name=stolen,proto3" json:"stolen,omitempty"`                             // by rank: thieves have its shards of all versions from before this place; none before a theft
-	ExposedImport int64                  `protobuf:"varint,4,opt,name=exposed_import,json=exposedImport,proto3" json:"exposed_import,omitempty"` // from level 7 on: place of the newest import with an exposure
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	ClusterId         string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // SHA-256 of the first document, in hex
+	Document          []byte                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
+	CompromisedBefore []int64                `protobuf:"varint,3,rep,packed,name=stolen,proto3" json:"stolen,omitempty"`                             // by rank: thieves have its shards of all versions from before this place; none before a theft
+	ExposedImport     int64                  `protobuf:"varint,4,opt,name=exposed_import,json=exposedImport,proto3" json:"exposed_import,omitempty"` // from level 7 on: place of the newest import with an exposure
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ConfigRow) Reset() {
@@ -3021,9 +3021,9 @@ func (x *ConfigRow) GetDocument() []byte {
 	return nil
 }
 
-func (x *ConfigRow) GetStolen() []int64 {
+func (x *ConfigRow) GetCompromisedBefore() []int64 {
 	if x != nil {
-		return x.Stolen
+		return x.CompromisedBefore
 	}
 	return nil
 }

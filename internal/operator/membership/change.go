@@ -35,7 +35,7 @@ type Change struct {
 	Gone bool       // Old never comes back, so nobody waits for what it has
 	Dry  bool       // only say what would move
 
-	Stolen bool // Old is compromised, so it is Gone, and CONFIG records that an attacker has its shards
+	Compromised bool // Old is compromised, so it is Gone, and CONFIG records that an attacker has its shards
 
 	// Progress, unless it is nil, gets the number of shards that are still awaited, which the account then leaves out.
 	// It gets 0 before the account goes on.
@@ -50,7 +50,7 @@ func (ch Change) progress(lacking int) {
 
 // unasked returns the members that the topology may lack, since the change does not need their reports.
 func (ch Change) unasked() []dsv.NodeID {
-	if ch.Stolen {
+	if ch.Compromised {
 		return []dsv.NodeID{ch.New.ID, ch.Old}
 	}
 	return []dsv.NodeID{ch.New.ID}
@@ -66,7 +66,7 @@ func (ch Change) command() string {
 		words = []string{"dsvctl member remove", words[1]}
 	}
 	switch {
-	case ch.Stolen:
+	case ch.Compromised:
 		words = append(words, "--stolen")
 	case ch.Gone:
 		words = append(words, "--gone")
@@ -83,7 +83,7 @@ func (ch Change) command() string {
 // repairs the shards of old versions. The old node keeps working until the learner has them all, so no
 // secret ever has fewer shards than before. The call can be stopped and run again at any time.
 func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch Change) error {
-	ch.Gone = ch.Gone || ch.Stolen
+	ch.Gone = ch.Gone || ch.Compromised
 	l, err := configlog.Open(ctx, d, ch.command(), key)
 	if err != nil {
 		return err
@@ -153,8 +153,8 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 		return err
 	}
 	switch {
-	case ch.Stolen:
-		next = next.Rob(ch.Old)
+	case ch.Compromised:
+		next = next.RemoveCompromised(ch.Old)
 	case ch.Gone:
 		next = next.Retire(ch.Old)
 	}
@@ -205,7 +205,7 @@ func announce(d *setup.Directory, key ed25519.PrivateKey, ch Change) ([]*reports
 		"they need dsvctl unseal KEY --cluster cluster.yaml once half of the nodes in their key files are gone or off.", d.Layout().CustodianCluster())
 	d.Printf("Renew every other copy of %s then. Make new backups too, since older ones cannot be mixed with later ones: "+
 		"see docs/operate/members.md", d.Dir)
-	if ch.Stolen {
+	if ch.Compromised {
 		d.Printf("The thief still has a certificate, the log key and maybe tokens: " +
 			"afterwards go on with step 2 of docs/runbooks/machine-stolen.md")
 	}
@@ -215,13 +215,13 @@ func announce(d *setup.Directory, key ed25519.PrivateKey, ch Change) ([]*reports
 // trustedNodes returns the nodes to ask. It leaves out a compromised node, which must not delay its own removal.
 func trustedNodes(d *setup.Directory, key ed25519.PrivateKey, ch Change) ([]*reports.Node, error) {
 	nodes, err := reports.Nodes(d, key)
-	return slices.DeleteFunc(nodes, func(n *reports.Node) bool { return ch.Stolen && n.ID == ch.Old }), err
+	return slices.DeleteFunc(nodes, func(n *reports.Node) bool { return ch.Compromised && n.ID == ch.Old }), err
 }
 
 // finishRemoval finishes an earlier run that has already removed the old member.
 func finishRemoval(ctx context.Context, d *setup.Directory, l *configlog.Log, ch Change, key ed25519.PrivateKey) error {
 	switch {
-	case ch.Stolen && !slices.Contains(l.Found.Config.Stolen, ch.Old):
+	case ch.Compromised && !slices.Contains(l.Found.Config.Compromised, ch.Old):
 		return failure.Conflict(string(ch.Old), "was removed before without --stolen, and the cluster cannot tell any more what thieves have: give new values to all secrets that matter")
 	case ch.New.ID != "" && !slices.Contains(l.Found.Config.Members, ch.New.ID):
 		return failure.Conflict(string(ch.Old), "was removed before, and others have its place: dsvctl member add brings one more node")
@@ -395,7 +395,7 @@ func inSyncOf(nodes []*reports.Node) []dsv.NodeID {
 // markCompromised remembers the host of a compromised node, unless its successor takes that address. The topology may
 // go on naming the host for a keeper or a broker, whose next keys the attacker must not get.
 func markCompromised(d *setup.Directory, ch Change) error {
-	if !ch.Stolen || ch.Dry {
+	if !ch.Compromised || ch.Dry {
 		return nil
 	}
 	for _, n := range d.Topology.Nodes {

@@ -102,13 +102,13 @@ func TestMembersComeAndGo(t *testing.T) {
 		}
 	}
 	mark := l.CompromiseMark(setuptest.Stored(t, l).Nodes[0].Host)
-	if out, err := change(Change{Old: "n1", Stolen: true}); err != nil || !strings.Contains(out, "WARNING: not all nodes") || len(setuptest.Stored(t, l).Nodes) != 5 {
+	if out, err := change(Change{Old: "n1", Compromised: true}); err != nil || !strings.Contains(out, "WARNING: not all nodes") || len(setuptest.Stored(t, l).Nodes) != 5 {
 		t.Errorf("run again after the last CONFIG: %v, %d nodes", err, len(setuptest.Stored(t, l).Nodes))
 	}
 	if !setup.Exists(mark) {
 		t.Error("the stolen machine is not marked")
 	}
-	if c := activeConfig(t, l, "0"); c.Epoch != 3 || !slices.Equal(c.Stolen, []dsv.NodeID{"n1"}) {
+	if c := activeConfig(t, l, "0"); c.Epoch != 3 || !slices.Equal(c.Compromised, []dsv.NodeID{"n1"}) {
 		t.Errorf("%+v", c)
 	}
 	if _, err := change(Change{New: setup.Node{ID: "N7", Host: "x"}}); dsv.KindOf(err) != dsv.KindInvalid {
@@ -135,7 +135,7 @@ func lastStep(t *testing.T, l setup.Layout) {
 	defer log.Close()
 	next, _, err := log.Found.Config.AssignLearners("n1", "n6")
 	if err == nil {
-		err = log.Activate(t.Context(), next.Rob("n1"), key)
+		err = log.Activate(t.Context(), next.RemoveCompromised("n1"), key)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -199,7 +199,7 @@ func TestATopologyThatLacksAFirstMember(t *testing.T) {
 	if err := r.CheckMembers(conf, Change{}.unasked()...); err == nil || !strings.Contains(err.Error(), "lacks n2") {
 		t.Error(err)
 	}
-	if err := r.CheckMembers(conf, Change{Old: "n2", Stolen: true}.unasked()...); err != nil {
+	if err := r.CheckMembers(conf, Change{Old: "n2", Compromised: true}.unasked()...); err != nil {
 		t.Errorf("a stolen node is not asked anyway: %v", err)
 	}
 }

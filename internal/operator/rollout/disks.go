@@ -27,7 +27,7 @@ type disks []disk
 func (r *Rollout) survey(ctx context.Context) disks {
 	all := make(disks, len(r.Brokers))
 	lists.AtOnce(r.Brokers, func(i int, b Broker) {
-		if b.Stolen {
+		if b.Compromised {
 			all[i] = disk{Broker: b, err: errors.New("the machine was stolen")}
 			return
 		}

@@ -44,8 +44,8 @@ type Kafka interface {
 type Broker struct {
 	ID   int32
 	Host string
-	// Stolen keeps the machine from being asked or installed.
-	Stolen bool
+	// Compromised keeps the machine from being asked or installed.
+	Compromised bool
 }
 
 // Rollout installs the machines of one cluster. Each of its methods can be repeated after an error.

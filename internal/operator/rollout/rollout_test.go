@@ -210,7 +210,7 @@ func TestRestartWaitsBeforeEachBroker(t *testing.T) {
 func TestCompromisedBrokerGetsNothing(t *testing.T) {
 	s := newSite(setup.InService, "used used used")
 	r := s.rollout()
-	r.Brokers[1].Stolen = true
+	r.Brokers[1].Compromised = true
 	if err := r.Restart(t.Context(), s.hosts); err == nil || len(s.steps) > 0 {
 		t.Errorf("%v after %q", err, s.steps)
 	}

@@ -17,8 +17,8 @@ func (l Layout) CompromiseMark(host string) string {
 	return filepath.Join(l.Dir, "stolen", url.PathEscape(strings.ToLower(host)))
 }
 
-// TheftMark returns the file that marks a machine as compromised, or "" if there is none.
-func (d *Directory) TheftMark(m Machine) string {
+// CompromiseMarkOf returns the file that marks a machine as compromised, or "" if there is none.
+func (d *Directory) CompromiseMarkOf(m Machine) string {
 	if path := d.Layout().CompromiseMark(m.Host); Exists(path) {
 		return path
 	}

@@ -18,7 +18,7 @@ import (
 
 // interceptCommits has n5, with its own keys and the log key only, take the next COMMITs of n1. The function that
 // it returns commits the first of them.
-func steal(c *core.Cluster, times int) (play func()) {
+func interceptCommits(c *core.Cluster, times int) (play func()) {
 	n5 := c.Nodes[4]
 	own, from := n5.Keys(), c.Tick(0)
 	c.CutLog(4) // its honest code would stop at the JOIN
@@ -97,7 +97,7 @@ func TestForgedVoid(t *testing.T) {
 				case "destroy":
 					op = dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}
 				}
-				play := steal(c, times)
+				play := interceptCommits(c, times)
 				_, err = n.Gateway.Secrets.Write(ctx, n.Session(), path.NS, op, m)
 				t.Logf("%s answers: %v", op.Kind, err)
 				time.Sleep(time.Second)

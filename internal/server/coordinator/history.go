@@ -41,10 +41,10 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 	conf := sec.parts.ConfigOf(pos.Partition)
 	for i, v := range versions {
 		out.Versions[i] = describe(v.At(now))
-		out.Versions[i].Stolen = sec.isExposed(v.Stolen)
+		out.Versions[i].Stolen = sec.isExposed(v.CompromisedShards)
 		out.Versions[i].Exposure = exposureOf(v, conf)
 		// Below that level some members may not report it, and an end-to-end client needs equal answers.
-		out.Versions[i].WasStolen = conf.Level >= meta.ExposureLevel && sec.isExposed(v.WasStolen)
+		out.Versions[i].WasStolen = conf.Level >= meta.ExposureLevel && sec.isExposed(v.CompromisedBeforeDestroy)
 		noteAuthors(out.Authors, out.Versions[i])
 	}
 	return out, sec.nameAuthors(sec.parts.PartitionOf(path.NS), out.Authors)
@@ -54,9 +54,9 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 // an import could not carry the exposure along.
 func exposureOf(v meta.Version, conf *meta.Config) dsv.Exposure {
 	switch {
-	case conf.Level < meta.ExposureLevel, v.Stolen < conf.Q.K-1:
+	case conf.Level < meta.ExposureLevel, v.CompromisedShards < conf.Q.K-1:
 		return ""
-	case v.Stolen < conf.Q.K:
+	case v.CompromisedShards < conf.Q.K:
 		return dsv.ExposureNear
 	}
 	return dsv.ExposureRead

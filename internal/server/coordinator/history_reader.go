@@ -248,7 +248,7 @@ func (h *historyScan) describe(versions []meta.Version) []dsv.Version {
 	out := make([]dsv.Version, len(versions))
 	for i, v := range versions {
 		out[i] = describe(v.At(h.now.UnixMicro()))
-		out[i].Stolen = h.secrets.isExposed(v.Stolen)
+		out[i].Stolen = h.secrets.isExposed(v.CompromisedShards)
 	}
 	return out
 }

@@ -218,7 +218,7 @@ func TestBatchGetBesideRotation(t *testing.T) {
 }
 
 // An attacker impersonates a node while that is off after a crash, and leaves. A mere crash, or a new disk, warns of nothing.
-func TestThiefIsSeen(t *testing.T) {
+func TestAttackerIsSeen(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		n := c.Nodes[1]

@@ -75,7 +75,7 @@ func (sec *Secrets) name(n meta.Listed) dsv.Name {
 		Key:     n.Key.String(),
 		Version: n.Version,
 		Deleted: !n.Live,
-		Stolen:  sec.isExposed(n.Stolen),
+		Stolen:  sec.isExposed(n.CompromisedShards),
 		Expires: dsv.TimeOf(n.Expires),
 		Due:     dsv.TimeOf(n.Due),
 		Labels:  n.Labels,
@@ -83,7 +83,9 @@ func (sec *Secrets) name(n meta.Listed) dsv.Name {
 }
 
 // isExposed reports whether a version has to be replaced when attackers have that many of its shards.
-func (sec *Secrets) isExposed(stolen int) bool { return stolen >= sec.member.Quorum.K-1 }
+func (sec *Secrets) isExposed(compromisedShards int) bool {
+	return compromisedShards >= sec.member.Quorum.K-1
+}
 
 // Namespaces returns one page of the namespaces in which the caller may list a secret. o.Limit must be set.
 // Namespaces lie in all partitions, so unless o asks for a local answer, it waits for the end of each.

@@ -51,11 +51,11 @@ func slowed(n *core.Node) *slowNames {
 }
 
 // replaceCompromised gives the ranks of a compromised node to its learner, in these partitions.
-func rob(c *core.Cluster, old, learner int, in ...dsv.Partition) {
+func replaceCompromised(c *core.Cluster, old, learner int, in ...dsv.Partition) {
 	next, _, err := c.Config().AssignLearners(c.Nodes[old].ID, c.Nodes[learner].ID)
 	c.Must(err)
 	c.Nodes[old].Stop()
-	c.Enforce(next.Rob(c.Nodes[old].ID), in...)
+	c.Enforce(next.RemoveCompromised(c.Nodes[old].ID), in...)
 }
 
 func warnings(c *core.Cluster, n *core.Node) string {
@@ -65,15 +65,15 @@ func warnings(c *core.Cluster, n *core.Node) string {
 }
 
 // A count may begin when only the control topic has the second theft. It finds nothing, and must not pass for an all-clear, then or later.
-func TestCountBeforeThePartitionHasTheTheft(t *testing.T) {
+func TestCountBeforeThePartitionHasTheCompromise(t *testing.T) {
 	long.Only(t)
 	bubble(t, core.Options{Nodes: 7, Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		s := slowed(n)
 		put(t, n, "A", "old")
-		rob(c, 3, 5, commitlog.Control, 0)
+		replaceCompromised(c, 3, 5, commitlog.Control, 0)
 		time.Sleep(time.Minute)
-		rob(c, 4, 6, commitlog.Control) // the nodes bring it to the partition
+		replaceCompromised(c, 4, 6, commitlog.Control) // the nodes bring it to the partition
 		time.Sleep(100 * time.Millisecond)
 		if got := warnings(c, n); !strings.Contains(got, "not counted all") {
 			t.Errorf("between the topics: %q", got)
@@ -90,18 +90,18 @@ func TestCountBeforeThePartitionHasTheTheft(t *testing.T) {
 }
 
 // A status that begins after the second theft must not pass off a count from before it as new.
-func TestCountFromBeforeATheft(t *testing.T) {
+func TestCountFromBeforeACompromise(t *testing.T) {
 	bubble(t, core.Options{Nodes: 7, Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		s := slowed(n)
 		put(t, n, "A", "old")
 		look := func() string { return warnings(c, n) }
-		rob(c, 3, 5, commitlog.Control, 0)
+		replaceCompromised(c, 3, 5, commitlog.Control, 0)
 		time.Sleep(3 * time.Second)
 		s.takes.Store(int64(5 * time.Second))
 		end := time.Now().Add(4800 * time.Millisecond)
 		look()
-		rob(c, 4, 6, commitlog.Control, 0)
+		replaceCompromised(c, 4, 6, commitlog.Control, 0)
 		time.Sleep(time.Until(end))
 		if len(look()) == 0 {
 			t.Error("no warning after two thefts")

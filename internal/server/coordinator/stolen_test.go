@@ -14,7 +14,7 @@ import (
 
 // Machines are compromised one after the other. Status counts the secrets that need a new value, and a list
 // names them. The shards of a successor are those of the one before it.
-func TestStolenMachines(t *testing.T) {
+func TestCompromisedMachines(t *testing.T) {
 	bubble(t, core.Options{Nodes: 8, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		var older []string // the warnings about versions before the last
@@ -45,12 +45,12 @@ func TestStolenMachines(t *testing.T) {
 				t.Errorf("%s: %q need a new value, want %q", when, got, names)
 			}
 		}
-		stolen := func(old, learner int) {
+		compromise := func(old, learner int) {
 			t.Helper()
 			next, _, err := c.Config().AssignLearners(c.Nodes[old].ID, c.Nodes[learner].ID)
 			c.Must(err)
 			c.Nodes[old].Stop()
-			next = next.Rob(c.Nodes[old].ID)
+			next = next.RemoveCompromised(c.Nodes[old].ID)
 			c.Enforce(next, commitlog.Control, 0)
 			c.Eventually(time.Minute, func() error {
 				for _, n := range c.Nodes {
@@ -65,7 +65,7 @@ func TestStolenMachines(t *testing.T) {
 			put(t, n, key, "old")
 		}
 		look("before", "", "")
-		stolen(3, 4)
+		compromise(3, 4)
 		look("one was stolen", "", "4", "A", "B", "C", "D")
 		put(t, n, "A", "new")
 		_, err := send(n, dsv.OpDestroy, n.Session(), request{Path: path("B"), All: true})
@@ -75,9 +75,9 @@ func TestStolenMachines(t *testing.T) {
 		if h, err := n.Gateway.Secrets.History(ctx, n.Session(), path("A"), dsv.ReadOptions{}); err != nil || !h.Versions[0].Stolen || h.Versions[1].Stolen {
 			t.Errorf("only the first version is exposed: %+v, %v", h, err)
 		}
-		stolen(4, 5)
+		compromise(4, 5)
 		look("its successor was stolen", "", "3", "A", "C", "D")
-		stolen(2, 6)
+		compromise(2, 6)
 		older = []string{"treat 1 older versions in app as read"}
 		look("another one was stolen", "3", "", "A", "C", "D")
 		put(t, n, "D", "new")
@@ -98,7 +98,7 @@ func TestStolenMachines(t *testing.T) {
 			t.Errorf("the destroyed versions were exposed, and the newest is not: %+v, %v", h, err)
 		}
 		look("all still have", "", "")
-		stolen(1, 7)
+		compromise(1, 7)
 		look("a third one was stolen", "", "4", "A", "C", "D", "E")
 	})
 }

@@ -20,13 +20,13 @@ import (
 )
 
 // attacker is a peer that has a store, and accepts every other peer.
-type thief struct {
+type attacker struct {
 	hello func(binding []byte) *wire.Hello
 }
 
-func (f thief) Hello(binding []byte) *wire.Hello { return f.hello(binding) }
+func (f attacker) Hello(binding []byte) *wire.Hello { return f.hello(binding) }
 
-func (thief) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error {
+func (attacker) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error {
 	return nil
 }
 
@@ -49,7 +49,7 @@ func TestFolderWithoutStore(t *testing.T) {
 		members[n.ID] = net.JoinHostPort(n.Host, strconv.Itoa(n.Ports.Peer))
 	}
 	// ask connects as n2 and asks n3, which is always ready to answer this.
-	ask := func(f thief) error {
+	ask := func(f attacker) error {
 		p := peer.NewPool(peer.PoolConfig{Self: "n2", Members: members, Stores: func() (peer.Stores, error) { return f, nil },
 			Handler: func(context.Context, dsv.NodeID, byte, []byte) ([]byte, error) {
 				return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "a thief answers nobody")
@@ -75,7 +75,7 @@ func TestFolderWithoutStore(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
-	if err := ask(thief{c.Node("n2").Replica().Identity.Hello}); err != nil {
+	if err := ask(attacker{c.Node("n2").Replica().Identity.Hello}); err != nil {
 		t.Fatalf("with the store: %v: this shows nothing", err)
 	}
 	member, err := identity.ReadKeyFile(lay.MemberKey("n2"))
@@ -85,7 +85,7 @@ func TestFolderWithoutStore(t *testing.T) {
 	own := proof.NewStore(make([]byte, proof.SeedSize))
 	key := ed25519.NewKeyFromSeed(member.Reveal())
 	for name, sign := range map[string]ed25519.PrivateKey{"a store of its own": own.Sign, "the member's key": key} {
-		err := ask(thief{func(binding []byte) *wire.Hello {
+		err := ask(attacker{func(binding []byte) *wire.Hello {
 			return &wire.Hello{Stores: []*wire.StoreProof{{StoreId: sign.Public().(ed25519.PublicKey), Signature: proof.Sign(sign, proof.Hello, topo.Cluster.ID, binding)}}}
 		}})
 		if err == nil {

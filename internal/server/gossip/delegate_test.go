@@ -88,8 +88,8 @@ func TestGossipKeyAlone(t *testing.T) {
 	g, d := lone()
 	d.NotifyJoin(&memberlist.Node{Name: "n2", Meta: make([]byte, 16)})
 	s := &wire.State{Node: "n2", Incarnation: make([]byte, 16), Counter: 1, Software: "lie"}
-	thief := New(Config{Self: "n2", Key: key, LogKey: key})
-	for _, b := range [][]byte{wire.Marshal(s), thief.sealed(s), nil} {
+	attacker := New(Config{Self: "n2", Key: key, LogKey: key})
+	for _, b := range [][]byte{wire.Marshal(s), attacker.sealed(s), nil} {
 		d.NotifyMsg(b)
 		d.MergeRemoteState(b, true)
 	}

@@ -53,17 +53,17 @@ func packet(messages ...string) []byte {
 }
 
 // startAll starts the members unsealed, and returns the transport of somebody else.
-func (g *group) startAll() (thief Transport) {
+func (g *group) startAll() (attacker Transport) {
 	for _, id := range g.ids {
 		g.open.Store(id, true)
 		g.start(id)
 	}
 	g.within(30*time.Second, "open", func(_, _ dsv.NodeID, m Member) bool { return m.Status == Alive && !m.Sealed })
-	thief, err := g.net.Transport("10.0.0.99:7946")
+	attacker, err := g.net.Transport("10.0.0.99:7946")
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	return thief
+	return attacker
 }
 
 // With the gossip key alone: he says that n2 is dead, with the highest number that n1 takes. If n2 could not refute that, the word
@@ -103,12 +103,12 @@ func TestAForgedDeathIsRefuted(t *testing.T) {
 // With the gossip key alone: he says that a node is back which has long been off. An empty disk must not count on that one.
 func TestForgedAliveIsNotCurrent(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, g *group) {
-		thief := g.startAll()
-		defer thief.Shutdown()
+		attacker := g.startAll()
+		defer attacker.Shutdown()
 		was := *g.live["n2"].ml.LocalNode()
 		g.stop("n2")
 		time.Sleep(time.Hour)
-		_, _ = thief.WriteTo(packet(saysAlive("n2", 99, was.Addr, string(was.Meta), trueVersions)), host("n1")+":7946")
+		_, _ = attacker.WriteTo(packet(saysAlive("n2", 99, was.Addr, string(was.Meta), trueVersions)), host("n1")+":7946")
 		time.Sleep(time.Second)
 		if m := g.live["n1"].Member("n2"); m.Status != Alive || m.Current {
 			t.Errorf("n2 is %+v", m)
@@ -122,14 +122,14 @@ func TestForgedAliveEndsWithItsSender(t *testing.T) {
 	for name, versions := range map[string]string{"other metadata": trueVersions, "other versions": "\x05\x05\x05\x07\x07\x07"} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 5, func(t *testing.T, g *group) {
-				thief := g.startAll()
+				attacker := g.startAll()
 				for _, about := range g.ids[:4] {
 					for _, to := range g.ids {
-						_, _ = thief.WriteTo(packet(saysAlive(about, lastNumber, g.live[about].ml.LocalNode().Addr, someMeta, versions)), host(to)+":7946")
+						_, _ = attacker.WriteTo(packet(saysAlive(about, lastNumber, g.live[about].ml.LocalNode().Addr, someMeta, versions)), host(to)+":7946")
 					}
 				}
 				time.Sleep(time.Second)
-				_ = thief.Shutdown()
+				_ = attacker.Shutdown()
 				time.Sleep(10 * time.Minute)
 				g.stop("n5")
 				time.Sleep(2 * time.Minute)
@@ -226,13 +226,13 @@ func TestRecordedGossipEndsNoWait(t *testing.T) {
 		}
 		g.net.CutBoth(host("n1"), host("n2"))
 		time.Sleep(61 * time.Second)
-		thief, err := g.net.Transport("10.0.0.99:7946")
+		attacker, err := g.net.Transport("10.0.0.99:7946")
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer thief.Shutdown()
+		defer attacker.Shutdown()
 		for _, b := range old {
-			_, _ = thief.WriteTo(b, host("n1")+":7946")
+			_, _ = attacker.WriteTo(b, host("n1")+":7946")
 		}
 		time.Sleep(time.Second)
 		if l := filled(); len(l) >= 3 {

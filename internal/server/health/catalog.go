@@ -251,5 +251,5 @@ var (
 	// SecretsExposed means that compromised nodes had at least k-1 shards of some secrets.
 	SecretsExposed = define("secrets-exposed", Warning, "runbooks/machine-stolen", noEffect)
 	// ExposureUncounted means that the count of exposed secrets is incomplete or old.
-	TheftsUncounted = define("thefts-uncounted", Warning, "runbooks/machine-stolen", noEffect)
+	ExposureUncounted = define("thefts-uncounted", Warning, "runbooks/machine-stolen", noEffect)
 )

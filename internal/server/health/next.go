@@ -88,7 +88,7 @@ func init() {
 	advise("Upgrade the remaining nodes, one at a time.", VersionsDiffer)
 	advise("Upgrade dsvctl, also in all backup jobs. Then run dsvctl log upgrade, once no node has to go back.", LevelBehind)
 	advise("Give new values to what dsvctl secret list --stolen names.", SecretsExposed)
-	advise("Ask again in a minute.", TheftsUncounted)
+	advise("Ask again in a minute.", ExposureUncounted)
 	advise("Run the backup job, and read why it failed. Set one up if there is none.", BackupOld)
 	advise("Wipe its disks and its Kafka when the practice is over.", Practice)
 }

@@ -155,16 +155,16 @@ func TestRowsDoNotMove(t *testing.T) {
 		for _, n := range c.Nodes {
 			n.Applied(0, off)
 		}
-		var stolen []byte
+		var compromised []byte
 		c.Nodes[1].View(func(tx store.Txn) error {
 			b, err := tx.Get(shardKey(h.Set(0)))
-			stolen = b
+			compromised = b
 			return err
 		})
-		if strings.Contains(string(stolen), string(h.Shard(0, c.Nodes[1].Rank(h.NS))[40:60])) {
+		if strings.Contains(string(compromised), string(h.Shard(0, c.Nodes[1].Rank(h.NS))[40:60])) {
 			t.Error("a shard lies open in its row")
 		}
-		change(c, c.Nodes[0], func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), stolen) })
+		change(c, c.Nodes[0], func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), compromised) })
 		if a, err := h.Answer(0, 0); err != nil || a.State != state.ShardDamaged {
 			t.Errorf("a row of another node: %+v, %v", a, err)
 		}

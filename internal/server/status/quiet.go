@@ -22,7 +22,7 @@ func (rp *Reporter) Refresh(ctx context.Context) {
 type effort int
 
 const (
-	fromMemory  effort = iota // It sends no request.
-	askOthers                 // It asks Kafka and the other members.
-	countThefts               // It also recounts the exposed secrets, which reads the whole store.
+	fromMemory   effort = iota // It sends no request.
+	askOthers                  // It asks Kafka and the other members.
+	countExposed               // It also recounts the exposed secrets, which reads the whole store.
 )

@@ -63,21 +63,21 @@ type Probe interface {
 // Reporter describes the cluster as this node sees it. It is safe for concurrent use.
 type Reporter struct {
 	cfg        Config
-	thefts     *theftCounter
+	exposure   *exposureCounter
 	started    time.Time
 	assessment health.Assessment
 }
 
 // New returns a Reporter.
 func New(cfg Config) *Reporter {
-	thefts := &theftCounter{member: cfg.Member, db: cfg.Database, parts: cfg.Partitions, patience: cfg.Timeout / 8}
-	return &Reporter{cfg: cfg, thefts: thefts, started: time.Now()}
+	exposure := &exposureCounter{member: cfg.Member, db: cfg.Database, parts: cfg.Partitions, patience: cfg.Timeout / 8}
+	return &Reporter{cfg: cfg, exposure: exposure, started: time.Now()}
 }
 
 // Report asks the log and the other members, and returns the status. The error is that of ctx, and the status is
 // then as complete as time allowed.
 func (rp *Reporter) Report(ctx context.Context) (dsv.Status, error) {
-	return rp.report(ctx, countThefts)
+	return rp.report(ctx, countExposed)
 }
 
 func (rp *Reporter) report(ctx context.Context, e effort) (dsv.Status, error) {
@@ -132,10 +132,10 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 	r.addMembers(ctx, self)
 	r.addDisagreement()
 	r.setState()
-	if e == countThefts {
-		r.add(rp.thefts.findings()...)
+	if e == countExposed {
+		r.add(rp.exposure.findings()...)
 	} else {
-		r.add(rp.thefts.lastFindings()...)
+		r.add(rp.exposure.lastFindings()...)
 	}
 	r.addUndecided()
 	return r

@@ -26,32 +26,32 @@ const maxExposed = 100
 //
 // In a large store a count takes longer than a request. So one count runs at a time, and continues after its callers
 // have returned.
-type theftCounter struct {
+type exposureCounter struct {
 	member   replica.Member
 	db       *replica.Database
 	parts    *replica.Partitions
 	patience time.Duration // how long a caller waits for a new count
 
 	counting singleflight.Group
-	latest   atomic.Pointer[theftCount]
+	latest   atomic.Pointer[exposureCount]
 	clean    sync.Map // dsv.Partition to the offset of its last compromise, once that exposes no secret any more
 }
 
 // exposureCount is the result of one count.
-type theftCount struct {
-	began    time.Time
-	thefts   int   // how many compromises all partitions knew of
-	config   int   // how many the newest CONFIG has, which a stopped partition never learns
-	imports  int64 // see exposedImports
-	findings []*health.Finding
+type exposureCount struct {
+	began               time.Time
+	compromised         int   // how many compromises all partitions knew of
+	compromisedInConfig int   // how many the newest CONFIG has, which a stopped partition never learns
+	imports             int64 // see exposedImports
+	findings            []*health.Finding
 }
 
 // findings returns the result of a new count. If that takes too long, it returns the one before, and says how old it is.
-func (c *theftCounter) findings() []*health.Finding {
+func (c *exposureCounter) findings() []*health.Finding {
 	asked := time.Now()
-	thefts := len(c.parts.Config().Stolen)
+	compromised := len(c.parts.Config().Compromised)
 	imports := c.exposedImports()
-	if thefts == 0 && imports == 0 {
+	if compromised == 0 && imports == 0 {
 		return nil
 	}
 	counted := c.counting.DoChan("", func() (any, error) {
@@ -63,14 +63,14 @@ func (c *theftCounter) findings() []*health.Finding {
 	case <-time.After(c.patience):
 	}
 
-	latest := cmp.Or(c.latest.Load(), &theftCount{})
+	latest := cmp.Or(c.latest.Load(), &exposureCount{})
 	var caveat *health.Finding
 	switch age := asked.Sub(latest.began); {
-	case latest.thefts < thefts, latest.imports < imports:
-		caveat = health.TheftsUncounted.Newf("machines were stolen, " +
+	case latest.compromised < compromised, latest.imports < imports:
+		caveat = health.ExposureUncounted.Newf("machines were stolen, " +
 			"and this node has not counted all secrets that need new values yet: ask again in a minute")
 	case age >= time.Second:
-		caveat = health.TheftsUncounted.Newf(
+		caveat = health.ExposureUncounted.Newf(
 			"the stolen secrets were counted %v ago: ask again for a newer count", age.Round(time.Second))
 	default:
 		return latest.findings
@@ -79,16 +79,16 @@ func (c *theftCounter) findings() []*health.Finding {
 }
 
 // lastFindings returns the result of the latest count. It recounts only after a new compromise or exposed import.
-func (c *theftCounter) lastFindings() []*health.Finding {
+func (c *exposureCounter) lastFindings() []*health.Finding {
 	latest := c.latest.Load()
-	if latest == nil || latest.config < len(c.parts.Config().Stolen) || latest.imports < c.exposedImports() {
+	if latest == nil || latest.compromisedInConfig < len(c.parts.Config().Compromised) || latest.imports < c.exposedImports() {
 		return c.findings()
 	}
 	return latest.findings
 }
 
 // exposedImports returns a number that rises with each import of an exposed version, and is 0 before the first.
-func (c *theftCounter) exposedImports() (sum int64) {
+func (c *exposureCounter) exposedImports() (sum int64) {
 	_ = c.db.View(func(tx store.Txn) error { // Other findings report a store that cannot be read.
 		for p := range dsv.Partition(c.parts.Count()) {
 			offset, err := meta.LastExposedImport(tx, p)
@@ -102,38 +102,38 @@ func (c *theftCounter) exposedImports() (sum int64) {
 	return sum
 }
 
-func (c *theftCounter) count() *theftCount {
-	count := &theftCount{began: time.Now(), thefts: math.MaxInt, config: len(c.parts.Config().Stolen), imports: c.exposedImports()}
+func (c *exposureCounter) count() *exposureCount {
+	count := &exposureCount{began: time.Now(), compromised: math.MaxInt, compromisedInConfig: len(c.parts.Config().Compromised), imports: c.exposedImports()}
 	var all []meta.Exposed
 	for p := range dsv.Partition(c.parts.Count()) {
 		// A partition learns of a compromise later than the control topic.
-		count.thefts = min(count.thefts, len(c.parts.ConfigOf(p).Stolen))
+		count.compromised = min(count.compromised, len(c.parts.ConfigOf(p).Compromised))
 		exposed, err := c.exposedIn(p)
 		if err != nil {
-			failure := health.TheftsUncounted.Newf("the secrets whose shards were stolen could not be counted: %w", err)
+			failure := health.ExposureUncounted.Newf("the secrets whose shards were stolen could not be counted: %w", err)
 			count.findings = []*health.Finding{failure}
 			return count
 		}
 		all = append(all, exposed...)
 	}
-	count.findings = exposures(all, c.member.Quorum.K)
+	count.findings = exposureFindings(all, c.member.Quorum.K)
 	return count
 }
 
-func (c *theftCounter) exposedIn(p dsv.Partition) ([]meta.Exposed, error) {
+func (c *exposureCounter) exposedIn(p dsv.Partition) ([]meta.Exposed, error) {
 	return replica.Read(c.db, func(tx store.Txn) ([]meta.Exposed, error) {
 		clean, _ := c.clean.Load(p)
 		cleanUpTo, _ := clean.(int64)
-		exposed, theft, err := meta.ListExposed(meta.InOrder(tx), p, c.member.Quorum.K, cleanUpTo)
+		exposed, lastCompromise, err := meta.ListExposed(meta.InOrder(tx), p, c.member.Quorum.K, cleanUpTo)
 		if err == nil && len(exposed) == 0 {
-			c.clean.Store(p, theft)
+			c.clean.Store(p, lastCompromise)
 		}
 		return exposed, err
 	})
 }
 
 // exposureFindings sorts the namespaces, worst first, and returns the findings about the first maxExposed of them.
-func exposures(all []meta.Exposed, k int) []*health.Finding {
+func exposureFindings(all []meta.Exposed, k int) []*health.Finding {
 	slices.SortFunc(all, func(a, b meta.Exposed) int {
 		return cmp.Or(b.Read-a.Read, b.Near-a.Near, b.OlderRead-a.OlderRead, b.OlderNear-a.OlderNear,
 			cmp.Compare(a.NS.String(), b.NS.String()))

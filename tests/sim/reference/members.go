@@ -24,7 +24,7 @@ func (m *Machine) configure(c *metapb.Config) bool {
 	row := &metapb.ConfigRow{ClusterId: hex.EncodeToString(sum(c.Document)), Document: c.Document}
 	if old != nil {
 		operators, before = old.Operators, sum(m.configRow.Document)
-		row.ClusterId, row.Stolen = m.configRow.ClusterId, m.configRow.Stolen
+		row.ClusterId, row.CompromisedBefore = m.configRow.ClusterId, m.configRow.CompromisedBefore
 		row.ExposedImport = m.configRow.ExposedImport
 	}
 	if old != nil && !follows(old, d) || !slices.ContainsFunc(operators, func(key []byte) bool {
@@ -44,9 +44,9 @@ func (m *Machine) configure(c *metapb.Config) bool {
 		if keyOf(d, node) == nil && !slices.Contains(table(old, old.Holders, int(m.partition)), node) {
 			delete(m.stores, node) // no reader asks it
 		}
-		if r := rank(old, int(m.partition), node); r >= 0 && slices.Contains(d.Stolen, node) {
-			row.Stolen = append(row.Stolen, make([]int64, int(d.N)-len(row.Stolen))...)
-			row.Stolen[r] = m.head.Offset
+		if r := rank(old, int(m.partition), node); r >= 0 && slices.Contains(d.Compromised, node) {
+			row.CompromisedBefore = append(row.CompromisedBefore, make([]int64, int(d.N)-len(row.CompromisedBefore))...)
+			row.CompromisedBefore[r] = m.head.Offset
 		}
 	}
 	if len(d.Starts) > 0 {
@@ -87,8 +87,8 @@ func sound(d *metapb.ConfigDocument) bool {
 	ok := d.Cluster != "" && len(d.Cluster) <= 128 && d.Level >= 1 &&
 		len(d.Members) <= 255 && len(d.Removed) <= 1000 && len(d.Operators) <= 8 &&
 		dsv.Quorum{K: int(d.K), N: int(d.N), W: int(d.W)}.Validate() == nil &&
-		rises(d.Members) && rises(d.Removed) && rises(d.Stolen) && len(d.MemberKeys) == len(d.Members) && allOf32(d.MemberKeys) &&
-		len(d.Operators) > 0 && allOf32(d.Operators) && within(d.Stolen, d.Removed) &&
+		rises(d.Members) && rises(d.Removed) && rises(d.Compromised) && len(d.MemberKeys) == len(d.Members) && allOf32(d.MemberKeys) &&
+		len(d.Operators) > 0 && allOf32(d.Operators) && within(d.Compromised, d.Removed) &&
 		d.Partitions > 0 && len(d.Holders) == int(d.Partitions) && (len(d.NextHolders) == 0 || len(d.NextHolders) == len(d.Holders))
 	everybody := slices.Concat(d.Members, d.Removed)
 	for _, node := range everybody {
@@ -114,9 +114,9 @@ func sound(d *metapb.ConfigDocument) bool {
 // follows reports whether d keeps what must stay.
 func follows(old, d *metapb.ConfigDocument) bool {
 	ok := d.Cluster == old.Cluster && d.K == old.K && d.N == old.N && d.W == old.W && d.Partitions == old.Partitions &&
-		d.Level >= old.Level && within(old.Removed, d.Removed) && within(old.Stolen, d.Stolen) &&
+		d.Level >= old.Level && within(old.Removed, d.Removed) && within(old.Compromised, d.Compromised) &&
 		within(old.Members, slices.Concat(d.Members, d.Removed)) && within(d.Removed, slices.Concat(old.Members, old.Removed)) &&
-		within(d.Stolen, slices.Concat(old.Members, old.Stolen))
+		within(d.Compromised, slices.Concat(old.Members, old.Compromised))
 	for p := 0; ok && p < len(d.Holders); p++ {
 		for _, node := range d.Members {
 			had := rank(old, p, node)

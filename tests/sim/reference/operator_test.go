@@ -55,7 +55,7 @@ func (a *author) reconfigure() {
 		c.MemberKeys = slices.Clone(c.MemberKeys)
 		c.MemberKeys[a.IntN(len(c.Members))] = a.newKey()
 	case leaves >= 0:
-		c = pick(a, c.Retire, c.Rob)(c.Members[leaves])
+		c = pick(a, c.Retire, c.RemoveCompromised)(c.Members[leaves])
 	case len(c.Members) < c.Q.N+2:
 		c = c.Add(dsv.NodeID(fmt.Sprint("m", len(a.log))), a.newKey())
 	default:
@@ -89,7 +89,7 @@ func (a *author) propose(c meta.Config, operator []byte) {
 			func() { owners[0] = byte(a.IntN(len(d.Members) + 1)) },
 			func() { d.NextHolders = nil },
 			func() { d.Removed = pick(a, nil, append(d.Removed, "z")) },
-			func() { d.Stolen = pick(a, nil, d.Removed, d.Members[:1]) },
+			func() { d.Compromised = pick(a, nil, d.Removed, d.Members[:1]) },
 			func() { d.Addresses = []*metapb.Address{{Member: pick(a, "z", d.Members[0])}} },
 			func() { d.ProtoReflect().SetUnknown(unknownField) })()
 		record.Document = marshal(d)

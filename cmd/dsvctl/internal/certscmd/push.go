@@ -65,7 +65,7 @@ func pushCertificates(ctx context.Context, a *cmdutil.App, r *setup.Directory, h
 	d := deploy.Delivery{SSH: ssh, Archive: r.Renewal, Retry: "dsvctl certs push --dir " + setup.ShellWord(r.Dir)}
 	err = deploy.Deliver(ctx, a, d, machines)
 	for _, m := range r.Machines() {
-		if len(hosts) == 0 && !m.RunsDSV() && r.TheftMark(m) == "" {
+		if len(hosts) == 0 && !m.RunsDSV() && r.CompromiseMarkOf(m) == "" {
 			a.Note("%s runs only a broker, and was left out. Give it the folder broker, or run: %s %s", m.Host, d.Retry, setup.ShellWord(m.Host))
 		}
 	}

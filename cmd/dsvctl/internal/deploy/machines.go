@@ -51,7 +51,7 @@ func ChooseMachines(a *cmdutil.App, r *setup.Directory, hosts []string) ([]setup
 	for _, m := range all {
 		named := slices.Contains(hosts, m.Host)
 		wanted := named || len(hosts) == 0 && m.RunsDSV()
-		switch mark := r.TheftMark(m); {
+		switch mark := r.CompromiseMarkOf(m); {
 		case !wanted:
 		case mark == "":
 			chosen = append(chosen, m)

@@ -92,7 +92,7 @@ func memberChange(a *cmdutil.App, c *cobra.Command, leaves, joins bool) *cobra.C
 	if leaves {
 		q.Register(a, c)
 		c.Flags().BoolVar(&ch.Gone, "gone", false, "OLD is off and never comes back: do not wait for its shards")
-		c.Flags().BoolVar(&ch.Stolen, "stolen", false, "OLD is compromised: as --gone, and dsvctl status then reports the secrets at risk")
+		c.Flags().BoolVar(&ch.Compromised, "stolen", false, "OLD is compromised: as --gone, and dsvctl status then reports the secrets at risk")
 	}
 	return c
 }

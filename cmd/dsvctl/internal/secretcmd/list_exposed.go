@@ -35,7 +35,7 @@ func (o *listOptions) onlyExposed(ctx context.Context, a *cmdutil.App, c *client
 		return err
 	}
 	if o.compromised { // The mark in the list needs no right to the history.
-		if err := keep(leaks.ByTheft, func(n dsv.Name) bool { return n.Stolen }); err != nil {
+		if err := keep(leaks.ByCompromise, func(n dsv.Name) bool { return n.Stolen }); err != nil {
 			return nil, err
 		}
 		for i := range names {
