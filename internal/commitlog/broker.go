@@ -53,10 +53,10 @@ type Broker struct {
 	unlock  func() error
 	once    sync.Once
 
-	conns     sync.Map // the open *brokerConn, by number: addresses would give another order in each run of a simulation
-	accepted  atomic.Uint64
-	counters  brokerCounters
-	strangers limit.Conns
+	conns           sync.Map // the open *brokerConn, by number: addresses would give another order in each run of a simulation
+	accepted        atomic.Uint64
+	counters        brokerCounters
+	unauthenticated limit.Conns
 }
 
 // StartBroker starts an embedded broker, and returns once it accepts connections. It fails if it cannot listen or use

@@ -36,8 +36,8 @@ const (
 	maxRequest    = 32 << 20 // bytes of one request
 	requestHeader = 4 + 2 + 2 + 4
 
-	maxStrangers = 256 // connections without a request yet
-	acceptPause  = 100 * time.Millisecond
+	maxUnauthenticated = 256 // connections without a request yet
+	acceptPause        = 100 * time.Millisecond
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -126,7 +126,7 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 		conn, err = l.Listener.Accept()
 	}
 	wire := limit.Meter(conn, limit.Handshake)
-	l.broker.strangers.Admit(conn, maxStrangers)
+	l.broker.unauthenticated.Admit(conn, maxUnauthenticated)
 	c := &brokerConn{Conn: wire, wire: wire, broker: l.broker, number: l.broker.accepted.Add(1)}
 	if conf := l.broker.cfg.TLS; conf != nil {
 		c.secure = tls.Server(wire, conf)
@@ -150,15 +150,15 @@ func (l *brokerListener) Addr() net.Addr {
 // the batches in their responses as having append times.
 type brokerConn struct {
 	net.Conn
-	wire    *limit.Metered // below TLS
-	secure  *tls.Conn      // nil without TLS
-	known   sync.Once      // removes the connection from Broker.unauthenticated at its first request
-	broker  *Broker
-	number  uint64
-	in      *bufio.Reader
-	left    int      // bytes of the request being read
-	fetches sync.Map // the version (int16) of each pending fetch, by correlation id
-	produce atomic.Pointer[pendingProduce]
+	wire         *limit.Metered // below TLS
+	secure       *tls.Conn      // nil without TLS
+	firstRequest sync.Once      // removes the connection from Broker.unauthenticated at its first request
+	broker       *Broker
+	number       uint64
+	in           *bufio.Reader
+	left         int      // bytes of the request being read
+	fetches      sync.Map // the version (int16) of each pending fetch, by correlation id
+	produce      atomic.Pointer[pendingProduce]
 }
 
 var errRequest = errors.New("commitlog: not a Kafka request")
@@ -198,7 +198,7 @@ func (c *brokerConn) next() error {
 		c.fetches.Store(binary.BigEndian.Uint32(head[8:]), version)
 	}
 	c.left = 4 + int(size)
-	c.known.Do(func() { c.broker.strangers.Leave(c.wire.Conn); c.wire.Allow(math.MaxInt64) })
+	c.firstRequest.Do(func() { c.broker.unauthenticated.Leave(c.wire.Conn); c.wire.Allow(math.MaxInt64) })
 	return nil
 }
 
@@ -236,6 +236,6 @@ func markFetch(b []byte, version int16) {
 
 func (c *brokerConn) Close() error {
 	c.broker.conns.Delete(c.number)
-	c.broker.strangers.Leave(c.wire.Conn)
+	c.broker.unauthenticated.Leave(c.wire.Conn)
 	return c.Conn.Close()
 }

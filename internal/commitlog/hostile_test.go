@@ -71,7 +71,7 @@ func (l *crowded) Accept() (net.Conn, error) {
 
 // Unauthenticated clients hold a bounded number of connections open, and the broker goes on to take new ones when it
 // could not for a moment.
-func TestAFloodOfStrangers(t *testing.T) {
+func TestAFloodOfUnauthenticatedClients(t *testing.T) {
 	t.Parallel()
 	w := embedded(t, commitlog.BrokerConfig{Memory: true, NetListen: func(network, addr string) (net.Listener, error) {
 		l, err := net.Listen(network, addr)

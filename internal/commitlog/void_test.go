@@ -51,8 +51,8 @@ func TestVoid(t *testing.T) {
 	a.append(0, "zero")
 	a.append(1, "one")
 	a.append(commitlog.Control, "control")
-	stranger := w.open(func(c *commitlog.Config) { c.ClusterID = "another" })
-	stranger.append(1, "from another cluster")
+	unauthenticated := w.open(func(c *commitlog.Config) { c.ClusterID = "another" })
+	unauthenticated.append(1, "from another cluster")
 	robber := w.open(func(c *commitlog.Config) { c.Key = dsv.SecretOf(bytes.Repeat([]byte{7}, 32)) })
 	robber.append(1, "under another key")
 

@@ -26,9 +26,9 @@ const (
 	closeTimeout  = 2 * time.Second
 
 	// These keep its connections within 64 MB.
-	maxStrangers = 64       // connections that have not shown a node's certificate yet
-	maxVisits    = maxNodes // connections of nodes, which need one each
-	maxRequest   = 4 << 10  // bytes of a request's header and body
+	maxUnauthenticated = 64       // connections that have not shown a node's certificate yet
+	maxVisits          = maxNodes // connections of nodes, which need one each
+	maxRequest         = 4 << 10  // bytes of a request's header and body
 )
 
 // ServerConfig is what a keeper process needs: nothing about nodes or other
@@ -62,8 +62,8 @@ type Server struct {
 	http  *http.Server
 	lines limit.Lines
 
-	strangers, nodes limit.Conns // open connections: see trackConn
-	counters         counters
+	unauthenticated, nodes limit.Conns // open connections: see trackConn
+	counters               counters
 }
 
 // NewServer checks cfg and makes a keeper, which serves when Run is called.
@@ -140,16 +140,16 @@ func (s *Server) watch(conn net.Conn, state http.ConnState) {
 	v := c.NetConn().(*limit.Metered)
 	switch state {
 	case http.StateNew:
-		s.strangers.Admit(v, maxStrangers)
+		s.unauthenticated.Admit(v, maxUnauthenticated)
 	case http.StateIdle:
 		v.Allow(maxRequest)
 	case http.StateActive:
-		if v.Allow(maxRequest); s.strangers.Leave(v) {
+		if v.Allow(maxRequest); s.unauthenticated.Leave(v) {
 			id, _ := s.cfg.Caller(new(c.ConnectionState()))
 			s.nodes.Enter(v, id, maxVisits)
 		}
 	case http.StateClosed:
-		s.strangers.Leave(v)
+		s.unauthenticated.Leave(v)
 		s.nodes.Leave(v)
 	}
 }

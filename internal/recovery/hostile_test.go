@@ -95,7 +95,7 @@ func TestAttackerCompletesANewLog(t *testing.T) {
 		a := c.Nodes[0]
 		a.Stop()
 		m := begin(c, 0)
-		m.stranger = true
+		m.unauthenticated = true
 		m.fill(c, a.Store, 0)
 		newest(c, 0)
 	})
@@ -257,7 +257,7 @@ func TestAnOldBackupIsNotSentAgain(t *testing.T) {
 
 // An unauthenticated client claims to be the operator. A node that serves refuses it without reading the CONFIG of each
 // partition.
-func TestAStrangerMakesANodeReadNoRows(t *testing.T) {
+func TestAnUnauthenticatedClientMakesANodeReadNoRows(t *testing.T) {
 	c := core.New(t, core.Options{})
 	n, id := c.Nodes[0], c.Config().ClusterID
 	web := httptest.NewTLSServer(nil) // for its certificate

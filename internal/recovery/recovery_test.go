@@ -75,11 +75,11 @@ func logConfig(c *core.Cluster) commitlog.Config { return c.LogConfig("tool", ds
 // making is a new log as dsvctl log rebuild makes it.
 type making struct {
 	*commitlog.Log
-	generation int
-	beside     func(dsv.Partition) // writes before the snapshot of a partition
-	keys       [][]byte            // of the members, if they get new ones
-	stranger   bool                // he can copy CONFIGs, and sign nothing
-	otherKey   []byte              // changes the key of the log that the operator signs for
+	generation      int
+	beside          func(dsv.Partition) // writes before the snapshot of a partition
+	keys            [][]byte            // of the members, if they get new ones
+	unauthenticated bool                // he can copy CONFIGs, and sign nothing
+	otherKey        []byte              // changes the key of the log that the operator signs for
 }
 
 func begin(c *core.Cluster, after int) making {
@@ -117,7 +117,7 @@ func (m making) fill(c *core.Cluster, st store.Store, but ...dsv.Partition) {
 			for _, x := range append(configs, pb) {
 				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Config{Config: x}})
 			}
-			if p == commitlog.Control && !m.stranger {
+			if p == commitlog.Control && !m.unauthenticated {
 				key := dsv.SecretOf(slices.Concat(logConfig(c).Key.Reveal(), m.otherKey))
 				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Setting{Setting: recovery.Filled(next, c.Operator, key, m.keys != nil)}})
 			}

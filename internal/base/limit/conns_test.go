@@ -7,7 +7,7 @@ import (
 )
 
 // A flood from many addresses of one IPv6 network closes nobody else's connection.
-func TestOneNetworkIsOneStranger(t *testing.T) {
+func TestOneNetworkIsOneOrigin(t *testing.T) {
 	var c Conns
 	honest, _ := net.Pipe()
 	c.Enter(honest, "2001:db8:0:1::1", 4)

@@ -75,7 +75,7 @@ func TestAnnouncedBodiesTakeNoMemory(t *testing.T) {
 }
 
 // Unauthenticated clients that begin signed requests and never finish them do not keep an admin from revoking a token.
-func TestSlowStrangersDoNotStopAdministration(t *testing.T) {
+func TestSlowUnauthenticatedClientsDoNotStopAdministration(t *testing.T) {
 	n := apitest.Serve(t, apitest.New(), nil)
 	end := make(chan struct{})
 	send := func(body io.Reader) int {

@@ -34,7 +34,7 @@ func TestOneRequestAConnection(t *testing.T) {
 
 // Whoever opens connections without end loses his own oldest ones, and nobody else does. They take
 // no more memory than the first of them.
-func TestStrangersConnectionsAreBounded(t *testing.T) {
+func TestUnauthenticatedConnectionsAreBounded(t *testing.T) {
 	long.Slow(t)
 	n := apitest.Serve(t, apitest.New(), nil)
 	reused := false
@@ -83,7 +83,7 @@ func TestStrangersConnectionsAreBounded(t *testing.T) {
 }
 
 // An unauthenticated client gets no more turns by opening more connections.
-func TestStrangersAskAThousandTimesASecond(t *testing.T) {
+func TestUnauthenticatedClientsGetAThousandRequestsASecond(t *testing.T) {
 	n := apitest.Serve(t, apitest.New(), nil)
 	var answers atomic.Int64
 	var wg sync.WaitGroup
@@ -91,10 +91,10 @@ func TestStrangersAskAThousandTimesASecond(t *testing.T) {
 	began := time.Now()
 	for range conns {
 		wg.Go(func() {
-			stranger := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: n.Roots}}}
-			defer stranger.CloseIdleConnections()
+			unauthenticated := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: n.Roots}}}
+			defer unauthenticated.CloseIdleConnections()
 			for time.Since(began) < 2*time.Second {
-				resp, err := stranger.Head(n.URL + "/livez")
+				resp, err := unauthenticated.Head(n.URL + "/livez")
 				if err != nil {
 					t.Error(err)
 					return
@@ -112,7 +112,7 @@ func TestStrangersAskAThousandTimesASecond(t *testing.T) {
 
 // What is costly to read or to answer gives an unauthenticated client fewer turns. It never gets more than one body's
 // worth of chunks.
-func TestStrangersShareBytesToo(t *testing.T) {
+func TestUnauthenticatedClientsShareBytesToo(t *testing.T) {
 	for name, request := range map[string]string{
 		"headers": "GET /livez HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("a:\n", 2500) + "\r\n",
 		"answer":  "GET /v1/openapi.json HTTP/1.1\r\nHost: x\r\n\r\n",

@@ -102,7 +102,7 @@ const staleAfter = time.Minute
 // lock, so none of them calls memberlist.
 type delegate struct{ g *Gossip }
 
-var errStranger = errors.New("it is no member of this cluster")
+var errNotMember = errors.New("it is no member of this cluster")
 
 // NodeMeta is this node's metadata for its alive message.
 func (d *delegate) NodeMeta(int) []byte { return d.g.cfg.Incarnation[:] }
@@ -112,11 +112,11 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
 	if id := dsv.NodeID(n.Name); id != d.g.cfg.Self && d.g.members[id] == nil || len(n.Meta) != len(dsv.Incarnation{}) {
-		return errStranger
+		return errNotMember
 	}
 	if v := uint8(memberlist.ProtocolVersion2Compatible); n.PCur != v || n.PMin > v || n.PMax < v || n.DMin|n.DMax|n.DCur != 0 || n.Addr.To16() == nil {
 		// With such a node in its list, memberlist would refuse all further joins, or keep an unusable address forever.
-		return errStranger
+		return errNotMember
 	}
 	return nil
 }

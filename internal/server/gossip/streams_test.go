@@ -43,7 +43,7 @@ func exchange(t *testing.T, addr string, b []byte) []byte {
 }
 
 // No key: the node's own sealed error goes back with its version byte, which the seal does not cover, set to 0.
-func TestStrangerReflectsAnError(t *testing.T) {
+func TestAnUnauthenticatedClientReflectsAnError(t *testing.T) {
 	survives(t, func(_ *Gossip, addr string) {
 		if b := exchange(t, addr, []byte{0}); len(b) > 5 {
 			b[5] = 0

@@ -199,12 +199,12 @@ func FuzzConnection(f *testing.F) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, nil, pair...)
 			c.start("n2")
-			s := c.stranger(1, 1, "n1")
+			s := c.rawClient(1, 1, "n1")
 			s.admitted()
 			_, _ = s.Write(b)
 			synctest.Wait()
 			_ = s.Close()
-			again := c.stranger(1, 2, "n1")
+			again := c.rawClient(1, 2, "n1")
 			again.admitted()
 			again.send(appendRequest(nil, 1, kindFrom, 0, nil))
 			if h, p, err := again.next(); err != nil || h.typ != frameResponse || string(p) != "n1" {

@@ -112,7 +112,7 @@ func TestLimitsOutliveAConnection(t *testing.T) {
 				c.kill("n1")
 				request := appendRequest(nil, 1, kindEcho, 0, make([]byte, size))
 				for dial := range uint64(10) {
-					s := c.stranger(1, dial, "n1")
+					s := c.rawClient(1, dial, "n1")
 					s.admitted()
 					s.send(bytes.Repeat(request, framesHeld/2))
 					s.send(request[:len(request)-1])

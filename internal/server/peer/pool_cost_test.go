@@ -37,7 +37,7 @@ func TestAFalseProofIsCheckedOnce(t *testing.T) {
 }
 
 // TLS parses a certificate before anybody can refuse it, and each empty URI takes seventy times its bytes then.
-func TestAStrangersCertificateIsNotReadToItsEnd(t *testing.T) {
+func TestAnUnauthenticatedCertificateIsNotReadToItsEnd(t *testing.T) {
 	for size, want := range map[int]string{6 << 10: "not trusted", 200 << 10: "closed"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, newCA(t), pair...)

@@ -218,24 +218,24 @@ func bubble(t *testing.T, withTLS bool, tune func(*PoolConfig), ids []dsv.NodeID
 var pair = []dsv.NodeID{"n1", "n2"}
 
 // rawClient speaks the protocol by hand to n2, as n1.
-type stranger struct {
+type rawClient struct {
 	net.Conn
 	t testing.TB
 	r *bufio.Reader
 }
 
-func (c *cluster) stranger(process uint64, dial uint64, node dsv.NodeID) *stranger {
+func (c *cluster) rawClient(process uint64, dial uint64, node dsv.NodeID) *rawClient {
 	c.t.Helper()
 	nc, err := c.net.DialFrom("n1")(c.t.Context(), "tcp", "n2:1")
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	s := &stranger{nc, c.t, bufio.NewReader(nc)}
+	s := &rawClient{nc, c.t, bufio.NewReader(nc)}
 	s.send(appendHello(nil, &wire.Hello{Process: process, Dial: dial, Node: string(node)}))
 	return s
 }
 
-func (s *stranger) send(b []byte) {
+func (s *rawClient) send(b []byte) {
 	s.t.Helper()
 	if _, err := s.Write(b); err != nil {
 		s.t.Fatal(err)
@@ -243,7 +243,7 @@ func (s *stranger) send(b []byte) {
 }
 
 // next is the next frame that is no ping.
-func (s *stranger) next() (header, []byte, error) {
+func (s *rawClient) next() (header, []byte, error) {
 	var scratch [lengthSize + frameOverhead]byte
 	for {
 		h, err := readHeader(s.r, &scratch, DefaultMaxFrame)
@@ -263,7 +263,7 @@ func (s *stranger) next() (header, []byte, error) {
 }
 
 // let in or fail the test.
-func (s *stranger) admitted() {
+func (s *rawClient) admitted() {
 	s.t.Helper()
 	if h, _, err := s.next(); err != nil || h.typ != frameHello {
 		s.t.Fatalf("no hello back: %v %v", h, err)

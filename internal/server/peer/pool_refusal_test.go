@@ -38,7 +38,7 @@ func TestAMemberCausesFewLines(t *testing.T) {
 		}
 		c.kill("n1")
 		for dial := range uint64(1000) {
-			s := c.stranger(1, dial, "n1")
+			s := c.rawClient(1, dial, "n1")
 			s.admitted()
 			_ = s.Close()
 		}

@@ -109,7 +109,7 @@ func TestHelloRefused(t *testing.T) {
 		c := newCluster(t, nil, "n1", "n2", "n3")
 		c.start("n2")
 		for node, reason := range map[dsv.NodeID]string{"n9": "no other member", "n2": "no other member", "n3": "smaller id"} {
-			s := c.stranger(1, 1, node)
+			s := c.rawClient(1, 1, node)
 			h, b, err := s.next()
 			if err != nil || h.typ != frameError || !strings.Contains(decodeError(b).Error(), reason) {
 				t.Errorf("%s: %v %q %v", node, h, b, err)
@@ -152,7 +152,7 @@ func TestHelloRefused(t *testing.T) {
 }
 
 // Silent unauthenticated clients neither keep members out nor stay.
-func TestSilentStrangers(t *testing.T) {
+func TestSilentUnauthenticatedClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, newCA(t), pair...)
 		c.start("n2")
@@ -193,7 +193,7 @@ func TestDuplicateConnections(t *testing.T) {
 		c := newCluster(t, nil, pair...)
 		c.start("n2")
 		p := c.pool("n2")
-		usable := func(s *stranger) {
+		usable := func(s *rawClient) {
 			t.Helper()
 			got := make(chan string, 1)
 			p.Go("n1", kindEcho, []byte("x"), func(b []byte, err error) { got <- string(b) })
@@ -206,12 +206,12 @@ func TestDuplicateConnections(t *testing.T) {
 				t.Fatalf("got %q", g)
 			}
 		}
-		second := c.stranger(1, 2, "n1")
+		second := c.rawClient(1, 2, "n1")
 		second.admitted()
 		synctest.Wait()
 		usable(second)
 
-		first := c.stranger(1, 1, "n1") // dialled before, came late
+		first := c.rawClient(1, 1, "n1") // dialled before, came late
 		_, _, _ = first.next()
 		if _, _, err := first.next(); err == nil {
 			t.Error("the older dial was let in")
@@ -220,7 +220,7 @@ func TestDuplicateConnections(t *testing.T) {
 
 		lost := make(chan error, 1)
 		p.Go("n1", kindEcho, nil, func(_ []byte, err error) { lost <- err })
-		third := c.stranger(1, 3, "n1")
+		third := c.rawClient(1, 3, "n1")
 		third.admitted()
 		synctest.Wait()
 		if !p.Connected("n1") {
@@ -231,7 +231,7 @@ func TestDuplicateConnections(t *testing.T) {
 		}
 		usable(third)
 
-		restarted := c.stranger(9, 1, "n1") // a new process counts from 1
+		restarted := c.rawClient(9, 1, "n1") // a new process counts from 1
 		restarted.admitted()
 		synctest.Wait()
 		usable(restarted)
@@ -255,7 +255,7 @@ func TestForgedAndRepeatedAnswers(t *testing.T) {
 		c := newCluster(t, nil, pair...)
 		c.start("n2")
 		p := c.pool("n2")
-		s := c.stranger(1, 1, "n1")
+		s := c.rawClient(1, 1, "n1")
 		s.admitted()
 		synctest.Wait()
 		var got []string
@@ -297,7 +297,7 @@ func TestFloodIsCutOff(t *testing.T) {
 		c := newCluster(t, nil, pair...)
 		c.tune = func(cfg *PoolConfig) { cfg.MaxFrame, cfg.MaxInFlight = 100_000, 8 }
 		c.start("n2")
-		s := c.stranger(1, 1, "n1")
+		s := c.rawClient(1, 1, "n1")
 		s.admitted()
 		big := make([]byte, 90_000)
 		var err error

@@ -81,10 +81,10 @@ func TestSettingsNeedAnAdministrator(t *testing.T) {
 
 		everyday, err := auth.ParseToken(c.Token.Reveal())
 		c.Must(err)
-		stranger := auth.NewToken()
+		outsider := auth.NewToken()
 		for name, forge := range map[string]func(s *metapb.Setting){
 			"unsigned":                func(s *metapb.Setting) { s.Author, s.Signature = second.ID, nil },
-			"a key that is no token":  func(s *metapb.Setting) { stranger.Sign(c.Config().ClusterID, s) },
+			"a key that is no token":  func(s *metapb.Setting) { outsider.Sign(c.Config().ClusterID, s) },
 			"its own":                 func(s *metapb.Setting) { s.Author = s.Id },
 			"an everyday token":       func(s *metapb.Setting) { everyday.Sign(c.Config().ClusterID, s) },
 			"a dismissed one":         func(s *metapb.Setting) { dismissed.Sign(c.Config().ClusterID, s) },
@@ -92,7 +92,7 @@ func TestSettingsNeedAnAdministrator(t *testing.T) {
 			"another cluster":         func(s *metapb.Setting) { second.Sign("other", s) },
 			"another author's name":   func(s *metapb.Setting) { second.Sign(c.Config().ClusterID, s); s.Author = c.Admin.ID },
 			"another revision":        func(s *metapb.Setting) { s.Revision = 3; second.Sign(c.Config().ClusterID, s) },
-			"another id":              func(s *metapb.Setting) { second.Sign(c.Config().ClusterID, s); s.Id = stranger.ID },
+			"another id":              func(s *metapb.Setting) { second.Sign(c.Config().ClusterID, s); s.Id = outsider.ID },
 			"more rights than signed": func(s *metapb.Setting) { second.Sign(c.Config().ClusterID, s); s.Value = widened(c, s.Value) },
 		} {
 			s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "forged", Verbs: []string{"read"}, Prefixes: []string{"app"}})
@@ -104,12 +104,12 @@ func TestSettingsNeedAnAdministrator(t *testing.T) {
 				t.Errorf("signed by %s: it counts", name)
 			}
 		}
-		s, err := auth.Issue(stranger, auth.Request{Name: "good", Verbs: []string{"read"}, Prefixes: []string{"app"}})
+		s, err := auth.Issue(outsider, auth.Request{Name: "good", Verbs: []string{"read"}, Prefixes: []string{"app"}})
 		c.Must(err)
 		second.Sign(c.Config().ClusterID, s)
 		at := c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}})
 		n.Applied(commitlog.Control, at)
-		if !n.Rep.Partitions.Tokens().Has(stranger.ID) {
+		if !n.Rep.Partitions.Tokens().Has(outsider.ID) {
 			t.Error("what the second administrator has signed does not count")
 		}
 		n.As(reader) // nothing of this has touched others
@@ -117,21 +117,21 @@ func TestSettingsNeedAnAdministrator(t *testing.T) {
 }
 
 // Anybody may send settings. A caller who is no admin does not learn from the answer which tokens there are, or were.
-func TestStrangersLearnOfNoToken(t *testing.T) {
+func TestUnauthenticatedClientsLearnOfNoToken(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		_, there := c.Grant("there", auth.Read, "app")
 		_, gone := c.Grant("gone", auth.Read, "app")
 		c.RevokeToken(gone)
-		n, stranger := c.Nodes[0], auth.NewToken()
+		n, outsider := c.Nodes[0], auth.NewToken()
 		time.Sleep(time.Second)
 		if book := n.Rep.Partitions.Tokens(); !book.Has(there) || book.Has(gone) {
 			t.Fatal("the tokens are not as the log has them")
 		}
-		for _, id := range []string{there, gone, stranger.ID} {
-			made, err := auth.Issue(auth.Token{ID: id, Secret: stranger.Secret}, auth.Request{Name: "x", Verbs: []string{"read"}, Prefixes: []string{"app"}})
+		for _, id := range []string{there, gone, outsider.ID} {
+			made, err := auth.Issue(auth.Token{ID: id, Secret: outsider.Secret}, auth.Request{Name: "x", Verbs: []string{"read"}, Prefixes: []string{"app"}})
 			c.Must(err)
 			for _, s := range []*metapb.Setting{made, auth.Revocation(id)} {
-				stranger.Sign(c.Config().ClusterID, s)
+				outsider.Sign(c.Config().ClusterID, s)
 				if _, _, err := n.Rep.Settings.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
 					t.Errorf("revision %d: %v", s.Revision, err)
 				}
@@ -157,9 +157,9 @@ func TestOperatorStandsAboveTokens(t *testing.T) {
 			n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}))
 			return n.Rep.Partitions.Tokens().Has(tok.ID)
 		}
-		_, stranger, err := ed25519.GenerateKey(nil)
+		_, outsider, err := ed25519.GenerateKey(nil)
 		c.Must(err)
-		if put(stranger) || !put(c.Operator) {
+		if put(outsider) || !put(c.Operator) {
 			t.Error("the operator's key does not count, or another one does")
 		}
 		next := c.Config()
@@ -242,11 +242,11 @@ func TestATokenIsSignedForOneConfig(t *testing.T) {
 // An unauthenticated client cannot have a node make a long list of faults.
 func TestUnsignedSettingIsNotRead(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		stranger := auth.NewToken()
-		value, err := proto.Marshal(&metapb.Token{Id: stranger.ID, Prefixes: slices.Repeat([]string{"!"}, 16_000)})
+		outsider := auth.NewToken()
+		value, err := proto.Marshal(&metapb.Token{Id: outsider.ID, Prefixes: slices.Repeat([]string{"!"}, 16_000)})
 		c.Must(err)
-		s := &metapb.Setting{Type: auth.TokenType, Id: stranger.ID, Revision: 1, Value: value}
-		stranger.Sign(c.Config().ID(), s)
+		s := &metapb.Setting{Type: auth.TokenType, Id: outsider.ID, Revision: 1, Value: value}
+		outsider.Sign(c.Config().ID(), s)
 		if _, _, err := c.Nodes[0].Rep.Settings.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("got %.200v", err)
 		}
