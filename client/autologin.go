@@ -50,13 +50,13 @@ type loginSource struct {
 
 // lease is a token with the times, by this machine's clock, at which it is due for renewal and expires.
 type lease struct {
-	token        string
-	renewAt, end time.Time
+	token           string
+	renewAt, expiry time.Time
 }
 
-func newLease(l dsv.Login, end time.Time) *lease {
+func newLease(l dsv.Login, expiry time.Time) *lease {
 	life := time.Duration(l.TTL) * time.Second
-	return &lease{token: string(l.Token.Reveal()), renewAt: end.Add(-life / 3), end: end}
+	return &lease{token: string(l.Token.Reveal()), renewAt: expiry.Add(-life / 3), expiry: expiry}
 }
 
 func newLoginSource(cfg AutoLogin, login func(context.Context, dsv.LoginRequest) (dsv.Login, error)) *loginSource {
@@ -67,11 +67,11 @@ func newLoginSource(cfg AutoLogin, login func(context.Context, dsv.LoginRequest)
 
 func (s *loginSource) get(ctx context.Context) (string, error) {
 	held := s.lease.Load()
-	if !time.Now().Before(held.renewAt) && time.Now().Before(held.end) {
+	if !time.Now().Before(held.renewAt) && time.Now().Before(held.expiry) {
 		s.renew(ctx, held)
 		held = s.lease.Load()
 	}
-	if time.Now().Before(held.end) {
+	if time.Now().Before(held.expiry) {
 		return held.token, nil
 	}
 	return s.replace(ctx, held.token)
@@ -96,8 +96,8 @@ func (s *loginSource) renew(ctx context.Context, held *lease) {
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/3) // The call itself needs the remaining time.
 	defer cancel()
 	if s.logIn(ctx) != nil {
-		rest := min(renewalRest, max(loginRest, time.Until(held.end)/4))
-		s.lease.Store(&lease{token: held.token, renewAt: time.Now().Add(rest), end: held.end})
+		rest := min(renewalRest, max(loginRest, time.Until(held.expiry)/4))
+		s.lease.Store(&lease{token: held.token, renewAt: time.Now().Add(rest), expiry: held.expiry})
 	}
 }
 

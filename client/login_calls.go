@@ -44,8 +44,8 @@ func (c *Client) LoginAppRole(ctx context.Context, roleID string, secretID dsv.S
 
 // CreateChildToken returns a token with the client's identity and rights, which becomes invalid when the client's token
 // does. It expires after ttl, or after an hour if that is 0, and after 24 hours at the latest.
-func (c *Client) CreateChildToken(ctx context.Context, life time.Duration) (dsv.Login, error) {
-	return c.CreateChild(ctx, dsv.ChildRequest{Life: life})
+func (c *Client) CreateChildToken(ctx context.Context, ttl time.Duration) (dsv.Login, error) {
+	return c.CreateChild(ctx, dsv.ChildRequest{Life: ttl})
 }
 
 // CreateChild is CreateChildToken for a child that may have fewer roles and rights.

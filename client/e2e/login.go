@@ -48,7 +48,7 @@ func (s *session) Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, cli
 	made := l.terms.Login
 	made.Token = l.chain.EndToEndText(fresh.Secret)
 	made.Accessor = l.chain.AccessorText()
-	made.Expires = dsv.TimeOf(l.chain.EndMicros())
+	made.Expires = dsv.TimeOf(l.chain.ExpiresMicros())
 	made.TTL = max(1, int64(math.Round(time.Until(made.Expires.Time).Seconds())))
 	own := bytes.Clone(made.Token.Reveal()) // The caller may wipe its copy.
 	l.s.setToken(dsv.SecretOf(own), crypt.Must(auth.ParseSigner("", own)))
@@ -171,7 +171,7 @@ func (l *login) collectEndorsements(ctx context.Context, c *cluster) error {
 		return errAgreedMalformed
 	}
 	pass.Key = l.passKey
-	pass.EndMicros = time.Now().Add(l.terms.TTL).UnixMicro()
+	pass.ExpiresMicros = time.Now().Add(l.terms.TTL).UnixMicro()
 	q := l.proved(c, pass.Bytes())
 	q.Issuer = l.terms.Login.Issuer
 	q.Pass = pass.Bytes()

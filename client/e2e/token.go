@@ -29,15 +29,15 @@ func (s *session) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Logi
 		return dsv.Login{}, err
 	}
 	child := terms.Login
-	end := request.ChildEnd(r.Life, request.Micros(child.Expires.Time))
-	chain, secret, err := s.signer(s.active.Load()).Child(terms.Restore, auth.Link{EndMicros: end, Keeps: terms.Keeps})
+	expiry := request.ChildExpiry(r.Life, request.Micros(child.Expires.Time))
+	chain, secret, err := s.signer(s.active.Load()).Child(terms.Restore, auth.Link{ExpiresMicros: expiry, Keeps: terms.Keeps})
 	if err != nil {
 		return dsv.Login{}, err
 	}
 	defer secret.Wipe()
 	child.Token = chain.EndToEndText(secret)
 	child.Accessor = chain.AccessorText()
-	child.Expires = dsv.TimeOf(end)
+	child.Expires = dsv.TimeOf(expiry)
 	child.TTL = max(1, int64(math.Round(time.Until(child.Expires.Time).Seconds())))
 	return child, nil
 }

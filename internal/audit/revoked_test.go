@@ -30,7 +30,7 @@ func (w *world) revokedTokens(t *testing.T) {
 	forged := auth.NewToken()
 	forged.ID = id
 	cluster := crypt.Must(setup.LoadTopology(w.Layout().Topology())).Cluster.ID
-	chain, secret, err := auth.NewSigner(cluster, forged).Child("", auth.Link{EndMicros: time.Now().Add(time.Hour).UnixMicro()})
+	chain, secret, err := auth.NewSigner(cluster, forged).Child("", auth.Link{ExpiresMicros: time.Now().Add(time.Hour).UnixMicro()})
 	must(t, err)
 	forge := func() {
 		for _, text := range []dsv.Secret{forged.Text(), chain.Text(secret, 3)} {

@@ -155,7 +155,7 @@ func (t Terms) Caller(settings *TokenSet, chain *Chain) *Caller {
 		Revision:      settings.revision,
 		Issuer:        t.Issuer.Name,
 		Bindings:      t.BindingNames(),
-		ExpiresMicros: chain.EndMicros(),
+		ExpiresMicros: chain.ExpiresMicros(),
 		EndToEnd:      t.Issuer.EndToEnd,
 	}
 	for i, a := range chain.Pass.Admissions() {

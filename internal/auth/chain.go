@@ -124,7 +124,7 @@ func (c *Chain) Accessor() Accessor { return c.lineage[len(c.lineage)-1] }
 func (c *Chain) Lineage() []Accessor { return c.lineage }
 
 // ExpiresMicros returns the first microsecond at which the token is expired, unless it is renewed.
-func (c *Chain) EndMicros() int64 { return c.last().EndMicros }
+func (c *Chain) ExpiresMicros() int64 { return c.last().ExpiresMicros }
 
 // last returns the key and the expiry of the token itself.
 func (c *Chain) last() Link { return c.At(len(c.Links)) }
@@ -136,7 +136,7 @@ func (c *Chain) At(generation int) Link {
 	case generation > 0:
 		return c.Links[generation-1]
 	case c.Pass != nil:
-		return Link{Key: c.Pass.Key, EndMicros: c.Pass.EndMicros, Lease: c.Pass.Lease}
+		return Link{Key: c.Pass.Key, ExpiresMicros: c.Pass.ExpiresMicros, Lease: c.Pass.Lease}
 	}
 	return Link{}
 }
@@ -179,7 +179,7 @@ func (s *TokenSet) rootOf(c *Chain, nowMicros int64) (Link, error) {
 	if err != nil || g.Verbs.SignsOnly() {
 		return Link{}, errRefused
 	}
-	return Link{Key: g.Key, EndMicros: g.ExpiresMicros}, nil
+	return Link{Key: g.Key, ExpiresMicros: g.ExpiresMicros}, nil
 }
 
 // VerifyLinks returns nil if each child in the chain was signed by its parent since the cluster's last restore, and its
@@ -196,7 +196,7 @@ func (s *TokenSet) VerifyLinks(cluster, restore string, c *Chain, nowMicros int6
 // verifyLinksFrom is VerifyLinks for a root whose key and expiry are given.
 func (c *Chain) verifyLinksFrom(parent Link, cluster, restore string) error {
 	for i, l := range c.Links {
-		outlives := parent.EndMicros != 0 && l.hardEnd() > parent.hardEnd()
+		outlives := parent.ExpiresMicros != 0 && l.hardExpiry() > parent.hardExpiry()
 		fields := linkFields(c.lineage[i+1], restore)
 		if outlives || !proof.Verify(parent.Key[:], l.Signature[:], proof.Child, cluster, fields...) {
 			return errRefused
@@ -208,7 +208,7 @@ func (c *Chain) verifyLinksFrom(parent Link, cluster, restore string) error {
 
 // rootCaller is [TokenSet.CallerOf] with all rights of the chain's root.
 func (s *TokenSet) rootCaller(c *Chain, nowMicros int64) (*Caller, error) {
-	if nowMicros >= c.HardEndMicros() {
+	if nowMicros >= c.HardExpiresMicros() {
 		return nil, errRefused
 	}
 	if s.Policy().HasLoggedOut(c) {
@@ -220,7 +220,7 @@ func (s *TokenSet) rootCaller(c *Chain, nowMicros int64) (*Caller, error) {
 			return nil, err
 		}
 		caller := *s.caller(g)
-		caller.ExpiresMicros = c.EndMicros()
+		caller.ExpiresMicros = c.ExpiresMicros()
 		return &caller, nil
 	}
 	terms, ok := s.TermsOf(c.Pass)

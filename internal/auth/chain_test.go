@@ -8,16 +8,16 @@ import (
 // FuzzParseChain checks that a chain has only one encoding, on which the nodes' caches rely.
 func FuzzParseChain(f *testing.F) {
 	const id = "0123456789abcdef"
-	pass := &Pass{BindingID: id, RoleID: id, Name: "name", EndMicros: 1}
+	pass := &Pass{BindingID: id, RoleID: id, Name: "name", ExpiresMicros: 1}
 	several := *pass
 	several.Values = []string{"shop"}
 	several.Others = []Admission{{BindingID: "1123456789abcdef", Values: []string{"a", "b"}}, {BindingID: "2123456789abcdef"}}
-	link := Link{EndMicros: 1}
+	link := Link{ExpiresMicros: 1}
 	for _, c := range []Chain{
 		{Static: id},
 		{Static: id, Links: []Link{link}},
-		{Static: id, Links: []Link{{EndMicros: 1, Label: "token-a", Lease: Lease{TTL: MaxTTL, Step: MaxTTL, HardEndMicros: never}}}},
-		{Static: id, Links: []Link{{EndMicros: 1, Keeps: Narrowing{Verbs: Read, RoleIDs: []string{id}}}, link}},
+		{Static: id, Links: []Link{{ExpiresMicros: 1, Label: "token-a", Lease: Lease{TTL: MaxTTL, Step: MaxTTL, HardExpiresMicros: never}}}},
+		{Static: id, Links: []Link{{ExpiresMicros: 1, Keeps: Narrowing{Verbs: Read, RoleIDs: []string{id}}}, link}},
 		{Static: id, Links: []Link{link, link, link, link}},
 		{Pass: &several},
 		{Pass: pass, Endorsements: make([]Endorsement, 3), Links: []Link{link}},
@@ -29,7 +29,7 @@ func FuzzParseChain(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := ParseChain(b)
-		if err == nil && (c.Encoded() != string(b) || len(c.Links) > MaxLinks || c.EndMicros() <= 0) {
+		if err == nil && (c.Encoded() != string(b) || len(c.Links) > MaxLinks || c.ExpiresMicros() <= 0) {
 			t.Errorf("%x is read as %+v", b, c)
 		}
 	})
@@ -42,7 +42,7 @@ func TestNoCharacterOfAChildIsFree(t *testing.T) {
 		s, err := ParseSigner(cluster, text)
 		return err == nil && set.VerifyLinks(cluster, "", s.Chain, 0) == nil
 	}
-	chain, secret, err := NewSigner("cluster", parent).Child("", Link{EndMicros: 1000, Keeps: Narrowing{Verbs: Read, RoleIDs: []string{parent.ID}}})
+	chain, secret, err := NewSigner("cluster", parent).Child("", Link{ExpiresMicros: 1000, Keeps: Narrowing{Verbs: Read, RoleIDs: []string{parent.ID}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func TestAChildCountsUntilTheNextRestore(t *testing.T) {
 	set := NewTokenSet(1, []Grant{{ID: parent.ID, Key: parent.Public(), Prefixes: []Prefix{{all: true}}, Verbs: Read}})
 	restores := []string{"", "first", "second"}
 	for _, made := range restores {
-		chain, _, err := NewSigner("cluster", parent).Child(made, Link{EndMicros: 1000})
+		chain, _, err := NewSigner("cluster", parent).Child(made, Link{ExpiresMicros: 1000})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -41,7 +41,7 @@ func (l Lifetime) longest() time.Duration {
 	return cmp.Or(l.Max, l.TTL)
 }
 
-func (l Lifetime) hardEnd(now time.Time) int64 {
+func (l Lifetime) hardExpiry(now time.Time) int64 {
 	if l.longest() == never {
 		return never
 	}
@@ -49,71 +49,73 @@ func (l Lifetime) hardEnd(now time.Time) int64 {
 }
 
 // ForPass returns the initial expiry and the lease of a pass that is made now.
-func (l Lifetime) OfPass(now time.Time) (endMicros int64, _ Lease) {
-	endMicros = now.Add(l.TTL).UnixMicro()
+func (l Lifetime) OfPass(now time.Time) (expiresMicros int64, _ Lease) {
+	expiresMicros = now.Add(l.TTL).UnixMicro()
 	if l.longest() <= l.TTL {
-		return endMicros, Lease{}
+		return expiresMicros, Lease{}
 	}
-	return endMicros, Lease{TTL: l.TTL, Step: l.TTL, HardEndMicros: l.hardEnd(now), Periodic: l.Periodic}
+	return expiresMicros, Lease{TTL: l.TTL, Step: l.TTL, HardExpiresMicros: l.hardExpiry(now), Periodic: l.Periodic}
 }
 
 // ForChild returns the initial expiry and the lease of a renewable child that is made now. parentExpiry is the hard
 // expiry of its parent in microseconds, or 0 if it has none. The TTL must be 1s to MaxTTL.
-func (l Lifetime) OfChild(now time.Time, parentMicros int64) (endMicros int64, _ Lease) {
+func (l Lifetime) OfChild(now time.Time, parentExpiry int64) (expiresMicros int64, _ Lease) {
 	lease := Lease{
-		Step:          l.TTL,
-		HardEndMicros: min(l.hardEnd(now), cmp.Or(parentMicros, never)),
-		Periodic:      l.Periodic,
+		Step:              l.TTL,
+		HardExpiresMicros: min(l.hardExpiry(now), cmp.Or(parentExpiry, never)),
+		Periodic:          l.Periodic,
 	}
 	if !l.Periodic {
 		lease.Step = max(l.TTL, DefaultTTL)
 	}
-	endMicros = min(now.Add(l.TTL).UnixMicro(), lease.HardEndMicros)
-	lease.TTL = max(time.Second, time.UnixMicro(endMicros).Sub(now).Round(time.Second))
-	return endMicros, lease
+	expiresMicros = min(now.Add(l.TTL).UnixMicro(), lease.HardExpiresMicros)
+	lease.TTL = max(time.Second, time.UnixMicro(expiresMicros).Sub(now).Round(time.Second))
+	return expiresMicros, lease
 }
 
 // AllowsLease reports whether a pass that was made no later than latest may have the lease.
 func (l Lifetime) Admits(lease Lease, latest time.Time) bool {
 	_, most := l.OfPass(latest)
-	return lease.Step <= most.Step && lease.HardEndMicros <= most.HardEndMicros
+	return lease.Step <= most.Step && lease.HardExpiresMicros <= most.HardExpiresMicros
 }
 
 // Lease is the signed part of a token that lets renewals extend its expiry. The zero Lease means a fixed expiry.
 type Lease struct {
-	TTL           time.Duration // the default extension of a renewal, in whole seconds
-	Step          time.Duration // how far ahead a renewal can put the expiry, in whole seconds
-	HardEndMicros int64         // No renewal extends the token beyond it.
-	Periodic      bool
+	TTL               time.Duration // the default extension of a renewal, in whole seconds
+	Step              time.Duration // how far ahead a renewal can put the expiry, in whole seconds
+	HardExpiresMicros int64         // No renewal extends the token beyond it.
+	Periodic          bool
 }
 
 // Renewable reports whether l is not the zero Lease.
 func (l Lease) Renewable() bool { return l != Lease{} }
 
 // NeverExpires reports whether renewals can go on for ever.
-func (l Lease) Endless() bool { return l.HardEndMicros == never }
+func (l Lease) NeverExpires() bool { return l.HardExpiresMicros == never }
 
 // NextExpiry returns the expiry that a renewal gives now. increment is the requested extension, or 0 for the default.
-func (l Lease) NextEnd(now time.Time, increment time.Duration) int64 {
+func (l Lease) NextExpiry(now time.Time, increment time.Duration) int64 {
 	if increment == 0 || l.Periodic {
 		increment = l.TTL
 	}
-	return min(now.Add(min(increment, l.Step)).UnixMicro(), l.HardEndMicros)
+	return min(now.Add(min(increment, l.Step)).UnixMicro(), l.HardExpiresMicros)
 }
 
 // LatestExpiry returns the latest expiry that a renewal endorsed at the given time can have.
-func (l Lease) Reach(at time.Time) int64 { return min(at.Add(l.Step).UnixMicro(), l.HardEndMicros) }
+func (l Lease) LatestExpiry(at time.Time) int64 {
+	return min(at.Add(l.Step).UnixMicro(), l.HardExpiresMicros)
+}
 
 // writeExpiry writes a token's initial expiry, in which other flag bits may be set, and then the lease unless that is zero.
-func (l Lease) writeEnd(b *cryptobyte.Builder, end uint64) {
+func (l Lease) writeExpiry(b *cryptobyte.Builder, expiry uint64) {
 	if !l.Renewable() {
-		b.AddUint64(end)
+		b.AddUint64(expiry)
 		return
 	}
-	b.AddUint64(end | leaseBit)
+	b.AddUint64(expiry | leaseBit)
 	b.AddUint32(uint32(seconds(l.TTL)))
 	b.AddUint32(uint32(seconds(l.Step)))
-	b.AddUint64(uint64(l.HardEndMicros))
+	b.AddUint64(uint64(l.HardExpiresMicros))
 	var periodic uint8
 	if l.Periodic {
 		periodic = 1
@@ -122,17 +124,17 @@ func (l Lease) writeEnd(b *cryptobyte.Builder, end uint64) {
 }
 
 // readExpiry reads what writeExpiry writes, and refuses a lease outside the limits.
-func (l *Lease) readEnd(s *cryptobyte.String, end *uint64) bool {
-	if !s.ReadUint64(end) {
+func (l *Lease) readExpiry(s *cryptobyte.String, expiry *uint64) bool {
+	if !s.ReadUint64(expiry) {
 		return false
 	}
-	if *end&leaseBit == 0 {
+	if *expiry&leaseBit == 0 {
 		return true
 	}
-	*end &^= leaseBit
+	*expiry &^= leaseBit
 	var ttl, step uint32
 	var periodic uint8
-	whole := s.ReadUint32(&ttl) && s.ReadUint32(&step) && readEnd(s, &l.HardEndMicros) && s.ReadUint8(&periodic)
+	whole := s.ReadUint32(&ttl) && s.ReadUint32(&step) && readExpiry(s, &l.HardExpiresMicros) && s.ReadUint8(&periodic)
 	l.TTL = time.Duration(ttl) * time.Second
 	l.Step = time.Duration(step) * time.Second
 	l.Periodic = periodic == 1
@@ -141,12 +143,12 @@ func (l *Lease) readEnd(s *cryptobyte.String, end *uint64) bool {
 }
 
 // allowsInitialExpiry reports whether a token with this lease can have the given initial expiry.
-func (l Lease) startsWith(endMicros int64) bool {
-	return endMicros > 0 && (!l.Renewable() || endMicros <= l.HardEndMicros)
+func (l Lease) allowsInitialExpiry(expiresMicros int64) bool {
+	return expiresMicros > 0 && (!l.Renewable() || expiresMicros <= l.HardExpiresMicros)
 }
 
 // hardExpiry returns the expiry that no renewal extends.
-func (l Link) hardEnd() int64 { return max(l.EndMicros, l.Lease.HardEndMicros) }
+func (l Link) hardExpiry() int64 { return max(l.ExpiresMicros, l.Lease.HardExpiresMicros) }
 
 // Lease returns the lease of the token itself. A nil Chain has none.
 func (c *Chain) Lease() Lease {
@@ -157,7 +159,7 @@ func (c *Chain) Lease() Lease {
 }
 
 // HardExpiresMicros returns the first microsecond at which the token is expired, however often it is renewed.
-func (c *Chain) HardEndMicros() int64 { return c.last().hardEnd() }
+func (c *Chain) HardExpiresMicros() int64 { return c.last().hardExpiry() }
 
 // HasLease reports whether the token or one of its ancestors is renewable.
 func (c *Chain) HasLease() bool {

@@ -11,34 +11,34 @@ func TestTheShortestTimesOfSeveralBindingsCount(t *testing.T) {
 	endless := Lifetime{TTL: 2 * hour, Periodic: true}
 	for other, want := range map[Lifetime]Lease{
 		{TTL: hour}:                 {},
-		{TTL: 8 * hour}:             {TTL: 2 * hour, Step: 2 * hour, HardEndMicros: (8 * hour).Microseconds()},
-		{TTL: hour, Max: 5 * hour}:  {TTL: hour, Step: hour, HardEndMicros: (5 * hour).Microseconds()},
-		{TTL: hour, Periodic: true}: {TTL: hour, Step: hour, HardEndMicros: never, Periodic: true},
+		{TTL: 8 * hour}:             {TTL: 2 * hour, Step: 2 * hour, HardExpiresMicros: (8 * hour).Microseconds()},
+		{TTL: hour, Max: 5 * hour}:  {TTL: hour, Step: hour, HardExpiresMicros: (5 * hour).Microseconds()},
+		{TTL: hour, Periodic: true}: {TTL: hour, Step: hour, HardExpiresMicros: never, Periodic: true},
 	} {
 		life := Terms{Bindings: []*Binding{{Lifetime: endless}, {Lifetime: other}}}.Lifetime()
 		if _, lease := life.OfPass(now); lease != want || !life.Admits(lease, now) {
 			t.Errorf("with %+v, the lease is %+v, want %+v", other, lease, want)
 		}
-		longerStep, laterEnd := want, want
+		longerStep, laterExpiry := want, want
 		longerStep.Step += time.Second
-		laterEnd.HardEndMicros = never
-		if life.Admits(longerStep, now) || life.Admits(laterEnd, now) != want.Endless() {
+		laterExpiry.HardExpiresMicros = never
+		if life.Admits(longerStep, now) || life.Admits(laterExpiry, now) != want.NeverExpires() {
 			t.Errorf("with %+v, endorsers admit more than %+v", other, want)
 		}
 	}
 }
 
 func FuzzParseRenewal(f *testing.F) {
-	lease := Lease{TTL: time.Second, Step: time.Second, HardEndMicros: 9}
-	chain := NewChain(Chain{Static: NewToken().ID, Links: []Link{{EndMicros: 5, Lease: lease}, {EndMicros: 5}}})
+	lease := Lease{TTL: time.Second, Step: time.Second, HardExpiresMicros: 9}
+	chain := NewChain(Chain{Static: NewToken().ID, Links: []Link{{ExpiresMicros: 5, Lease: lease}, {ExpiresMicros: 5}}})
 	for generation := range 4 {
-		for _, end := range []int64{5, 6, 10} {
-			f.Add(Renewal{Generation: generation, EndMicros: end, Endorsements: make([]Endorsement, 2)}.Bytes())
+		for _, expiry := range []int64{5, 6, 10} {
+			f.Add(Renewal{Generation: generation, ExpiresMicros: expiry, Endorsements: make([]Endorsement, 2)}.Bytes())
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := chain.ParseRenewal(b)
-		if err == nil && (string(r.Bytes()) != string(b) || r.Generation != 1 || r.EndMicros <= 5 || r.EndMicros > 9) {
+		if err == nil && (string(r.Bytes()) != string(b) || r.Generation != 1 || r.ExpiresMicros <= 5 || r.ExpiresMicros > 9) {
 			t.Errorf("%x is read as %+v", b, r)
 		}
 	})

@@ -34,12 +34,12 @@ func CleanLabel(text string) string {
 
 // Link makes a key the child of the key before it in a chain.
 type Link struct {
-	Key       [ed25519.PublicKeySize]byte
-	EndMicros int64
-	Lease     Lease
-	Keeps     Narrowing
-	Label     string                      // the display_name of Vault's API, or ""; it names no caller and grants nothing
-	Signature [ed25519.SignatureSize]byte // by the parent, of linkFields
+	Key           [ed25519.PublicKeySize]byte
+	ExpiresMicros int64
+	Lease         Lease
+	Keeps         Narrowing
+	Label         string                      // the display_name of Vault's API, or ""; it names no caller and grants nothing
+	Signature     [ed25519.SignatureSize]byte // by the parent, of linkFields
 }
 
 // Narrowing says which of its parent's rights a child keeps. The zero Narrowing keeps all.
@@ -80,14 +80,14 @@ func (n *Narrowing) read(s *cryptobyte.String) bool {
 // writeSigned writes all of a link but its signature.
 func (l Link) writeSigned(b *cryptobyte.Builder) {
 	b.AddBytes(l.Key[:])
-	end := uint64(l.EndMicros)
+	expiry := uint64(l.ExpiresMicros)
 	if !l.Keeps.IsZero() {
-		end |= narrowBit
+		expiry |= narrowBit
 	}
 	if l.Label != "" {
-		end |= labelBit
+		expiry |= labelBit
 	}
-	l.Lease.writeEnd(b, end)
+	l.Lease.writeExpiry(b, expiry)
 	if !l.Keeps.IsZero() {
 		l.Keeps.write(b)
 	}
@@ -102,18 +102,18 @@ func (l Link) write(b *cryptobyte.Builder) {
 }
 
 func (l *Link) read(s *cryptobyte.String) bool {
-	var end uint64
-	if !s.CopyBytes(l.Key[:]) || !l.Lease.readEnd(s, &end) {
+	var expiry uint64
+	if !s.CopyBytes(l.Key[:]) || !l.Lease.readExpiry(s, &expiry) {
 		return false
 	}
-	if end&narrowBit != 0 && !l.Keeps.read(s) {
+	if expiry&narrowBit != 0 && !l.Keeps.read(s) {
 		return false
 	}
-	if end&labelBit != 0 && !l.readLabel(s) {
+	if expiry&labelBit != 0 && !l.readLabel(s) {
 		return false
 	}
-	l.EndMicros = int64(end &^ (narrowBit | labelBit))
-	return l.Lease.startsWith(l.EndMicros) && s.CopyBytes(l.Signature[:])
+	l.ExpiresMicros = int64(expiry &^ (narrowBit | labelBit))
+	return l.Lease.allowsInitialExpiry(l.ExpiresMicros) && s.CopyBytes(l.Signature[:])
 }
 
 func (l *Link) readLabel(s *cryptobyte.String) bool {

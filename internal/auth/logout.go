@@ -117,10 +117,10 @@ func (p *Policy) HasLoggedOut(c *Chain) bool {
 	if len(p.others[LogoutType]) == 0 {
 		return false
 	}
-	ended := func(a Accessor) bool {
+	revoked := func(a Accessor) bool {
 		return byID[Logout](p, LogoutType, a.String()) != nil || byID[Logout](p, LogoutType, a.checked()) != nil
 	}
-	if slices.ContainsFunc(c.lineage, ended) {
+	if slices.ContainsFunc(c.lineage, revoked) {
 		return true
 	}
 	binding := p.Binding(c.RootID())

@@ -23,11 +23,11 @@ type Pass struct {
 	Values                          []string    // of that binding's variables
 	Others                          []Admission // of the other bindings
 
-	Settings  uint64 // a revision that has all the settings above; a node at an older one is behind
-	Name      string // of the caller
-	Key       [ed25519.PublicKeySize]byte
-	EndMicros int64 // the first microsecond at which the pass is expired, unless it is renewed
-	Lease     Lease
+	Settings      uint64 // a revision that has all the settings above; a node at an older one is behind
+	Name          string // of the caller
+	Key           [ed25519.PublicKeySize]byte
+	ExpiresMicros int64 // the first microsecond at which the pass is expired, unless it is renewed
+	Lease         Lease
 }
 
 // Bytes returns what members sign.
@@ -41,7 +41,7 @@ func (p *Pass) Bytes() []byte {
 	b.AddBytes(p.extension())
 	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(p.Name)) })
 	b.AddBytes(p.Key[:])
-	p.Lease.writeEnd(&b, uint64(p.EndMicros))
+	p.Lease.writeExpiry(&b, uint64(p.ExpiresMicros))
 	return b.BytesOrPanic()
 }
 
@@ -57,7 +57,7 @@ func ParsePass(b []byte) (*Pass, error) {
 
 func (p *Pass) read(s *cryptobyte.String) bool {
 	var name cryptobyte.String
-	var end uint64
+	var expiry uint64
 	whole := readID(s, &p.BindingID) &&
 		readID(s, &p.RoleID) &&
 		s.ReadUint64(&p.BindingRevision) &&
@@ -66,10 +66,10 @@ func (p *Pass) read(s *cryptobyte.String) bool {
 		p.readExtension(s) &&
 		s.ReadUint8LengthPrefixed(&name) &&
 		s.CopyBytes(p.Key[:]) &&
-		p.Lease.readEnd(s, &end)
-	p.EndMicros = int64(end)
+		p.Lease.readExpiry(s, &expiry)
+	p.ExpiresMicros = int64(expiry)
 	p.Name = string(name)
-	return whole && p.Lease.startsWith(p.EndMicros) && p.Name != "" && printable(p.Name)
+	return whole && p.Lease.allowsInitialExpiry(p.ExpiresMicros) && p.Name != "" && printable(p.Name)
 }
 
 // CallerID returns the caller's id, which is the same for all logins of one name through one binding.
@@ -140,9 +140,9 @@ func readID(s *cryptobyte.String, id *string) bool {
 	return ok
 }
 
-func readEnd(s *cryptobyte.String, endMicros *int64) bool {
+func readExpiry(s *cryptobyte.String, expiresMicros *int64) bool {
 	var raw uint64
 	ok := s.ReadUint64(&raw)
-	*endMicros = int64(raw)
-	return ok && *endMicros > 0
+	*expiresMicros = int64(raw)
+	return ok && *expiresMicros > 0
 }

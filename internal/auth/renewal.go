@@ -12,15 +12,15 @@ import (
 
 // Renewal extends the expiry of one token of a chain. It is valid once k members have endorsed it.
 type Renewal struct {
-	Generation   int // of the token, as an index of [Chain.Lineage]
-	EndMicros    int64
-	Signature    [ed25519.SignatureSize]byte // by the token's key
-	Endorsements []Endorsement
+	Generation    int // of the token, as an index of [Chain.Lineage]
+	ExpiresMicros int64
+	Signature     [ed25519.SignatureSize]byte // by the token's key
+	Endorsements  []Endorsement
 }
 
 // Renewal returns a renewal of the signer's pass or child, without endorsements.
-func (s *Signer) Renewal(endMicros int64) Renewal {
-	r := Renewal{Generation: len(s.Chain.Links), EndMicros: endMicros}
+func (s *Signer) Renewal(expiresMicros int64) Renewal {
+	r := Renewal{Generation: len(s.Chain.Links), ExpiresMicros: expiresMicros}
 	copy(r.Signature[:], s.sign(proof.Renew, r.Signed(s.Chain)))
 	return r
 }
@@ -28,7 +28,7 @@ func (s *Signer) Renewal(endMicros int64) Renewal {
 // SignedBytes returns the message that the token and the members sign.
 func (r Renewal) Signed(c *Chain) []byte {
 	accessor := c.lineage[r.Generation]
-	return binary.BigEndian.AppendUint64(accessor[:], uint64(r.EndMicros))
+	return binary.BigEndian.AppendUint64(accessor[:], uint64(r.ExpiresMicros))
 }
 
 // SignedByToken reports whether the key of the renewed token has signed r.
@@ -51,7 +51,7 @@ func (r Renewal) EndorsedBy(store dsv.StoreID, cluster string, c *Chain) bool {
 func (r Renewal) Bytes() []byte {
 	var b cryptobyte.Builder
 	b.AddUint8(uint8(r.Generation))
-	b.AddUint64(uint64(r.EndMicros))
+	b.AddUint64(uint64(r.ExpiresMicros))
 	b.AddBytes(r.Signature[:])
 	addEndorsements(&b, r.Endorsements)
 	return b.BytesOrPanic()
@@ -64,7 +64,7 @@ func (c *Chain) ParseRenewal(b []byte) (Renewal, error) {
 	var r Renewal
 	var generation uint8
 	whole := s.ReadUint8(&generation) &&
-		readEnd(&s, &r.EndMicros) &&
+		readExpiry(&s, &r.ExpiresMicros) &&
 		s.CopyBytes(r.Signature[:]) &&
 		readEndorsements(&s, &r.Endorsements) &&
 		s.Empty()
@@ -72,7 +72,7 @@ func (c *Chain) ParseRenewal(b []byte) (Renewal, error) {
 	if !whole || r.Generation > len(c.Links) {
 		return Renewal{}, errRefused
 	}
-	if token := c.At(r.Generation); r.EndMicros <= token.EndMicros || r.EndMicros > token.Lease.HardEndMicros {
+	if token := c.At(r.Generation); r.ExpiresMicros <= token.ExpiresMicros || r.ExpiresMicros > token.Lease.HardExpiresMicros {
 		return Renewal{}, errRefused
 	}
 	return r, nil

@@ -64,7 +64,7 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 		return step, true
 	}
 	planned := s.plan(step, old, last)
-	planned.Detail = s.expiryByLimit(*planned.Op, r.Now)
+	planned.Detail = s.limitWarning(*planned.Op, r.Now)
 	for _, o := range []obstacle{r.otherIdentity(s), s.trimmed(old), unusable(old, last, r.Now), s.refusal(*planned.Op, last)} {
 		if o.reason != "" {
 			return blocked(step, o), true
@@ -144,14 +144,14 @@ func (s Secret) plan(step dsv.RollbackStep, old, last dsv.Version) dsv.RollbackS
 // it starts again.
 func (s Secret) properties(v dsv.Version) carried.Properties {
 	p := carried.OfVersion(v)
-	if p.Expires.Equal(s.endByLimit(v)) {
+	if p.Expires.Equal(s.limitExpiry(v)) {
 		p.Expires = dsv.Time{}
 	}
 	return p
 }
 
-// endByLimit returns the latest expiry that the current TTL limit allows a version, or zero without a limit.
-func (s Secret) endByLimit(v dsv.Version) time.Time {
+// limitExpiry returns the latest expiry that the current TTL limit allows a version, or zero without a limit.
+func (s Secret) limitExpiry(v dsv.Version) time.Time {
 	if s.Limits.TTLSeconds == 0 {
 		return time.Time{}
 	}
@@ -159,19 +159,19 @@ func (s Secret) endByLimit(v dsv.Version) time.Time {
 }
 
 // limitWarning returns a warning if the TTL limit makes a value expire earlier than its operation says, and "" otherwise.
-func (s Secret) expiryByLimit(op dsv.Op, now time.Time) string {
-	end := now.Add(time.Duration(s.Limits.TTLSeconds) * time.Second)
-	endsByItself := !op.Expires.IsZero() && !op.Expires.After(end)
-	if s.Limits.TTLSeconds == 0 || op.Kind == dsv.OpDelete || endsByItself {
+func (s Secret) limitWarning(op dsv.Op, now time.Time) string {
+	expiry := now.Add(time.Duration(s.Limits.TTLSeconds) * time.Second)
+	expiresEarlier := !op.Expires.IsZero() && !op.Expires.After(expiry)
+	if s.Limits.TTLSeconds == 0 || op.Kind == dsv.OpDelete || expiresEarlier {
 		return ""
 	}
-	return "a TTL limit lets it expire after " + parse.FormatDuration(end.Sub(now))
+	return "a TTL limit lets it expire after " + parse.FormatDuration(expiry.Sub(now))
 }
 
 // mayBeRestored reports whether current is what a restore of old makes, as far as that shows without their values.
 func (s Secret) mayBeRestored(old, current dsv.Version) bool {
 	want := s.properties(old)
-	if end := s.endByLimit(current); !end.IsZero() && !want.Expires.Before(end) {
+	if expiry := s.limitExpiry(current); !expiry.IsZero() && !want.Expires.Before(expiry) {
 		want.Expires = dsv.Time{}
 	}
 	return old.PaddedSize == current.PaddedSize && want.Difference(s.properties(current)) == ""

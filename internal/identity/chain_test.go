@@ -65,7 +65,7 @@ func TestNoKeyOfAStrangerIsUsed(t *testing.T) {
 	}
 }
 
-func TestAnAuthorityInBetweenThatHasEndedIsNamed(t *testing.T) {
+func TestAnExpiredIntermediateCAIsNamed(t *testing.T) {
 	chain, roots := makeChain(t, time.Hour, -time.Minute, time.Hour), x509.NewCertPool()
 	roots.AddCert(chain[2])
 	if err := VerifyChain(roots, chain[:2], x509.ExtKeyUsageClientAuth, 0); err == nil || !strings.Contains(err.Error(), "has expired") {

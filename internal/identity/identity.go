@@ -193,8 +193,8 @@ func VerifyChain(roots *x509.CertPool, certs []*x509.Certificate, usage x509.Ext
 		return fmt.Errorf("%w: %d certificates of %d bytes; at most %d of %d are read", ErrUntrusted, len(certs), size, maxChain, maxChainBytes)
 	}
 	o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), CurrentTime: time.Now(), KeyUsages: []x509.ExtKeyUsage{usage}}
-	if end := certs[0].NotAfter; o.CurrentTime.After(end) && !o.CurrentTime.After(end.Add(grace)) {
-		o.CurrentTime = end
+	if expiry := certs[0].NotAfter; o.CurrentTime.After(expiry) && !o.CurrentTime.After(expiry.Add(grace)) {
+		o.CurrentTime = expiry
 	}
 	var err error
 	for i := len(certs) - 1; i >= 0 && err == nil; i-- {

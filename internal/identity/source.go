@@ -60,11 +60,11 @@ func (s *source) saw(id ID, cs tls.ConnectionState) {
 }
 
 // ownExpiry returns when this process's certificate expires. An identity from LoadExternal may have none.
-func (m *material) own() End {
+func (m *material) ownExpiry() Expiry {
 	if m.cert.Leaf == nil {
-		return End{Who: "others"}
+		return Expiry{Who: "others"}
 	}
-	return endOf(m.cert.Leaf)
+	return expiryOf(m.cert.Leaf)
 }
 
 // Reload reads the files again. If they have changed and are good, every new connection uses them, and it returns true.
@@ -93,7 +93,7 @@ func (i *Identity) take(id ID, m *material, unread error) (changed bool, err err
 		return false, unread
 	}
 	old := s.now.Load()
-	end := m.own().At
+	expiry := m.ownExpiry().At
 	switch {
 	case m.sum == old.sum:
 		return false, nil
@@ -101,8 +101,8 @@ func (i *Identity) take(id ID, m *material, unread error) (changed bool, err err
 		return false, fmt.Errorf("identity: the new certificate is not valid before %s", m.cert.Leaf.NotBefore.Format(time.RFC3339))
 	case id != i.id:
 		return false, fmt.Errorf("identity: the new certificate is of %s: this process is %s", id, i.id)
-	case time.Now().After(end) && end.Before(old.own().At):
-		return false, fmt.Errorf("identity: the new certificate ended at %s, before the one in use", end.Format(time.RFC3339))
+	case time.Now().After(expiry) && expiry.Before(old.ownExpiry().At):
+		return false, fmt.Errorf("identity: the new certificate ended at %s, before the one in use", expiry.Format(time.RFC3339))
 	}
 	s.now.Store(m)
 	return true, nil
@@ -116,7 +116,7 @@ func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
 	for wait := time.Duration(0); sleep.For(ctx, wait); wait = LookEvery {
 		changed, err := i.Reload()
 		if changed {
-			own := i.source.now.Load().own()
+			own := i.source.now.Load().ownExpiry()
 			log.Info("the certificate files have changed and are in use", "of", own.Who, "ends", own.At)
 		}
 		fault := fmt.Sprint(err)
@@ -131,7 +131,7 @@ func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
 }
 
 func (i *Identity) warn(log *slog.Logger, warned map[string]time.Time) {
-	for _, e := range i.Ends() {
+	for _, e := range i.Expiries() {
 		text, pause := e.Warning(), 24*time.Hour
 		if time.Now().After(e.At) {
 			pause = time.Hour
@@ -144,17 +144,17 @@ func (i *Identity) warn(log *slog.Logger, warned map[string]time.Time) {
 }
 
 // Expiry says when a certificate expires.
-type End struct {
-	Who  string // "node n1", or "the authority"
-	At   time.Time
-	soon time.Time // when the warnings begin
-	then string    // says what still works after the expiry
+type Expiry struct {
+	Who         string // "node n1", or "the authority"
+	At          time.Time
+	warnFrom    time.Time // when the warnings begin
+	afterExpiry string    // says what still works after the expiry
 }
 
-func endOf(c *x509.Certificate) End {
-	e := End{c.Subject.CommonName, c.NotAfter, c.NotAfter.Add(-min(warnBefore, c.NotAfter.Sub(c.NotBefore)/3)), ""}
+func expiryOf(c *x509.Certificate) Expiry {
+	e := Expiry{c.Subject.CommonName, c.NotAfter, c.NotAfter.Add(-min(warnBefore, c.NotAfter.Sub(c.NotBefore)/3)), ""}
 	if id, err := certID(c); err == nil {
-		e.Who, e.then = string(id.Role)+" "+id.Name, "; until then, nodes and keepers still give each other root-key shares unless it is from SPIFFE, and it is good for nothing else"
+		e.Who, e.afterExpiry = string(id.Role)+" "+id.Name, "; until then, nodes and keepers still give each other root-key shares unless it is from SPIFFE, and it is good for nothing else"
 	} else if c.IsCA {
 		e.Who = "the authority"
 	}
@@ -162,28 +162,28 @@ func endOf(c *x509.Certificate) End {
 }
 
 // ReadExpiries returns the expiries of the certificates in a file, in their order there.
-func ReadEnds(path string) ([]End, error) {
+func ReadExpiries(path string) ([]Expiry, error) {
 	certs, err := readCerts(readFile, "certificate", path)
-	return lists.Map(certs, endOf), err
+	return lists.Map(certs, expiryOf), err
 }
 
 // State is "good", "soon" or "ended".
-func (e End) State() string {
+func (e Expiry) State() string {
 	switch now := time.Now(); {
 	case now.After(e.At):
 		return "ended"
-	case now.After(e.soon):
+	case now.After(e.warnFrom):
 		return "soon"
 	}
 	return "good"
 }
 
 // Warning returns a message if the certificate expires soon or has expired, and "" otherwise.
-func (e End) Warning() string {
+func (e Expiry) Warning() string {
 	at := e.At.UTC().Format(time.RFC3339)
 	switch e.State() {
 	case "ended":
-		return fmt.Sprintf("the certificate of %s ended at %s: renew it%s", e.Who, at, e.then)
+		return fmt.Sprintf("the certificate of %s ended at %s: renew it%s", e.Who, at, e.afterExpiry)
 	case "soon":
 		return fmt.Sprintf("the certificate of %s ends at %s: renew it", e.Who, at)
 	}
@@ -192,24 +192,24 @@ func (e End) Warning() string {
 
 // Expiries returns the expiry of this process's certificate, followed by those of the peers that were verified in the
 // last minutes.
-func (i *Identity) Ends() []End {
+func (i *Identity) Expiries() []Expiry {
 	s := i.source
-	var peers []End
+	var peers []Expiry
 	s.mu.Lock()
 	maps.DeleteFunc(s.seen, func(_ ID, x sighting) bool { return time.Since(x.at) > forgetSeen })
 	for _, x := range s.seen {
-		peers = append(peers, endOf(x.cert))
+		peers = append(peers, expiryOf(x.cert))
 	}
 	s.mu.Unlock()
-	slices.SortFunc(peers, func(a, b End) int { return cmp.Compare(a.Who, b.Who) })
-	if own := s.now.Load().own(); !own.At.IsZero() {
-		peers = append([]End{own}, peers...)
+	slices.SortFunc(peers, func(a, b Expiry) int { return cmp.Compare(a.Who, b.Who) })
+	if own := s.now.Load().ownExpiry(); !own.At.IsZero() {
+		peers = append([]Expiry{own}, peers...)
 	}
 	return peers
 }
 
 // Expired reports whether this process's certificate has expired, or is not valid yet by this machine's clock.
-func (i *Identity) Ended() bool {
+func (i *Identity) Expired() bool {
 	leaf := i.source.now.Load().cert.Leaf
 	return leaf != nil && (time.Now().After(leaf.NotAfter) || time.Now().Before(leaf.NotBefore))
 }

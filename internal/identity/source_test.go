@@ -107,7 +107,7 @@ func TestReloadRefuses(t *testing.T) {
 
 // TestOnlyRootKeysAfterExpiry: when all certificates have expired, nodes and keepers still exchange root-key shares for
 // ExpiryGrace, and do nothing else.
-func TestOnlyRootKeysAfterTheEnd(t *testing.T) {
+func TestOnlyRootKeysAfterExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := mustCA(t, domain) // it expires after a day, too
 		n1, k1 := issueFiles(t, ca, ca, RoleNode, "n1", time.Hour), issueFiles(t, ca, ca, RoleKeeper, "k1", time.Hour)
@@ -181,7 +181,7 @@ func TestWatch(t *testing.T) {
 			t.Errorf("warned too early:\n%s", &log)
 		}
 		time.Sleep(15 * time.Minute)
-		if n := said("node n1 ends at"); n != 1 || own.Ends()[0].Warning() == "" {
+		if n := said("node n1 ends at"); n != 1 || own.Expiries()[0].Warning() == "" {
 			t.Errorf("warned %d times of the near end:\n%s", n, &log)
 		}
 		put(t, f, issueFiles(t, ca, ca, RoleNode, "n2", time.Hour))
@@ -191,7 +191,7 @@ func TestWatch(t *testing.T) {
 		}
 		put(t, f, issueFiles(t, ca, ca, RoleNode, "n1", 2*time.Hour))
 		time.Sleep(LookEvery)
-		if n := said("are in use"); n != 1 || own.Ends()[0].Warning() != "" {
+		if n := said("are in use"); n != 1 || own.Expiries()[0].Warning() != "" {
 			t.Errorf("new files are not in use:\n%s", &log)
 		}
 		time.Sleep(2*time.Hour + time.Minute)
@@ -202,7 +202,7 @@ func TestWatch(t *testing.T) {
 }
 
 // Certificates are public. Who shows an old one without its key raises no warning.
-func TestEndsAreThoseOfProvedPeers(t *testing.T) {
+func TestExpiriesAreThoseOfProvedPeers(t *testing.T) {
 	ca := mustCA(t, domain)
 	own, n2 := mustIdentity(t, ca, RoleNode, "n1"), mustIdentity(t, ca, RoleNode, "n2")
 	stranger := mustIdentity(t, ca, RoleNode, "n2")
@@ -210,12 +210,12 @@ func TestEndsAreThoseOfProvedPeers(t *testing.T) {
 	server := own.ServerTLS(allowRole(RoleNode))
 	_, _, called, _ := shake(server, stranger.ClientTLS(own.ID()))
 	_, _, _, calls := shake(stranger.ServerTLS(allowRole(RoleNode)), own.ClientTLS(n2.ID()))
-	if called == nil || calls == nil || len(own.Ends()) != 1 {
-		t.Errorf("a stranger: %v, %v, ends %v", called, calls, own.Ends())
+	if called == nil || calls == nil || len(own.Expiries()) != 1 {
+		t.Errorf("a stranger: %v, %v, ends %v", called, calls, own.Expiries())
 	}
 	cs, _, err, _ := shake(server, n2.ClientTLS(own.ID()))
-	if err != nil || server.VerifyConnection(cs) != nil || len(own.Ends()) != 2 {
-		t.Errorf("n2 itself: %v, ends %v", err, own.Ends())
+	if err != nil || server.VerifyConnection(cs) != nil || len(own.Expiries()) != 2 {
+		t.Errorf("n2 itself: %v, ends %v", err, own.Expiries())
 	}
 }
 

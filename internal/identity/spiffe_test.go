@@ -81,7 +81,7 @@ func TestWorkloadAPI(t *testing.T) {
 func TestACertificateThatHasNotBegun(t *testing.T) {
 	n1 := mustIdentity(t, mustCA(t, domain), RoleNode, "n1")
 	synctest.Test(t, func(t *testing.T) { // it is 2000 there
-		if !n1.Ended() {
+		if !n1.Expired() {
 			t.Error("it counts as good")
 		}
 	})

@@ -97,7 +97,7 @@ func TestBarriersAndForeignBodiesDoNothingElse(t *testing.T) {
 
 // However long the log was quiet, and however far the broker's clock jumps: a
 // transaction that lives 10 s outlives the one record that comes late.
-func TestOneRecordEndsNothingYoung(t *testing.T) {
+func TestOneRecordExpiresNoNewTransaction(t *testing.T) {
 	for _, jump := range []int64{20 * second, hour, 400 * 24 * hour} {
 		w := newWorld(t)
 		id := w.begin([]*metapb.Op{w.op(create, "A")})

@@ -59,14 +59,14 @@ func (k *Key) queryNodes(ctx context.Context, nodes []Node, give bool) []NodeSta
 // decrypted share, which the caller wipes.
 func (k *Key) queryNode(ctx context.Context, n Node, give []byte) (status NodeStatus, share []byte) {
 	status = NodeStatus{Node: n.ID, API: n.API}
-	a, ends, err := k.ask(ctx, n, give)
+	a, expiry, err := k.ask(ctx, n, give)
 	if err != nil {
 		status.Problem = err.Error()
 		return status, nil
 	}
 	status.Reached, status.Sealed, status.Given, status.Missing, status.Problem = true, a.Sealed, a.Given, a.Missing, a.Problem
-	if time.Now().After(ends) {
-		status.Warning = "its certificate ended at " + ends.UTC().Format(time.RFC3339)
+	if time.Now().After(expiry) {
+		status.Warning = "its certificate ended at " + expiry.UTC().Format(time.RFC3339)
 	}
 	switch {
 	case a.Cluster != k.Cluster.ID:
@@ -92,16 +92,16 @@ const maxAnswer = 64 << 10
 var askTime = talkTime
 
 // exchange sends one request and reads the response. It also returns the expiry of the node's certificate.
-func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ends time.Time, err error) {
+func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, expiry time.Time, err error) {
 	conf, err := k.Cluster.TLS(n.ID, Protocol)
 	if err != nil {
-		return a, ends, err
+		return a, expiry, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	raw, err := k.Dial.TCP(ctx, n.API)
 	if err != nil {
-		return a, ends, fmt.Errorf("it does not answer: %w", err)
+		return a, expiry, fmt.Errorf("it does not answer: %w", err)
 	}
 	conn := tls.Client(raw, conf) // the first write makes the handshake
 	defer conn.Close()
@@ -113,7 +113,7 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ends tim
 		err = json.NewDecoder(io.LimitReader(conn, maxAnswer)).Decode(&a)
 	}
 	if err != nil {
-		return a, ends, fmt.Errorf("it does not answer: %w", err)
+		return a, expiry, fmt.Errorf("it does not answer: %w", err)
 	}
 	return a, conn.ConnectionState().PeerCertificates[0].NotAfter, nil
 }

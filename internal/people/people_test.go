@@ -348,7 +348,7 @@ func TestKeyFiles(t *testing.T) {
 }
 
 // TestCertificatesOfNodesExpire: a certificate that expired last year no longer proves that the server is a node.
-func TestCertificatesOfNodesEnd(t *testing.T) {
+func TestCertificatesOfNodesExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca, err := identity.NewCA("prod", 2*identity.Grace)
 		if err != nil {

@@ -17,7 +17,7 @@ var (
 )
 
 // ChildExpiry returns the fixed expiry of a child token that is made now. parentExpiry is 0 for a parent that never expires.
-func ChildEnd(life time.Duration, parentEnd int64) int64 {
-	end := time.Now().Add(min(cmp.Or(life, auth.DefaultTTL), auth.MaxTTL)).UnixMicro()
-	return min(end, cmp.Or(parentEnd, end))
+func ChildExpiry(ttl time.Duration, parentExpiry int64) int64 {
+	expiry := time.Now().Add(min(cmp.Or(ttl, auth.DefaultTTL), auth.MaxTTL)).UnixMicro()
+	return min(expiry, cmp.Or(parentExpiry, expiry))
 }

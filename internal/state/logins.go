@@ -20,6 +20,6 @@ func IssuerKeysKey(source [32]byte) []byte { return append([]byte(IssuerKeyRows)
 func RevocationKey(accessor [32]byte) []byte { return append([]byte(RevocationRows), accessor[:]...) }
 
 // RenewalKey holds the note that gives the pass or child with an accessor a later expiry.
-func RenewalKey(accessor [32]byte, endMicros int64) []byte {
-	return binary.BigEndian.AppendUint64(append([]byte(RenewalRows), accessor[:]...), uint64(endMicros))
+func RenewalKey(accessor [32]byte, expiresMicros int64) []byte {
+	return binary.BigEndian.AppendUint64(append([]byte(RenewalRows), accessor[:]...), uint64(expiresMicros))
 }

@@ -2412,7 +2412,7 @@ func (x *NoteList) GetSettings() uint64 {
 type Renewed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Accessor      []byte                 `protobuf:"bytes,1,opt,name=accessor,proto3" json:"accessor,omitempty"`
-	EndUs         int64                  `protobuf:"varint,2,opt,name=end_us,json=endUs,proto3" json:"end_us,omitempty"`
+	ExpiresUs     int64                  `protobuf:"varint,2,opt,name=end_us,json=endUs,proto3" json:"end_us,omitempty"`
 	Revoked       bool                   `protobuf:"varint,3,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2455,9 +2455,9 @@ func (x *Renewed) GetAccessor() []byte {
 	return nil
 }
 
-func (x *Renewed) GetEndUs() int64 {
+func (x *Renewed) GetExpiresUs() int64 {
 	if x != nil {
-		return x.EndUs
+		return x.ExpiresUs
 	}
 	return 0
 }

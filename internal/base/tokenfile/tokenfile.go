@@ -21,7 +21,7 @@ type Last struct {
 func (l *Last) Choose(text string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if isPart(text, l.jwt) && time.Now().Before(end(l.jwt)) {
+	if isPart(text, l.jwt) && time.Now().Before(expiry(l.jwt)) {
 		return l.jwt
 	}
 	l.jwt = text
@@ -47,7 +47,7 @@ func isPart(text, last string) bool {
 }
 
 // expiry returns the unverified exp claim of a JWT of three parts.
-func end(jwt string) time.Time {
+func expiry(jwt string) time.Time {
 	var claims struct{ Exp float64 }
 	payload, _ := base64.RawURLEncoding.DecodeString(strings.Split(jwt, ".")[1])
 	_ = json.Unmarshal(payload, &claims) // A JWT without a readable expiry counts as expired.

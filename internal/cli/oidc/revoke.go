@@ -54,8 +54,8 @@ func (p *Provider) postRevocation(ctx context.Context, client *http.Client, form
 		Description string `json:"error_description"`
 	}
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxDocument)).Decode(&answer) // Without a body, the status decides.
-	hadEnded := resp.StatusCode == http.StatusBadRequest && answer.Code == "invalid_token"
-	if resp.StatusCode < http.StatusMultipleChoices || hadEnded {
+	wasInvalid := resp.StatusCode == http.StatusBadRequest && answer.Code == "invalid_token"
+	if resp.StatusCode < http.StatusMultipleChoices || wasInvalid {
 		return nil
 	}
 	return refusal(cmp.Or(answer.Code, resp.Status), answer.Description)

@@ -28,7 +28,7 @@ func TestTicketWorksOnceAndBriefly(t *testing.T) {
 		expect("a fresh", fresh, true)
 		expect("a used", fresh, false)
 		old := s.newTicket()
-		time.Sleep(ticketLife + time.Second)
+		time.Sleep(ticketTTL + time.Second)
 		expect("an old", old, false)
 	})
 }

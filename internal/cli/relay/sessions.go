@@ -8,7 +8,7 @@ import (
 )
 
 // ticketTTL is how long an unused link works.
-const ticketLife = 2 * time.Minute
+const ticketTTL = 2 * time.Minute
 
 // digest is the hash of a ticket or a key. Comparing hashes reveals nothing through timing.
 type digest [sha256.Size]byte
@@ -17,10 +17,10 @@ func digestOf(text string) digest { return sha256.Sum256([]byte(text)) }
 
 // sessions has the keys of the tabs that are signed in, and the one ticket that can add another.
 type sessions struct {
-	mu        sync.Mutex
-	ticket    digest
-	ticketEnd time.Time
-	keys      map[digest]bool
+	mu           sync.Mutex
+	ticket       digest
+	ticketExpiry time.Time
+	keys         map[digest]bool
 }
 
 func newSessions() *sessions { return &sessions{keys: map[digest]bool{}} }
@@ -30,7 +30,7 @@ func (s *sessions) newTicket() string {
 	defer s.mu.Unlock()
 	ticket := rand.Text()
 	s.ticket = digestOf(ticket)
-	s.ticketEnd = time.Now().Add(ticketLife)
+	s.ticketExpiry = time.Now().Add(ticketTTL)
 	return ticket
 }
 
@@ -38,10 +38,10 @@ func (s *sessions) newTicket() string {
 func (s *sessions) redeem(ticket string) (key string, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if digestOf(ticket) != s.ticket || time.Now().After(s.ticketEnd) {
+	if digestOf(ticket) != s.ticket || time.Now().After(s.ticketExpiry) {
 		return "", false
 	}
-	s.ticketEnd = time.Time{}
+	s.ticketExpiry = time.Time{}
 	key = rand.Text()
 	s.keys[digestOf(key)] = true
 	return key, true

@@ -58,7 +58,7 @@ func (j *job) resetCommand(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	working, err := j.workingOf(ctx, s.published, s.record.To, s.record.From, s.record.ended())
+	working, err := j.workingOf(ctx, s.published, s.record.To, s.record.From, s.record.revoked())
 	if err != nil {
 		return err
 	}
@@ -222,7 +222,7 @@ func (j *job) findPrevious(ctx context.Context, s *state, r *rotationRecord) err
 		return err
 	}
 	tried := []target.Credential{r.To}
-	for _, c := range []target.Credential{before, s.record.ended(), s.record.To, s.record.From} {
+	for _, c := range []target.Credential{before, s.record.revoked(), s.record.To, s.record.From} {
 		if c.IsZero() || c.Username != j.userAfter(r.To.Username) || slices.Contains(tried, c) {
 			continue
 		}

@@ -14,16 +14,16 @@ func (j *job) rotateRandom(ctx context.Context) error {
 	found, err := j.client.Head(ctx, j.Secret, nil)
 	secret, err := j.currentOf(ctx, found, err)
 	var begin bool
-	var ending versions
+	var toRevoke versions
 	switch {
 	case err != nil:
 	case secret.JSON:
 		err = errors.New("it has fields, which a random value would replace: rotate another secret")
 	case secret.isLive:
-		ending = versions{secret.Version - 1, secret.Version - 1}
+		toRevoke = versions{secret.Version - 1, secret.Version - 1}
 		var published time.Time
 		if published, err = j.inspectRandom(ctx, secret); err == nil {
-			begin, err = j.mayBegin(ctx, secret, published, ending)
+			begin, err = j.mayBegin(ctx, secret, published, toRevoke)
 		}
 	case secret.Version > 0:
 		err = j.findSuccessor(ctx, secret)
@@ -39,7 +39,7 @@ func (j *job) rotateRandom(ctx context.Context) error {
 		err = j.findSuccessor(ctx, secret)
 	}
 	if err == nil && j.Now {
-		j.mayBreakReaders(ctx, ending, forcedPatience)
+		j.mayBreakReaders(ctx, toRevoke, forcedPatience)
 	}
 	return err
 }

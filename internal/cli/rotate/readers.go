@@ -23,14 +23,14 @@ type versions struct{ first, last uint64 }
 // mayBreakReaders adds to the result the callers whose newest read is of a version in toRevoke.
 // It reports whether the rotation should wait, either for those callers or for an audit log that does not answer.
 // A problem that waiting cannot solve is only a warning.
-func (j *job) mayBreakReaders(ctx context.Context, ending versions, patience time.Duration) bool {
-	if ending.first == 0 {
+func (j *job) mayBreakReaders(ctx context.Context, toRevoke versions, patience time.Duration) bool {
+	if toRevoke.first == 0 {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	const unknown = "nobody can tell who still uses the password before the current one"
-	switch err := j.findReaders(ctx, ending); {
+	switch err := j.findReaders(ctx, toRevoke); {
 	case err == nil:
 		return len(j.result.Readers) > 0
 	case dsv.CodeOf(err) == client.CodeNeedsGateway:
@@ -48,8 +48,8 @@ func (j *job) mayBreakReaders(ctx context.Context, ending versions, patience tim
 	}
 }
 
-func (j *job) findReaders(ctx context.Context, ending versions) error {
-	since, err := j.writtenAt(ctx, ending.first)
+func (j *job) findReaders(ctx context.Context, toRevoke versions) error {
+	since, err := j.writtenAt(ctx, toRevoke.first)
 	if err != nil {
 		return err
 	}
@@ -64,9 +64,11 @@ func (j *job) findReaders(ctx context.Context, ending versions) error {
 			newest[use.Caller] = use
 		}
 	}
-	maps.DeleteFunc(newest, func(_ string, use dsv.AuditUse) bool { return use.Version < ending.first || use.Version > ending.last })
+	maps.DeleteFunc(newest, func(_ string, use dsv.AuditUse) bool {
+		return use.Version < toRevoke.first || use.Version > toRevoke.last
+	})
 	if len(newest) > 0 && j.Target == nil {
-		delete(newest, j.inspectorOf(ctx, ending.last))
+		delete(newest, j.inspectorOf(ctx, toRevoke.last))
 	}
 	if len(newest) > 0 && j.Target != nil {
 		// A caller that reads the rotation record is a worker, and keeps no password.

@@ -13,7 +13,7 @@ import (
 // mayBegin reports whether to begin a rotation that revokes the password of some versions.
 // Only stored times count, so a restart neither advances nor delays a rotation.
 // The period starts at the last publication, so even a late rotation leaves programs a whole period before the next.
-func (j *job) mayBegin(ctx context.Context, secret current, published time.Time, ending versions) (bool, error) {
+func (j *job) mayBegin(ctx context.Context, secret current, published time.Time, toRevoke versions) (bool, error) {
 	now := time.Now()
 	next := published.Add(j.Every)
 	j.result.Next = dsv.Time{Time: next}
@@ -32,7 +32,7 @@ func (j *job) mayBegin(ctx context.Context, secret current, published time.Time,
 	case j.Check:
 		j.result.State = Due
 		return false, nil
-	case j.mayBreakReaders(ctx, ending, auditPatience) && now.Before(next.Add(j.Wait)):
+	case j.mayBreakReaders(ctx, toRevoke, auditPatience) && now.Before(next.Add(j.Wait)):
 		j.result.State = Waiting
 		j.result.Next = dsv.Time{Time: next.Add(j.Wait)}
 		j.keepDueDate(ctx, secret, published)

@@ -44,12 +44,12 @@ func (r rotationRecord) valid() []target.Credential {
 }
 
 // revoked returns the credential that the rotation revokes.
-func (r rotationRecord) ended() target.Credential {
+func (r rotationRecord) revoked() target.Credential {
 	return target.Credential{Username: r.To.Username, Password: r.Old}
 }
 
 // versionsToRevoke returns the versions whose password the rotation after r revokes.
-func (r rotationRecord) ending() versions { return versions{r.Since, r.Base} }
+func (r rotationRecord) versionsToRevoke() versions { return versions{r.Since, r.Base} }
 
 // state is a secret and its rotation record, as one call of loadState has read them.
 type state struct {

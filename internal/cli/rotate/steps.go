@@ -31,7 +31,7 @@ func (j *job) rotate(ctx context.Context) error {
 		return j.rotateRandom(ctx)
 	}
 	var first *state
-	var ending versions
+	var toRevoke versions
 	err := j.untilSettled(ctx, func(s *state) error {
 		if first == nil {
 			first = new(*s)
@@ -47,7 +47,7 @@ func (j *job) rotate(ctx context.Context) error {
 			j.result.Next = dsv.Time{Time: s.secret.ValidFrom.Add(j.Every)}
 			return nil
 		case s.isFinished():
-			ending = s.record.ending()
+			toRevoke = s.record.versionsToRevoke()
 			return j.beginIfDue(ctx, s)
 		case s.record.To.IsZero():
 			return errNoRecord
@@ -57,7 +57,7 @@ func (j *job) rotate(ctx context.Context) error {
 		return j.explainChange(ctx, s)
 	})
 	if err == nil && j.Now {
-		j.mayBreakReaders(ctx, ending, forcedPatience)
+		j.mayBreakReaders(ctx, toRevoke, forcedPatience)
 	}
 	return err
 }
@@ -94,7 +94,7 @@ func (j *job) beginIfDue(ctx context.Context, s *state) error {
 		j.keepDueDate(ctx, s.secret, published) // The alert must fire if this lasts.
 		return err
 	}
-	begin, err := j.mayBegin(ctx, s.secret, published, s.record.ending())
+	begin, err := j.mayBegin(ctx, s.secret, published, s.record.versionsToRevoke())
 	if err != nil || j.Check || !begin && !j.DryRun {
 		return err
 	}

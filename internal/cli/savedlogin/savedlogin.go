@@ -115,7 +115,7 @@ func (f File) Save(ctx context.Context, way Entry, login dsv.Login) (replaced En
 // RevokeBeforeLogin revokes the saved refresh token if it belongs to provider, and keeps it if that fails. Call it
 // before a new login at that provider: revoking a refresh token may terminate the whole session there, including a
 // login that was just made.
-func (f File) EndRenewal(ctx context.Context, provider string) {
+func (f File) RevokeBeforeLogin(ctx context.Context, provider string) {
 	if all, own := f.read(); all[own].RefreshToken == "" || all[own].Provider.URL != provider {
 		return
 	}

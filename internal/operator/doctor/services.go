@@ -92,7 +92,7 @@ func keeperProbe(m *machine.Machine) probe {
 // checkExpiry evaluates the first certificate in a file.
 func checkExpiry(path string) Result {
 	const advice = "Run dsvctl certs renew --dir DIR --push: see docs/operate/certificates.md"
-	ends, err := identity.ReadEnds(path)
+	ends, err := identity.ReadExpiries(path)
 	if err != nil {
 		return Files.fail("%v", err)
 	}

@@ -124,7 +124,7 @@ func TestARebuildKeepsARevocationThatOneNodeHasApplied(t *testing.T) {
 			a.CutLog(i)
 		}
 		a.Append(commitlog.Control, a.Signed(auth.Revocation(revoked)))
-		child := auth.NewChain(auth.Chain{Static: other, Links: []auth.Link{{EndMicros: 1}}})
+		child := auth.NewChain(auth.Chain{Static: other, Links: []auth.Link{{ExpiresMicros: 1}}})
 		logout, err := auth.LogoutSetting(auth.LogoutTarget{Accessor: child.Accessor().String()}, 0)
 		a.Must(err)
 		a.Append(commitlog.Control, a.Signed(logout))

@@ -26,10 +26,10 @@ const (
 
 // Certificate is one certificate in the directory of a cluster.
 type Certificate struct {
-	Who   string   `json:"who"` // "node n1", "the authority"
-	Path  string   `json:"path"`
-	Ends  dsv.Time `json:"ends"`
-	State string   `json:"state"` // "good", "soon" (it expires soon), "ended" (it has expired) or "missing" (its folder is not here)
+	Who     string   `json:"who"` // "node n1", "the authority"
+	Path    string   `json:"path"`
+	Expires dsv.Time `json:"ends"`
+	State   string   `json:"state"` // "good", "soon" (it expires soon), "ended" (it has expired) or "missing" (its folder is not here)
 }
 
 // Certificates lists the CAs of a cluster, the active one first, and then the
@@ -37,12 +37,12 @@ type Certificate struct {
 func (d *Directory) Certificates() ([]Certificate, error) {
 	var list []Certificate
 	add := func(path string) error {
-		ends, err := identity.ReadEnds(path)
+		ends, err := identity.ReadExpiries(path)
 		if err != nil {
 			return failure.Conflict(d.Dir, err.Error())
 		}
 		for _, e := range ends {
-			list = append(list, Certificate{Who: e.Who, Path: path, Ends: dsv.Time{Time: e.At}, State: e.State()})
+			list = append(list, Certificate{Who: e.Who, Path: path, Expires: dsv.Time{Time: e.At}, State: e.State()})
 		}
 		return nil
 	}

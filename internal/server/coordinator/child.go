@@ -49,7 +49,7 @@ func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (ds
 	if !keeps.IsZero() && lg.parts.Config().Level < auth.ChildrenLevel {
 		return dsv.Login{}, errChildrenLevel
 	}
-	link, err := lg.childEnds(s, q.Life)
+	link, err := lg.childExpiry(s, q.Life)
 	if err != nil {
 		return dsv.Login{}, err
 	}
@@ -63,7 +63,7 @@ func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (ds
 		return dsv.Login{}, err
 	}
 	child := s.bearerOf(s.Caller.Narrowed(keeps), s.Signer, chain)
-	child.Caller.ExpiresMicros = link.EndMicros
+	child.Caller.ExpiresMicros = link.ExpiresMicros
 	l := child.Describe()
 	l.Token = token
 	return l, nil
@@ -71,20 +71,20 @@ func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (ds
 
 // childExpiry returns a link with the initial expiry and the lease of a new child. A fixed expiry is no later than the
 // parent's current expiry, and a hard expiry is no later than the parent's hard expiry.
-func (lg *Logins) childEnds(s *Session, life auth.Lifetime) (link auth.Link, _ error) {
+func (lg *Logins) childExpiry(s *Session, life auth.Lifetime) (link auth.Link, _ error) {
 	life.TTL = min(cmp.Or(life.TTL, auth.DefaultTTL), auth.MaxTTL)
-	parentEnd := s.Caller.ExpiresMicros
+	parentExpiry := s.Caller.ExpiresMicros
 	canRenew := lg.parts.Config().Level >= auth.RenewalLevel
 	switch {
 	case life.Periodic && !canRenew:
 		return link, errPeriodLevel
 	case life.Periodic, life.Max != 0 && canRenew:
 		if parent := s.Signer.Chain; parent != nil {
-			parentEnd = parent.HardEndMicros()
+			parentExpiry = parent.HardExpiresMicros()
 		}
-		link.EndMicros, link.Lease = life.OfChild(time.Now(), parentEnd)
+		link.ExpiresMicros, link.Lease = life.OfChild(time.Now(), parentExpiry)
 	default:
-		link.EndMicros = request.ChildEnd(life.TTL, parentEnd)
+		link.ExpiresMicros = request.ChildExpiry(life.TTL, parentExpiry)
 	}
 	return link, nil
 }
@@ -124,7 +124,7 @@ func (lg *Logins) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef)
 	case err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated:
 		return err
 	case err != nil && chain != nil && lg.loginService.MayBeRenewed(chain): // Only a revocation note rules out a renewal.
-	case err != nil && lg.hasLapsed(ref, chain):
+	case err != nil && lg.isExpiredOrInvalidated(ref, chain):
 		return nil
 	case err != nil && (chain == nil || !lg.loginService.HasNote(chain)):
 		return request.ErrNoToken
@@ -169,7 +169,7 @@ func (lg *Logins) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth.Cha
 // isExpiredOrInvalidated reports whether a refused token has expired, or was invalidated by the settings. A mistyped
 // text is refused too while the real token stays valid, so the text must be genuine. An accessor has already been
 // checked by its hash.
-func (lg *Logins) hasLapsed(ref dsv.TokenRef, chain *auth.Chain) bool {
+func (lg *Logins) isExpiredOrInvalidated(ref dsv.TokenRef, chain *auth.Chain) bool {
 	if ref.Accessor == "" && lg.authn.RefusedCaller(ref.Token).ID == "" {
 		return false
 	}
@@ -177,5 +177,5 @@ func (lg *Logins) hasLapsed(ref dsv.TokenRef, chain *auth.Chain) bool {
 		return true
 	}
 	_, err := lg.parts.Tokens().CallerOf(chain, time.Now().UnixMicro())
-	return err != nil || hasPassed(lg.loginService.EndOf(chain))
+	return err != nil || hasPassed(lg.loginService.ExpiryOf(chain))
 }

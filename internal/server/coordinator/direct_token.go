@@ -47,7 +47,7 @@ func (h Holder) Revoke(ctx context.Context, q direct.Token) (ended bool, _ error
 	switch {
 	case dsv.KindOf(err) != dsv.KindUnauthenticated:
 		return err == nil, err
-	case h.server.logins.hasLapsed(ref, chain):
+	case h.server.logins.isExpiredOrInvalidated(ref, chain):
 		return true, nil
 	}
 	return false, request.ErrNoToken

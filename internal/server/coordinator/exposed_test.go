@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-func TestAnExposedTokenIsAFindingUntilItEnds(t *testing.T) {
+func TestAnExposedTokenIsAFindingWhileItIsValid(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		want := func(when string, remedies ...string) {
@@ -33,7 +33,7 @@ func TestAnExposedTokenIsAFindingUntilItEnds(t *testing.T) {
 		}
 		token, id := c.GrantEndToEnd("pay", auth.Read, "")
 		n.Applied(commitlog.Control, c.Tick(commitlog.Control))
-		chain, secret, err := c.Signer(token).Child("", auth.Link{EndMicros: time.Now().Add(time.Minute).UnixMicro()})
+		chain, secret, err := c.Signer(token).Child("", auth.Link{ExpiresMicros: time.Now().Add(time.Minute).UnixMicro()})
 		c.Must(err)
 
 		guess := auth.NewToken()

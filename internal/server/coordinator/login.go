@@ -151,6 +151,6 @@ func (b Bearer) Describe() dsv.Login {
 		Binding:  id.Binding,
 		Bindings: id.Bindings,
 	}
-	l.Expires, l.TTL = login.Lifetime(b.Caller.ExpiresMicros)
+	l.Expires, l.TTL = login.ExpiryAndTTL(b.Caller.ExpiresMicros)
 	return l
 }

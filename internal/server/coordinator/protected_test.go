@@ -172,7 +172,7 @@ func TestAGatewayRefusesAnEndToEndTokenInAnySpelling(t *testing.T) {
 		n := c.Nodes[0]
 		token, id := c.GrantEndToEnd("pay", auth.Read, "")
 		n.Applied(commitlog.Control, c.Tick(commitlog.Control))
-		chain, secret, err := c.Signer(token).Child("", auth.Link{EndMicros: time.Now().Add(time.Hour).UnixMicro()})
+		chain, secret, err := c.Signer(token).Child("", auth.Link{ExpiresMicros: time.Now().Add(time.Hour).UnixMicro()})
 		c.Must(err)
 		for _, text := range [][]byte{token.Reveal(), chain.EndToEndText(secret).Reveal()} {
 			for _, sent := range [][]byte{text, text[len(dsv.EndToEndPrefix):]} {

@@ -42,9 +42,9 @@ func (au *Authenticator) ExplainRefusal(token dsv.Secret) string {
 func (au *Authenticator) explainSigner(signer *auth.Signer) string {
 	chain := signer.Chain
 	switch {
-	case chain != nil && hasPassed(chain.HardEndMicros()):
-		return expiredAt(chain.HardEndMicros())
-	case chain != nil && hasPassed(au.loginService.EndOf(chain)):
+	case chain != nil && hasPassed(chain.HardExpiresMicros()):
+		return expiredAt(chain.HardExpiresMicros())
+	case chain != nil && hasPassed(au.loginService.ExpiryOf(chain)):
 		return "the token has expired, since it or one that it was made from was not renewed in time: get a new one"
 	case chain != nil && chain.Pass != nil && au.loginService.IsGenuine(signer, nil):
 		return "the login was revoked, or its issuer, binding or role has changed: log in again"

@@ -315,7 +315,7 @@ func TestRevokedWhileItWaits(t *testing.T) {
 	})
 }
 
-func TestATokenEndsWhileItWaits(t *testing.T) {
+func TestATokenExpiresWhileItWaits(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, token := c.Nodes[0], auth.NewToken()
 		at := put(t, n, "A", "1").Position

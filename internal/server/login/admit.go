@@ -197,7 +197,7 @@ func (a admitted) terms() auth.Terms {
 // pass returns the pass that the bindings give at a revision of the settings.
 func (a admitted) pass(settings uint64, key [ed25519.PublicKeySize]byte) *auth.Pass {
 	first := a[0]
-	end, lease := a.terms().Lifetime().OfPass(time.Now())
+	expiry, lease := a.terms().Lifetime().OfPass(time.Now())
 	return &auth.Pass{
 		BindingID:       first.binding.ID,
 		RoleID:          first.binding.Roles[0].ID,
@@ -207,11 +207,11 @@ func (a admitted) pass(settings uint64, key [ed25519.PublicKeySize]byte) *auth.P
 		Others: lists.Map(a[1:], func(c candidate) auth.Admission {
 			return auth.Admission{BindingID: c.binding.ID, Revision: c.binding.Revision, Values: c.values}
 		}),
-		Settings:  settings,
-		Name:      first.name,
-		Key:       key,
-		EndMicros: end,
-		Lease:     lease,
+		Settings:      settings,
+		Name:          first.name,
+		Key:           key,
+		ExpiresMicros: expiry,
+		Lease:         lease,
 	}
 }
 

@@ -33,7 +33,7 @@ func TestThreeGenerationsFitAToken(t *testing.T) {
 func TestChildrenThatNoNodeWouldMake(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
 		child := func(parent dsv.Secret, life time.Duration) dsv.Secret {
-			chain, secret, err := w.signer(parent).Child("", auth.Link{EndMicros: time.Now().Add(life).UnixMicro()})
+			chain, secret, err := w.signer(parent).Child("", auth.Link{ExpiresMicros: time.Now().Add(life).UnixMicro()})
 			w.Must(err)
 			return chain.Text(secret, 3)
 		}

@@ -68,7 +68,7 @@ func (d Direct) Terms(ctx context.Context, q direct.Login) (direct.LoginTerms, e
 		return direct.LoginTerms{Login: bindings.describe()}, withoutClock(err)
 	}
 	pass := bindings.pass(settings.Revision(), [ed25519.PublicKeySize]byte{})
-	pass.EndMicros = 1 // A pass without an expiry is malformed, so this is a placeholder.
+	pass.ExpiresMicros = 1 // A pass without an expiry is malformed, so this is a placeholder.
 	stores := map[dsv.NodeID][]byte{}
 	for member, store := range d.s.parts.SettledStores() {
 		stores[member] = store[:]

@@ -29,7 +29,7 @@ func TestMembersEndorseNoEndToEndPassForANode(t *testing.T) {
 			w.Must(err)
 			pass := auth.Pass{
 				BindingID: b.ID, RoleID: b.Roles[0].ID, BindingRevision: 1, IssuerRevision: 1,
-				Name: subject, EndMicros: time.Now().Add(ttl).UnixMicro(),
+				Name: subject, ExpiresMicros: time.Now().Add(ttl).UnixMicro(),
 			}
 			_, err = w.Nodes[1].Logins.Endorse(t.Context(), "n1", &wire.Endorse{
 				Pass: pass.Bytes(), UnsignedJwt: token.Unsigned, Key: key.Fingerprint[:],

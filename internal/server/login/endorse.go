@@ -91,9 +91,9 @@ func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.To
 		clocks = "this machine and the nodes"
 	}
 	switch {
-	case pass.EndMicros > latest.Add(life.TTL).UnixMicro(), !life.Admits(pass.Lease, latest):
+	case pass.ExpiresMicros > latest.Add(life.TTL).UnixMicro(), !life.Admits(pass.Lease, latest):
 		return refusal(dsv.ReasonNotYetValid, "the login token lasts longer than its binding allows: compare the clocks of %s", clocks)
-	case pass.EndMicros <= now.UnixMicro():
+	case pass.ExpiresMicros <= now.UnixMicro():
 		return refusal(dsv.ReasonExpired, "the login token has ended already: compare the clocks of %s", clocks)
 	}
 	return checkLogout(policy, terms.Issuer, pass.Name, t, now)

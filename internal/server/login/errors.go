@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	errEnded = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "the token is wrong, revoked or expired: log in again")
+	errInvalidToken = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "the token is wrong, revoked or expired: log in again")
 
 	// errUnendorsed is no refusal, because this node may not have read the JOIN of a signer yet.
 	errUnendorsed = unavailable("too few nodes have signed the token, as far as this node has read the log")

@@ -37,10 +37,10 @@ type exposure struct {
 	Chain  []byte `json:"chain,omitempty"`  // of a pass or a child
 	Issuer string `json:"issuer,omitempty"` // of a JWT
 
-	Node       dsv.NodeID `json:"node"`             // one gateway that has seen it
-	Copied     bool       `json:"copied,omitempty"` // from another member
-	SeenMicros int64      `json:"seen_us"`
-	EndMicros  int64      `json:"end_us,omitempty"` // 0 = never
+	Node          dsv.NodeID `json:"node"`             // one gateway that has seen it
+	Copied        bool       `json:"copied,omitempty"` // from another member
+	SeenMicros    int64      `json:"seen_us"`
+	ExpiresMicros int64      `json:"end_us,omitempty"` // 0 = never
 
 	chain *auth.Chain
 }
@@ -66,7 +66,7 @@ func (e exposure) row() store.Row {
 }
 
 func (e exposure) outlasts(other exposure) bool {
-	return other.EndMicros != 0 && (e.EndMicros == 0 || e.EndMicros > other.EndMicros)
+	return other.ExpiresMicros != 0 && (e.ExpiresMicros == 0 || e.ExpiresMicros > other.ExpiresMicros)
 }
 
 // isWellFormed reports whether an exposure names one credential, in words that a status can show.
@@ -121,13 +121,13 @@ func (s *Service) NoteExposedToken(ctx context.Context, caller *auth.Caller, sig
 		s.noteExposure(ctx, exposure{Name: caller.Name, Chain: []byte(chain.Encoded()), chain: chain})
 		return
 	}
-	s.noteExposure(ctx, exposure{Name: caller.Name, Token: signer.ID, EndMicros: caller.ExpiresMicros})
+	s.noteExposure(ctx, exposure{Name: caller.Name, Token: signer.ID, ExpiresMicros: caller.ExpiresMicros})
 }
 
 // ReportExposedJWT raises a finding for a genuine JWT of an end-to-end issuer that was sent to this node. The finding
 // lasts until the given time, or until a later logout of the name.
 func (s *Service) NoteExposedJWT(ctx context.Context, issuer, name string, until time.Time) {
-	s.noteExposure(ctx, exposure{Name: name, Issuer: issuer, EndMicros: until.UnixMicro()})
+	s.noteExposure(ctx, exposure{Name: name, Issuer: issuer, ExpiresMicros: until.UnixMicro()})
 }
 
 func (s *Service) noteExposure(ctx context.Context, e exposure) {
@@ -163,7 +163,7 @@ func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error 
 		}
 		e.Copied = true
 		e.SeenMicros = min(e.SeenMicros, time.Now().UnixMicro()) // Otherwise the next logout would not clear it.
-		if s.hasEnded(e) || !s.wantsExposure(e) {
+		if s.isExpiredOrRevoked(e) || !s.wantsExposure(e) {
 			continue
 		}
 		if err := s.db.PutOwn(ctx, e.row()); err != nil {
@@ -178,7 +178,7 @@ func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error 
 func (s *Service) wantsExposure(e exposure) bool {
 	all := s.exposed.all()
 	if earlier, known := all[string(e.key())]; known {
-		return e.outlasts(earlier) || s.hasEnded(earlier)
+		return e.outlasts(earlier) || s.isExpiredOrRevoked(earlier)
 	}
 	maps.DeleteFunc(all, func(_ string, other exposure) bool { return other.Copied != e.Copied })
 	return e.Token != "" || len(all) < maxExposures
@@ -186,9 +186,9 @@ func (s *Service) wantsExposure(e exposure) bool {
 
 // isExpiredOrRevoked reports whether an exposed credential has expired or was revoked. While this node cannot rely on
 // its settings, it checks only the stored expiry.
-func (s *Service) hasEnded(e exposure) bool {
+func (s *Service) isExpiredOrRevoked(e exposure) bool {
 	switch {
-	case e.EndMicros != 0 && time.Now().UnixMicro() >= e.EndMicros:
+	case e.ExpiresMicros != 0 && time.Now().UnixMicro() >= e.ExpiresMicros:
 		return true
 	case s.health.CanAuthenticate() != nil:
 		return false
@@ -207,7 +207,7 @@ func (s *Service) hasEnded(e exposure) bool {
 func (s *Service) Exposed() (found []*health.Finding) {
 	all := s.exposed.all()
 	for _, key := range slices.Sorted(maps.Keys(all)) {
-		if e := all[key]; !s.hasEnded(e) {
+		if e := all[key]; !s.isExpiredOrRevoked(e) {
 			seen := time.UnixMicro(e.SeenMicros).UTC().Format(time.RFC3339)
 			found = append(found, health.CredentialExposed.Newf(
 				"%s has seen an end-to-end credential of %q at %s. End it: %s", e.Node, e.Name, seen, e.remedy()))
@@ -221,7 +221,7 @@ func (s *Service) sweepExposures(ctx context.Context) error {
 	s.exposed.writing.Lock()
 	defer s.exposed.writing.Unlock()
 	for key, e := range s.exposed.all() {
-		if !s.hasEnded(e) {
+		if !s.isExpiredOrRevoked(e) {
 			continue
 		}
 		if err := s.db.DeleteOwn(ctx, []byte(key)); err != nil {

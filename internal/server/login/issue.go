@@ -63,7 +63,7 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	l := describePass(settings, bindings.terms(), pass, t)
 	l.Token = chain.Text(fresh.Secret, s.member.Quorum.K)
 	l.Accessor = chain.AccessorTextAt(s.parts.Config().Level)
-	l.Expires, l.TTL = Lifetime(pass.EndMicros)
+	l.Expires, l.TTL = ExpiryAndTTL(pass.ExpiresMicros)
 	return l, nil
 }
 
@@ -97,10 +97,10 @@ func (s *Service) collectEndorsements(
 
 // ExpiryAndTTL returns Expires and TTL of a [dsv.Login]. The TTL of a token that expires is at least one second,
 // because clients take 0 to mean "never expires", or else log in again in a tight loop.
-func Lifetime(endMicros int64) (expires dsv.Time, ttl int64) {
-	if endMicros == 0 {
+func ExpiryAndTTL(expiresMicros int64) (expires dsv.Time, ttl int64) {
+	if expiresMicros == 0 {
 		return dsv.Time{}, 0
 	}
-	left := time.Until(time.UnixMicro(endMicros)).Round(time.Second)
-	return dsv.TimeOf(endMicros), max(1, int64(left/time.Second))
+	left := time.Until(time.UnixMicro(expiresMicros)).Round(time.Second)
+	return dsv.TimeOf(expiresMicros), max(1, int64(left/time.Second))
 }

@@ -40,7 +40,7 @@ func TestAPrefixAdminOnlySigns(t *testing.T) {
 		w.wantKind(w.askHolder(0, w.signer(lead.Text())), dsv.KindDenied)
 		w.wantKind(w.Nodes[0].Rep.Settings.VerifyAdmin(lead.ID, signed), dsv.KindDenied)
 		w.wantKind(w.Nodes[0].Rep.Settings.VerifyBackup(lead.ID, signed), dsv.KindDenied)
-		chain, childSecret, err := w.signer(lead.Text()).Child("", auth.Link{EndMicros: time.Now().Add(time.Hour).UnixMicro()})
+		chain, childSecret, err := w.signer(lead.Text()).Child("", auth.Link{ExpiresMicros: time.Now().Add(time.Hour).UnixMicro()})
 		w.Must(err)
 		w.ended(chain.Text(childSecret, 3), dsv.KindUnauthenticated)
 	})

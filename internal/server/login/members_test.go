@@ -88,7 +88,7 @@ func TestAMemberCannotUseWhatItSees(t *testing.T) {
 
 			impostor := auth.NewSigner(w.Config().ClusterID, own)
 			impostor.Chain = chain
-			child, childSecret, err := impostor.Child("", auth.Link{EndMicros: chain.EndMicros()})
+			child, childSecret, err := impostor.Child("", auth.Link{ExpiresMicros: chain.ExpiresMicros()})
 			w.Must(err)
 			w.ended(child.Text(childSecret, 3), dsv.KindUnauthenticated)
 			w.wantKind(member.Logins.Revoke(t.Context(), impostor, impostor.Chain), dsv.KindUnavailable)
@@ -166,7 +166,7 @@ func TestMembersCheckWhatTheGatewayAsks(t *testing.T) {
 		key := crypt.Must(jwt.ParseKeySet([]byte(w.issuer.JWKS()), jwt.UseSignature)).Keys[0]
 		same := func(*auth.Pass) {}
 		skewed := func(d time.Duration) func(*auth.Pass) {
-			return func(p *auth.Pass) { p.EndMicros = time.Now().Add(ttl + d).UnixMicro() }
+			return func(p *auth.Pass) { p.ExpiresMicros = time.Now().Add(ttl + d).UnixMicro() }
 		}
 		for name, tt := range map[string]struct {
 			claims issuer.Claims

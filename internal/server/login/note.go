@@ -28,12 +28,12 @@ func parseNote(m *wire.Note) (note, error) {
 	for i, encoded := range m.GetRenewals() {
 		r, err := chain.ParseRenewal(encoded)
 		if err != nil || i > 0 && r.Generation <= n.renewals[i-1].Generation {
-			return note{}, errEnded
+			return note{}, errInvalidToken
 		}
 		n.renewals = append(n.renewals, r)
 	}
 	if !n.revokes() && len(n.renewals) == 0 {
-		return note{}, errEnded
+		return note{}, errInvalidToken
 	}
 	return n, nil
 }
@@ -70,7 +70,7 @@ func (n note) rows() (rows []store.Row) {
 	}
 	for _, r := range n.renewals {
 		part := note{chain: n.chain.UpTo(r.Generation), renewals: []auth.Renewal{r}}
-		rows = append(rows, store.Row{Key: state.RenewalKey(part.chain.Accessor(), r.EndMicros), Value: wire.Marshal(part.message())})
+		rows = append(rows, store.Row{Key: state.RenewalKey(part.chain.Accessor(), r.ExpiresMicros), Value: wire.Marshal(part.message())})
 	}
 	return rows
 }
@@ -79,8 +79,8 @@ func (n note) rows() (rows []store.Row) {
 // notes are kept that long. renewedMicros is the expiry of its last known renewal, or 0.
 func horizon(token auth.Link, renewedMicros int64) int64 {
 	if !token.Lease.Renewable() {
-		return token.EndMicros
+		return token.ExpiresMicros
 	}
-	end := time.UnixMicro(max(token.EndMicros, renewedMicros))
-	return token.Lease.Reach(end.Add(jwt.Leeway))
+	expiry := time.UnixMicro(max(token.ExpiresMicros, renewedMicros))
+	return token.Lease.LatestExpiry(expiry.Add(jwt.Leeway))
 }

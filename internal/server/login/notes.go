@@ -95,12 +95,12 @@ func (ns *notes) revokesAny(accessors ...auth.Accessor) bool {
 }
 
 // expiryOf returns the current expiry of one generation of a chain, including its renewals.
-func (ns *notes) endOf(chain *auth.Chain, generation int) int64 {
+func (ns *notes) expiryOf(chain *auth.Chain, generation int) int64 {
 	token := chain.At(generation)
 	if !token.Lease.Renewable() {
-		return token.EndMicros
+		return token.ExpiresMicros
 	}
-	return max(token.EndMicros, ns.stateOf(chain.Lineage()[generation]).renewedMicros)
+	return max(token.ExpiresMicros, ns.stateOf(chain.Lineage()[generation]).renewedMicros)
 }
 
 // checkRevocationQuota fails once the caller or the root of a chain has reached its limit.
@@ -145,7 +145,7 @@ func (ns *notes) index(n note) {
 		ns.merge(n.chain, len(n.chain.Links), noteState{revoked: true})
 	}
 	for _, r := range n.renewals {
-		ns.merge(n.chain, r.Generation, noteState{renewedMicros: r.EndMicros})
+		ns.merge(n.chain, r.Generation, noteState{renewedMicros: r.ExpiresMicros})
 	}
 }
 
@@ -291,7 +291,7 @@ func (ns *notes) list(after *wire.NoteCursor) *wire.NoteList {
 		case e.renewedMicros == 0:
 			page.Accessors = append(page.Accessors, e.accessor[:])
 		default:
-			page.Renewed = append(page.Renewed, &wire.Renewed{Accessor: e.accessor[:], EndUs: e.renewedMicros, Revoked: e.revoked})
+			page.Renewed = append(page.Renewed, &wire.Renewed{Accessor: e.accessor[:], ExpiresUs: e.renewedMicros, Revoked: e.revoked})
 		}
 		page.Next.Number = e.number
 	}
@@ -312,7 +312,7 @@ func (ns *notes) missing(page *wire.NoteList) (accessors [][]byte) {
 		offer(accessorOf(accessor), noteState{revoked: true})
 	}
 	for _, r := range page.GetRenewed() {
-		offer(accessorOf(r.GetAccessor()), noteState{r.GetRevoked(), r.GetEndUs()})
+		offer(accessorOf(r.GetAccessor()), noteState{r.GetRevoked(), r.GetExpiresUs()})
 	}
 	return accessors
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-func chainOf(binding, name string, end int64) *auth.Chain {
-	return auth.NewChain(auth.Chain{Pass: &auth.Pass{BindingID: binding, Name: name, EndMicros: end}})
+func chainOf(binding, name string, expiry int64) *auth.Chain {
+	return auth.NewChain(auth.Chain{Pass: &auth.Pass{BindingID: binding, Name: name, ExpiresMicros: expiry}})
 }
 
 func revocationOf(chain *auth.Chain) note { return note{chain: chain, revocation: []byte{1}} }
@@ -19,7 +19,7 @@ func TestRenewalsHaveAQuotaOfTheirOwn(t *testing.T) {
 	renewed, other := chainOf("aa", "name", 1), chainOf("aa", "name", 2)
 	ns.held[quota{owner: renewed.CallerID()}] = maxNotesOfCaller - 1
 	for _, end := range []int64{10, 30, 20, 30} {
-		ns.index(note{chain: renewed, renewals: []auth.Renewal{{EndMicros: end}}})
+		ns.index(note{chain: renewed, renewals: []auth.Renewal{{ExpiresMicros: end}}})
 	}
 	if ns.roomToRenew(other, 0) == nil || ns.roomToRenew(renewed, 0) != nil || ns.roomToRevoke(other) != nil {
 		t.Error("a full quota must stop first renewals, and nothing else")

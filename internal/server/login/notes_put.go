@@ -63,16 +63,16 @@ func (s *Service) takeNotes(ctx context.Context, q *wire.Notes) (refused []error
 func (s *Service) checkNote(ctx context.Context, n note) (note, error) {
 	carried := n.renewals
 	if slices.ContainsFunc(carried, func(r auth.Renewal) bool { return len(r.Endorsements) > s.member.Quorum.K+auth.SpareEndorsements }) {
-		return note{}, errEnded
+		return note{}, errInvalidToken
 	}
 	n.renewals = slices.DeleteFunc(slices.Clone(carried), func(r auth.Renewal) bool {
-		return !s.notes.lacks(n.chain.Lineage()[r.Generation], noteState{renewedMicros: r.EndMicros})
+		return !s.notes.lacks(n.chain.Lineage()[r.Generation], noteState{renewedMicros: r.ExpiresMicros})
 	})
 	if len(n.renewals) == 0 && (!n.revokes() || s.HasNote(n.chain)) {
 		return note{}, nil
 	}
 	if n.revokes() && !s.parts.Tokens().VerifyRevocation(s.member.ClusterID, n.chain, n.revocation) {
-		return note{}, errEnded
+		return note{}, errInvalidToken
 	}
 	if err := s.verifySettled(n.chain, carried...); err != nil {
 		return note{}, err

@@ -90,11 +90,11 @@ func (ns *notes) get(accessors [][]byte) (found []*wire.Note, _ error) {
 // renewalsOf returns the newest renewal of each token that has one.
 func (ns *notes) renewalsOf(accessors []auth.Accessor) (renewals []auth.Renewal, _ error) {
 	for _, accessor := range accessors {
-		end := ns.stateOf(accessor).renewedMicros
-		if end == 0 {
+		expiry := ns.stateOf(accessor).renewedMicros
+		if expiry == 0 {
 			continue
 		}
-		n, err := ns.read(state.RenewalKey(accessor, end))
+		n, err := ns.read(state.RenewalKey(accessor, expiry))
 		if err != nil {
 			return nil, err
 		}

@@ -27,7 +27,7 @@ func (w *world) narrow(parent dsv.Secret, q dsv.ChildRequest) (dsv.Login, error)
 
 // signedChild makes a child without a node, and so without its checks.
 func (w *world) signedChild(parent dsv.Secret, keeps auth.Narrowing) dsv.Secret {
-	chain, childSecret, err := w.signer(parent).Child("", auth.Link{EndMicros: time.Now().Add(time.Minute).UnixMicro(), Keeps: keeps})
+	chain, childSecret, err := w.signer(parent).Child("", auth.Link{ExpiresMicros: time.Now().Add(time.Minute).UnixMicro(), Keeps: keeps})
 	w.Must(err)
 	return chain.Text(childSecret, 3)
 }

@@ -18,13 +18,13 @@ const maxLookups = 4
 
 // Renew extends an authenticated token that has a lease, and returns its new expiry. increment is the requested
 // extension, or 0. An expiry never moves back. After an error, the token has either the old expiry or the new one.
-func (s *Service) Renew(ctx context.Context, token *auth.Signer, increment time.Duration) (endMicros int64, _ error) {
+func (s *Service) Renew(ctx context.Context, token *auth.Signer, increment time.Duration) (expiresMicros int64, _ error) {
 	chain := token.Chain
 	own := len(chain.Links)
 	// A renewal that this node already has is repeated, because an earlier attempt may have reached too few members.
-	endMicros = max(chain.Lease().NextEnd(time.Now(), increment), s.notes.endOf(chain, own))
-	if endMicros == chain.EndMicros() {
-		return endMicros, nil
+	expiresMicros = max(chain.Lease().NextExpiry(time.Now(), increment), s.notes.expiryOf(chain, own))
+	if expiresMicros == chain.ExpiresMicros() {
+		return expiresMicros, nil
 	}
 	if err := s.notes.roomToRenew(chain, own); err != nil {
 		return 0, err
@@ -34,7 +34,7 @@ func (s *Service) Renew(ctx context.Context, token *auth.Signer, increment time.
 		return 0, errBusy
 	}
 	defer release()
-	renewal, err := s.withEndorsements(ctx, chain, token.Renewal(endMicros))
+	renewal, err := s.withEndorsements(ctx, chain, token.Renewal(expiresMicros))
 	if err != nil {
 		return 0, err
 	}
@@ -42,7 +42,7 @@ func (s *Service) Renew(ctx context.Context, token *auth.Signer, increment time.
 	if err != nil {
 		return 0, err
 	}
-	return endMicros, s.spread(ctx, note{chain: chain, renewals: append(ofAncestors, renewal)}, "store the renewal")
+	return expiresMicros, s.spread(ctx, note{chain: chain, renewals: append(ofAncestors, renewal)}, "store the renewal")
 }
 
 // withEndorsements returns a renewal with new endorsements of at least k members.
@@ -91,8 +91,8 @@ func (s *Service) EndorseRenewal(ctx context.Context, _ dsv.NodeID, q *wire.Rene
 func (s *Service) checkRequest(chain *auth.Chain, r auth.Renewal) error {
 	switch {
 	case !r.ByToken(s.member.ClusterID, chain):
-		return errEnded
-	case r.EndMicros > chain.At(r.Generation).Lease.Reach(time.Now().Add(jwt.Leeway)):
+		return errInvalidToken
+	case r.ExpiresMicros > chain.At(r.Generation).Lease.LatestExpiry(time.Now().Add(jwt.Leeway)):
 		return unavailable("the renewal reaches further than its token allows: compare the clocks of the nodes")
 	}
 	return nil
@@ -104,14 +104,14 @@ func (s *Service) checkRenewals(ctx context.Context, n note) (note, error) {
 	taken := note{chain: n.chain}
 	for _, r := range n.renewals {
 		now := time.Now().UnixMicro()
-		if now >= horizon(n.chain.At(r.Generation), r.EndMicros) {
-			return note{}, errEnded
+		if now >= horizon(n.chain.At(r.Generation), r.ExpiresMicros) {
+			return note{}, errInvalidToken
 		}
 		err := cmp.Or(s.checkRequest(n.chain, r), s.notes.roomToRenew(n.chain, r.Generation))
 		switch {
 		case err != nil, s.isEndorsed(n.chain, r):
-		case now >= r.EndMicros:
-			err = errEnded
+		case now >= r.ExpiresMicros:
+			err = errInvalidToken
 		default:
 			r, err = s.withEndorsements(ctx, n.chain, r)
 		}
@@ -132,7 +132,7 @@ func (s *Service) isEndorsed(chain *auth.Chain, r auth.Renewal) bool {
 // lookUpRenewals asks at least k members for their notes on a chain, and stores them. Any k members include one that
 // has each successful renewal, so a gateway that missed a renewal does not refuse a valid token.
 func (s *Service) lookUpRenewals(ctx context.Context, chain *auth.Chain) error {
-	if _, ended := s.callerBySettings(chain, time.Now()); ended != nil || s.HasNote(chain) {
+	if _, err := s.callerBySettings(chain, time.Now()); err != nil || s.HasNote(chain) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
@@ -172,12 +172,12 @@ func (s *Service) lookUpAt(ctx context.Context, member dsv.NodeID, request *wire
 
 // ExpiryOf returns when a token expires unless it is renewed: the earliest of its own expiry and those of its
 // ancestors, as far as this node knows them.
-func (s *Service) EndOf(chain *auth.Chain) int64 {
-	end := chain.HardEndMicros()
+func (s *Service) ExpiryOf(chain *auth.Chain) int64 {
+	expiry := chain.HardExpiresMicros()
 	for generation := range chain.Lineage() {
 		if chain.At(generation).Lease.Renewable() {
-			end = min(end, s.notes.endOf(chain, generation))
+			expiry = min(expiry, s.notes.expiryOf(chain, generation))
 		}
 	}
-	return end
+	return expiry
 }

@@ -117,7 +117,7 @@ func TestAChildEndsWhenItsParentLapses(t *testing.T) {
 
 		limited := w.signer(w.child(w.Token, step).Token)
 		end, lease := periodic.OfChild(time.Now().Add(-time.Second), 0)
-		chain, text, err := limited.Child("", auth.Link{EndMicros: end, Lease: lease})
+		chain, text, err := limited.Child("", auth.Link{ExpiresMicros: end, Lease: lease})
 		w.Must(err)
 		w.ended(chain.Text(text, 3), dsv.KindUnauthenticated)
 	})
@@ -285,7 +285,7 @@ func TestNothingLastsLongerBelowLevel6(t *testing.T) {
 		_, err := w.Nodes[0].Gateway.Logins.CreateChildFor(t.Context(), w.Nodes[0].Session(), coordinator.ChildSpec{Life: periodic})
 		w.wantKind(err, dsv.KindInvalid)
 		end, lease := periodic.OfChild(time.Now(), 0)
-		chain, text, err := w.signer(w.Token).Child("", auth.Link{EndMicros: end, Lease: lease})
+		chain, text, err := w.signer(w.Token).Child("", auth.Link{ExpiresMicros: end, Lease: lease})
 		w.Must(err)
 		w.wantKind(w.read(w.Nodes[0], chain.Text(text, 3)), dsv.KindUnavailable)
 	})

@@ -45,7 +45,7 @@ func (s *Service) MayBeRenewed(chain *auth.Chain) bool {
 	now := time.Now()
 	for generation := range chain.Lineage() {
 		token := chain.At(generation)
-		if token.Lease.Renewable() && now.UnixMicro() >= horizon(token, s.notes.endOf(chain, generation)) {
+		if token.Lease.Renewable() && now.UnixMicro() >= horizon(token, s.notes.expiryOf(chain, generation)) {
 			return false
 		}
 	}
@@ -58,7 +58,7 @@ func (s *Service) MayBeRenewed(chain *auth.Chain) bool {
 // because endorsers have lost their stores.
 func (s *Service) checkRevocation(n note) (note, error) {
 	own := len(n.chain.Links)
-	end := s.notes.endOf(n.chain, own)
+	expiry := s.notes.expiryOf(n.chain, own)
 	n.renewals = slices.DeleteFunc(n.renewals, func(r auth.Renewal) bool { return r.Generation != own })
 	for _, r := range n.renewals {
 		if err := s.checkRequest(n.chain, r); err != nil {
@@ -69,10 +69,10 @@ func (s *Service) checkRevocation(n note) (note, error) {
 		if own == 0 && len(s.signersOf(n.chain, s.settledNow(), r)) < s.member.Quorum.K {
 			return note{}, errUnendorsed
 		}
-		end = r.EndMicros
+		expiry = r.ExpiresMicros
 	}
-	if time.Now().UnixMicro() >= horizon(n.chain.At(own), end) {
-		return note{}, errEnded
+	if time.Now().UnixMicro() >= horizon(n.chain.At(own), expiry) {
+		return note{}, errInvalidToken
 	}
 	return n, s.notes.roomToRevoke(n.chain)
 }

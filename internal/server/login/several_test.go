@@ -193,7 +193,7 @@ func TestMembersCheckEachBindingAndValue(t *testing.T) {
 			"a false value":          {func(p *auth.Pass) { p.Values = []string{"blue"} }, dsv.ReasonClaim},
 			"a false second value":   {func(p *auth.Pass) { p.Others = other("blue") }, dsv.ReasonClaim},
 			"a value that is absent": {func(p *auth.Pass) { p.Others = other() }, dsv.ReasonUnknownBinding},
-			"the longer lifetime":    {func(p *auth.Pass) { p.EndMicros = time.Now().Add(time.Hour).UnixMicro() }, dsv.ReasonNotYetValid},
+			"the longer lifetime":    {func(p *auth.Pass) { p.ExpiresMicros = time.Now().Add(time.Hour).UnixMicro() }, dsv.ReasonNotYetValid},
 		} {
 			pass := genuine
 			tt.change(&pass)

@@ -57,7 +57,7 @@ func (s *Service) Authenticate(ctx context.Context, chain *auth.Chain) (*auth.Ca
 		caller, err = s.authenticateAlone(ctx, chain)
 	}
 	if err == errLapsed || err == errUnendorsed && !s.lags() {
-		return nil, errEnded
+		return nil, errInvalidToken
 	}
 	return caller, err
 }
@@ -97,25 +97,25 @@ func (s *Service) Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller,
 // callerOf makes the checks of a verified chain that depend on the time, the notes and the settings.
 func (s *Service) callerOf(chain *auth.Chain) (*auth.Caller, error) {
 	now := time.Now()
-	end := s.EndOf(chain) // This comes first, since a revocation may bring a renewal that nobody has endorsed.
+	expiry := s.ExpiryOf(chain) // This comes first, since a revocation may bring a renewal that nobody has endorsed.
 	if s.HasNote(chain) {
-		return nil, errEnded
+		return nil, errInvalidToken
 	}
 	caller, err := s.callerBySettings(chain, now)
 	if err != nil {
 		return nil, err
 	}
-	if now.UnixMicro() >= end {
+	if now.UnixMicro() >= expiry {
 		return nil, errLapsed
 	}
-	caller.ExpiresMicros = s.notes.endOf(chain, len(chain.Links))
+	caller.ExpiresMicros = s.notes.expiryOf(chain, len(chain.Links))
 	return caller, nil
 }
 
 // callerBySettings makes those checks of callerOf that no note changes.
 func (s *Service) callerBySettings(chain *auth.Chain, now time.Time) (*auth.Caller, error) {
-	if chain.EndMicros() > now.Add(auth.MaxTTL+jwt.Leeway).UnixMicro() {
-		return nil, errEnded
+	if chain.ExpiresMicros() > now.Add(auth.MaxTTL+jwt.Leeway).UnixMicro() {
+		return nil, errInvalidToken
 	}
 	return s.parts.Tokens().CallerOf(chain, now.UnixMicro())
 }
@@ -150,8 +150,8 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 		return nil, err
 	}
 	now := time.Now().UnixMicro()
-	if now >= chain.HardEndMicros() || len(chain.Endorsements) > s.member.Quorum.K+auth.SpareEndorsements {
-		return nil, errEnded
+	if now >= chain.HardExpiresMicros() || len(chain.Endorsements) > s.member.Quorum.K+auth.SpareEndorsements {
+		return nil, errInvalidToken
 	}
 	if chain.Level() > max(s.parts.Config().Level, auth.PolicyLevel) {
 		return nil, errTooEarly
@@ -258,7 +258,7 @@ func (s *Service) lags() bool {
 func (s *Service) forgetExpired() {
 	now := time.Now().UnixMicro()
 	for _, v := range s.verified.Values() {
-		if now >= s.EndOf(v.Chain) {
+		if now >= s.ExpiryOf(v.Chain) {
 			s.verified.Remove(v.Encoded())
 		}
 	}

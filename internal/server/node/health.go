@@ -66,7 +66,7 @@ func (n *Node) shardsCheck(rep *replica.Replica) api.Check {
 func (n *Node) certificateCheck() api.Check {
 	var failure *health.Finding
 	for _, id := range []*identity.Identity{n.creds.id, n.creds.apiID} {
-		if id != nil && id.Ended() {
+		if id != nil && id.Expired() {
 			failure = health.CertificateExpires.Newf(
 				"the certificate has expired or is not valid yet: renew it, or check the clock")
 		}
@@ -150,10 +150,10 @@ func (n *Node) findings() []*health.Finding {
 	if waiting := n.aliveMembers(func(m gossip.Member) bool { return m.Sealed && m.Empty }); len(waiting) > 0 {
 		found = append(found, replica.EmptyDisk(n.cfg.Quorum.K, waiting...))
 	}
-	for _, end := range n.certificateEnds() {
-		if warning := end.Warning(); warning != "" {
-			plural := "the certificates of %s are valid only until " + end.At.UTC().Format(time.DateOnly)
-			found = append(found, health.CertificateExpires.Because(errors.New(warning)).About(end.Who, plural))
+	for _, expiry := range n.certificateExpiries() {
+		if warning := expiry.Warning(); warning != "" {
+			plural := "the certificates of %s are valid only until " + expiry.At.UTC().Format(time.DateOnly)
+			found = append(found, health.CertificateExpires.Because(errors.New(warning)).About(expiry.Who, plural))
 		}
 	}
 	if f := n.startObstacle(); f != nil {
@@ -218,6 +218,6 @@ func (n *Node) diskless() bool {
 
 // certificateExpiries returns when certificates expire: those of this node, and those that other processes have
 // presented to it in the last minutes.
-func (n *Node) certificateEnds() []identity.End {
-	return slices.Concat(lists.Map(n.creds.ids, (*identity.Identity).Ends)...)
+func (n *Node) certificateExpiries() []identity.Expiry {
+	return slices.Concat(lists.Map(n.creds.ids, (*identity.Identity).Expiries)...)
 }

@@ -67,10 +67,10 @@ func (n *Node) metrics(add api.AddMetric) {
 
 	n.auditMetrics(add)
 
-	firstEnd := math.Inf(1)
-	for _, end := range n.certificateEnds() {
-		firstEnd = min(firstEnd, float64(end.At.Unix()))
+	firstExpiry := math.Inf(1)
+	for _, expiry := range n.certificateExpiries() {
+		firstExpiry = min(firstExpiry, float64(expiry.At.Unix()))
 	}
 	add("dsv_certificate_end_timestamp_seconds",
-		"When the first of the certificates ends that this node shows and sees, in Unix time.", firstEnd, nil)
+		"When the first of the certificates ends that this node shows and sees, in Unix time.", firstExpiry, nil)
 }

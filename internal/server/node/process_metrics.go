@@ -46,9 +46,9 @@ func (m processMetrics) report(add api.AddMetric, started time.Time) {
 	}
 	add(prefix+"certificate_refused", "1 if this process cannot use its new certificate, and keeps the old one.",
 		oneIf(m.id.Refuses()), nil)
-	if ends := m.id.Ends(); len(ends) > 0 {
+	if expiries := m.id.Expiries(); len(expiries) > 0 {
 		add(prefix+"certificate_end_timestamp_seconds", "When the certificate of this process ends, in Unix time.",
-			float64(ends[0].At.Unix()), nil)
+			float64(expiries[0].At.Unix()), nil)
 	}
 }
 

@@ -102,8 +102,8 @@ func (p probe) Copy(id dsv.NodeID) divergence.Copy {
 
 func (p probe) Certificates() []dsv.Certificate {
 	var all []dsv.Certificate
-	for _, end := range p.n.certificateEnds() {
-		all = append(all, dsv.Certificate{Subject: end.Who, Expires: dsv.Time{Time: end.At}})
+	for _, expiry := range p.n.certificateExpiries() {
+		all = append(all, dsv.Certificate{Subject: expiry.Who, Expires: dsv.Time{Time: expiry.At}})
 	}
 	return all
 }

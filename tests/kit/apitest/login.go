@@ -41,7 +41,7 @@ func (c *Gateway) CreateChild(ctx context.Context, _ *coordinator.Session, q dsv
 	}
 	l := s.Describe()
 	l.Token = token
-	l.Expires, l.TTL = login.Lifetime(time.Now().Add(cmp.Or(q.Life, auth.DefaultTTL)).UnixMicro())
+	l.Expires, l.TTL = login.ExpiryAndTTL(time.Now().Add(cmp.Or(q.Life, auth.DefaultTTL)).UnixMicro())
 	return l, nil
 }
 

@@ -70,7 +70,7 @@ func TestAttemptsAtALogin(t *testing.T) {
 	passOf := func(a applicant, life time.Duration) []byte {
 		pass := crypt.Must(auth.ParsePass(terms.Pass))
 		copy(pass.Key[:], a.key)
-		pass.EndMicros = time.Now().Add(life).UnixMicro()
+		pass.ExpiresMicros = time.Now().Add(life).UnixMicro()
 		return pass.Bytes()
 	}
 	second := owner.proved(genuine, passOf(owner, time.Hour))

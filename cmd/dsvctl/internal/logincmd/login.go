@@ -240,7 +240,7 @@ func (l *loginRun) loginAtProvider(ctx context.Context) (dsv.Secret, error) {
 		return dsv.Secret{}, err
 	}
 	if !l.explain && !l.printToken {
-		l.app.SavedLogins().EndRenewal(ctx, l.method.Provider.URL)
+		l.app.SavedLogins().RevokeBeforeLogin(ctx, l.method.Provider.URL)
 	}
 	l.app.Waiting.End() // From here on, the command waits for the user.
 	var tokens oidc.Tokens

@@ -38,7 +38,7 @@ func (c *call) renewToken(body *params, ref dsv.TokenRef) error {
 	case token.TTL == 0:
 		return invalid("lease is not renewable")
 	case !lease.Renewable():
-		c.warn("this token has a fixed end, so the renewal has not extended it: " + fixedEndAdvice(bearer))
+		c.warn("this token has a fixed end, so the renewal has not extended it: " + fixedExpiryAdvice(bearer))
 		c.warnIfCapped(increment, token)
 	case lease.Periodic:
 		c.warnIfCapped(lease.TTL, token)
@@ -54,7 +54,7 @@ func (c *call) renewToken(body *params, ref dsv.TokenRef) error {
 	return c.sendToken(token, !isChild(bearer))
 }
 
-func fixedEndAdvice(bearer coordinator.Bearer) string {
+func fixedExpiryAdvice(bearer coordinator.Bearer) string {
 	if bearer.Chain != nil && !isChild(bearer) {
 		return "log in again, or have an administrator give the binding --max-ttl or --period"
 	}
@@ -112,11 +112,11 @@ func lifetimeFields(bearer coordinator.Bearer, token dsv.Login) object {
 	}
 	created := time.Now()
 	if lease := bearer.Chain.Lease(); lease.Renewable() {
-		created = time.UnixMicro(bearer.Chain.EndMicros()).Add(-lease.TTL)
+		created = time.UnixMicro(bearer.Chain.ExpiresMicros()).Add(-lease.TTL)
 		fields["renewable"] = true
 		fields["creation_ttl"] = seconds(lease.TTL)
-		if !lease.Endless() {
-			fields["explicit_max_ttl"] = seconds(time.UnixMicro(lease.HardEndMicros).Sub(created))
+		if !lease.NeverExpires() {
+			fields["explicit_max_ttl"] = seconds(time.UnixMicro(lease.HardExpiresMicros).Sub(created))
 		}
 		if lease.Periodic {
 			fields["period"] = seconds(lease.TTL)
