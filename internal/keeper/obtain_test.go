@@ -126,7 +126,7 @@ func TestReasonTellsTheThresholdOfTheKey(t *testing.T) {
 	})
 }
 
-func TestSealedNodeOpensWhenKeepersReturn(t *testing.T) {
+func TestSealedNodeUnsealsWhenKeepersReturn(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
 		check, key, shares := w.dayZero()

@@ -14,7 +14,7 @@ import (
 
 // RecoverRoot rebuilds a node's root key without that node, from the content of its share file and the keys of enough
 // custodians. Keys that have no share in the file are ignored. The caller wipes the result.
-func OpenRoot(text []byte, cluster string, node dsv.NodeID, keys []*Key) (*keeper.Root, error) {
+func RecoverRoot(text []byte, cluster string, node dsv.NodeID, keys []*Key) (*keeper.Root, error) {
 	list, _ := parseShares(text) // The undamaged lines may be enough.
 	if len(list) == 0 {
 		return nil, errors.New("it has no share for a key custodian")

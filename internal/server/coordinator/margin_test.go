@@ -227,7 +227,7 @@ func TestStatusOfUnreadableVersions(t *testing.T) {
 }
 
 // Nodes that agree on their custodians are sound, unless they agree that nobody can unseal them.
-func TestStatusOfNodesThatNobodyCanOpen(t *testing.T) {
+func TestStatusOfNodesThatNobodyCanUnseal(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		for people, want := range map[string]string{"2 of 3": dsv.Healthy, dsv.Nobody: dsv.Degraded} {
 			for _, n := range c.Nodes {

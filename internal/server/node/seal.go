@@ -25,7 +25,7 @@ func (s *seal) waitFor(err error) {
 }
 
 // clear unseals the node.
-func (s *seal) lift() { s.why.Store(nil) }
+func (s *seal) clear() { s.why.Store(nil) }
 
 func (s *seal) isSet() bool { return s.why.Load() != nil }
 

@@ -320,7 +320,7 @@ func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}
 // beginServing starts serving the other members, compares the replica with theirs, and unseals the node.
 func (n *Node) beginServing(ctx context.Context, o *opened) error {
 	n.wg.Go(func() { n.monitor.run(ctx, o.rep) })
-	n.peers.Open()
+	n.peers.Unseal()
 	n.monitor.awaitConnections(ctx)
 	n.monitor.poll(ctx, o.rep) // The node trusts what it has read only after this comparison.
 	o.logins.AwaitNotes(ctx)
@@ -337,7 +337,7 @@ func (n *Node) beginServing(ctx context.Context, o *opened) error {
 				"delete it, and restart this node to end this alarm", err))
 		}
 	})
-	n.seal.lift()
+	n.seal.clear()
 	n.gossip.Tell() // Otherwise the others would keep showing this node as sealed if it died before its next broadcast.
 	n.log.Info("open", "store", o.rep.Identity.ID().String())
 	close(n.ready)

@@ -75,7 +75,7 @@ func (p *Peers) Stores() (Stores, error) {
 }
 
 // Unseal lets the node serve requests from the replica that SetLocal has set.
-func (p *Peers) Open() { p.serving.Store(p.local.Load()) }
+func (p *Peers) Unseal() { p.serving.Store(p.local.Load()) }
 
 // Seal makes the node refuse requests again, as it does before Unseal.
 func (p *Peers) Seal() { p.serving.Store(nil) }

@@ -198,7 +198,7 @@ func (n *Node) Open(rc replica.Config) error {
 	if err := n.Rep.ReadLog(from); err != nil {
 		return err
 	}
-	n.Peers.Open()
+	n.Peers.Unseal()
 	if c.opt.Repair {
 		n.Repair.Start()
 	}

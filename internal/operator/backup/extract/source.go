@@ -58,7 +58,7 @@ var errClosed = errors.New("extract: the backup is not read any further")
 
 // decrypt yields the rows of r in batches.
 func (src *source) decrypt(ctx context.Context, r *recovery.Reader, keys []*people.Key, yield func([]*metapb.Row) bool) error {
-	root, err := people.OpenRoot(r.Shares, r.ClusterID, r.Node, keys)
+	root, err := people.RecoverRoot(r.Shares, r.ClusterID, r.Node, keys)
 	if err != nil {
 		return err
 	}
