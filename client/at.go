@@ -21,7 +21,7 @@ func (c *Client) At(address string, node dsv.NodeID) (*Client, error) {
 	cfg.Token = dsv.SecretOf([]byte(c.token.held()))
 	cfg.TokenFile = ""
 	cfg.Login = nil
-	cfg.RootCAs = c.trust.transport().TLSClientConfig.RootCAs
+	cfg.RootCAs = c.ca.transport().TLSClientConfig.RootCAs
 	cfg.CAFile = ""
 	cfg.CAPEM = nil
 	return New(cfg)

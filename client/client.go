@@ -88,7 +88,7 @@ type Client struct {
 	current   atomic.Uint32 // index of the endpoint that answered last, where the next call begins
 	detector  *detector     // nil unless calls are hedged by default
 	token     credentials
-	trust     trust
+	ca        caReloader
 	connected connected // used only in end-to-end mode
 }
 
@@ -143,7 +143,7 @@ func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, er
 	if len(faults) > 0 {
 		return nil, faultsOf(faults)
 	}
-	c.trust.file, c.trust.node, c.trust.now = cfg.CAFile, cfg.Node, transport(roots, cfg.Node)
+	c.ca.file, c.ca.node, c.ca.now = cfg.CAFile, cfg.Node, transport(roots, cfg.Node)
 	hedgesByDefault := cfg.HedgeAfter == 0 && !cfg.Once && cfg.HTTPClient == nil
 	if hedgesByDefault && len(c.endpoints) > 1 {
 		c.detector = newDetector(c)
@@ -154,7 +154,7 @@ func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, er
 // Close closes the idle connections. The client stays usable.
 func (c *Client) Close() {
 	c.connected.close()
-	c.trust.transport().CloseIdleConnections()
+	c.ca.transport().CloseIdleConnections()
 	if c.cfg.HTTPClient != nil {
 		c.cfg.HTTPClient.CloseIdleConnections()
 	}
@@ -195,7 +195,7 @@ func isNode(node dsv.NodeID) func(tls.ConnectionState) error {
 
 // caReloader provides the transport, and replaces it when the CA file changes. So a long-running program picks up a new
 // CA, and stops trusting one that was removed because its key is compromised.
-type trust struct {
+type caReloader struct {
 	file string // "" if the CAs never change
 	node dsv.NodeID
 
@@ -206,12 +206,12 @@ type trust struct {
 }
 
 // caReloadInterval is the minimum time between two reads of the CA file.
-const trustFor = time.Second
+const caReloadInterval = time.Second
 
-func (t *trust) transport() *http.Transport {
+func (t *caReloader) transport() *http.Transport {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.file == "" || time.Since(t.looked) < trustFor {
+	if t.file == "" || time.Since(t.looked) < caReloadInterval {
 		return t.now
 	}
 	t.looked = time.Now()

@@ -29,7 +29,7 @@ func (c *Client) command(ctx context.Context, q *call, sign Signer) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
 	endpoint := c.endpoints[0]
-	conf := c.trust.transport().TLSClientConfig.Clone()
+	conf := c.ca.transport().TLSClientConfig.Clone()
 	conf.NextProtos = []string{"http/1.1"}
 	conn, err := (&tls.Dialer{Config: conf}).DialContext(ctx, "tcp", strings.TrimPrefix(endpoint, "https://"))
 	if err != nil {

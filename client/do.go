@@ -118,7 +118,7 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 	if c.cfg.HTTPClient != nil {
 		resp, sent, err = c.sendWithHTTPClient(req)
 	} else {
-		sender := http.Client{Transport: c.trust.transport(), CheckRedirect: noRedirect}
+		sender := http.Client{Transport: c.ca.transport(), CheckRedirect: noRedirect}
 		resp, err = sender.Do(req)
 	}
 	if err != nil {

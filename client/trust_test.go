@@ -14,7 +14,7 @@ import (
 )
 
 // A running client picks up a new CA, and drops an old one with all its connections.
-func TestAuthoritiesChange(t *testing.T) {
+func TestCAsChange(t *testing.T) {
 	n := serve(t, good)
 	file := filepath.Join(t.TempDir(), "ca.crt")
 	_, key, err := ed25519.GenerateKey(nil)

@@ -77,7 +77,7 @@ func (ca *CA) Cluster() string { return ca.cert.URIs[0].Host }
 func (ca *CA) PEM() []byte { return append(certPEM(ca.cert.Raw), ca.others...) }
 
 // IsOnlyTrusted reports whether no other CA is trusted.
-func (ca *CA) Alone() bool { return len(ca.others) == 0 }
+func (ca *CA) IsOnlyTrusted() bool { return len(ca.others) == 0 }
 
 // Successor makes a new CA for the same cluster, which still trusts ca.
 func (ca *CA) Successor(validity time.Duration) (*CA, error) {

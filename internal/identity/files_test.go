@@ -64,7 +64,7 @@ func TestCASaveLoad(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(key), os.Rename(key+".kept", key)); err != nil {
 		t.Fatal(err)
 	}
-	if old, err := LoadCA(dir); err != nil || !old.Alone() {
+	if old, err := LoadCA(dir); err != nil || !old.IsOnlyTrusted() {
 		t.Errorf("a successor without its key is trusted, %v", err)
 	}
 	if _, _, err := ca.Issue(RoleNode, "N 1", nil, time.Hour); err == nil {

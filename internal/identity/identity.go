@@ -31,10 +31,10 @@ type Identity struct {
 
 // material is the certificate, key and trusted CAs of an identity at one time.
 type material struct {
-	roots  *x509.CertPool
-	trusts string // see Identity.TrustedCAs
-	cert   tls.Certificate
-	sum    [sha256.Size]byte // of all certificates, to see whether they changed
+	roots      *x509.CertPool
+	trustedCAs string // see Identity.TrustedCAs
+	cert       tls.Certificate
+	sum        [sha256.Size]byte // of all certificates, to see whether they changed
 }
 
 // Load reads and checks an identity. Every fault of the three files is reported at once, each with its file: missing,
@@ -119,9 +119,9 @@ func newMaterial(cas, certs []*x509.Certificate, keys []crypto.Signer) *material
 		m.roots.AddCert(c)
 		h.Write(c.Raw)
 	}
-	m.trusts = fmt.Sprintf("%d authorities, %x", len(cas), h.Sum(nil)[:4])
+	m.trustedCAs = fmt.Sprintf("%d authorities, %x", len(cas), h.Sum(nil)[:4])
 	if len(cas) == 1 {
-		m.trusts = fmt.Sprintf("1 authority, %x", h.Sum(nil)[:4])
+		m.trustedCAs = fmt.Sprintf("1 authority, %x", h.Sum(nil)[:4])
 	}
 	for _, c := range certs {
 		m.cert.Certificate = append(m.cert.Certificate, c.Raw)

@@ -78,7 +78,7 @@ func (i *Identity) Reload() (changed bool, err error) {
 }
 
 // TrustedCAs returns a summary that identifies the CAs in use, like "2 authorities, 1a2b3c4d".
-func (i *Identity) Trusts() string { return i.source.now.Load().trusts }
+func (i *Identity) TrustedCAs() string { return i.source.now.Load().trustedCAs }
 
 // RejectsFiles reports whether the files had a fault when they were last read, or the Workload API does not answer.
 func (i *Identity) Refuses() bool { return i.source.refused.Load() }

@@ -220,7 +220,7 @@ func TestExpiriesAreThoseOfProvedPeers(t *testing.T) {
 }
 
 // A CA was made on a machine whose clock was two days ahead. What it signs with the right clock must count.
-func TestAuthorityOfAClockThatWasAhead(t *testing.T) {
+func TestCAOfAClockThatWasAhead(t *testing.T) {
 	var ca *CA
 	ahead := time.Now().Add(48 * time.Hour)
 	synctest.Test(t, func(t *testing.T) {

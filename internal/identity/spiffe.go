@@ -185,12 +185,12 @@ func (w *follower) choose(x *workloadapi.X509Context) (offer, error) {
 }
 
 // chainBegins returns the time from which a chain and a CA that signed it are all valid.
-func chainBegins(chain, authorities []*x509.Certificate) time.Time {
+func chainBegins(chain, cas []*x509.Certificate) time.Time {
 	byStart := func(a, b *x509.Certificate) int { return a.NotBefore.Compare(b.NotBefore) }
 	top := chain[len(chain)-1]
-	for _, authority := range slices.SortedFunc(slices.Values(authorities), byStart) {
-		if top.CheckSignatureFrom(authority) == nil {
-			chain = append(slices.Clone(chain), authority)
+	for _, ca := range slices.SortedFunc(slices.Values(cas), byStart) {
+		if top.CheckSignatureFrom(ca) == nil {
+			chain = append(slices.Clone(chain), ca)
 			break
 		}
 	}

@@ -33,8 +33,8 @@ func answerOf(t *testing.T, ca *CA, delay time.Duration, trusted ...*CA) *worklo
 	}
 	svid := &x509svid.SVID{ID: spiffeid.RequireFromString(id.String()), Certificates: []*x509.Certificate{cert}, PrivateKey: key}
 	bundle := x509bundle.New(svid.ID.TrustDomain())
-	for _, authority := range append(trusted, ca) {
-		bundle.AddX509Authority(authority.cert)
+	for _, ca := range append(trusted, ca) {
+		bundle.AddX509Authority(ca.cert)
 	}
 	return &workloadapi.X509Context{SVIDs: []*x509svid.SVID{svid}, Bundles: x509bundle.NewSet(bundle)}
 }
@@ -105,7 +105,7 @@ func TestEarlyCertificatesQueue(t *testing.T) {
 	})
 }
 
-func TestEarlyAuthority(t *testing.T) {
+func TestEarlyCA(t *testing.T) {
 	following(t, func(t *testing.T, w *follower, ca *CA) {
 		first := answerOf(t, ca, 0)
 		w.OnX509ContextUpdate(first)
@@ -119,8 +119,8 @@ func TestEarlyAuthority(t *testing.T) {
 		}
 		second := answerOf(t, &CA{cert: cert, key: key}, 0, ca)
 		w.OnX509ContextUpdate(second)
-		if !strings.HasPrefix(own.Trusts(), "2 authorities") {
-			t.Errorf("the new authority waits for the certificate: %s", own.Trusts())
+		if !strings.HasPrefix(own.TrustedCAs(), "2 authorities") {
+			t.Errorf("the new authority waits for the certificate: %s", own.TrustedCAs())
 		}
 		usesAfter(t, 59*time.Second, own, first)
 		usesAfter(t, time.Second, own, second)

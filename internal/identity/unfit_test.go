@@ -10,7 +10,7 @@ import (
 )
 
 // ownCA writes the files of n1 as an operator with a private CA might.
-func ownAuthority(t *testing.T) (f Files, write func(begins time.Duration, uses ...x509.ExtKeyUsage)) {
+func ownCA(t *testing.T) (f Files, write func(begins time.Duration, uses ...x509.ExtKeyUsage)) {
 	dir := t.TempDir()
 	f = Files{filepath.Join(dir, "ca"), filepath.Join(dir, "crt"), filepath.Join(dir, "key")}
 	ca, err := NewCA("prod", 100*time.Hour)
@@ -42,7 +42,7 @@ func TestAnUnfitCertificateIsNotTaken(t *testing.T) {
 		"the API's, not begun":       {LoadPublic, 48 * time.Hour, nil},
 		"for Kafka, not begun":       {LoadGuest, 48 * time.Hour, nil},
 	} {
-		f, write := ownAuthority(t)
+		f, write := ownCA(t)
 		own, err := c.load(f)
 		if err != nil {
 			t.Fatal(err)
@@ -60,7 +60,7 @@ func TestAnUnfitCertificateIsNotTaken(t *testing.T) {
 
 // Who renews because a key lay open must not get an open key again.
 func TestANewKeyDoesNotInheritTheMode(t *testing.T) {
-	f, write := ownAuthority(t)
+	f, write := ownCA(t)
 	if err := os.Chmod(f.Key, 0o644); err != nil {
 		t.Fatal(err)
 	}

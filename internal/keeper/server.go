@@ -41,7 +41,7 @@ type ServerConfig struct {
 	// Identity reports the state of the keeper's certificates to the nodes. It may be nil.
 	Identity interface {
 		Refuses() bool
-		Trusts() string
+		TrustedCAs() string
 	}
 	Logger *slog.Logger // nil: silent
 
@@ -183,7 +183,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(headDigest, a.digest)
 	if id := s.cfg.Identity; id != nil {
 		w.Header().Set(headRefuses, strconv.FormatBool(id.Refuses()))
-		w.Header().Set(headTrusts, id.Trusts())
+		w.Header().Set(headTrusts, id.TrustedCAs())
 	}
 	switch {
 	case a.stored:

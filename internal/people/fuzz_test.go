@@ -17,7 +17,7 @@ import (
 )
 
 func fixedKey(f *testing.F) *Key {
-	k := &Key{Name: "a", Private: make([]byte, 32), Cluster: &Cluster{Name: "prod", ID: clusterID, Nodes: []Node{{"n1", "a:8400"}}, Authority: "x"}}
+	k := &Key{Name: "a", Private: make([]byte, 32), Cluster: &Cluster{Name: "prod", ID: clusterID, Nodes: []Node{{"n1", "a:8400"}}, CA: "x"}}
 	var err error
 	if k.key, err = kem.NewPrivateKey(k.Private); err != nil {
 		f.Fatal(err)

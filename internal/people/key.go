@@ -133,7 +133,7 @@ type Cluster struct {
 	ID          string `yaml:"id"`
 	Fingerprint string `yaml:"fingerprint,omitempty"` // see meta.Fingerprints; ID serves as the fingerprint until an operator key is replaced
 	Nodes       []Node `yaml:"nodes"`
-	Authority   string `yaml:"authority"` // the CA certificates that verify the nodes, as PEM
+	CA          string `yaml:"authority"` // the CA certificates that verify the nodes, as PEM
 	// Partial says that Nodes leaves members out on purpose, so that Survey looks for no others.
 	Partial bool `yaml:"partial,omitempty"`
 }

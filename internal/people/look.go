@@ -123,7 +123,7 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, expiry t
 // an attacker who finds an older one cannot pose as the node and relay its shares.
 func (c *Cluster) TLS(node dsv.NodeID, protocol string) (*tls.Config, error) {
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM([]byte(c.Authority)) {
+	if !roots.AppendCertsFromPEM([]byte(c.CA)) {
 		return nil, errors.New("the key custodian's file has no certificate under cluster.authority: take it from another copy")
 	}
 	return &tls.Config{

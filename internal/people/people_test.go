@@ -59,7 +59,7 @@ func (s *site) newCustodian(name string) *Key {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	k.Cluster = &Cluster{Name: "prod", ID: clusterID, Authority: string(s.ca.PEM())}
+	k.Cluster = &Cluster{Name: "prod", ID: clusterID, CA: string(s.ca.PEM())}
 	return k
 }
 
@@ -363,7 +363,7 @@ func TestCertificatesOfNodesExpire(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		conf, err := (&Cluster{Name: "prod", Authority: string(ca.PEM())}).TLS("n1", Protocol)
+		conf, err := (&Cluster{Name: "prod", CA: string(ca.PEM())}).TLS("n1", Protocol)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1157,7 +1157,7 @@ type Info struct {
 	Warning          string                 `protobuf:"bytes,17,opt,name=warning,proto3" json:"warning,omitempty"`                                             // about the node's own files; status shows it after the node's name
 	Custodians       string                 `protobuf:"bytes,18,opt,name=people,proto3" json:"people,omitempty"`                                               // see dsv.MemberStatus
 	Keepers          string                 `protobuf:"bytes,19,opt,name=keepers,proto3" json:"keepers,omitempty"`                                             // see dsv.MemberStatus
-	Trusts           string                 `protobuf:"bytes,20,opt,name=trusts,proto3" json:"trusts,omitempty"`                                               // see dsv.MemberStatus
+	TrustedCas       string                 `protobuf:"bytes,20,opt,name=trusts,proto3" json:"trusts,omitempty"`                                               // see dsv.MemberStatus
 	Stopping         bool                   `protobuf:"varint,21,opt,name=stopping,proto3" json:"stopping,omitempty"`                                          // it was told to stop, and serves a moment longer
 	Diskless         bool                   `protobuf:"varint,22,opt,name=diskless,proto3" json:"diskless,omitempty"`                                          // its store was deleted or moved while it runs
 	KeeperAlarm      bool                   `protobuf:"varint,23,opt,name=keeper_alarm,json=keeperAlarm,proto3" json:"keeper_alarm,omitempty"`                 // its own status says more
@@ -1347,9 +1347,9 @@ func (x *Info) GetKeepers() string {
 	return ""
 }
 
-func (x *Info) GetTrusts() string {
+func (x *Info) GetTrustedCas() string {
 	if x != nil {
-		return x.Trusts
+		return x.TrustedCas
 	}
 	return ""
 }

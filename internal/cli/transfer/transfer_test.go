@@ -74,8 +74,8 @@ func TestVaultImportTrustsCACertBytes(t *testing.T) {
 		fmt.Fprint(w, `{"data":{"path":"kv/","options":{"version":"2"}}}`)
 	}))
 	defer server.Close()
-	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	env := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": "token", "VAULT_CACERT_BYTES": string(authority)}
+	caPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	env := map[string]string{"VAULT_ADDR": server.URL, "VAULT_TOKEN": "token", "VAULT_CACERT_BYTES": string(caPEM)}
 	c, err := vault.FromEnv(vault.Config{Getenv: func(name string) string { return env[name] }, Note: notesTo(io.Discard)})
 	if err == nil {
 		_, err = c.Open(t.Context(), vault.Selection{Path: "kv"})

@@ -73,22 +73,22 @@ func (d *Directory) Renew(life time.Duration) error {
 	return d.writeKeystore()
 }
 
-// AddAuthority makes a second CA. Everybody trusts both from then on, and the next
+// AddCA makes a second CA. Everybody trusts both from then on, and the next
 // Renew signs with the new one.
-func (d *Directory) AddAuthority() error {
+func (d *Directory) AddCA() error {
 	const done = "has two authorities already: end that change with dsvctl certs renew and certs authority remove. " +
 		"If a key was seen since it began, change the authority again: see docs/operate/certificates.md"
 	return d.changeCA(done, func(ca *identity.CA) (*identity.CA, error) {
-		if !ca.Alone() {
+		if !ca.IsOnlyTrusted() {
 			return ca, nil
 		}
 		return ca.Successor(caLife)
 	})
 }
 
-// DropAuthority takes the older CA out, so that nobody trusts it any more. It refuses
+// DropCA takes the older CA out, so that nobody trusts it any more. It refuses
 // while a certificate in the directory is signed by that one.
-func (d *Directory) DropAuthority() error {
+func (d *Directory) DropCA() error {
 	const done = "has one authority: to change it, run dsvctl certs authority add first"
 	return d.changeCA(done, func(ca *identity.CA) (*identity.CA, error) {
 		next := ca.WithoutOthers()

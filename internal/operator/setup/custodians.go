@@ -146,7 +146,7 @@ func (d *Directory) WriteCustodianCluster() (*people.Cluster, error) {
 	if err != nil {
 		return nil, failure.File(d.Layout().CACert(), err)
 	}
-	c := &people.Cluster{Name: d.Topology.Cluster.Name, ID: d.Topology.Cluster.ID, Fingerprint: d.Topology.Fingerprint, Authority: string(caCert)}
+	c := &people.Cluster{Name: d.Topology.Cluster.Name, ID: d.Topology.Cluster.ID, Fingerprint: d.Topology.Fingerprint, CA: string(caCert)}
 	c.Nodes = lists.Map(d.Topology.Nodes, func(n Node) people.Node { return people.Node{ID: n.ID, API: join(n.Host, n.Ports.API)} })
 	return c, d.WriteYAML(d.Layout().CustodianCluster(), "", map[string]any{"cluster": c})
 }

@@ -31,7 +31,7 @@ func TestCustodians(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c := k.Cluster; c.Name != "prod" || len(c.Nodes) != 5 || c.Nodes[0].API != "127.0.0.1:8000" || c.Authority == "" {
+		if c := k.Cluster; c.Name != "prod" || len(c.Nodes) != 5 || c.Nodes[0].API != "127.0.0.1:8000" || c.CA == "" {
 			t.Errorf("%s knows %+v", name, c)
 		}
 		if !strings.Contains(out, "\n  "+l.CustodianKey(name)) {

@@ -239,7 +239,7 @@ var (
 	// KeepersDiffer means that the members have different keepers.
 	KeepersDiffer = define("keepers-differ", Notice, "runbooks/keeper-alarm", noEffect)
 	// CAsDiffer means that members and keepers trust different CAs.
-	AuthoritiesDiffer = define("authorities-differ", Notice, "operate/certificates", noEffect)
+	CAsDiffer = define("authorities-differ", Notice, "operate/certificates", noEffect)
 	// VersionsDiffer means that the members run different versions of DSV.
 	VersionsDiffer = define("versions-differ", Notice, "operate/upgrade", noEffect)
 	// LevelBehind means that all members understand a higher format level than the active one.

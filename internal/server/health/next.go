@@ -84,7 +84,7 @@ func init() {
 	advise("Restart nothing: look at the keepers in dsvctl status --addr of that node.", RootKeyAtRisk)
 	advise("Plan for a pause of writes whenever a node stops.", NoSpareHolder)
 	advise("Give each node the same people.pub.", CustodiansDiffer)
-	advise("Give each node and keeper the newest ca.crt.", AuthoritiesDiffer)
+	advise("Give each node and keeper the newest ca.crt.", CAsDiffer)
 	advise("Upgrade the remaining nodes, one at a time.", VersionsDiffer)
 	advise("Upgrade dsvctl, also in all backup jobs. Then run dsvctl log upgrade, once no node has to go back.", LevelBehind)
 	advise("Give new values to what dsvctl secret list --stolen names.", SecretsExposed)

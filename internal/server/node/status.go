@@ -33,7 +33,7 @@ func (n *Node) describe(info *wire.Info) {
 	n.describeStore(info)
 	info.Zone = n.files.zones().Of(n.cfg.Node.ID)
 	if n.creds.id != nil {
-		info.Trusts = n.creds.id.Trusts()
+		info.TrustedCas = n.creds.id.TrustedCAs()
 	}
 	if f := n.startObstacle(); f != nil {
 		info.Warning = f.Error()

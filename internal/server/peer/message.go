@@ -203,7 +203,7 @@ func decodeRepairRequest(b []byte) (q replica.RepairRequest, err error) {
 // stopping.
 func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.KeyAtRisk, m.StaleKeepers, m.DiskFree, m.DiskFloor = i.KeyAtRisk, i.StaleKeepers, i.DiskFree, i.DiskFloor
-	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.Custodians), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
+	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.Custodians), fmt.Sprintf("%.40s", i.TrustedCas), fmt.Sprintf("%.1000s", i.Keepers)
 	m.KeeperAlarm, m.Unreadable = i.KeeperAlarm, i.Unreadable
 	m.AuditFailing = i.AuditFailing
 	m.Store = fmt.Sprintf("%.20s", cmp.Or(i.Store, "badger"))

@@ -171,14 +171,14 @@ func (r *report) keeperFindings() []*health.Finding {
 
 // disagreements returns the findings about settings that should be the same everywhere.
 func (r *report) disagreements() []*health.Finding {
-	custodians, keepers, authorities := groups{}, groups{}, groups{}
+	custodians, keepers, cas := groups{}, groups{}, groups{}
 	for _, m := range r.st.Members {
 		custodians.add(m.People, m.Node)
 		keepers.add(m.Keepers, m.Node)
-		authorities.add(m.Trusts, m.Node)
+		cas.add(m.Trusts, m.Node)
 	}
 	for _, k := range r.st.Keepers {
-		authorities.add(k.Trusts, k.Keeper)
+		cas.add(k.Trusts, k.Keeper)
 	}
 
 	var found []*health.Finding
@@ -191,9 +191,9 @@ func (r *report) disagreements() []*health.Finding {
 		found = append(found, health.KeepersDiffer.Newf("the nodes have different keepers (%s): "+
 			"stop none of them before dsvctl keepers reshare has reached all nodes", keepers))
 	}
-	if len(authorities) > 1 {
-		found = append(found, health.AuthoritiesDiffer.Newf("nodes and keepers trust different CAs (%s): "+
-			"carry the newest ca.crt to each; one that was dropped counts until then", authorities))
+	if len(cas) > 1 {
+		found = append(found, health.CAsDiffer.Newf("nodes and keepers trust different CAs (%s): "+
+			"carry the newest ca.crt to each; one that was dropped counts until then", cas))
 	}
 	return found
 }

@@ -34,7 +34,7 @@ func New(a *cmdutil.App) *cobra.Command {
 		})
 	certs.Example = "  dsvctl certs --dir prod"
 	add := local("add", "Add a second CA: both are trusted, and renew signs with the new one", "", func(r *setup.Directory) error {
-		if err := r.AddAuthority(); err != nil {
+		if err := r.AddCA(); err != nil {
 			return err
 		}
 		a.Note("Carry ca.crt to every machine (dsvctl certs push) and client, and people/cluster.yaml to the key custodians. 20 seconds later run dsvctl certs renew.")
@@ -46,7 +46,7 @@ func New(a *cmdutil.App) *cobra.Command {
 		if err := q.Ask(r.Dir, "removing the older CA from %s cannot be undone", r.Dir); err != nil {
 			return err
 		}
-		return r.DropAuthority()
+		return r.DropCA()
 	})
 	remove.Example = "  dsvctl certs authority remove --dir prod"
 	q.Register(a, remove)
