@@ -30,7 +30,7 @@ import (
 
 // An admin who was dismissed gets no backup, not even of a node that cannot read that from the log, once enough others
 // report that there are newer settings.
-func TestBackupForDismissedAdministrator(t *testing.T) {
+func TestBackupForDismissedAdmin(t *testing.T) {
 	c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}})
 	n, admin := c.Nodes[0], c.Admin
 	web := httptest.NewTLSServer(nil) // for its certificate

@@ -156,12 +156,12 @@ func (j *job) testAll(ctx context.Context, all ...target.Credential) error {
 }
 
 // needsAdmin reports whether an error is a refusal that will not go away by itself.
-func needsAdministrator(err error) bool {
+func needsAdmin(err error) bool {
 	return errors.Is(err, target.ErrRefused) && !errors.Is(err, target.ErrLagging)
 }
 
 func explainRefusal(err error) error {
-	if needsAdministrator(err) {
+	if needsAdmin(err) {
 		return failAs(NeedsSetup, "%w. Run dsvctl rotate init, and the statements that it prints", err)
 	}
 	return err
@@ -224,7 +224,7 @@ func (j *job) finish(ctx context.Context, s *state) error {
 // verifySetup tests the passwords that an administrator was to set.
 func (j *job) verifySetup(ctx context.Context, valid []target.Credential) error {
 	err := j.testAll(ctx, valid...)
-	if db, ok := j.Target.(target.Hashing); ok && !db.SendsPassword() && needsAdministrator(err) {
+	if db, ok := j.Target.(target.Hashing); ok && !db.SendsPassword() && needsAdmin(err) {
 		return fmt.Errorf("%w. If the server refuses their hashes, set send_password: true first", err)
 	}
 	return err

@@ -266,7 +266,7 @@ func TestKeysOfCallersAreForgotten(t *testing.T) {
 }
 
 // An admin who is dismissed can neither make his successor nor hide his tokens.
-func TestAnAdministratorCanBeDismissed(t *testing.T) {
+func TestAnAdminCanBeDismissed(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		issue := func(r auth.Request) string {

@@ -64,7 +64,7 @@ func TestCopiesOfOldTokenRecords(t *testing.T) {
 
 // A setting counts only with the signature of an admin whose token was active where it stands in the log, over exactly
 // what it says. So whoever has the log key makes no token with it.
-func TestSettingsNeedAnAdministrator(t *testing.T) {
+func TestSettingsNeedAnAdmin(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		reader, _ := c.Grant("reader", auth.Read, "app")
