@@ -187,7 +187,7 @@ func (l *Log) failResume(p dsv.Partition, s *suspension, reason string) {
 	switch {
 	case !lost:
 		s.failing = time.Time{}
-	case time.Since(s.failing) >= deposedFor && c.suspended[p] == s:
+	case time.Since(s.failing) >= staleLeaderTimeout && c.suspended[p] == s:
 		c.suspects[p] = reason
 	}
 	l.health.doubt()

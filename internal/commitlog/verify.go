@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	latest     = -1               // the timestamp with which ListOffsets requests the high watermark
-	earliest   = -2               // and the one for the first offset that is kept
-	deposedFor = 10 * time.Second // a stale leader may respond for this long
+	latest             = -1               // the timestamp with which ListOffsets requests the high watermark
+	earliest           = -2               // and the one for the first offset that is kept
+	staleLeaderTimeout = 10 * time.Second // a stale leader may respond for this long
 )
 
 var errNoAnswer = errors.New("commitlog: the broker does not answer for the partition")
@@ -43,7 +43,7 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 			if reason == "" {
 				silent[p] = time.Now()
 			}
-			if !sure && time.Since(cmp.Or(silent[p], began)) < deposedFor {
+			if !sure && time.Since(cmp.Or(silent[p], began)) < staleLeaderTimeout {
 				l.health.doubt() // retried below, unless the topic is gone
 				continue
 			}

@@ -40,7 +40,7 @@ func TestACommandIsJudgedAfterTheWait(t *testing.T) {
 	})
 }
 
-func TestALiarAndADeposedLeaderLoseNoUpdate(t *testing.T) {
+func TestALiarAndAStaleLeaderLoseNoUpdate(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[2]
 		put(t, n, "K", "old")
