@@ -32,9 +32,9 @@ func (l *AutoLogin) Request(jwt dsv.Secret) dsv.LoginRequest {
 const (
 	// loginRetryInterval is how long all calls get the error of a failed login without a new attempt, so that a busy
 	// program does not flood its issuer.
-	loginRest = time.Second
+	loginRetryInterval = time.Second
 	// maxRenewalBackoff is the longest wait after a failed renewal while the old token still works.
-	renewalRest = 30 * time.Second
+	maxRenewalBackoff = 30 * time.Second
 )
 
 // loginSource gets tokens by logging in. One login runs at a time.
@@ -96,8 +96,8 @@ func (s *loginSource) renew(ctx context.Context, held *lease) {
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/3) // The call itself needs the remaining time.
 	defer cancel()
 	if s.logIn(ctx) != nil {
-		rest := min(renewalRest, max(loginRest, time.Until(held.expiry)/4))
-		s.lease.Store(&lease{token: held.token, renewAt: time.Now().Add(rest), expiry: held.expiry})
+		backoff := min(maxRenewalBackoff, max(loginRetryInterval, time.Until(held.expiry)/4))
+		s.lease.Store(&lease{token: held.token, renewAt: time.Now().Add(backoff), expiry: held.expiry})
 	}
 }
 
@@ -113,7 +113,7 @@ func (s *loginSource) replace(ctx context.Context, refused string) (string, erro
 	if held := s.lease.Load(); held.token != refused {
 		return held.token, nil
 	}
-	if time.Since(s.failedAt) >= loginRest {
+	if time.Since(s.failedAt) >= loginRetryInterval {
 		s.failure = s.logIn(ctx)
 		if s.failure == nil {
 			return s.lease.Load().token, nil

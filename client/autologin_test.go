@@ -83,7 +83,7 @@ func TestTokenOutlastsFailedRenewals(t *testing.T) {
 		g.hang, g.refuse = false, true
 		wantToken(t, s, 50, string(dsv.CodeLoginRefused))
 		g.refuse = false
-		time.Sleep(loginRest)
+		time.Sleep(loginRetryInterval)
 		wantToken(t, s, 50, "4") // Each of the two failures has cost one login.
 	})
 }

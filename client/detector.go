@@ -16,11 +16,11 @@ import (
 
 const (
 	// A node is suspected after twice the average latency of a call, within these bounds.
-	minPatience = 50 * time.Millisecond
-	maxPatience = time.Second
+	minSuspectDelay = 50 * time.Millisecond
+	maxSuspectDelay = time.Second
 
 	// initialSuspectDelay applies to a new client, which has not measured any latency yet.
-	handshakePatience = 150 * time.Millisecond
+	initialSuspectDelay = 150 * time.Millisecond
 
 	// probeTimeout is long, because each further node that is probed costs a busy cluster a handshake.
 	probeTimeout = time.Second
@@ -83,19 +83,19 @@ func (d *detector) trace(f *flight) *httptrace.ClientTrace {
 func (d *detector) answered(took time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	took = min(took, maxPatience)
+	took = min(took, maxSuspectDelay)
 	d.usual = cmp.Or(d.usual, took)
 	d.usual += (took - d.usual) / 8
 	d.credit = min(d.credit+1, callsPerHedge)
 }
 
-func (d *detector) patience() time.Duration {
+func (d *detector) suspectDelay() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.usual == 0 {
-		return handshakePatience
+		return initialSuspectDelay
 	}
-	return min(max(2*d.usual, minPatience), maxPatience)
+	return min(max(2*d.usual, minSuspectDelay), maxSuspectDelay)
 }
 
 func (d *detector) isNew() bool {
@@ -119,7 +119,7 @@ func (d *detector) spendCredit() bool {
 // checks at growing intervals, and returns false when ctx ends or q can no longer go to another node.
 func (d *detector) watch(ctx context.Context, q *call, f *flight, others []uint32) (uint32, bool) {
 	node := &d.nodes[f.at]
-	for wait := d.patience(); ; wait *= 2 {
+	for wait := d.suspectDelay(); ; wait *= 2 {
 		heard := node.heard.Load()
 		silent := func() bool { return node.heard.Load() == heard }
 		if !sleep.For(ctx, wait) || f.connected.Load() && !q.overlaps {
@@ -132,7 +132,7 @@ func (d *detector) watch(ctx context.Context, q *call, f *flight, others []uint3
 			return at, true
 		}
 		transfers := len(q.body) > smallBody || f.answering.Load() // A second try would take half of a slow link.
-		stuck := !transfers && time.Since(f.began) >= stuckFactor*d.patience()
+		stuck := !transfers && time.Since(f.began) >= stuckFactor*d.suspectDelay()
 		if stuck && ctx.Err() == nil && d.spendCredit() {
 			if at, _, ok := d.findReady(ctx, q, others, func() bool { return true }); ok {
 				return at, true

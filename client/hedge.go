@@ -138,7 +138,7 @@ func (h *hedge) awaitLog(ctx context.Context, at uint32) {
 	back := make(chan uint32, 1)
 	h.logBack = back
 	h.tasks.Go(func() {
-		for sleep.For(ctx, failoverRest) {
+		for sleep.For(ctx, failoverRetryInterval) {
 			if h.c.detector.probe(ctx, at, "/readyz?for=write") == nil {
 				back <- at
 				return

@@ -76,9 +76,9 @@ const (
 	gitHubURLVariable   = "ACTIONS_ID_TOKEN_REQUEST_URL"
 	gitHubTokenVariable = "ACTIONS_ID_TOKEN_REQUEST_TOKEN"
 
-	gitHubAttempts     = 10
-	gitHubFirstPause   = 50 * time.Millisecond
-	gitHubLongestPause = time.Second
+	gitHubAttempts   = 10
+	gitHubMinBackoff = 50 * time.Millisecond
+	gitHubMaxBackoff = time.Second
 )
 
 func gitHubActions(getenv func(string) string, audience string) JWTSource {
@@ -95,13 +95,13 @@ func gitHubActions(getenv func(string) string, audience string) JWTSource {
 			return dsv.Secret{}, err
 		}
 		req.Header.Set("Authorization", "Bearer "+getenv(gitHubTokenVariable))
-		pause := gitHubFirstPause
+		backoff := gitHubMinBackoff
 		for attempt := 1; ; attempt++ {
 			jwt, transient, err := askGitHub(req)
-			if !transient || attempt == gitHubAttempts || !sleep.For(ctx, pause) {
+			if !transient || attempt == gitHubAttempts || !sleep.For(ctx, backoff) {
 				return jwt, err
 			}
-			pause = min(2*pause, gitHubLongestPause)
+			backoff = min(2*backoff, gitHubMaxBackoff)
 		}
 	}
 }

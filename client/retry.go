@@ -19,12 +19,12 @@ import (
 
 // The backoff between two rounds over the endpoints doubles within these bounds.
 const (
-	firstRest = 100 * time.Millisecond
-	longRest  = 2 * time.Second
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 2 * time.Second
 
 	// failoverRetryInterval replaces the backoff while the log is unavailable. That is no sign of overload, and usually
 	// ends within seconds.
-	failoverRest = 500 * time.Millisecond
+	failoverRetryInterval = 500 * time.Millisecond
 )
 
 // do sends q with the current token. If a node refuses that token and the token file or a new login has
@@ -79,7 +79,7 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, erro
 		q.header.Set("X-DSV-Namespace", ns.String())
 	}
 	failed := failures{forgetsRefusals: q.forgetsRefusals}
-	for rest := firstRest; ; rest = min(2*rest, longRest) {
+	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		begin := time.Now()
 		a, more := c.round(ctx, q, &failed)
 		if a != nil {
@@ -98,11 +98,11 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, erro
 		case failed.unknown != nil:
 			need = failed.slowest
 		}
-		wait := max(rest, failed.last.RetryAfter)
+		wait := max(backoff, failed.last.RetryAfter)
 		if failed.answered != nil && failed.answered.Code == dsv.CodeLogUnavailable {
-			wait = failoverRest
+			wait = failoverRetryInterval
 		}
-		if !pause(ctx, wait, need) {
+		if !sleepBeforeRetry(ctx, wait, need) {
 			return nil, failed.err()
 		}
 	}
@@ -147,10 +147,10 @@ func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answe
 
 // sleepBeforeRetry waits for d, or less if time is short: at most half of what remains after a try that takes as long
 // as need. It reports whether there is time for that try, since a write that is cut off may have taken effect.
-func pause(ctx context.Context, d, need time.Duration) bool {
+func sleepBeforeRetry(ctx context.Context, d, need time.Duration) bool {
 	end, _ := ctx.Deadline()
 	d = min(d, (time.Until(end)-need)/2)
-	return d >= firstRest/2 && sleep.For(ctx, d)
+	return d >= minBackoff/2 && sleep.For(ctx, d)
 }
 
 // failures collects the errors of the tries of one call.

@@ -148,8 +148,8 @@ func (a *attempt) commit(ctx context.Context) (verdict direct.Verdict, _ error) 
 	s, k := a.t.s, a.cluster.Q.K
 	outcome := a.t.post(direct.PathOutcome, direct.Outcome{Operation: a.tx.String(), Epoch: a.cluster.Epoch})
 	verdicts := func(got replies) replies { return got.where((*reply).succeeded).mostEqual() }
-	for rest := firstRest; ; rest = min(3*rest, longRest) {
-		again := rest > firstRest
+	for backoff := minBackoff; ; backoff = min(3*backoff, maxBackoff) {
+		again := backoff > minBackoff
 		got := s.gather(ctx, round{
 			members: a.holders,
 			first:   k,
@@ -162,13 +162,13 @@ func (a *attempt) commit(ctx context.Context) (verdict direct.Verdict, _ error) 
 			},
 			done:    func(got replies) bool { return len(verdicts(got)) >= k },
 			lingers: func(got replies) bool { return len(got) >= k },
-			linger:  extraWait + rest,
+			linger:  extraWait + backoff,
 		})
 		equal := verdicts(got)
 		if len(equal) >= k && equal[0].decode(&verdict) && verdict.Tx == a.tx && verdict.Status.State.Final() {
 			return verdict, nil
 		}
-		if got.refusal(k) != nil || !sleep.For(ctx, rest) {
+		if got.refusal(k) != nil || !sleep.For(ctx, backoff) {
 			return verdict, request.UnknownOutcome(a.tx)
 		}
 	}

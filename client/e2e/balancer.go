@@ -19,7 +19,7 @@ const (
 	// once in 400 times.
 	triesPerMember = 6
 	// searchBackoff is the wait after a failed search, since the member is then most likely down.
-	searchPause = 2 * time.Second
+	searchBackoff = 2 * time.Second
 	// maxUnusedIdle is the number of idle connections up to which a link accepts those that were opened in search of
 	// another member.
 	maxSpare = 8
@@ -131,7 +131,7 @@ func (l *link) connectDirectly(ctx context.Context) (_ *conn, first error) {
 // search connects to the balancers until it reaches the member, or another search has done so. It returns nil if it
 // fails.
 func (l *link) search(ctx context.Context) *conn {
-	if missed := l.missed.Load(); missed != nil && time.Since(*missed) < searchPause {
+	if missed := l.missed.Load(); missed != nil && time.Since(*missed) < searchBackoff {
 		return nil
 	}
 	l.s.mu.Lock()

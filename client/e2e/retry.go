@@ -12,8 +12,8 @@ import (
 
 // The backoff between two tries triples within these bounds.
 const (
-	firstRest = 10 * time.Millisecond
-	longRest  = 2 * time.Second
+	minBackoff = 10 * time.Millisecond
+	maxBackoff = 2 * time.Second
 )
 
 // errRetryNow requests another try without a backoff, since the last one has made progress.
@@ -21,13 +21,13 @@ var errAgain = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 	"the nodes do not agree in time: the secrets change all the time, or some nodes lag. Try again, or ask dsvctl status")
 
 // maxImmediateRetries is how many tries of one call may be followed by a retry without a backoff.
-const quickTries = 8
+const maxImmediateRetries = 8
 
 // retry calls try with the active CONFIG until it succeeds, fails for good, or the time is over. try must return
 // KindUnavailable or KindTooMany only if it has had no effect.
 func (s *session) retry(ctx context.Context, try func(*cluster) error) error {
 	var last error
-	rest := firstRest
+	backoff := minBackoff
 	for n := 1; ; n++ {
 		again, err := s.tryOnce(ctx, try)
 		switch {
@@ -37,7 +37,7 @@ func (s *session) retry(ctx context.Context, try func(*cluster) error) error {
 			return cmp.Or(last, err) // The error of a try that was cut off is less useful.
 		}
 		last = err
-		if again && n <= quickTries {
+		if again && n <= maxImmediateRetries {
 			continue
 		}
 		if s.cfg.Once {
@@ -46,10 +46,10 @@ func (s *session) retry(ctx context.Context, try func(*cluster) error) error {
 		if s.cfg.Waiting != nil {
 			s.cfg.Waiting(err)
 		}
-		if deadline, _ := ctx.Deadline(); time.Until(deadline) < 2*rest || !sleep.For(ctx, rest) {
+		if deadline, _ := ctx.Deadline(); time.Until(deadline) < 2*backoff || !sleep.For(ctx, backoff) {
 			return err
 		}
-		rest = min(3*rest, longRest)
+		backoff = min(3*backoff, maxBackoff)
 	}
 }
 

@@ -68,7 +68,7 @@ func TestKeeperUnderAFlood(t *testing.T) {
 		for range 20 {
 			flood.Go(func() { silent(ctx, addr) })
 			flood.Go(func() {
-				for rest(ctx) {
+				for yieldBriefly(ctx) {
 					_ = ask(ctx, bad, http.MethodPut, addr, endless{ctx})
 				}
 			})
@@ -148,8 +148,8 @@ func ask(ctx context.Context, client *http.Transport, method, addr string, body 
 	return err
 }
 
-// rest leaves the processor to the keeper for a moment; false once ctx has ended.
-func rest(ctx context.Context) bool {
+// yieldBriefly leaves the processor to the keeper for a moment; false once ctx has ended.
+func yieldBriefly(ctx context.Context) bool {
 	select {
 	case <-time.After(time.Second):
 		return ctx.Err() == nil
@@ -160,7 +160,7 @@ func rest(ctx context.Context) bool {
 
 // silent opens connections and waits until they are closed.
 func silent(ctx context.Context, addr string) {
-	for rest(ctx) {
+	for yieldBriefly(ctx) {
 		if conn, err := dialer("127.0.0.2").DialContext(ctx, "tcp", addr); err == nil {
 			wait(ctx, conn)
 		}
@@ -176,7 +176,7 @@ func wait(ctx context.Context, conn net.Conn) {
 
 // sendHugeCertificate connects with the oversized certificate c.
 func boast(ctx context.Context, addr string, c tls.Certificate) {
-	for rest(ctx) {
+	for yieldBriefly(ctx) {
 		conn, err := dialer("127.0.0.2").DialContext(ctx, "tcp", addr)
 		if err != nil {
 			continue

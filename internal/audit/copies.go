@@ -106,7 +106,7 @@ func (l *Log) takesCopies() bool {
 // loadCopies reloads the copies from their files. It skips a copy that cannot be read, so that the node can still
 // record. The other members send that copy again.
 func (l *Log) loadCopies() error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), diskTimeout)
 	defer cancel()
 	unlock, err := l.copies.turn.Lock(ctx, "")
 	if err != nil {

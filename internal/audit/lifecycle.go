@@ -16,7 +16,7 @@ const (
 	// half of it.
 	syncDelay = 500 * time.Millisecond
 	// retryInterval is the wait between two attempts to reopen a chain that has failed.
-	retryEvery = time.Second
+	retryInterval = time.Second
 	// reserveDuration is the time over which the log gradually reserves Config.ReserveBytes, so that a start is cheap.
 	reserveOver = time.Hour
 	// memoryBytes bounds the ring of a detached node.
@@ -171,8 +171,8 @@ func untilNextMinute() time.Duration {
 
 // recover opens a failed chain again. It returns false if ctx ends before that succeeds.
 func (l *Log) recover(ctx context.Context) bool {
-	for pause := time.Duration(0); l.writer.failure.Load() != nil; pause = retryEvery {
-		if !sleep.For(ctx, pause) {
+	for delay := time.Duration(0); l.writer.failure.Load() != nil; delay = retryInterval {
+		if !sleep.For(ctx, delay) {
 			return false
 		}
 		l.openChain(true)

@@ -89,7 +89,7 @@ func (l *Log) Record(entries ...Entry) error {
 	sequence, err := l.foldOrWrite(entries)
 	if err != nil && err != errClosed && !givesShard { // A holder that cannot record gives no shard.
 		now := time.Now().UnixMicro()
-		l.unrecorded.add(&auditpb.Period{From: now - patience.Microseconds(), Until: now + 1})
+		l.unrecorded.add(&auditpb.Period{From: now - diskTimeout.Microseconds(), Until: now + 1})
 	}
 	if err == nil && l.cfg.Sync {
 		err = l.writer.awaitDurable(sequence)
@@ -238,7 +238,7 @@ func (l *Log) Status() Status {
 	backlog := l.sender.backlog.Load()
 	s.Uncopied = backlog.waiting + backlog.refused
 	s.Copying = backlog.waiting > maxBacklog
-	s.Refused = backlog.refused > maxBacklog || backlog.refused > 0 && time.Since(backlog.refusedSince) >= refusalLasts
+	s.Refused = backlog.refused > maxBacklog || backlog.refused > 0 && time.Since(backlog.refusedSince) >= refusalBackoff
 	if err := l.writer.err(); err != errClosed {
 		s.Failure = err
 	}

@@ -27,9 +27,9 @@ const (
 	// replicasPerChain is how many members keep each chain, its own node included.
 	disks = 2
 	// sendInterval is the wait between two rounds.
-	sendEvery = time.Second
+	sendInterval = time.Second
 	// idleInterval is that wait while everything is copied and nothing changes.
-	idleEvery = 15 * time.Second
+	idleInterval = 15 * time.Second
 	// sendSlice is how long a round goes on sending one chain to one member.
 	sendSlice = time.Second
 	// partTimeout is how long a member has to store a part.
@@ -39,11 +39,11 @@ const (
 	// maxBacklog is how many records a node can expect to send in that time: about two files.
 	maxBacklog = 10_000
 	// refusalBackoff is how long a member is skipped after it has refused a chain.
-	refusalLasts = time.Minute
-	// leaveRetries is how long Leave makes further rounds for records that came late.
-	leaveRetries = time.Second
+	refusalBackoff = time.Minute
+	// leaveRetryWindow is how long Leave makes further rounds for records that came late.
+	leaveRetryWindow = time.Second
 	// leaveDuration is how long a call of Leave stays in effect.
-	leaveLasts = 30 * time.Second
+	leaveDuration = 30 * time.Second
 )
 
 // sender has the state of the rounds.
@@ -126,7 +126,7 @@ func (l *Log) Replicate(ctx context.Context, cluster Cluster) {
 		case <-ctx.Done():
 		case <-l.sender.urgent:
 			urgent = true
-		case <-time.After(sendEvery):
+		case <-time.After(sendInterval):
 			urgent = false
 		}
 	}
@@ -136,7 +136,7 @@ func (l *Log) Replicate(ctx context.Context, cluster Cluster) {
 func (r *round) isOutdated() bool {
 	newRecords := r.log.writer.chain.Load().Durable() != r.head
 	newMembers := !slices.Equal(r.members, slices.Sorted(slices.Values(r.cluster.Members())))
-	return newRecords || newMembers || r.unfinished || time.Since(r.began) >= idleEvery
+	return newRecords || newMembers || r.unfinished || time.Since(r.began) >= idleInterval
 }
 
 // Leave prepares the removal of this node, after which nobody accepts its records. It returns how many records have no
@@ -148,14 +148,14 @@ func (l *Log) Leave() (uncopied uint64) {
 	if uncopied := l.Status().Uncopied; uncopied > maxBacklog {
 		return uncopied
 	}
-	l.sender.leavesUntil.Store(time.Now().Add(leaveLasts).UnixMicro())
+	l.sender.leavesUntil.Store(time.Now().Add(leaveDuration).UnixMicro())
 	l.appendAll(l.folds.end(noMinute))
 	for began := time.Now(); ; {
 		if !l.sender.awaitRound(partTimeout) {
 			return max(l.Status().Uncopied, 1)
 		}
 		// Requests that were under way end now, and their records may have come too late for that round.
-		if !l.sender.outrun.Load() || time.Since(began) > leaveRetries {
+		if !l.sender.outrun.Load() || time.Since(began) > leaveRetryWindow {
 			return l.Status().Uncopied
 		}
 	}
@@ -297,7 +297,7 @@ func (r *round) survey(ctx context.Context) (heads []*auditpb.Head) {
 	}
 	s.live.Store(&live)
 	for p, at := range s.refusedAt {
-		if time.Since(at) > refusalLasts {
+		if time.Since(at) > refusalBackoff {
 			delete(s.refusedAt, p)
 		}
 	}

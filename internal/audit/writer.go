@@ -13,7 +13,7 @@ import (
 )
 
 // diskTimeout is how long a request waits for the disk, or for another request that writes to it.
-const patience = 2 * time.Second
+const diskTimeout = 2 * time.Second
 
 var (
 	errClosed = errors.New("the audit log is not open")
@@ -87,7 +87,7 @@ func (w *writer) lock() error {
 	select {
 	case w.turn <- struct{}{}:
 		return nil
-	case <-time.After(patience):
+	case <-time.After(diskTimeout):
 		w.stuck.Store(true)
 		return errHangs
 	}
@@ -114,7 +114,7 @@ func (w *writer) unlockAfter(write func() (uint64, error)) (uint64, error) {
 	default:
 		go job()
 	}
-	timeout := time.NewTimer(patience)
+	timeout := time.NewTimer(diskTimeout)
 	defer timeout.Stop()
 	select {
 	case <-done:
@@ -182,7 +182,7 @@ func (w *writer) awaitSync() bool {
 	select {
 	case <-*round:
 		return true
-	case <-time.After(patience):
+	case <-time.After(diskTimeout):
 		return false
 	}
 }

@@ -106,7 +106,7 @@ func awaitInSync(ctx context.Context, ask func(context.Context) (replicationView
 		if reason == nil || ctx.Err() == nil {
 			reason = err
 		}
-		if !sleep.For(ctx, retryPause) {
+		if !sleep.For(ctx, retryInterval) {
 			return reason
 		}
 	}

@@ -45,8 +45,8 @@ func withSlowBroker(t *testing.T, f func(t *testing.T, b *slowBroker, open net.C
 	})
 }
 
-func (b *slowBroker) try(patience time.Duration) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(b.life, patience)
+func (b *slowBroker) try(timeout time.Duration) (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(b.life, timeout)
 	defer cancel()
 	began := time.Now()
 	conn, err := b.connect(ctx, "tcp", "b1")
@@ -108,7 +108,7 @@ func TestACheckFindsAFrozenBroker(t *testing.T) {
 	})
 }
 
-func TestAnImpatientCallerTripsNoBreaker(t *testing.T) {
+func TestACallerTimeoutTripsNoBreaker(t *testing.T) {
 	withSlowBroker(t, func(t *testing.T, b *slowBroker, open net.Conn) {
 		time.Sleep(time.Minute)
 		b.handshake.Store(int64(tlsTimeout / 2))

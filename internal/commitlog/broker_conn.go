@@ -37,7 +37,7 @@ const (
 	requestHeader = 4 + 2 + 2 + 4
 
 	maxUnauthenticated = 256 // connections without a request yet
-	acceptPause        = 100 * time.Millisecond
+	acceptBackoff      = 100 * time.Millisecond
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -122,7 +122,7 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 		if errors.Is(err, net.ErrClosed) {
 			return nil, err
 		}
-		time.Sleep(acceptPause) // out of file descriptors and the like
+		time.Sleep(acceptBackoff) // out of file descriptors and the like
 		conn, err = l.Listener.Accept()
 	}
 	wire := limit.Meter(conn, limit.Handshake)

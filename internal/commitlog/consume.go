@@ -54,9 +54,9 @@ type Batch struct {
 const (
 	// maxFailing is how long every fetch may fail before the partition counts as diverged. It is under a minute,
 	// because status would then advise closing the log, which could not finish.
-	maxFailing = 45 * time.Second
-	failingGap = 10 * time.Second      // this long without an error resets that time
-	errorPause = 50 * time.Millisecond // between two polls when the first brought errors only
+	maxFailing   = 45 * time.Second
+	failingGap   = 10 * time.Second      // this long without an error resets that time
+	errorBackoff = 50 * time.Millisecond // between two polls when the first brought errors only
 )
 
 // consumer is the reading half of a Log.
@@ -198,7 +198,7 @@ func (l *Log) Poll(ctx context.Context) (Batch, error) {
 			return Batch{}, ErrClosed
 		}
 		if fetches.NumRecords() == 0 {
-			sleep.For(ctx, errorPause)
+			sleep.For(ctx, errorBackoff)
 		}
 	}
 	return Batch{}, ErrClosed

@@ -52,7 +52,7 @@ func (a *Admin) Elect(ctx context.Context, newest bool, elected func(Election)) 
 		if reason == nil || ctx.Err() == nil {
 			reason = cmp.Or(refused, pending)
 		}
-		if !sleep.For(ctx, retryPause) {
+		if !sleep.For(ctx, retryInterval) {
 			return reason
 		}
 	}

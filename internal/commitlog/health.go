@@ -22,12 +22,12 @@ import (
 )
 
 const (
-	silentAfter = time.Second            // a leader that has not responded for this long is unresponsive
-	probeAfter  = 300 * time.Millisecond // a leader that has not responded for this long is pinged
-	probeEvery  = 200 * time.Millisecond
-	probePause  = 150 * time.Millisecond // between two pings of one broker
-	stoodStill  = 500 * time.Millisecond // a longer gap between probe runs means that this process was paused
-	goneAfter   = 5 * time.Second        // a topic that is missing for this long is gone; a broker that has just started may not know it yet
+	silentAfter     = time.Second            // a leader that has not responded for this long is unresponsive
+	probeAfter      = 300 * time.Millisecond // a leader that has not responded for this long is pinged
+	probeEvery      = 200 * time.Millisecond
+	minPingInterval = 150 * time.Millisecond // between two pings of one broker
+	stoodStill      = 500 * time.Millisecond // a longer gap between probe runs means that this process was paused
+	goneAfter       = 5 * time.Second        // a topic that is missing for this long is gone; a broker that has just started may not know it yet
 )
 
 // health tracks when each broker last responded, and which broker leads each partition. A partition is unresponsive
@@ -141,7 +141,7 @@ func (h *health) quiet() []int32 {
 	defer h.mu.Unlock()
 	var ask []int32
 	for _, lead := range h.leads {
-		if id := lead.broker; id >= 0 && time.Since(h.heard[id]) >= probeAfter && time.Since(h.asked[id]) >= probePause {
+		if id := lead.broker; id >= 0 && time.Since(h.heard[id]) >= probeAfter && time.Since(h.asked[id]) >= minPingInterval {
 			h.asked[id] = time.Now()
 			ask = append(ask, id)
 		}

@@ -20,7 +20,7 @@ const (
 	replicas      = 3       // with three brokers or more
 	minISR        = 2       // likewise
 	maxBatchBytes = 1000012 // of one produced batch; Kafka's default limit is a little above
-	retryPause    = 250 * time.Millisecond
+	retryInterval = 250 * time.Millisecond
 )
 
 // topicState is what the brokers report about the two topics.
@@ -191,7 +191,7 @@ func inspectUntil(ctx context.Context, adm *kadm.Client, cfg Config, done func(*
 		case last == nil || ctx.Err() == nil:
 			last = err
 		}
-		if sleep.For(ctx, retryPause) {
+		if sleep.For(ctx, retryInterval) {
 			continue
 		}
 		if st != nil {

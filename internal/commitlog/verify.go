@@ -56,7 +56,7 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 		}
 		maps.DeleteFunc(good, func(_ string, parts map[int32]kgo.Offset) bool { return len(parts) == 0 })
 		l.cl.AddConsumePartitions(good)
-		if len(from) == 0 || !sleep.For(l.life, retryPause) {
+		if len(from) == 0 || !sleep.For(l.life, retryInterval) {
 			return
 		}
 	}
@@ -176,7 +176,7 @@ func (l *Log) AwaitSpans(ctx context.Context, ps ...dsv.Partition) ([]Span, erro
 	for {
 		spans, err := l.Spans(ctx, ps...)
 		temporary := errors.Is(err, ErrSilent) && !l.health.refused.Load() && l.Gone() == ""
-		if !temporary || !sleep.For(ctx, retryPause/5) {
+		if !temporary || !sleep.For(ctx, retryInterval/5) {
 			return spans, err
 		}
 	}
@@ -203,7 +203,7 @@ func (l *Log) offsets(ctx context.Context, what int64, ps ...dsv.Partition) (map
 		} else if err == nil {
 			return offsets, nil
 		}
-		if !sleep.For(ctx, retryPause/5) {
+		if !sleep.For(ctx, retryInterval/5) {
 			return nil, fmt.Errorf("commitlog: offset: %w", errors.Join(ctx.Err(), err))
 		}
 	}

@@ -27,7 +27,7 @@ const (
 	warnBefore = 30 * 24 * time.Hour
 
 	// PollInterval is how often files that may have changed are read again.
-	LookEvery = 5 * time.Second
+	PollInterval = 5 * time.Second
 
 	forgetSeen = 10 * time.Minute // how long a peer is remembered after its certificate was last checked
 )
@@ -113,7 +113,7 @@ func (i *Identity) take(id ID, m *material, unread error) (changed bool, err err
 func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
 	var last, told string // the last fault, and the last one that was logged
 	warned := map[string]time.Time{}
-	for wait := time.Duration(0); sleep.For(ctx, wait); wait = LookEvery {
+	for wait := time.Duration(0); sleep.For(ctx, wait); wait = PollInterval {
 		changed, err := i.Reload()
 		if changed {
 			own := i.source.now.Load().ownExpiry()
@@ -132,11 +132,11 @@ func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
 
 func (i *Identity) warn(log *slog.Logger, warned map[string]time.Time) {
 	for _, e := range i.Expiries() {
-		text, pause := e.Warning(), 24*time.Hour
+		text, interval := e.Warning(), 24*time.Hour
 		if time.Now().After(e.At) {
-			pause = time.Hour
+			interval = time.Hour
 		}
-		if text != "" && time.Since(warned[text]) >= pause {
+		if text != "" && time.Since(warned[text]) >= interval {
 			warned[text] = time.Now()
 			log.Warn(text)
 		}

@@ -190,7 +190,7 @@ func TestWatch(t *testing.T) {
 			t.Errorf("told %d times of the wrong files:\n%s", n, &log)
 		}
 		put(t, f, issueFiles(t, ca, ca, RoleNode, "n1", 2*time.Hour))
-		time.Sleep(LookEvery)
+		time.Sleep(PollInterval)
 		if n := said("are in use"); n != 1 || own.Expiries()[0].Warning() != "" {
 			t.Errorf("new files are not in use:\n%s", &log)
 		}

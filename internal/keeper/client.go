@@ -17,7 +17,7 @@ import (
 )
 
 // DefaultPollInterval is how often a node asks a keeper whether it still holds the node's share.
-const DefaultPollEvery = time.Second
+const DefaultPollInterval = time.Second
 
 // ClientConfig is what a node knows about its keepers.
 type ClientConfig struct {
@@ -32,11 +32,11 @@ type ClientConfig struct {
 	Dial      dial.Func
 	// TLS is the client side of mutual TLS towards one keeper; it must check
 	// that the server is that keeper.
-	TLS       func(keeper dsv.NodeID) *tls.Config
-	Insecure  bool          // allows a nil TLS; for simulations only
-	Logger    *slog.Logger  // nil: silent
-	PollEvery time.Duration // 0 = DefaultPollInterval
-	Bootstrap Limits        // for making a new root key; zero = DefaultBootstrapLimits
+	TLS          func(keeper dsv.NodeID) *tls.Config
+	Insecure     bool          // allows a nil TLS; for simulations only
+	Logger       *slog.Logger  // nil: silent
+	PollInterval time.Duration // 0 = DefaultPollInterval
+	Bootstrap    Limits        // for making a new root key; zero = DefaultBootstrapLimits
 }
 
 // Client is the node's side of the protocol. It gets the root key at start (Obtain), and makes sure that every keeper
@@ -74,7 +74,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	case (cfg.TLS == nil) != cfg.Insecure:
 		return nil, errors.New("keeper: TLS is needed towards keepers")
 	}
-	cfg.PollEvery = cmp.Or(cfg.PollEvery, DefaultPollEvery)
+	cfg.PollInterval = cmp.Or(cfg.PollInterval, DefaultPollInterval)
 	cfg.Bootstrap = cmp.Or(cfg.Bootstrap, DefaultLimits)
 	c := &Client{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), orders: make(chan func(context.Context))}
 	c.reason.Store("no keeper was asked for the root key yet")

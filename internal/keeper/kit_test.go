@@ -245,15 +245,15 @@ func (l *logBuffer) String() string {
 	return l.b.String()
 }
 
-// patient goes on far longer than any test.
-var patient = Limits{Timeout: 10000 * attemptTimeout, Attempts: 10000}
+// noRivalActive goes on far longer than any test.
+var noRivalActive = Limits{Timeout: 10000 * attemptTimeout, Attempts: 10000}
 
 func (w *world) client(node dsv.NodeID) *Client {
 	w.t.Helper()
 	c, err := NewClient(ClientConfig{
 		Cluster: "c1", Node: node, Threshold: 2, Dial: w.dial, Insecure: true,
 		Keepers: []dsv.KeeperAddress{at("k3", "k3"), at("k1", "k1"), at("k2", "k2")},
-		Logger:  textLogger(w.logs), Bootstrap: patient,
+		Logger:  textLogger(w.logs), Bootstrap: noRivalActive,
 	})
 	if err != nil {
 		w.t.Fatal(err)

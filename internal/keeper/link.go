@@ -23,7 +23,7 @@ const attemptTimeout = 3 * time.Second
 
 // reconnectInterval is how often the connection to a keeper is reopened, so that changed certificates and CAs take
 // effect on both sides.
-const freshEvery = 10 * time.Second
+const reconnectInterval = 10 * time.Second
 
 // keeperConn is a node's HTTP client for one keeper, with that keeper's last known status. Its callers send one request
 // at a time.
@@ -81,7 +81,7 @@ func (l *link) put(ctx context.Context, generation uint64, claim string, share [
 func (l *link) do(ctx context.Context, method string, generation uint64, claim string, share []byte) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
-	if time.Since(l.fresh) >= freshEvery {
+	if time.Since(l.fresh) >= reconnectInterval {
 		l.fresh = time.Now()
 		l.http.CloseIdleConnections()
 	}

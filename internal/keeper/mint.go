@@ -44,7 +44,7 @@ func sound(views []view) bool {
 // noRivalActive reports whether no other process of this node is making a key: either none has touched a keeper, or
 // what one left behind has not changed for three attempts. Making a key takes less than BootstrapLimits.Timeout, so
 // changes that go on for longer come from a lying keeper and are ignored.
-func (o *obtain) patient(views []view) bool {
+func (o *obtain) noRivalActive(views []view) bool {
 	state, untouched, newest := "", true, uint64(0)
 	for _, v := range views {
 		state += fmt.Sprintln(v.digest, v.claimed)
@@ -250,9 +250,9 @@ func (o *obtain) tally(views []view) error {
 
 // waitForRetry waits for the next round, or returns false if ctx is done first. After a failure it waits out the
 // attempt's whole time, so that a keeper that starts late is still reached.
-func (o *obtain) rest(ctx context.Context) bool {
+func (o *obtain) waitForRetry(ctx context.Context) bool {
 	if !slices.Contains(o.try.failed, true) {
-		return sleep.For(ctx, jitter(obtainEvery))
+		return sleep.For(ctx, jitter(retryInterval))
 	}
 	return sleep.For(ctx, time.Until(o.try.began.Add(o.cfg.Bootstrap.attempt())))
 }

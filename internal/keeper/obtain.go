@@ -11,7 +11,7 @@ import (
 )
 
 // retryInterval is the longest wait between two rounds of Obtain.
-const obtainEvery = 400 * time.Millisecond
+const retryInterval = 400 * time.Millisecond
 
 // ObtainOptions say what the node has on disk.
 type ObtainOptions struct {
@@ -62,7 +62,7 @@ func (c *Client) Obtain(ctx context.Context, opt ObtainOptions) (root *Root, fre
 			o.keep(ctx, s)
 			return s.root(), fresh, nil
 		}
-		if !o.rest(ctx) {
+		if !o.waitForRetry(ctx) {
 			e := dsv.E(dsv.KindUnavailable, dsv.CodeSealed, c.Reason())
 			e.Op, e.Err = "root key", context.Cause(ctx)
 			return nil, false, e
@@ -127,7 +127,7 @@ func (o *obtain) bootstrap(ctx context.Context, views []view) *split {
 		return s
 	}
 	if o.mint == nil {
-		if !sound(views) || !o.patient(views) {
+		if !sound(views) || !o.noRivalActive(views) {
 			return nil
 		}
 		o.announce()

@@ -153,7 +153,7 @@ func TestSealedNodeUnsealsWhenKeepersReturn(t *testing.T) {
 		}
 		start := time.Now()
 		r := <-done
-		if r.err != nil || !r.root.Derive("test").Equal(key) || time.Since(start) > DefaultPollEvery+time.Second {
+		if r.err != nil || !r.root.Derive("test").Equal(key) || time.Since(start) > DefaultPollInterval+time.Second {
 			t.Errorf("%v after %v", r.err, time.Since(start))
 		}
 		r.root.Wipe()
@@ -322,7 +322,7 @@ func TestFewKeepersCannotOfferAKeyOfTheirOwn(t *testing.T) {
 			defer s.wipe()
 			w.k[0].plant(t, "n1", 7, shareOf(s, 0))
 			w.k[1].plant(t, "n1", 7, shareOf(s, 1))
-			c, err := NewClient(ClientConfig{Cluster: "c1", Node: "n1", Threshold: 3, Dial: w.dial, Insecure: true, Bootstrap: patient,
+			c, err := NewClient(ClientConfig{Cluster: "c1", Node: "n1", Threshold: 3, Dial: w.dial, Insecure: true, Bootstrap: noRivalActive,
 				Keepers: []dsv.KeeperAddress{at("k1", "k1"), at("k2", "k2"), at("k3", "k3"), at("k4", "k4"), at("k5", "k5")}})
 			if err != nil {
 				t.Fatal(err)

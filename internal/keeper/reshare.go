@@ -101,7 +101,7 @@ func (c *Client) stage(ctx context.Context, threshold int) error {
 // the keepers that do not.
 func (c *Client) settle(ctx context.Context) error {
 	for !c.tend(ctx) {
-		if sleep.For(ctx, jitter(obtainEvery)) {
+		if sleep.For(ctx, jitter(retryInterval)) {
 			continue
 		}
 		faults := lists.Pick(c.Status(), func(k dsv.KeeperStatus) (string, bool) {

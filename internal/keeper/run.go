@@ -32,7 +32,7 @@ func (c *Client) Run(ctx context.Context) {
 			return
 		case order := <-c.orders:
 			order(ctx)
-		case <-time.After(jitter(c.cfg.PollEvery)):
+		case <-time.After(jitter(c.cfg.PollInterval)):
 		}
 	}
 }
@@ -198,7 +198,7 @@ func (c *Client) yields(began time.Time, seen []sight) bool {
 			votes[s.other]++
 			most = max(most, votes[s.other])
 			if s.generation <= c.split.generation { // the keeper has restarted, or it would have refused this generation
-				away = c.cfg.PollEvery * 5 / 4
+				away = c.cfg.PollInterval * 5 / 4
 			}
 		}
 	}

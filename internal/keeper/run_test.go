@@ -35,7 +35,7 @@ func TestEmptyKeeperIsRefilledWithTheSameBytes(t *testing.T) {
 			if !bytes.Equal(w.k[i].share("n1"), shares[i]) {
 				t.Fatalf("round %d: not the same bytes", round)
 			}
-			if d := time.Since(start); d > DefaultPollEvery {
+			if d := time.Since(start); d > DefaultPollInterval {
 				t.Errorf("round %d: refilled after %v", round, d)
 			}
 		}
@@ -62,7 +62,7 @@ func TestLostKeeperIsToldAndRefilledWhenItReturns(t *testing.T) {
 			t.Errorf("margin %d", margin(c))
 		}
 		w.k[1] = w.start(t, "k2")
-		time.Sleep(DefaultPollEvery + time.Second)
+		time.Sleep(DefaultPollInterval + time.Second)
 		// The node never saw this share: it made it again from the other two.
 		if !bytes.Equal(w.k[1].share("n1"), shares[1]) {
 			t.Error("not the same bytes")

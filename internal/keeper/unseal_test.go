@@ -53,7 +53,7 @@ func TestCustodiansEndTheWait(t *testing.T) {
 			t.Errorf("another key: %+v", got.Check())
 		}
 		stop := w.run(c)
-		time.Sleep(DefaultPollEvery)
+		time.Sleep(DefaultPollInterval)
 		synctest.Wait()
 		stop()
 		if margin(c) != 1 || len(c.Alarms()) > 0 {
@@ -78,7 +78,7 @@ func TestCustodiansAfterAReshare(t *testing.T) {
 		if err := errors.Join(err, c.Reshare(t.Context(), c.Set(), func() error { return nil })); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(DefaultPollEvery)
+		time.Sleep(DefaultPollInterval)
 		stop()
 		w.restart(0)
 		w.restart(1)
@@ -89,7 +89,7 @@ func TestCustodiansAfterAReshare(t *testing.T) {
 		}
 		w.obtain(c, w.old(check))
 		stop = w.run(c)
-		time.Sleep(DefaultPollEvery)
+		time.Sleep(DefaultPollInterval)
 		stop()
 		if margin(c) != 1 || len(c.Alarms()) > 0 {
 			t.Errorf("keepers %+v, alarms %q", c.Status(), c.Alarms())

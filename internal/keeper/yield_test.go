@@ -26,7 +26,7 @@ func TestAnOldProcessDoesNotOverwriteANewKey(t *testing.T) {
 			for i := range lost {
 				w.restart(i)
 			}
-			time.Sleep(2 * DefaultPollEvery)
+			time.Sleep(2 * DefaultPollInterval)
 			c := w.client("n1")
 			root, fresh := w.obtain(c, ObtainOptions{NewDirectory: true})
 			if !fresh {
@@ -73,7 +73,7 @@ func TestARunningNodePutsItsShareBack(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			time.Sleep(2 * DefaultPollEvery)
+			time.Sleep(2 * DefaultPollInterval)
 			if root, _ := w.obtain(w.client("n1"), w.old(check)); !root.Derive("test").Equal(key) {
 				t.Error("another key")
 			}

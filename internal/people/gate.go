@@ -22,8 +22,8 @@ const (
 	idSize    = 32
 	shareSize = 33
 
-	talkTime = 5 * time.Second // for one request and its response
-	maxTalks = 64              // open at a time
+	exchangeTimeout = 5 * time.Second // for one request and its response
+	maxTalks        = 64              // open at a time
 )
 
 // Response is a node's reply to a custodian.
@@ -77,7 +77,7 @@ func (g *Gate) done() {
 // Serve answers one request of an unauthenticated client, and closes conn.
 func (g *Gate) Serve(conn net.Conn) {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(talkTime))
+	_ = conn.SetDeadline(time.Now().Add(exchangeTimeout))
 	g.talks.Admit(conn, maxTalks)
 	defer g.talks.Leave(conn)
 	var said [idSize + shareSize]byte

@@ -89,7 +89,7 @@ func (k *Key) queryNode(ctx context.Context, n Node, give []byte) (status NodeSt
 const maxAnswer = 64 << 10
 
 // clientTimeout bounds one exchange, so that a node that hangs does not keep the others from getting their shares.
-var askTime = talkTime
+var clientTimeout = exchangeTimeout
 
 // exchange sends one request and reads the response. It also returns the expiry of the node's certificate.
 func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, expiry time.Time, err error) {
@@ -97,7 +97,7 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, expiry t
 	if err != nil {
 		return a, expiry, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
 	raw, err := k.Dial.TCP(ctx, n.API)
 	if err != nil {

@@ -273,8 +273,8 @@ func TestSharesStayWhereTheyBelong(t *testing.T) {
 
 // TestANodeHangs: it keeps no other from its share.
 func TestANodeHangs(t *testing.T) {
-	defer func(d time.Duration) { askTime = d }(askTime)
-	askTime = time.Second
+	defer func(d time.Duration) { clientTimeout = d }(clientTimeout)
+	clientTimeout = time.Second
 	s := newSite(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0") // nobody accepts
 	if err != nil {

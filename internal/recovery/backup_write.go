@@ -34,7 +34,7 @@ type Backup struct {
 
 // completeTimeout is how long a backup waits for a moment in which the node misses no shard. The shard of a recent
 // write may still be in flight.
-const completePatience = 10 * time.Second
+const completeTimeout = 10 * time.Second
 
 var errNotCurrent = errors.New("this node cannot show that it has the present state, " +
 	"so its backup might lack the newest secrets. Back up another node, and see docs/operate/backups.md")
@@ -48,7 +48,7 @@ var errMidMove = errors.New("the copy of a moved secret is not applied yet")
 // sendBackup writes a backup to w. If the node may still miss shards after completeTimeout, the header says so. If it
 // is not current then, sendBackup writes a refusal instead, and the header that it returns has no Shares.
 func (s *Source) sendBackup(w io.Writer) (Header, error) {
-	patience, cancel := context.WithTimeout(context.Background(), completePatience)
+	waitCtx, cancel := context.WithTimeout(context.Background(), completeTimeout)
 	defer cancel()
 	h := Header{
 		Format:    backupFormat,
@@ -68,14 +68,14 @@ func (s *Source) sendBackup(w io.Writer) (Header, error) {
 			h.Unsure = s.Replica != nil && !s.Replica.InSync()
 			current := s.Replica == nil || s.Replica.Current()
 			complete := h.Missing == 0 && current && !h.Unsure
-			retry = !complete && patience.Err() == nil
+			retry = !complete && waitCtx.Err() == nil
 			switch {
 			case retry:
 				return nil
 			case !current:
 				return writeReport(w, Report{}, errNotCurrent)
 			}
-			return s.writeBackup(w, tx, &h, patience.Err() == nil)
+			return s.writeBackup(w, tx, &h, waitCtx.Err() == nil)
 		})
 		if errors.Is(err, errMidMove) {
 			retry, err = true, nil

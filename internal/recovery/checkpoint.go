@@ -14,7 +14,7 @@ import (
 
 // snapshotTimeout is how long the search for a snapshot continues without progress. Members may be writing one just
 // now.
-const snapshotPatience = time.Minute
+const snapshotTimeout = time.Minute
 
 // NeedsCheckpoint reports whether the log was trimmed past what st has, and has a checkpoint in place of those records.
 // It fails with ErrNoSnapshot if st could not follow that log. It changes nothing.
@@ -96,7 +96,7 @@ func (c *catchUp) findCheckpoints(
 	}
 	searching, cancel := context.WithCancel(ctx)
 	defer cancel()
-	idle := time.AfterFunc(snapshotPatience, cancel)
+	idle := time.AfterFunc(snapshotTimeout, cancel)
 	defer idle.Stop()
 	l, err := commitlog.Open(searching, cfg)
 	if err != nil {
@@ -110,10 +110,10 @@ func (c *catchUp) findCheckpoints(
 	for p, span := range trimmed {
 		searches[p] = &checkpointSearch{partition: p, offset: span.Begin, confirmers: map[checkpointID]map[string]bool{}}
 	}
-	err = Read(searching, l, 2*snapshotPatience, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	err = Read(searching, l, 2*snapshotTimeout, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
 		if rec.Offset < trimmed[p].End { // Reading what was there at the start counts as progress.
-			idle.Reset(snapshotPatience)
+			idle.Reset(snapshotTimeout)
 		}
 		s := searches[p]
 		if s == nil {
@@ -124,7 +124,7 @@ func (c *catchUp) findCheckpoints(
 		if !ok {
 			return false, nil
 		}
-		idle.Reset(snapshotPatience)
+		idle.Reset(snapshotTimeout)
 		if compare {
 			s.changes.Base(m.GetChunk())
 		}

@@ -199,7 +199,7 @@ func (c *catchUp) spool(ctx context.Context, cfg commitlog.Config) error {
 	defer func() { _ = l.Close() }()
 
 	var spooled uint32
-	err = Read(ctx, l, snapshotPatience, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	err = Read(ctx, l, snapshotTimeout, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
 		if rest, ok := meta.VerifyChunk(m.GetChunk(), c.nextChunk[p]); ok {
 			spooled++

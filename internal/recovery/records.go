@@ -31,14 +31,14 @@ var ErrUnreadable = errors.New("cannot be read")
 // Read starts l at its oldest records, and calls each with every record until each is done or fails. Read fails if no
 // record has come within timeout. The message of a record that cannot be decoded is nil.
 func Read(
-	ctx context.Context, l *commitlog.Log, patience time.Duration,
+	ctx context.Context, l *commitlog.Log, timeout time.Duration,
 	each func(commitlog.Record, *metapb.Record) (done bool, err error),
 ) error {
 	if err := l.Start(l.FromOldest()); err != nil {
 		return err
 	}
 	lastRecord := time.Now()
-	for time.Since(lastRecord) < patience {
+	for time.Since(lastRecord) < timeout {
 		polling, cancel := context.WithTimeout(ctx, checkTopicsEvery)
 		batch, err := l.Poll(polling)
 		cancel()

@@ -39,7 +39,7 @@ func (r *Repairer) Observe(ctx context.Context, readings ...Reading) {
 	if len(shortages) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.cfg.Deadline, readWait))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.cfg.Deadline, defaultReadWait))
 	defer cancel()
 	for _, s := range shortages {
 		for ; s.asked > 0 && s.good <= r.member.Quorum.K; s.asked-- {

@@ -35,7 +35,7 @@ type job struct {
 // repair repairs missing shards of this node, all in one partition. It returns how many it has repaired, and those for
 // which too few of the holders that answer have a good shard.
 func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (repaired int, unreadable []state.ShardRef) {
-	ctx, cancel := context.WithTimeout(ctx, repairFor)
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	jobs := lists.Map(missing, func(m state.MissingShard) *job { return &job{MissingShard: m} })
 	p := missing[0].Set.Tx.Partition
@@ -59,8 +59,8 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	if err != nil {
 		return 0
 	}
-	var others, doubted, twin []int                    // sameRank is the other node with this rank: its holder or its learner
-	q, away, wait := r.member.Quorum, false, unfixable // unreachable: a holder that may have shards does not answer
+	var others, doubted, twin []int                              // sameRank is the other node with this rank: its holder or its learner
+	q, away, wait := r.member.Quorum, false, unrepairableBackoff // unreachable: a holder that may have shards does not answer
 	p := jobs[0].Set.Tx.Partition
 	for i, h := range holders {
 		store := r.parts.StoreOf(p, h)
@@ -68,7 +68,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		switch _, doubt := r.doubted.Load(h); {
 		case h == "" || h == r.member.Node:
 		case store.Ended, i >= q.N && !joined: // It has no shards: its store was retired, or it is a learner that has not started.
-			wait = storeless
+			wait = noStoreBackoff
 		case !joined || !r.cfg.Peers.Reachable(h): // After a restore, a holder may still bring its backup.
 			away = true
 		case i%q.N == own:
@@ -108,7 +108,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	repaired = all - len(jobs)
 	r.Done.Add(int64(repaired))
 	r.Failed.Add(int64(len(jobs)))
-	if away || wait == storeless && new(job).helpers(others, q) == nil || ctx.Err() != nil {
+	if away || wait == noStoreBackoff && new(job).helpers(others, q) == nil || ctx.Err() != nil {
 		return repaired
 	}
 	var hopeless []state.MissingShard
@@ -179,7 +179,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		return jobs
 	}
 	answers, refused := make([][]*replica.RepairPart, len(choice)), make([]bool, len(choice))
-	asking, cancel := context.WithTimeout(ctx, repairFor/4) // This leaves time for other helpers if one does not respond.
+	asking, cancel := context.WithTimeout(ctx, repairTimeout/4) // This leaves time for other helpers if one does not respond.
 	defer cancel()
 	began, took := time.Now(), make([]time.Duration, len(choice))
 	lists.AtOnce(choice, func(i, helper int) {
@@ -252,13 +252,13 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 func (r *Repairer) pace(holders []dsv.NodeID, choice []int, took []time.Duration) {
 	fastest, slowest := slices.Min(took), slices.Max(took)
 	for i, helper := range choice {
-		if took[i] > 4*fastest+repairFor/100 {
+		if took[i] > 4*fastest+repairTimeout/100 {
 			r.doubted.Store(holders[helper], nil)
 		}
 	}
-	if slow := r.slow.Load(); slowest > repairFor/8 {
+	if slow := r.slow.Load(); slowest > repairTimeout/8 {
 		r.slow.Store(min(slow+1, 10))
-	} else if slowest < repairFor/20 {
+	} else if slowest < repairTimeout/20 {
 		r.slow.Store(max(slow-1, 0))
 	}
 }

@@ -60,12 +60,12 @@ type Repairer struct {
 }
 
 const (
-	readWait  = 50 * time.Millisecond // the default of Config.Deadline
-	repairFor = 10 * time.Second      // bounds the work for one page of shards
-	maxFirst  = 8
-	onItsWay  = 2 * time.Second  // how long after its COMMIT a missing shard may still arrive
-	unfixable = 24 * time.Hour   // the wait after no choice of helpers could repair a shard
-	storeless = 10 * time.Minute // the same while a holder has no store: it may come back with a new key
+	defaultReadWait     = 50 * time.Millisecond // the default of Config.Deadline
+	repairTimeout       = 10 * time.Second      // bounds the work for one page of shards
+	maxFirst            = 8
+	onItsWay            = 2 * time.Second  // how long after its COMMIT a missing shard may still arrive
+	unrepairableBackoff = 24 * time.Hour   // the wait after no choice of helpers could repair a shard
+	noStoreBackoff      = 10 * time.Minute // the same while a holder has no store: it may come back with a new key
 )
 
 // New returns a Repairer. Call Start to begin the background loop, and Close to stop all work.
@@ -101,7 +101,7 @@ func (r *Repairer) repairForRead(ctx context.Context, ref state.ShardRef) error 
 	select {
 	case r.first <- struct{}{}:
 		defer func() { <-r.first }()
-	case <-time.After(readWait): // The read has ended, and requests that wait here would clog the connection.
+	case <-time.After(defaultReadWait): // The read has ended, and requests that wait here would clog the connection.
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node is busy with other lost shards")
 	}
 	if err := r.health.Refusal(health.StopsApplying, health.DiskLow); err != nil {

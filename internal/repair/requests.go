@@ -69,7 +69,7 @@ func (r *requests) add(holder dsv.NodeID, req request) bool {
 
 func (r *requests) drain(holder dsv.NodeID, q *queue) {
 	for req, ok := r.next(q); ok; req, ok = r.next(q) {
-		ctx, cancel := context.WithTimeout(r.tasks.Ctx, repairFor)
+		ctx, cancel := context.WithTimeout(r.tasks.Ctx, repairTimeout)
 		err := r.send(ctx, holder, req.ref)
 		cancel()
 		if err != nil {

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	scanEvery   = time.Second
-	longestRest = 30 * time.Second // between two scans
-	pageSize    = 256              // missing shards
+	scanInterval    = time.Second
+	maxScanInterval = 30 * time.Second // between two scans
+	pageSize        = 256              // missing shards
 	// fillStallTimeout is how long a new store that has most of its shards may make no progress before it counts as
 	// filled. A holder that restarts is back by then. A dead holder, or a damaged partition, must not keep this node
 	// from its work for ever.
@@ -27,7 +27,7 @@ const (
 
 // loop repairs the missing shards that are due, and ends the filling of a new store.
 func (r *Repairer) loop() {
-	wait := rand.N(scanEvery) // The jitter spreads the scans of nodes that start together.
+	wait := rand.N(scanInterval) // The jitter spreads the scans of nodes that start together.
 	fewest, fewestSince := int64(math.MaxInt64), time.Now()
 	for sleep.For(r.tasks.Ctx, wait) {
 		began := time.Now()
@@ -43,9 +43,9 @@ func (r *Repairer) loop() {
 				r.endFilling()
 			}
 		}
-		wait = scanEvery
+		wait = scanInterval
 		if repaired == 0 { // There may be many shards that cannot be repaired now.
-			wait = min(max(wait, 10*time.Since(began)), longestRest)
+			wait = min(max(wait, 10*time.Since(began)), maxScanInterval)
 		}
 	}
 }
@@ -142,6 +142,6 @@ func (r *Repairer) scan(p dsv.Partition, found, repaired *atomic.Int64) (first r
 // minute of the wait it reports false, so that the shard is retried, and counted as unreadable if that fails. It also
 // reports false if the clock was set back.
 func (r *Repairer) postponed(m state.MissingShard, wait time.Duration) bool {
-	byEarlierProcess := m.Due.Before(r.started.Add(storeless)) || wait > storeless && m.Due.Before(r.started.Add(unfixable))
-	return time.Minute < wait && wait <= unfixable && !byEarlierProcess
+	byEarlierProcess := m.Due.Before(r.started.Add(noStoreBackoff)) || wait > noStoreBackoff && m.Due.Before(r.started.Add(unrepairableBackoff))
+	return time.Minute < wait && wait <= unrepairableBackoff && !byEarlierProcess
 }

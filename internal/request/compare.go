@@ -17,8 +17,8 @@ const CompareTimeout = 500 * time.Millisecond
 // Under max_versions, a comparison that an undecided write keeps in doubt is repeated up to maxRecompares times, at
 // this interval.
 const (
-	maxRecompares  = 6
-	recomparePause = 250 * time.Millisecond
+	maxRecompares     = 6
+	recompareInterval = 250 * time.Millisecond
 )
 
 var errInDoubt = &dsv.Error{
@@ -45,7 +45,7 @@ func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Con
 	if timedOut {
 		inDoubt, _ = read(ctx) // A value that is lost must not keep its successor from being written.
 	}
-	for n := 0; inDoubt && n < maxRecompares && sleep.For(ctx, recomparePause); n++ {
+	for n := 0; inDoubt && n < maxRecompares && sleep.For(ctx, recompareInterval); n++ {
 		inDoubt, _ = read(ctx)
 	}
 	if ctx.Err() != nil {

@@ -22,7 +22,7 @@ import (
 
 const (
 	// requestTimeout is how long a member has for one response.
-	askTimeout = 4 * time.Second
+	requestTimeout = 4 * time.Second
 	// scanTimeout is how long a member has for all responses about its whole chain.
 	scanTimeout = 4 * time.Minute
 	// Timeout is enough for any query.
@@ -71,7 +71,7 @@ func (q *Query) askMember(
 	if !q.answers(member) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	response, err := q.cfg.Cluster.Ask(ctx, member, request)
 	if err == nil {

@@ -89,7 +89,7 @@ func TestTokensAreReusedAndRenewed(t *testing.T) {
 	pass(101 * time.Second)
 	expect("")
 	down.Store(false)
-	pass(retryPause)
+	pass(retryInterval)
 	expect("t3")
 }
 

@@ -22,8 +22,8 @@ import (
 const (
 	// maxReuse bounds how long logins fail with a token that the brokers have stopped accepting.
 	maxReuse = 5 * time.Minute
-	// retryPause keeps a client that reconnects in a loop from flooding the provider.
-	retryPause = 2 * time.Second
+	// retryInterval keeps a client that reconnects in a loop from flooding the provider.
+	retryInterval = 2 * time.Second
 )
 
 // Client gets tokens by the client credentials grant (RFC 6749, section 4.4). It is safe for concurrent use.
@@ -59,7 +59,7 @@ func (c *Client) Token(ctx context.Context) (string, error) {
 func (c *Client) renew(ctx context.Context) {
 	token, err := c.request(ctx)
 	c.err = err
-	c.renewAt = time.Now().Add(retryPause)
+	c.renewAt = time.Now().Add(retryInterval)
 	if err != nil {
 		return
 	}

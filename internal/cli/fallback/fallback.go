@@ -19,7 +19,7 @@ import (
 
 const (
 	// DefaultTimeout is how long to wait for the cluster while a usable file exists.
-	DefaultPatience = 3 * time.Second
+	DefaultTimeout = 3 * time.Second
 	// HedgeAfter lets a client reach a working node within that time, although some others hang.
 	HedgeAfter = 600 * time.Millisecond
 	// maxClockSkew is how far the clock may have been set back since the file was written.
@@ -30,7 +30,7 @@ const (
 type Options struct {
 	Path, KeyPath string
 	MaxStale      time.Duration
-	Patience      time.Duration // 0 for DefaultTimeout
+	Timeout       time.Duration // 0 for DefaultTimeout
 	Subject       Subject
 	Note          output.NoteFunc
 
@@ -53,7 +53,7 @@ type File struct {
 
 // Open reads or creates the key. It fails only for a key that must not be used: without a key, the cluster still works.
 func Open(o Options) (*File, error) {
-	o.Patience = cmp.Or(o.Patience, DefaultPatience)
+	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	f := &File{Options: o}
 	f.key, f.keyErr = loadKey(o.KeyPath)
 	if errors.Is(f.keyErr, errBadKey) {
@@ -72,7 +72,7 @@ func (f *File) Read(ctx context.Context, ask Ask, restore func(resolve.Answer) e
 	asking := ctx
 	if f.isUsable() { // Without a usable file, it is better to keep waiting.
 		var cancel func()
-		asking, cancel = context.WithTimeout(ctx, f.Patience)
+		asking, cancel = context.WithTimeout(ctx, f.Timeout)
 		defer cancel()
 	}
 	away, err := f.consult(ctx, asking, ask)
@@ -125,12 +125,12 @@ func (f *File) consult(ctx, asking context.Context, ask Ask) (away bool, _ error
 	verdict := err
 	if dsv.CodeOf(err) == client.CodeNoJWT {
 		verdict = f.probe(ctx)
-		_, mayPass := errors.AsType[net.Error](err)
+		_, isTemporary := errors.AsType[net.Error](err)
 		switch {
 		case IsOutage(verdict):
 		case asking.Err() != nil && ctx.Err() == nil: // Only the identity provider is slow.
 			return f.consult(ctx, ctx, ask)
-		case mayPass: // Nobody has refused the caller.
+		case isTemporary: // Nobody has refused the caller.
 			return false, err
 		}
 	}
@@ -147,7 +147,7 @@ func (f *File) consult(ctx, asking context.Context, ask Ask) (away bool, _ error
 }
 
 func (f *File) probe(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, f.Patience)
+	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
 	return f.Probe(ctx)
 }

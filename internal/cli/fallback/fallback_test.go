@@ -131,7 +131,7 @@ func TestWhenTheFileCounts(t *testing.T) {
 	}
 }
 
-func TestPatience(t *testing.T) {
+func TestTimeout(t *testing.T) {
 	slow := func(cutOff error) Ask {
 		return func(ctx context.Context) (resolve.Answer, error) {
 			select {
@@ -144,7 +144,7 @@ func TestPatience(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := written(t)
-		if began := time.Now(); !isUsed(t.Context(), f, slow(errAway)) || time.Since(began) != DefaultPatience {
+		if began := time.Now(); !isUsed(t.Context(), f, slow(errAway)) || time.Since(began) != DefaultTimeout {
 			t.Error("the file is not used after the patience")
 		}
 		interrupted, cancel := context.WithCancel(t.Context())

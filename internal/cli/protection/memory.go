@@ -15,9 +15,9 @@ import (
 
 const (
 	// refreshInterval is how long a command relies on a gateway's list of the protected prefixes.
-	askEvery = 10 * time.Second
+	refreshInterval = 10 * time.Second
 	// lockTimeout bounds the wait for another command that changes the contexts.
-	lockWait = 5 * time.Second
+	lockTimeout = 5 * time.Second
 )
 
 // ErrNotSent is the cause in a refusal of [Cache.BeforeValue].
@@ -45,7 +45,7 @@ type Memory struct {
 func (m *Memory) BeforeValue(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.asked) >= askEvery {
+	if time.Since(m.asked) >= refreshInterval {
 		if err := m.refresh(ctx, c, ns); err != nil {
 			return err
 		}
@@ -81,7 +81,7 @@ func (m *Memory) refresh(ctx context.Context, c *client.Client, ns dsv.Namespace
 
 // Learn saves prefixes for the contexts of the cluster.
 func (m *Memory) Learn(prefixes dsv.Protected) {
-	ctx, cancel := context.WithTimeout(context.Background(), lockWait)
+	ctx, cancel := context.WithTimeout(context.Background(), lockTimeout)
 	defer cancel()
 	_ = m.File.LearnProtected(ctx, m.Addr, prefixes) // If the directory is read-only, the gateway is still queried each time.
 }
@@ -97,7 +97,7 @@ func (m *Memory) Confirmed(c client.Confirmation) {
 	}
 	m.told = c.Fingerprint
 	if m.PinnedBy != "" {
-		ctx, cancel := context.WithTimeout(context.Background(), lockWait)
+		ctx, cancel := context.WithTimeout(context.Background(), lockTimeout)
 		defer cancel()
 		err := m.File.AdvanceFingerprint(ctx, m.PinnedBy, cmp.Or(m.saved, m.Fingerprint), c.Fingerprint)
 		if err == nil {

@@ -101,7 +101,7 @@ func TellStored(note output.NoteFunc, refs []dsv.Reference, where string) {
 
 // outcomeTimeout bounds the wait for the outcome of a write.
 // Every operation is decided within 10 s plus its lifetime of 10 s.
-const settleTime = 25 * time.Second
+const outcomeTimeout = 25 * time.Second
 
 // awaitOutcome waits for the outcome of a write that has timed out, because a file must be rewritten if its secrets
 // were stored. It returns the error unknown if the outcome stays unknown.
@@ -111,7 +111,7 @@ func settle(ctx context.Context, c *client.Client, note output.NoteFunc, unknown
 		return unknown
 	}
 	note("the outcome is not known yet; asking for operation %s", id)
-	ctx, cancel := context.WithTimeout(ctx, settleTime)
+	ctx, cancel := context.WithTimeout(ctx, outcomeTimeout)
 	defer cancel()
 	for {
 		switch o, err := c.Operation(ctx, id); {

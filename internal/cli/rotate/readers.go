@@ -13,8 +13,8 @@ import (
 
 // These are the timeouts for a query of the audit log.
 const (
-	auditPatience  = 2 * time.Minute
-	forcedPatience = 6 * time.Second // The rotation is already done, and a user is waiting.
+	auditTimeout       = 2 * time.Minute
+	forcedAuditTimeout = 6 * time.Second // The rotation is already done, and a user is waiting.
 )
 
 // versionRange is the versions of a secret from first to last. It is empty if first is 0.
@@ -23,11 +23,11 @@ type versions struct{ first, last uint64 }
 // mayBreakReaders adds to the result the callers whose newest read is of a version in toRevoke.
 // It reports whether the rotation should wait, either for those callers or for an audit log that does not answer.
 // A problem that waiting cannot solve is only a warning.
-func (j *job) mayBreakReaders(ctx context.Context, toRevoke versions, patience time.Duration) bool {
+func (j *job) mayBreakReaders(ctx context.Context, toRevoke versions, timeout time.Duration) bool {
 	if toRevoke.first == 0 {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	const unknown = "nobody can tell who still uses the password before the current one"
 	switch err := j.findReaders(ctx, toRevoke); {

@@ -32,7 +32,7 @@ func (j *job) mayBegin(ctx context.Context, secret current, published time.Time,
 	case j.Check:
 		j.result.State = Due
 		return false, nil
-	case j.mayBreakReaders(ctx, toRevoke, auditPatience) && now.Before(next.Add(j.Wait)):
+	case j.mayBreakReaders(ctx, toRevoke, auditTimeout) && now.Before(next.Add(j.Wait)):
 		j.result.State = Waiting
 		j.result.Next = dsv.Time{Time: next.Add(j.Wait)}
 		j.keepDueDate(ctx, secret, published)

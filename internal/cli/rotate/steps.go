@@ -17,7 +17,7 @@ const (
 	maxLooks = 6
 	// minBackoff is the delay between the first two tests of a new password.
 	// The delay then doubles, since failed logins can lock a user.
-	firstPause = 250 * time.Millisecond
+	minBackoff = 250 * time.Millisecond
 )
 
 var (
@@ -57,7 +57,7 @@ func (j *job) rotate(ctx context.Context) error {
 		return j.explainChange(ctx, s)
 	})
 	if err == nil && j.Now {
-		j.mayBreakReaders(ctx, toRevoke, forcedPatience)
+		j.mayBreakReaders(ctx, toRevoke, forcedAuditTimeout)
 	}
 	return err
 }
@@ -265,9 +265,9 @@ func (j *job) apply(ctx context.Context, r rotationRecord) error {
 
 // waitUntilAccepted tests the new password until the change has reached every replica and proxy.
 func (j *job) await(ctx context.Context, c target.Change) error {
-	for pause := firstPause; ; pause *= 2 {
+	for backoff := minBackoff; ; backoff *= 2 {
 		err := j.Target.Test(ctx, c.To)
-		if err == nil || !sleep.For(ctx, pause) || errors.Is(c.Wanted(ctx), errOvertaken) {
+		if err == nil || !sleep.For(ctx, backoff) || errors.Is(c.Wanted(ctx), errOvertaken) {
 			return err
 		}
 	}

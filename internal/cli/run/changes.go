@@ -135,7 +135,7 @@ func (w *Watcher) Each(ctx context.Context, handle func(Change) error) error {
 
 // findHidden queries the protected prefixes from time to time, since a node silently drops them from a watch.
 func (w *Watcher) findHidden(ctx context.Context) error {
-	if !w.Below || time.Since(w.askedAt) < RetryEvery {
+	if !w.Below || time.Since(w.askedAt) < RetryInterval {
 		return nil
 	}
 	w.askedAt = time.Now()

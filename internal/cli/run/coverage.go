@@ -13,9 +13,9 @@ import (
 
 const (
 	// coverageInterval is how often --watch checks its rights while no secret changes.
-	coverageEvery = time.Minute
+	coverageInterval = time.Minute
 	// coverageTimeout bounds that check, since it delays the handling of changes.
-	coveragePatience = 3 * time.Second
+	coverageTimeout = 3 * time.Second
 )
 
 // coverage finds the secrets whose changes a watch leaves out.
@@ -35,7 +35,7 @@ func newCoverage(c *client.Client, secrets []dsv.Path) *coverage {
 // check returns an error for the secrets that the watch has newly left out since the last check.
 // It ignores an unreachable cluster, which the watch itself reports.
 func (v *coverage) check(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, coveragePatience)
+	ctx, cancel := context.WithTimeout(ctx, coverageTimeout)
 	defer cancel()
 	me, err := v.client.WhoAmI(ctx)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // RetryInterval is how often --watch retries what has failed.
-const RetryEvery = 5 * time.Second
+const RetryInterval = 5 * time.Second
 
 // Follower keeps a value that is built from secrets up to date: a program's environment, or a rendered file.
 type Follower[T any] struct {
@@ -103,8 +103,8 @@ func deliver[T any](ctx context.Context, to chan<- T, v T) {
 
 func (f *Follower[T]) follow(ctx context.Context, covered *coverage, due <-chan error, changes chan<- T) {
 	renew := time.Tick(f.Fallback.RenewEvery())
-	review := time.Tick(coverageEvery)
-	for retry := time.Tick(RetryEvery); ; {
+	review := time.Tick(coverageInterval)
+	for retry := time.Tick(RetryInterval); ; {
 		select {
 		case <-ctx.Done():
 			return

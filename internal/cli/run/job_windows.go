@@ -102,12 +102,12 @@ type jobAccounting struct {
 }
 
 // awaitEmpty waits for killed processes, which may still hold a port or a file.
-func (j job) awaitEmpty(patience time.Duration) {
+func (j job) awaitEmpty(timeout time.Duration) {
 	info := new(jobAccounting)
 	var pinner runtime.Pinner
 	pinner.Pin(info)
 	defer pinner.Unpin()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeout)
 	for time.Now().Before(deadline) {
 		err := windows.QueryInformationJobObject(j.handle, windows.JobObjectBasicAccountingInformation,
 			uintptr(unsafe.Pointer(info)), uint32(unsafe.Sizeof(*info)), nil)

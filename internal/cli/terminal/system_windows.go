@@ -40,8 +40,8 @@ type inputRecord struct {
 func moreTyped(console *os.File) (more bool) {
 	deadline := time.Now().Add(100 * time.Millisecond)
 	for {
-		patience := max(time.Until(deadline).Milliseconds(), 0)
-		state, err := windows.WaitForSingleObject(windows.Handle(console.Fd()), uint32(patience))
+		timeout := max(time.Until(deadline).Milliseconds(), 0)
+		state, err := windows.WaitForSingleObject(windows.Handle(console.Fd()), uint32(timeout))
 		if err != nil || state != windows.WAIT_OBJECT_0 {
 			return more
 		}

@@ -32,7 +32,7 @@ type KeySource struct {
 }
 
 // keyCommandTimeout bounds a run of --key-command.
-const keyCommandTime = time.Minute
+const keyCommandTimeout = time.Minute
 
 // errKeyCommand marks a failure that may be temporary, as when a KMS starts later than this machine.
 var errKeyCommand = errors.New("--key-command failed")
@@ -92,7 +92,7 @@ func (from KeySource) keyFromCredential(name string) (*people.Key, error) {
 // keyFromCommand takes the key from what a shell command prints. Its errors never quote that output.
 func (from KeySource) keyFromCommand(ctx context.Context, command string) (*people.Key, error) {
 	defer waiting.Pause(ctx)()
-	ctx, cancel := context.WithTimeout(ctx, keyCommandTime)
+	ctx, cancel := context.WithTimeout(ctx, keyCommandTimeout)
 	defer cancel()
 	out := keyBuffer{text: make([]byte, 0, people.MaxFile)}
 	defer func() { clear(out.text) }()
@@ -107,7 +107,7 @@ func (from KeySource) keyFromCommand(ctx context.Context, command string) (*peop
 	case out.overflowed:
 		return nil, dsv.Invalid("", "--key-command prints more than 1 MiB: it must print a custodian's key file")
 	case ctx.Err() != nil:
-		return nil, fmt.Errorf("%w: it did not end within %s", errKeyCommand, keyCommandTime)
+		return nil, fmt.Errorf("%w: it did not end within %s", errKeyCommand, keyCommandTimeout)
 	case err != nil && !errors.Is(err, exec.ErrWaitDelay):
 		return nil, fmt.Errorf("%w: %w", errKeyCommand, err)
 	case len(out.text) == 0: // A pipeline hides the failure of its first command.

@@ -13,7 +13,7 @@ import (
 )
 
 // maxBackoff is the longest delay between two attempts with the key. A KMS may charge for each.
-const maxKeyPause = time.Minute
+const maxBackoff = time.Minute
 
 // Service is `dsvctl unseal --wait`. It watches the nodes with the public half of a key, and fetches the private
 // half each time that a node needs it. So a KMS records each use, and can refuse it.
@@ -29,7 +29,7 @@ type Service struct {
 
 // Run serves until ctx is done. It fails only at its start, for a problem with the key that retrying cannot solve.
 func (s *Service) Run(ctx context.Context) error {
-	pause := s.Interval
+	backoff := s.Interval
 	for {
 		settled, err := s.round(ctx)
 		switch {
@@ -42,12 +42,12 @@ func (s *Service) Run(ctx context.Context) error {
 			s.Note("%v; trying again", err)
 		}
 		if settled {
-			pause = s.Interval
+			backoff = s.Interval
 		}
-		if !sleep.For(ctx, pause) {
+		if !sleep.For(ctx, backoff) {
 			return nil
 		}
-		pause = max(min(2*pause, maxKeyPause), s.Interval)
+		backoff = max(min(2*backoff, maxBackoff), s.Interval)
 	}
 }
 

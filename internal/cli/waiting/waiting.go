@@ -9,7 +9,7 @@ import (
 )
 
 // noticeDelay is how long a command may take before it tells the user that it is waiting.
-const patience = 800 * time.Millisecond
+const noticeDelay = 800 * time.Millisecond
 
 // Notice tells the user once that a command takes long. The time in which the command waits for its input does not count.
 // The nil Notice does nothing.
@@ -25,7 +25,7 @@ type noticeKey struct{}
 // The context that it returns carries the notice to [Await] and [Pause].
 func Start(ctx context.Context, say func()) (context.Context, *Notice) {
 	w := &Notice{}
-	w.timer = time.AfterFunc(patience, func() {
+	w.timer = time.AfterFunc(noticeDelay, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if !w.over {
@@ -54,7 +54,7 @@ func Pause(ctx context.Context) (resume func()) {
 		return func() {}
 	}
 	w.timer.Stop()
-	return func() { w.timer.Reset(patience) }
+	return func() { w.timer.Reset(noticeDelay) }
 }
 
 // ErrInterrupted says that the user has ended a wait for input. It needs no message.

@@ -18,7 +18,7 @@ import (
 )
 
 // reloadTime is how long a running process gets to load new certificates.
-const reloadTime = 4 * identity.LookEvery
+const reloadTime = 4 * identity.PollInterval
 
 // renew replaces the certificates of the installed processes, and waits until those that run show the new ones.
 func (m *Machine) renew(ctx context.Context, b *bundle.Bundle) error {

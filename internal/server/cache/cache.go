@@ -18,14 +18,14 @@ import (
 const MaxSilence = 10 * time.Second
 
 // retryInterval is the time between attempts to catch up with a store that does not answer.
-const retryPause = time.Second
+const retryInterval = time.Second
 
 // Config configures a Cache. All but Store is optional.
 type Config struct {
 	Store  store.Store
 	Logger *slog.Logger
 	// MinInterval and MaxInterval bound the time between reloads. The defaults are a minute and a day.
-	MinPause, MaxPause time.Duration
+	MinInterval, MaxInterval time.Duration
 }
 
 // Cache is the settings of one store, in memory. It is safe for concurrent use.
@@ -55,8 +55,8 @@ func keyOf(c auth.Change) key { return key{c.Type, c.ID} }
 // Open reads all settings of a store, and watches it until ctx ends. It returns control.ErrDigest if they are damaged.
 func Open(ctx context.Context, cfg Config) (*Cache, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	cfg.MaxPause = cmp.Or(cfg.MaxPause, max(24*time.Hour, cfg.MinPause))
-	cfg.MinPause = cmp.Or(cfg.MinPause, min(time.Minute, cfg.MaxPause))
+	cfg.MaxInterval = cmp.Or(cfg.MaxInterval, max(24*time.Hour, cfg.MinInterval))
+	cfg.MinInterval = cmp.Or(cfg.MinInterval, min(time.Minute, cfg.MaxInterval))
 	watcher, err := cfg.Store.Watch(ctx, control.WatchPrefixes()...)
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func Open(ctx context.Context, cfg Config) (*Cache, error) {
 	c := &Cache{
 		cfg:     cfg,
 		watcher: watcher,
-		reloads: newReloads(cfg.MinPause, cfg.MaxPause),
+		reloads: newReloads(cfg.MinInterval, cfg.MaxInterval),
 		lock:    make(chan struct{}, 1),
 		horizon: time.Now().UnixMicro(),
 	}
@@ -129,7 +129,7 @@ func (c *Cache) catchUp(ctx context.Context) error {
 		if err == nil || isFinal(err) {
 			return err
 		}
-		if !sleep.For(ctx, retryPause) {
+		if !sleep.For(ctx, retryInterval) {
 			return ctx.Err()
 		}
 	}

@@ -113,7 +113,7 @@ func TestAWrongStoreIsNotTaken(t *testing.T) {
 
 func TestCommitsDuringAReloadAreNoDrift(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
-		n.start(Config{MinPause: time.Second, MaxPause: time.Second})
+		n.start(Config{MinInterval: time.Second, MaxInterval: time.Second})
 		n.st.slow.Store(true)
 		last := n.grant(0)
 		for i := range 100 {
@@ -151,7 +151,7 @@ func TestRepairUndoesNoRevocation(t *testing.T) {
 	})
 }
 
-func TestPauseDoublesUntilADifference(t *testing.T) {
+func TestIntervalDoublesUntilADifference(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		id := n.grant(0)
 		wantReloadAfter := func(pause time.Duration) {
@@ -164,11 +164,11 @@ func TestPauseDoublesUntilADifference(t *testing.T) {
 		}
 		wantReloadAfter(time.Minute)
 		wantReloadAfter(2 * time.Minute)
-		if n.cfg.MaxPause != 24*time.Hour {
-			t.Errorf("the pause grows to %v", n.cfg.MaxPause)
+		if n.cfg.MaxInterval != 24*time.Hour {
+			t.Errorf("the pause grows to %v", n.cfg.MaxInterval)
 		}
 
-		n.start(Config{MinPause: 2 * time.Second, MaxPause: 10 * time.Second})
+		n.start(Config{MinInterval: 2 * time.Second, MaxInterval: 10 * time.Second})
 		for _, seconds := range []time.Duration{2, 4, 8, 10} {
 			n.verify() // This puts nothing off.
 			wantReloadAfter(seconds * time.Second)
@@ -212,13 +212,13 @@ func TestExpiredTokensLeaveMemory(t *testing.T) {
 			}
 			n.wantNoDrift()
 		}
-		time.Sleep(expireEvery)
+		time.Sleep(expiryInterval)
 		wantKept("after a minute")
 		n.start(Config{})
 		wantKept("after a start")
 
 		must(t, n.locked(t.Context(), func() error { return n.dropExpired(t.Context(), time.Now().Add(2*time.Hour)) }))
-		time.Sleep(expireEvery)
+		time.Sleep(expiryInterval)
 		wantKept("after a clock that was ahead")
 	})
 }

@@ -15,7 +15,7 @@ type Stats struct {
 	Reloads     uint64                  // that have ended, failed ones included
 	Failures    uint64                  // reloads that ended with an error
 	Took        time.Duration           // by the last reload
-	Pause       time.Duration           // between scheduled reloads, at present
+	Interval    time.Duration           // between scheduled reloads, at present
 	Drift       map[dsv.DriftKind]int64 // all differences; it has every kind
 	LastDrift   dsv.Drift
 	LastDriftAt time.Time // is zero if there was none
@@ -23,8 +23,8 @@ type Stats struct {
 
 // reloads decides when the next reload begins, and hands its report to those who wait. Reloads are numbered from 1.
 type reloads struct {
-	minPause, maxPause time.Duration
-	requested          chan struct{}
+	minInterval, maxInterval time.Duration
+	requested                chan struct{}
 
 	mu      sync.Mutex
 	due     time.Time // of the next scheduled reload
@@ -36,23 +36,23 @@ type reloads struct {
 	ended   chan struct{}   // is closed and replaced when a reload ends
 }
 
-func newReloads(minPause, maxPause time.Duration) *reloads {
+func newReloads(minInterval, maxInterval time.Duration) *reloads {
 	r := &reloads{
-		minPause:  minPause,
-		maxPause:  maxPause,
-		requested: make(chan struct{}, 1),
-		ended:     make(chan struct{}),
+		minInterval: minInterval,
+		maxInterval: maxInterval,
+		requested:   make(chan struct{}, 1),
+		ended:       make(chan struct{}),
 	}
 	r.stats.Drift = map[dsv.DriftKind]int64{dsv.DriftMissing: 0, dsv.DriftExtra: 0, dsv.DriftChanged: 0, dsv.DriftIndex: 0}
-	r.schedule(minPause)
+	r.schedule(minInterval)
 	return r
 }
 
 // schedule sets the time of the next reload. It shortens the interval by up to a tenth, so that nodes that start
 // together do not reload together.
-func (r *reloads) schedule(pause time.Duration) {
-	r.stats.Pause = pause
-	r.due = time.Now().Add(pause - rand.N(pause/10+1))
+func (r *reloads) schedule(interval time.Duration) {
+	r.stats.Interval = interval
+	r.due = time.Now().Add(interval - rand.N(interval/10+1))
 }
 
 // request returns number if that reload has begun. Otherwise it asks for a new reload, and returns the number of that.
@@ -72,13 +72,13 @@ func (r *reloads) request(number uint64) uint64 {
 // begin waits until a reload is due or requested. It returns false if ctx ends first.
 func (r *reloads) begin(ctx context.Context) bool {
 	r.mu.Lock()
-	pause := time.Until(r.due)
+	delay := time.Until(r.due)
 	r.mu.Unlock()
 	select {
 	case <-ctx.Done():
 		return false
 	case <-r.requested:
-	case <-time.After(pause):
+	case <-time.After(delay):
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -102,9 +102,9 @@ func (r *reloads) finish(report dsv.StoreReport, err error) {
 	defer r.mu.Unlock()
 	switch {
 	case err != nil || report.Differences > 0:
-		r.schedule(r.minPause)
+		r.schedule(r.minInterval)
 	case !r.beganAt.Before(r.due):
-		r.schedule(min(2*r.stats.Pause, r.maxPause))
+		r.schedule(min(2*r.stats.Interval, r.maxInterval))
 	}
 	if err != nil {
 		r.stats.Failures++

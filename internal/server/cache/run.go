@@ -11,7 +11,7 @@ import (
 )
 
 // expiryInterval is how long an expired token stays in memory at most. It is refused from the moment that it expires.
-const expireEvery = time.Minute
+const expiryInterval = time.Minute
 
 // Run follows the store, builds missing index rows, reloads, and drops expired tokens. It returns when ctx ends or
 // the store cannot be used any more. The error is control.ErrDigest if the settings in the store are damaged.
@@ -23,7 +23,7 @@ func (c *Cache) Run(ctx context.Context) error {
 }
 
 func (c *Cache) followLoop(ctx context.Context) (err error) {
-	expiry := time.NewTicker(expireEvery)
+	expiry := time.NewTicker(expiryInterval)
 	defer expiry.Stop()
 	for err == nil {
 		select {

@@ -21,7 +21,7 @@ const (
 	maxSigners = 4096
 	// signerCacheTTL is the longest that a signer is cached. It is short, because an attacker who compromises a node
 	// can act for the callers in this cache.
-	keepSigners = time.Minute
+	signerCacheTTL = time.Minute
 )
 
 // Authenticator turns the token of a request into a [Session], and explains why it refuses one.
@@ -91,7 +91,7 @@ func (au *Authenticator) callerOf(ctx context.Context, signer *auth.Signer, chai
 func (au *Authenticator) cacheSigner(sum [sha256.Size]byte, signer *auth.Signer) {
 	au.signers.Add(sum, signer)
 	if !au.purgePending.Swap(true) {
-		time.AfterFunc(keepSigners, func() {
+		time.AfterFunc(signerCacheTTL, func() {
 			au.purgePending.Store(false) // This comes first, so that a signer added from now on starts a new timer.
 			au.signers.Purge()
 		})

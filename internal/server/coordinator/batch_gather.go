@@ -16,7 +16,7 @@ import (
 )
 
 // batchHedgeDelay is how long a batch waits for a reply before it asks the other holders.
-const batchHedge = time.Second / 4
+const batchHedgeDelay = time.Second / 4
 
 // batchRead reads small values of one namespace with one message to each holder. Their versions are already known, so
 // unlike a quorumRead it does not confirm that this node is up to date.
@@ -107,7 +107,7 @@ func (r *batchRead) close() {
 func (r *batchRead) gather(ctx context.Context) {
 	incomplete := func(shards combiner) bool { return shards.count() < r.quorum.K }
 	for slices.ContainsFunc(r.shards, incomplete) {
-		reply, ok := r.gathering.Next(ctx, batchHedge)
+		reply, ok := r.gathering.Next(ctx, batchHedgeDelay)
 		switch {
 		case ok:
 			if whole := r.take(reply); !whole {

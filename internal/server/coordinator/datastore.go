@@ -85,8 +85,8 @@ func (a *AccessAdmin) VerifyStore(ctx context.Context, s *Session, reload uint64
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
-	end, _ := ctx.Deadline()
-	ctx, stop := context.WithTimeout(ctx, time.Until(end)/2)
+	deadline, _ := ctx.Deadline()
+	ctx, stop := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer stop()
 	return a.settings.VerifyStore(ctx, reload)
 }

@@ -25,7 +25,7 @@ func (sec *Secrets) Head(ctx context.Context, s *Session, path dsv.Path, o dsv.R
 
 // minClockAdvanceInterval is how often reads of a point in time may advance the clock of an idle partition. It bounds
 // how fast such reads make the log grow, however many there are.
-const clockEvery = time.Second
+const minClockAdvanceInterval = time.Second
 
 func (sec *Secrets) get(
 	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, value bool,
@@ -71,7 +71,7 @@ func asksForLatest(o dsv.ReadOptions) bool { return o.Version == 0 && o.At.IsZer
 
 // advanceLogClock appends a BARRIER if the log clock has not passed the instant that a read asks for.
 func (sec *Secrets) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
-	if sec.notFinal(o, sec.parts.Head(p)) && sec.parts.Idle(p) >= clockEvery {
+	if sec.notFinal(o, sec.parts.Head(p)) && sec.parts.Idle(p) >= minClockAdvanceInterval {
 		_, _ = sec.appender.Barrier(ctx, p)
 	}
 }

@@ -15,7 +15,7 @@ const (
 	// It is half of what the queue of a connection takes.
 	maxTransit = 8 << 20
 	// maxCPUCooldown bounds the wait between two CPU-heavy tasks of one caller.
-	maxRest = 2 * time.Second
+	maxCPUCooldown = 2 * time.Second
 )
 
 // errBusy ends a request that ran out of time behind other requests of the same token.
@@ -50,8 +50,8 @@ func (sec *Secrets) turn(ctx context.Context, queue string) (end func(), _ error
 	}
 	began := time.Now()
 	return func() {
-		rest := min(time.Since(began).Truncate(time.Millisecond), maxRest)
-		time.AfterFunc(rest, unlock)
+		cooldown := min(time.Since(began).Truncate(time.Millisecond), maxCPUCooldown)
+		time.AfterFunc(cooldown, unlock)
 	}, nil
 }
 

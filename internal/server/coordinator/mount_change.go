@@ -172,13 +172,13 @@ func (t *MountTable) writeMount(ctx context.Context, s *Session, row *metapb.Mou
 // awaitMembers waits a moment until all reachable members have applied as much of a partition as this node.
 // A gateway that lacks a mount of version 1 would take some of its paths for routes of version 2.
 func (t *MountTable) awaitMembers(ctx context.Context, p dsv.Partition) {
-	const pause = 10 * time.Millisecond
-	ctx, cancel := context.WithTimeout(ctx, settingWait)
+	const pollInterval = 10 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
 	applied := dsv.Position{Partition: p, Offset: t.parts.Applied(p)}
 	lists.AtOnce(t.parts.Config().Members, func(_ int, member dsv.NodeID) {
 		for member != t.member.Node && ctx.Err() == nil && t.isBehind(ctx, member, applied) {
-			sleep.For(ctx, pause)
+			sleep.For(ctx, pollInterval)
 		}
 	})
 }

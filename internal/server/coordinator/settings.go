@@ -17,7 +17,7 @@ import (
 func (a *AccessAdmin) SettingScope() (dsv.SettingScope, error) { return a.settings.SettingScope() }
 
 // propagationTimeout is how long a change of a setting or a mount waits for reachable members to apply it.
-const settingWait = 2 * time.Second
+const propagationTimeout = 2 * time.Second
 
 // PutSetting appends a signed setting to the log. Every node verifies the signature when it applies the
 // setting. PutSetting returns when all reachable members have applied it, and names the other members:
@@ -38,7 +38,7 @@ func (a *AccessAdmin) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	if err != nil {
 		return dsv.SettingApplied{}, request.WithOp(err, q.Type, "")
 	}
-	ctx, stop := context.WithTimeout(ctx, settingWait)
+	ctx, stop := context.WithTimeout(ctx, propagationTimeout)
 	defer stop()
 	members := append([]dsv.NodeID{}, a.parts.Config().Members...) // sorted
 	lists.AtOnce(members, func(i int, m dsv.NodeID) {
@@ -64,7 +64,7 @@ func (a *AccessAdmin) hasSettings(ctx context.Context, m dsv.NodeID, revision ui
 	for ctx.Err() == nil {
 		said, err, _ := a.polling.Do(string(m), func() (any, error) {
 			time.Sleep(10 * time.Millisecond)
-			ctx, cancel := context.WithTimeout(context.Background(), settingWait) // its first caller may hang up
+			ctx, cancel := context.WithTimeout(context.Background(), propagationTimeout) // its first caller may hang up
 			defer cancel()
 			info, err := a.peers.Info(ctx, m)
 			if info.GetSettingsStopped() {

@@ -15,7 +15,7 @@ import (
 )
 
 // probeTimeout is how long Shards waits for a holder that does not answer.
-const holderWait = time.Second
+const probeTimeout = time.Second
 
 // Shards returns, for every version of a secret, the state that each holder reports for its shard. It combines no
 // value. An end-to-end client gets only this holder's state, and asks the others itself.
@@ -30,7 +30,7 @@ func (sec *Secrets) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.
 	if err != nil {
 		return out, err
 	}
-	strict, stop := context.WithTimeout(ctx, holderWait)
+	strict, stop := context.WithTimeout(ctx, probeTimeout)
 	defer stop()
 	versions, _, err := sec.versions(strict, s, path, false)
 	if err != nil && (len(versions) == 0 || dsv.KindOf(err) != dsv.KindUnavailable) {
@@ -67,7 +67,7 @@ func (sec *Secrets) shardsOf(
 		g.More(len(holders))
 	}
 	said := map[int]string{}
-	for r, ok := g.Next(ctx, holderWait); ok; r, ok = g.Next(ctx, holderWait) {
+	for r, ok := g.Next(ctx, probeTimeout); ok; r, ok = g.Next(ctx, probeTimeout) {
 		if r.Err == nil {
 			said[r.Rank] = r.Answer.State.String()
 		}

@@ -41,7 +41,7 @@ func TestLimitsRefuseLateWaitersAndForgetTokens(t *testing.T) {
 			}
 			release()
 		}
-		<-time.After(maxRest)
+		<-time.After(maxCPUCooldown)
 		if c.cpu.Len()+c.reads.Len() != 0 {
 			t.Errorf("%d turns and %d reads are remembered", c.cpu.Len(), c.reads.Len())
 		}

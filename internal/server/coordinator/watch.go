@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	watchEvery = 200 * time.Millisecond // how often a watch checks for changes, in memory
-	maxChanged = 10_000                 // secrets in one answer
+	watchPollInterval = 200 * time.Millisecond // how often a watch checks for changes, in memory
+	maxChanged        = 10_000                 // secrets in one answer
 )
 
 var errPositionGone = dsv.E(dsv.KindGone, dsv.CodeForgotten,
@@ -98,15 +98,15 @@ func (wt *Watcher) Watch(
 	if err != nil {
 		return out, err
 	}
-	for end := time.Now().Add(wt.timeout / 2); ctx.Err() == nil; {
-		time.Sleep(watchEvery) // also at first: a watcher of a busy namespace does not read it all the time
+	for deadline := time.Now().Add(wt.timeout / 2); ctx.Err() == nil; {
+		time.Sleep(watchPollInterval) // also at first: a watcher of a busy namespace does not read it all the time
 		if s, err = wt.authn.reauthorize(ctx, s, access); err != nil {
 			return out, err
 		}
 		if wt.notifier.Touched(ns) > from.Offset || meta.Expired(nextExpiry, time.Now().UnixMicro()) {
 			break
 		}
-		if !time.Now().After(end) {
+		if !time.Now().After(deadline) {
 			continue
 		}
 		if wt.freshness.Lag(p) > 0 || wt.parts.Ended(p) { // Another node may know of more changes.

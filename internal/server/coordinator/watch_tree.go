@@ -94,8 +94,8 @@ func (w *treeWatch) resume(ctx context.Context, cursor string) (err error) {
 
 // wait advances the cursor until there are changes, for half the time of a request at most.
 func (w *treeWatch) wait(ctx context.Context) error {
-	for end := time.Now().Add(w.watcher.timeout / 2); ctx.Err() == nil && time.Now().Before(end); {
-		time.Sleep(watchEvery)
+	for deadline := time.Now().Add(w.watcher.timeout / 2); ctx.Err() == nil && time.Now().Before(deadline); {
+		time.Sleep(watchPollInterval)
 		if err := w.advance(ctx); err != nil || len(w.changes) > 0 {
 			return err
 		}

@@ -33,7 +33,7 @@ func TestSuspect(t *testing.T) {
 		check(Unknown)
 		d.NotifyJoin(n2)
 		check(Alive)
-		time.Sleep(3*probeEvery + 1)
+		time.Sleep(3*probeInterval + 1)
 		check(Suspect)
 		d.NotifyPingComplete(n2, 0, nil)
 		check(Alive)

@@ -262,7 +262,7 @@ func TestCurrentWithoutPackets(t *testing.T) {
 		if err := g.live["n3"].Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(rejoinEvery + time.Second)
+		time.Sleep(rejoinInterval + time.Second)
 		for _, id := range g.ids[:2] {
 			if m := g.live["n3"].Member(id); !m.Current {
 				t.Errorf("%s is %+v", id, m)

@@ -25,10 +25,10 @@ import (
 )
 
 const (
-	probeEvery   = time.Second // one other node is probed in each interval
-	tellEvery    = time.Second
-	rejoinEvery  = 5 * time.Second
-	pushPullTime = 2 * time.Second // limit of one exchange
+	probeInterval     = time.Second // one other node is probed in each interval
+	broadcastInterval = time.Second
+	rejoinInterval    = 5 * time.Second
+	pushPullTimeout   = 2 * time.Second // limit of one exchange
 
 	// maxProgress is how many partitions one State reports on, so that it fits into a packet.
 	maxProgress = 48
@@ -124,8 +124,8 @@ func (g *Gossip) Start(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, mc.Transport.Shutdown())
 	}
-	g.wg.Go(func() { g.repeat(g.rejoin, rejoinEvery) })
-	g.wg.Go(func() { g.repeat(g.Tell, tellEvery) })
+	g.wg.Go(func() { g.repeat(g.rejoin, rejoinInterval) })
+	g.wg.Go(func() { g.repeat(g.Tell, broadcastInterval) })
 	return nil
 }
 
@@ -133,7 +133,7 @@ func (g *Gossip) memberlistConfig(ctx context.Context) (*memberlist.Config, erro
 	mc := memberlist.DefaultLANConfig()
 	mc.Name = string(g.cfg.Self)
 	mc.SecretKey = g.cfg.Key.Reveal()
-	mc.ProbeInterval, mc.PushPullInterval, mc.TCPTimeout = probeEvery, 10*time.Second, pushPullTime
+	mc.ProbeInterval, mc.PushPullInterval, mc.TCPTimeout = probeInterval, 10*time.Second, pushPullTimeout
 	mc.EnableCompression = false
 	mc.DeadNodeReclaimTime = time.Millisecond // a node may come back at another address as soon as it is dead
 	mc.DNSConfigPath = os.DevNull             // names are resolved by package net alone

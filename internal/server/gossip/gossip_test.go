@@ -263,7 +263,7 @@ func TestRealNetwork(t *testing.T) {
 			first = c
 		}
 	}
-	_ = first.SetReadDeadline(time.Now().Add(pushPullTime / 2))
+	_ = first.SetReadDeadline(time.Now().Add(pushPullTimeout / 2))
 	if _, err := first.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the first of too many connections is still open: %v", err)
 	}

@@ -68,12 +68,12 @@ func (g *Gossip) Member(id dsv.NodeID) Member {
 	out.Waiting = m.said.GetWaiting()
 	out.Generation = m.said.GetGeneration()
 	out.Stance = m.said.GetStance()
-	switch patience := time.Duration(2*len(g.members)+1) * probeEvery; {
+	switch suspectTimeout := time.Duration(2*len(g.members)+1) * probeInterval; {
 	case !m.alive && m.said.GetLeaving():
 		out.Status = Left
 	case !m.alive:
 		out.Status = Dead
-	case time.Since(m.seen) > patience:
+	case time.Since(m.seen) > suspectTimeout:
 		out.Status = Suspect
 	}
 	return out

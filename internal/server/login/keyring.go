@@ -24,12 +24,12 @@ import (
 
 const (
 	// refreshInterval is how often an issuer's keys are fetched, and so how long a withdrawn key is still accepted.
-	refreshEvery = 5 * time.Minute
+	refreshInterval = 5 * time.Minute
 	// minFetchInterval is the least time between two fetches from one issuer. It is needed because anybody can trigger
 	// a fetch with an unknown key id.
-	fetchPause = 10 * time.Second
+	minFetchInterval = 10 * time.Second
 	// fetchWaitTimeout is how long logins wait for a fetch, counted from its start. The fetch continues without them.
-	fetchPatience = 2 * time.Second
+	fetchWaitTimeout = 2 * time.Second
 )
 
 var errFetching = errors.New("it has not answered yet")
@@ -99,10 +99,10 @@ func (r *keyring) find(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, s
 	if key := keyIn(before, signed); key != nil {
 		return key, nil
 	}
-	if done, began := r.refresh(issuer, source, fetchPause); done != nil {
+	if done, began := r.refresh(issuer, source, minFetchInterval); done != nil {
 		select {
 		case <-done:
-		case <-time.After(fetchPatience - time.Since(began)):
+		case <-time.After(fetchWaitTimeout - time.Since(began)):
 		case <-ctx.Done():
 		}
 	}
@@ -182,10 +182,10 @@ func (r *keyring) current(source *keySource) (*jwt.KeySet, error) {
 }
 
 // refresh starts a fetch, unless one runs or began less than minInterval ago. done is nil if none runs.
-func (r *keyring) refresh(issuer *auth.Issuer, source *keySource, pause time.Duration) (done <-chan struct{}, began time.Time) {
+func (r *keyring) refresh(issuer *auth.Issuer, source *keySource, minInterval time.Duration) (done <-chan struct{}, began time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	due := issuer.Keys == "" && source.fetching == nil && time.Since(source.began) >= pause
+	due := issuer.Keys == "" && source.fetching == nil && time.Since(source.began) >= minInterval
 	stored := source.stored
 	if due && r.tasks.Go(func() { r.fetch(r.tasks.Ctx, issuer, source, stored) }) {
 		source.began = time.Now()
@@ -249,7 +249,7 @@ func (r *keyring) upkeep(ctx context.Context) error {
 	}
 	inUse, dropped := r.prune()
 	for issuer, source := range inUse {
-		r.refresh(issuer, source, refreshEvery)
+		r.refresh(issuer, source, refreshInterval)
 	}
 	if len(dropped) == 0 {
 		return nil

@@ -15,13 +15,13 @@ import (
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
-const fetchPause = 10 * time.Second
+const minFetchInterval = 10 * time.Second
 
 func TestRotatedAndWithdrawnKeys(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
 		first := w.issuer.Sign(job)
 		w.wantReason("the first key", w.try(first), "")
-		time.Sleep(fetchPause)
+		time.Sleep(minFetchInterval)
 		w.issuer.SetKeys(issuer.NewKey("ES256"))
 		second := w.issuer.Sign(job)
 		w.wantReason("a new key", w.try(second), "")
@@ -42,7 +42,7 @@ func TestUnknownKeyIDsCostFewFetches(t *testing.T) {
 		for i := range 100 {
 			key.ID = fmt.Sprint(i)
 			w.wantReason(key.ID, w.try(key.Sign(issuer.Claims{"iss": w.issuer.URL})), dsv.ReasonKey)
-			time.Sleep(fetchPause / 50)
+			time.Sleep(minFetchInterval / 50)
 		}
 		if fetches := w.issuer.Fetches.Load(); fetches != 2 {
 			t.Errorf("%d fetches in 20 s", fetches)
@@ -56,7 +56,7 @@ func TestBadAnswersLeaveTheKeys(t *testing.T) {
 		unknown := issuer.NewKey("ES256").Sign(issuer.Claims{"iss": w.issuer.URL})
 		fails := func(says string) {
 			t.Helper()
-			time.Sleep(fetchPause + time.Second)
+			time.Sleep(minFetchInterval + time.Second)
 			err := w.try(unknown)
 			if dsv.KindOf(err) != dsv.KindUnavailable || !strings.Contains(err.Error(), says) {
 				t.Errorf("%v, want %s", err, says)

@@ -20,7 +20,7 @@ const (
 	pullTimeout = 10 * time.Second
 	// notesRetryInterval is how long this node waits before it again fetches notes that it could not verify or had no
 	// room for.
-	retryNotesAfter = 30 * time.Second
+	notesRetryInterval = 30 * time.Second
 )
 
 // noteSources has how far this node has read the notes of each other member. The zero value is ready to use.
@@ -145,7 +145,7 @@ func (s *Service) pull(ctx context.Context, member dsv.NodeID, progress noteProg
 			return progress, false
 		}
 		if passedOver && progress.retryAt.IsZero() {
-			progress.retryAt = time.Now().Add(retryNotesAfter)
+			progress.retryAt = time.Now().Add(notesRetryInterval)
 		}
 		progress.cursor = page.GetNext()
 		if len(page.GetAccessors())+len(page.GetRenewed())+len(page.GetExposures()) < peer.MaxAccessors {

@@ -20,7 +20,7 @@ import (
 )
 
 // upkeepInterval is how often expired tokens and notes are dropped, and key sets that are due are fetched.
-const upkeepEvery = 15 * time.Second
+const upkeepInterval = 15 * time.Second
 
 // Config configures a Service. Dial and Logger are optional.
 type Config struct {
@@ -95,7 +95,7 @@ func New(cfg Config) (*Service, error) {
 func (s *Service) Close() { s.tasks.Close() }
 
 func (s *Service) upkeep(ctx context.Context) {
-	for sleep.For(ctx, upkeepEvery) {
+	for sleep.For(ctx, upkeepInterval) {
 		s.forgetExpired()
 		err := errors.Join(s.notes.sweep(ctx), s.keys.upkeep(ctx), s.sweepExposures(ctx))
 		if err != nil && ctx.Err() == nil {

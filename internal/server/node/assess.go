@@ -11,13 +11,13 @@ import (
 )
 
 // assessInterval is how often a node checks for findings between status requests.
-const assessEvery = 2 * time.Second
+const assessInterval = 2 * time.Second
 
 // watchFindings keeps the assessment up to date and logs its changes, until the node stops.
 func (n *Node) watchFindings(ctx context.Context) {
 	journal := cmp.Or(n.world.journal, new(health.Journal))
 	journal.Log = n.log
-	for sleep.For(ctx, assessEvery) && !n.stopping.Load() && n.Err() == nil {
+	for sleep.For(ctx, assessInterval) && !n.stopping.Load() && n.Err() == nil {
 		if !n.seal.isSet() {
 			n.Reporter().Refresh(ctx)
 		}

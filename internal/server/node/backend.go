@@ -22,9 +22,9 @@ import (
 
 const (
 	// databaseConnectTimeout bounds one attempt to connect to a database and check its settings.
-	connectWithin = 30 * time.Second
+	databaseConnectTimeout = 30 * time.Second
 	// databaseRetryInterval is the wait after a database operation has failed.
-	databaseRetry = 2 * time.Second
+	databaseRetryInterval = 2 * time.Second
 )
 
 // backend opens the store that store.driver names, and removes the stores that the node had before.
@@ -109,7 +109,7 @@ func (b *backend) withDatabase(ctx context.Context, use func(driver.DB) error) e
 		if err := b.dir.sameDisk(); err != nil {
 			return err
 		}
-		attempt, cancel := context.WithTimeout(ctx, connectWithin)
+		attempt, cancel := context.WithTimeout(ctx, databaseConnectTimeout)
 		db, err := b.connect(attempt, b.client)
 		cancel()
 		if err == nil {
@@ -123,7 +123,7 @@ func (b *backend) withDatabase(ctx context.Context, use func(driver.DB) error) e
 		if last.set(finding) {
 			b.log.Error(finding.Error())
 		}
-		if !sleep.For(ctx, databaseRetry) {
+		if !sleep.For(ctx, databaseRetryInterval) {
 			return ctx.Err()
 		}
 	}
@@ -153,7 +153,7 @@ func (b *backend) dropEarlier(ctx context.Context, o *opened) error {
 		if err == nil {
 			break
 		}
-		if !sleep.For(ctx, databaseRetry) {
+		if !sleep.For(ctx, databaseRetryInterval) {
 			return nil
 		}
 		if last.set(err) {

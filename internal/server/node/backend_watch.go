@@ -18,7 +18,7 @@ import (
 )
 
 // saveFilesInterval is how soon a change of copiedFiles reaches the database.
-const saveFilesEvery = 500 * time.Millisecond
+const saveFilesInterval = 500 * time.Millisecond
 
 // watchDatabase keeps the copies of the node's files up to date, and stops the node when its store fails.
 func (n *Node) watchDatabase(ctx context.Context, o *opened) {
@@ -32,7 +32,7 @@ func (n *Node) watchDatabase(ctx context.Context, o *opened) {
 				n.fail(n.dir.withAdvice(o.database.Err()))
 			}
 			return
-		case <-time.After(saveFilesEvery):
+		case <-time.After(saveFilesInterval):
 		}
 		var err error
 		o.savedFiles, err = n.backend.saveFiles(ctx, o.database, o.savedFiles)

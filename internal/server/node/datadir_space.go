@@ -38,7 +38,7 @@ func (d *dataDir) isFull() bool {
 }
 
 // diskFullRetryInterval is the wait between two attempts while the disk is full.
-const roomRetry = 10 * time.Second
+const diskFullRetryInterval = 10 * time.Second
 
 // retryWhileFull calls write, and retries while it fails because the disk is full. Use it only during the start, since
 // it seals the node while it waits. If checkSameDisk fails, write is not called.
@@ -53,7 +53,7 @@ func (d *dataDir) withRoom(ctx context.Context, write func() error) error {
 		}
 		d.log.Error("the disk is full; the node starts once there is room", "err", err)
 		d.seal.setCause(health.DiskFull.Newf("the disk is full: %w", err))
-		if !sleep.For(ctx, roomRetry) {
+		if !sleep.For(ctx, diskFullRetryInterval) {
 			return ctx.Err()
 		}
 	}

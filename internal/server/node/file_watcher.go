@@ -83,7 +83,7 @@ func (w *fileWatcher) run(ctx context.Context, root *keeper.Root) {
 		case <-ctx.Done():
 			return
 		case <-w.wake:
-		case <-time.After(identity.LookEvery):
+		case <-time.After(identity.PollInterval):
 		}
 		err := w.dir.sameDisk()
 		switch {

@@ -23,12 +23,12 @@ import (
 
 const (
 	// logRetryInterval is the wait between two attempts to reach the log.
-	logRetry = 500 * time.Millisecond
+	logRetryInterval = 500 * time.Millisecond
 	// connectTimeout bounds one attempt.
 	connectTimeout = 10 * time.Second
 	// inspectInterval is how often the settings of the topics are checked. This is often enough, because a wrong
 	// retention setting deletes log records only after a while.
-	inspectEvery = 2 * time.Minute
+	inspectInterval = 2 * time.Minute
 )
 
 // logFollower connects a node's replica to the right generation of the log, and notices when a rebuilt log has
@@ -206,15 +206,15 @@ func (f *logFollower) connect(
 		}
 
 		f.seal.waitFor(fmt.Errorf("the log does not answer: %w", err))
-		if !sleep.For(ctx, logRetry) {
+		if !sleep.For(ctx, logRetryInterval) {
 			return ctx.Err()
 		}
 	}
 }
 
-// watchTopics checks the settings of the topics now and every inspectEvery, until ctx ends.
+// watchTopics checks the settings of the topics now and every inspectInterval, until ctx ends.
 func (f *logFollower) watchTopics(ctx context.Context, l *commitlog.Log) {
-	for wait := time.Duration(0); sleep.For(ctx, wait); wait = inspectEvery {
+	for wait := time.Duration(0); sleep.For(ctx, wait); wait = inspectInterval {
 		attempt, cancel := context.WithTimeout(ctx, connectTimeout)
 		_ = l.Inspect(attempt) // The assessment takes the result from l.ConfigProblem.
 		cancel()

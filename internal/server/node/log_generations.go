@@ -21,10 +21,10 @@ var errNewLog = errors.New("the log has another beginning than this node knows: 
 
 const (
 	// searchInterval is how often a node that has lost the log searches for a rebuilt one.
-	searchEvery = 5 * time.Second
+	searchInterval = 5 * time.Second
 	// idleSearchInterval is how often a node searches while its log seems fine. A node that was down may find the old
 	// log intact, and not know that it was replaced.
-	searchAnywayEvery = time.Minute
+	idleSearchInterval = time.Minute
 )
 
 // untilNextSearch returns how long the node waits for its next search. The members' searches are staggered, because
@@ -34,9 +34,9 @@ func (f *logFollower) untilTurn(now time.Time) time.Duration {
 	members := f.members.all()
 	rank := max(config.IndexOf(members, f.members.self), 0)
 	count := max(len(members), 1)
-	at := now.Truncate(searchEvery).Add(searchEvery * time.Duration(rank) / time.Duration(count))
+	at := now.Truncate(searchInterval).Add(searchInterval * time.Duration(rank) / time.Duration(count))
 	if !at.After(now) {
-		at = at.Add(searchEvery)
+		at = at.Add(searchInterval)
 	}
 	return at.Sub(now)
 }
@@ -55,7 +55,7 @@ func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current s
 	var searched time.Time
 	for sleep.For(ctx, f.untilTurn(time.Now())) {
 		gone := o.log.Gone() != ""
-		if f.followsWell(o) && !gone && time.Since(searched) < searchAnywayEvery {
+		if f.followsWell(o) && !gone && time.Since(searched) < idleSearchInterval {
 			continue
 		}
 		searched = time.Now()

@@ -13,7 +13,7 @@ func addCacheMetrics(add api.AddMetric, c *cache.Cache) {
 	add("dsv_cache_reloads_total", "Comparisons of the cache with the store.", float64(stats.Reloads), nil)
 	add("dsv_cache_reload_failures_total", "Reloads that ended with an error.", float64(stats.Failures), nil)
 	add("dsv_cache_reload_duration_seconds", "How long the last reload took.", stats.Took.Seconds(), nil)
-	add("dsv_cache_reload_pause_seconds", "The present pause between reloads.", stats.Pause.Seconds(), nil)
+	add("dsv_cache_reload_pause_seconds", "The present pause between reloads.", stats.Interval.Seconds(), nil)
 	for kind, count := range stats.Drift {
 		add("dsv_cache_drift_total", "Settings in which the cache or an index differed from the store.",
 			float64(count), map[string]string{"kind": string(kind)})

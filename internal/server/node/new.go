@@ -125,13 +125,13 @@ func (n *Node) newAPI() *api.Server {
 // keeperClient returns how the node reaches a keeper.
 func (n *Node) keeperClient() keeper.ClientConfig {
 	client := keeper.ClientConfig{
-		Cluster:   n.cfg.Cluster.ID,
-		Node:      n.cfg.Node.ID,
-		Insecure:  n.world.Insecure,
-		Logger:    n.log,
-		PollEvery: n.world.PollKeepers,
-		Dial:      n.world.Dial,
-		Bootstrap: n.world.Bootstrap,
+		Cluster:      n.cfg.Cluster.ID,
+		Node:         n.cfg.Node.ID,
+		Insecure:     n.world.Insecure,
+		Logger:       n.log,
+		PollInterval: n.world.KeeperPollInterval,
+		Dial:         n.world.Dial,
+		Bootstrap:    n.world.Bootstrap,
 	}
 	if n.creds.id != nil {
 		client.TLS = n.creds.keeperTLS

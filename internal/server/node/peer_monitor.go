@@ -20,7 +20,7 @@ import (
 )
 
 // pollInterval is how often the other members are polled, and how long one poll may take.
-const pollEvery = time.Second
+const pollInterval = time.Second
 
 // peerMonitor polls the other members for the state of their replicas, and remembers the last response of each.
 type peerMonitor struct {
@@ -34,9 +34,9 @@ type peerMonitor struct {
 // run polls until ctx ends. It never stops earlier: this node alone may stop receiving the log, and a member that is
 // further ahead may respond only later.
 func (p *peerMonitor) run(ctx context.Context, rep *replica.Replica) {
-	next := sleep.NextTick(pollEvery)
+	next := sleep.NextTick(pollInterval)
 	for sleep.For(ctx, time.Until(next)) {
-		next = sleep.NextTick(pollEvery) // After a poll that took all its time, the next begins at once.
+		next = sleep.NextTick(pollInterval) // After a poll that took all its time, the next begins at once.
 		p.poll(ctx, rep)
 	}
 }
@@ -44,7 +44,7 @@ func (p *peerMonitor) run(ctx context.Context, rep *replica.Replica) {
 // poll queries every other member once, and passes the responses on to rep. A member may know newer settings, such as
 // the revocation of a token that rep still accepts; see health.TokensStale.
 func (p *peerMonitor) poll(ctx context.Context, rep *replica.Replica) {
-	ctx, cancel := context.WithTimeout(ctx, pollEvery)
+	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
 	var mu sync.Mutex
 	infos := map[dsv.NodeID]*wire.Info{}

@@ -63,7 +63,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 			}
 			return damaged
 		})
-		if err != damaged || time.Since(began) > time.Hour+roomRetry {
+		if err != damaged || time.Since(began) > time.Hour+diskFullRetryInterval {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -11,7 +11,7 @@ import (
 )
 
 // stallTimeout is how long a start may make no progress before the node gives advice.
-const stallAfter = time.Minute
+const stallTimeout = time.Minute
 
 // startProgress distinguishes a slow start from one that is stuck. It is safe for concurrent use.
 type startProgress struct {
@@ -48,7 +48,7 @@ func (s *startProgress) judge(step string, offset int64) *health.Finding {
 		s.offset = offset
 		s.advanced = time.Now()
 	}
-	if idle := time.Since(s.advanced); idle >= stallAfter {
+	if idle := time.Since(s.advanced); idle >= stallTimeout {
 		return health.StartStalled.Newf("the start has shown no progress for %v: %s", idle.Round(time.Second), step)
 	}
 	return health.Starting.Newf("starting: %s", step)

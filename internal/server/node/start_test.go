@@ -29,7 +29,7 @@ func TestOnlyAStalledStartGetsAdvice(t *testing.T) {
 			if f := s.judge(c.step, c.position); f.Kind != c.want {
 				t.Errorf("minute %d: %v", i, f)
 			}
-			time.Sleep(stallAfter)
+			time.Sleep(stallTimeout)
 		}
 	})
 }

@@ -25,7 +25,7 @@ func TestChangedTopicIsTold(t *testing.T) {
 		for _, step := range []struct{ retention, alarm string }{{"1000000000", "retention.ms is 1000000000"}, {"-1", ""}} {
 			time.Sleep(time.Second)
 			c.Must(faults.Alter(t.Context(), cfg, "test.log", "retention.ms", step.retention))
-			time.Sleep(inspectEvery)
+			time.Sleep(inspectInterval)
 			if got := l.Wrong(); !strings.Contains(got, step.alarm) || (got == "") != (step.alarm == "") {
 				t.Errorf("with retention.ms=%s: %q", step.retention, got)
 			}

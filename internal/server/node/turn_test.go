@@ -20,7 +20,7 @@ func TestNodesTakeTurns(t *testing.T) {
 		}
 		slices.Sort(at)
 		for i, d := range at {
-			if d <= 0 || d > searchEvery || i > 0 && d-at[i-1] < time.Second {
+			if d <= 0 || d > searchInterval || i > 0 && d-at[i-1] < time.Second {
 				t.Fatalf("%d ms: the nodes look after %v", ms, at)
 			}
 		}
@@ -42,7 +42,7 @@ func TestANewNodeWaitsForItsTurn(t *testing.T) {
 func TestATurnWithoutMembers(t *testing.T) {
 	f := &logFollower{members: &membership{}}
 	f.members.active.Store(new([]config.Member))
-	if d := f.untilTurn(time.Now()); d <= 0 || d > searchEvery {
+	if d := f.untilTurn(time.Now()); d <= 0 || d > searchInterval {
 		t.Errorf("it looks after %v", d)
 	}
 }

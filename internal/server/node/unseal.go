@@ -23,7 +23,7 @@ import (
 
 const (
 	// logWaitTimeout is how long a starting node waits for the log before it serves what it can without it.
-	logPatience = 3 * time.Second
+	logWaitTimeout = 3 * time.Second
 )
 
 // unseal takes a started node through all steps until it serves: it collects the root key, opens the store and the
@@ -282,7 +282,7 @@ func (n *Node) followLog(ctx context.Context, o *opened, generation state.Genera
 // it. Reads are then served from what was applied before, as docs/design/protocol.md allows.
 func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}) error {
 	var last lastError
-	for wait := logPatience; ; wait = time.Second {
+	for wait := logWaitTimeout; ; wait = time.Second {
 		select {
 		case <-followed:
 			return nil

@@ -52,7 +52,7 @@ type World struct {
 	// NewLog means that the previous Node may have stopped in order to follow another log. Serve sets it.
 	NewLog bool
 	// KeeperPollInterval is how often the keepers are polled; 0 is the keeper package's default.
-	PollKeepers time.Duration
+	KeeperPollInterval time.Duration
 	// Bootstrap limits the first start; zero is the keeper package's default.
 	Bootstrap keeper.Limits
 

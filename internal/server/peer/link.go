@@ -103,7 +103,7 @@ type Stores interface {
 }
 
 // admitTimeout is how long a peer may wait to be admitted, since its JOIN, or this node's, may not be applied yet.
-const admitFor = time.Second
+const admitTimeout = time.Second
 
 // checkActiveStore returns an error unless the other end of l has proved that it has the node's active store.
 func (p *Pool) checkActiveStore(node dsv.NodeID, l *link) error {
@@ -117,7 +117,7 @@ func (p *Pool) checkActiveStore(node dsv.NodeID, l *link) error {
 // awaitAdmission retries checkActiveStore for up to admitTimeout. It does not retry an invalid proof.
 func (p *Pool) letIn(ctx context.Context, r *remote, l *link, h *wire.Hello) error {
 	l.proofs = h.GetStores()
-	for end := time.Now().Add(admitFor); ; {
+	for end := time.Now().Add(admitTimeout); ; {
 		err := p.checkActiveStore(r.id, l)
 		if err == nil {
 			r.told.Store(h.Settings)

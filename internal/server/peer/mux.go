@@ -35,9 +35,9 @@ var (
 )
 
 const (
-	pingEvery = time.Second
-	hungAfter = 3 * time.Second
-	chunkSize = 64 << 10 // progress of larger frames counts as a sign of life
+	pingInterval = time.Second
+	pongTimeout  = 3 * time.Second
+	chunkSize    = 64 << 10 // progress of larger frames counts as a sign of life
 )
 
 var errTooMany = dsv.E(dsv.KindTooMany, dsv.CodeTooMany, "too many requests of this node are being handled")

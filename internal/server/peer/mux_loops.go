@@ -25,10 +25,10 @@ func (m *mux) keepalive() {
 		if m.pongID.Load() == m.pingID.Load() {
 			m.pingAt.Store(m.age())
 			m.control(framePing, m.pingID.Add(1), nil)
-		} else if m.age()-max(m.pingAt.Load(), m.progress.Load()) >= int64(hungAfter) {
+		} else if m.age()-max(m.pingAt.Load(), m.progress.Load()) >= int64(pongTimeout) {
 			m.fail(errHung)
 		}
-		if !sleep.Tick(m.ctx, pingEvery) {
+		if !sleep.Tick(m.ctx, pingInterval) {
 			return
 		}
 	}

@@ -52,9 +52,9 @@ const (
 	DefaultMaxFrame    = 8 << 20
 	DefaultMaxInFlight = 1024
 
-	maxHandshakes = 128             // connections not authenticated yet
-	handshakeTime = 3 * time.Second // dial, TLS and hellos
-	closeTime     = 10 * time.Second
+	maxHandshakes    = 128             // connections not authenticated yet
+	handshakeTimeout = 3 * time.Second // dial, TLS and hellos
+	closeTimeout     = 10 * time.Second
 )
 
 // Pool keeps one connection to each other member, and sends and serves requests over it.
@@ -163,7 +163,7 @@ func (p *Pool) Close() {
 	go func() { p.wg.Wait(); close(done) }()
 	select {
 	case <-done:
-	case <-time.After(closeTime):
+	case <-time.After(closeTimeout):
 		p.log.Error("peer: handlers still run after the pool was closed")
 	}
 }

@@ -27,7 +27,7 @@ func (p *Pool) acceptLoop() {
 			return
 		default: // out of file descriptors and the like
 			p.log.Error("peer: accept", "err", err)
-			sleep.For(p.ctx, backoffMin)
+			sleep.For(p.ctx, minBackoff)
 		}
 	}
 }
@@ -36,7 +36,7 @@ func (p *Pool) acceptLoop() {
 func (p *Pool) admit(raw net.Conn) {
 	p.handshakes.Admit(raw, maxHandshakes)
 	p.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(p.ctx, handshakeTime)
+		ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
 		m, err := establish(ctx, raw, p.receive)
 		cancel()
 		p.handshakes.Leave(raw)

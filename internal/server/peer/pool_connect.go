@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	backoffMin = 50 * time.Millisecond
-	backoffMax = time.Second
-	steadyTime = 5 * time.Second // a connection that lasted so long resets the backoff
+	minBackoff        = 50 * time.Millisecond
+	maxBackoff        = time.Second
+	backoffResetAfter = 5 * time.Second // a connection that lasted so long resets the backoff
 )
 
 // remote is another member and the connection to it, if any.
@@ -74,19 +74,19 @@ func (r *remote) close() {
 
 // dialLoop keeps one connection to a node with a larger id.
 func (p *Pool) dialLoop(r *remote) {
-	backoff, said := backoffMin, ""
+	backoff, said := minBackoff, ""
 	for p.ctx.Err() == nil && !r.closed.Load() {
 		began := time.Now()
 		m, err := p.connect(r, p.dials.Add(1))
 		if errors.Is(err, errSealed) { // this node is sealed
-			sleep.For(p.ctx, backoffMin)
+			sleep.For(p.ctx, minBackoff)
 			continue
 		}
 		if err == nil {
 			p.log.Info("peer: connected", "peer", r.id, "addr", r.addr)
 			err = m.run()
-			if said = ""; time.Since(m.born) >= steadyTime {
-				backoff = backoffMin
+			if said = ""; time.Since(m.born) >= backoffResetAfter {
+				backoff = minBackoff
 			}
 		}
 		if p.ctx.Err() != nil {
@@ -96,17 +96,17 @@ func (p *Pool) dialLoop(r *remote) {
 			said = err.Error()
 			p.log.Warn("peer: no connection", "peer", r.id, "addr", r.addr, "err", err)
 		}
-		if m == nil && time.Since(began) >= admitFor { // the attempt has already waited to be admitted
-			backoff = backoffMin
+		if m == nil && time.Since(began) >= admitTimeout { // the attempt has already waited to be admitted
+			backoff = minBackoff
 		}
 		sleep.For(p.ctx, backoff/2+rand.N(backoff/2+1))
-		backoff = min(2*backoff, backoffMax)
+		backoff = min(2*backoff, maxBackoff)
 	}
 }
 
 // connect dials, authenticates both sides and installs the connection.
 func (p *Pool) connect(r *remote, n uint64) (*mux, error) {
-	ctx, cancel := context.WithTimeout(p.ctx, handshakeTime)
+	ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
 	defer cancel()
 	stores, err := p.cfg.Stores()
 	if err != nil {

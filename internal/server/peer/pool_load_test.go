@@ -20,7 +20,7 @@ func TestSlowLinkIsNoHungPeer(t *testing.T) {
 		c.net.DelayBoth("n1", "n2", 800*time.Millisecond)
 		start, first := time.Now(), c.conn("n1", "n2")
 		echo(t, c.pool("n1"), "n2", strings.Repeat("x", 4<<20))
-		if d := time.Since(start); d < 2*hungAfter {
+		if d := time.Since(start); d < 2*pongTimeout {
 			t.Errorf("the link is too fast for this test: %v", d)
 		}
 		if c.conn("n1", "n2") != first {
@@ -92,8 +92,8 @@ func TestFullQueue(t *testing.T) {
 		if busy < 10 {
 			t.Errorf("%d of 20 refused", busy)
 		}
-		// If n2 gives up first, its buffer is freed, the blocked write moves on, and n1 waits for hungAfter once more.
-		time.Sleep(2*hungAfter + 2*pingEvery)
+		// If n2 gives up first, its buffer is freed, the blocked write moves on, and n1 waits for pongTimeout once more.
+		time.Sleep(2*pongTimeout + 2*pingInterval)
 		synctest.Wait()
 		if busy+other != 20 {
 			t.Errorf("%d of 20 answered in the end", busy+other)

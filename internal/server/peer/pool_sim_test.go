@@ -102,7 +102,7 @@ func simulate(t *testing.T, seed uint64) {
 			c.net.Heal(string(a), string(b))
 		}
 	}
-	time.Sleep(hungAfter + 2*pingEvery) // half-open connections are found out
+	time.Sleep(pongTimeout + 2*pingInterval) // half-open connections are found out
 	c.settle(5 * time.Second)
 	close(stop)
 	wg.Wait()

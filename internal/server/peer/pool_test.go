@@ -186,7 +186,7 @@ func TestHungPeer(t *testing.T) {
 					})
 				}
 				wg.Wait()
-				if d := time.Since(start); d > pingEvery+hungAfter {
+				if d := time.Since(start); d > pingInterval+pongTimeout {
 					t.Errorf("noticed after %v", d)
 				}
 				time.Sleep(time.Minute)
@@ -323,7 +323,7 @@ func TestCloseDoesNotWaitForEver(t *testing.T) {
 		synctest.Wait()
 		start := time.Now()
 		c.close()
-		if d := time.Since(start); d != closeTime {
+		if d := time.Since(start); d != closeTimeout {
 			t.Errorf("closed after %v", d)
 		}
 		close(release)

@@ -168,14 +168,14 @@ func TestSilentUnauthenticatedClients(t *testing.T) {
 		for range 2 * maxHandshakes {
 			come()
 		}
-		end, all := time.Now().Add(2*handshakeTime), sync.WaitGroup{}
+		end, all := time.Now().Add(2*handshakeTimeout), sync.WaitGroup{}
 		all.Go(func() {
 			for ; time.Now().Before(end); time.Sleep(time.Millisecond) { // no slot is free for long
 				come()
 			}
 		})
 		c.start("n1")
-		c.settle(handshakeTime)
+		c.settle(handshakeTimeout)
 		all.Wait()
 		for _, nc := range conns {
 			if _, err := nc.Read(make([]byte, 1)); err == nil {
@@ -337,12 +337,12 @@ func TestTrustEndsWhileConnected(t *testing.T) {
 			}
 			bubble(t, true, tune, pair, func(t *testing.T, c *cluster) {
 				before := c.conn("n1", "n2")
-				time.Sleep(2 * recheckPings * pingEvery)
+				time.Sleep(2 * recheckPings * pingInterval)
 				if c.conn("n1", "n2") != before {
 					t.Error("a good connection was replaced")
 				}
 				dropped.Store(true)
-				time.Sleep((recheckPings + 1) * pingEvery)
+				time.Sleep((recheckPings + 1) * pingInterval)
 				for _, id := range pair {
 					if c.pool(id).Connected(other(id)) {
 						t.Errorf("%s is still connected", id)

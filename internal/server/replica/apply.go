@@ -84,7 +84,7 @@ func (a *applier) run(ctx context.Context) {
 			return
 		}
 		end := time.Now()
-		f.pauseUntil = end.Add(min(end.Sub(began), maxPause))
+		f.delayUntil = end.Add(min(end.Sub(began), maxBatchDelay))
 	}
 }
 

@@ -24,10 +24,10 @@ func (se *Settings) Cache() *cache.Cache { return se.parts.cache }
 
 func (se *Settings) openCache(cfg Config) (err error) {
 	se.parts.cache, err = cache.Open(se.life.tasks.Ctx, cache.Config{
-		Store:    cfg.Store,
-		Logger:   se.env.logger,
-		MinPause: cfg.ReloadMin,
-		MaxPause: cfg.ReloadMax,
+		Store:       cfg.Store,
+		Logger:      se.env.logger,
+		MinInterval: cfg.ReloadMin,
+		MaxInterval: cfg.ReloadMax,
 	})
 	return err
 }

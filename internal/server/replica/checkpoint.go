@@ -26,17 +26,17 @@ import (
 const (
 	// maxTrimInterval is the longest interval between two checks of the partitions.
 	trimEvery = time.Minute
-	// trimFor bounds one request to delete records.
-	trimFor = 5 * time.Second
+	// trimTimeout bounds one request to delete records.
+	trimTimeout = 5 * time.Second
 	// minNewRecords is how many new records it takes to justify a checkpoint.
 	minNewRecords = 100
 	// checkpointStallTimeout is how long a checkpoint may make no progress before its writer is presumed dead.
-	markAgain = 5 * time.Minute
+	checkpointStallTimeout = 5 * time.Minute
 	// chunkSleepFactor is the sleep after a chunk, as a multiple of the time that the chunk took.
 	chunkRest = 4
 	// maxSumThrottle is how long the hashing of a snapshot is throttled; after that it runs at full speed. The log
 	// shows no progress meanwhile, so the hashing should end well within checkpointStallTimeout.
-	paceSumFor = markAgain / 5
+	paceSumFor = checkpointStallTimeout / 5
 )
 
 // checkpointer keeps the log short: it writes snapshots into the log, and deletes the records before them.
@@ -149,7 +149,7 @@ func (c *checkpointer) expired(ctx context.Context, p dsv.Partition, row *metapb
 }
 
 func (c *checkpointer) deleteRecords(ctx context.Context, p dsv.Partition, row *metapb.CheckpointRow, expired bool) error {
-	ctx, cancel := context.WithTimeout(ctx, trimFor)
+	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
 	defer cancel()
 	spans, err := c.log.Spans(ctx, p)
 	if err != nil {
@@ -195,7 +195,7 @@ func (c *checkpointer) markDue(p *part, row *metapb.CheckpointRow, expired bool)
 		return false
 	}
 	first := c.log.FirstOffset()
-	advancing := progress.moved > 0 && time.Since(progress.movedAt) < hook.Override(hook.CheckpointStall, markAgain)
+	advancing := progress.moved > 0 && time.Since(progress.movedAt) < hook.Override(hook.CheckpointStall, checkpointStallTimeout)
 	if row.GetMark() > max(row.GetComplete(), first) && advancing {
 		return false
 	}
@@ -314,7 +314,7 @@ func pacer(ctx context.Context) (rest func() error) {
 
 // awaitConfirmed waits until enough members have confirmed the same snapshot.
 func (c *checkpointer) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int64, sum []byte) error {
-	deadline := time.Now().Add(hook.Override(hook.CheckpointStall, markAgain))
+	deadline := time.Now().Add(hook.Override(hook.CheckpointStall, checkpointStallTimeout))
 	for time.Now().Before(deadline) {
 		row, err := c.readRow(p)
 		switch {
@@ -337,7 +337,7 @@ func (c *checkpointer) awaitConfirmed(ctx context.Context, p dsv.Partition, mark
 // appendWithRetry returns once a record is in the log. It tries again while the log does not answer, so the record
 // may be there twice.
 func (c *checkpointer) appendWithRetry(ctx context.Context, p dsv.Partition, rec *metapb.Record) error {
-	deadline := time.Now().Add(hook.Override(hook.CheckpointStall, markAgain))
+	deadline := time.Now().Add(hook.Override(hook.CheckpointStall, checkpointStallTimeout))
 	for {
 		_, _, err := c.appender.send(ctx, p, rec)
 		done := err == nil || c.parts.part(p).stopped() || time.Now().After(deadline)

@@ -32,7 +32,7 @@ func TestALargePartitionIsSummedBeforeItLooksStalled(t *testing.T) {
 		if err != nil || len(sums) != pages {
 			t.Fatalf("%d sums: %v", len(sums), err)
 		}
-		if took := time.Since(began); took <= work || took >= markAgain {
+		if took := time.Since(began); took <= work || took >= checkpointStallTimeout {
 			t.Errorf("%v of work took %v with its rests", work, took)
 		}
 	})

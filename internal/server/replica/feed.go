@@ -18,9 +18,9 @@ const (
 	decodeAtOnce = 1 << 20
 	// maxBatchDelay is the longest delay between two transactions. Up to this limit, the delay is as long as the
 	// previous transaction took, so a busy machine makes fewer and larger transactions, which cost less.
-	maxPause = 10 * time.Millisecond
+	maxBatchDelay = 10 * time.Millisecond
 	// finalPollTimeout is how long a batch waits, after its delay, for a fetch that is under way.
-	lastPoll = time.Millisecond
+	finalPollTimeout = time.Millisecond
 )
 
 // feed takes records from Kafka or from the puller, and groups them into batches for the applier. It is not safe for
@@ -34,7 +34,7 @@ type feed struct {
 	records    []commitlog.Record // not decoded yet
 	entries    []entry            // the next batch
 	size       int                // the bytes of entries, before they were decoded
-	pauseUntil time.Time          // a batch that has room left is held back until then
+	delayUntil time.Time          // a batch that has room left is held back until then
 	pulledLast bool               // the last batch came from the puller
 }
 
@@ -55,13 +55,13 @@ func (f *feed) next(ctx context.Context) ([]entry, error) {
 			return nil, err
 		}
 	}
-	if left := time.Until(f.pauseUntil); left > 0 && len(f.records) == 0 {
+	if left := time.Until(f.delayUntil); left > 0 && len(f.records) == 0 {
 		if !sleep.For(ctx, left) {
 			return nil, ctx.Err()
 		}
 		// The records that arrived meanwhile are in two fetches: the one that was under way, and the next.
 		for range 2 {
-			if err := f.poll(ctx, lastPoll); err != nil {
+			if err := f.poll(ctx, finalPollTimeout); err != nil {
 				return nil, err
 			}
 		}

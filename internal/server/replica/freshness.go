@@ -14,8 +14,8 @@ import (
 const (
 	// isolatedAfter is how long too few peers may vouch for the settings before CheckIsolation asks the log.
 	isolatedAfter = time.Minute
-	// freshWithin is how long ProbeFresh takes at most.
-	freshWithin = 10 * time.Second
+	// freshTimeout is how long ProbeFresh takes at most.
+	freshTimeout = 10 * time.Second
 )
 
 // Freshness reports how up to date this node's copy is. Its methods look alike, but each proves something else.
@@ -61,7 +61,7 @@ func (f *Freshness) Current() bool {
 // With skipQuiet, nothing is appended to a quiet partition. A barrier then runs only where something is staged, which
 // suffices because w holders have staged each write, and it needs no confirmation.
 func (f *Freshness) Fresh(spare bool) bool {
-	ctx, cancel := context.WithTimeout(f.life.tasks.Ctx, freshWithin)
+	ctx, cancel := context.WithTimeout(f.life.tasks.Ctx, freshTimeout)
 	defer cancel()
 	ends := f.env.log.Ends(ctx)
 	fresh := make([]bool, len(f.parts.all))

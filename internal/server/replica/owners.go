@@ -19,11 +19,11 @@ import (
 
 const (
 	// While a change is not confirmed, the backoff between two polls doubles from minBackoff up to maxBackoff.
-	askAgain  = 50 * time.Millisecond
-	askRarely = time.Second
+	minBackoff = 50 * time.Millisecond
+	maxBackoff = time.Second
 	// pollTimeout is how long a member may take to respond. The current backoff is added to it, because the member may
 	// be far away.
-	askFor = 300 * time.Millisecond
+	pollTimeout = 300 * time.Millisecond
 	// confirmTimeout is the longest that Prepare waits for a holder change to be confirmed.
 	confirmTimeout = time.Second
 )
@@ -115,11 +115,11 @@ func (o *holderTracker) await(ctx context.Context, p dsv.Partition) error {
 
 // run polls the other members after each change, until the change is confirmed.
 func (o *holderTracker) run(ctx context.Context, peers Peers) {
-	pause := askAgain
+	pause := minBackoff
 	for {
 		var again <-chan time.Time
 		if o.anyUnconfirmed() {
-			if err := o.poll(ctx, peers, askFor+pause); err != nil && ctx.Err() == nil {
+			if err := o.poll(ctx, peers, pollTimeout+pause); err != nil && ctx.Err() == nil {
 				o.logger.Warn("what is known of new stores could not be stored; this node tries again", "err", err)
 			}
 			again = time.After(pause)
@@ -128,9 +128,9 @@ func (o *holderTracker) run(ctx context.Context, peers Peers) {
 		case <-ctx.Done():
 			return
 		case <-o.changed:
-			pause = askAgain
+			pause = minBackoff
 		case <-again:
-			pause = min(2*pause, askRarely)
+			pause = min(2*pause, maxBackoff)
 		}
 	}
 }

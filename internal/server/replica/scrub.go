@@ -16,7 +16,7 @@ const (
 	// scrubEvery is how often all shards are read although nothing has happened, because disks lose data silently.
 	scrubEvery = 7 * 24 * time.Hour
 	// scrubRetryInterval is the wait after a failed scrub at the start, for example because the disk was full.
-	scrubAgain = 10 * time.Second
+	scrubRetryInterval = 10 * time.Second
 	// scrubAtOnce is how many versions are checked in one store transaction.
 	scrubAtOnce = 256
 )
@@ -48,7 +48,7 @@ type scrubber struct {
 func (s *scrubber) run(ctx context.Context) {
 	if !s.identity.clean {
 		for !s.scrubAfterCrash(ctx) && ctx.Err() == nil {
-			sleep.For(ctx, scrubAgain)
+			sleep.For(ctx, scrubRetryInterval)
 		}
 	}
 	s.shards.checked.Store(true)

@@ -17,7 +17,7 @@ import (
 const (
 	// barrierTimeout is how long a barrier waits for its record to be applied. Kafka may have lost the record, and the
 	// next barrier must get its turn.
-	barrierLife = 30 * time.Second
+	barrierTimeout = 30 * time.Second
 	// silenceCheck is how often Barrier checks whether the log still answers.
 	silenceCheck = 50 * time.Millisecond
 )
@@ -113,7 +113,7 @@ func (a *Appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 	}
 
 	pos := dsv.Position{Partition: p, Offset: offset}
-	ctx, cancel := context.WithTimeout(context.Background(), barrierLife)
+	ctx, cancel := context.WithTimeout(context.Background(), barrierTimeout)
 	defer cancel()
 	if err := a.parts.WaitApplied(ctx, pos); err != nil {
 		return pos, LogError(err)

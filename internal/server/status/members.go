@@ -26,7 +26,7 @@ const (
 
 const (
 	// infoTimeout is how long the members have to respond. It is enough for a distant node.
-	askFor = 450 * time.Millisecond
+	infoTimeout = 450 * time.Millisecond
 	// maxClockSkew is how far the clocks of two nodes may differ without a warning.
 	maxClockSkew = 10 * time.Second
 )
@@ -118,7 +118,7 @@ func (r *report) infos(ctx context.Context, members []dsv.MemberStatus) ([]*wire
 		}
 		return infos, errs
 	}
-	ctx, cancel := context.WithTimeout(ctx, askFor)
+	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
 	lists.AtOnce(members, func(i int, m dsv.MemberStatus) { infos[i], errs[i] = r.Peers.Info(ctx, m.Node) })
 	return infos, errs

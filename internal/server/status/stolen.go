@@ -27,10 +27,10 @@ const maxExposed = 100
 // In a large store a count takes longer than a request. So one count runs at a time, and continues after its callers
 // have returned.
 type exposureCounter struct {
-	member   replica.Member
-	db       *replica.Database
-	parts    *replica.Partitions
-	patience time.Duration // how long a caller waits for a new count
+	member  replica.Member
+	db      *replica.Database
+	parts   *replica.Partitions
+	timeout time.Duration // how long a caller waits for a new count
 
 	counting singleflight.Group
 	latest   atomic.Pointer[exposureCount]
@@ -60,7 +60,7 @@ func (c *exposureCounter) findings() []*health.Finding {
 	})
 	select {
 	case <-counted:
-	case <-time.After(c.patience):
+	case <-time.After(c.timeout):
 	}
 
 	latest := cmp.Or(c.latest.Load(), &exposureCount{})

@@ -13,7 +13,7 @@ import (
 )
 
 // logCheckInterval is how often an attempt checks whether the log still responds.
-const silenceCheck = 25 * time.Millisecond
+const logCheckInterval = 25 * time.Millisecond
 
 type ackMsg struct {
 	rank int
@@ -115,7 +115,7 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 	if hook.FailPoint(hook.AfterPrepare) {
 		return a.giveUp(a.noQuorum(true))
 	}
-	watch := time.Tick(silenceCheck)
+	watch := time.Tick(logCheckInterval)
 	for {
 		if err := a.commitIfReady(); err != nil {
 			return a.giveUp(err)

@@ -17,11 +17,11 @@ const (
 	maxQueueWait = time.Second
 	// maxUnfinishedLatency caps how far writes can raise queue.avgLatency while none of them has ended, since they may
 	// be stuck.
-	maxUnfinished = 250 * time.Millisecond
+	maxUnfinishedLatency = 250 * time.Millisecond
 	// maxLinger is the longest that a group waits for the callers of the group before it.
 	maxLinger = 20 * time.Millisecond
 	// maxAnnouncedWait is the longest that a group waits for announced writes.
-	maxAnnounced = 100 * time.Millisecond
+	maxAnnouncedWait = 100 * time.Millisecond
 
 	// The bytes of shards that each holder gets make a write small, large, or too large for a group.
 	maxSmallBytes = 8 << 10
@@ -130,7 +130,7 @@ func (q *queue) leave(a *attempt) {
 	}
 	delete(q.started, a)
 	q.lingerUntil = time.Now().Add(min(q.usual/4, maxLinger))
-	q.announcedUntil = time.Now().Add(min(q.usual, maxAnnounced))
+	q.announcedUntil = time.Now().Add(min(q.usual, maxAnnouncedWait))
 	if q.next != nil {
 		q.schedule()
 	}
@@ -139,10 +139,10 @@ func (q *queue) leave(a *attempt) {
 // schedule starts the next group, either now or when its timer fires.
 func (q *queue) schedule() {
 	linger := time.Until(q.lingerUntil)
-	patience := time.Until(q.since.Add(min(max(2*q.usual, minQueueWait), maxQueueWait)))
+	waitLeft := time.Until(q.since.Add(min(max(2*q.usual, minQueueWait), maxQueueWait)))
 	switch {
-	case len(q.started) > 0 && patience > 0:
-		q.startAfter(patience)
+	case len(q.started) > 0 && waitLeft > 0:
+		q.startAfter(waitLeft)
 	case len(q.started) == 0 && q.announced > 0 && time.Now().Before(q.announcedUntil):
 		q.startAfter(time.Until(q.announcedUntil))
 	case len(q.started) == 0 && q.writes < q.expected && linger > 0:
@@ -170,7 +170,7 @@ func (q *queue) startAfter(wait time.Duration) {
 // startNext starts the next group. Later writes wait only for this group, so a stuck write delays just one group.
 func (q *queue) startNext() {
 	if len(q.started) > 0 && len(q.started) == q.size { // None has ended, so they take at least this long.
-		q.usual = max(q.usual, min(time.Since(q.since), maxUnfinished))
+		q.usual = max(q.usual, min(time.Since(q.since), maxUnfinishedLatency))
 	}
 	clear(q.started)
 	for _, a := range q.next.start() {

@@ -221,7 +221,7 @@ func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
 		t.badger = s.db.NewTransactionAt(t.at, true)
 		t.wrote = map[string][]byte{}
 		t.stopWatch = s.watch()
-		t.expiry = time.AfterFunc(writeWithin, func() { _ = t.drop(store.ErrExpired) })
+		t.expiry = time.AfterFunc(writeTimeout, func() { _ = t.drop(store.ErrExpired) })
 	}
 	return t, nil
 }

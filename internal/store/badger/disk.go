@@ -34,7 +34,7 @@ type floor struct {
 const startCredit = 4 << 20
 
 // measureInterval is how long a measurement of free space is reused.
-const floorEvery = 100 * time.Millisecond
+const measureInterval = 100 * time.Millisecond
 
 // check returns ErrDiskFull if writing size bytes would leave less than low bytes free, and ErrGone if the
 // store's files are gone. A low of 0 sets no limit.
@@ -44,7 +44,7 @@ func (f *floor) check(size, low int64) (err error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.measured) >= floorEvery {
+	if time.Since(f.measured) >= measureInterval {
 		if f.gone() {
 			return store.ErrGone
 		}
@@ -112,8 +112,8 @@ func CouldOpen(dir string, free int64) bool {
 }
 
 const (
-	ballastName  = "BALLAST"
-	ballastEvery = 10 * time.Second
+	ballastName          = "BALLAST"
+	ballastRetryInterval = 10 * time.Second
 )
 
 // keepBallast writes the ballast as soon as there is room for it. It returns once the ballast exists
@@ -124,7 +124,7 @@ func (s *Store) keepBallast() {
 		if err != nil {
 			s.opt.Logger.Warn("the ballast could not be written; this node tries again", "err", err)
 		}
-		if exists || !sleep.For(s.life, ballastEvery) {
+		if exists || !sleep.For(s.life, ballastRetryInterval) {
 			return
 		}
 	}

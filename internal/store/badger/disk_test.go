@@ -213,7 +213,7 @@ func TestCloseOnAFullDisk(t *testing.T) {
 	free, dir := int64(1<<30), t.TempDir()
 	s := openTest(t, dir, Options{FreeFloor: 100 << 20, free: func(string) (int64, error) { return free, nil }})
 	put(t, s, "k", "v")
-	time.Sleep(floorEvery)
+	time.Sleep(measureInterval)
 	free = 1 << 20
 	wantErr(t, s.Close(), store.ErrDiskFull)
 	if tables, _ := filepath.Glob(filepath.Join(dir, "*.sst")); len(tables) > 0 {
@@ -267,7 +267,7 @@ func TestBallast(t *testing.T) {
 		}
 		wantErr(t, err, store.ErrDiskFull)
 		others.Store(1 << 30)
-		time.Sleep(ballastEvery)
+		time.Sleep(ballastRetryInterval)
 		synctest.Wait()
 		same(t, "with room again", size(), opt.Ballast)
 		must(t, try(store.ReadWrite, 100))
@@ -379,7 +379,7 @@ func TestACopyInThePlaceOfTheStore(t *testing.T) {
 	s := openTest(t, dir, Options{}) // also without a floor
 	put(t, s, "k", "v")
 	must(t, errors.Join(os.Rename(copyDir(t, dir), dir+".copy"), os.Rename(dir, dir+".own"), os.Rename(dir+".copy", dir)))
-	time.Sleep(floorEvery)
+	time.Sleep(measureInterval)
 	tx := begin(t, s, store.ReadWrite)
 	wantErr(t, errors.Join(tx.Put([]byte("k"), []byte("w")), tx.Commit()), store.ErrGone)
 	same(t, "gone", s.Gone(), true)

@@ -367,7 +367,7 @@ func TestForgottenWriterExpires(t *testing.T) {
 		must(t, forgotten.Put([]byte("k"), []byte("1")))
 		began := time.Now()
 		put(t, s, "other", "1")
-		same(t, "waited", time.Since(began), writeWithin)
+		same(t, "waited", time.Since(began), writeTimeout)
 		wantErr(t, forgotten.Put([]byte("k"), []byte("2")), store.ErrExpired)
 		wantErr(t, forgotten.Commit(), store.ErrExpired)
 		wantErr(t, forgotten.Abort(), store.ErrEnded)

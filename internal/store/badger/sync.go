@@ -7,8 +7,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// maxSyncPause is the longest time that a sync is put off so that more commits can share it.
-const maxSyncPause = 8 * time.Millisecond
+// maxSyncDelay is the longest time that a sync is put off so that more commits can share it.
+const maxSyncDelay = 8 * time.Millisecond
 
 // sync returns once a commit and all earlier ones are durable. It implements group commit: callers that arrive during a
 // sync share the next one. A sync costs processor time too, so if several callers wait, the next sync is put off by
@@ -40,7 +40,7 @@ func (s *Store) sync(at uint64) error {
 		s.syncing = false
 		s.nextSync = time.Time{}
 		if s.waiting > 1 {
-			s.nextSync = time.Now().Add(min(2*time.Since(began), maxSyncPause))
+			s.nextSync = time.Now().Add(min(2*time.Since(began), maxSyncDelay))
 		}
 		if err == nil {
 			s.durable = newest

@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// writeWithin is how long a writable transaction may stay open, during which it blocks all other writers.
-const writeWithin = 30 * time.Second
+// writeTimeout is how long a writable transaction may stay open, during which it blocks all other writers.
+const writeTimeout = 30 * time.Second
 
 // txn implements store.Txn on a transaction of Badger.
 type txn struct {

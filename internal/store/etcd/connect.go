@@ -17,14 +17,14 @@ import (
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 
-const connectWithin = 5 * time.Second
+const connectTimeout = 5 * time.Second
 
 // connect returns a client of the members at some addresses.
 func connect(cfg driver.Config, secure *hostTLS, addresses ...string) (*clientv3.Client, error) {
-	pauses := backoff.DefaultConfig
-	pauses.MaxDelay = 2 * time.Second // By default a node would reconnect up to two minutes after etcd is back.
+	retries := backoff.DefaultConfig
+	retries.MaxDelay = 2 * time.Second // By default a node would reconnect up to two minutes after etcd is back.
 	options := []grpc.DialOption{
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: pauses, MinConnectTimeout: connectWithin}),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: retries, MinConnectTimeout: connectTimeout}),
 		// To size its windows by itself, gRPC would follow each answer with a ping.
 		grpc.WithStaticStreamWindowSize(minRequestBytes),
 		grpc.WithStaticConnWindowSize(minRequestBytes),
@@ -37,9 +37,9 @@ func connect(cfg driver.Config, secure *hostTLS, addresses ...string) (*clientv3
 	}
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints:            addresses,
-		DialTimeout:          connectWithin,
+		DialTimeout:          connectTimeout,
 		DialKeepAliveTime:    10 * time.Second,
-		DialKeepAliveTimeout: connectWithin,
+		DialKeepAliveTimeout: connectTimeout,
 		DialOptions:          options,
 		MaxCallSendMsgSize:   minRequestBytes,
 		Logger:               zap.NewNop(),

@@ -58,7 +58,7 @@ func checkMember(ctx context.Context, cfg driver.Config, address, key string) (c
 		return "", err
 	}
 	defer client.Close()
-	soon, cancel := context.WithTimeout(ctx, connectWithin)
+	soon, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	response, err := client.Get(soon, key)
 	if err != nil {

@@ -23,7 +23,7 @@ const (
 type request func(context.Context, driver.Snapshot) error
 
 func (r request) run(ctx context.Context, snapshot driver.Snapshot) error {
-	ctx, cancel := context.WithTimeout(ctx, readWithin)
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	return r(ctx, snapshot)
 }
@@ -32,11 +32,11 @@ func (r request) run(ctx context.Context, snapshot driver.Snapshot) error {
 //
 // If it fails, it ends the transaction: a caller that overlooks the error cannot commit what it has concluded.
 func (t *txn) retry(attempt func() error) error {
-	within := idleWithin
+	timeout := idleTimeout
 	if t.mode == store.ReadOnly {
-		within = awayAfter
+		timeout = unreachableAfter
 	}
-	err := t.s.retry(within, attempt)
+	err := t.s.retry(timeout, attempt)
 	if err == nil {
 		return nil
 	}

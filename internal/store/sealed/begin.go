@@ -9,9 +9,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// idleWithin is how long a writable transaction may go unused. Its total time is not bounded, since the largest log
+// idleTimeout is how long a writable transaction may go unused. Its total time is not bounded, since the largest log
 // record must be applied on a distant database too.
-const idleWithin = 30 * time.Second
+const idleTimeout = 30 * time.Second
 
 // Begin implements store.Store.
 func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
@@ -59,7 +59,7 @@ func (s *Store) admitReader(_ context.Context, t *txn) error {
 	if err := cmp.Or(s.Err(), s.Away()); err != nil {
 		return err
 	}
-	err := s.retry(awayAfter, func() (err error) {
+	err := s.retry(unreachableAfter, func() (err error) {
 		t.pin = s.pinned.join(s.head.Load().Commit)
 		if t.pin == nil {
 			t.pin, err = s.pins.ask(struct{}{})
@@ -77,7 +77,7 @@ func (s *Store) admitReader(_ context.Context, t *txn) error {
 // admitWriter waits until the database is reachable and no other writable transaction is open.
 func (s *Store) admitWriter(ctx context.Context, t *txn) error {
 	for away := s.Away(); away != nil; away = s.Away() {
-		waits := s.Err() == nil && s.patience.Err() == nil && sleep.For(ctx, retryEvery)
+		waits := s.Err() == nil && s.retryCtx.Err() == nil && sleep.For(ctx, retryInterval)
 		if !waits {
 			return cmp.Or(s.Err(), away)
 		}
@@ -89,6 +89,6 @@ func (s *Store) admitWriter(ctx context.Context, t *txn) error {
 	t.queued, t.revision = s.queue.state()
 	t.wrote = map[string][]byte{}
 	t.existed = map[string]bool{}
-	t.timer = time.AfterFunc(idleWithin, func() { _ = t.drop(store.ErrExpired) })
+	t.timer = time.AfterFunc(idleTimeout, func() { _ = t.drop(store.ErrExpired) })
 	return nil
 }

@@ -32,7 +32,7 @@ func (s *Store) SetFiles(ctx context.Context, files map[string][]byte) error {
 
 // ReadFiles returns what SetFiles has stored under some names, and nil for the others. It does not claim the namespace.
 func ReadFiles(ctx context.Context, db driver.DB, owner string, names ...string) (map[string][]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, readWithin)
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	snapshot, err := db.Snapshot(ctx)
 	if err != nil {

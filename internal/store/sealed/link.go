@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	pollEvery  = time.Second
-	retryEvery = 100 * time.Millisecond
+	pollInterval  = time.Second
+	retryInterval = 100 * time.Millisecond
 	// unreachableAfter is how long a database may fail to answer before it counts as unreachable. A leader election of
 	// etcd is shorter.
-	awayAfter = 3 * time.Second
+	unreachableAfter = 3 * time.Second
 	// readTimeout and commitTimeout bound one request.
-	readWithin   = 10 * time.Second
-	commitWithin = 30 * time.Second
+	readTimeout   = 10 * time.Second
+	commitTimeout = 30 * time.Second
 )
 
 // Unreachable returns store.ErrUnreachable with its cause while the database does not answer, and otherwise nil.
@@ -38,7 +38,7 @@ func errAway(cause error) error { return fmt.Errorf("%w: %v", store.ErrAway, cau
 
 // snapshot makes one attempt to get a snapshot. If its head is not valid, the store fails.
 func (s *Store) snapshot() (driver.Snapshot, *head, error) {
-	ctx, cancel := context.WithTimeout(s.life, awayAfter)
+	ctx, cancel := context.WithTimeout(s.life, unreachableAfter)
 	defer cancel()
 	acknowledged := s.head.Load()
 	asked := time.Now()
@@ -63,7 +63,7 @@ type reading struct {
 
 // get makes one attempt to read the head and some keys, which may repeat or be nil. If the head is not valid, the store fails.
 func (s *Store) get(keys [][]byte) (reading, error) {
-	ctx, cancel := context.WithTimeout(s.life, awayAfter)
+	ctx, cancel := context.WithTimeout(s.life, unreachableAfter)
 	defer cancel()
 	keys = append([][]byte{[]byte(driver.HeadKey)}, keys...)
 	// No row has a key that is too long, and such keys must not make the request fail for the others.
@@ -98,7 +98,7 @@ func (s *Store) readHead() (*head, error) {
 
 // retry repeats an attempt until it succeeds. It returns store.ErrUnreachable if the attempts have failed for the given
 // time, and the store's error if the store has ended.
-func (s *Store) retry(within time.Duration, attempt func() error) error {
+func (s *Store) retry(timeout time.Duration, attempt func() error) error {
 	began := time.Now()
 	for {
 		err := attempt()
@@ -107,17 +107,17 @@ func (s *Store) retry(within time.Duration, attempt func() error) error {
 			return nil
 		case s.Err() != nil:
 			return s.Err()
-		case time.Since(began) >= within, s.patience.Err() != nil, errors.Is(err, errSnapshotLost):
+		case time.Since(began) >= timeout, s.retryCtx.Err() != nil, errors.Is(err, errSnapshotLost):
 			return errAway(err)
 		}
-		sleep.For(s.life, retryEvery)
+		sleep.For(s.life, retryInterval)
 	}
 }
 
 // poll checks the head also while there are no transactions, and decides whether the database is unreachable.
 func (s *Store) poll() {
-	for sleep.For(s.life, pollEvery) {
-		err := s.retry(awayAfter, func() error {
+	for sleep.For(s.life, pollInterval) {
+		err := s.retry(unreachableAfter, func() error {
 			_, err := s.readHead()
 			return err
 		})
@@ -128,7 +128,7 @@ func (s *Store) poll() {
 			if s.away.Swap(nil) != nil {
 				s.opt.Logger.Info("the database answers again")
 			}
-		case s.feed.Silence() < awayAfter:
+		case s.feed.Silence() < unreachableAfter:
 			// Other requests have succeeded, so only one connection or one member is at fault.
 		case s.away.Swap(&err) == nil:
 			s.opt.Logger.Error("this node waits for its database. See docs/runbooks/database-away.md", "err", err)
@@ -148,7 +148,7 @@ func (s *Store) watchOthers() {
 			started = true
 		})
 		s.gone.Store(errors.Is(err, store.ErrGone))
-		if errors.Is(err, errors.ErrUnsupported) || !sleep.For(s.life, pollEvery) {
+		if errors.Is(err, errors.ErrUnsupported) || !sleep.For(s.life, pollInterval) {
 			return
 		}
 	}

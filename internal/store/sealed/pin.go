@@ -146,7 +146,7 @@ func (s *Store) acquirePinPlace() error {
 	if len(s.pinPlaces) == maxPins {
 		s.pinned.dropBefore(s.head.Load().Commit)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), retryEvery)
+	ctx, cancel := context.WithTimeout(context.Background(), retryInterval)
 	defer cancel()
 	if s.acquire(ctx, s.pinPlaces) != nil {
 		return cmp.Or(s.Err(), errTooManyPins)

@@ -60,7 +60,7 @@ type Store struct {
 	gone  atomic.Bool
 	whole atomic.Bool
 
-	patience  context.Context // once it is done, nothing is retried
+	retryCtx  context.Context // once it is done, nothing is retried
 	life      context.Context // ends with store.ErrClosed, or with the cause of a failure
 	end       context.CancelCauseFunc
 	tasks     sync.WaitGroup
@@ -82,9 +82,9 @@ func Open(ctx context.Context, db driver.DB, opt Options) (*Store, error) {
 		writer:    make(chan struct{}, 1),
 		pinPlaces: make(chan struct{}, maxPins),
 		snapshots: make(chan struct{}, maxSnapshots),
-		patience:  ctx,
+		retryCtx:  ctx,
 	}
-	claiming, cancel := context.WithTimeout(ctx, commitWithin)
+	claiming, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	err := driver.ErrConflict
 	for errors.Is(err, driver.ErrConflict) {
@@ -143,7 +143,7 @@ func (s *Store) Checked() { s.whole.Store(true) }
 func (s *Store) Home() string { return s.head.Load().Process }
 
 // Stalled implements store.Backend.
-func (s *Store) Hangs() bool { return s.Away() == nil && s.queue.longestWait() >= awayAfter }
+func (s *Store) Hangs() bool { return s.Away() == nil && s.queue.longestWait() >= unreachableAfter }
 
 // Gone implements store.Backend.
 func (s *Store) Gone() bool { return s.gone.Load() }

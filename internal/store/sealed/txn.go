@@ -55,7 +55,7 @@ func (t *txn) enter(writes bool) error {
 
 func (t *txn) leave() {
 	if t.ended == nil && t.mode != store.ReadOnly {
-		t.timer.Reset(idleWithin)
+		t.timer.Reset(idleTimeout)
 	}
 	t.mu.Unlock()
 }

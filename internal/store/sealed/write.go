@@ -15,7 +15,7 @@ import (
 const (
 	forever = time.Duration(math.MaxInt64)
 	// warnInterval is the time between two log lines about a commit that keeps failing.
-	warnEvery = 30 * time.Second
+	warnInterval = 30 * time.Second
 )
 
 // writeQueue writes the queued commits until the store ends.
@@ -69,7 +69,7 @@ func (s *Store) write(revision uint64, rows []store.Row) (*head, error) {
 	var full error
 	var warned time.Time
 	err := s.retry(forever, func() error {
-		ctx, cancel := context.WithTimeout(s.life, commitWithin)
+		ctx, cancel := context.WithTimeout(s.life, commitTimeout)
 		defer cancel()
 		refusal := s.db.Commit(ctx, old.raw, next.raw, rows)
 		if refusal == nil {
@@ -82,7 +82,7 @@ func (s *Store) write(revision uint64, rows []store.Row) (*head, error) {
 		case errors.Is(refusal, store.ErrDiskFull):
 			full = refusal
 			return nil
-		case time.Since(warned) >= warnEvery:
+		case time.Since(warned) >= warnInterval:
 			warned = time.Now()
 			s.opt.Logger.Warn("the database has not taken a commit, which is sent again. "+
 				"See docs/runbooks/database-away.md", "err", refusal)

@@ -54,7 +54,7 @@ func (s *snapshot) Count(ctx context.Context, from, to []byte) (n int, err error
 }
 
 func (s *snapshot) Close() {
-	ctx, cancel := context.WithTimeout(context.Background(), rollbackWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), rollbackTimeout)
 	defer cancel()
 	_ = end(ctx, s.conn, "ROLLBACK") // A failure costs only the connection.
 }

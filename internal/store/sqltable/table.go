@@ -28,8 +28,8 @@ const (
 	// in a commit locks the head until then.
 	AbandonedAfter = 20 * time.Second
 
-	idleReaders    = 18
-	rollbackWithin = 3 * time.Second
+	idleReaders     = 18
+	rollbackTimeout = 3 * time.Second
 )
 
 // Table is a table of keys and values.

@@ -188,7 +188,7 @@ func find(b *testing.B, st store.Store, c datastore.Condition, unindexed bool, w
 // reload reports the time of the load at a start, and that of a reload with its check of the indexes.
 func reload(b *testing.B, st store.Store) {
 	began := time.Now()
-	c, err := cache.Open(b.Context(), cache.Config{Store: st, MinPause: time.Hour})
+	c, err := cache.Open(b.Context(), cache.Config{Store: st, MinInterval: time.Hour})
 	must(b, err)
 	load := time.Since(began)
 	var running sync.WaitGroup

@@ -355,7 +355,7 @@ func (w *world) tooOld(before string) {
 		return err
 	})
 	w.goOn()
-	time.Sleep(identity.LookEvery) // what it does from time to time must not end it either
+	time.Sleep(identity.PollInterval) // what it does from time to time must not end it either
 	if !w.Node(0).Running() {
 		w.t.Errorf("n1 has ended:\n%s", w.Node(0).Output())
 	}

@@ -227,8 +227,8 @@ func (r *renderer) keepCurrent(ctx context.Context, a *cmdutil.App, text []byte,
 	var retry <-chan time.Time
 	failed := func(err error) {
 		if err != nil && ctx.Err() == nil {
-			a.Note("dsvctl: %v; trying again in %s", err, run.RetryEvery)
-			retry = time.After(run.RetryEvery)
+			a.Note("dsvctl: %v; trying again in %s", err, run.RetryInterval)
+			retry = time.After(run.RetryInterval)
 		}
 	}
 	for needsExec := true; ; {

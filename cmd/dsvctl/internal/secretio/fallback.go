@@ -72,7 +72,7 @@ func (o *FallbackFlags) Open(a *cmdutil.App, read *ReadOptions, subject fallback
 	subject.Fingerprint = contexts.For(a.Getenv).GivenFingerprint(a.Settings.PinnedBy, a.Settings.Fingerprint)
 	subject.Namespaces = append(lists.Map(read.Fallbacks, dsv.Namespace.String), a.Settings.Namespace)
 	return fallback.Open(fallback.Options{
-		Path: o.Path, KeyPath: o.keyPath, MaxStale: o.maxStale, Patience: a.Flags.Timeout, Subject: subject, Note: a.Note,
+		Path: o.Path, KeyPath: o.keyPath, MaxStale: o.maxStale, Timeout: a.Flags.Timeout, Subject: subject, Note: a.Note,
 		Probe: func(ctx context.Context) error { return probe(ctx, a) },
 	})
 }

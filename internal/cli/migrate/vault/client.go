@@ -32,14 +32,14 @@ import (
 const (
 	// A request is given up when no request has succeeded for this long. The first limit covers
 	// a leader election, and the second a rate limit whose interval is a minute.
-	vaultPatience          = 30 * time.Second
-	vaultRateLimitPatience = 90 * time.Second
+	retryTimeout          = 30 * time.Second
+	rateLimitRetryTimeout = 90 * time.Second
 
 	// firstContactTimeout replaces retryTimeout while no server has answered: the address is probably wrong.
-	vaultFirstContact = 3 * time.Second
+	firstContactTimeout = 3 * time.Second
 
-	vaultFirstPause   = 200 * time.Millisecond
-	vaultLongestPause = 4 * time.Second
+	minBackoff        = 200 * time.Millisecond
+	maxBackoff        = 4 * time.Second
 	vaultMaxRedirects = 5
 	vaultMaxAnswer    = 256 << 20
 	vaultMaxErrorText = 160
@@ -47,18 +47,18 @@ const (
 
 // Client reads from the HTTP API of Vault or OpenBao. It is safe for concurrent use.
 type Client struct {
-	addr      *url.URL
-	token     string
-	namespace string
-	transport http.RoundTripper
-	patience  time.Duration // replaces the default timeouts if it is not 0
-	note      func(format string, list ...any)
+	addr         *url.URL
+	token        string
+	namespace    string
+	transport    http.RoundTripper
+	retryTimeout time.Duration // replaces the default timeouts if it is not 0
+	note         func(format string, list ...any)
 
-	answered    atomic.Bool // some server has answered, with any status
-	isDSV       atomic.Bool // The server has answered as a node of DSV.
-	toldOfPause sync.Once
-	mu          sync.Mutex
-	succeededAt time.Time
+	answered      atomic.Bool // some server has answered, with any status
+	isDSV         atomic.Bool // The server has answered as a node of DSV.
+	retryNoteOnce sync.Once
+	mu            sync.Mutex
+	succeededAt   time.Time
 }
 
 // vaultResponse is the envelope of a response. Data is nil if there is none.
@@ -77,11 +77,11 @@ func (a vaultAnswer) notFound() bool { return a.status == http.StatusNotFound }
 
 // Config is what [FromEnv] needs beside the variables of Vault.
 type Config struct {
-	Getenv   func(string) string
-	OwnAddrs []string      // of the DSV cluster, which speaks Vault's protocol too
-	OwnCA    string        // the file with that cluster's CA certificate
-	Patience time.Duration // how long requests are retried; 0 for the defaults
-	Note     func(format string, list ...any)
+	Getenv       func(string) string
+	OwnAddrs     []string      // of the DSV cluster, which speaks Vault's protocol too
+	OwnCA        string        // the file with that cluster's CA certificate
+	RetryTimeout time.Duration // how long requests are retried; 0 for the defaults
+	Note         func(format string, list ...any)
 }
 
 // FromEnv returns a client that is configured by the environment variables of Vault's or OpenBao's own CLI.
@@ -127,7 +127,7 @@ func FromEnv(c Config) (*Client, error) {
 		}
 	}
 	return &Client{
-		addr: addr, token: token, namespace: env("NAMESPACE"), patience: c.Patience, note: c.Note,
+		addr: addr, token: token, namespace: env("NAMESPACE"), retryTimeout: c.RetryTimeout, note: c.Note,
 		transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: trust, MaxIdleConnsPerHost: 8},
 	}, nil
 }
@@ -138,7 +138,7 @@ func isHTTP(u *url.URL) bool { return (u.Scheme == "http" || u.Scheme == "https"
 // Any other response is an error, after retries if the cause may be temporary.
 func (v *Client) get(ctx context.Context, route string, query url.Values) (vaultAnswer, error) {
 	began := time.Now()
-	for backoff := vaultFirstPause; ; backoff = min(2*backoff, vaultLongestPause) {
+	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		answer, err := v.follow(ctx, route, query)
 		if err == nil {
 			v.isDSV.Store(answer.header.Get("DSV-Code") != "")
@@ -150,16 +150,16 @@ func (v *Client) get(ctx context.Context, route string, query url.Values) (vault
 			v.mu.Unlock()
 			return answer, nil
 		}
-		if ctx.Err() != nil || !mayPass(answer, err) {
+		if ctx.Err() != nil || !isRetryable(answer, err) {
 			return answer, err
 		}
-		asked := retryAfter(answer.header)
-		pause := max(backoff, asked) + rand.N(backoff/4) // the jitter keeps parallel readers apart
-		if v.stalledFor(began)+pause > v.patienceFor(answer, asked) {
-			return answer, gaveUp(err, time.Since(began), asked)
+		serverDelay := retryAfter(answer.header)
+		delay := max(backoff, serverDelay) + rand.N(backoff/4) // the jitter keeps parallel readers apart
+		if v.stalledFor(began)+delay > v.retryTimeoutFor(answer, serverDelay) {
+			return answer, gaveUp(err, time.Since(began), serverDelay)
 		}
-		v.toldOfPause.Do(func() { v.note("note: %v; trying again", err) })
-		if !sleep.For(ctx, pause) {
+		v.retryNoteOnce.Do(func() { v.note("note: %v; trying again", err) })
+		if !sleep.For(ctx, delay) {
 			return answer, ctx.Err()
 		}
 	}
@@ -172,14 +172,14 @@ func (v *Client) stalledFor(began time.Time) time.Duration {
 	return min(time.Since(began), time.Since(v.succeededAt))
 }
 
-func (v *Client) patienceFor(answer vaultAnswer, retryAfter time.Duration) time.Duration {
+func (v *Client) retryTimeoutFor(answer vaultAnswer, retryAfter time.Duration) time.Duration {
 	if answer.status == http.StatusTooManyRequests || retryAfter > 0 {
-		return cmp.Or(v.patience, vaultRateLimitPatience)
+		return cmp.Or(v.retryTimeout, rateLimitRetryTimeout)
 	}
 	if !v.answered.Load() {
-		return cmp.Or(v.patience, vaultFirstContact)
+		return cmp.Or(v.retryTimeout, firstContactTimeout)
 	}
-	return cmp.Or(v.patience, vaultPatience)
+	return cmp.Or(v.retryTimeout, retryTimeout)
 }
 
 func gaveUp(err error, tried, retryAfter time.Duration) error {
@@ -193,7 +193,7 @@ func gaveUp(err error, tried, retryAfter time.Duration) error {
 }
 
 // isRetryable reports whether a request that failed may succeed later.
-func mayPass(answer vaultAnswer, err error) bool {
+func isRetryable(answer vaultAnswer, err error) bool {
 	if lost, ok := errors.AsType[*vaultUnreachable](err); ok {
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](lost.cause)
 		_, notTLS := errors.AsType[tls.RecordHeaderError](lost.cause)

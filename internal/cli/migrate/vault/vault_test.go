@@ -293,7 +293,7 @@ func TestVaultImportFailsWithTheCause(t *testing.T) {
 				if err == nil || !strings.Contains(dsv.AsError(err).Error(), want) {
 					t.Errorf("got %v", err)
 				}
-				if took := time.Since(began); took > vaultRateLimitPatience {
+				if took := time.Since(began); took > rateLimitRetryTimeout {
 					t.Errorf("it took %v", took)
 				}
 			})
@@ -332,7 +332,7 @@ func TestVaultImportDoesNotWaitForAWrongAddress(t *testing.T) {
 			return true
 		}}
 		_, _, err := f.importApp(t)
-		if dsv.KindOf(err) != dsv.KindUnavailable || time.Since(began) > vaultFirstContact {
+		if dsv.KindOf(err) != dsv.KindUnavailable || time.Since(began) > firstContactTimeout {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
 	})

@@ -9,7 +9,7 @@ import (
 )
 
 // maxDialTimeout is how long one of several addresses may take to accept a connection.
-const longestDial = 5 * time.Second
+const maxDialTimeout = 5 * time.Second
 
 var (
 	// ErrReplica says that an address leads to a server which takes no changes.
@@ -22,7 +22,7 @@ var (
 func (s *Server) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	var dialer net.Dialer
 	if deadline, ok := ctx.Deadline(); ok && len(s.Addresses) > 1 {
-		dialer.Timeout = min(longestDial, time.Until(deadline)/3)
+		dialer.Timeout = min(maxDialTimeout, time.Until(deadline)/3)
 	}
 	conn, err := dialer.DialContext(ctx, network, address)
 	if err != nil {

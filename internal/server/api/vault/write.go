@@ -159,7 +159,7 @@ func (c *call) warnOfDroppedDates(written dsv.Written) {
 // patchData is PATCH {mount}/data/*. No node holds a value, so a patch is a read and a conditional write. If another
 // write comes between the two, the patch is retried.
 func (c *call) patchData() error {
-	const maxPause = 200 * time.Millisecond
+	const maxBackoff = 200 * time.Millisecond
 	changes, cas, err := c.readEntry()
 	if err != nil {
 		return err
@@ -167,12 +167,12 @@ func (c *call) patchData() error {
 	// No attempt starts in the last quarter of the time, so that contention does not end in an unknown outcome.
 	deadline, _ := c.Context().Deadline()
 	reserve := time.Until(deadline) / 4
-	for pause := 5 * time.Millisecond; time.Until(deadline) > reserve; pause = min(2*pause, maxPause) {
+	for backoff := 5 * time.Millisecond; time.Until(deadline) > reserve; backoff = min(2*backoff, maxBackoff) {
 		overtaken, err := c.tryPatch(changes, cas)
 		if !overtaken {
 			return err
 		}
-		sleep.For(c.Context(), rand.N(pause))
+		sleep.For(c.Context(), rand.N(backoff))
 	}
 	return errContended
 }
