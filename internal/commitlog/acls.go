@@ -46,7 +46,7 @@ func nodeACLs(node, prefix string) []ACL {
 		}
 	}
 	var all []ACL
-	for _, right := range needed {
+	for _, right := range neededRights {
 		all = append(all, allow(right.op, prefix))
 	}
 	return append(all, allow(kadm.OpDelete, prefix+"log"))

@@ -83,11 +83,11 @@ func (a *Admin) AwaitInSync(ctx context.Context, absent ...int32) error {
 	return awaitInSync(ctx, a.replication, absent)
 }
 
-func awaitInSync(ctx context.Context, ask func(context.Context) (replicationView, error), absent []int32) error {
+func awaitInSync(ctx context.Context, query func(context.Context) (replicationView, error), absent []int32) error {
 	var since *replicationView // The partitions have been in sync since this view, under one controller.
 	var reason error
 	for {
-		now, err := ask(ctx)
+		now, err := query(ctx)
 		if err == nil {
 			err = now.checkBrokers(absent)
 		}

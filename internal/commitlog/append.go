@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	goodAck  = 250 * time.Millisecond // the log is healthy if an ack came within this time
-	goodWait = 100 * time.Millisecond // and no record has been waiting for longer than this
-	company  = 2                      // while fewer flushed records than this are in flight, a new one does not linger
+	healthyAckAge   = 250 * time.Millisecond // the log is healthy if an ack came within this time
+	healthyWait     = 100 * time.Millisecond // and no record has been waiting for longer than this
+	lingerThreshold = 2                      // while fewer flushed records than this are in flight, a new one does not linger
 
 	blockedAfter = 5 * time.Second // the log is blocked if a record waits for longer than a request can last
 )
@@ -32,12 +32,12 @@ const (
 // the flushed records flushes the rest. So a lone record never waits. Under load, the records of one round trip share a
 // request, and one batch in each partition, which costs the broker one sync of its disk.
 type producer struct {
-	cl    *kgo.Client
-	first int64  // as Log.FirstOffset
-	doubt func() // called when producing a record has failed
+	cl           *kgo.Client
+	first        int64  // as Log.FirstOffset
+	requestCheck func() // called when producing a record has failed
 
 	mu      sync.Mutex
-	waiting list.List // of *pendingRecord, in the order of Append
+	pending list.List // of *pendingRecord, in the order of Append
 	size    int       // their bytes
 	sent    int       // how many of them were flushed
 	lastAck time.Time
@@ -46,16 +46,16 @@ type producer struct {
 	lastRefusal     time.Time
 	appended, acked uint64
 	closed          bool
-	undone          sync.WaitGroup // counts the records whose done callback has not returned
+	callbacks       sync.WaitGroup // counts the records whose done callback has not returned
 }
 
 // pendingRecord is a record that was passed to the client library, and has neither been acknowledged nor failed.
-type waiting struct {
-	to     dsv.Partition
-	since  time.Time
-	size   int
-	kicked bool
-	done   func(int64, error)
+type pendingRecord struct {
+	to      dsv.Partition
+	since   time.Time
+	size    int
+	flushed bool
+	done    func(int64, error)
 }
 
 // Append encrypts body and passes it to the client library for partition p. It never blocks on a broker. The records of
@@ -75,51 +75,51 @@ func (l *Log) Append(p dsv.Partition, body []byte, done func(offset int64, err e
 		return ErrPartition
 	case len(body) > MaxBody:
 		return ErrTooLarge
-	case l.life.Err() != nil:
+	case l.lifetime.Err() != nil:
 		return ErrClosed
 	case l.consumer.stopped(p):
 		return ErrDiverged
-	case l.Silent(p), hook.FailPoint(hook.LogAppend):
-		return ErrSilent
+	case l.Unresponsive(p), hook.FailPoint(hook.LogAppend):
+		return ErrUnresponsive
 	}
 	hook.RecordAppended(p, body)
 	return l.producer.add(p, &kgo.Record{Topic: topic, Partition: part, Value: l.seal.seal(topic, part, body)}, done)
 }
 
 func (p *producer) add(to dsv.Partition, r *kgo.Record, done func(int64, error)) error {
-	w := &waiting{to: to, since: time.Now(), size: len(r.Value), done: done}
+	w := &pendingRecord{to: to, since: time.Now(), size: len(r.Value), done: done}
 	p.mu.Lock()
 	switch {
 	case p.closed:
 		p.mu.Unlock()
 		return ErrClosed
-	case p.waiting.Len() >= maxWaiting || p.size+w.size > maxWaitingSize:
+	case p.pending.Len() >= maxWaiting || p.size+w.size > maxWaitingSize:
 		p.mu.Unlock()
 		return ErrBusy
 	}
 	p.size += w.size
-	p.undone.Add(1)
+	p.callbacks.Add(1)
 	p.appended++
-	at := p.waiting.PushBack(w)
+	at := p.pending.PushBack(w)
 	// Under the lock, so that the order of Append is the order of the client.
 	p.cl.TryProduce(context.Background(), r, func(r *kgo.Record, err error) {
 		if err != nil {
-			p.doubt()
+			p.requestCheck()
 		}
-		p.settle(at, p.first+r.Offset, err)
+		p.complete(at, p.first+r.Offset, err)
 	})
-	p.unlock(p.sent < company)
+	p.unlock(p.sent < lingerThreshold)
 	return nil
 }
 
 // unlock releases p.mu. With flush, it also ends the lingering of all pending records.
-func (p *producer) unlock(kick bool) {
-	if !kick {
+func (p *producer) unlock(flush bool) {
+	if !flush {
 		p.mu.Unlock()
 		return
 	}
-	for at := p.waiting.Back(); at != nil && !at.Value.(*waiting).kicked; at = at.Prev() { // records that were flushed earlier are at the front
-		at.Value.(*waiting).kicked = true
+	for at := p.pending.Back(); at != nil && !at.Value.(*pendingRecord).flushed; at = at.Prev() { // records that were flushed earlier are at the front
+		at.Value.(*pendingRecord).flushed = true
 		p.sent++
 	}
 	p.mu.Unlock()
@@ -127,11 +127,11 @@ func (p *producer) unlock(kick bool) {
 }
 
 // complete removes a record from the pending list, and calls its done callback.
-func (p *producer) settle(at *list.Element, offset int64, err error) {
+func (p *producer) complete(at *list.Element, offset int64, err error) {
 	p.mu.Lock()
-	w := p.waiting.Remove(at).(*waiting)
+	w := p.pending.Remove(at).(*pendingRecord)
 	p.size -= w.size
-	if w.kicked {
+	if w.flushed {
 		p.sent--
 	}
 	if err == nil {
@@ -140,11 +140,11 @@ func (p *producer) settle(at *list.Element, offset int64, err error) {
 	} else if !errors.Is(err, kerr.MessageTooLarge) {
 		p.lastRefusal, p.refused = time.Now(), p.refused+1
 	}
-	p.unlock(p.sent == 0 && p.waiting.Len() > 0)
+	p.unlock(p.sent == 0 && p.pending.Len() > 0)
 	if w.done != nil {
 		w.done(offset, appendError(err))
 	}
-	p.undone.Done()
+	p.callbacks.Done()
 }
 
 func appendError(err error) error {
@@ -166,13 +166,13 @@ func (p *producer) close() {
 	p.closed = true
 	p.mu.Unlock()
 	p.cl.Close()
-	p.undone.Wait()
+	p.callbacks.Wait()
 }
 
 // oldest is how long the oldest record has been waiting, 0 if none is.
 func (p *producer) oldest() time.Duration {
-	if at := p.waiting.Front(); at != nil {
-		return time.Since(at.Value.(*waiting).since)
+	if at := p.pending.Front(); at != nil {
+		return time.Since(at.Value.(*pendingRecord).since)
 	}
 	return 0
 }
@@ -182,7 +182,7 @@ func (l *Log) Down() bool {
 	l.producer.mu.Lock()
 	refuses := l.producer.refused > 1 && time.Since(l.producer.lastRefusal) < 10*time.Second // only the next append can show whether that has changed
 	l.producer.mu.Unlock()
-	return refuses || slices.ContainsFunc(l.cfg.all(), func(p dsv.Partition) bool { return l.Silent(p) || l.Blocked(p) })
+	return refuses || slices.ContainsFunc(l.cfg.all(), func(p dsv.Partition) bool { return l.Unresponsive(p) || l.Blocked(p) })
 }
 
 // Blocked reports whether the leader of p accepts no records, though it may respond: too few brokers are in sync, or
@@ -191,8 +191,8 @@ func (l *Log) Down() bool {
 func (l *Log) Blocked(p dsv.Partition) bool {
 	l.producer.mu.Lock()
 	defer l.producer.mu.Unlock()
-	for at := l.producer.waiting.Front(); at != nil; at = at.Next() {
-		switch w := at.Value.(*waiting); {
+	for at := l.producer.pending.Front(); at != nil; at = at.Next() {
+		switch w := at.Value.(*pendingRecord); {
 		case time.Since(w.since) < blockedAfter:
 			return false // all later records are younger still
 		case w.to == p:
@@ -204,9 +204,9 @@ func (l *Log) Blocked(p dsv.Partition) bool {
 
 // Healthy reports whether the log is known to be doing well: an append was acknowledged within the last 250 ms, and
 // none has been waiting for more than 100 ms. It is false before the first acknowledgement, and after an idle period.
-func (l *Log) Good() bool {
+func (l *Log) Healthy() bool {
 	p := &l.producer
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.lastAck.IsZero() && time.Since(p.lastAck) <= goodAck && p.oldest() <= goodWait
+	return !p.lastAck.IsZero() && time.Since(p.lastAck) <= healthyAckAge && p.oldest() <= healthyWait
 }

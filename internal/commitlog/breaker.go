@@ -16,9 +16,9 @@ type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error
 // A broker hangs if a dial times out and it has sent nothing for requestTimeout. Its connections are then closed, and
 // its dials fail at once, until a dial in the background ends without a timeout.
 type breaker struct {
-	life  context.Context
-	dial  dialFunc
-	dials sync.WaitGroup
+	lifetime context.Context
+	dial     dialFunc
+	dials    sync.WaitGroup
 
 	mu       sync.Mutex
 	circuits map[string]*circuit // by address
@@ -26,10 +26,10 @@ type breaker struct {
 
 // circuit is the state of one address. The mutex of the breaker guards it.
 type circuit struct {
-	heard   time.Time
-	dialing int
-	tripped context.Context // It is done while the broker hangs, with the timeout as its cause.
-	trip    context.CancelCauseFunc
+	lastResponse time.Time
+	dialing      int
+	tripped      context.Context // It is done while the broker hangs, with the timeout as its cause.
+	trip         context.CancelCauseFunc
 }
 
 type dialResult struct {
@@ -38,8 +38,8 @@ type dialResult struct {
 }
 
 // newBreaker returns a breaker around dial, which must have a timeout. To stop it, cancel lifetime and then call wait.
-func newBreaker(life context.Context, dial dialFunc) *breaker {
-	return &breaker{life: life, dial: dial, circuits: map[string]*circuit{}}
+func newBreaker(lifetime context.Context, dial dialFunc) *breaker {
+	return &breaker{lifetime: lifetime, dial: dial, circuits: map[string]*circuit{}}
 }
 
 // connect dials addr. The dial outlasts ctx, since only its own timeout distinguishes a broker that hangs from a slow
@@ -49,8 +49,8 @@ func (b *breaker) connect(ctx context.Context, network, addr string) (net.Conn, 
 	defer cancel()
 	result := make(chan dialResult)
 	tripped, err := b.start(addr, true, func(c *circuit) {
-		conn, err := b.dial(b.life, network, addr)
-		conn = b.record(c, conn, err)
+		conn, err := b.dial(b.lifetime, network, addr)
+		conn = b.noteResult(c, conn, err)
 		select {
 		case result <- dialResult{conn, err}:
 		case <-ctx.Done():
@@ -75,8 +75,8 @@ func (b *breaker) connect(ctx context.Context, network, addr string) (net.Conn, 
 // check dials a broker that has failed to respond in time. The client library would do so only after its own timeout.
 func (b *breaker) check(addr string) {
 	_, _ = b.start(addr, false, func(c *circuit) {
-		conn, err := b.dial(b.life, "tcp", addr)
-		if conn = b.record(c, conn, err); err == nil {
+		conn, err := b.dial(b.lifetime, "tcp", addr)
+		if conn = b.noteResult(c, conn, err); err == nil {
 			_ = conn.Close()
 		}
 	})
@@ -87,7 +87,7 @@ func (b *breaker) check(addr string) {
 func (b *breaker) start(addr string, awaited bool, dial func(*circuit)) (tripped context.Context, _ error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if err := b.life.Err(); err != nil {
+	if err := b.lifetime.Err(); err != nil {
 		return nil, err
 	}
 	c := b.circuits[addr]
@@ -107,12 +107,12 @@ func (b *breaker) start(addr string, awaited bool, dial func(*circuit)) (tripped
 func (c *circuit) reset() { c.tripped, c.trip = context.WithCancelCause(context.Background()) }
 
 // noteResult updates a circuit with the result of a dial, and returns the connection to use.
-func (b *breaker) record(c *circuit, conn net.Conn, err error) net.Conn {
+func (b *breaker) noteResult(c *circuit, conn net.Conn, err error) net.Conn {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c.dialing--
 	if failed, ok := errors.AsType[net.Error](err); ok && failed.Timeout() {
-		if time.Since(c.heard) >= requestTimeout {
+		if time.Since(c.lastResponse) >= requestTimeout {
 			c.trip(err)
 		}
 		return nil
@@ -123,7 +123,7 @@ func (b *breaker) record(c *circuit, conn net.Conn, err error) net.Conn {
 	if err != nil {
 		return nil
 	}
-	c.heard = time.Now()
+	c.lastResponse = time.Now()
 	unwatch := context.AfterFunc(c.tripped, func() { _ = conn.Close() })
 	return &watchedConn{Conn: conn, breaker: b, circuit: c, unwatch: unwatch}
 }
@@ -148,7 +148,7 @@ func (c *watchedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
 		c.breaker.mu.Lock()
-		c.circuit.heard = time.Now()
+		c.circuit.lastResponse = time.Now()
 		c.breaker.mu.Unlock()
 	}
 	return n, err

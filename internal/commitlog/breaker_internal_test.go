@@ -46,7 +46,7 @@ func withSlowBroker(t *testing.T, f func(t *testing.T, b *slowBroker, open net.C
 }
 
 func (b *slowBroker) try(timeout time.Duration) (time.Duration, error) {
-	ctx, cancel := context.WithTimeout(b.life, timeout)
+	ctx, cancel := context.WithTimeout(b.lifetime, timeout)
 	defer cancel()
 	began := time.Now()
 	conn, err := b.connect(ctx, "tcp", "b1")

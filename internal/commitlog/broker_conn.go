@@ -130,7 +130,7 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 	c := &brokerConn{Conn: wire, wire: wire, broker: l.broker, number: l.broker.accepted.Add(1)}
 	if conf := l.broker.cfg.TLS; conf != nil {
 		c.secure = tls.Server(wire, conf)
-		c.Conn = checked(c.secure, conf)
+		c.Conn = withRecheck(c.secure, conf)
 	}
 	c.in = bufio.NewReaderSize(c.Conn, 16<<10)
 	l.broker.conns.Store(c.number, c)
@@ -165,7 +165,7 @@ var errRequest = errors.New("commitlog: not a Kafka request")
 
 // topicAdminRequests are the requests with which topics can be lost. DeleteRecords is not among them, because nodes
 // delete old records themselves.
-var managing = []kmsg.Key{kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs, kmsg.CreatePartitions}
+var topicAdminRequests = []kmsg.Key{kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs, kmsg.CreatePartitions}
 
 func (c *brokerConn) Read(b []byte) (int, error) {
 	if c.left == 0 {
@@ -188,7 +188,7 @@ func (c *brokerConn) next() error {
 	size := binary.BigEndian.Uint32(head)
 	key, version := int16(binary.BigEndian.Uint16(head[4:])), int16(binary.BigEndian.Uint16(head[6:]))
 	may := c.broker.cfg.Manages
-	forbidden := slices.Contains(managing, kmsg.Key(key)) && c.secure != nil && may != nil && !may(new(c.secure.ConnectionState()))
+	forbidden := slices.Contains(topicAdminRequests, kmsg.Key(key)) && c.secure != nil && may != nil && !may(new(c.secure.ConnectionState()))
 	if size < requestHeader-4 || size > maxRequest || kmsg.RequestForKey(key) == nil || forbidden {
 		c.broker.counters.refused.Add(1)
 		return errRequest
@@ -205,7 +205,7 @@ func (c *brokerConn) next() error {
 // Write must get one complete response, which is how kfake writes.
 func (c *brokerConn) Write(b []byte) (int, error) {
 	if len(b) >= 8 {
-		c.countAnswer(binary.BigEndian.Uint32(b[4:]))
+		c.countResponse(binary.BigEndian.Uint32(b[4:]))
 		version, ok := c.fetches.LoadAndDelete(binary.BigEndian.Uint32(b[4:]))
 		if ok {
 			markFetch(b[8:], version.(int16))

@@ -54,7 +54,7 @@ func (c *brokerConn) countRequest(key kmsg.Key, correlation uint32) {
 	}
 }
 
-func (c *brokerConn) countAnswer(correlation uint32) {
+func (c *brokerConn) countResponse(correlation uint32) {
 	if p := c.produce.Load(); p != nil && p.correlation == correlation {
 		c.broker.counters.produceTime.Add(int64(time.Since(p.since)))
 	}

@@ -87,7 +87,7 @@ func simulate(t *testing.T, w *world, network *memnet.Net, ns []*node, rounds in
 		switch {
 		case err == nil:
 			acked[p][off] = body
-		case errors.Is(err, commitlog.ErrSilent):
+		case errors.Is(err, commitlog.ErrUnresponsive):
 			silent++
 		default:
 			t.Errorf("append: %v", err)
@@ -142,24 +142,24 @@ func bubble(t *testing.T, f func(t *testing.T, w *world, a *node, network *memne
 }
 
 // In virtual time the figures of silence are exact.
-func TestSilenceExact(t *testing.T) {
+func TestUnresponsiveExact(t *testing.T) {
 	bubble(t, func(t *testing.T, _ *world, a *node, network *memnet.Net) {
 		for _, away := range []time.Duration{700 * time.Millisecond, 2 * time.Second, 30 * time.Second, 10 * time.Minute} {
 			a.append(0, "x")
-			if !a.Good() || a.Silent(0) {
-				t.Errorf("good %v, silent %v", a.Good(), a.Silent(0))
+			if !a.Healthy() || a.Unresponsive(0) {
+				t.Errorf("good %v, silent %v", a.Healthy(), a.Unresponsive(0))
 			}
 			network.CutBoth("n", brokers)
 			time.Sleep(away)
-			if got, want := a.Silent(0), away > time.Second; got != want {
+			if got, want := a.Unresponsive(0), away > time.Second; got != want {
 				t.Errorf("after %v without an answer: silent %v", away, got)
 			}
-			if a.Good() {
+			if a.Healthy() {
 				t.Error("good")
 			}
 			network.HealBoth("n", brokers)
 			time.Sleep(time.Second)
-			if a.Silent(0) {
+			if a.Unresponsive(0) {
 				t.Errorf("still silent a second after an outage of %v", away)
 			}
 		}
@@ -249,8 +249,8 @@ func TestDivergedTrimmed(t *testing.T) {
 // When the other side is not trusted any more, open connections end within seconds, and the
 // log goes on when it is trusted again.
 func TestTrustEndsWhileConnected(t *testing.T) {
-	for _, judge := range []string{"client", "broker"} {
-		t.Run(judge, func(t *testing.T) {
+	for _, authenticate := range []string{"client", "broker"} {
+		t.Run(authenticate, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var dropped atomic.Bool
 				plain := certificates(t)
@@ -262,7 +262,7 @@ func TestTrustEndsWhileConnected(t *testing.T) {
 					return nil
 				}
 				server, client := plain, strict
-				if judge == "broker" {
+				if authenticate == "broker" {
 					server, client = strict, plain
 				}
 				network := memnet.New()
@@ -281,7 +281,7 @@ func TestTrustEndsWhileConnected(t *testing.T) {
 				n.waitCount(0, 1)
 				dropped.Store(true)
 				time.Sleep(20 * time.Second)
-				if !n.Silent(0) {
+				if !n.Unresponsive(0) {
 					t.Error("the log still answers")
 				}
 				if outage := n.Outage(); outage.Cause != commitlog.BrokerTLS {

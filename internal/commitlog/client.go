@@ -108,7 +108,7 @@ func dialer(cfg Config) dialFunc {
 		conn, err := cfg.Dial.TCP(tcp, addr)
 		if err != nil {
 			return nil, err
-		} else if conn = (&steady{Conn: conn}); cfg.TLS == nil {
+		} else if conn = (&idleTimeoutConn{Conn: conn}); cfg.TLS == nil {
 			return conn, nil
 		}
 		host, _, _ := net.SplitHostPort(addr) // the client library has joined it
@@ -120,26 +120,26 @@ func dialer(cfg Config) dialFunc {
 			_ = conn.Close()
 			return nil, handshakeError{err}
 		}
-		return checked(secure, tc), nil
+		return withRecheck(secure, tc), nil
 	}
 }
 
 // idleTimeoutConn extends its read deadline while bytes arrive. The client library sets one deadline for a whole
 // response, so on a slow link it would never finish reading a large one.
-type steady struct {
+type idleTimeoutConn struct {
 	net.Conn
 	mu    sync.Mutex
 	until time.Time
 }
 
-func (c *steady) SetReadDeadline(t time.Time) error {
+func (c *idleTimeoutConn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.until = t
 	return c.Conn.SetReadDeadline(t)
 }
 
-func (c *steady) Read(b []byte) (int, error) {
+func (c *idleTimeoutConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,7 +162,7 @@ type checkedConn struct {
 }
 
 // withRecheck wraps conn so that it repeats the handshake's verification, if c has VerifyConnection.
-func checked(conn *tls.Conn, c *tls.Config) net.Conn {
+func withRecheck(conn *tls.Conn, c *tls.Config) net.Conn {
 	if c.VerifyConnection == nil {
 		return conn
 	}

@@ -61,23 +61,23 @@ const (
 
 // consumer is the reading half of a Log.
 type consumer struct {
-	mu       sync.Mutex
-	suspects map[dsv.Partition]string // why each has stopped; watchTopics decides whether it diverged or its topic is gone
-	diverged map[dsv.Partition]bool
-	fresh    []Divergence // those that Poll has not returned yet
-	wake     func()       // ends the wait of the Poll under way
-	woken    bool         // Poll is to return, also without a record
+	mu         sync.Mutex
+	suspects   map[dsv.Partition]string // why each has stopped; watchTopics decides whether it diverged or its topic is gone
+	diverged   map[dsv.Partition]bool
+	unreported []Divergence // those that Poll has not returned yet
+	wake       func()       // ends the wait of the Poll under way
+	woken      bool         // Poll is to return, also without a record
 
 	suspended   map[dsv.Partition]*suspension
 	skippedOnce map[dsv.Partition]bool // their cursors for Start are out of date
 	resuming    bool                   // resumeLoop runs
 
 	// Filled by Start, then used by Poll only.
-	parts map[dsv.Partition]*reading
+	parts map[dsv.Partition]*partitionReader
 }
 
 // partitionReader is the progress of Poll in one partition.
-type reading struct {
+type partitionReader struct {
 	next    int64
 	epoch   int32
 	stopped bool
@@ -95,7 +95,7 @@ func (l *Log) Start(from map[dsv.Partition]Cursor) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case l.life.Err() != nil:
+	case l.lifetime.Err() != nil:
 		return ErrClosed
 	case len(c.parts) > 0:
 		return errors.New("commitlog: started before")
@@ -110,11 +110,11 @@ func (l *Log) Start(from map[dsv.Partition]Cursor) error {
 		if cur.Next <= 0 {
 			cur.Epoch = -1
 		}
-		c.parts[p] = &reading{next: cur.Next, epoch: cur.Epoch, last: cur.Time}
+		c.parts[p] = &partitionReader{next: cur.Next, epoch: cur.Epoch, last: cur.Time}
 		if cur.TopicID != found[topic] && cur.TopicID != [16]byte{} {
 			l.ids[topic] = cur.TopicID
 			l.health.refused.Store(true) // until watchTopics has checked
-			l.health.doubt()
+			l.health.requestCheck()
 		}
 		check[p] = cur
 	}
@@ -127,7 +127,7 @@ func (l *Log) suspect(p dsv.Partition, reason string) {
 	l.consumer.mu.Lock()
 	l.consumer.suspects[p] = reason
 	l.consumer.mu.Unlock()
-	l.health.doubt()
+	l.health.requestCheck()
 }
 
 // diverge stops partitions for good.
@@ -138,10 +138,10 @@ func (c *consumer) diverge(reasons map[dsv.Partition]string, begins map[dsv.Part
 		if !c.diverged[p] {
 			c.diverged[p] = true
 			delete(c.suspended, p)
-			c.fresh = append(c.fresh, Divergence{p, reason, begins[p]})
+			c.unreported = append(c.unreported, Divergence{p, reason, begins[p]})
 		}
 	}
-	if len(c.fresh) > 0 && c.wake != nil {
+	if len(c.unreported) > 0 && c.wake != nil {
 		c.wake()
 	}
 }
@@ -177,15 +177,15 @@ func (c *consumer) stopped(p dsv.Partition) bool {
 //
 // It returns ErrClosed, or the error of ctx.
 func (l *Log) Poll(ctx context.Context) (Batch, error) {
-	for l.life.Err() == nil {
+	for l.lifetime.Err() == nil {
 		l.seek()
 		wait, cancel := context.WithCancel(ctx)
 		l.consumer.beginWait(cancel)
 		fetches := l.fetch(wait)
 		cancel()
-		l.unpacker.drained()
+		l.decompressor.drained()
 		var b Batch
-		l.digest(fetches, &b)
+		l.collect(fetches, &b)
 		diverged, woken := l.consumer.endWait()
 		b.Diverged = diverged
 		if len(b.Records) > 0 || len(b.Diverged) > 0 || woken {
@@ -218,7 +218,7 @@ func (c *consumer) beginWait(wake func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.wake = wake
-	if len(c.fresh) > 0 || c.woken {
+	if len(c.unreported) > 0 || c.woken {
 		wake()
 	}
 }
@@ -227,15 +227,15 @@ func (c *consumer) beginWait(wake func()) {
 func (c *consumer) endWait() (fresh []Divergence, woken bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	fresh, woken = c.fresh, c.woken
-	c.fresh = nil
+	fresh, woken = c.unreported, c.woken
+	c.unreported = nil
 	c.woken = false
 	c.wake = nil
 	return fresh, woken
 }
 
 // collect adds the records of fetches to b, and stops the partitions that cannot be read further.
-func (l *Log) digest(fetches kgo.Fetches, b *Batch) {
+func (l *Log) collect(fetches kgo.Fetches, b *Batch) {
 	b.Records = make([]Record, 0, fetches.NumRecords())
 	for i := range fetches {
 		for _, t := range fetches[i].Topics {
@@ -244,7 +244,7 @@ func (l *Log) digest(fetches kgo.Fetches, b *Batch) {
 				if !ok {
 					continue // an error of the whole poll
 				}
-				if reason := l.partition(p, t, fp, b); reason != "" {
+				if reason := l.collectPartition(p, t, fp, b); reason != "" {
 					l.consumer.parts[p].stopped = true
 					l.cl.RemoveConsumePartitions(map[string][]int32{t.Topic: {fp.Partition}})
 					if s, _ := l.consumer.suspensionOf(p); s != nil {
@@ -259,7 +259,7 @@ func (l *Log) digest(fetches kgo.Fetches, b *Batch) {
 }
 
 // collectPartition adds the fetched records of one partition to b. It returns why the partition must stop, or "".
-func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition, b *Batch) string {
+func (l *Log) collectPartition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition, b *Batch) string {
 	suspended, reading := l.consumer.suspensionOf(p)
 	at := l.consumer.parts[p]
 	if at.stopped || !reading {
@@ -290,16 +290,16 @@ func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition
 			suspended = nil
 		}
 	}
-	if fp.Err == nil || errors.Is(fp.Err, errUnpackLater) {
+	if fp.Err == nil || errors.Is(fp.Err, errDecompressLater) {
 		at.failed = time.Time{}
 		return ""
 	}
-	l.health.doubt()
+	l.health.requestCheck()
 	return at.fail(fp.Err, fp.HighWatermark == 0 && fp.LogStartOffset == 0) // both are 0 only if no fetch was answered
 }
 
 // admit advances past one record, or returns why that record cannot be the next one.
-func (at *reading) admit(r *kgo.Record) string {
+func (at *partitionReader) admit(r *kgo.Record) string {
 	if at.next == Oldest {
 		at.next = r.Offset
 	}
@@ -321,7 +321,7 @@ func (at *reading) admit(r *kgo.Record) string {
 // loss stops it at once, and any other when it persists. The exception is a broker that is unreachable, has a bad
 // certificate, refuses this node or lacks the topic (which watchTopics checks). That says nothing about the log's
 // content and is fixed from outside, so the partition is just not read meanwhile.
-func (at *reading) fail(err error, noFetch bool) string {
+func (at *partitionReader) fail(err error, noFetch bool) string {
 	switch _, lost := errors.AsType[*kgo.ErrDataLoss](err); {
 	case lost:
 		return "records lost: " + err.Error()

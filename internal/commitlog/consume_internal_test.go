@@ -21,7 +21,7 @@ func TestAdmit(t *testing.T) {
 		"leader epoch 1":       {Offset: 5, LeaderEpoch: 1, Attrs: appended},
 		"no append time":       {Offset: 5, LeaderEpoch: 2},
 	} {
-		at := &reading{next: 5, epoch: 2, failed: time.Now()}
+		at := &partitionReader{next: 5, epoch: 2, failed: time.Now()}
 		got := at.admit(&r)
 		if (say == "") != (got == "") || !strings.Contains(got, say) {
 			t.Errorf("%+v: %q, want %q", r, got, say)
@@ -50,7 +50,7 @@ func TestFail(t *testing.T) {
 			{kerr.TopicAuthorizationFailed, time.Hour, false},
 			{kerr.SaslAuthenticationFailed, time.Hour, false},
 		} {
-			at := &reading{next: 5}
+			at := &partitionReader{next: 5}
 			noFetch := c.err == kerr.SaslAuthenticationFailed
 			first := at.fail(c.err, noFetch)
 			for range c.at / time.Second {
@@ -68,7 +68,7 @@ func TestFail(t *testing.T) {
 func TestFailAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, outage := range []error{new(kgo.ErrFirstReadEOF), kerr.TopicAuthorizationFailed} {
-			at := &reading{next: 5}
+			at := &partitionReader{next: 5}
 			at.fail(errors.New("crc"), false)
 			time.Sleep(time.Hour)
 			at.fail(outage, false)

@@ -88,9 +88,9 @@ func TestDivergedGap(t *testing.T) {
 // waitGone waits until n says that there is no log any more. It takes no records then, and nothing diverges.
 func (n *node) waitGone(topic string) {
 	n.t.Helper()
-	eventually(n.t, "gone", 15*time.Second, func() bool { return n.Gone() == topic })
+	eventually(n.t, "gone", 15*time.Second, func() bool { return n.GoneTopics() == topic })
 	for _, p := range n.Partitions() {
-		if err := n.Append(p, nil, func(int64, error) { n.t.Error("done called") }); !errors.Is(err, commitlog.ErrSilent) {
+		if err := n.Append(p, nil, func(int64, error) { n.t.Error("done called") }); !errors.Is(err, commitlog.ErrUnresponsive) {
 			n.t.Errorf("append to partition %d: %v", p, err)
 		}
 	}
@@ -104,8 +104,8 @@ func (n *node) waitGone(topic string) {
 // Without its topic the log is gone for whoever follows it, also when a topic of the same name has
 // more records than before.
 func TestGone(t *testing.T) {
-	for _, anew := range []bool{false, true} {
-		t.Run(fmt.Sprintf("made anew %v", anew), func(t *testing.T) {
+	for _, recreated := range []bool{false, true} {
+		t.Run(fmt.Sprintf("made anew %v", recreated), func(t *testing.T) {
 			w := newWorld(t)
 			a := w.start()
 			a.append(0, "x")
@@ -117,7 +117,7 @@ func TestGone(t *testing.T) {
 			if _, err := w.admin().DeleteTopics(ctx(t), topic); err != nil {
 				t.Fatal(err)
 			}
-			if !anew {
+			if !recreated {
 				a.waitGone(topic)
 				return
 			}
@@ -178,7 +178,7 @@ func TestDivergedTail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the broker is heard again", 5*time.Second, func() bool { return !a.Silent(0) })
+	eventually(t, "the broker is heard again", 5*time.Second, func() bool { return !a.Unresponsive(0) })
 	a.append(0, "1")
 	a.waitCount(0, 2)
 	_ = b.Close()
@@ -187,6 +187,6 @@ func TestDivergedTail(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = b.Close() })
 	a.waitDiverged(0, "records lost")
-	eventually(t, "the broker is heard again", 5*time.Second, func() bool { return !a.Silent(1) })
+	eventually(t, "the broker is heard again", 5*time.Second, func() bool { return !a.Unresponsive(1) })
 	a.stands(w, 0, 1)
 }

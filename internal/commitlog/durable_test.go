@@ -87,7 +87,7 @@ func TestKilledBroker(t *testing.T) {
 					p, body := dsv.Partition(i%partitions), fmt.Sprintf("%d %d %d", round, i, k)
 					off, err := a.try(p, body)
 					if err != nil {
-						if !errors.Is(err, commitlog.ErrSilent) {
+						if !errors.Is(err, commitlog.ErrUnresponsive) {
 							t.Errorf("append: %v", err)
 						}
 						return

@@ -198,7 +198,7 @@ func (e *elector) checkDurable(ctx context.Context, topic string) error {
 		}
 		isRight := func(c kadm.Config) bool { return c.Key == w.name && w.accepts(c.MaybeValue()) }
 		if !slices.ContainsFunc(settings.Configs, isRight) {
-			return fmt.Errorf("%w, because %s is not %s", ErrNotDurable, w.name, w.demand())
+			return fmt.Errorf("%w, because %s is not %s", ErrNotDurable, w.name, w.describe())
 		}
 	}
 	return nil

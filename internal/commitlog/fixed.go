@@ -18,7 +18,7 @@ type FixedError struct {
 }
 
 type fixedSetting struct {
-	wanted
+	requirement
 	evidence string // what the service did, as a clause that follows the setting's name
 	stays    bool   // the service's own value is known, and wrong
 }
@@ -33,7 +33,7 @@ func (e *FixedError) Error() string {
 	text.WriteString("this Kafka does not let DSV choose all settings of its topics:")
 	choice := slices.Clone(e.managed)
 	for _, s := range e.settings {
-		fmt.Fprintf(&text, "\n  %s %s. DSV asks for %s, so that %s.", s.name, s.evidence, s.demand(), s.promise)
+		fmt.Fprintf(&text, "\n  %s %s. DSV asks for %s, so that %s.", s.name, s.evidence, s.describe(), s.promise)
 		if !s.waivable {
 			text.WriteString(" It cannot work with another value.")
 		}
@@ -61,7 +61,7 @@ func stillUnmet(cfg Config, st *topicState) *FixedError {
 	e := &FixedError{managed: cfg.Managed}
 	for _, topic := range cfg.Topics() {
 		for _, u := range st.unmet[topic] {
-			e.add(fixedSetting{wanted: u.wanted, evidence: fmt.Sprintf("stays %q", u.found), stays: true})
+			e.add(fixedSetting{requirement: u.requirement, evidence: fmt.Sprintf("stays %q", u.found), stays: true})
 		}
 	}
 	return e
@@ -69,7 +69,7 @@ func stillUnmet(cfg Config, st *topicState) *FixedError {
 
 // findRefused returns a *FixedError with each of ws that the service refuses for a new topic, or nil if the refusal
 // has another cause. A service names only its first objection, so each setting gets a dry run of its own.
-func findRefused(cfg Config, ws []wanted, dryRun func(...wanted) kadm.CreateTopicResponse) error {
+func findRefused(cfg Config, ws []requirement, dryRun func(...requirement) kadm.CreateTopicResponse) error {
 	bare := dryRun()
 	if bare.Err != nil {
 		return nil
@@ -82,7 +82,7 @@ func findRefused(cfg Config, ws []wanted, dryRun func(...wanted) kadm.CreateTopi
 		}
 		own := bare.Configs[w.name].Value
 		evidence := fmt.Sprintf("is refused (%.200q)", resp.ErrMessage)
-		e.add(fixedSetting{wanted: w, evidence: evidence, stays: own != nil && !w.accepts(*own)})
+		e.add(fixedSetting{requirement: w, evidence: evidence, stays: own != nil && !w.accepts(*own)})
 	}
 	if len(e.settings) == 0 {
 		return nil

@@ -22,12 +22,12 @@ import (
 )
 
 const (
-	silentAfter     = time.Second            // a leader that has not responded for this long is unresponsive
-	probeAfter      = 300 * time.Millisecond // a leader that has not responded for this long is pinged
-	probeEvery      = 200 * time.Millisecond
-	minPingInterval = 150 * time.Millisecond // between two pings of one broker
-	stoodStill      = 500 * time.Millisecond // a longer gap between probe runs means that this process was paused
-	goneAfter       = 5 * time.Second        // a topic that is missing for this long is gone; a broker that has just started may not know it yet
+	unresponsiveAfter = time.Second            // a leader that has not responded for this long is unresponsive
+	probeAfter        = 300 * time.Millisecond // a leader that has not responded for this long is pinged
+	probeEvery        = 200 * time.Millisecond
+	minPingInterval   = 150 * time.Millisecond // between two pings of one broker
+	pauseThreshold    = 500 * time.Millisecond // a longer gap between probe runs means that this process was paused
+	goneAfter         = 5 * time.Second        // a topic that is missing for this long is gone; a broker that has just started may not know it yet
 )
 
 // health tracks when each broker last responded, and which broker leads each partition. A partition is unresponsive
@@ -38,20 +38,20 @@ const (
 // A process that was paused has received nothing, though responses may be waiting to be read. So after a pause, the
 // time without a response counts from when the probe runs again.
 type health struct {
-	mu      sync.Mutex
-	addrs   map[int32]string    // of the brokers, as host:port
-	heard   map[int32]time.Time // of each broker
-	asked   map[int32]time.Time // of each broker
-	leads   map[dsv.Partition]leadership
-	looked  time.Time // when the probe last ran
-	resumed time.Time // when it last ran after a pause of this process
+	mu           sync.Mutex
+	addrs        map[int32]string    // of the brokers, as host:port
+	lastResponse map[int32]time.Time // of each broker
+	lastPing     map[int32]time.Time // of each broker
+	leaders      map[dsv.Partition]leadership
+	lastProbe    time.Time // when the probe last ran
+	resumed      time.Time // when it last ran after a pause of this process
 
-	refused atomic.Bool            // an ACL or a topic is missing
-	noLogin atomic.Bool            // see OnBrokerConnect
-	gone    atomic.Pointer[string] // see GoneTopics
-	dialed  sync.Map               // by host:port: the Cause of the last connection, if that failed
-	begins  sync.Map               // by partition: int64, as LastBegin
-	doubts  chan struct{}          // wakes watchTopics; it buffers one request
+	refused       atomic.Bool            // an ACL or a topic is missing
+	loginRefused  atomic.Bool            // see OnBrokerConnect
+	gone          atomic.Pointer[string] // see GoneTopics
+	dialed        sync.Map               // by host:port: the Cause of the last connection, if that failed
+	begins        sync.Map               // by partition: int64, as LastBegin
+	checkRequests chan struct{}          // wakes watchTopics; it buffers one request
 }
 
 // leadership is the broker that leads a partition, -1 if none is known, and since
@@ -64,9 +64,9 @@ type leadership struct {
 var _ kgo.HookBrokerRead = (*health)(nil)
 
 func (h *health) init() {
-	h.addrs, h.heard, h.asked = map[int32]string{}, map[int32]time.Time{}, map[int32]time.Time{}
-	h.leads = map[dsv.Partition]leadership{}
-	h.doubts = make(chan struct{}, 1)
+	h.addrs, h.lastResponse, h.lastPing = map[int32]string{}, map[int32]time.Time{}, map[int32]time.Time{}
+	h.leaders = map[dsv.Partition]leadership{}
+	h.checkRequests = make(chan struct{}, 1)
 }
 
 // start records the leaders that Connect has found. Their time without a response counts from now.
@@ -77,7 +77,7 @@ func (h *health) start(st *topicState) {
 		h.addrs[b.NodeID] = hostPort(b.Host, b.Port)
 	}
 	for p, leader := range st.leaders {
-		h.leads[p] = leadership{leader, time.Now()}
+		h.leaders[p] = leadership{leader, time.Now()}
 	}
 }
 
@@ -86,76 +86,76 @@ func (h *health) start(st *topicState) {
 func (h *health) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	h.noteDial(hostPort(meta.Host, meta.Port), err)
 	if err == nil || errors.Is(err, kerr.SaslAuthenticationFailed) {
-		h.noLogin.Store(err != nil)
+		h.loginRefused.Store(err != nil)
 	}
 }
 
 // OnBrokerRead records a response, unless it is a step of a login while logins are refused. It is called by the client
 // library.
 func (h *health) OnBrokerRead(meta kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
-	if err != nil || meta.NodeID < 0 || h.noLogin.Load() && slices.Contains([]kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate}, kmsg.Key(key)) {
+	if err != nil || meta.NodeID < 0 || h.loginRefused.Load() && slices.Contains([]kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate}, kmsg.Key(key)) {
 		return
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.heard[meta.NodeID], h.addrs[meta.NodeID] = time.Now(), hostPort(meta.Host, meta.Port)
+	h.lastResponse[meta.NodeID], h.addrs[meta.NodeID] = time.Now(), hostPort(meta.Host, meta.Port)
 }
 
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
 
 // sinceResponse returns how long the leader of p has not responded. Before Connect, that is long enough to be
 // unresponsive. The caller must hold h.mu.
-func (h *health) silence(p dsv.Partition) time.Duration {
-	lead, ok := h.leads[p]
+func (h *health) sinceResponse(p dsv.Partition) time.Duration {
+	lead, ok := h.leaders[p]
 	if !ok {
-		return silentAfter
+		return unresponsiveAfter
 	}
-	if time.Since(h.looked) > stoodStill {
+	if time.Since(h.lastProbe) > pauseThreshold {
 		return 0
 	}
-	return min(time.Since(lead.since), time.Since(h.resumed), time.Since(h.heard[lead.broker]))
+	return min(time.Since(lead.since), time.Since(h.resumed), time.Since(h.lastResponse[lead.broker]))
 }
 
 // noteRunning records that this process is running, and detects whether it was paused.
-func (h *health) look() {
+func (h *health) noteRunning() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if time.Since(h.looked) > stoodStill {
+	if time.Since(h.lastProbe) > pauseThreshold {
 		h.resumed = time.Now()
 	}
-	h.looked = time.Now()
+	h.lastProbe = time.Now()
 }
 
 // setLeader records the leader of p as the client library now sees it.
-func (h *health) lead(p dsv.Partition, broker int32) {
+func (h *health) setLeader(p dsv.Partition, broker int32) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if old, ok := h.leads[p]; !ok || old.broker != broker {
-		h.leads[p] = leadership{broker, time.Now()}
+	if old, ok := h.leaders[p]; !ok || old.broker != broker {
+		h.leaders[p] = leadership{broker, time.Now()}
 	}
 }
 
 // dueForPing returns the leaders that should be pinged now, and records them as pinged.
-func (h *health) quiet() []int32 {
+func (h *health) dueForPing() []int32 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var ask []int32
-	for _, lead := range h.leads {
-		if id := lead.broker; id >= 0 && time.Since(h.heard[id]) >= probeAfter && time.Since(h.asked[id]) >= minPingInterval {
-			h.asked[id] = time.Now()
-			ask = append(ask, id)
+	var due []int32
+	for _, lead := range h.leaders {
+		if id := lead.broker; id >= 0 && time.Since(h.lastResponse[id]) >= probeAfter && time.Since(h.lastPing[id]) >= minPingInterval {
+			h.lastPing[id] = time.Now()
+			due = append(due, id)
 		}
 	}
-	return ask
+	return due
 }
 
 // probe tracks the leaders and pings those that have not responded lately, until Close.
 func (l *Log) probe() {
-	for down := false; sleep.Tick(l.life, probeEvery); {
-		l.health.look()
-		l.learnLeaders()
-		for _, id := range l.health.quiet() {
-			l.work.Go(func() { l.ask(id) })
+	for down := false; sleep.Tick(l.lifetime, probeEvery); {
+		l.health.noteRunning()
+		l.refreshLeaders()
+		for _, id := range l.health.dueForPing() {
+			l.work.Go(func() { l.ping(id) })
 		}
 		if l.Down() == down {
 			continue
@@ -170,23 +170,23 @@ func (l *Log) probe() {
 
 // refreshLeaders copies what the client library knows about leaders. The library knows none for a topic that it neither
 // reads nor writes, and then those that Connect found stay.
-func (l *Log) learnLeaders() {
+func (l *Log) refreshLeaders() {
 	for _, p := range l.cfg.all() {
 		topic, part, _ := l.cfg.topic(p)
 		if broker, epoch, _ := l.cl.PartitionLeader(topic, part); epoch >= 0 || broker >= 0 {
-			l.health.lead(p, broker)
+			l.health.setLeader(p, broker)
 		}
 		if _, _, err := l.cl.PartitionLeader(topic, math.MaxInt32); err != nil { // asks about the topic, because no partition has this number
-			l.health.doubt()
+			l.health.requestCheck()
 		}
 	}
 }
 
 // ping sends one broker the cheapest request there is. OnBrokerRead records the response, even a late one.
-func (l *Log) ask(id int32) {
-	ctx, cancel := context.WithTimeout(l.life, silentAfter/2)
+func (l *Log) ping(id int32) {
+	ctx, cancel := context.WithTimeout(l.lifetime, unresponsiveAfter/2)
 	defer cancel()
-	if addr, silent := l.health.silentAt(id); silent {
+	if addr, unresponsive := l.health.unresponsiveAddr(id); unresponsive {
 		l.breaker.check(addr)
 	}
 	_, err := l.cl.Broker(int(id)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
@@ -196,17 +196,17 @@ func (l *Log) ask(id int32) {
 }
 
 // unresponsiveAddr returns the address of a broker, and whether it has not responded for unresponsiveAfter.
-func (h *health) silentAt(id int32) (addr string, silent bool) {
+func (h *health) unresponsiveAddr(id int32) (addr string, unresponsive bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	heard, known := h.heard[id]
-	return h.addrs[id], known && time.Since(heard) >= silentAfter
+	lastResponse, known := h.lastResponse[id]
+	return h.addrs[id], known && time.Since(lastResponse) >= unresponsiveAfter
 }
 
 // requestCheck has watchTopics check the topics, because Kafka does not accept or deliver records as it should.
-func (h *health) doubt() {
+func (h *health) requestCheck() {
 	select {
-	case h.doubts <- struct{}{}:
+	case h.checkRequests <- struct{}{}:
 	default:
 	}
 }
@@ -215,20 +215,20 @@ func (h *health) doubt() {
 // missing. While one is missing, every partition is unresponsive, because writes that stop halfway, or that this
 // process cannot read, would keep others from reading. An outage restarts the time for goneAfter. Once nothing is
 // missing, the partitions that could not be read further count as diverged.
-func (l *Log) guard() {
+func (l *Log) watchTopics() {
 	for {
 		select {
-		case <-l.life.Done():
+		case <-l.lifetime.Done():
 			return
-		case <-l.health.doubts:
+		case <-l.health.checkRequests:
 		}
 		var suspects map[dsv.Partition]string
 		var gone *string // as this goroutine has set it
-		for told, since := "", time.Now(); ; {
+		for lastMissing, since := "", time.Now(); ; {
 			l.consumer.mu.Lock()
 			suspects = maps.Clone(l.consumer.suspects)
 			l.consumer.mu.Unlock()
-			lost, anew, err := l.lost()
+			lost, recreated, err := l.missingTopics()
 			if lost == "" && err == nil {
 				break
 			}
@@ -236,16 +236,16 @@ func (l *Log) guard() {
 			if errors.Is(err, ErrRefused) {
 				missing = err.Error()
 			}
-			if missing != "" && missing != told {
+			if missing != "" && missing != lastMissing {
 				l.health.refused.Store(true)
 				since = time.Now()
 				l.cfg.logger().Error("the log is away, for something is missing in Kafka", "missing", missing)
 			}
-			told = missing
-			if (anew || lost != "" && time.Since(since) >= goneAfter) && l.health.gone.CompareAndSwap(gone, &lost) {
+			lastMissing = missing
+			if (recreated || lost != "" && time.Since(since) >= goneAfter) && l.health.gone.CompareAndSwap(gone, &lost) {
 				gone = &lost
 			}
-			if gone != nil && anew || l.health.gone.Load() != gone || !sleep.For(l.life, silentAfter) {
+			if gone != nil && recreated || l.health.gone.Load() != gone || !sleep.For(l.lifetime, unresponsiveAfter) {
 				return
 			}
 		}
@@ -255,7 +255,7 @@ func (l *Log) guard() {
 		l.cl.ResumeFetchTopics(l.cfg.Topics()...)
 		l.health.refused.Store(false)
 		if len(suspects) > 0 {
-			begins, _ := l.listOffsets(l.life, earliest, l.cfg.all())
+			begins, _ := l.listOffsets(l.lifetime, earliest, l.cfg.all())
 			l.consumer.diverge(suspects, begins)
 		}
 	}
@@ -263,8 +263,8 @@ func (l *Log) guard() {
 
 // missingTopics asks Kafka which topics it lacks, and pauses reading them. recreated means that another topic has the
 // name of one of them, and the client library will never write to it.
-func (l *Log) lost() (topics string, anew bool, err error) {
-	ctx, cancel := context.WithTimeout(l.life, requestTimeout)
+func (l *Log) missingTopics() (topics string, recreated bool, err error) {
+	ctx, cancel := context.WithTimeout(l.lifetime, requestTimeout)
 	defer cancel()
 	st, err := inspect(ctx, l.adm, l.cfg)
 	if err != nil {
@@ -274,18 +274,18 @@ func (l *Log) lost() (topics string, anew bool, err error) {
 	l.consumer.mu.Lock()
 	for name, id := range l.ids {
 		if now, there := st.ids[name]; !there || now != id {
-			names, anew = append(names, name), anew || there
+			names, recreated = append(names, name), recreated || there
 		}
 	}
 	l.consumer.mu.Unlock()
 	slices.Sort(names)
 	l.cl.PauseFetchTopics(names...) // otherwise the client library requests them in a tight loop
-	return strings.Join(names, ", "), anew, nil
+	return strings.Join(names, ", "), recreated, nil
 }
 
 // Leave stops this process from ever reading or writing the log again. GoneTopics reports the topics from then on.
 func (l *Log) Leave() {
-	l.health.gone.Store(new(cmp.Or(l.Gone(), l.cfg.controlTopic()+", "+l.cfg.logTopic())))
+	l.health.gone.Store(new(cmp.Or(l.GoneTopics(), l.cfg.controlTopic()+", "+l.cfg.logTopic())))
 	l.cl.PauseFetchTopics(l.cfg.Topics()...)
 }
 
@@ -296,7 +296,7 @@ func (l *Log) Generation() int { return l.cfg.Generation }
 // the one that saved the cursors for Start. It returns "" if there are none. While there are, every partition is
 // Unresponsive, and none diverges. The result changes back to "" only if Kafka has merely hidden the topics, and Leave
 // was not called.
-func (l *Log) Gone() string {
+func (l *Log) GoneTopics() string {
 	return *cmp.Or(l.health.gone.Load(), new(""))
 }
 
@@ -304,10 +304,10 @@ func (l *Log) Gone() string {
 // there are GoneTopics. It turns false by itself within a second of the first response. The second counts from Connect,
 // from a change of leader, and from the end of a pause of this process. Before Connect every partition is unresponsive,
 // and so is one that is Suspended.
-func (l *Log) Silent(p dsv.Partition) bool { return l.health.silent(p) || l.Suspended(p) }
+func (l *Log) Unresponsive(p dsv.Partition) bool { return l.health.unresponsive(p) || l.Suspended(p) }
 
-func (h *health) silent(p dsv.Partition) bool {
+func (h *health) unresponsive(p dsv.Partition) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.refused.Load() || h.gone.Load() != nil || h.silence(p) >= silentAfter
+	return h.refused.Load() || h.gone.Load() != nil || h.sinceResponse(p) >= unresponsiveAfter
 }

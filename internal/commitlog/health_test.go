@@ -52,12 +52,12 @@ func TestPaused(t *testing.T) {
 
 // testPaused lets each duration be off by slack, which is zero on simulated time.
 func testPaused(t *testing.T, a *node, slack time.Duration, pause, resume func()) {
-	if a.Good() {
+	if a.Healthy() {
 		t.Error("good before any acknowledgement")
 	}
 	a.append(0, "0")
-	if !a.Good() || a.Silent(0) {
-		t.Errorf("after an acknowledgement: good %v, silent %v", a.Good(), a.Silent(0))
+	if !a.Healthy() || a.Unresponsive(0) {
+		t.Errorf("after an acknowledgement: good %v, silent %v", a.Healthy(), a.Unresponsive(0))
 	}
 	pause()
 	begin := time.Now()
@@ -75,17 +75,17 @@ func testPaused(t *testing.T, a *node, slack time.Duration, pause, resume func()
 	if d := time.Since(begin); d > slack {
 		t.Errorf("three appends took %v", d)
 	}
-	eventually(t, "not good", 400*time.Millisecond+slack, func() bool { return !a.Good() })
+	eventually(t, "not good", 400*time.Millisecond+slack, func() bool { return !a.Healthy() })
 	for p := range dsv.Partition(partitions) {
-		eventually(t, "silent", 2*time.Second+slack, func() bool { return a.Silent(p) })
+		eventually(t, "silent", 2*time.Second+slack, func() bool { return a.Unresponsive(p) })
 	}
 	if d := time.Since(begin); d < 700*time.Millisecond-slack || d > 1600*time.Millisecond+slack {
 		t.Errorf("silent after %v", d)
 	}
-	if err := a.Append(1, nil, func(int64, error) { t.Error("done called") }); !errors.Is(err, commitlog.ErrSilent) {
+	if err := a.Append(1, nil, func(int64, error) { t.Error("done called") }); !errors.Is(err, commitlog.ErrUnresponsive) {
 		t.Errorf("append to a silent partition: %v", err)
 	}
-	if _, err := a.EndOffset(ctx(t), 1); !errors.Is(err, commitlog.ErrSilent) {
+	if _, err := a.EndOffset(ctx(t), 1); !errors.Is(err, commitlog.ErrUnresponsive) {
 		t.Errorf("end offset of a silent partition: %v", err)
 	}
 	s := a.Stats()
@@ -94,7 +94,7 @@ func testPaused(t *testing.T, a *node, slack time.Duration, pause, resume func()
 	}
 	resume()
 	for p := range dsv.Partition(partitions) {
-		eventually(t, "not silent", time.Second+slack, func() bool { return !a.Silent(p) })
+		eventually(t, "not silent", time.Second+slack, func() bool { return !a.Unresponsive(p) })
 	}
 	for k := int64(1); k <= 3; k++ {
 		if off := <-acks; off != k {
@@ -107,7 +107,7 @@ func testPaused(t *testing.T, a *node, slack time.Duration, pause, resume func()
 		}
 	}
 	a.append(0, "4")
-	if !a.Good() {
+	if !a.Healthy() {
 		t.Error("not good after the return")
 	}
 }
@@ -126,7 +126,7 @@ func testIdle(t *testing.T, reading, resting *node) {
 	begin := time.Now()
 	for time.Since(begin) < 1500*time.Millisecond {
 		for p := range dsv.Partition(partitions) {
-			if reading.Silent(p) || resting.Silent(p) {
+			if reading.Unresponsive(p) || resting.Unresponsive(p) {
 				t.Fatalf("silent after %v", time.Since(begin))
 			}
 		}
@@ -135,7 +135,7 @@ func testIdle(t *testing.T, reading, resting *node) {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
-	if reading.Good() {
+	if reading.Healthy() {
 		t.Error("good without a recent acknowledgement")
 	}
 }
@@ -159,7 +159,7 @@ func testBrokerRestart(t *testing.T) {
 	if err := a.Append(0, []byte("1"), func(_ int64, err error) { acks <- err }); err != nil {
 		t.Fatal(err)
 	}
-	if d := eventually(t, "silent", 2*time.Second, func() bool { return a.Silent(0) }); d < 500*time.Millisecond || d > 1300*time.Millisecond {
+	if d := eventually(t, "silent", 2*time.Second, func() bool { return a.Unresponsive(0) }); d < 500*time.Millisecond || d > 1300*time.Millisecond {
 		t.Errorf("silent after %v", d)
 	}
 	b, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: dir, Listen: addr, NetListen: network.Listen})
@@ -167,7 +167,7 @@ func testBrokerRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.Close() })
-	eventually(t, "not silent", time.Second, func() bool { return !a.Silent(0) })
+	eventually(t, "not silent", time.Second, func() bool { return !a.Unresponsive(0) })
 	if err := <-acks; err != nil {
 		t.Error(err)
 	}
@@ -268,8 +268,8 @@ func testNoRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "down", 7*time.Second, a.Down)
-	if a.Silent(0) || !a.Blocked(0) || a.Blocked(1) {
-		t.Errorf("silent %v, blocked %v, another partition blocked %v", a.Silent(0), a.Blocked(0), a.Blocked(1))
+	if a.Unresponsive(0) || !a.Blocked(0) || a.Blocked(1) {
+		t.Errorf("silent %v, blocked %v, another partition blocked %v", a.Unresponsive(0), a.Blocked(0), a.Blocked(1))
 	}
 	full.Store(false)
 	if err := <-ack; err != nil {
@@ -278,14 +278,14 @@ func testNoRoom(t *testing.T) {
 	eventually(t, "up again", time.Second, func() bool { return !a.Down() })
 }
 
-func TestAwaitSpansOutlastsSilence(t *testing.T) {
+func TestAwaitSpansOutlastsAnUnresponsiveLeader(t *testing.T) {
 	bubble(t, func(t *testing.T, _ *world, a *node, network *memnet.Net) {
 		a.append(0, "0")
 		network.CutBoth("n", brokers)
-		eventually(t, "silent", 2*time.Second, func() bool { return a.Silent(0) })
+		eventually(t, "silent", 2*time.Second, func() bool { return a.Unresponsive(0) })
 		short, cancel := contextFor(t, time.Second)
 		defer cancel()
-		if _, err := a.AwaitSpans(short, 0); !errors.Is(err, commitlog.ErrSilent) {
+		if _, err := a.AwaitSpans(short, 0); !errors.Is(err, commitlog.ErrUnresponsive) {
 			t.Errorf("without time to wait: %v", err)
 		}
 		time.AfterFunc(5*time.Second, func() { network.HealBoth("n", brokers) })

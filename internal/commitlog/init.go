@@ -140,7 +140,7 @@ func create(ctx context.Context, adm *kadm.Client, cfg Config, topic string, rep
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return notAllowed("Create on topic " + topic)
 	case refusesSetting(err):
-		dryRun := func(ws ...wanted) kadm.CreateTopicResponse {
+		dryRun := func(ws ...requirement) kadm.CreateTopicResponse {
 			resps, _ := adm.ValidateCreateTopics(ctx, parts, reps, valuesOf(ws), topic) // No answer counts as no refusal.
 			return resps[topic]
 		}
@@ -151,7 +151,7 @@ func create(ctx context.Context, adm *kadm.Client, cfg Config, topic string, rep
 	return fmt.Errorf("commitlog: create topic %s with %d partitions: %w %s", topic, parts, err, resp.ErrMessage)
 }
 
-func valuesOf(ws []wanted) map[string]*string {
+func valuesOf(ws []requirement) map[string]*string {
 	values := map[string]*string{}
 	for _, w := range ws {
 		values[w.name] = &w.value
@@ -163,7 +163,7 @@ func valuesOf(ws []wanted) map[string]*string {
 // Each setting has a request of its own, so that one which the service refuses does not hold up the others.
 func correct(ctx context.Context, adm *kadm.Client, cfg Config, topic string, all []unmet) (changed bool, _ error) {
 	for _, u := range all {
-		if cfg.isManaged(u.wanted) {
+		if cfg.isManaged(u.requirement) {
 			continue
 		}
 		if hook.FailPoint(hook.TopicChange) {

@@ -45,7 +45,7 @@ func TestKilledKafka(t *testing.T) {
 					acked[p][off] = fmt.Sprint(k)
 					mu.Unlock()
 					k++
-				case errors.Is(err, commitlog.ErrSilent):
+				case errors.Is(err, commitlog.ErrUnresponsive):
 					select {
 					case <-load.Done():
 					case <-time.After(50 * time.Millisecond):

@@ -25,23 +25,23 @@ import (
 type Log struct {
 	Scope string // the SHA-256 of the log key, in hex. What is signed for it is invalid in a cluster with another key, such as a restored one
 
-	cfg  Config
-	cl   *kgo.Client
-	adm  *kadm.Client // of cl
-	seal *sealer
-	ids  map[string][16]byte // topic ids found by Connect, or those in the cursors of Start
-	life context.Context     // ends with Close
-	end  context.CancelFunc
-	work sync.WaitGroup // goroutines of this Log
+	cfg      Config
+	cl       *kgo.Client
+	adm      *kadm.Client // of cl
+	seal     *sealer
+	ids      map[string][16]byte // topic ids found by Connect, or those in the cursors of Start
+	lifetime context.Context     // ends with Close
+	cancel   context.CancelFunc
+	work     sync.WaitGroup // goroutines of this Log
 
-	wrong     atomic.Value // see ConfigProblem
-	replicas  atomic.Value // see Replicas
-	reliances atomic.Value // see Reliances
-	unpacker  unpacker
-	breaker   *breaker
-	health    health
-	producer  producer
-	consumer  consumer
+	configProblem atomic.Value // see ConfigProblem
+	replicas      atomic.Value // see Replicas
+	reliances     atomic.Value // see Reliances
+	decompressor  decompressor
+	breaker       *breaker
+	health        health
+	producer      producer
+	consumer      consumer
 }
 
 // Open is New and Connect. After an error nothing is left open.
@@ -66,22 +66,22 @@ func New(cfg Config) (*Log, error) {
 	cfg.Key = dsv.SecretOf(bytes.Clone(cfg.Key.Reveal()))
 	l := &Log{Scope: fmt.Sprintf("%x", sha256.Sum256(cfg.Key.Reveal())), cfg: cfg, seal: newSealer(cfg)}
 	l.health.init()
-	l.life, l.end = context.WithCancel(context.Background())
-	l.breaker = newBreaker(l.life, dialer(cfg))
+	l.lifetime, l.cancel = context.WithCancel(context.Background())
+	l.breaker = newBreaker(l.lifetime, dialer(cfg))
 	var err error
-	l.cl, err = newClient(cfg, kgo.Dialer(l.breaker.connect), kgo.WithHooks(&l.health), kgo.WithDecompressor(&l.unpacker))
+	l.cl, err = newClient(cfg, kgo.Dialer(l.breaker.connect), kgo.WithHooks(&l.health), kgo.WithDecompressor(&l.decompressor))
 	if err != nil {
-		l.end()
+		l.cancel()
 		return nil, err
 	}
 	l.adm = kadm.NewClient(l.cl)
-	l.producer = producer{cl: l.cl, first: l.FirstOffset(), doubt: l.health.doubt}
+	l.producer = producer{cl: l.cl, first: l.FirstOffset(), requestCheck: l.health.requestCheck}
 	l.consumer = consumer{
 		suspects:    map[dsv.Partition]string{},
 		diverged:    map[dsv.Partition]bool{},
 		suspended:   map[dsv.Partition]*suspension{},
 		skippedOnce: map[dsv.Partition]bool{},
-		parts:       map[dsv.Partition]*reading{},
+		parts:       map[dsv.Partition]*partitionReader{},
 	}
 	return l, nil
 }
@@ -111,7 +111,7 @@ func (l *Log) Connect(ctx context.Context, from map[dsv.Partition]Cursor) error 
 	l.reliances.Store(st.reliances)
 	l.health.start(st)
 	l.work.Go(l.probe)
-	l.work.Go(l.guard)
+	l.work.Go(l.watchTopics)
 	if slices.ContainsFunc(st.replicas, func(set ReplicaSet) bool { return set.Size() > 1 }) {
 		l.work.Go(l.watchReplicas)
 	}
@@ -144,8 +144,8 @@ func (l *Log) Close() error {
 		return nil
 	}
 	l.consumer.mu.Lock() // so that no Start is halfway done
-	closed := l.life.Err() != nil
-	l.end()
+	closed := l.lifetime.Err() != nil
+	l.cancel()
 	l.consumer.mu.Unlock()
 	if closed {
 		return nil
@@ -163,12 +163,12 @@ type Stats struct {
 	Appended uint64        // records that Append has accepted since Open
 	Acked    uint64        // of them, acknowledged
 	Oldest   time.Duration // age of the oldest pending record
-	Good     bool          // see Log.Healthy
+	Healthy  bool          // see Log.Healthy
 }
 
 // Stats returns the current statistics of the Log.
 func (l *Log) Stats() Stats {
-	s := Stats{Good: l.Good()}
+	s := Stats{Healthy: l.Healthy()}
 	l.health.mu.Lock()
 	s.Brokers = slices.Sorted(maps.Values(l.health.addrs))
 	l.health.mu.Unlock()
@@ -182,10 +182,10 @@ func (l *Log) Stats() Stats {
 // Errors of this package. They are compared with errors.Is.
 var (
 	// ErrUnresponsive means that the partition is Unresponsive. Nothing was passed to the client library.
-	ErrSilent = errors.New("commitlog: the log does not answer")
+	ErrUnresponsive = errors.New("commitlog: the log does not answer")
 	// ErrBusy means that too many records are already waiting for the brokers. It wraps ErrUnresponsive, since callers
 	// should react in the same way.
-	ErrBusy = fmt.Errorf("%w: too many records are waiting", ErrSilent)
+	ErrBusy = fmt.Errorf("%w: too many records are waiting", ErrUnresponsive)
 	// ErrTooLarge means that the body is larger than MaxBody.
 	ErrTooLarge = errors.New("commitlog: the record is too large")
 	// ErrClosed means that the Log is closed.

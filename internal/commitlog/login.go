@@ -68,9 +68,9 @@ func (l Login) mechanism() sasl.Mechanism {
 	case ScramSHA256:
 		return scram.Sha256(l.scramAuth)
 	case OAuthBearer:
-		return bearer{fetching{oauth.Oauth(l.bearerAuth)}}
+		return bearer{remoteCredentials{oauth.Oauth(l.bearerAuth)}}
 	case AWSMSKIAM:
-		return fetching{aws.ManagedStreamingIAM(l.awsAuth)}
+		return remoteCredentials{aws.ManagedStreamingIAM(l.awsAuth)}
 	}
 	return scram.Sha512(l.scramAuth)
 }
@@ -98,9 +98,9 @@ func (l Login) awsAuth(ctx context.Context) (aws.Auth, error) {
 }
 
 // remoteCredentials is a mechanism whose credentials may come from another server. It bounds the wait for them.
-type fetching struct{ sasl.Mechanism }
+type remoteCredentials struct{ sasl.Mechanism }
 
-func (m fetching) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
+func (m remoteCredentials) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, credentialsTimeout)
 	defer cancel()
 	session, first, err := m.Mechanism.Authenticate(ctx, host)

@@ -21,7 +21,7 @@ import (
 )
 
 // loginWorld has a broker that knows one mechanism, and lets authenticate answer the client's first message.
-func loginWorld(t *testing.T, mechanism string, judge func(first []byte, resp *kmsg.SASLAuthenticateResponse)) *world {
+func loginWorld(t *testing.T, mechanism string, authenticate func(first []byte, resp *kmsg.SASLAuthenticateResponse)) *world {
 	w := embedded(t, commitlog.BrokerConfig{Memory: true})
 	w.broker.Fake().Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
 		w.broker.Fake().KeepControl()
@@ -34,7 +34,7 @@ func loginWorld(t *testing.T, mechanism string, judge func(first []byte, resp *k
 			return resp, nil, true
 		case *kmsg.SASLAuthenticateRequest:
 			resp := &kmsg.SASLAuthenticateResponse{Version: req.Version}
-			judge(req.SASLAuthBytes, resp)
+			authenticate(req.SASLAuthBytes, resp)
 			return resp, nil, true
 		}
 		return nil, nil, false

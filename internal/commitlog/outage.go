@@ -15,20 +15,20 @@ type Cause uint8
 
 // The causes. Nodes send each other these numbers.
 const (
-	NoOutage         Cause = iota
-	TopicsRefused          // A topic or an ACL is missing.
-	LoginRefused           // Kafka does not accept this process's login.
-	NoLeader               // Some partition has no known leader.
-	TakesNoRecords         // The leaders respond, but acknowledge no records.
-	BrokerSilent           // The broker does not respond, or cannot be reached.
-	BrokerRefuses          // The broker refuses connections.
-	BrokerUnnamed          // The broker's host name does not resolve.
-	BrokerTLS              // The TLS handshake with the broker fails.
-	WithholdsRecords       // The leaders respond, but have not delivered records that other nodes have read.
+	NoOutage           Cause = iota
+	TopicsRefused            // A topic or an ACL is missing.
+	LoginRefused             // Kafka does not accept this process's login.
+	NoLeader                 // Some partition has no known leader.
+	TakesNoRecords           // The leaders respond, but acknowledge no records.
+	BrokerUnresponsive       // The broker does not respond, or cannot be reached.
+	BrokerRefuses            // The broker refuses connections.
+	BrokerUnresolved         // The broker's host name does not resolve.
+	BrokerTLS                // The TLS handshake with the broker fails.
+	WithholdsRecords         // The leaders respond, but have not delivered records that other nodes have read.
 )
 
 // OfBroker reports whether a cause is about single brokers.
-func (c Cause) OfBroker() bool { return BrokerSilent <= c && c <= BrokerTLS }
+func (c Cause) OfBroker() bool { return BrokerUnresponsive <= c && c <= BrokerTLS }
 
 // Outage is what this process has seen of a log that is down.
 type Outage struct {
@@ -42,7 +42,7 @@ func (l *Log) Outage() Outage {
 	switch {
 	case !l.Down():
 		return Outage{}
-	case h.noLogin.Load():
+	case h.loginRefused.Load():
 		return Outage{Cause: LoginRefused}
 	case h.refused.Load() || h.gone.Load() != nil:
 		return Outage{Cause: TopicsRefused}
@@ -56,28 +56,28 @@ func (l *Log) Outage() Outage {
 	worst := TakesNoRecords
 	causes := map[string]Cause{} // by address
 	leaderless := false
-	var silent []string
+	var unresponsive []string
 	for _, p := range l.cfg.all() {
-		if h.silence(p) < silentAfter {
+		if h.sinceResponse(p) < unresponsiveAfter {
 			continue
 		}
-		lead, connected := h.leads[p]
+		lead, connected := h.leaders[p]
 		switch addr := h.addrs[lead.broker]; {
 		case !connected:
-			silent = slices.Clone(l.cfg.Brokers)
+			unresponsive = slices.Clone(l.cfg.Brokers)
 		case addr == "":
 			leaderless = true
 		default:
-			silent = append(silent, addr)
+			unresponsive = append(unresponsive, addr)
 		}
 	}
-	for _, addr := range silent {
+	for _, addr := range unresponsive {
 		cause, failed := h.dialed.Load(addr)
 		switch {
 		case failed:
 			causes[addr] = cause.(Cause)
-		case len(h.leads) > 0:
-			causes[addr] = BrokerSilent
+		case len(h.leaders) > 0:
+			causes[addr] = BrokerUnresponsive
 		default: // Connect has failed for another reason.
 			leaderless = true
 		}
@@ -114,18 +114,18 @@ func (e handshakeError) Unwrap() error { return e.error }
 
 // causeOf returns the cause behind the error of a connection.
 func causeOf(err error) Cause {
-	_, unnamed := errors.AsType[*net.DNSError](err)
+	_, unresolved := errors.AsType[*net.DNSError](err)
 	_, handshake := errors.AsType[handshakeError](err)
 	failed, network := errors.AsType[*net.OpError](err)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return BrokerRefuses
-	case unnamed:
-		return BrokerUnnamed
+	case unresolved:
+		return BrokerUnresolved
 	case network && failed.Op == "remote error": // This is how crypto/tls reports an alert of the other side.
 		return BrokerTLS
 	case handshake && !network && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, io.EOF):
 		return BrokerTLS
 	}
-	return BrokerSilent
+	return BrokerUnresponsive
 }

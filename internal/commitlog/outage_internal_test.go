@@ -14,11 +14,11 @@ func TestCauseOfAFailedConnection(t *testing.T) {
 		want Cause
 	}{
 		{&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, BrokerRefuses},
-		{&net.OpError{Op: "dial", Err: &net.DNSError{IsNotFound: true}}, BrokerUnnamed},
-		{&net.OpError{Op: "dial", Err: context.DeadlineExceeded}, BrokerSilent},
-		{handshakeError{context.DeadlineExceeded}, BrokerSilent},
-		{handshakeError{io.EOF}, BrokerSilent},
-		{handshakeError{&net.OpError{Op: "read", Err: syscall.ECONNRESET}}, BrokerSilent},
+		{&net.OpError{Op: "dial", Err: &net.DNSError{IsNotFound: true}}, BrokerUnresolved},
+		{&net.OpError{Op: "dial", Err: context.DeadlineExceeded}, BrokerUnresponsive},
+		{handshakeError{context.DeadlineExceeded}, BrokerUnresponsive},
+		{handshakeError{io.EOF}, BrokerUnresponsive},
+		{handshakeError{&net.OpError{Op: "read", Err: syscall.ECONNRESET}}, BrokerUnresponsive},
 	} {
 		if got := causeOf(c.err); got != c.want {
 			t.Errorf("%v has the cause %d, want %d", c.err, got, c.want)

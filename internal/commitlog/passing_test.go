@@ -126,7 +126,7 @@ func TestOtherTopicsForAMoment(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		at.Swap(right).Reset("n", brokers)
 		time.Sleep(time.Minute)
-		if _, err := n.try(0, "b"); err != nil && n.Gone() == "" {
+		if _, err := n.try(0, "b"); err != nil && n.GoneTopics() == "" {
 			t.Error("it seems sound, but:", err)
 		}
 	})
@@ -183,7 +183,7 @@ func TestTheBrokerBearsRecordsForDeletedTopics(t *testing.T) {
 			_, _ = a.Append(0, []byte("y"), nil), a.Append(commitlog.Control, []byte("y"), nil)
 			time.Sleep(time.Second)
 		}
-		if a.Gone() == "" {
+		if a.GoneTopics() == "" {
 			t.Error("the node does not learn that the topics are gone")
 		}
 	})

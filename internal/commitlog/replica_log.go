@@ -103,7 +103,7 @@ func (a *Admin) replicaOffset(ctx context.Context, broker int32, p kadm.Partitio
 		return 0, err
 	}
 	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return 0, errNoAnswer
+		return 0, errNoResponse
 	}
 	answer := response.Topics[0].Partitions[0]
 	return answer.Offset, kerr.ErrorForCode(answer.ErrorCode)
@@ -127,7 +127,7 @@ func (a *Admin) fetchBeyondEnd(
 		return answer, err
 	}
 	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return answer, errors.Join(errNoAnswer, kerr.ErrorForCode(response.ErrorCode))
+		return answer, errors.Join(errNoResponse, kerr.ErrorForCode(response.ErrorCode))
 	}
 	answer = response.Topics[0].Partitions[0]
 	return answer, kerr.ErrorForCode(answer.ErrorCode)

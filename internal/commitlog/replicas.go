@@ -76,11 +76,11 @@ func (l *Log) OutOfSync() []int32 {
 
 // watchReplicas keeps Replicas up to date during outages, when callers cannot wait for Inspect.
 func (l *Log) watchReplicas() {
-	for sleep.For(l.life, silentAfter) {
-		if !l.Down() || l.Gone() != "" {
+	for sleep.For(l.lifetime, unresponsiveAfter) {
+		if !l.Down() || l.GoneTopics() != "" {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(l.life, requestTimeout)
+		ctx, cancel := context.WithTimeout(l.lifetime, requestTimeout)
 		var sets []ReplicaSet
 		if st, err := inspect(ctx, l.adm, l.cfg); err == nil {
 			sets = st.replicas

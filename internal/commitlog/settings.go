@@ -13,7 +13,7 @@ import (
 )
 
 // requirement is the value that one setting of a topic must have.
-type wanted struct {
+type requirement struct {
 	name     string
 	value    string
 	least    int64  // any number from this one up is accepted too; if 0, only value is
@@ -23,9 +23,9 @@ type wanted struct {
 
 // wantedSettings are the settings of both topics. replicated is whether the
 // cluster has more than one broker, or the topic more than one replica.
-func wantedSettings(replicated bool) []wanted {
+func wantedSettings(replicated bool) []requirement {
 	const kept = "records stay until the nodes delete them"
-	ws := []wanted{
+	ws := []requirement{
 		{name: "message.timestamp.type", value: "LogAppendTime", promise: "every record has the broker's time"},
 		{name: "cleanup.policy", value: "delete", promise: kept},
 		{name: "retention.ms", value: unlimited, promise: kept},
@@ -40,9 +40,9 @@ func wantedSettings(replicated bool) []wanted {
 		return ws
 	}
 	return append(ws,
-		wanted{name: "min.insync.replicas", value: strconv.Itoa(minISR), least: minISR, waivable: true,
+		requirement{name: "min.insync.replicas", value: strconv.Itoa(minISR), least: minISR, waivable: true,
 			promise: "acknowledged writes survive the loss of one broker"},
-		wanted{name: "unclean.leader.election.enable", value: "false", waivable: true,
+		requirement{name: "unclean.leader.election.enable", value: "false", waivable: true,
 			promise: "acknowledged writes survive a change of leader"})
 }
 
@@ -51,11 +51,11 @@ const unlimited = "-1"
 
 // SettingNames returns the names of the topic settings that DSV cares about. Config.Managed may list each of them.
 func SettingNames() []string {
-	return lists.Map(wantedSettings(true), func(w wanted) string { return w.name })
+	return lists.Map(wantedSettings(true), func(w requirement) string { return w.name })
 }
 
 // accepts reports whether the value found meets the requirement.
-func (w wanted) accepts(found string) bool {
+func (w requirement) accepts(found string) bool {
 	n, err := strconv.ParseInt(found, 10, 64)
 	switch {
 	case w.least > 0:
@@ -67,14 +67,14 @@ func (w wanted) accepts(found string) bool {
 }
 
 // describe says in words what the value must be.
-func (w wanted) demand() string {
+func (w requirement) describe() string {
 	if w.least > 0 {
 		return fmt.Sprint("at least ", w.least)
 	}
 	return w.value
 }
 
-func (c Config) isManaged(w wanted) bool { return slices.Contains(c.Managed, w.name) }
+func (c Config) isManaged(w requirement) bool { return slices.Contains(c.Managed, w.name) }
 
 // Reliance is a guarantee of DSV that depends on the Kafka service, because no setting of the topics ensures it.
 type Reliance struct {
@@ -98,7 +98,7 @@ func (l *Log) Reliances() []Reliance {
 }
 
 // checkSettings checks the reported settings of one topic against the requirements.
-func (st *topicState) judgeSettings(cfg Config, topic string, have []kadm.Config, replicated bool) {
+func (st *topicState) checkSettings(cfg Config, topic string, have []kadm.Config, replicated bool) {
 	for _, w := range wantedSettings(replicated) {
 		i := slices.IndexFunc(have, func(c kadm.Config) bool { return c.Key == w.name })
 		if i < 0 || have[i].Value == nil {
@@ -112,13 +112,13 @@ func (st *topicState) judgeSettings(cfg Config, topic string, have []kadm.Config
 		case w.waivable && cfg.isManaged(w):
 			st.rely(w, found)
 		default:
-			st.wrong = append(st.wrong, Setting{topic, w.name, found, w.demand()})
+			st.wrong = append(st.wrong, Setting{topic, w.name, found, w.describe()})
 			st.unmet[topic] = append(st.unmet[topic], unmet{w, found})
 		}
 	}
 }
 
-func (st *topicState) rely(w wanted, found string) {
+func (st *topicState) rely(w requirement, found string) {
 	r := Reliance{Setting: w.name, Found: found, Promise: w.promise}
 	if !slices.Contains(st.reliances, r) {
 		st.reliances = append(st.reliances, r)
@@ -127,6 +127,6 @@ func (st *topicState) rely(w wanted, found string) {
 
 // unmet is a setting with the wrong value that was found.
 type unmet struct {
-	wanted
+	requirement
 	found string
 }

@@ -32,11 +32,11 @@ type suspension struct {
 	skipped []fingerprint // of the records just before cursor
 	lost    func() bool   // see Skip
 
-	checkAt   time.Time // when the next attempt is due
-	seekTo    *reading  // a start that has passed its check, and waits for Poll
-	reading   bool      // an attempt has reached its third step; otherwise fetched records are dropped
-	delivered time.Time // when Kafka last delivered a skipped record
-	failing   time.Time // since when the attempts have failed while lost returned true, or zero
+	checkAt   time.Time        // when the next attempt is due
+	seekTo    *partitionReader // a start that has passed its check, and waits for Poll
+	reading   bool             // an attempt has reached its third step; otherwise fetched records are dropped
+	delivered time.Time        // when Kafka last delivered a skipped record
+	failing   time.Time        // since when the attempts have failed while lost returned true, or zero
 }
 
 // fingerprint identifies the record at an offset.
@@ -59,11 +59,11 @@ func fingerprintOf(r Record) fingerprint {
 // otherwise take the offset of a record that Kafka has lost. A broker that lacks them may merely be stale, so the
 // partition diverges only if lost reports that there is other evidence.
 func (l *Log) Skip(r Record, lost func() bool) bool {
-	silent := l.health.silent(r.Partition)
+	unresponsive := l.health.unresponsive(r.Partition)
 	c := &l.consumer
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.suspects[r.Partition] != "" || l.Gone() != "" || l.life.Err() != nil {
+	if c.suspects[r.Partition] != "" || l.GoneTopics() != "" || l.lifetime.Err() != nil {
 		return false
 	}
 	s := c.suspended[r.Partition]
@@ -74,7 +74,7 @@ func (l *Log) Skip(r Record, lost func() bool) bool {
 	}
 	s.cursor = Cursor{Next: r.Offset + 1 - l.FirstOffset(), Epoch: r.Epoch, Time: r.AppendTime}
 	s.skipped = append(s.skipped[max(0, len(s.skipped)-comparedRecords+1):], fingerprintOf(r))
-	if silent { // By the time that Kafka responds, it may have trimmed the offset of this attempt.
+	if unresponsive { // By the time that Kafka responds, it may have trimmed the offset of this attempt.
 		s.reading = false
 		s.failing = time.Time{}
 	}
@@ -95,25 +95,25 @@ func (l *Log) Suspended(p dsv.Partition) bool {
 // Delivers reports whether Kafka can be expected to deliver the next records of p: the partition is not Unresponsive,
 // or it is catching up with the skipped records.
 func (l *Log) Delivers(p dsv.Partition) bool {
-	if l.health.silent(p) {
+	if l.health.unresponsive(p) {
 		return false
 	}
 	l.consumer.mu.Lock()
 	defer l.consumer.mu.Unlock()
 	s := l.consumer.suspended[p]
-	return s == nil || s.reading && time.Since(s.delivered) < silentAfter
+	return s == nil || s.reading && time.Since(s.delivered) < unresponsiveAfter
 }
 
 // resumeLoop checks the cursors of the suspended partitions as Start does, until none is left.
 func (l *Log) resumeLoop() {
-	for sleep.Tick(l.life, resumeEvery) {
+	for sleep.Tick(l.lifetime, resumeEvery) {
 		due, left := l.dueForCheck()
 		if !left {
 			return
 		}
 		from := map[dsv.Partition]Cursor{}
 		for p, check := range due {
-			if l.mayAnswer(p) {
+			if l.mayRespond(p) {
 				from[p] = check.cursor
 			}
 		}
@@ -124,9 +124,9 @@ func (l *Log) resumeLoop() {
 			case reason != "":
 				l.failResume(p, due[p].of, reason)
 			case sure:
-				l.consumer.passCheck(due[p].of, &reading{next: at, epoch: cursor.Epoch})
+				l.consumer.requestSeek(due[p].of, &partitionReader{next: at, epoch: cursor.Epoch})
 			default:
-				l.health.doubt() // The topic may be gone.
+				l.health.requestCheck() // The topic may be gone.
 			}
 		}
 	}
@@ -156,17 +156,17 @@ func (l *Log) dueForCheck() (due map[dsv.Partition]cursorCheck, left bool) {
 
 // mayRespond reports whether the leader of p is worth querying. The client library tracks the leaders only of topics
 // that it reads, so for another topic the unresponsive broker may be a former leader.
-func (l *Log) mayAnswer(p dsv.Partition) bool {
-	if l.health.refused.Load() || l.Gone() != "" {
+func (l *Log) mayRespond(p dsv.Partition) bool {
+	if l.health.refused.Load() || l.GoneTopics() != "" {
 		return false
 	}
 	topic, part, _ := l.cfg.topic(p)
 	broker, epoch, _ := l.cl.PartitionLeader(topic, part)
-	return broker < 0 && epoch < 0 || !l.health.silent(p)
+	return broker < 0 && epoch < 0 || !l.health.unresponsive(p)
 }
 
 // requestSeek asks Poll to read a suspended partition from an offset that has passed its check.
-func (c *consumer) passCheck(s *suspension, at *reading) {
+func (c *consumer) requestSeek(s *suspension, at *partitionReader) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.seekTo = at
@@ -190,7 +190,7 @@ func (l *Log) failResume(p dsv.Partition, s *suspension, reason string) {
 	case time.Since(s.failing) >= staleLeaderTimeout && c.suspended[p] == s:
 		c.suspects[p] = reason
 	}
-	l.health.doubt()
+	l.health.requestCheck()
 }
 
 // seek moves the client library to the offsets that have passed their checks. Only Poll calls it, so that no fetch from
@@ -215,13 +215,13 @@ func (l *Log) seek() {
 }
 
 // takeSeeks installs the checked offsets as those from which Poll reads, and returns them.
-func (c *consumer) takeSeeks() map[dsv.Partition]*reading {
+func (c *consumer) takeSeeks() map[dsv.Partition]*partitionReader {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.suspended) == 0 {
 		return nil
 	}
-	readers := map[dsv.Partition]*reading{}
+	readers := map[dsv.Partition]*partitionReader{}
 	for p, s := range c.suspended {
 		if s.seekTo == nil || c.suspects[p] != "" {
 			continue

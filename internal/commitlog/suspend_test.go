@@ -28,7 +28,7 @@ func (w *world) startAfter(records []commitlog.Record) *node {
 			w.t.Fatalf("offset %d was refused", r.Offset)
 		}
 	}
-	if _, err := n.try(0, "early"); !errors.Is(err, commitlog.ErrSilent) {
+	if _, err := n.try(0, "early"); !errors.Is(err, commitlog.ErrUnresponsive) {
 		w.t.Errorf("an append to a suspended partition gives %v", err)
 	}
 	n.read(nil)
@@ -48,7 +48,7 @@ func TestPollGoesOnAfterSkippedRecords(t *testing.T) {
 		if got := n.waitCount(0, 2); got[0].Offset != 3 {
 			t.Errorf("in a log that begins at %d, it goes on at %d", begin, got[0].Offset)
 		}
-		eventually(t, "the partition takes appends", time.Minute, func() bool { return !n.Silent(0) })
+		eventually(t, "the partition takes appends", time.Minute, func() bool { return !n.Unresponsive(0) })
 	}
 }
 

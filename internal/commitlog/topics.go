@@ -63,12 +63,12 @@ func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, er
 		if t.Err != nil {
 			return nil, fmt.Errorf("topic %s: %w", name, t.Err)
 		}
-		if rights := lacking(t.AuthorizedOperations); rights != "" {
+		if rights := missingRights(t.AuthorizedOperations); rights != "" {
 			denied = append(denied, rights+" on topic "+name)
 		}
 		found = append(found, name)
 		details[name] = t
-		st.judgeShape(cfg, t)
+		st.checkLayout(cfg, t)
 	}
 	if len(denied) > 0 {
 		return nil, notAllowed(denied...)
@@ -85,22 +85,22 @@ func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, er
 		if err != nil {
 			return nil, fmt.Errorf("settings of topic %s: %w", name, err)
 		}
-		st.judgeSettings(cfg, name, rc.Configs, len(st.brokers) > 1 || replication(details[name]) > 1)
+		st.checkSettings(cfg, name, rc.Configs, len(st.brokers) > 1 || replication(details[name]) > 1)
 		st.addReplicas(cfg, details[name], rc.Configs)
 	}
 	return st, nil
 }
 
 // neededRights are the rights on both topics that every process of DSV needs.
-var needed = []struct {
+var neededRights = []struct {
 	op   kadm.ACLOperation
 	name string
 }{{kadm.OpRead, "Read"}, {kadm.OpWrite, "Write"}, {kadm.OpDescribeConfigs, "DescribeConfigs"}}
 
 // missingRights lists the needed rights that this process does not have. Brokers before Kafka 2.3 do not report rights.
-func lacking(have []kadm.ACLOperation) string {
+func missingRights(have []kadm.ACLOperation) string {
 	var lacks []string
-	for _, n := range needed {
+	for _, n := range neededRights {
 		if len(have) > 0 && !slices.Contains(have, n.op) {
 			lacks = append(lacks, n.name)
 		}
@@ -120,7 +120,7 @@ func replication(t kadm.TopicDetail) int {
 }
 
 // checkLayout checks the number of partitions and replicas.
-func (st *topicState) judgeShape(cfg Config, t kadm.TopicDetail) {
+func (st *topicState) checkLayout(cfg Config, t kadm.TopicDetail) {
 	st.ids[t.Topic] = t.ID
 	for _, part := range t.Partitions {
 		if p, ok := cfg.partition(t.Topic, part.Partition); ok {
@@ -156,19 +156,19 @@ func (l *Log) Inspect(ctx context.Context) error {
 		err = st.err()
 	}
 	if wrong, ok := errors.AsType[*SettingsError](err); ok && wrong.Missing() == "" {
-		l.wrong.Store(err.Error() + "; dsvctl init with the directory of the cluster corrects settings")
+		l.configProblem.Store(err.Error() + "; dsvctl init with the directory of the cluster corrects settings")
 	} else if errors.Is(err, ErrRefused) {
-		l.wrong.Store(err.Error())
+		l.configProblem.Store(err.Error())
 	} else if err == nil || ok {
-		l.wrong.Store("")
+		l.configProblem.Store("")
 	}
 	return err
 }
 
 // ConfigProblem returns why Connect would refuse the existing topics, as of the last Inspect that got a response, or ""
 // if it would not.
-func (l *Log) Wrong() string {
-	why, _ := l.wrong.Load().(string)
+func (l *Log) ConfigProblem() string {
+	why, _ := l.configProblem.Load().(string)
 	return why
 }
 

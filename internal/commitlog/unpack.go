@@ -15,20 +15,20 @@ import (
 )
 
 const (
-	// maxUnpacked is the size to which one batch may decompress. It decides where a partition stops, so it must be
+	// maxDecompressed is the size to which one batch may decompress. It decides where a partition stops, so it must be
 	// the same on all nodes, and no configuration changes it.
-	maxUnpacked = 1 << 20
+	maxDecompressed = 1 << 20
 	// maxGrowth is how many bytes decompression may add to the fetches that wait for Poll. Encrypted records do not
 	// compress, so only the batches of other writers use it up.
 	maxGrowth = 2 << 20
 )
 
-// errUnpackLater leaves a batch to a later fetch.
-var errUnpackLater = errors.New("commitlog: too many decompressed records are waiting")
+// errDecompressLater leaves a batch to a later fetch.
+var errDecompressLater = errors.New("commitlog: too many decompressed records are waiting")
 
 // decompressor decompresses batches in bounded memory. No node compresses, but a service or another writer may. Whether
 // a batch can be read depends on its bytes alone, so all nodes read it, or all stop before it.
-type unpacker struct {
+type decompressor struct {
 	mu      sync.Mutex
 	growth  int    // since the last call of drained
 	scratch []byte // nil until the first compressed batch
@@ -38,17 +38,17 @@ type unpacker struct {
 }
 
 // Decompress implements kgo.Decompressor. The client library does not read on after kgo.ErrMaxDecompress.
-func (u *unpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+func (u *decompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.growth >= maxGrowth {
-		return nil, errUnpackLater
+		return nil, errDecompressLater
 	}
 	if err := u.prepare(); err != nil {
 		return nil, err
 	}
 	records, err := u.decode(src, codec)
-	if err != nil || len(records) > maxUnpacked {
+	if err != nil || len(records) > maxDecompressed {
 		return nil, kgo.ErrMaxDecompress
 	}
 	u.growth += max(0, len(records)-len(src))
@@ -56,13 +56,13 @@ func (u *unpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byt
 }
 
 // drained notes that Poll has taken what was decompressed.
-func (u *unpacker) drained() {
+func (u *decompressor) drained() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.growth = 0
 }
 
-func (u *unpacker) prepare() (err error) {
+func (u *decompressor) prepare() (err error) {
 	if u.scratch != nil {
 		return nil
 	}
@@ -71,12 +71,12 @@ func (u *unpacker) prepare() (err error) {
 		return err
 	}
 	u.lz4 = lz4.NewReader(nil)
-	u.scratch = make([]byte, 0, maxUnpacked+1)
+	u.scratch = make([]byte, 0, maxDecompressed+1)
 	return nil
 }
 
-// decode decompresses src, but stops soon after maxUnpacked bytes. The result is valid until the next call.
-func (u *unpacker) decode(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+// decode decompresses src, but stops soon after maxDecompressed bytes. The result is valid until the next call.
+func (u *decompressor) decode(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	switch codec {
 	case kgo.CodecGzip:
 		if err := u.gzip.Reset(bytes.NewReader(src)); err != nil {
@@ -94,8 +94,8 @@ func (u *unpacker) decode(src []byte, codec kgo.CompressionCodecType) ([]byte, e
 	return nil, fmt.Errorf("unknown codec %d", codec)
 }
 
-func (u *unpacker) readAll(r io.Reader) ([]byte, error) {
+func (u *decompressor) readAll(r io.Reader) ([]byte, error) {
 	out := bytes.NewBuffer(u.scratch)
-	_, err := out.ReadFrom(io.LimitReader(r, maxUnpacked+1))
+	_, err := out.ReadFrom(io.LimitReader(r, maxDecompressed+1))
 	return out.Bytes(), err
 }

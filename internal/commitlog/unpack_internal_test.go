@@ -8,16 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestUnpackerIsBounded(t *testing.T) {
+func TestDecompressorIsBounded(t *testing.T) {
 	for _, c := range []kgo.CompressionCodec{kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
 		compressor, err := kgo.DefaultCompressor(c)
 		if err != nil {
 			t.Fatal(err)
 		}
-		plain := bytes.Repeat([]byte("abcd"), maxUnpacked/4)
+		plain := bytes.Repeat([]byte("abcd"), maxDecompressed/4)
 		largest, codec := compressor.Compress(new(bytes.Buffer), plain)
-		tooLarge, _ := compressor.Compress(new(bytes.Buffer), make([]byte, maxUnpacked+1))
-		var u unpacker
+		tooLarge, _ := compressor.Compress(new(bytes.Buffer), make([]byte, maxDecompressed+1))
+		var u decompressor
 		expect := func(src []byte, want error) {
 			t.Helper()
 			got, err := u.Decompress(src, codec)
@@ -29,7 +29,7 @@ func TestUnpackerIsBounded(t *testing.T) {
 			expect(bad, kgo.ErrMaxDecompress)
 			expect(largest, nil)
 		}
-		expect(largest, errUnpackLater)
+		expect(largest, errDecompressLater)
 		u.drained()
 		expect(largest, nil)
 	}

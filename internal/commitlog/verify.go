@@ -26,12 +26,12 @@ const (
 	staleLeaderTimeout = 10 * time.Second // a stale leader may respond for this long
 )
 
-var errNoAnswer = errors.New("commitlog: the broker does not answer for the partition")
+var errNoResponse = errors.New("commitlog: the broker does not answer for the partition")
 
 // assign verifies the cursor of each partition with its leader, and begins to read there. The client library would do
 // part of this itself, but it moves an offset that is beyond the end, and accepts a leader epoch that no broker knows.
 func (l *Log) assign(from map[dsv.Partition]Cursor) {
-	for began, silent := time.Now(), map[dsv.Partition]time.Time{}; ; { // noResponseAt: when the leader last failed to respond
+	for began, noResponseAt := time.Now(), map[dsv.Partition]time.Time{}; ; { // noResponseAt: when the leader last failed to respond
 		good := map[string]map[int32]kgo.Offset{l.cfg.logTopic(): {}, l.cfg.controlTopic(): {}}
 		verify := l.verifier(from)
 		for p, cur := range from {
@@ -41,10 +41,10 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 			}
 			at, reason, sure := verify(p, cur)
 			if reason == "" {
-				silent[p] = time.Now()
+				noResponseAt[p] = time.Now()
 			}
-			if !sure && time.Since(cmp.Or(silent[p], began)) < staleLeaderTimeout {
-				l.health.doubt() // retried below, unless the topic is gone
+			if !sure && time.Since(cmp.Or(noResponseAt[p], began)) < staleLeaderTimeout {
+				l.health.requestCheck() // retried below, unless the topic is gone
 				continue
 			}
 			delete(from, p)
@@ -56,7 +56,7 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 		}
 		maps.DeleteFunc(good, func(_ string, parts map[int32]kgo.Offset) bool { return len(parts) == 0 })
 		l.cl.AddConsumePartitions(good)
-		if len(from) == 0 || !sleep.For(l.life, retryInterval) {
+		if len(from) == 0 || !sleep.For(l.lifetime, retryInterval) {
 			return
 		}
 	}
@@ -68,23 +68,23 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 // log that lost its end and has since grown beyond cur.
 func (l *Log) verifier(from map[dsv.Partition]Cursor) func(p dsv.Partition, cur Cursor) (at int64, reason string, sure bool) {
 	var ps []dsv.Partition
-	var ask kadm.OffsetForLeaderEpochRequest
+	var request kadm.OffsetForLeaderEpochRequest
 	for p, cur := range from {
 		if cur.Next != Oldest {
 			ps = append(ps, p)
 		}
 		if topic, part, _ := l.cfg.topic(p); cur.Next > 0 && cur.Epoch >= 0 {
-			ask.Add(topic, part, cur.Epoch)
+			request.Add(topic, part, cur.Epoch)
 		}
 	}
 	var epochs kadm.OffsetsForLeaderEpochs // where the epoch of the last record read ended
-	if len(ask) > 0 {
-		ctx, cancel := context.WithTimeout(l.life, listTimeout)
+	if len(request) > 0 {
+		ctx, cancel := context.WithTimeout(l.lifetime, listTimeout)
 		defer cancel()
-		epochs, _ = l.adm.OffsetForLeaderEpoch(ctx, ask)
+		epochs, _ = l.adm.OffsetForLeaderEpoch(ctx, request)
 	}
-	starts, _ := l.listOffsets(l.life, earliest, ps)
-	ends, _ := l.listOffsets(l.life, latest, ps)
+	starts, _ := l.listOffsets(l.lifetime, earliest, ps)
+	ends, _ := l.listOffsets(l.lifetime, latest, ps)
 	return func(p dsv.Partition, cur Cursor) (int64, string, bool) {
 		topic, part, _ := l.cfg.topic(p)
 		epoch, answered := epochs[topic][part]
@@ -141,8 +141,8 @@ func (l *Log) listOffsets(ctx context.Context, what int64, ps []dsv.Partition) (
 			err = cmp.Or(err, kerr.ErrorForCode(o.ErrorCode))
 		}
 	}
-	if slices.ContainsFunc(ps, func(p dsv.Partition) bool { _, told := offsets[p]; return !told }) {
-		err = cmp.Or(err, errNoAnswer)
+	if slices.ContainsFunc(ps, func(p dsv.Partition) bool { _, listed := offsets[p]; return !listed }) {
+		err = cmp.Or(err, errNoResponse)
 	}
 	return offsets, err
 }
@@ -175,7 +175,7 @@ func (l *Log) Spans(ctx context.Context, ps ...dsv.Partition) ([]Span, error) {
 func (l *Log) AwaitSpans(ctx context.Context, ps ...dsv.Partition) ([]Span, error) {
 	for {
 		spans, err := l.Spans(ctx, ps...)
-		temporary := errors.Is(err, ErrSilent) && !l.health.refused.Load() && l.Gone() == ""
+		temporary := errors.Is(err, ErrUnresponsive) && !l.health.refused.Load() && l.GoneTopics() == ""
 		if !temporary || !sleep.For(ctx, retryInterval/5) {
 			return spans, err
 		}
@@ -185,20 +185,20 @@ func (l *Log) AwaitSpans(ctx context.Context, ps ...dsv.Partition) ([]Span, erro
 // Ends is EndOffset for all partitions, without retries. It skips those that are unresponsive, or whose leaders do not
 // respond before ctx ends.
 func (l *Log) Ends(ctx context.Context) map[dsv.Partition]int64 {
-	ends, _ := l.listOffsets(ctx, latest, slices.DeleteFunc(l.cfg.all(), l.Silent)) // the client would wait for an unresponsive broker past any deadline
+	ends, _ := l.listOffsets(ctx, latest, slices.DeleteFunc(l.cfg.all(), l.Unresponsive)) // the client would wait for an unresponsive broker past any deadline
 	return ends
 }
 
 func (l *Log) offsets(ctx context.Context, what int64, ps ...dsv.Partition) (map[dsv.Partition]int64, error) {
-	for l.life.Err() == nil {
-		if slices.ContainsFunc(ps, l.Silent) {
-			return nil, ErrSilent
+	for l.lifetime.Err() == nil {
+		if slices.ContainsFunc(ps, l.Unresponsive) {
+			return nil, ErrUnresponsive
 		}
 		var offsets map[dsv.Partition]int64
 		var err error
-		asking, done := context.WithCancel(ctx) // the client would wait for a broker that becomes unresponsive past any deadline
+		listCtx, done := context.WithCancel(ctx) // the client would wait for a broker that becomes unresponsive past any deadline
 		go func() { offsets, err = l.listOffsets(ctx, what, ps); done() }()
-		if <-asking.Done(); ctx.Err() != nil {
+		if <-listCtx.Done(); ctx.Err() != nil {
 			return nil, fmt.Errorf("commitlog: offset: %w", ctx.Err())
 		} else if err == nil {
 			return offsets, nil

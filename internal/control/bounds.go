@@ -50,19 +50,19 @@ func checkTokenBounds(tx store.Txn, prefix auth.Prefix, s *metapb.Setting) error
 
 func checkItemBounds(tx store.Txn, prefix auth.Prefix, s *metapb.Setting) error {
 	k := itemKindOf(s.GetType())
-	foreign := outOfBounds(prefix, fmt.Sprintf("it signs only a %s that is named %v:NAME", k.Name(), prefix))
+	errOutside := outOfBounds(prefix, fmt.Sprintf("it signs only a %s that is named %v:NAME", k.Name(), prefix))
 	last, exists, err := k.Lookup(tx, s.GetId())
 	switch {
 	case err != nil:
 		return err
 	case exists && !prefix.Owns(last.GetName()):
-		return foreign
+		return errOutside
 	case IsRevocation(s):
 		return nil
 	}
 	item, err := itemOf(k, s)
 	if err == nil && !prefix.Owns(item.GetName()) {
-		return foreign
+		return errOutside
 	}
 	return err
 }

@@ -18,33 +18,33 @@ func configKey(prefix string, epoch uint64) []byte {
 
 // applyConfig stores a CONFIG of the control topic and adds the change to delta. It returns nil if the CONFIG is void.
 func applyConfig(tx store.Txn, offset int64, c *metapb.Config, delta *digest) (*meta.Config, error) {
-	eff, err := meta.KeepConfig(tx, commitlog.Control, offset, c)
+	eff, err := meta.ApplyControlConfig(tx, commitlog.Control, offset, c)
 	if err != nil || eff.Config == nil {
 		return nil, err
 	}
-	delta.toggle(configPart, eff.Before.Sum[:])
+	delta.toggle(configPart, eff.PreviousConfig.Sum[:])
 	delta.toggle(configPart, eff.Config.Sum[:])
 	return eff.Config, putMessage(tx, configKey(configsPrefix, eff.Config.Epoch), c)
 }
 
 // ConfigApplier applies CONFIGs that do not come from the log, and leaves the applied offset as it is. Call Flush
 // before the transaction is committed.
-type ConfigRun struct {
+type ConfigApplier struct {
 	tx    store.Txn
 	delta digest
 }
 
 // NewConfigApplier returns a ConfigApplier for tx.
-func NewConfigRun(tx store.Txn) *ConfigRun { return &ConfigRun{tx: tx} }
+func NewConfigApplier(tx store.Txn) *ConfigApplier { return &ConfigApplier{tx: tx} }
 
 // Apply applies a CONFIG as if it were at offset. A void CONFIG changes nothing.
-func (r *ConfigRun) Apply(offset int64, c *metapb.Config) error {
+func (r *ConfigApplier) Apply(offset int64, c *metapb.Config) error {
 	_, err := applyConfig(r.tx, offset, c, &r.delta)
 	return err
 }
 
 // Flush updates the stored digest. The ConfigApplier must not be used afterwards.
-func (r *ConfigRun) Flush() error { return r.delta.addToStored(r.tx) }
+func (r *ConfigApplier) Flush() error { return r.delta.addToStored(r.tx) }
 
 // NoteConfig stores a CONFIG that has taken effect in a partition other than the control topic.
 func NoteConfig(tx store.Txn, epoch uint64, c *metapb.Config) error {

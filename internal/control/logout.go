@@ -77,7 +77,7 @@ func logoutOf(s *metapb.Setting) (*metapb.Logout, error) {
 }
 
 // logoutIsApplied is IsApplied for a logout.
-func logoutHolds(tx store.Txn, s *metapb.Setting) (bool, error) {
+func logoutIsApplied(tx store.Txn, s *metapb.Setting) (bool, error) {
 	stored, err := logouts.Get(tx, s.GetId())
 	logout, malformed := logoutOf(s)
 	if err != nil || malformed != nil {

@@ -178,7 +178,7 @@ func (s *step) deleteItem(k *itemKind, id string) error {
 }
 
 // itemIsApplied is IsApplied for a role, an issuer or a binding.
-func itemHolds(tx store.Txn, k *itemKind, s *metapb.Setting) (bool, error) {
+func itemIsApplied(tx store.Txn, k *itemKind, s *metapb.Setting) (bool, error) {
 	stored, err := k.Get(tx, s.GetId())
 	if err != nil {
 		return false, err

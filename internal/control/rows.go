@@ -117,7 +117,7 @@ func readHead(tx store.Txn, offset int64) (meta.Head, error) {
 	row, err := store.Value(tx, []byte(appendTimeKey))
 	noted, n := binary.Varint(row)
 	if n > 0 && noted == offset {
-		head.At, _ = binary.Varint(row[n:])
+		head.AppendTime, _ = binary.Varint(row[n:])
 	}
 	return head, err
 }

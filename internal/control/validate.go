@@ -75,12 +75,12 @@ func decide(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (write 
 }
 
 // IsApplied reports whether the rows are as a setting would leave them. It does not verify the signature.
-func Holds(tx store.Txn, s *metapb.Setting) (bool, error) {
+func IsApplied(tx store.Txn, s *metapb.Setting) (bool, error) {
 	if s.GetType() == auth.LogoutType {
-		return logoutHolds(tx, s)
+		return logoutIsApplied(tx, s)
 	}
 	if k := itemKindOf(s.GetType()); k != nil {
-		return itemHolds(tx, k, s)
+		return itemIsApplied(tx, k, s)
 	}
 	_, active, err := activeTokens.Lookup(tx, s.GetId())
 	if err != nil || !IsRevocation(s) {

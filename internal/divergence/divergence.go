@@ -49,31 +49,31 @@ func Compare(copies []Copy) *Disagreement {
 		}
 	}
 	onNewest := func(stance Stance) []dsv.NodeID {
-		return those(copies, func(c Copy) bool { return c.Generation == newest && c.Stance == stance })
+		return nodesWhere(copies, func(c Copy) bool { return c.Generation == newest && c.Stance == stance })
 	}
 
 	// A member that waits on an earlier log is about to follow the new one, or has a finding of its own.
-	earlier := those(copies, func(c Copy) bool { return c.Generation < newest && c.Stance == Follows })
+	earlier := nodesWhere(copies, func(c Copy) bool { return c.Generation < newest && c.Stance == Follows })
 	if earlier != nil {
-		later := those(copies, func(c Copy) bool { return c.Generation == newest && c.Stance != Unknown })
-		return between("a rebuild or move of the log is known to %s, but not to %s", later, earlier)
+		later := nodesWhere(copies, func(c Copy) bool { return c.Generation == newest && c.Stance != Unknown })
+		return newDisagreement("a rebuild or move of the log is known to %s, but not to %s", later, earlier)
 	}
 	following := onNewest(Follows)
 	if lost := onNewest(Lost); lost != nil && following != nil {
-		return between("records that were applied on %s are missing from the log that is followed by %s", lost, following)
+		return newDisagreement("records that were applied on %s are missing from the log that is followed by %s", lost, following)
 	}
 	if refusing := onNewest(Refuses); refusing != nil && following != nil {
-		return between("the log is refused by %s, and followed by %s", refusing, following)
+		return newDisagreement("the log is refused by %s, and followed by %s", refusing, following)
 	}
 	for _, c := range copies {
 		if len(c.Differing) > 0 {
-			return between("at the same offset, the records on %s differ from those on %s", c.Differing, []dsv.NodeID{c.Node})
+			return newDisagreement("at the same offset, the records on %s differ from those on %s", c.Differing, []dsv.NodeID{c.Node})
 		}
 	}
 	return nil
 }
 
-func those(copies []Copy, match func(Copy) bool) (nodes []dsv.NodeID) {
+func nodesWhere(copies []Copy, match func(Copy) bool) (nodes []dsv.NodeID) {
 	for _, c := range copies {
 		if match(c) {
 			nodes = append(nodes, c.Node)
@@ -82,7 +82,7 @@ func those(copies []Copy, match func(Copy) bool) (nodes []dsv.NodeID) {
 	return nodes
 }
 
-func between(format string, one, other []dsv.NodeID) *Disagreement {
+func newDisagreement(format string, one, other []dsv.NodeID) *Disagreement {
 	return &Disagreement{
 		Text:    "the nodes disagree about the log: " + fmt.Sprintf(format, Names(one), Names(other)),
 		Subject: Names(slices.Concat(one, other)),

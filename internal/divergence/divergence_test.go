@@ -46,11 +46,11 @@ func TestADisagreementLeadsAndTakesOnlyItsSymptoms(t *testing.T) {
 		{ID: "no-write-quorum", CausedBy: "member-down", Next: "own"},
 		{ID: "log-damaged", Severity: dsv.Degraded, Next: "own"},
 	}
-	if got := Lead(findings); !slices.Equal(got, findings) {
+	if got := AsRootCause(findings); !slices.Equal(got, findings) {
 		t.Errorf("without a disagreement: %+v", got)
 	}
 
-	got := Lead(append(findings, dsv.Finding{ID: ID, Subject: "n1, n2, n4, n5", Severity: dsv.Degraded, Next: Next}))
+	got := AsRootCause(append(findings, dsv.Finding{ID: ID, Subject: "n1, n2, n4, n5", Severity: dsv.Degraded, Next: Next}))
 	var order []string
 	for _, f := range got {
 		order = append(order, f.ID+"<"+f.CausedBy)
@@ -63,7 +63,7 @@ func TestADisagreementLeadsAndTakesOnlyItsSymptoms(t *testing.T) {
 	if !slices.Equal(order, want) || got[0].Severity != dsv.ReadOnly || got[6].Subject != "n3" {
 		t.Errorf("got %+v", got)
 	}
-	if again := Lead(got); !slices.Equal(again, got) {
+	if again := AsRootCause(got); !slices.Equal(again, got) {
 		t.Errorf("dsvctl would reorder what a node has ordered: %+v", again)
 	}
 }

@@ -30,7 +30,7 @@ var severities = []string{dsv.Degraded, dsv.ReadOnly, dsv.KeyAtRisk, dsv.Unavail
 
 // AsRootCause moves the finding about a disagreement, if there is one, to the front, and marks its symptoms as caused
 // by it. Both the argument and the result are in the order of dsv.Status.Findings.
-func Lead(findings []dsv.Finding) []dsv.Finding {
+func AsRootCause(findings []dsv.Finding) []dsv.Finding {
 	i := slices.IndexFunc(findings, func(f dsv.Finding) bool { return f.ID == ID })
 	if i < 0 {
 		return findings

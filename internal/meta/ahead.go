@@ -13,16 +13,16 @@ import (
 
 // MaxClockLead is how far a date in the log may lie in the future, in microseconds. Beyond that, nodes refuse requests
 // that depend on the date, and a log rebuild sets it back.
-const MaxLead = 60 * dsv.MicrosPerSecond
+const MaxClockLead = 60 * dsv.MicrosPerSecond
 
-// IsAhead reports whether a date lies more than MaxLead after now.
-func IsAhead(date, now int64) bool { return date-now > MaxLead }
+// IsAhead reports whether a date lies more than MaxClockLead after now.
+func IsAhead(date, now int64) bool { return date-now > MaxClockLead }
 
 // KeyAffectedByClockLead returns the first key on which a transaction would have a different effect at the log time t
 // than at the true time now. It returns the zero Key if there is none.
-func (p *Prepare) MisjudgedKey(tx store.Txn, now, t int64) (dsv.Key, error) {
+func (p *Prepare) KeyAffectedByClockLead(tx store.Txn, now, t int64) (dsv.Key, error) {
 	m := &machine{tx: tx, p: p.Tx.Partition}
-	skipped := span{now, t}
+	skipped := timeRange{now, t}
 	for i, op := range p.Msg.GetOps() {
 		if p.Keys[i].IsZero() {
 			continue
@@ -32,8 +32,8 @@ func (p *Prepare) MisjudgedKey(tx store.Txn, now, t int64) (dsv.Key, error) {
 			return dsv.Key{}, err
 		}
 		s.inherited = p.Msg.GetInherited()
-		misjudged, err := m.misjudges(s, skipped)
-		if err != nil || misjudged {
+		affected, err := m.affectedByClockLead(s, skipped)
+		if err != nil || affected {
 			return p.Keys[i], err
 		}
 	}
@@ -47,17 +47,17 @@ func (p *Prepare) MisjudgedKey(tx store.Txn, now, t int64) (dsv.Key, error) {
 }
 
 // timeRange is the time that has passed on the log's clock, but not in reality.
-type span struct{ after, through int64 }
+type timeRange struct{ after, through int64 }
 
-func (s span) has(t int64) bool { return s.after < t && t <= s.through }
+func (s timeRange) has(t int64) bool { return s.after < t && t <= s.through }
 
 // affectedByClockLead reports whether an operation would treat a live secret as expired, or give a version a wrong
 // expiry.
-func (m *machine) misjudges(s *opState, skipped span) (bool, error) {
+func (m *machine) affectedByClockLead(s *opState, skipped timeRange) (bool, error) {
 	kind, o := s.op.GetKind(), s.op.GetOptions()
 	undeletes := kind == metapb.OpKind_UNDELETE || kind == metapb.OpKind_UNDELETE_VERSIONS
-	asksIfLive := undeletes || kind == metapb.OpKind_CREATE || kind == metapb.OpKind_UPDATE || s.op.IfVersion != nil
-	if asksIfLive && skipped.has(s.secret.row.GetExpiresUs()) {
+	dependsOnLive := undeletes || kind == metapb.OpKind_CREATE || kind == metapb.OpKind_UPDATE || s.op.IfVersion != nil
+	if dependsOnLive && skipped.has(s.secret.row.GetExpiresUs()) {
 		return true, nil
 	}
 	if !ObeysLimits(s.op) {
@@ -77,7 +77,7 @@ func (m *machine) misjudges(s *opState, skipped span) (bool, error) {
 	// An undeleted version would lose an expiry that the log has passed.
 	numbers := s.op.GetVersions()
 	if len(numbers) == 0 {
-		numbers = []uint64{LastPublic(s.secret.row)}
+		numbers = []uint64{LastPublicNumber(s.secret.row)}
 	}
 	_, err := m.loadNamed(s, numbers)
 	return slices.ContainsFunc(s.named, func(v *versionState) bool { return skipped.has(v.row.GetExpiresUs()) }), err

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-func TestWhatAJumpMisjudges(t *testing.T) {
+func TestWhatAClockJumpAffects(t *testing.T) {
 	w := newWorld(t)
 	w.quick = true
 	limit := withOptions(&metapb.OpOptions{Metadata: &metapb.MetadataChange{TtlS: new(uint32(60))}})
@@ -58,7 +58,7 @@ func TestWhatAJumpMisjudges(t *testing.T) {
 			t.Fatalf("%s is void: %s", name, void)
 		}
 		w.read(func(tx store.Txn) {
-			if key := must(p.MisjudgedKey(tx, w.now, logTime))(t); key.String() != c.want {
+			if key := must(p.KeyAffectedByClockLead(tx, w.now, logTime))(t); key.String() != c.want {
 				t.Errorf("%s: %q is misjudged, want %q", name, key, c.want)
 			}
 		})

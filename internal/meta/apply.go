@@ -25,12 +25,12 @@ const MaxStep = 5 * dsv.MicrosPerSecond
 const MaxSkew = 10 * dsv.MicrosPerSecond
 
 const (
-	keepFor   = 24 * 3600 * dsv.MicrosPerSecond // outcomes are kept until E > T0 + keepFor
-	maxAppend = 1 << 57                         // the greatest append time, µs; JSON has no form for years above 9999
+	outcomeRetention = 24 * 3600 * dsv.MicrosPerSecond // outcomes are kept until E > T0 + outcomeRetention
+	maxAppend        = 1 << 57                         // the greatest append time, µs; JSON has no form for years above 9999
 )
 
 // AppendTime clamps a record's append time to the valid range, because a broker can report any time.
-func AppendTime(said int64) int64 { return min(max(said, 0), maxAppend) }
+func AppendTime(reported int64) int64 { return min(max(reported, 0), maxAppend) }
 
 // Input is one record as it was read from the log.
 type Input struct {
@@ -43,13 +43,13 @@ type Input struct {
 
 // Effects describes what applying a record did. The caller owns the slices.
 type Effects struct {
-	Head    Head      // after the record
-	Void    string    // why the record had no effect; "" if it had one
-	Decided *Decision // a transaction committed or was rejected
-	Grouped []Verdict // the result of each COMMIT in a GROUP
-	Join    *Join     // a store became active
-	Config  *Config   // the partition was configured
-	Before  Config    // the CONFIG that was active before, or the zero Config
+	Head           Head           // after the record
+	Void           string         // why the record had no effect; "" if it had one
+	Decided        *Decision      // a transaction committed or was rejected
+	Grouped        []CommitResult // the result of each COMMIT in a GROUP
+	Join           *Join          // a store became active
+	Config         *Config        // the partition was configured
+	PreviousConfig Config         // the CONFIG that was active before, or the zero Config
 }
 
 // Join says that a node's active store is now StoreID. Replaces is the previous id, or zero for the node's first store.
@@ -69,7 +69,7 @@ type Head struct {
 	// HoldersChangedAt is the offset of the newest change of holders, or 0 if there was none. Such a change is a CONFIG
 	// after the first, or a JOIN that replaces a store whose data directory is lost.
 	HoldersChangedAt int64
-	At               int64 // of the newest applied record, µs; 0 if it has no plausible one
+	AppendTime       int64 // of the newest applied record, µs; 0 if it has no plausible one
 }
 
 // ReadHead returns the head of a partition.
@@ -78,7 +78,7 @@ func ReadHead(tx store.Txn, p dsv.Partition) (Head, error) {
 	if found, err := m.loadHead(); err != nil || !found {
 		return Head{Partition: p, Offset: -1}, err
 	}
-	return m.headNow(), nil
+	return m.currentHead(), nil
 }
 
 // ReadOffset returns the Offset that ReadHead would, without computing the digest.
@@ -90,31 +90,31 @@ func ReadOffset(tx store.Txn, p dsv.Partition) (int64, error) {
 	return m.head.GetOffset(), nil
 }
 
-func (m *machine) headNow() Head {
+func (m *machine) currentHead() Head {
 	p, h := m.p, m.head
 	sum := headDigest(p, h)
 	sum.add(m.sum)
 	return Head{
 		Partition: p, Offset: h.GetOffset(), T: h.GetTUs(), E: h.GetEUs(),
 		Void: h.GetVoid(), Digest: sum.bytes(), Configured: h.GetConfigured(), HoldersChangedAt: h.GetHoldersOffset(),
-		At: h.GetLastAppendUs() % maxAppend,
+		AppendTime: h.GetLastAppendUs() % maxAppend,
 	}
 }
 
 // Applier applies records within one store transaction. It caches what nearly every record needs of a partition (the
 // head, the CONFIG and the store ids), and writes the head only once, in Flush.
-type Run struct {
-	tx    store.Txn
-	parts []*machine
+type Applier struct {
+	tx       store.Txn
+	machines []*machine
 }
 
 // NewApplier returns an Applier for tx. Nothing else may write rows of this package in tx.
-func NewRun(tx store.Txn) *Run { return &Run{tx: tx} }
+func NewApplier(tx store.Txn) *Applier { return &Applier{tx: tx} }
 
 // Apply applies the next record of a partition. A record with invalid content is void, not an error. After an error
 // (ErrGap, ErrBroken, ErrCorrupt or one of the store) the caller must abort the store transaction, and the partition
 // stops. The result does not depend on how the records are divided among Appliers.
-func (r *Run) Apply(in Input) (Effects, error) {
+func (r *Applier) Apply(in Input) (Effects, error) {
 	m, err := r.machine(in.Partition)
 	if err != nil {
 		return Effects{}, err
@@ -124,7 +124,7 @@ func (r *Run) Apply(in Input) (Effects, error) {
 	}
 	m.in, m.eff = in, Effects{}
 	m.advance()
-	for _, step := range [...]func() error{m.sweep, m.applyBody} {
+	for _, step := range [...]func() error{m.gcOutcomes, m.applyBody} {
 		if err := step(); err != nil {
 			return Effects{}, err
 		}
@@ -132,7 +132,7 @@ func (r *Run) Apply(in Input) (Effects, error) {
 	if m.eff.Void != "" {
 		m.head.Void++
 	}
-	m.eff.Head = m.headNow()
+	m.eff.Head = m.currentHead()
 	return m.eff, nil
 }
 
@@ -143,8 +143,8 @@ func IsNextOffset(previous, offset int64) bool {
 }
 
 // machine returns the state machine of a partition, and reads its head on first use.
-func (r *Run) machine(p dsv.Partition) (*machine, error) {
-	for _, m := range r.parts {
+func (r *Applier) machine(p dsv.Partition) (*machine, error) {
+	for _, m := range r.machines {
 		if m.p == p {
 			return m, nil
 		}
@@ -153,13 +153,13 @@ func (r *Run) machine(p dsv.Partition) (*machine, error) {
 	if _, err := m.loadHead(); err != nil {
 		return nil, err
 	}
-	r.parts = append(r.parts, m)
+	r.machines = append(r.machines, m)
 	return m, nil
 }
 
 // Flush writes the heads. Until then, reads in the transaction do not see the new clocks and offsets.
-func (r *Run) Flush() error {
-	for _, m := range r.parts {
+func (r *Applier) Flush() error {
+	for _, m := range r.machines {
 		if err := m.storeHead(); err != nil {
 			return err
 		}

@@ -8,7 +8,7 @@ import (
 
 // putCallerName stores the name of a caller who has logged in, because no setting has that name. The caller's id is a
 // hash of the name, so a stored name is never replaced.
-func (m *machine) nameCaller(p *metapb.Prepare) error {
+func (m *machine) putCallerName(p *metapb.Prepare) error {
 	if p.GetCallerName() == "" {
 		return nil
 	}

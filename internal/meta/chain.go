@@ -22,33 +22,33 @@ type Chain struct {
 	// Such a CONFIG is ignored if its sequence leaves out Known or the beginning of this log, because a replaced
 	// operator key could have signed it.
 	TooOld error
-	ends   []chainEnd
+	tips   []chainTip
 }
 
-type chainEnd struct {
+type chainTip struct {
 	newest Config
 	all    []*metapb.Config // the sequence up to newest, oldest first
 }
 
 // Add processes the next CONFIG of the topic, and reports whether it extends a valid sequence.
 func (c *Chain) Add(pb *metapb.Config) bool {
-	if c.ends == nil {
-		c.ends = []chainEnd{{}}
+	if c.tips == nil {
+		c.tips = []chainTip{{}}
 	}
-	for _, e := range c.ends {
+	for _, e := range c.tips {
 		next, void := Accept(e.newest, pb)
 		switch {
 		case next.ClusterID != c.ClusterID || next.Generation > c.Generation:
 		case void == VoidTooOld && Includes(e.all, c.Known):
 			c.TooOld = next.TooOld()
-		case void == "" && !slices.ContainsFunc(c.ends, func(e chainEnd) bool { return e.newest.Sum == next.Sum }):
+		case void == "" && !slices.ContainsFunc(c.tips, func(e chainTip) bool { return e.newest.Sum == next.Sum }):
 			if next.Generation == c.Generation {
-				c.ends = nil
+				c.tips = nil
 			}
 			if next.Generation == c.Generation && next.Starts != nil {
 				c.TooOld = nil
 			}
-			c.ends = append(c.ends, chainEnd{next, append(slices.Clip(e.all), pb)})
+			c.tips = append(c.tips, chainTip{next, append(slices.Clip(e.all), pb)})
 			return true
 		}
 	}
@@ -57,10 +57,10 @@ func (c *Chain) Add(pb *metapb.Config) bool {
 
 // Newest returns the newest CONFIG and the sequence that leads to it. Before the first, it returns the zero Config.
 func (c *Chain) Newest() (Config, []*metapb.Config) {
-	if c.ends == nil {
+	if c.tips == nil {
 		return Config{}, nil
 	}
-	e := c.ends[len(c.ends)-1]
+	e := c.tips[len(c.tips)-1]
 	return e.newest, e.all
 }
 

@@ -16,7 +16,7 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 		res := &metapb.OpResult{Key: s.op.GetKey(), Kind: s.op.GetKind(), PurgedTo: row.GetPurgedTo()}
 		out.Results = append(out.Results, res)
 		if s.op.GetKind() == metapb.OpKind_KEEP {
-			res.Kind, res.Version, res.Unchanged = s.op.GetAsked(), s.op.GetKeptVersion(), true
+			res.Kind, res.Version, res.Unchanged = s.op.GetRequestedKind(), s.op.GetKeptVersion(), true
 			continue
 		}
 		if t.config.Level >= AuthorsLevel && len(t.Msg.GetCaller()) <= maxAuthor {
@@ -40,7 +40,7 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 			return err
 		}
 	}
-	return m.nameCaller(t.Msg)
+	return m.putCallerName(t.Msg)
 }
 
 // changeVersions applies operation i to the versions of a secret.
@@ -96,7 +96,7 @@ func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpRe
 			return err
 		}
 		if t.config.Level >= DueLevel {
-			res.Replaced = replaced(old.row)
+			res.Replaced = replacedOptions(old.row)
 		}
 		if err := m.closeAt(s, old, from, ""); err != nil {
 			return err
@@ -109,13 +109,13 @@ func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpRe
 	v := m.newVersion(t, i)
 	v.Interval = &metapb.Interval{FromUs: from}
 	v.ExpiresUs = s.expiry(from, 0)
-	s.open(v, res)
+	s.makeLive(v, res)
 	s.trim()
 	return m.put(versionKey(m.p, s.path, row.GetLastVersion()), nil, v)
 }
 
 // replacedOptions returns the options of v that a new version does not carry over, or nil if v has none.
-func replaced(v *metapb.VersionRow) *metapb.Replaced {
+func replacedOptions(v *metapb.VersionRow) *metapb.Replaced {
 	if !v.GetJson() && v.GetExpiresUs() == 0 && v.GetDueUs() == 0 {
 		return nil
 	}
@@ -140,7 +140,7 @@ func (m *machine) newVersion(t *transaction, i int) *metapb.VersionRow {
 }
 
 // makeLive marks a secret as live. v is its last version, whose newest interval is open.
-func (s *opState) open(v *metapb.VersionRow, res *metapb.OpResult) {
+func (s *opState) makeLive(v *metapb.VersionRow, res *metapb.OpResult) {
 	row, from := s.secret.row, v.GetInterval().GetFromUs()
 	row.Live, row.BoundaryUs, row.ExpiresUs = true, from, v.GetExpiresUs()
 	res.Version, res.ValidFromUs, res.ExpiresUs = row.GetLastVersion(), from, v.GetExpiresUs()
@@ -149,7 +149,7 @@ func (s *opState) open(v *metapb.VersionRow, res *metapb.OpResult) {
 }
 
 // putRemovedVersion stores a version that was deleted or destroyed. If it is the live one, its interval is closed.
-func (m *machine) retire(s *opState, v *versionState, res *metapb.OpResult) error {
+func (m *machine) putRemovedVersion(s *opState, v *versionState, res *metapb.OpResult) error {
 	if v.n == s.secret.row.GetLastVersion() && s.secret.row.GetLive() {
 		return m.closeLive(s, v, res)
 	}
@@ -209,7 +209,7 @@ func (m *machine) reopen(s *opState, v *versionState, res *metapb.OpResult) erro
 	v.row.Interval = &metapb.Interval{FromUs: from, UndeletedBy: s.author}
 	v.row.Deleted = nil
 	v.row.ExpiresUs = s.expiry(from, v.row.GetExpiresUs())
-	s.open(v.row, res)
+	s.makeLive(v.row, res)
 	return m.put(v.key, v.old, v.row)
 }
 
@@ -226,22 +226,22 @@ func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 	if len(s.op.GetVersions()) == 0 {
 		s.destroyThrough(row.GetLastVersion())
 		v, err := m.version(s.path, row.GetLastVersion())
-		if err != nil || s.goneAfter == v.n {
+		if err != nil || s.destroyedAfter == v.n {
 			return err
 		}
 		v.row.DestructionOfAll = by
 		m.noteMove(s, v.row)
-		return m.retire(s, v, res)
+		return m.putRemovedVersion(s, v, res)
 	}
 	for _, v := range s.named {
 		set, err := dsv.ShareSetFromBytes(v.row.GetShareSet())
 		if err != nil {
 			return corrupt(v.key, err)
 		}
-		s.gone = append(s.gone, set)
+		s.destroyedSets = append(s.destroyedSets, set)
 		v.row.Destroyed, v.row.Destruction, v.row.Digests, v.row.Holders = true, by, nil, nil
 		v.row.DueUs = 0
-		if err := m.retire(s, v, res); err != nil {
+		if err := m.putRemovedVersion(s, v, res); err != nil {
 			return err
 		}
 	}
@@ -263,6 +263,6 @@ func (m *machine) markTrimmed(s *opState) error {
 
 // destroyThrough destroys all versions up to n, without writing their rows.
 func (s *opState) destroyThrough(n uint64) {
-	s.goneAfter, s.goneThrough = s.secret.row.GetDestroyedTo(), n
+	s.destroyedAfter, s.destroyedThrough = s.secret.row.GetDestroyedTo(), n
 	s.secret.row.DestroyedTo = n
 }

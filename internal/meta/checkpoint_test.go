@@ -91,7 +91,7 @@ func TestHoldersConfirm(t *testing.T) {
 	w := newWorld(t)
 	next := w.cfg
 	for _, id := range []dsv.NodeID{"x1", "x2"} {
-		next = next.Add(id, publicOf(string(id)))
+		next = next.AddMember(id, publicOf(string(id)))
 	}
 	w.do(must(next.Sign(keyOf("operator-1"), w.cfg))(t))
 	w.do(w.mark(-1))
@@ -132,7 +132,7 @@ func TestStopgapAfterAChangeOfMembers(t *testing.T) {
 		return mark, row.CompleteEnd == w.off
 	}
 	complete, _ := write(-1, "n1", "n2", "n3")
-	next := w.cfg.Add("n5", publicOf("n5"))
+	next := w.cfg.AddMember("n5", publicOf("n5"))
 	w.do(must(next.Sign(keyOf("operator-1"), w.cfg))(t))
 	second, written := write(complete, "n3", "n4")
 	if !written || row.Due || row.Complete != complete {

@@ -122,7 +122,7 @@ func (m *machine) commit(conf *Config, c *Commit) error {
 
 // decide commits or rejects a transaction, and writes the outcome to out.
 func (m *machine) decide(t *transaction, out *metapb.TxRow) ([]*opState, error) {
-	if done, err := m.answered(t, out); err != nil || done {
+	if done, err := m.rejectIfDuplicate(t, out); err != nil || done {
 		return nil, err
 	}
 	switch t.Msg.GetOps()[0].GetKind() {
@@ -172,12 +172,12 @@ func reject(out *metapb.TxRow, code dsv.Code, failed int) {
 
 // rejectIfDuplicate reports whether the transaction's idempotency key already has an outcome. If so, it writes the
 // rejection to out.
-func (m *machine) answered(t *transaction, out *metapb.TxRow) (bool, error) {
+func (m *machine) rejectIfDuplicate(t *transaction, out *metapb.TxRow) (bool, error) {
 	p := t.Msg
 	if p.GetIdempotencyKey() == "" {
 		return false, nil
 	}
-	first, row, err := kept(m.tx, m.p, m.head.GetEUs(), p.GetNamespace(), p.GetCaller(), p.GetIdempotencyKey())
+	first, row, err := lookupOutcome(m.tx, m.p, m.head.GetEUs(), p.GetNamespace(), p.GetCaller(), p.GetIdempotencyKey())
 	if err != nil || row == nil {
 		return false, err
 	}
@@ -194,7 +194,7 @@ func (m *machine) answered(t *transaction, out *metapb.TxRow) (bool, error) {
 func shapesOf(ops []*metapb.Op) []*metapb.OpShape {
 	return lists.Map(ops, func(op *metapb.Op) *metapb.OpShape {
 		return &metapb.OpShape{
-			Key: op.GetKey(), Kind: cmp.Or(op.GetAsked(), op.GetKind()), IfVersion: op.IfVersion, All: op.GetAll(), Versions: op.GetVersions(),
+			Key: op.GetKey(), Kind: cmp.Or(op.GetRequestedKind(), op.GetKind()), IfVersion: op.IfVersion, All: op.GetAll(), Versions: op.GetVersions(),
 			Options: OptionsSum(op.GetOptions()),
 		}
 	})
@@ -236,17 +236,17 @@ type Decision struct {
 
 // DecidedOp is one operation of a decided transaction.
 type DecidedOp struct {
-	Path        dsv.Path
-	Kind        metapb.OpKind
-	Version     uint64 // committed: the version assigned or affected; else 0
-	ShareSet    dsv.ShareSet
-	Gone        []dsv.ShareSet // of the versions that were destroyed by name
-	AllGone     bool           // all versions above DestroyedAfter up to DestroyedThrough were destroyed; DestroyedSets is empty then
-	GoneAfter   uint64
-	GoneThrough uint64
-	HasTrimmed  bool   // max_versions has destroyed a version of the secret, now or earlier
-	MovedOffset int64  // of the last purge that has moved the secret, now or earlier; 0 if none has
-	PurgedTo    uint64 // the last version that an earlier purge has removed
+	Path             dsv.Path
+	Kind             metapb.OpKind
+	Version          uint64 // committed: the version assigned or affected; else 0
+	ShareSet         dsv.ShareSet
+	DestroyedSets    []dsv.ShareSet // of the versions that were destroyed by name
+	RangeDestroyed   bool           // all versions above DestroyedAfter up to DestroyedThrough were destroyed; DestroyedSets is empty then
+	DestroyedAfter   uint64
+	DestroyedThrough uint64
+	HasTrimmed       bool   // max_versions has destroyed a version of the secret, now or earlier
+	MovedOffset      int64  // of the last purge that has moved the secret, now or earlier; 0 if none has
+	PurgedTo         uint64 // the last version that an earlier purge has removed
 }
 
 // finish writes out as the outcome of the transaction and reports the decision.
@@ -256,7 +256,7 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 	out.Namespace, out.Caller = p.GetNamespace(), p.GetCaller()
 	if p.GetIdempotencyKey() != "" && len(out.GetDuplicateOf()) == 0 && out.GetCode() != string(CodeOvertaken) { // a rejection is stored too, since an earlier attempt may still be in flight
 		out.IdempotencyKey, out.Shapes = p.GetIdempotencyKey(), shapesOf(p.GetOps())
-		if err := m.keepAnswer(t.Tx, out); err != nil {
+		if err := m.putIdempotencyKey(t.Tx, out); err != nil {
 			return err
 		}
 	}
@@ -272,9 +272,9 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 		o.Path, o.Kind = t.Path(i), op.GetKind()
 		o.ShareSet = dsv.ShareSet{Tx: t.Tx, Op: uint16(i)}
 		if d.Status.State == TxCommitted {
-			o.Version, o.Gone, o.GoneAfter = out.GetResults()[i].GetVersion(), states[i].gone, states[i].goneAfter
-			o.GoneThrough = states[i].goneThrough
-			o.AllGone = o.GoneThrough > 0
+			o.Version, o.DestroyedSets, o.DestroyedAfter = out.GetResults()[i].GetVersion(), states[i].destroyedSets, states[i].destroyedAfter
+			o.DestroyedThrough = states[i].destroyedThrough
+			o.RangeDestroyed = o.DestroyedThrough > 0
 			o.HasTrimmed = states[i].secret.row.GetTrimmedTo() > 0
 			o.MovedOffset = states[i].secret.row.GetMovedOffset()
 			o.PurgedTo = out.GetResults()[i].GetPurgedTo()
@@ -286,7 +286,7 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 
 // putIdempotencyKey stores the txid under its idempotency key. An existing row can only belong to a forgotten
 // transaction, and is replaced.
-func (m *machine) keepAnswer(id dsv.TxID, out *metapb.TxRow) error {
+func (m *machine) putIdempotencyKey(id dsv.TxID, out *metapb.TxRow) error {
 	key := idemKey(m.p, out.GetNamespace(), out.GetCaller(), out.GetIdempotencyKey())
 	old, err := store.Value(m.tx, key)
 	if err != nil {

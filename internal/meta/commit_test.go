@@ -168,7 +168,7 @@ func TestAcksOfAReplacedStoreCountNoMore(t *testing.T) {
 
 // The order of a COMMIT's verdicts: idempotency key, the operations in turn, each
 // its precondition and then if_version.
-func TestOrderOfVerdicts(t *testing.T) {
+func TestOrderOfChecks(t *testing.T) {
 	w := newWorld(t)
 	w.ok(metapb.OpKind_CREATE, "LIVE")
 	w.run([]*metapb.Op{w.op(metapb.OpKind_CREATE, "X")}, idem("k"))
@@ -214,7 +214,7 @@ func TestBatchIsOnePointInTheOrder(t *testing.T) {
 	}{{"A", 1, true}, {"B", 2, true}, {"C", 1, false}} {
 		o := d.Ops[i]
 		if o.Path != path(want.key) || o.Version != want.version || HasShards(o.Kind) != want.shards ||
-			o.ShareSet != (dsv.ShareSet{Tx: id, Op: uint16(i)}) || o.Gone != nil {
+			o.ShareSet != (dsv.ShareSet{Tx: id, Op: uint16(i)}) || o.DestroyedSets != nil {
 			t.Errorf("op %d: %+v", i, o)
 		}
 		if s := w.secret(want.key); s.ChangedOffset != w.off {

@@ -47,15 +47,15 @@ func (r *run) compare(in Input, eff Effects, void bool, x *twinTx) {
 	r.reached[x.state.String()]++
 	r.reached[string(x.code)]++
 	for j, o := range dec.Ops {
-		if all := x.p.GetOps()[j].GetAll(); o.AllGone != (all && x.state == TxCommitted) {
+		if all := x.p.GetOps()[j].GetAll(); o.RangeDestroyed != (all && x.state == TxCommitted) {
 			r.fatalf("op %+v, all: %v", o, all)
 		}
 		if x.state == TxCommitted {
-			if !slices.Equal(o.Gone, x.gone[j]) || o.Version != x.results[j].Version {
+			if !slices.Equal(o.DestroyedSets, x.gone[j]) || o.Version != x.results[j].Version {
 				r.fatalf("op %+v, twin gone %v", o, x.gone[j])
 			}
 			r.reached[o.Kind.String()]++
-		} else if o.Gone != nil || o.Version != 0 {
+		} else if o.DestroyedSets != nil || o.Version != 0 {
 			r.fatalf("op %+v of a refused one", o)
 		}
 	}

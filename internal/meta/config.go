@@ -228,7 +228,7 @@ func configOf(document []byte, before Config) (Config, error) {
 
 func configUpTo(maxLevel uint32, document []byte, before Config) (c Config, err error) {
 	doc := new(metapb.ConfigDocument)
-	if err := proto.Unmarshal(document, doc); err != nil || unknown(doc) && doc.GetLevel() <= Level {
+	if err := proto.Unmarshal(document, doc); err != nil || hasUnknownFields(doc) && doc.GetLevel() <= Level {
 		return c, fmt.Errorf("%w: not a CONFIG of this version: %w", ErrRecord, err)
 	}
 	c = Config{Cluster: doc.GetCluster(), Epoch: doc.GetEpoch(), Members: convert[dsv.NodeID](doc.GetMembers()), MemberKeys: doc.GetMemberKeys(),
@@ -264,7 +264,7 @@ func convert[To, From ~string](list []From) []To {
 // ValidateRow returns an error for a row of an untrusted snapshot that is implausible, such as one with a CONFIG or a
 // member that the cluster never had. Nodes install a snapshot unchecked, and then authenticate everybody by the keys in
 // it. newLog is the generation of the log that is to begin with the snapshot.
-func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, current Config, newLog int) error {
+func ValidateRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, current Config, newLog int) error {
 	switch {
 	case bytes.Equal(r.GetKey(), configKey(p)):
 		row := new(metapb.ConfigRow)
@@ -317,7 +317,7 @@ func HasConfig(configs []*metapb.Config, document []byte) bool {
 
 // ApplyControlConfig applies a CONFIG to the control topic, for which this package stores only the CONFIG row.
 // Effects.Config is nil if the CONFIG is void.
-func KeepConfig(tx store.Txn, p dsv.Partition, offset int64, pb *metapb.Config) (Effects, error) {
+func ApplyControlConfig(tx store.Txn, p dsv.Partition, offset int64, pb *metapb.Config) (Effects, error) {
 	m := machine{tx: tx, p: p, head: new(metapb.HeadRow), in: Input{Offset: offset}}
 	err := m.applyConfig(pb)
 	return m.eff, err
@@ -368,7 +368,7 @@ func (m *machine) applyConfig(pb *metapb.Config) error {
 	if m.head.Configured {
 		m.head.HoldersOffset = m.in.Offset
 	}
-	if err := m.endStores(before, c); err != nil {
+	if err := m.retireStores(before, c); err != nil {
 		return err
 	}
 	if before.Epoch > 0 && (!slices.Equal(c.Members, before.Members) || !slices.EqualFunc(c.MemberKeys, before.MemberKeys, bytes.Equal)) {
@@ -377,6 +377,6 @@ func (m *machine) applyConfig(pb *metapb.Config) error {
 		}
 	}
 	m.head.Configured = true
-	m.conf, m.eff.Config, m.eff.Before = &c, &c, before
+	m.conf, m.eff.Config, m.eff.PreviousConfig = &c, &c, before
 	return nil
 }

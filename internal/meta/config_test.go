@@ -147,7 +147,7 @@ func TestTooOld(t *testing.T) {
 	before := w.head()
 	w.read(func(tx store.Txn) {
 		in := Input{Partition: w.p, Offset: before.Offset + 1, AppendTime: w.now, Record: record(sign("operator-1", w.cfg))}
-		if _, err := NewRun(tx).Apply(in); !errors.Is(err, ErrTooOld) || !strings.Contains(err.Error(), "dsv v9") {
+		if _, err := NewApplier(tx).Apply(in); !errors.Is(err, ErrTooOld) || !strings.Contains(err.Error(), "dsv v9") {
 			t.Fatalf("got %v", err)
 		}
 	})

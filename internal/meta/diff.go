@@ -18,14 +18,14 @@ func HasConfigRow(p dsv.Partition, chunk *metapb.Chunk) bool {
 }
 
 // RetainedVersions collects the versions of a snapshot that are not destroyed. Add the chunks in order.
-type Kept struct {
+type RetainedVersions struct {
 	Sets      map[string]dsv.Path // the secret of each, by its share set
 	Committed map[string]bool     // ids of the transactions that have committed recently
 	destroyed map[dsv.Path]uint64 // SecretRow.DestroyedTo
 }
 
 // Add processes the next chunk.
-func (k *Kept) Add(chunk *metapb.Chunk) error {
+func (k *RetainedVersions) Add(chunk *metapb.Chunk) error {
 	if k.Sets == nil {
 		k.Sets, k.Committed, k.destroyed = map[string]dsv.Path{}, map[string]bool{}, map[dsv.Path]uint64{}
 	}
@@ -54,7 +54,7 @@ type Diff struct {
 }
 
 // AddBase processes a chunk of the base.
-func (d *Diff) Base(chunk *metapb.Chunk) {
+func (d *Diff) AddBase(chunk *metapb.Chunk) {
 	if d.base == nil {
 		d.base, d.destroyed = map[[sha256.Size]byte]bool{}, map[dsv.Path]uint64{}
 		d.lastSet = map[dsv.Path]int64{}
@@ -79,7 +79,7 @@ func (d *Diff) Base(chunk *metapb.Chunk) {
 
 // MissingFromBase returns the secrets and mounts for which a chunk of another snapshot has a change that the base
 // lacks.
-func (d *Diff) Lacks(chunk *metapb.Chunk) (paths []string) {
+func (d *Diff) MissingFromBase(chunk *metapb.Chunk) (paths []string) {
 	for _, r := range chunk.GetRows() {
 		if mount := mountOfRow(r); mount != nil {
 			known := d.mounts[mount.GetPath()]

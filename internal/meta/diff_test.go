@@ -25,7 +25,7 @@ func TestDiffAtEqualTimes(t *testing.T) {
 		lacks     bool
 	}{{replaced, deleted, true}, {deleted, destroyed, true}, {destroyed, deleted, false}} {
 		var d Diff
-		if d.Base(c.base); (d.Lacks(c.own) != nil) != c.lacks {
+		if d.AddBase(c.base); (d.MissingFromBase(c.own) != nil) != c.lacks {
 			t.Errorf("case %d: lacks is not %v", i, c.lacks)
 		}
 	}

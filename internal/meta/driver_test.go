@@ -197,7 +197,7 @@ func (d *driver) op(space, key string) *metapb.Op {
 	}
 	switch o.Kind {
 	case keep:
-		o.Asked, o.KeptVersion = pick(d, update, put), d.Uint64N(n+2)
+		o.RequestedKind, o.KeptVersion = pick(d, update, put), d.Uint64N(n+2)
 	case destroy:
 		if o.All = d.odds(3); !o.All {
 			o.Versions = slices.Compact([]uint64{max(n, 1), max(n, 1) + pick(d, uint64(0), 0, 0, 1)})

@@ -8,7 +8,7 @@ import (
 
 const (
 	cleanupsPerRecord = 64                  // outcomes that one record removes
-	sweepEvery        = dsv.MicrosPerSecond // how long, on E, the removal of an old outcome may be delayed, so that removals are batched
+	gcInterval        = dsv.MicrosPerSecond // how long, on E, the removal of an old outcome may be delayed, so that removals are batched
 )
 
 // gcOutcomes removes up to cleanupsPerRecord outcomes that are older than outcomeRetention. Readers ignore such
@@ -17,9 +17,9 @@ const (
 // The scan starts at ClearedUs, since scanning over deleted rows is slow until the store compacts. No transaction with
 // a lower T0 has a row, because earlier calls have removed them in the order of T0. None can get a row either:
 // ClearedUs is never above E - MaxSkew, E never falls, and a COMMIT with a T0 below E - MaxSkew is void.
-func (m *machine) sweep() error {
+func (m *machine) gcOutcomes() error {
 	h := m.head
-	if !forgotten(h.GetEUs()-sweepEvery, h.GetClearedUs()) {
+	if !forgotten(h.GetEUs()-gcInterval, h.GetClearedUs()) {
 		return nil
 	}
 	from := dsv.TxID{Partition: m.p, T0: h.GetClearedUs()}
@@ -45,7 +45,7 @@ func (m *machine) sweep() error {
 }
 
 // forgotten reports whether the outcome of a transaction that started at t0 is no longer kept when the clock E shows e.
-func forgotten(e, t0 int64) bool { return t0 < e-keepFor }
+func forgotten(e, t0 int64) bool { return t0 < e-outcomeRetention }
 
 func (m *machine) removeOutcome(id dsv.TxID, it store.Row) error {
 	row, err := unmarshal[metapb.TxRow](it)

@@ -12,32 +12,32 @@ import (
 // DestroyIndex records which versions were destroyed explicitly, and which have only moved. It accepts rows from any
 // snapshots of one log, of all partitions and in any order, since no later record undoes what it indexes. The zero
 // value is ready to use.
-type Fates struct {
-	secrets map[dsv.Path]*fate
+type DestroyIndex struct {
+	secrets map[dsv.Path]*destroyEntry
 	moves   []Move
 }
 
 // destroyEntry records the destroys and moves of the versions of one name.
-type fate struct {
-	named     map[uint64]bool // destroyed by their numbers
-	lastOfAll []uint64        // for each destroy of all versions and each purge that is no move, the last version that it destroyed
-	through   uint64          // those destroys and the moves cover the versions up to this one
-	moves     []Move          // away from this name
-	arrival   Move            // the last move to this name
+type destroyEntry struct {
+	named      map[uint64]bool // destroyed by their numbers
+	lastOfAll  []uint64        // for each destroy of all versions and each purge that is no move, the last version that it destroyed
+	through    uint64          // those destroys and the moves cover the versions up to this one
+	movesOut   []Move          // away from this name
+	lastMoveIn Move            // the last move to this name
 }
 
-func (f *Fates) of(path dsv.Path) *fate {
+func (f *DestroyIndex) entry(path dsv.Path) *destroyEntry {
 	if f.secrets == nil {
-		f.secrets = map[dsv.Path]*fate{}
+		f.secrets = map[dsv.Path]*destroyEntry{}
 	}
 	if f.secrets[path] == nil {
-		f.secrets[path] = &fate{named: map[uint64]bool{}}
+		f.secrets[path] = &destroyEntry{named: map[uint64]bool{}}
 	}
 	return f.secrets[path]
 }
 
 // Add processes a chunk of a snapshot.
-func (f *Fates) Add(chunk *metapb.Chunk) error {
+func (f *DestroyIndex) Add(chunk *metapb.Chunk) error {
 	for _, r := range chunk.GetRows() {
 		f.AddRow(r)
 	}
@@ -45,7 +45,7 @@ func (f *Fates) Add(chunk *metapb.Chunk) error {
 }
 
 // AddRow processes one row of a snapshot.
-func (f *Fates) AddRow(r *metapb.Row) {
+func (f *DestroyIndex) AddRow(r *metapb.Row) {
 	key := r.GetKey()
 	if len(key) < prefixLen {
 		return
@@ -58,7 +58,7 @@ func (f *Fates) AddRow(r *metapb.Row) {
 			through = secret.GetDestroyedTo()
 		}
 		if through > 0 {
-			s := f.of(path)
+			s := f.entry(path)
 			s.through = max(s.through, through)
 		}
 	case kindVersion:
@@ -69,42 +69,42 @@ func (f *Fates) AddRow(r *metapb.Row) {
 	}
 }
 
-func (f *Fates) addVersion(path dsv.Path, n uint64, v *metapb.VersionRow) {
+func (f *DestroyIndex) addVersion(path dsv.Path, n uint64, v *metapb.VersionRow) {
 	if v.GetDestroyed() {
-		f.of(path).named[n] = true
+		f.entry(path).named[n] = true
 	}
 	move, moved := moveIn(path, n, v)
 	switch {
 	case moved:
 		if _, known := f.moveOf(path, n); !known {
-			s := f.of(path)
-			s.moves = append(s.moves, move)
+			s := f.entry(path)
+			s.movesOut = append(s.movesOut, move)
 			f.moves = append(f.moves, move)
 		}
-		if to := f.of(move.To); move.CopyOffset() > to.arrival.CopyOffset() {
-			to.arrival = move
+		if to := f.entry(move.To); move.CopyOffset() > to.lastMoveIn.CopyOffset() {
+			to.lastMoveIn = move
 		}
 	case v.GetDestructionOfAll() != nil:
-		s := f.of(path)
+		s := f.entry(path)
 		s.lastOfAll = append(s.lastOfAll, n)
 		s.through = max(s.through, n)
 	}
 }
 
 // IncompleteMoveTo returns the last move to a name, and reports whether its copy was still incomplete at an offset.
-func (f *Fates) ArrivalAfter(path dsv.Path, offset int64) (Move, bool) {
+func (f *DestroyIndex) IncompleteMoveTo(path dsv.Path, offset int64) (Move, bool) {
 	s := f.secrets[path]
-	if s == nil || s.arrival.row == nil {
+	if s == nil || s.lastMoveIn.row == nil {
 		return Move{}, false
 	}
-	return s.arrival, s.arrival.CopyOffset() > offset
+	return s.lastMoveIn, s.lastMoveIn.CopyOffset() > offset
 }
 
 // moveOf returns the move that has taken a version from a name.
-func (f *Fates) moveOf(path dsv.Path, n uint64) (Move, bool) {
+func (f *DestroyIndex) moveOf(path dsv.Path, n uint64) (Move, bool) {
 	if s := f.secrets[path]; s != nil {
-		for _, move := range s.moves {
-			if move.Took(n) {
+		for _, move := range s.movesOut {
+			if move.Includes(n) {
 				return move, true
 			}
 		}
@@ -113,30 +113,30 @@ func (f *Fates) moveOf(path dsv.Path, n uint64) (Move, bool) {
 }
 
 // moveChain returns the moves of a version from name to name. It terminates even if forged rows form a cycle.
-func (f *Fates) route(path dsv.Path, n uint64) (moves []Move) {
+func (f *DestroyIndex) moveChain(path dsv.Path, n uint64) (moves []Move) {
 	for range f.moves {
 		move, moved := f.moveOf(path, n)
 		if !moved {
 			break
 		}
 		moves = append(moves, move)
-		path, n = move.To, move.InCopy(n)
+		path, n = move.To, move.NumberInCopy(n)
 	}
 	return moves
 }
 
 // ExplicitlyDestroyed reports whether a destroy, or a purge that is no move, has destroyed a version, under this name
 // or one to which it has moved.
-func (f *Fates) OnPurpose(path dsv.Path, n uint64) bool {
+func (f *DestroyIndex) ExplicitlyDestroyed(path dsv.Path, n uint64) bool {
 	trimmed := false // The copy of a trimmed version looks as if it was destroyed by its number, though nobody requested that.
-	for _, move := range f.route(path, n) {
+	for _, move := range f.moveChain(path, n) {
 		s := f.secrets[path]
-		tookIt := func(last uint64) bool { return n <= last && last < move.Last }
-		if s.named[n] && !trimmed || slices.ContainsFunc(s.lastOfAll, tookIt) {
+		destroyedIt := func(last uint64) bool { return n <= last && last < move.Last }
+		if s.named[n] && !trimmed || slices.ContainsFunc(s.lastOfAll, destroyedIt) {
 			return true
 		}
 		trimmed = trimmed || n <= move.row.GetDestroyedTo()
-		path, n = move.To, move.InCopy(n)
+		path, n = move.To, move.NumberInCopy(n)
 	}
 	s := f.secrets[path]
 	return s != nil && (s.named[n] && !trimmed || n <= s.through)
@@ -145,15 +145,15 @@ func (f *Fates) OnPurpose(path dsv.Path, n uint64) bool {
 // TornMoves returns the moves that would leave a secret under neither name if each partition were restored to its
 // offset: the old name is purged by then, and no copy is complete. It skips secrets whose versions were all destroyed
 // explicitly.
-func (f *Fates) Torn(offsets []int64) (torn []Move) {
+func (f *DestroyIndex) TornMoves(offsets []int64) (torn []Move) {
 	offsetOf := func(path dsv.Path) int64 { return offsets[PartitionOf(path.NS, len(offsets))] }
 	isCopied := func(m Move) bool { return m.CopyOffset() <= offsetOf(m.To) }
 	for _, move := range f.moves {
 		if move.PurgeOffset() > offsetOf(move.From) || isCopied(move) {
 			continue
 		}
-		hasLaterCopy := slices.ContainsFunc(f.route(move.From, move.Last), isCopied)
-		if !hasLaterCopy && !f.allOnPurpose(move) {
+		hasLaterCopy := slices.ContainsFunc(f.moveChain(move.From, move.Last), isCopied)
+		if !hasLaterCopy && !f.allExplicitlyDestroyed(move) {
 			torn = append(torn, move)
 		}
 	}
@@ -162,10 +162,10 @@ func (f *Fates) Torn(offsets []int64) (torn []Move) {
 
 // allExplicitlyDestroyed reports whether every version of a move was destroyed explicitly. The row may be forged, so it
 // checks at most MaxDestroyed versions, and reports false if there are more.
-func (f *Fates) allOnPurpose(move Move) bool {
+func (f *DestroyIndex) allExplicitlyDestroyed(move Move) bool {
 	versions := move.Last - move.row.GetDestroyedTo()
 	for i := range min(versions, MaxDestroyed) {
-		if !f.OnPurpose(move.From, move.Last-i) {
+		if !f.ExplicitlyDestroyed(move.From, move.Last-i) {
 			return false
 		}
 	}

@@ -195,7 +195,7 @@ func (s *script) opOf(text string) *metapb.Op {
 	}
 	switch {
 	case o.Kind == keep:
-		o.Asked, o.KeptVersion = update, s.number(versions)
+		o.RequestedKind, o.KeptVersion = update, s.number(versions)
 	case versions == "all":
 		o.All = true
 	case versions != "":
@@ -273,10 +273,10 @@ func (s *script) decision(d Decision) {
 		s.say("%s", line)
 	}
 	for _, o := range d.Ops {
-		if o.AllGone {
-			s.say("  gone: %s above @%d up to @%d", o.Path.Key, o.GoneAfter, o.Version)
+		if o.RangeDestroyed {
+			s.say("  gone: %s above @%d up to @%d", o.Path.Key, o.DestroyedAfter, o.Version)
 		}
-		for _, set := range o.Gone {
+		for _, set := range o.DestroyedSets {
 			n := uint64(1)
 			for s.version(o.Path.Key.String(), n).ShareSet != set {
 				if n++; n > 10_000 {

@@ -25,7 +25,7 @@ func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
 		return t.absenceOf(tx, Location{path, s.GetLastVersion()})
 	case !Exists(s):
 		return Absence{Gone: dsv.GonePurged}, nil
-	case LastPublic(s) == 0:
+	case LastPublicNumber(s) == 0:
 		return Absence{}, nil
 	}
 	last, _, err := versionOf(s, tx, t.partitionOf(path), path, s.GetLastVersion())

@@ -134,13 +134,13 @@ func (m *machine) group(conf Config) error {
 	if slices.ContainsFunc(commits, func(c *Commit) bool { return c.Void(conf) != "" || c.Tx.Partition != m.p }) {
 		return m.void(VoidMalformed)
 	}
-	all := Effects{Void: VoidMalformed, Grouped: make([]Verdict, len(commits))}
+	all := Effects{Void: VoidMalformed, Grouped: make([]CommitResult, len(commits))}
 	for i, c := range commits {
 		m.eff = Effects{}
 		if err := m.commit(&conf, c); err != nil {
 			return err
 		}
-		all.Grouped[i] = m.eff.VerdictOf(0)
+		all.Grouped[i] = m.eff.ResultOf(0)
 		if all.Void != "" {
 			all.Void = m.eff.Void
 		}
@@ -150,15 +150,15 @@ func (m *machine) group(conf Config) error {
 }
 
 // CommitResult is the effect of one COMMIT, alone or in a GROUP.
-type Verdict struct {
+type CommitResult struct {
 	Void    string    // why it had no effect
 	Decided *Decision // nil if it had none
 }
 
 // ResultOf returns the effect of one of the record's COMMITs, by its index in ReadCommits.
-func (e *Effects) VerdictOf(i int) Verdict {
+func (e *Effects) ResultOf(i int) CommitResult {
 	if i < len(e.Grouped) {
 		return e.Grouped[i]
 	}
-	return Verdict{Void: e.Void, Decided: e.Decided}
+	return CommitResult{Void: e.Void, Decided: e.Decided}
 }

@@ -37,7 +37,7 @@ func TestGroupDecidesEachCommitInOrder(t *testing.T) {
 	commits := w.commitsOf(w.op(create, "A"), w.op(create, "A"), w.op(put, "A"), w.op(update, "A", ifv(2)), w.op(update, "A", ifv(1)))
 	commits[2].Preimage = make([]byte, preimageSize)
 	record, _ := CommitRecord(append(commits, commits[0]))
-	got := lists.Map(w.do(record).Grouped, func(v Verdict) string {
+	got := lists.Map(w.do(record).Grouped, func(v CommitResult) string {
 		switch {
 		case v.Decided == nil:
 			return v.Void
@@ -148,7 +148,7 @@ func decided(e Effects) int {
 	if e.Decided != nil {
 		return 1
 	}
-	return lists.Count(e.Grouped, func(v Verdict) bool { return v.Decided != nil })
+	return lists.Count(e.Grouped, func(v CommitResult) bool { return v.Decided != nil })
 }
 
 // commitsOf returns the COMMITs that a record stands for.

@@ -43,10 +43,10 @@ type Version struct {
 }
 
 // PublicNumber returns the number by which callers know the version. Public numbers start from 1 again after a purge.
-func (v Version) Public() uint64 { return v.Number - min(v.purgedTo, v.Number) }
+func (v Version) PublicNumber() uint64 { return v.Number - min(v.purgedTo, v.Number) }
 
 // PublicNumberOf is Version.PublicNumber for the version in a result.
-func PublicOf(r *metapb.OpResult) uint64 {
+func PublicNumberOf(r *metapb.OpResult) uint64 {
 	return r.GetVersion() - min(r.GetPurgedTo(), r.GetVersion())
 }
 
@@ -85,12 +85,12 @@ func LookupVersion(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Vers
 
 // LookupByPublicNumber is LookupVersion by the number that callers know. 0 stands for the last version, live or not. A
 // secret has no last version while it is being imported.
-func LookupPublic(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Version, bool, error) {
+func LookupByPublicNumber(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Version, bool, error) {
 	s, _, err := LookupSecret(tx, p, path)
 	if n == 0 && !s.GetImporting() {
-		n = LastPublic(s)
+		n = LastPublicNumber(s)
 	}
-	if err != nil || n == 0 || n > LastPublic(s) {
+	if err != nil || n == 0 || n > LastPublicNumber(s) {
 		return Version{}, false, err
 	}
 	return versionOf(s, tx, p, path, s.GetPurgedTo()+n)
@@ -184,7 +184,7 @@ func IsPlain(tx store.Txn, p dsv.Partition, path dsv.Path) (bool, error) {
 }
 
 func isPlain(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow) (bool, error) {
-	if LastPublic(s) == 0 {
+	if LastPublicNumber(s) == 0 {
 		return false, nil
 	}
 	v, _, err := get[metapb.VersionRow](tx, versionKey(p, path, s.GetLastVersion()))

@@ -177,7 +177,7 @@ func TestOutcomesAreForgottenAfterADay(t *testing.T) {
 
 // Between two garbage collections, an outcome is forgotten though its row is there. Its key is free, and the next
 // collection must not take the key from the transaction that has it by then.
-func TestForgottenBeforeItIsSwept(t *testing.T) {
+func TestForgottenBeforeItIsCollected(t *testing.T) {
 	w := newWorld(t)
 	w.quick = true
 	w.ok(put, "A")
@@ -261,7 +261,7 @@ func (t walked) Scan(prefix []byte, page store.Page) ([]store.Row, bool, error) 
 }
 
 // Under steady load for more than a day, a garbage collection does not scan what earlier ones have removed.
-func TestSweepsDoNotWalkOverWhatIsRemoved(t *testing.T) {
+func TestGCDoesNotWalkOverWhatIsRemoved(t *testing.T) {
 	w := newWorld(t)
 	w.quick = true
 	var removed []string

@@ -36,25 +36,25 @@ func validImport(op *metapb.Op) bool {
 func mayImport(s *opState) dsv.Code {
 	in, row := s.op.GetOptions().GetImported(), s.secret.row
 	switch {
-	case LastPublic(row) > 0 && !row.GetImporting() && !hasSyncMark(s.op):
+	case LastPublicNumber(row) > 0 && !row.GetImporting() && !hasSyncMark(s.op):
 		return dsv.CodeExists
-	case in.GetVersion() != LastPublic(row)+uint64(in.GetSkipped())+1:
+	case in.GetVersion() != LastPublicNumber(row)+uint64(in.GetSkipped())+1:
 		return dsv.CodeVersionMismatch
 	}
 	return ""
 }
 
 // clampToPast limits t to the log's clock T. The result is never 0, which stands for no time.
-func (m *machine) past(t int64) int64 { return max(min(t, m.head.GetTUs()), 1) }
+func (m *machine) clampToPast(t int64) int64 { return max(min(t, m.head.GetTUs()), 1) }
 
 // importIntervals adjusts the intervals of an imported version so that they are in order, and after those of the
 // previous version. An interval may become empty.
 func (m *machine) importIntervals(row *metapb.SecretRow, intervals []*metapb.Interval) (list []*metapb.Interval) {
-	if LastPublic(row) == 0 {
+	if LastPublicNumber(row) == 0 {
 		row.BoundaryUs = 0 // Purged versions do not count.
 	}
 	next := func(t int64) int64 {
-		row.BoundaryUs = max(row.GetBoundaryUs(), m.past(t))
+		row.BoundaryUs = max(row.GetBoundaryUs(), m.clampToPast(t))
 		return row.GetBoundaryUs()
 	}
 	for _, given := range intervals {
@@ -105,7 +105,7 @@ func (m *machine) importVersion(t *transaction, s *opState, i int, res *metapb.O
 	row.Importing = !in.GetLast()
 	res.Version = row.GetLastVersion()
 	if v.GetInterval().GetToUs() == 0 {
-		s.open(v, res)
+		s.makeLive(v, res)
 	}
 	return m.put(versionKey(m.p, s.path, row.GetLastVersion()), nil, v)
 }
@@ -118,17 +118,17 @@ func (m *machine) importedRow(t *transaction, i int, intervals []*metapb.Interva
 	v := m.newVersion(t, i)
 	v.Imported = &metapb.Stamp{By: t.Msg.GetCaller(), AtUs: m.head.GetTUs()}
 	v.Author = in.GetWritten().GetBy()
-	v.RequestedAtUs = m.past(cmp.Or(in.GetWritten().GetAtUs(), in.GetIntervals()[0].GetFromUs()))
+	v.RequestedAtUs = m.clampToPast(cmp.Or(in.GetWritten().GetAtUs(), in.GetIntervals()[0].GetFromUs()))
 	v.Earlier = uint32(len(intervals) - 1)
 	v.Interval = intervals[v.GetEarlier()]
 	if expires := op.GetOptions().GetExpiresUs(); expires != 0 {
 		v.ExpiresUs = max(expires, v.GetInterval().GetFromUs())
 	}
 	if d := in.GetDeleted(); d != nil {
-		v.Deleted = &metapb.Stamp{By: d.GetBy(), AtUs: max(m.past(d.GetAtUs()), began)}
+		v.Deleted = &metapb.Stamp{By: d.GetBy(), AtUs: max(m.clampToPast(d.GetAtUs()), began)}
 	}
 	if d := in.GetDestroyed(); d != nil {
-		v.Destruction = &metapb.Destruction{By: d.GetBy(), AtUs: max(m.past(d.GetAtUs()), began)}
+		v.Destruction = &metapb.Destruction{By: d.GetBy(), AtUs: max(m.clampToPast(d.GetAtUs()), began)}
 	}
 	if op.GetKind() == metapb.OpKind_IMPORT_DESTROYED {
 		v.Destroyed = true

@@ -23,7 +23,7 @@ type Store struct {
 	// because no other process can have that directory open.
 	Since int64
 	// Retired means that the node was removed or got a new member key, at the offset Since. ID is zero then.
-	Ended bool
+	Retired bool
 }
 
 // NewJoin returns the JOIN that activates a node's store, as the node's number-th store in that partition. member is
@@ -37,7 +37,7 @@ func NewJoin(cluster string, p dsv.Partition, node dsv.NodeID, number uint64, s 
 
 // SignContinuation adds the previous store's signature to a JOIN, which states that the new store continues in the same
 // data directory.
-func GoOn(cluster string, p dsv.Partition, j *metapb.Join, before proof.Store) {
+func SignContinuation(cluster string, p dsv.Partition, j *metapb.Join, before proof.Store) {
 	j.FormerSignature = proof.Sign(before.Sign, proof.Join, cluster, joinFields(p, j)...)
 }
 
@@ -73,13 +73,13 @@ func (m *machine) join(c Config, j *metapb.Join) error {
 	if j.GetNumber() != entry.GetNumber()+1 {
 		return m.void(VoidNumber)
 	}
-	fields, goesOn := joinFields(m.p, j), len(j.GetFormerSignature()) > 0
+	fields, continues := joinFields(m.p, j), len(j.GetFormerSignature()) > 0
 	if !proof.Verify(c.MemberKeys[member], j.GetMemberSignature(), proof.Join, c.ClusterID, fields...) ||
 		!proof.Verify(j.GetStoreId(), j.GetSignature(), proof.Join, c.ClusterID, fields...) ||
-		goesOn && !proof.Verify(entry.GetStoreId(), j.GetFormerSignature(), proof.Join, c.ClusterID, fields...) {
+		continues && !proof.Verify(entry.GetStoreId(), j.GetFormerSignature(), proof.Join, c.ClusterID, fields...) {
 		return m.void(VoidSignature)
 	}
-	if entry.GetNumber() > 0 && !goesOn {
+	if entry.GetNumber() > 0 && !continues {
 		entry.Since, m.head.HoldersOffset = m.in.Offset, m.in.Offset
 	}
 	m.eff.Join = &Join{Node: dsv.NodeID(j.GetNode()), StoreID: dsv.StoreID(j.GetStoreId())}
@@ -95,7 +95,7 @@ func (m *machine) join(c Config, j *metapb.Join) error {
 //
 // A rebuilt log that gives the members new keys is a restore from backups, and deletes the entries of the old stores.
 // Those cannot connect to the new nodes, so they serve no read, and nobody has to wait for them.
-func (m *machine) endStores(before, current Config) error {
+func (m *machine) retireStores(before, current Config) error {
 	stores, old, err := get[metapb.StoresRow](m.tx, storesKey(m.p))
 	if err != nil || old == nil {
 		return err
@@ -134,8 +134,8 @@ func Stores(tx store.Txn, p dsv.Partition) (map[dsv.NodeID]Store, error) {
 	}
 	out := make(map[dsv.NodeID]Store, len(row.GetStores()))
 	for _, e := range row.GetStores() {
-		s := Store{Number: e.GetNumber(), Since: e.GetSince(), Ended: len(e.GetStoreId()) == 0}
-		if !s.Ended && (copy(s.ID[:], e.GetStoreId()) != len(s.ID) || copy(s.Mask[:], e.GetMaskKey()) != len(s.Mask)) {
+		s := Store{Number: e.GetNumber(), Since: e.GetSince(), Retired: len(e.GetStoreId()) == 0}
+		if !s.Retired && (copy(s.ID[:], e.GetStoreId()) != len(s.ID) || copy(s.Mask[:], e.GetMaskKey()) != len(s.Mask)) {
 			return nil, corrupt(storesKey(p), "not a store")
 		}
 		out[dsv.NodeID(e.GetNode())] = s

@@ -78,7 +78,7 @@ func TestHoldersChange(t *testing.T) {
 	check("first stores", 0, 0)
 	next := func(number uint64, store, before int) *metapb.Join {
 		j := w.join("n1", number, store)
-		GoOn(w.cfg.ClusterID, 0, j, storeKeys(before))
+		SignContinuation(w.cfg.ClusterID, 0, j, storeKeys(before))
 		return j
 	}
 	w.voided(VoidSignature, next(2, 101, 2)) // another node's store
@@ -172,8 +172,8 @@ func TestStoresOfRemovedMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	change(next)
-	change(w.cfg.Retire(holder))
-	gone := Store{Number: 1, Since: w.off, Ended: true}
+	change(w.cfg.RemoveMember(holder))
+	gone := Store{Number: 1, Since: w.off, Retired: true}
 	if s := stores(); s[holder] != gone {
 		t.Errorf("removed: %+v", s[holder])
 	}

@@ -76,12 +76,12 @@ func (t *weighed) holder(d Decision) {
 			t.add(missingShard)
 		}
 		all := uint64(0)
-		if o.AllGone {
-			all = min(o.GoneThrough-o.GoneAfter, left)
+		if o.RangeDestroyed {
+			all = min(o.DestroyedThrough-o.DestroyedAfter, left)
 			left -= all
 			t.add(missingShard) // how to go on
 		}
-		for range uint64(len(o.Gone)) + all {
+		for range uint64(len(o.DestroyedSets)) + all {
 			t.add(shardKey)
 			t.add(shardKey) // Removing the row of a missing shard writes only its key.
 		}

@@ -89,7 +89,7 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 		if !q.selects(row) || q.Hides != nil && q.Hides(key) {
 			return true, nil
 		}
-		l := Listed{Key: key, Version: LastPublic(row), Changed: row.GetChangedOffset(), Expires: row.GetExpiresUs()}
+		l := Listed{Key: key, Version: LastPublicNumber(row), Changed: row.GetChangedOffset(), Expires: row.GetExpiresUs()}
 		l.Due = row.GetDueUs()
 		l.SyncMark = row.GetSyncMark()
 		l.Purged = !Exists(row)

@@ -92,12 +92,12 @@ func LookupIdempotencyKey(tx store.Txn, p dsv.Partition, ns dsv.Namespace, calle
 	if err != nil {
 		return dsv.TxID{}, false, err
 	}
-	id, row, err := kept(tx, p, h.E, ns.String(), caller, key)
+	id, row, err := lookupOutcome(tx, p, h.E, ns.String(), caller, key)
 	return id, row != nil && err == nil, err
 }
 
 // lookupOutcome returns the outcome that is stored under an idempotency key when the clock E shows e, or nil.
-func kept(tx store.Txn, p dsv.Partition, e int64, ns, caller, key string) (dsv.TxID, *metapb.TxRow, error) {
+func lookupOutcome(tx store.Txn, p dsv.Partition, e int64, ns, caller, key string) (dsv.TxID, *metapb.TxRow, error) {
 	ik := idemKey(p, ns, caller, key)
 	b, err := store.Value(tx, ik)
 	if err != nil || b == nil {

@@ -86,7 +86,7 @@ func TestListInByteOrderByPage(t *testing.T) {
 	}
 }
 
-func TestPartitionsInOneStoreAreStrangers(t *testing.T) {
+func TestPartitionsInOneStoreAreIndependent(t *testing.T) {
 	cfg := fiveOfThree
 	cfg.Partitions = 2
 	config := first(&cfg)

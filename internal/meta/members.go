@@ -15,7 +15,7 @@ import (
 // have their shards, RemoveMember makes them holders.
 
 // AddMember returns c with one more member, which holds no partition.
-func (c Config) Add(id dsv.NodeID, key []byte) Config {
+func (c Config) AddMember(id dsv.NodeID, key []byte) Config {
 	i, _ := slices.BinarySearch(c.Members, id)
 	c.Members, c.MemberKeys = slices.Insert(slices.Clone(c.Members), i, id), slices.Insert(slices.Clone(c.MemberKeys), i, key)
 	return c
@@ -87,7 +87,7 @@ func (c Config) AssignLearnersApart(old, only dsv.NodeID, neighbours Neighbours)
 }
 
 // RemoveMember returns c without a member. Its learners become the holders of its ranks.
-func (c Config) Retire(old dsv.NodeID) Config {
+func (c Config) RemoveMember(old dsv.NodeID) Config {
 	c.Holders, c.NextHolders = cloneTable(c.Holders), cloneTable(c.NextHolders)
 	moves := false
 	for p, holders := range c.Holders {
@@ -115,7 +115,7 @@ func (c Config) Retire(old dsv.NodeID) Config {
 
 // RemoveCompromised is RemoveMember, and also marks the member as compromised.
 func (c Config) RemoveCompromised(old dsv.NodeID) Config {
-	c = c.Retire(old)
+	c = c.RemoveMember(old)
 	c.Compromised = append(slices.Clone(c.Compromised), old)
 	slices.Sort(c.Compromised)
 	return c

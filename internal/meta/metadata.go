@@ -9,10 +9,10 @@ import (
 )
 
 // Exists reports whether a secret has a version or metadata. A purged one has neither, but keeps its row.
-func Exists(s *metapb.SecretRow) bool { return LastPublic(s) > 0 || s.GetRevision() > 0 }
+func Exists(s *metapb.SecretRow) bool { return LastPublicNumber(s) > 0 || s.GetRevision() > 0 }
 
-// LastPublic returns the number by which callers know the last version of a secret, or 0 if it has none.
-func LastPublic(s *metapb.SecretRow) uint64 { return s.GetLastVersion() - s.GetPurgedTo() }
+// LastPublicNumber returns the number by which callers know the last version of a secret, or 0 if it has none.
+func LastPublicNumber(s *metapb.SecretRow) uint64 { return s.GetLastVersion() - s.GetPurgedTo() }
 
 // Lineage returns the namespaces above one, from the top, and then that namespace itself.
 func Lineage(ns dsv.Namespace) (list []dsv.Namespace) {
@@ -196,7 +196,7 @@ func (s *opState) limits() *metapb.Limits {
 // trim destroys the versions that max_versions has no room for.
 func (s *opState) trim() {
 	row, keep := s.secret.row, uint64(s.limits().GetMaxVersions())
-	if keep == 0 || LastPublic(row) <= keep {
+	if keep == 0 || LastPublicNumber(row) <= keep {
 		return
 	}
 	row.TrimmedTo = max(row.GetTrimmedTo(), row.GetLastVersion()-keep)
@@ -209,7 +209,7 @@ func (s *opState) trim() {
 // their numbers are never used again, because holders, repairs and withheld records refer to versions by these numbers.
 func (m *machine) purge(s *opState, res *metapb.OpResult) error {
 	row := s.secret.row
-	if LastPublic(row) > 0 {
+	if LastPublicNumber(row) > 0 {
 		if err := m.destroy(s, res); err != nil {
 			return err
 		}

@@ -55,7 +55,7 @@ func CheckMount(mount *metapb.Mount) error {
 	switch {
 	case mount.GetVersion() != 1 && mount.GetVersion() != 2:
 		return dsv.Invalid("version", "must be 1 or 2")
-	case !text(mount.GetDescription(), dsv.MaxMountDescription):
+	case !validText(mount.GetDescription(), dsv.MaxMountDescription):
 		return dsv.Invalid("description", fmt.Sprintf("must be at most %d bytes of UTF-8", dsv.MaxMountDescription))
 	case min(mount.GetDefaultLeaseS(), mount.GetMaxLeaseS()) < 0,
 		max(mount.GetDefaultLeaseS(), mount.GetMaxLeaseS()) > dsv.MaxTTLSeconds:

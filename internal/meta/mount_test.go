@@ -22,8 +22,8 @@ func TestADiffNamesTheMountsThatTheBaseLacks(t *testing.T) {
 	}
 	at := func(path string, revision uint64) *metapb.Mount { return &metapb.Mount{Path: path, Revision: revision} }
 	var diff Diff
-	diff.Base(snapshot(at("same", 1), at("behind", 2), at("ended", 1)))
-	got := diff.Lacks(snapshot(at("same", 1), at("behind", 1), at("new", 1), &metapb.Mount{Path: "ended", Revision: 2, Disabled: true}))
+	diff.AddBase(snapshot(at("same", 1), at("behind", 2), at("ended", 1)))
+	got := diff.MissingFromBase(snapshot(at("same", 1), at("behind", 1), at("new", 1), &metapb.Mount{Path: "ended", Revision: 2, Disabled: true}))
 	if !slices.Equal(got, []string{"the mount new", "the mount ended"}) {
 		t.Error(got)
 	}

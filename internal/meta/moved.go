@@ -25,11 +25,13 @@ func (m Move) CopyOffset() int64 { return m.row.GetTo().GetOffset() }
 // First returns the Version.Number of the first version that has moved.
 func (m Move) First() uint64 { return m.row.GetPurgedTo() + 1 }
 
-// Took reports whether the version with a Version.Number is among those that have moved.
-func (m Move) Took(n uint64) bool { return m.row.GetPurgedTo() < n && n <= m.Last }
+// Includes reports whether the version with a Version.Number is among those that have moved.
+func (m Move) Includes(n uint64) bool { return m.row.GetPurgedTo() < n && n <= m.Last }
 
-// InCopy returns the Version.Number that a version has under the new name.
-func (m Move) InCopy(n uint64) uint64 { return n - m.row.GetPurgedTo() + m.row.GetTo().GetPurgedTo() }
+// NumberInCopy returns the Version.Number that a version has under the new name.
+func (m Move) NumberInCopy(n uint64) uint64 {
+	return n - m.row.GetPurgedTo() + m.row.GetTo().GetPurgedTo()
+}
 
 // moveIn returns the move that is recorded in the row of a version, if any.
 func moveIn(path dsv.Path, n uint64, v *metapb.VersionRow) (Move, bool) {
@@ -60,14 +62,14 @@ func (m *machine) noteMove(s *opState, last *metapb.VersionRow) {
 		return
 	}
 	s.secret.row.MovedOffset = m.in.Offset
-	last.Moved = &metapb.Moved{To: to, Offset: m.in.Offset, PurgedTo: s.secret.row.GetPurgedTo(), DestroyedTo: s.goneAfter}
+	last.Moved = &metapb.Moved{To: to, Offset: m.in.Offset, PurgedTo: s.secret.row.GetPurgedTo(), DestroyedTo: s.destroyedAfter}
 }
 
 // noteMoveOfDestroyed is noteMove for a secret whose versions were all destroyed at once, so that its purge writes none
 // of their rows.
 func (m *machine) noteMoveOfDestroyed(s *opState) error {
 	row := s.secret.row
-	if s.op.GetOptions().GetMovedTo() == nil || LastPublic(row) == 0 || row.GetDestroyedTo() < row.GetLastVersion() {
+	if s.op.GetOptions().GetMovedTo() == nil || LastPublicNumber(row) == 0 || row.GetDestroyedTo() < row.GetLastVersion() {
 		return nil
 	}
 	last, err := m.version(s.path, row.GetLastVersion())
@@ -111,13 +113,13 @@ func EachMove(tx store.Txn, p dsv.Partition, visit func(Move)) error {
 }
 
 // OutgoingMoves are the moves away from one name, oldest first.
-type Departures struct {
+type OutgoingMoves struct {
 	Moves   []Move
 	Numbers map[dsv.ShareSet]uint64 // the Version.Number of each version that has moved
 }
 
 // LastOffset returns the offset of the last move's purge, or 0 without a move.
-func (d Departures) LastOffset() int64 {
+func (d OutgoingMoves) LastOffset() int64 {
 	if len(d.Moves) == 0 {
 		return 0
 	}
@@ -125,8 +127,8 @@ func (d Departures) LastOffset() int64 {
 }
 
 // ReadOutgoingMoves finds the moves away from a name. It reads all versions of the name, including purged ones.
-func ReadDepartures(tx store.Txn, p dsv.Partition, path dsv.Path) (Departures, error) {
-	d := Departures{Numbers: map[dsv.ShareSet]uint64{}}
+func ReadOutgoingMoves(tx store.Txn, p dsv.Partition, path dsv.Path) (OutgoingMoves, error) {
+	d := OutgoingMoves{Numbers: map[dsv.ShareSet]uint64{}}
 	type version struct {
 		set    dsv.ShareSet
 		number uint64
@@ -149,7 +151,7 @@ func ReadDepartures(tx store.Txn, p dsv.Partition, path dsv.Path) (Departures, e
 		}
 		d.Moves = append(d.Moves, move)
 		for _, v := range sinceLastMove {
-			if move.Took(v.number) {
+			if move.Includes(v.number) {
 				d.Numbers[v.set] = v.number
 			}
 		}

@@ -7,19 +7,19 @@ import (
 
 // opState is one operation of a COMMIT, with the rows that it reads and changes.
 type opState struct {
-	op        *metapb.Op
-	path      dsv.Path
-	author    string // the caller, if the active level records authors
-	byImport  bool   // the operation has a sync mark, and the active level records that with a destroy
-	secret    secretState
-	inherited *metapb.Limits  // of its namespace
-	named     []*versionState // the versions that it names, without those that are destroyed already
-	trimmed   []*versionState // those that it names, and that max_versions has destroyed
-	highest   uint64          // the highest version that it names, also if that is destroyed
-	labels    []*metapb.Label // of the secret afterwards, if it changes them
-	gone      []dsv.ShareSet  // of the versions that it has destroyed by name
+	op            *metapb.Op
+	path          dsv.Path
+	author        string // the caller, if the active level records authors
+	byImport      bool   // the operation has a sync mark, and the active level records that with a destroy
+	secret        secretState
+	inherited     *metapb.Limits  // of its namespace
+	named         []*versionState // the versions that it names, without those that are destroyed already
+	trimmed       []*versionState // those that it names, and that max_versions has destroyed
+	highest       uint64          // the highest version that it names, also if that is destroyed
+	labels        []*metapb.Label // of the secret afterwards, if it changes them
+	destroyedSets []dsv.ShareSet  // of the versions that it has destroyed by name
 
-	goneAfter, goneThrough uint64 // the range of versions that it has destroyed at once
+	destroyedAfter, destroyedThrough uint64 // the range of versions that it has destroyed at once
 }
 
 type secretState struct {
@@ -45,7 +45,7 @@ func (m *machine) preconditions(t *transaction) ([]*opState, dsv.Code, int, erro
 		}
 		states[i] = s
 		s.inherited = t.Msg.GetInherited()
-		for _, check := range [...]func(*opState) (dsv.Code, error){m.precondition, m.expectation, m.expectedForm, m.maySetMetadata} {
+		for _, check := range [...]func(*opState) (dsv.Code, error){m.precondition, m.checkExpectedVersion, m.checkIfPlain, m.maySetMetadata} {
 			if code, err := check(s); err != nil || code != "" {
 				return nil, code, i + 1, err
 			}
@@ -113,12 +113,12 @@ func (m *machine) precondition(s *opState) (dsv.Code, error) {
 }
 
 // checkExpectedVersion checks the version that an operation expects, and that it expects one if a limit requires that.
-func (m *machine) expectation(s *opState) (dsv.Code, error) {
+func (m *machine) checkExpectedVersion(s *opState) (dsv.Code, error) {
 	o, kind := s.op.GetOptions(), s.op.GetKind()
 	expectsLast := o != nil && o.IfLastVersion != nil
 	overwrites := kind == metapb.OpKind_UPDATE || kind == metapb.OpKind_PUT
 	switch {
-	case !m.ifVersionHolds(s), expectsLast && o.GetIfLastVersion() != LastPublic(s.secret.row), !m.ifUnchangedHolds(s):
+	case !m.ifVersionHolds(s), expectsLast && o.GetIfLastVersion() != LastPublicNumber(s.secret.row), !m.ifUnchangedHolds(s):
 		return dsv.CodeVersionMismatch, nil
 	case overwrites && s.op.IfVersion == nil && !expectsLast && s.limits().GetCasRequired():
 		return dsv.CodeCASRequired, nil
@@ -127,7 +127,7 @@ func (m *machine) expectation(s *opState) (dsv.Code, error) {
 }
 
 // checkIfPlain checks the option if_plain.
-func (m *machine) expectedForm(s *opState) (dsv.Code, error) {
+func (m *machine) checkIfPlain(s *opState) (dsv.Code, error) {
 	if !hasIfPlain(s.op) {
 		return "", nil
 	}
@@ -142,20 +142,20 @@ func (m *machine) mayUndelete(s *opState) (dsv.Code, error) {
 	if m.live(s) {
 		return dsv.CodeExists, nil
 	}
-	code, err := m.loadNamed(s, []uint64{LastPublic(s.secret.row)})
+	code, err := m.loadNamed(s, []uint64{LastPublicNumber(s.secret.row)})
 	switch {
 	case code != "" || err != nil:
 		return code, err
 	case len(s.named) == 0:
 		return dsv.CodeDestroyed, nil
-	case s.named[0].full():
+	case s.named[0].hasMaxIntervals():
 		return dsv.CodeTooManyUndeletes, nil
 	}
 	return "", nil
 }
 
 // hasMaxIntervals reports whether a version has no room for another interval.
-func (v *versionState) full() bool { return v.row.GetEarlier()+1 >= MaxIntervals }
+func (v *versionState) hasMaxIntervals() bool { return v.row.GetEarlier()+1 >= MaxIntervals }
 
 // mayDestroy is the precondition of DESTROY and PURGE. Only a PURGE accepts a secret that has no version.
 func (m *machine) mayDestroy(s *opState) (dsv.Code, error) {
@@ -178,11 +178,11 @@ func (m *machine) mayDestroy(s *opState) (dsv.Code, error) {
 // loadNamed reads the versions that callers know by these numbers, and sets s.named and s.highest.
 func (m *machine) loadNamed(s *opState, numbers []uint64) (dsv.Code, error) {
 	row := s.secret.row
-	if LastPublic(row) == 0 {
+	if LastPublicNumber(row) == 0 {
 		return dsv.CodeNotFound, nil
 	}
 	for _, n := range numbers {
-		if n < 1 || n > LastPublic(row) {
+		if n < 1 || n > LastPublicNumber(row) {
 			if s.op.GetOptions().GetIgnoreMissing() {
 				continue
 			}
@@ -214,7 +214,7 @@ func (m *machine) ifVersionHolds(s *opState) bool {
 	}
 	var live uint64
 	if m.live(s) {
-		live = LastPublic(s.secret.row)
+		live = LastPublicNumber(s.secret.row)
 	}
 	return live == s.op.GetIfVersion()
 }

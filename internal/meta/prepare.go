@@ -104,11 +104,11 @@ func validInherited(l *metapb.Limits) bool {
 
 func validTexts(p *metapb.Prepare) bool {
 	_, err := dsv.ParseNodeID(p.GetGateway())
-	return err == nil && text(p.GetCaller(), MaxCaller) && text(p.GetRequestId(), MaxRequestID) &&
-		text(p.GetIdempotencyKey(), dsv.MaxIdempotency) && text(p.GetCallerName(), MaxCaller)
+	return err == nil && validText(p.GetCaller(), MaxCaller) && validText(p.GetRequestId(), MaxRequestID) &&
+		validText(p.GetIdempotencyKey(), dsv.MaxIdempotency) && validText(p.GetCallerName(), MaxCaller)
 }
 
-func text(s string, limit int) bool { return len(s) <= limit && utf8.ValidString(s) }
+func validText(s string, limit int) bool { return len(s) <= limit && utf8.ValidString(s) }
 
 func (p *Prepare) readOps() (void string) {
 	ops := p.Msg.GetOps()
@@ -180,9 +180,9 @@ func validShape(op *metapb.Op) bool {
 		}
 	}
 	if k == metapb.OpKind_KEEP {
-		return op.GetAsked() == metapb.OpKind_UPDATE || op.GetAsked() == metapb.OpKind_PUT
+		return op.GetRequestedKind() == metapb.OpKind_UPDATE || op.GetRequestedKind() == metapb.OpKind_PUT
 	}
-	return op.GetAsked() == 0 && op.GetKeptVersion() == 0
+	return op.GetRequestedKind() == 0 && op.GetKeptVersion() == 0
 }
 
 // HasShards reports whether operations of this kind write a value, and so n shards.

@@ -54,7 +54,7 @@ func TestPrepareIsVoidForItsContent(t *testing.T) {
 		"key with a NUL":    {VoidMalformed, op(create, func(o *metapb.Op) { o.Key = "A\x00B" })},
 		"no kind":           {VoidMalformed, op(0)},
 		"unknown kind":      {VoidMalformed, op(99)},
-		"keep of a delete":  {VoidMalformed, op(keep, keeping(1), func(o *metapb.Op) { o.Asked = del })},
+		"keep of a delete":  {VoidMalformed, op(keep, keeping(1), func(o *metapb.Op) { o.RequestedKind = del })},
 		"create kept":       {VoidMalformed, op(create, keeping(1))},
 		"digest missing":    {VoidDigests, op(create, digests(4, 32))},
 		"digest too many":   {VoidDigests, op(create, digests(6, 32))},

@@ -92,12 +92,12 @@ func unmarshalKnown(b []byte, msg proto.Message) bool {
 	if err == nil && bytes.Equal(again, b) {
 		return true
 	}
-	return proto.Unmarshal(b, msg) == nil && !unknown(msg)
+	return proto.Unmarshal(b, msg) == nil && !hasUnknownFields(msg)
 }
 
 // hasUnknownFields reports whether a message, or one inside it, has fields that this version does not know. Such fields
 // would end up in rows, and nodes of a later version could decide differently. The messages have no maps.
-func unknown(msg proto.Message) bool {
+func hasUnknownFields(msg proto.Message) bool {
 	m := msg.ProtoReflect()
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
@@ -106,11 +106,11 @@ func unknown(msg proto.Message) bool {
 		case f.IsList():
 			list := m.Get(f).List()
 			for j := range list.Len() {
-				if unknown(list.Get(j).Message().Interface()) {
+				if hasUnknownFields(list.Get(j).Message().Interface()) {
 					return true
 				}
 			}
-		case unknown(m.Get(f).Message().Interface()):
+		case hasUnknownFields(m.Get(f).Message().Interface()):
 			return true
 		}
 	}

@@ -289,7 +289,7 @@ func (r *Redating) noteDeletes(path dsv.Path, versions []*storedVersion, dates *
 // planLiveExpiry gives a live secret the new expiry of its last version, which still has its old dates.
 func (r *Redating) planLiveExpiry(path dsv.Path, secret *metapb.SecretRow, last *storedVersion, expires int64) {
 	old := secret.GetExpiresUs()
-	report := LiveExpiry{Path: path, Version: LastPublic(secret), Expires: expires}
+	report := LiveExpiry{Path: path, Version: LastPublicNumber(secret), Expires: expires}
 	if expires != old {
 		secret.ExpiresUs = expires
 		r.edits = append(r.edits,

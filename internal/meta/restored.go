@@ -11,24 +11,24 @@ import (
 )
 
 // DestroyedVersion is a version that one snapshot has, and that is destroyed in a later snapshot.
-type Ended struct {
-	Path      dsv.Path
-	Number    uint64   // see Version.Number
-	Public    uint64   // the number by which callers know it in the earlier snapshot
-	Set       string   // its share set
-	Live      bool     // it is the current version in the earlier snapshot
-	OnPurpose bool     // by a destroy or a purge; otherwise only by max_versions or a move
-	MovedTo   dsv.Path // its next name, if it has moved. ExplicitlyDestroyed then ignores other partitions: use a DestroyIndex
+type DestroyedVersion struct {
+	Path                dsv.Path
+	Number              uint64   // see Version.Number
+	PublicNumber        uint64   // the number by which callers know it in the earlier snapshot
+	Set                 string   // its share set
+	Live                bool     // it is the current version in the earlier snapshot
+	ExplicitlyDestroyed bool     // by a destroy or a purge; otherwise only by max_versions or a move
+	MovedTo             dsv.Path // its next name, if it has moved. ExplicitlyDestroyed then ignores other partitions: use a DestroyIndex
 }
 
 // Moved reports whether a move has taken the version from its name.
-func (e Ended) Moved() bool { return e.MovedTo != dsv.Path{} }
+func (e DestroyedVersion) Moved() bool { return e.MovedTo != dsv.Path{} }
 
 // Survivors collects the versions of a snapshot that are not destroyed, to find those that are destroyed in a later
 // snapshot. Add the chunks in order. The zero value is ready to use.
 type Survivors struct {
 	secrets secretRows
-	bySet   map[string]Ended
+	bySet   map[string]DestroyedVersion
 }
 
 // secretRows has the SecretRows of a snapshot that were read so far. They come before all rows of versions.
@@ -58,13 +58,13 @@ func (s secretRows) read(chunk *metapb.Chunk, visit func(dsv.Path, uint64, *meta
 // Add processes the next chunk.
 func (s *Survivors) Add(chunk *metapb.Chunk) error {
 	if s.bySet == nil {
-		s.secrets, s.bySet = secretRows{}, map[string]Ended{}
+		s.secrets, s.bySet = secretRows{}, map[string]DestroyedVersion{}
 	}
 	s.secrets.read(chunk, func(path dsv.Path, n uint64, v *metapb.VersionRow) {
 		secret, set := s.secrets[path], string(v.GetShareSet())
 		if !v.GetDestroyed() && n > secret.GetDestroyedTo() {
 			live := secret.GetLive() && n == secret.GetLastVersion()
-			s.bySet[set] = Ended{Path: path, Number: n, Public: n - secret.GetPurgedTo(), Set: set, Live: live}
+			s.bySet[set] = DestroyedVersion{Path: path, Number: n, PublicNumber: n - secret.GetPurgedTo(), Set: set, Live: live}
 		}
 	})
 	return nil
@@ -72,31 +72,31 @@ func (s *Survivors) Add(chunk *metapb.Chunk) error {
 
 // DestroyedIn returns the survivors that are destroyed in a later snapshot. read must call its argument with the chunks
 // of that snapshot in order, and may restart from the first.
-func (s *Survivors) EndedIn(read func(each func(*metapb.Chunk) error) error) ([]Ended, error) {
+func (s *Survivors) DestroyedIn(read func(each func(*metapb.Chunk) error) error) ([]DestroyedVersion, error) {
 	secrets := secretRows{}
-	var ended []Ended
+	var result []DestroyedVersion
 	found := map[string]bool{} // the share sets in ended
-	var fates Fates
+	var destroys DestroyIndex
 	visit := func(path dsv.Path, n uint64, v *metapb.VersionRow) {
 		e, ok := s.bySet[string(v.GetShareSet())]
 		same := ok && e.Path == path && e.Number == n
 		destroyed := v.GetDestroyed() || n <= secrets[path].GetDestroyedTo()
 		if same && destroyed && !found[e.Set] {
-			ended = append(ended, e)
+			result = append(result, e)
 			found[e.Set] = true
 		}
 	}
 	err := read(func(chunk *metapb.Chunk) error {
 		secrets.read(chunk, visit)
-		return fates.Add(chunk)
+		return destroys.Add(chunk)
 	})
 
-	for i, e := range ended {
-		move, _ := fates.moveOf(e.Path, e.Number)
-		ended[i].MovedTo = move.To
-		ended[i].OnPurpose = fates.OnPurpose(e.Path, e.Number)
+	for i, e := range result {
+		move, _ := destroys.moveOf(e.Path, e.Number)
+		result[i].MovedTo = move.To
+		result[i].ExplicitlyDestroyed = destroys.ExplicitlyDestroyed(e.Path, e.Number)
 	}
-	return ended, err
+	return result, err
 }
 
 // MarkDestroyed destroys a version in a copy of a snapshot, as a DESTROY that names it would. No record describes this

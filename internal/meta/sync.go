@@ -38,7 +38,7 @@ func (m *machine) mayAmend(s *opState) (dsv.Code, error) {
 	if row.GetImporting() {
 		return dsv.CodeImporting, nil
 	}
-	if in.GetVersion() == 0 || in.GetVersion() > LastPublic(row) {
+	if in.GetVersion() == 0 || in.GetVersion() > LastPublicNumber(row) {
 		return dsv.CodeNotFound, nil
 	}
 	v, err := m.version(s.path, row.GetPurgedTo()+in.GetVersion())
@@ -79,11 +79,11 @@ func (m *machine) amend(s *opState, res *metapb.OpResult) error {
 	}
 	v.row.Deleted = nil
 	if d := o.GetImported().GetDeleted(); d != nil {
-		v.row.Deleted = &metapb.Stamp{By: d.GetBy(), AtUs: max(m.past(d.GetAtUs()), from)}
+		v.row.Deleted = &metapb.Stamp{By: d.GetBy(), AtUs: max(m.clampToPast(d.GetAtUs()), from)}
 	}
 	res.Version = v.n
 	if v.row.GetInterval().GetToUs() == 0 {
-		s.open(v.row, res)
+		s.makeLive(v.row, res)
 	}
 	return m.put(v.key, v.old, v.row)
 }
@@ -95,7 +95,7 @@ func (m *machine) extendIntervals(s *opState, v *versionState, given []*metapb.I
 		return corrupt(v.key, "a version without an interval")
 	}
 	if to := given[0].GetToUs(); to != 0 && newest.GetToUs() == 0 {
-		row.BoundaryUs = max(row.GetBoundaryUs(), m.past(to))
+		row.BoundaryUs = max(row.GetBoundaryUs(), m.clampToPast(to))
 		newest.ToUs = row.GetBoundaryUs()
 		newest.DeletedBy = given[0].GetDeletedBy()
 		s.clearLive()

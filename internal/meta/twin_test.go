@@ -53,14 +53,14 @@ func (w *twin) apply(in Input) (void bool, decided *twinTx) {
 	}
 	w.last, w.t = in.AppendTime, max(w.t, in.AppendTime)
 	w.applied++
-	ok, decided := w.judge(in)
+	ok, decided := w.evaluate(in)
 	if !ok {
 		w.void++
 	}
 	return !ok, decided
 }
 
-func (w *twin) judge(in Input) (ok bool, decided *twinTx) {
+func (w *twin) evaluate(in Input) (ok bool, decided *twinTx) {
 	rec := in.Record
 	switch {
 	case rec == nil || rec.GetSetting() != nil:
@@ -144,7 +144,7 @@ func (w *twin) answer(ns, caller, key string) *twinTx {
 	return nil
 }
 
-func asked(op *metapb.Op) metapb.OpKind { return max(op.GetAsked(), op.GetKind()%keep) }
+func asked(op *metapb.Op) metapb.OpKind { return max(op.GetRequestedKind(), op.GetKind()%keep) }
 
 func (w *twin) duplicate(x *twinTx) bool {
 	first := w.answer(x.p.GetNamespace(), x.p.GetCaller(), x.p.GetIdempotencyKey())
@@ -275,7 +275,7 @@ func (w *twin) refuses(op *metapb.Op, s *twinSecret) dsv.Code {
 
 func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uint32, off int64) {
 	if op.GetKind() == keep {
-		x.results = append(x.results, &metapb.OpResult{Key: at.Key.String(), Kind: op.GetAsked(), Version: op.GetKeptVersion(), Unchanged: true})
+		x.results = append(x.results, &metapb.OpResult{Key: at.Key.String(), Kind: op.GetRequestedKind(), Version: op.GetKeptVersion(), Unchanged: true})
 		x.gone = append(x.gone, nil)
 		return
 	}

@@ -10,7 +10,7 @@ func (m *machine) mayFlag(s *opState) (dsv.Code, error) {
 	row := s.secret.row
 	numbers := s.op.GetVersions()
 	if len(numbers) == 0 {
-		numbers = []uint64{LastPublic(row)}
+		numbers = []uint64{LastPublicNumber(row)}
 	}
 	if code, err := m.loadNamed(s, numbers); code != "" || err != nil {
 		return code, err
@@ -19,7 +19,7 @@ func (m *machine) mayFlag(s *opState) (dsv.Code, error) {
 		return dsv.CodeDestroyed, nil
 	}
 	for _, v := range s.named {
-		if s.op.GetKind() == metapb.OpKind_UNDELETE_VERSIONS && m.needsInterval(s, v) && v.full() {
+		if s.op.GetKind() == metapb.OpKind_UNDELETE_VERSIONS && m.needsInterval(s, v) && v.hasMaxIntervals() {
 			return dsv.CodeTooManyUndeletes, nil
 		}
 	}
@@ -40,7 +40,7 @@ func (m *machine) deleteVersions(s *opState, res *metapb.OpResult) error {
 			continue
 		}
 		v.row.Deleted = &metapb.Stamp{By: s.author, AtUs: m.boundary(s)}
-		if err := m.retire(s, v, res); err != nil {
+		if err := m.putRemovedVersion(s, v, res); err != nil {
 			return err
 		}
 	}

@@ -194,8 +194,8 @@ func TestDestroy(t *testing.T) {
 	gone := func(want []dsv.ShareSet, change func(*metapb.Op)) Decision {
 		t.Helper()
 		d := w.one(destroy, "A", change)
-		if d.Status.State != TxCommitted || !cmp.Equal(d.Ops[0].Gone, want) {
-			t.Fatalf("gone %v, want %v", d.Ops[0].Gone, want)
+		if d.Status.State != TxCommitted || !cmp.Equal(d.Ops[0].DestroyedSets, want) {
+			t.Fatalf("gone %v, want %v", d.Ops[0].DestroyedSets, want)
 		}
 		if w.secret("A").ChangedOffset != w.off {
 			t.Fatal("a destroy is no change")
@@ -221,8 +221,8 @@ func TestDestroy(t *testing.T) {
 		if want[1] > 3 {
 			w.ok(create, "A")
 		}
-		if o := gone(nil, all).Ops[0]; !o.AllGone || o.GoneAfter != want[0] || o.Version != want[1] {
-			t.Fatalf("gone above %d up to %d, want %v", o.GoneAfter, o.Version, want)
+		if o := gone(nil, all).Ops[0]; !o.RangeDestroyed || o.DestroyedAfter != want[0] || o.Version != want[1] {
+			t.Fatalf("gone above %d up to %d, want %v", o.DestroyedAfter, o.Version, want)
 		}
 	}
 	if v := w.version("A", 4); !v.Destroyed || v.Digests != nil || v.Live() {

@@ -117,7 +117,7 @@ func all(o *metapb.Op) { o.All = true }
 func named(ns ...uint64) func(*metapb.Op) { return func(o *metapb.Op) { o.Versions = ns } }
 
 func keeping(n uint64) func(*metapb.Op) {
-	return func(o *metapb.Op) { o.Asked, o.KeptVersion = update, n }
+	return func(o *metapb.Op) { o.RequestedKind, o.KeptVersion = update, n }
 }
 
 func idem(key string) func(*metapb.Prepare) {

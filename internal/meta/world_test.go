@@ -180,7 +180,7 @@ func (w *world) pass(us int64) { w.now += us }
 func (w *world) passE(us int64) {
 	w.t.Helper()
 	w.write(func(tx store.Txn) {
-		run := NewRun(tx) // a day has 17,280 barriers
+		run := NewApplier(tx) // a day has 17,280 barriers
 		for ; us > 0; us -= MaxStep {
 			w.pass(min(us, MaxStep))
 			w.off++
@@ -276,7 +276,7 @@ func (w *world) refused(code dsv.Code, kind metapb.OpKind, key string, change ..
 	if d.Status.State != TxRejected || d.Status.Code != code || d.Status.FailedOp != 1 {
 		w.t.Fatalf("%v %s: %v %q op %d, want rejected %q op 1", kind, key, d.Status.State, d.Status.Code, d.Status.FailedOp, code)
 	}
-	if d.Ops[0].Version != 0 || d.Ops[0].Gone != nil || d.Status.Results != nil {
+	if d.Ops[0].Version != 0 || d.Ops[0].DestroyedSets != nil || d.Status.Results != nil {
 		w.t.Fatalf("a refused transaction has effects: %+v", d)
 	}
 }
@@ -344,7 +344,7 @@ func (w *world) version(key string, n uint64) (v Version) {
 
 // Apply applies one record with an Applier of its own.
 func Apply(tx store.Txn, in Input) (Effects, error) {
-	r := NewRun(tx)
+	r := NewApplier(tx)
 	eff, err := r.Apply(in)
 	if err == nil {
 		err = r.Flush()

@@ -34,7 +34,7 @@ type Faults struct {
 }
 
 // WithStopped returns f plus a node that has stopped but kept its disk.
-func (f Faults) Stop(node dsv.NodeID) Faults {
+func (f Faults) WithStopped(node dsv.NodeID) Faults {
 	f.NoWrites = append(slices.Clip(f.NoWrites), node)
 	f.NoReads = append(slices.Clip(f.NoReads), node)
 	return f
@@ -67,21 +67,21 @@ func (l Layout) assess(d *dsv.Domain, faults Faults) {
 	shardsLost := l.mostHeldBy(d.Nodes, faults.NoShards)
 	sharesLost := len(among(l.keepers(), slices.Concat(d.Keepers, faults.NoShare)))
 	stopsLog := d.Kind == dsv.DomainZone && l.LogNeeds[d.Name]
-	d.Costs = those(Costs, map[string]bool{
+	d.Costs = applicable(Costs, map[string]bool{
 		dsv.CostWrites:     q.N-l.mostHeldBy(d.Nodes, faults.NoWrites) < q.W || stopsLog,
 		dsv.CostReads:      q.N-l.mostHeldBy(d.Nodes, faults.NoReads) < q.K,
 		dsv.CostUnsealing:  len(l.Keepers.Keepers)-sharesLost < l.Keepers.Threshold,
 		dsv.CostRecentData: q.W-shardsLost < q.K, // An acknowledged write may have only w shards.
 		dsv.CostData:       q.N-shardsLost < q.K,
 	})
-	d.Exposes = those(Exposures, map[string]bool{
+	d.Exposes = applicable(Exposures, map[string]bool{
 		dsv.ExposesSecrets:  d.Shards >= q.K,
 		dsv.ExposesRootKeys: len(d.Keepers) >= max(l.Keepers.Threshold, 1),
 	})
 }
 
 // applicable returns the words that apply. The list is never nil, so that JSON shows an array.
-func those(words []string, apply map[string]bool) []string {
+func applicable(words []string, apply map[string]bool) []string {
 	return slices.DeleteFunc(slices.Clone(words), func(word string) bool { return !apply[word] })
 }
 

@@ -16,11 +16,11 @@ func Join(ids []dsv.NodeID) string {
 
 // Describe returns a text like "zone a (n1, n2, k1): its loss stops writes".
 func Describe(d dsv.Domain) string {
-	return fmt.Sprintf("%s %s (%s): %s", d.Kind, d.Name, Join(slices.Concat(d.Nodes, d.Keepers)), Stakes(d))
+	return fmt.Sprintf("%s %s (%s): %s", d.Kind, d.Name, Join(slices.Concat(d.Nodes, d.Keepers)), DescribeImpact(d))
 }
 
 // DescribeImpact says what the loss of a domain costs, and what the domain exposes.
-func Stakes(d dsv.Domain) string {
+func DescribeImpact(d dsv.Domain) string {
 	text := "its loss " + loss(d)
 	if slices.Contains(d.Exposes, dsv.ExposesSecrets) {
 		text += fmt.Sprintf("; it holds %d shards, enough to read secrets", d.Shards)
@@ -33,7 +33,7 @@ func Stakes(d dsv.Domain) string {
 
 func loss(d dsv.Domain) string {
 	var effects []string
-	stopped := those([]string{dsv.CostWrites, dsv.CostReads, dsv.CostUnsealing}, lists.Set(d.Costs))
+	stopped := applicable([]string{dsv.CostWrites, dsv.CostReads, dsv.CostUnsealing}, lists.Set(d.Costs))
 	if len(stopped) > 0 {
 		list := strings.Join(stopped, " and ")
 		effects = append(effects, "stops "+strings.Replace(list, " and ", ", ", len(stopped)-2))

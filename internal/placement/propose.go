@@ -19,10 +19,10 @@ type Choice struct {
 }
 
 // SurvivesRestart reports whether writes continue while one node restarts.
-func (c Choice) Restarts() bool { return c.W < c.N }
+func (c Choice) SurvivesRestart() bool { return c.W < c.N }
 
 // Evaluate returns what a valid quorum guarantees on these nodes.
-func (z Zones) Judge(nodes []dsv.NodeID, q dsv.Quorum) Choice {
+func (z Zones) Evaluate(nodes []dsv.NodeID, q dsv.Quorum) Choice {
 	// One partition stands for all, since the fullest zone of each has equally many shards.
 	layout := Layout{Quorum: q, Nodes: nodes, Holders: z.Spread(nodes, q.N, 1), Zones: z}
 	var costs, exposes []string
@@ -47,7 +47,7 @@ func (z Zones) Choices(nodes []dsv.NodeID, usual dsv.Quorum) []Choice {
 		for w := 3; w <= n; w++ {
 			for k := 2; k < w; k++ {
 				if q := (dsv.Quorum{N: n, K: k, W: w}); q.Validate() == nil {
-					all = append(all, z.Judge(nodes, q))
+					all = append(all, z.Evaluate(nodes, q))
 				}
 			}
 		}
@@ -55,20 +55,20 @@ func (z Zones) Choices(nodes []dsv.NodeID, usual dsv.Quorum) []Choice {
 	slices.SortStableFunc(all, func(a, b Choice) int {
 		return cmp.Or(b.merits(usual)-a.merits(usual), a.distance(usual)-b.distance(usual))
 	})
-	var worthy []Choice
+	var best []Choice
 	for _, c := range all {
 		covers := func(better Choice) bool { return c.merits(usual)&^better.merits(usual) == 0 }
-		if !slices.ContainsFunc(worthy, covers) {
-			worthy = append(worthy, c)
+		if !slices.ContainsFunc(best, covers) {
+			best = append(best, c)
 		}
 	}
-	return worthy
+	return best
 }
 
 // merits returns a bit for each advantage of c. The more important ones have the higher bits.
 func (c Choice) merits(usual dsv.Quorum) int {
 	bits := 0
-	for _, has := range []bool{c.KeepsData, c.Restarts(), c.KeepsSecrecy, c.KeepsWriting, c.K >= usual.K} {
+	for _, has := range []bool{c.KeepsData, c.SurvivesRestart(), c.KeepsSecrecy, c.KeepsWriting, c.K >= usual.K} {
 		bits <<= 1
 		if has {
 			bits |= 1

@@ -69,7 +69,7 @@ type Header struct {
 
 // Shortfall describes what the backup may lack, as a phrase that follows the node's name. It is empty for a complete
 // backup.
-func (h Header) Gap() string {
+func (h Header) Shortfall() string {
 	switch {
 	case h.Missing > 0:
 		return fmt.Sprintf("lacked %d shards or more", h.Missing)
@@ -98,7 +98,7 @@ func (h Header) Config() (meta.Config, error) {
 
 // MatchesFingerprint reports whether the backup begins with the CONFIGs of a fingerprint. If so, no key that had been
 // replaced by then can have signed it.
-func (h Header) Proves(fingerprint string) bool {
+func (h Header) MatchesFingerprint(fingerprint string) bool {
 	all, _, _ := meta.ReadChain(h.Configs, h.ClusterID)
 	return slices.Contains(meta.Fingerprints(all), fingerprint)
 }

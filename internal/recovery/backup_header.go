@@ -44,7 +44,7 @@ func (h Header) stored() storedHeader {
 }
 
 // merged returns the Header with all its CONFIGs, which are not verified yet.
-func (s storedHeader) whole() Header {
+func (s storedHeader) merged() Header {
 	s.Configs = slices.Concat(s.Configs, s.Upgrades, s.LaterUpgrades)
 	return s.Header
 }

@@ -42,7 +42,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 	if decodeJSON(r.rawHeader, &stored) != nil || stored.Format != backupFormat {
 		return nil, errors.New("this is not a backup of a node in the format " + backupFormat)
 	}
-	r.Header = stored.whole()
+	r.Header = stored.merged()
 	conf, err := r.Config()
 	if err != nil {
 		return nil, fmt.Errorf("the backup is damaged or false: %w", err)

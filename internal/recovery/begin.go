@@ -17,7 +17,7 @@ var ErrConcurrentRebuild = errors.New("somebody else is rebuilding the log at th
 
 // MaxGenerationsAhead is how far a generation may be ahead of the newest one that the operator has signed. Generation
 // numbers are limited, so an invented number or topic name must not use them up.
-const Ahead = 100
+const MaxGenerationsAhead = 100
 
 // createTimeout bounds the creation of topics, which would otherwise wait for brokers that are off.
 const createTimeout = time.Minute
@@ -28,7 +28,7 @@ const createTimeout = time.Minute
 //
 // BeginGeneration abandons all other incomplete generations for good. The tool that began one has either stopped, or
 // finds out when it finishes (see NewestGeneration). So nodes never follow two different rebuilt logs.
-func Begin(
+func BeginGeneration(
 	ctx context.Context, cfg commitlog.Config, conf meta.Config, key ed25519.PrivateKey, used int,
 ) (*commitlog.Log, int, error) {
 	c := claimant{current: cfg, conf: conf, key: key, used: used}
@@ -37,9 +37,9 @@ func Begin(
 		return nil, 0, err
 	}
 	next := c.clientFor(generation)
-	creating, cancel := context.WithTimeout(ctx, createTimeout)
+	createCtx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
-	if err := commitlog.Init(creating, next); err != nil {
+	if err := commitlog.Init(createCtx, next); err != nil {
 		return nil, 0, err
 	}
 	l, err := commitlog.Open(ctx, next)
@@ -112,7 +112,7 @@ func (c claimant) abandonOthers(ctx context.Context, own int) (free int, err err
 		}
 	}
 
-	newest, err := Newer(ctx, c.current, c.conf)
+	newest, err := NewestGeneration(ctx, c.current, c.conf)
 	if err != nil {
 		return 0, err
 	}
@@ -142,7 +142,7 @@ func (c claimant) abandonIfUsed(ctx context.Context, generation int, topic contr
 		return false, err
 	}
 	empty := !slices.ContainsFunc(spans, func(s commitlog.Span) bool { return s.End != l.FirstOffset() })
-	inRange := generation > c.used && generation <= c.lastUsed()+Ahead
+	inRange := generation > c.used && generation <= c.lastUsed()+MaxGenerationsAhead
 	if empty && inRange && topic.claimants(c.conf.Operators, cfg.ClusterID) == 0 {
 		return true, nil
 	}

@@ -18,7 +18,7 @@ const snapshotTimeout = time.Minute
 
 // NeedsCheckpoint reports whether the log was trimmed past what st has, and has a checkpoint in place of those records.
 // It fails with ErrNoSnapshot if st could not follow that log. It changes nothing.
-func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, error) {
+func NeedsCheckpoint(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, error) {
 	trimmed, err := trimmedPartitions(ctx, st, cfg)
 	if err != nil || len(trimmed) == 0 {
 		return false, err
@@ -46,14 +46,14 @@ func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, er
 func trimmedPartitions(
 	ctx context.Context, st store.Store, cfg commitlog.Config,
 ) (map[dsv.Partition]commitlog.Span, error) {
-	asking, cancel := context.WithTimeout(ctx, kafkaTimeout)
+	kafkaCtx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
-	l, err := commitlog.Open(asking, cfg)
+	l, err := commitlog.Open(kafkaCtx, cfg)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = l.Close() }()
-	spans, err := l.Spans(asking, l.Partitions()[:cfg.Partitions]...)
+	spans, err := l.Spans(kafkaCtx, l.Partitions()[:cfg.Partitions]...)
 	if err != nil {
 		return nil, err
 	}
@@ -94,11 +94,11 @@ func (c *catchUp) findCheckpoints(
 	if conf.Epoch < c.known.Epoch { // A command that closes the log was interrupted.
 		conf = c.known
 	}
-	searching, cancel := context.WithCancel(ctx)
+	searchCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	idle := time.AfterFunc(snapshotTimeout, cancel)
 	defer idle.Stop()
-	l, err := commitlog.Open(searching, cfg)
+	l, err := commitlog.Open(searchCtx, cfg)
 	if err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (c *catchUp) findCheckpoints(
 	for p, span := range trimmed {
 		searches[p] = &checkpointSearch{partition: p, offset: span.Begin, confirmers: map[checkpointID]map[string]bool{}}
 	}
-	err = Read(searching, l, 2*snapshotTimeout, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	err = Read(searchCtx, l, 2*snapshotTimeout, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
 		if rec.Offset < trimmed[p].End { // Reading what was there at the start counts as progress.
 			idle.Reset(snapshotTimeout)
@@ -126,7 +126,7 @@ func (c *catchUp) findCheckpoints(
 		}
 		idle.Reset(snapshotTimeout)
 		if compare {
-			s.changes.Base(m.GetChunk())
+			s.changes.AddBase(m.GetChunk())
 		}
 		s.nextChunk = rest
 		if len(rest) > 0 {
@@ -134,7 +134,7 @@ func (c *catchUp) findCheckpoints(
 		}
 
 		if compare {
-			err := store.View(searching, c.st, func(tx store.Txn) error { return keepsChanges(tx, p, s.changes) })
+			err := store.View(searchCtx, c.st, func(tx store.Txn) error { return keepsChanges(tx, p, s.changes) })
 			if err != nil {
 				return false, err
 			}
@@ -144,7 +144,7 @@ func (c *catchUp) findCheckpoints(
 		delete(searches, p)
 		return len(searches) == 0, nil
 	})
-	if searching.Err() != nil && ctx.Err() == nil {
+	if searchCtx.Err() != nil && ctx.Err() == nil {
 		for _, s := range searches {
 			return s.failure(conf.Q.K)
 		}
@@ -206,7 +206,7 @@ func (s *checkpointSearch) failure(k int) error {
 func keepsChanges(tx store.Txn, p dsv.Partition, snapshot *meta.Diff) error {
 	return store.Scan(tx, meta.Prefix(p), func(r store.Row) error {
 		row := &metapb.Chunk{Rows: []*metapb.Row{{Key: r.Key, Value: r.Value}}}
-		if snapshot.Lacks(row) != nil {
+		if snapshot.MissingFromBase(row) != nil {
 			return fmt.Errorf("%w: the one that the log has of partition %d lacks changes which this node has: "+
 				"run dsvctl log rebuild --close", ErrNoSnapshot, p)
 		}

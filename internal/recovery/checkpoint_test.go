@@ -70,7 +70,7 @@ func TestTrimmedLog(t *testing.T) {
 		begins(c, l, first)
 		wiped.Wipe()
 		for _, n := range []*core.Node{wiped, away} {
-			if behind, err := recovery.Behind(ctx, storeOf(n), logConfig(c)); !behind || err != nil {
+			if behind, err := recovery.NeedsCheckpoint(ctx, storeOf(n), logConfig(c)); !behind || err != nil {
 				t.Errorf("%s is not behind, or %v", n.ID, err)
 			}
 			follow(c, n)
@@ -254,7 +254,7 @@ func TestALearnerBeginsWithACheckpoint(t *testing.T) {
 		if n := learner.Rep.Inspector.Stats().Shards; n != 21 {
 			t.Errorf("it is whole with %d shards", n)
 		}
-		c.Enforce(c.Config().Retire(old.ID), commitlog.Control, 0)
+		c.Enforce(c.Config().RemoveMember(old.ID), commitlog.Control, 0)
 		old.Stop()
 		at := c.Tick(0)
 		c.Nodes[3].Applied(0, at)
@@ -272,7 +272,7 @@ func TestNoCheckpoint(t *testing.T) {
 		c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, c.Tick(0)))
 		st := badger.OpenMemory()
 		defer st.Close()
-		if behind, err := recovery.Behind(ctx, st, logConfig(c)); behind || err == nil {
+		if behind, err := recovery.NeedsCheckpoint(ctx, st, logConfig(c)); behind || err == nil {
 			t.Errorf("a node could begin: %v", err)
 		}
 		if _, err := recovery.Follow(ctx, st, logConfig(c), slog.New(slog.DiscardHandler)); err == nil || errors.Is(err, meta.ErrBroken) {

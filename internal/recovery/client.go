@@ -18,7 +18,7 @@ import (
 )
 
 // Client is a client of one node's recovery protocol. Each call opens a connection of its own.
-type Node struct {
+type Client struct {
 	ID      dsv.NodeID
 	API     string // host:port
 	TLS     *tls.Config
@@ -31,8 +31,8 @@ type Node struct {
 	Dial   dial.Func
 }
 
-// ErrSilent means that no TLS connection to the node could be made.
-var ErrSilent = errors.New("does not answer")
+// ErrUnreachable means that no TLS connection to the node could be made.
+var ErrUnreachable = errors.New("does not answer")
 
 // ErrUnproven means that the peer has the node's certificate, but not the key of Client.Member.
 var ErrUnproven = errors.New("does not prove the member key that this directory has for it, " +
@@ -46,45 +46,45 @@ const (
 )
 
 // Report asks the node what it has applied.
-func (n *Node) Report(ctx context.Context) (Report, error) {
+func (n *Client) Report(ctx context.Context) (Report, error) {
 	return n.report(ctx, request{Want: wantReport})
 }
 
 // FreshReport is Report, but InSync is set only if the node has just written to each partition and read that back.
 // Nothing less is proof: the peers that confirm its digests may be isolated together with it, and so may a stale leader
 // that tells it where the log ends.
-func (n *Node) FreshReport(ctx context.Context) (Report, error) {
+func (n *Client) FreshReport(ctx context.Context) (Report, error) {
 	return n.report(ctx, request{Want: wantReport, Fresh: true})
 }
 
 // Leave is Report, but first the node leaves a generation of the log for good, even if Kafka shows that generation
 // again. Earlier versions only report.
-func (n *Node) Leave(ctx context.Context, generation int) (Report, error) {
+func (n *Client) Leave(ctx context.Context, generation int) (Report, error) {
 	return n.report(ctx, request{Want: wantReport, Leave: true, Generation: generation})
 }
 
 // NextLog asks which Brokers and Topics the node's configuration file names now. It fails if the node cannot reach
 // those brokers, might not start again, or lacks rights on that generation of the log. With generation 0, no rights are
 // tested.
-func (n *Node) NextLog(ctx context.Context, generation int) (Report, error) {
+func (n *Client) NextLog(ctx context.Context, generation int) (Report, error) {
 	return n.report(ctx, request{Want: wantBrokers, Generation: generation})
 }
 
 // MayClose fails unless each partition that is still open accepts a record from the node, and the node can apply
 // records. Earlier versions test nothing.
-func (n *Node) MayClose(ctx context.Context) error {
+func (n *Client) MayClose(ctx context.Context) error {
 	_, err := n.report(ctx, request{Want: wantReport, Closing: true})
 	return err
 }
 
 // Close has the node close the log by appending the CONFIG last. The node must be reading that log.
-func (n *Node) Close(ctx context.Context, last *metapb.Config) error {
+func (n *Client) Close(ctx context.Context, last *metapb.Config) error {
 	_, err := n.report(ctx, request{Want: wantClose}, crypt.Must(proto.Marshal(last)))
 	return err
 }
 
 // report sends a request and then the frames of body, and reads the Report that answers them.
-func (n *Node) report(ctx context.Context, q request, body ...[]byte) (Report, error) {
+func (n *Client) report(ctx context.Context, q request, body ...[]byte) (Report, error) {
 	conn, err := n.connect(ctx, q)
 	if err != nil {
 		return Report{}, err
@@ -110,7 +110,7 @@ func (n *Node) report(ctx context.Context, q request, body ...[]byte) (Report, e
 }
 
 // Rows calls each with every chunk of a partition's Snapshot, Tail or Shards, in order.
-func (n *Node) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.Chunk) error) error {
+func (n *Client) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.Chunk) error) error {
 	conn, err := n.connect(ctx, request{Want: what, Partition: p})
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func isLastChunk(what string, chunk *metapb.Chunk) bool {
 
 // Backup asks the node for a backup, and passes it to use. The Reader is valid until use returns. If use reads
 // all of it and succeeds, the node counts the backup as stored.
-func (n *Node) Backup(ctx context.Context, use func(*Reader) error) error {
+func (n *Client) Backup(ctx context.Context, use func(*Reader) error) error {
 	conn, err := n.connect(ctx, request{Want: wantBackup})
 	if err != nil {
 		return err
@@ -190,17 +190,17 @@ type clientConn struct {
 }
 
 // connect opens a connection and sends q. The caller reads the answer, and closes the connection.
-func (n *Node) connect(ctx context.Context, q request) (*clientConn, error) {
-	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+func (n *Client) connect(ctx context.Context, q request) (*clientConn, error) {
+	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	tcp, err := n.Dial.TCP(dialing, n.API)
+	tcp, err := n.Dial.TCP(dialCtx, n.API)
 	if err != nil {
-		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrSilent, err)
+		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrUnreachable, err)
 	}
 	conn := &clientConn{Conn: tls.Client(tcp, n.TLS)}
-	if err := conn.HandshakeContext(dialing); err != nil {
+	if err := conn.HandshakeContext(dialCtx); err != nil {
 		tcp.Close()
-		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrSilent, err)
+		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrUnreachable, err)
 	}
 	_ = conn.SetDeadline(time.Now().Add(reportTimeout))
 	context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
@@ -213,7 +213,7 @@ func (n *Node) connect(ctx context.Context, q request) (*clientConn, error) {
 
 // send signs and sends q, and verifies that the peer has the key of n.Member. For a backup it leaves that to Backup,
 // which takes the key from the backup's header.
-func (n *Node) send(conn *clientConn, q request) error {
+func (n *Client) send(conn *clientConn, q request) error {
 	fields, err := q.signedFields(conn.Conn)
 	if err != nil {
 		return err
@@ -230,7 +230,7 @@ func (n *Node) send(conn *clientConn, q request) error {
 		return err
 	}
 	if len(signature) == 0 {
-		return ErrNotOpen
+		return ErrStoreNotOpen
 	}
 	conn.proves = func(memberKey []byte) bool {
 		return proof.Verify(memberKey, signature, proof.Answer, n.Cluster, fields...)

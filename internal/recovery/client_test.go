@@ -18,8 +18,8 @@ func TestReportIsPlainText(t *testing.T) {
 func TestALongListIsNotDecoded(t *testing.T) {
 	list := func(n int) []byte { return []byte(`{"ends":[0` + strings.Repeat(",0", n) + "]}") }
 	var r Report
-	if err := decodeJSON(list(1<<20), &r); err == nil || r.Ended != nil {
-		t.Errorf("%d elements are decoded: %v", len(r.Ended), err)
+	if err := decodeJSON(list(1<<20), &r); err == nil || r.ReadToEnd != nil {
+		t.Errorf("%d elements are decoded: %v", len(r.ReadToEnd), err)
 	}
 	if err := decodeJSON(list(200_000), &r); err != nil {
 		t.Error(err)

@@ -77,7 +77,7 @@ const maxUnacknowledged = 256
 // timeout bounds each wait.
 func (s *Source) appendEverywhere(timeout time.Duration, records ...*metapb.Record) error {
 	if s.Replica == nil {
-		return ErrNotOpen
+		return ErrStoreNotOpen
 	}
 	acks := make(chan error, (s.Partitions+1)*len(records))
 	pending := 0
@@ -100,7 +100,7 @@ func (s *Source) appendEverywhere(timeout time.Duration, records ...*metapb.Reco
 		p := PartitionAt(i, s.Partitions)
 		for _, record := range records {
 			err := s.Replica.Append(p, record, func(_ int64, err error) { acks <- err })
-			if errors.Is(err, commitlog.ErrDiverged) || errors.Is(err, state.ErrEnded) {
+			if errors.Is(err, commitlog.ErrDiverged) || errors.Is(err, state.ErrLogClosed) {
 				break // This node no longer reads the partition. If other nodes do, they close it.
 			}
 			if err != nil && !s.Host.Follows() {

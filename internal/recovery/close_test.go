@@ -78,7 +78,7 @@ func TestClosedLog(t *testing.T) {
 			if i == 0 {
 				first = r
 			}
-			if len(r.Ended) != 2 || !slices.Equal(r.Starts, first.Starts) {
+			if len(r.ReadToEnd) != 2 || !slices.Equal(r.Starts, first.Starts) {
 				t.Errorf("%s has %+v, and another one %+v", n.ID, r, first)
 			}
 		}

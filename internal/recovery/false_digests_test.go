@@ -136,7 +136,7 @@ func TestNoVersionOfTheNewLogInASnapshot(t *testing.T) {
 	key := binary.BigEndian.AppendUint64(append(meta.Prefix(0), "vapp\x00K\x00"...), 1)
 	for _, at := range []int64{dsv.LogPlaces - 1, dsv.LogPlaces} {
 		value, _ := proto.Marshal(&metapb.VersionRow{ShareSet: dsv.ShareSet{}.Bytes(), CommittedOffset: at})
-		if err := meta.JudgeRow(0, &metapb.Row{Key: key, Value: value}, nil, meta.Config{}, 1); (err == nil) != (at < dsv.LogPlaces) {
+		if err := meta.ValidateRow(0, &metapb.Row{Key: key, Value: value}, nil, meta.Config{}, 1); (err == nil) != (at < dsv.LogPlaces) {
 			t.Errorf("written at %d: %v", at, err)
 		}
 	}

@@ -178,7 +178,7 @@ func storeOfAnother(t *testing.T, late int) {
 			}
 			q := &wire.Fetch{Proof: seen.(*wire.Proof), Namespace: target.NS.String(), Key: "K", ShareSet: v.ShareSet.Bytes(), Version: v.Number, Local: true}
 			if b, err := liar.Pool.Call(ctx, n.ID, 3, wire.Marshal(q)); err == nil {
-				a := new(wire.Answer)
+				a := new(wire.FetchResponse)
 				c.Must(proto.Unmarshal(b, a))
 				shards[i] = a.Shard
 			}
@@ -257,7 +257,7 @@ func TestCompromisedRanksInASnapshot(t *testing.T) {
 		all := configs(c, c.Nodes[0].Store)
 		for _, n := range []int{0, 1, c.Config().Q.N} {
 			value, _ := proto.Marshal(&metapb.ConfigRow{ClusterId: c.Config().ClusterID, Document: all[0].GetDocument(), CompromisedBefore: make([]int64, n)})
-			if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: value}, all, c.Config(), 1); (err == nil) != (n != 1) {
+			if err := meta.ValidateRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: value}, all, c.Config(), 1); (err == nil) != (n != 1) {
 				t.Errorf("with %d marks: %v", n, err)
 			}
 		}
@@ -275,7 +275,7 @@ func TestSnapshotDestroysNothingLater(t *testing.T) {
 			{LastVersion: 1, TrimmedTo: 2},
 		} {
 			value, _ := proto.Marshal(row)
-			if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), "sapp\x00K"...), Value: value}, nil, c.Config(), 1); (err == nil) != (i == 0) {
+			if err := meta.ValidateRow(0, &metapb.Row{Key: append(meta.Prefix(0), "sapp\x00K"...), Value: value}, nil, c.Config(), 1); (err == nil) != (i == 0) {
 				t.Errorf("%v: %v", row, err)
 			}
 		}

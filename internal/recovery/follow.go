@@ -50,7 +50,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	}
 
 	cfg.Generation = stored.Number
-	newest, err := Newer(ctx, cfg, c.known)
+	newest, err := NewestGeneration(ctx, cfg, c.known)
 	if err != nil {
 		return stored, err
 	}

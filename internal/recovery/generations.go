@@ -15,10 +15,10 @@ import (
 // NewestGeneration returns the newest complete generation of the log after cfg.Generation, or cfg.Generation if there
 // is none. It ignores a generation that does not continue from known, the newest CONFIG that the caller has. It takes
 // as long as reading the control topics takes, and fails if Kafka stops answering.
-func Newer(ctx context.Context, cfg commitlog.Config, known meta.Config) (int, error) {
-	asking, cancel := context.WithTimeout(ctx, kafkaTimeout)
+func NewestGeneration(ctx context.Context, cfg commitlog.Config, known meta.Config) (int, error) {
+	kafkaCtx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
-	later, err := commitlog.Generations(asking, cfg)
+	later, err := commitlog.Generations(kafkaCtx, cfg)
 	if err != nil {
 		return cfg.Generation, err
 	}
@@ -43,9 +43,9 @@ func Newer(ctx context.Context, cfg commitlog.Config, known meta.Config) (int, e
 func CountPartitions(ctx context.Context, cfg commitlog.Config) (int, error) {
 	cfg.Generation = 0
 	cfg.Partitions = 1 // A topic may have more.
-	asking, cancel := context.WithTimeout(ctx, kafkaTimeout)
+	kafkaCtx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
-	later, err := commitlog.Generations(asking, cfg)
+	later, err := commitlog.Generations(kafkaCtx, cfg)
 	if err != nil {
 		return 0, err
 	}
@@ -103,14 +103,14 @@ func (c *controlTopic) claimants(operators [][]byte, clusterID string) int {
 // readControl reads the control topic of cfg.Generation. It fails with errForeign if the topic's CONFIGs contradict
 // known; it still returns what it has read then.
 func readControl(ctx context.Context, cfg commitlog.Config, known meta.Config) (controlTopic, error) {
-	asking, cancel := context.WithTimeout(ctx, kafkaTimeout)
+	kafkaCtx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
-	l, err := commitlog.Open(asking, cfg)
+	l, err := commitlog.Open(kafkaCtx, cfg)
 	if err != nil {
 		return controlTopic{}, err
 	}
 	defer func() { _ = l.Close() }()
-	spans, err := l.AwaitSpans(asking, commitlog.Control)
+	spans, err := l.AwaitSpans(kafkaCtx, commitlog.Control)
 	if err != nil || spans[0].End == spans[0].Begin {
 		return controlTopic{}, err
 	}

@@ -46,7 +46,7 @@ func TestBackupForDismissedAdmin(t *testing.T) {
 				recovery.Serve(conn.(*tls.Conn), func() {}, s, slog.New(slog.DiscardHandler))
 			}
 		}()
-		from := recovery.Node{ID: n.ID, API: l.Addr().(*net.TCPAddr).String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: c.Config().ClusterID, Author: admin.ID, Key: admin.Key()}
+		from := recovery.Client{ID: n.ID, API: l.Addr().(*net.TCPAddr).String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: c.Config().ClusterID, Author: admin.ID, Key: admin.Key()}
 		return from.Backup(ctx, func(r *recovery.Reader) error { return r.Copy(new(bytes.Buffer), nil) })
 	}
 	c.Must(backup())
@@ -187,7 +187,7 @@ func TestNewLogOfAnAttacker(t *testing.T) {
 		own := c.Config()
 		for range 3 { // his list of CONFIGs is as long, or shorter
 			own.Epoch, own.Sum = own.Epoch+1, [32]byte{1}
-			if g, err := recovery.Newer(ctx, logConfig(c), own); err != nil || g != 0 {
+			if g, err := recovery.NewestGeneration(ctx, logConfig(c), own); err != nil || g != 0 {
 				t.Errorf("at epoch %d the newest log is %d, %v", own.Epoch, g, err)
 			}
 		}
@@ -236,7 +236,7 @@ func TestAnOldBackupIsNotSentAgain(t *testing.T) {
 				serve(conn.(*tls.Conn))
 			}
 		}()
-		from := recovery.Node{ID: n.ID, API: l.Addr().String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: id, Author: c.Admin.ID, Key: c.Admin.Key()}
+		from := recovery.Client{ID: n.ID, API: l.Addr().String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: id, Author: c.Admin.ID, Key: c.Admin.Key()}
 		return from.Backup(ctx, func(r *recovery.Reader) error { return r.Copy(to, nil) })
 	}
 	s := &recovery.Source{Host: core.Follows(true), Store: n.Store, ClusterID: id, Partitions: 1, Replica: core.FakeReplica{Replica: n.Rep}, Backups: make(chan struct{}, 1),
@@ -272,7 +272,7 @@ func TestAnUnauthenticatedClientMakesANodeReadNoRows(t *testing.T) {
 			recovery.Serve(conn.(*tls.Conn), func() {}, &recovery.Source{Store: closed, ClusterID: id, Replica: core.FakeReplica{Replica: n.Rep}, Backup: recovery.Backup{Member: n.Config().MemberKey}}, slog.New(slog.DiscardHandler))
 		}
 	}()
-	to := recovery.Node{API: l.Addr().String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: id, Author: auth.Operator, Key: c.Admin.Key(), Member: c.Config().KeyOf(n.ID)}
+	to := recovery.Client{API: l.Addr().String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: id, Author: auth.Operator, Key: c.Admin.Key(), Member: c.Config().KeyOf(n.ID)}
 	if _, err := to.Report(ctx); err == nil || !strings.Contains(err.Error(), "not signed by an operator key") {
 		t.Error(err)
 	}

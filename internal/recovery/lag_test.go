@@ -36,7 +36,7 @@ func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))
 			r, err := recovery.NewReader(&b)
-			if has := n.Rep.Partitions.Applied(0) >= last; has != slow || err == nil && (r.Gap() == "") != has || err != nil && slow {
+			if has := n.Rep.Partitions.Applied(0) >= last; has != slow || err == nil && (r.Shortfall() == "") != has || err != nil && slow {
 				t.Errorf("slow %v: %v; the record is there: %v", slow, err, has)
 			}
 		})
@@ -81,8 +81,8 @@ func TestBackupBeforeTheCheck(t *testing.T) {
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))
 			r, err := recovery.NewReader(&b)
-			if c.Must(err); (r.Gap() == "") != whole {
-				t.Errorf("whole %v: it %q", whole, r.Gap())
+			if c.Must(err); (r.Shortfall() == "") != whole {
+				t.Errorf("whole %v: it %q", whole, r.Shortfall())
 			}
 		}
 	})

@@ -47,7 +47,7 @@ func TestALateConfirmHidesNoSnapshot(t *testing.T) {
 		n2.Stop() // dies: member replace n2 n6 --gone
 		next, _, err := c.Invite(n6).AssignLearners(n2.ID, n6.ID)
 		c.Must(err)
-		c.Enforce(next.Retire(n2.ID), commitlog.Control, 0)
+		c.Enforce(next.RemoveMember(n2.ID), commitlog.Control, 0)
 		n4.Stop()
 		h.Stop()
 		m0 := c.Append(0, h.Mark(0, checkpointRow(n1).GetMark()))
@@ -114,7 +114,7 @@ func TestACheckpointThatLacksVersionsIsRefused(t *testing.T) {
 				c.Append(0, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}})
 			}
 			c.Must(c.OpenLog("tool", dsv.NewIncarnation()).Trim(ctx, 0, offset))
-			if _, err := recovery.Behind(ctx, n.Store, logConfig(c)); lacks != errors.Is(err, recovery.ErrNoSnapshot) || !lacks && err != nil {
+			if _, err := recovery.NeedsCheckpoint(ctx, n.Store, logConfig(c)); lacks != errors.Is(err, recovery.ErrNoSnapshot) || !lacks && err != nil {
 				t.Errorf("the state lacks a version: %v; %v", lacks, err)
 			}
 		})

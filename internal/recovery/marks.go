@@ -63,7 +63,7 @@ func isClaim(s *auth.Setting, generation int, keyID []byte) bool {
 // snapshots. first is the CONFIG with which that log begins. The setting belongs in the control topic, between first
 // and that topic's own snapshot. Without it, anybody with the log key could complete the control topic with copied
 // records, and nodes would wait for snapshots that never come. restored says that the log is rebuilt from backups.
-func Filled(first meta.Config, key ed25519.PrivateKey, logKey dsv.Secret, restored bool) *auth.Setting {
+func FilledSetting(first meta.Config, key ed25519.PrivateKey, logKey dsv.Secret, restored bool) *auth.Setting {
 	s := &auth.Setting{Type: filledType, Id: strconv.Itoa(first.Generation), Value: logKeyID(logKey)}
 	if restored { // Earlier versions would skip the revocations of such a log, so they must not recognize it.
 		s.Type += " from backups"

@@ -10,11 +10,11 @@ import (
 // OccupiedTopics returns the topics of all generations that were begun under another log key than cfg.Key. A restored
 // cluster has the name of its original and a new log key, so these are the topics of the original or of another
 // restore. It writes nothing.
-func Occupied(ctx context.Context, cfg commitlog.Config) (topics []string, _ error) {
-	asking, cancel := context.WithTimeout(ctx, kafkaTimeout)
+func OccupiedTopics(ctx context.Context, cfg commitlog.Config) (topics []string, _ error) {
+	kafkaCtx, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
 	cfg.Generation = -1 // The first generation counts too.
-	generations, err := commitlog.Generations(asking, cfg)
+	generations, err := commitlog.Generations(kafkaCtx, cfg)
 	if err != nil {
 		return nil, err
 	}

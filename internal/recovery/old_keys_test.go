@@ -107,7 +107,7 @@ func TestReplacedKeysInASnapshot(t *testing.T) {
 			}
 		})
 		forge(c, st, 0, append(meta.Prefix(0), 'h'), head, func() { head.Offset, head.LastAppendUs = dsv.LogPlaces+2, 0 })
-		if value, _ := proto.Marshal(head); meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'h'), Value: value}, nil, c.Config(), c.Config().Generation+1) == nil {
+		if value, _ := proto.Marshal(head); meta.ValidateRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'h'), Value: value}, nil, c.Config(), c.Config().Generation+1) == nil {
 			t.Error("dsvctl would take a state that skips records")
 		}
 		c.Nodes[1].Stop()

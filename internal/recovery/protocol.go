@@ -57,15 +57,15 @@ func (q *request) signedFields(conn *tls.Conn) ([][]byte, error) {
 	return [][]byte{nil, exported, fmt.Appendf(nil, "%s %d", q.Want, q.Partition)}, err
 }
 
-// ErrNotOpen is the answer of a node that is starting or sealed.
-var ErrNotOpen = errors.New("the node has not opened its store yet, or cannot: its /readyz?verbose says why")
+// ErrStoreNotOpen is the answer of a node that is starting or sealed.
+var ErrStoreNotOpen = errors.New("the node has not opened its store yet, or cannot: its /readyz?verbose says why")
 
 // These errors cross the wire as their texts. The texts are therefore part of the protocol, and must not change.
 var (
-	// ErrNew is the answer of a node with an empty disk.
-	ErrNew = errors.New("the node is new and has nothing yet")
-	// ErrKey is the answer of a node on which the operator's key was replaced, or is not active yet.
-	ErrKey = errors.New("this is not signed by an operator key that this node accepts: " +
+	// ErrEmptyNode is the answer of a node with an empty disk.
+	ErrEmptyNode = errors.New("the node is new and has nothing yet")
+	// ErrOperatorKey is the answer of a node on which the operator's key was replaced, or is not active yet.
+	ErrOperatorKey = errors.New("this is not signed by an operator key that this node accepts: " +
 		"if it was off while that key was made, use the other one")
 )
 
@@ -74,10 +74,10 @@ func decodeError(text string) error {
 	switch text {
 	case "":
 		return nil
-	case ErrNew.Error():
-		return ErrNew
-	case ErrKey.Error():
-		return ErrKey
+	case ErrEmptyNode.Error():
+		return ErrEmptyNode
+	case ErrOperatorKey.Error():
+		return ErrOperatorKey
 	}
 	return fmt.Errorf("it says %#q", text) // The quotes keep a hostile node from posing as the tool's own advice.
 }

@@ -33,21 +33,21 @@ func (s *Source) awaitReceipt(conn *tls.Conn, h Header) {
 
 // MembershipHash is equal for the CONFIGs of backups that can be restored together: those with the same log generation,
 // members and holders.
-func Era(conf meta.Config) uint64 {
+func MembershipHash(conf meta.Config) uint64 {
 	h := fnv.New64a()
 	fmt.Fprint(h, conf.Generation, conf.Members, conf.Holders)
 	return h.Sum64()
 }
 
 // ProtectionHash is equal for CONFIGs that protect the same prefixes.
-func Protection(conf meta.Config) uint64 {
+func ProtectionHash(conf meta.Config) uint64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%q", []string(conf.Protected))
 	return h.Sum64()
 }
 
 // CompleteBackup is what RestorableUntil needs to know of one complete backup.
-type Complete struct {
+type CompleteBackup struct {
 	Time     time.Time
 	Coverage []byte // see Header.Coverage
 }
@@ -57,7 +57,7 @@ type Complete struct {
 //
 // A backup of an earlier release does not record which shards it has. It counts only in a set that is newer than
 // lastTrim, the time after which max_versions has destroyed nothing.
-func RestorableUntil(complete map[dsv.NodeID]Complete, conf meta.Config, lastTrim time.Time) time.Time {
+func RestorableUntil(complete map[dsv.NodeID]CompleteBackup, conf meta.Config, lastTrim time.Time) time.Time {
 	newestFirst := func(a, b dsv.NodeID) int { return complete[b].Time.Compare(complete[a].Time) }
 	nodes := slices.SortedFunc(maps.Keys(complete), newestFirst)
 	coverage := map[dsv.NodeID][]state.Coverage{}
@@ -69,9 +69,9 @@ func RestorableUntil(complete map[dsv.NodeID]Complete, conf meta.Config, lastTri
 			continue
 		}
 		began := complete[node].Time
-		anyUntold := len(coverage) <= i
+		anyWithoutCoverage := len(coverage) <= i
 		trimmedSince := lastTrim.After(began.Add(-clockMargin))
-		if anyUntold && !trimmedSince || coverAllPartitions(coverage, conf) {
+		if anyWithoutCoverage && !trimmedSince || coverAllPartitions(coverage, conf) {
 			return began
 		}
 	}
@@ -107,8 +107,8 @@ func coverAllPartitions(coverage map[dsv.NodeID][]state.Coverage, conf meta.Conf
 
 	backups := slices.Collect(maps.Values(coverage))
 	for p, offset := range reached {
-		vouches := func(backup []state.Coverage) bool { return backup[p].Offset >= offset && hasCopies(covered, backup) }
-		if !slices.ContainsFunc(backups, vouches) {
+		isRestorable := func(backup []state.Coverage) bool { return backup[p].Offset >= offset && hasCopies(covered, backup) }
+		if !slices.ContainsFunc(backups, isRestorable) {
 			return false
 		}
 	}

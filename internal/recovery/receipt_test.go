@@ -16,12 +16,12 @@ func TestASetNeedsTheCopiesOfMovedSecrets(t *testing.T) {
 	conf.Q = dsv.Quorum{N: 2, K: 2, W: 2}
 	conf.Members = []dsv.NodeID{"n1", "n2", "n3"}
 	conf.Holders = append(conf.Holders, conf.Members[:2], conf.Members[1:])
-	at := func(n, needed int64) recovery.Complete {
+	at := func(n, needed int64) recovery.CompleteBackup {
 		coverage := state.EncodeCoverage(state.Coverage{Offset: n}, state.Coverage{Offset: n, Needed: needed})
-		return recovery.Complete{Time: time.Unix(n, 0), Coverage: coverage}
+		return recovery.CompleteBackup{Time: time.Unix(n, 0), Coverage: coverage}
 	}
 	for early, isSet := range map[dsv.NodeID]bool{"n2": true, "n1": true, "n3": false} {
-		backups := map[dsv.NodeID]recovery.Complete{"n1": at(20, 15), "n2": at(20, 15), "n3": at(20, 15)}
+		backups := map[dsv.NodeID]recovery.CompleteBackup{"n1": at(20, 15), "n2": at(20, 15), "n3": at(20, 15)}
 		backups[early] = at(10, 0)
 		if until := recovery.RestorableUntil(backups, conf, time.Time{}); until.IsZero() == isSet {
 			t.Errorf("with %s from before the move: until %v", early, until)
@@ -36,11 +36,11 @@ func TestASetNeedsTheShardsOfOneSnapshot(t *testing.T) {
 	conf.Holders = append(conf.Holders, conf.Members)
 	minute := func(n int64) time.Time { return time.Unix(60*n, 0) }
 	// The backup of minute n has read up to offset n.
-	at := func(n int64, gaps ...state.Gap) recovery.Complete {
-		return recovery.Complete{Time: minute(n), Coverage: state.EncodeCoverage(state.Coverage{Offset: n, Gaps: gaps})}
+	at := func(n int64, gaps ...state.Gap) recovery.CompleteBackup {
+		return recovery.CompleteBackup{Time: minute(n), Coverage: state.EncodeCoverage(state.Coverage{Offset: n, Gaps: gaps})}
 	}
-	old := func(n int64) recovery.Complete { return recovery.Complete{Time: minute(n)} }
-	type set = map[dsv.NodeID]recovery.Complete
+	old := func(n int64) recovery.CompleteBackup { return recovery.CompleteBackup{Time: minute(n)} }
+	type set = map[dsv.NodeID]recovery.CompleteBackup
 	for name, c := range map[string]struct {
 		backups        set
 		lastTrim, want time.Time

@@ -39,10 +39,10 @@ func Read(
 	}
 	lastRecord := time.Now()
 	for time.Since(lastRecord) < timeout {
-		polling, cancel := context.WithTimeout(ctx, checkTopicsEvery)
-		batch, err := l.Poll(polling)
+		pollCtx, cancel := context.WithTimeout(ctx, checkTopicsEvery)
+		batch, err := l.Poll(pollCtx)
 		cancel()
-		gone := l.Gone()
+		gone := l.GoneTopics()
 		switch {
 		case gone != "":
 			return fmt.Errorf("the log is gone: %s was deleted or recreated while it was read", gone)
@@ -87,7 +87,7 @@ func appendOne(ctx context.Context, l *commitlog.Log, body []byte, p dsv.Partiti
 		if err == nil {
 			break
 		}
-		if !errors.Is(err, commitlog.ErrSilent) || !sleep.For(ctx, 100*time.Millisecond) {
+		if !errors.Is(err, commitlog.ErrUnresponsive) || !sleep.For(ctx, 100*time.Millisecond) {
 			return err
 		}
 	}

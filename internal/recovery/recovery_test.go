@@ -86,7 +86,7 @@ func begin(c *core.Cluster, after int) making {
 	c.T.Helper()
 	cfg := logConfig(c)
 	cfg.Generation = after
-	l, g, err := recovery.Begin(ctx, cfg, c.Config(), c.Operator, 0)
+	l, g, err := recovery.BeginGeneration(ctx, cfg, c.Config(), c.Operator, 0)
 	c.Must(err)
 	c.T.Cleanup(func() { _ = l.Close() })
 	return making{Log: l, generation: g}
@@ -119,7 +119,7 @@ func (m making) fill(c *core.Cluster, st store.Store, but ...dsv.Partition) {
 			}
 			if p == commitlog.Control && !m.unauthenticated {
 				key := dsv.SecretOf(slices.Concat(logConfig(c).Key.Reveal(), m.otherKey))
-				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Setting{Setting: recovery.Filled(next, c.Operator, key, m.keys != nil)}})
+				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Setting{Setting: recovery.FilledSetting(next, c.Operator, key, m.keys != nil)}})
 			}
 			if m.beside != nil {
 				m.beside(p)
@@ -137,7 +137,7 @@ func (m making) fill(c *core.Cluster, st store.Store, but ...dsv.Partition) {
 
 func newest(c *core.Cluster, want int) {
 	c.T.Helper()
-	if g, err := recovery.Newer(ctx, logConfig(c), meta.Config{}); err != nil || g != want {
+	if g, err := recovery.NewestGeneration(ctx, logConfig(c), meta.Config{}); err != nil || g != want {
 		c.T.Errorf("the newest log is %d (%v), want %d", g, err, want)
 	}
 }
@@ -287,7 +287,7 @@ func TestTwoRebuildTheLog(t *testing.T) {
 		second.fill(c, st)
 		newest(c, second.generation)
 		cfg := logConfig(c)
-		if _, _, err := recovery.Begin(ctx, cfg, c.Config(), c.Operator, 0); !errors.Is(err, recovery.ErrConcurrentRebuild) {
+		if _, _, err := recovery.BeginGeneration(ctx, cfg, c.Config(), c.Operator, 0); !errors.Is(err, recovery.ErrConcurrentRebuild) {
 			t.Errorf("a third one begins: %v", err)
 		}
 

@@ -28,7 +28,7 @@ type Report struct {
 	Restored   bool   `json:"restored"`   // it was restored from a backup, and waits for a rebuilt log
 
 	// ReadToEnd lists the partitions that the node has read to the end of a closed log.
-	Ended []int `json:"ends"`
+	ReadToEnd []int `json:"ends"`
 	// Starts has the next offset and the snapshot's checksum of each partition, and last those of the control topic. A
 	// rebuilt log can start from these.
 	Starts []meta.LogStart `json:"places"`
@@ -44,7 +44,7 @@ type Report struct {
 	// Outvoted has the starts that k other members have contradicted. Starts has a zero value for these.
 	Outvoted map[int]meta.LogStart `json:"outvoted"`
 	// NotStarted lists the partitions in which the node has not read the first CONFIG of its log.
-	Unopened []int `json:"unopened"`
+	NotStarted []int `json:"unopened"`
 	// Error says why the node has refused the request, or could not answer it.
 	Error string `json:"error"`
 
@@ -152,10 +152,10 @@ func (s *Source) reportPartitions(tx store.Txn, r *Report) (err error) {
 			return err
 		}
 		if conf.Closed && conf.Generation == r.Generation {
-			r.Ended = append(r.Ended, i)
+			r.ReadToEnd = append(r.ReadToEnd, i)
 		}
 		if conf.Generation < r.Generation {
-			r.Unopened = append(r.Unopened, i)
+			r.NotStarted = append(r.NotStarted, i)
 		}
 		start, err := state.LogStartOf(tx, p)
 		if err != nil {

@@ -65,7 +65,7 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 // token with the verb backup or admin only for a backup.
 func (s *Source) authorize(q *request, fields [][]byte) error {
 	if s == nil {
-		return ErrNotOpen
+		return ErrStoreNotOpen
 	}
 	signedBy := func(key []byte) bool { return proof.Verify(key, q.Signature, proof.Command, s.ClusterID, fields...) }
 	if q.Author != auth.Operator {
@@ -83,10 +83,10 @@ func (s *Source) authorize(q *request, fields [][]byte) error {
 		return err
 	}
 	if conf.Epoch == 0 {
-		return ErrNew
+		return ErrEmptyNode
 	}
 	if !slices.ContainsFunc(conf.Operators, signedBy) {
-		return ErrKey
+		return ErrOperatorKey
 	}
 	return nil
 }

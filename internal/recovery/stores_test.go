@@ -50,7 +50,7 @@ func TestForeignKeysInASnapshot(t *testing.T) {
 }
 
 // The operator gives a compromised node a new key. Its store counts no more, and the others go on.
-func TestNewKeyEndsTheStore(t *testing.T) {
+func TestNewKeyRetiresTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		compromised, binding := c.Nodes[4].Rep, make([]byte, 32)
@@ -148,7 +148,7 @@ func TestLearnerTriesAgain(t *testing.T) {
 
 // A snapshot has a store that its member's current key has not signed. The store is retired where the rebuilt log
 // begins.
-func TestForgedStoreEndsWithTheNewLog(t *testing.T) {
+func TestForgedStoreIsRetiredByTheNewLog(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		for _, n := range c.Nodes {
 			n.Stop()
@@ -166,9 +166,9 @@ func TestForgedStoreEndsWithTheNewLog(t *testing.T) {
 		next.Generation, next.Starts = 1, []meta.LogStart{{Next: 1}, {Next: 1}}
 		pb, err := next.Sign(c.Operator, c.Config())
 		c.Must(err)
-		_, err = meta.NewRun(tx).Apply(meta.Input{Offset: dsv.LogPlaces, Record: &metapb.Record{Body: &metapb.Record_Config{Config: pb}}})
+		_, err = meta.NewApplier(tx).Apply(meta.Input{Offset: dsv.LogPlaces, Record: &metapb.Record{Body: &metapb.Record_Config{Config: pb}}})
 		c.Must(err)
-		if stores, err := meta.Stores(tx, 0); err != nil || !stores["n4"].Ended || stores["n1"].Ended {
+		if stores, err := meta.Stores(tx, 0); err != nil || !stores["n4"].Retired || stores["n1"].Retired {
 			t.Errorf("%+v, %v", stores, err)
 		}
 	})

@@ -13,7 +13,7 @@ import (
 )
 
 // validate returns what dsvctl log rebuild says about a node's snapshot of partition 0, when it makes log 2.
-func judged(c *core.Cluster, n *core.Node) (verdict error) {
+func validate(c *core.Cluster, n *core.Node) (verdict error) {
 	view(c, n.Store, func(tx store.Txn) error {
 		configs, err := control.Configs(tx)
 		c.Must(err)
@@ -44,7 +44,7 @@ func TestNewLogLostBeforeItsConfig(t *testing.T) {
 			n.Start()
 			n.Applied(0, dsv.LogPlaces)
 			n.Stop()
-			if err := judged(c, n); err != nil {
+			if err := validate(c, n); err != nil {
 				t.Errorf("%s: %v", n.ID, err)
 			}
 		}

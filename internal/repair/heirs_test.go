@@ -130,7 +130,7 @@ func TestAnOwnerWaitsForAHolderThatNeverJoined(t *testing.T) {
 		c.Nodes[0].Stop()
 		next, _, err := c.Invite(c.Nodes[5]).AssignLearners(c.Nodes[0].ID, c.Nodes[5].ID)
 		c.Must(err)
-		c.Enforce(next.Retire(c.Nodes[0].ID), commitlog.Control, 0)
+		c.Enforce(next.RemoveMember(c.Nodes[0].ID), commitlog.Control, 0)
 		for _, n := range c.Nodes[1:3] {
 			n.Wipe()
 			n.Start()

@@ -69,7 +69,7 @@ func replaced(t *testing.T, late bool) {
 		if n := fresh.Rep.Inspector.Stats(); n.Shards != 110 || n.Missing > 0 {
 			t.Errorf("the heir did not get the newest shards: %+v", n)
 		}
-		c.Enforce(c.Config().Retire(old.ID), commitlog.Control)
+		c.Enforce(c.Config().RemoveMember(old.ID), commitlog.Control)
 		select {
 		case <-old.Rep.Lifecycle.Failed():
 		case <-time.After(time.Minute):

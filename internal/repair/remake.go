@@ -67,7 +67,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		joined := store.ID != dsv.StoreID{}
 		switch _, doubt := r.doubted.Load(h); {
 		case h == "" || h == r.member.Node:
-		case store.Ended, i >= q.N && !joined: // It has no shards: its store was retired, or it is a learner that has not started.
+		case store.Retired, i >= q.N && !joined: // It has no shards: its store was retired, or it is a learner that has not started.
 			wait = noStoreBackoff
 		case !joined || !r.cfg.Peers.Reachable(h): // After a restore, a holder may still bring its backup.
 			away = true
@@ -118,7 +118,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		if !j.later && (isHolder || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) {
 			hopeless = append(hopeless, j.MissingShard)
 			v := r.versionOf(j.ShardRef)
-			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "version", v.Public(), "again_in", wait, "author", v.Author)
+			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "version", v.PublicNumber(), "again_in", wait, "author", v.Author)
 		}
 	}
 	if len(hopeless) > 0 {
@@ -275,7 +275,7 @@ func (r *Repairer) blame(holders []dsv.NodeID, worked []int, j *job) {
 		if always && !slices.Contains(worked, helper) {
 			r.doubted.Store(holders[helper], nil)
 			r.cfg.Logger.Warn("a holder gave a wrong part of a lost shard", "holder", holders[helper], "path", j.Path,
-				"version", r.versionOf(j.ShardRef).Public())
+				"version", r.versionOf(j.ShardRef).PublicNumber())
 		}
 	}
 }

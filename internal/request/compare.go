@@ -95,7 +95,7 @@ type Current struct {
 func CurrentOf(v meta.Version, inherited *metapb.Limits) Current {
 	return Current{
 		Number:  v.Number,
-		Public:  v.Public(),
+		Public:  v.PublicNumber(),
 		Expires: v.Expires,
 		Due:     v.Due,
 		JSON:    v.JSON,

@@ -16,7 +16,7 @@ func Results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, position dsv.Posit
 	out := make([]dsv.Written, len(st.Results))
 	for i, r := range st.Results {
 		out[i] = dsv.Written{
-			Version:         meta.PublicOf(r),
+			Version:         meta.PublicNumberOf(r),
 			Expires:         dsv.TimeOf(r.ExpiresUs),
 			Due:             dsv.TimeOf(r.DueUs),
 			Replaced:        replacedOf(r.Replaced),

@@ -49,7 +49,7 @@ func (w *Write) ReadBasis(tx store.Txn, conf *meta.Config) (b Basis, err error) 
 		}
 		b.Known[i] = secret.GetLastVersion()
 		if len(op.Versions) > 0 {
-			b.Known[i] = secret.GetPurgedTo() + min(meta.LastPublic(secret), slices.Max(op.Versions))
+			b.Known[i] = secret.GetPurgedTo() + min(meta.LastPublicNumber(secret), slices.Max(op.Versions))
 		}
 	}
 	b.Inherited, err = meta.InheritedLimits(tx, conf.Partitions, w.NS)
@@ -78,14 +78,14 @@ func (w *Write) Seal(conf *meta.Config, tx dsv.TxID, gateway dsv.NodeID, basis B
 	shards = make([][][]byte, len(w.Ops))
 	for i, o := range w.Ops {
 		op := &metapb.Op{
-			Key:         o.Key.String(),
-			Kind:        o.Kind,
-			IfVersion:   o.IfVersion,
-			All:         o.All,
-			Versions:    o.Versions,
-			KeptVersion: o.Version,
-			Asked:       o.Asked,
-			Options:     o.Options,
+			Key:           o.Key.String(),
+			Kind:          o.Kind,
+			IfVersion:     o.IfVersion,
+			All:           o.All,
+			Versions:      o.Versions,
+			KeptVersion:   o.Version,
+			RequestedKind: o.Asked,
+			Options:       o.Options,
 		}
 		if o.needsKnownVersion(conf.Level) {
 			op.KnownVersion = new(basis.Known[i])

@@ -124,7 +124,7 @@ func WriteOf(p *meta.Prepare) Write {
 	w := Write{NS: p.NS}
 	for i, op := range p.Msg.GetOps() {
 		w.Ops = append(w.Ops, Op{
-			Kind:      cmp.Or(op.GetAsked(), op.GetKind()),
+			Kind:      cmp.Or(op.GetRequestedKind(), op.GetKind()),
 			Key:       p.Keys[i],
 			IfVersion: op.IfVersion,
 			All:       op.GetAll(),

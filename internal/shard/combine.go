@@ -39,7 +39,7 @@ func CombineVerified(q dsv.Quorum, b Binding, digests [][]byte, shards map[int]V
 		return dsv.Secret{}, fmt.Errorf("%w: %d good shards, %d needed", ErrTooFew, len(good), q.K)
 	}
 	good = good[:q.K] // ascending: data rows come first and need no decoding
-	text, err := gather(q, good, digests)
+	text, err := reconstructCiphertext(q, good, digests)
 	if err == nil {
 		value, err = open(b, good, text)
 	}
@@ -49,7 +49,7 @@ func CombineVerified(q dsv.Quorum, b Binding, digests [][]byte, shards map[int]V
 // reconstructCiphertext reassembles the ciphertext from exactly k checked shards of one share set. It also computes the
 // shards of all other ranks, and checks them against their digests. Otherwise the writer of the version could make
 // different sets of k holders give different values.
-func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
+func reconstructCiphertext(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
 	set, padded := good[0].Set, good[0].PaddedSize
 	given := make([][]byte, q.N)
 	for _, s := range good {
@@ -71,7 +71,7 @@ func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
 		if given[rank] != nil {
 			continue
 		}
-		share := keyOfShards(good, placeOf(rank))
+		share := keyOfShards(good, xOfRank(rank))
 		putHeader(other, good[0].Hash, set, rank, q, padded)
 		copy(other[offKeyShare:], share)
 		clear(share)
@@ -104,7 +104,7 @@ func open(b Binding, good []Shard, text []byte) (dsv.Secret, error) {
 func keyOfShards(good []Shard, x byte) []byte {
 	xs, ys := make([]byte, len(good)), make([][]byte, len(good))
 	for i, s := range good {
-		xs[i], ys[i] = placeOf(s.Rank), s.KeyShare
+		xs[i], ys[i] = xOfRank(s.Rank), s.KeyShare
 	}
-	return crypt.Must(valueAt(xs, ys, x)) // the k shards were checked, and have distinct ranks
+	return crypt.Must(interpolate(xs, ys, x)) // the k shards were checked, and have distinct ranks
 }

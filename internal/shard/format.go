@@ -43,7 +43,7 @@ type Shard struct {
 
 // xOfRank returns the x coordinate of a holder's key share. It follows from the rank, so nobody can request the share
 // at 0, which is the key.
-func placeOf(rank int) byte { return byte(rank + 1) }
+func xOfRank(rank int) byte { return byte(rank + 1) }
 
 // Format prints everything but the key share and the fragment.
 func (s Shard) Format(w fmt.State, _ rune) {

@@ -20,17 +20,17 @@ import (
 // the two know. Both add it, so all masks cancel in the sum. A mask is used for one shard and one choice of helpers. If
 // two choices had the same masks, subtracting their parts would reveal the key.
 type Helpers struct {
-	q       dsv.Quorum
-	missing int    // rank of the recipient
-	ranks   []int  // ascending
-	factors []byte // of each helper's key share
-	bound   []byte // what the masks are bound to, beside the share set
+	q            dsv.Quorum
+	missing      int    // rank of the recipient
+	ranks        []int  // ascending
+	coefficients []byte // of each helper's key share
+	maskContext  []byte // what the masks are bound to, beside the share set
 }
 
 // NewHelpers checks a choice of helpers, given as their stores by rank, for the recipient with the rank missing. The
 // helpers are k other ranks, or that rank alone, since a holder and its learner have the same shards.
 func NewHelpers(q dsv.Quorum, missing int, stores map[int]dsv.StoreID) (*Helpers, error) {
-	h := &Helpers{q: q, missing: missing, ranks: slices.Sorted(maps.Keys(stores)), bound: []byte{byte(missing)}}
+	h := &Helpers{q: q, missing: missing, ranks: slices.Sorted(maps.Keys(stores)), maskContext: []byte{byte(missing)}}
 	if err := q.Validate(); err != nil {
 		return nil, err
 	}
@@ -41,11 +41,11 @@ func NewHelpers(q dsv.Quorum, missing int, stores map[int]dsv.StoreID) (*Helpers
 	xs := make([]byte, len(h.ranks))
 	for i, rank := range h.ranks {
 		store := stores[rank]
-		xs[i] = placeOf(rank)
-		h.bound = append(append(h.bound, byte(rank)), store[:]...)
+		xs[i] = xOfRank(rank)
+		h.maskContext = append(append(h.maskContext, byte(rank)), store[:]...)
 	}
 	var err error
-	h.factors, err = factors(xs, placeOf(missing))
+	h.coefficients, err = lagrangeCoefficients(xs, xOfRank(missing))
 	return h, err
 }
 
@@ -55,7 +55,7 @@ func NewHelpers(q dsv.Quorum, missing int, stores map[int]dsv.StoreID) (*Helpers
 func (h *Helpers) mask(secret []byte, set dsv.ShareSet, a, b int) []byte {
 	m := hmac.New(sha256.New, secret)
 	_, _ = m.Write(append(set.AppendBinary([]byte("dsv mask 2")), byte(min(a, b)), byte(max(a, b))))
-	_, _ = m.Write(h.bound)
+	_, _ = m.Write(h.maskContext)
 	return m.Sum(nil)
 }
 
@@ -67,7 +67,7 @@ func (h *Helpers) Part(own Shard, secrets map[int][]byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w: its holder is not among the helpers", ErrForeign)
 	}
 	part := make([]byte, keySize, keySize+len(own.Fragment))
-	addTimes(part, own.KeyShare, h.factors[at])
+	addTimes(part, own.KeyShare, h.coefficients[at])
 	unmasked := hook.Clone(part)
 	for _, rank := range h.ranks {
 		if rank == own.Rank {

@@ -106,7 +106,7 @@ func TestRepairRevealsNothingElse(t *testing.T) {
 			}
 			var known []equation
 			for _, r := range coalition {
-				known = append(known, equation{share: powers(placeOf(r), q.K)})
+				known = append(known, equation{share: powers(xOfRank(r), q.K)})
 			}
 			choices(q, func(missing int, ranks []int) {
 				if !slices.Contains(coalition, missing) {
@@ -114,9 +114,9 @@ func TestRepairRevealsNothingElse(t *testing.T) {
 				}
 				h := helpersOf(t, q, missing, ranks)
 				for i, r := range ranks {
-					e := equation{share: powers(placeOf(r), q.K), masks: map[string]byte{}}
+					e := equation{share: powers(xOfRank(r), q.K), masks: map[string]byte{}}
 					for j := range e.share {
-						e.share[j] = product(e.share[j], h.factors[i])
+						e.share[j] = product(e.share[j], h.coefficients[i])
 					}
 					for _, other := range ranks {
 						if other != r && !slices.Contains(coalition, r) && !slices.Contains(coalition, other) {

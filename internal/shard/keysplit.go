@@ -39,7 +39,7 @@ func splitKey(split splitFunc, key []byte, k, n int) ([][]byte, error) {
 	defer crypt.Wipe(drawn)
 	shares := make([][]byte, n)
 	for i := range shares {
-		if shares[i], err = KeyShareAt(drawn, placeOf(i)); err != nil {
+		if shares[i], err = KeyShareAt(drawn, xOfRank(i)); err != nil {
 			return nil, err
 		}
 	}
@@ -78,5 +78,5 @@ func keyAt(shares [][]byte, x byte) ([]byte, error) {
 		}
 		xs[i], ys[i] = s[keySize], s[:keySize]
 	}
-	return valueAt(xs, ys, x)
+	return interpolate(xs, ys, x)
 }

@@ -21,7 +21,7 @@ var inverses = func() (table [256]byte) {
 // lagrangeCoefficients returns the weight that the polynomial's value at each of xs has in its value at the coordinate
 // at (Shamir, "How to share a secret", 1979). The coordinates are not secret, so this need not run in constant time. A
 // duplicate in xs is an error.
-func factors(xs []byte, at byte) ([]byte, error) {
+func lagrangeCoefficients(xs []byte, at byte) ([]byte, error) {
 	out := make([]byte, len(xs))
 	for i, x := range xs {
 		above, below := byte(1), byte(1)
@@ -41,11 +41,11 @@ func factors(xs []byte, at byte) ([]byte, error) {
 // interpolate evaluates, at the coordinate at, the polynomials that have the values ys at xs. For 0 it returns what
 // shamir.Combine does, in a fraction of the time, because the library recomputes the coefficients for each byte. Its
 // running time does not depend on ys, which are secret.
-func valueAt(xs []byte, ys [][]byte, at byte) ([]byte, error) {
+func interpolate(xs []byte, ys [][]byte, at byte) ([]byte, error) {
 	if len(xs) < 2 {
 		return nil, errShares
 	}
-	f, err := factors(xs, at)
+	f, err := lagrangeCoefficients(xs, at)
 	if err != nil {
 		return nil, err
 	}

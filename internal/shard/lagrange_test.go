@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/vault/shamir"
 )
 
-// combine is valueAt for shares in the library's form.
+// combine is interpolate for shares in the library's form.
 func combine(parts [][]byte) ([]byte, error) {
 	var xs []byte
 	var ys [][]byte
@@ -16,7 +16,7 @@ func combine(parts [][]byte) ([]byte, error) {
 		last := len(p) - 1
 		xs, ys = append(xs, p[last]), append(ys, p[:last])
 	}
-	return valueAt(xs, ys, 0)
+	return interpolate(xs, ys, 0)
 }
 
 // The library is the reference: whatever it is given, the value at 0 is the same.

@@ -100,11 +100,11 @@ func (s sealer) seal(hash Hash, q dsv.Quorum, b Binding, value dsv.Secret) (Seal
 	all := make([]byte, q.N*EncodedSize(padded, q.K))
 	text := pad(all, value.Reveal())
 	crypt.GCM(key[:]).Seal(text[:0], zeroNonce[:], text, b.aad()) // in place: no plaintext stays behind
-	return spread(hash, q, b.Set, keyShares, all, padded)
+	return encodeShards(hash, q, b.Set, keyShares, all, padded)
 }
 
 // encodeShards turns all, which has the ciphertext and then zeros, into the n encoded shards, in place.
-func spread(hash Hash, q dsv.Quorum, set dsv.ShareSet, keyShares [][]byte, all []byte, padded int) (Sealed, error) {
+func encodeShards(hash Hash, q dsv.Quorum, set dsv.ShareSet, keyShares [][]byte, all []byte, padded int) (Sealed, error) {
 	size := EncodedSize(padded, q.K)
 	out := Sealed{Shards: make([][]byte, q.N), Digests: make([][]byte, q.N), PaddedSize: padded}
 	fragments := make([][]byte, q.N)

@@ -71,12 +71,12 @@ var (
 )
 
 // twinSplit is Shamir's scheme with coefficients from a stream, in the library's layout. xOf is the x of each share.
-func twinSplit(stream func() byte, place func(int) byte) func([]byte, int, int) ([][]byte, error) {
+func twinSplit(stream func() byte, xOf func(int) byte) func([]byte, int, int) ([][]byte, error) {
 	return func(secret []byte, n, k int) ([][]byte, error) {
 		f := shamirField
 		out := make([][]byte, n)
 		for i := range out {
-			out[i] = append(make([]byte, len(secret)), place(i))
+			out[i] = append(make([]byte, len(secret)), xOf(i))
 		}
 		for at, b := range secret {
 			poly := []byte{b}

@@ -68,8 +68,8 @@ func NewRankKey(p dsv.Partition) []byte { return partitionKey("rw", p) }
 // CheckpointSeenKey holds the offset of a partition's newest complete checkpoint, and when this store first saw it.
 func CheckpointSeenKey(p dsv.Partition) []byte { return partitionKey("rt", p) }
 
-// LeftKey exists once this store has left a generation of the log for good.
-func LeftKey(generation int) []byte {
+// LeftGenerationKey exists once this store has left a generation of the log for good.
+func LeftGenerationKey(generation int) []byte {
 	return binary.BigEndian.AppendUint64([]byte("rv"), uint64(generation))
 }
 
@@ -78,7 +78,7 @@ func LeftKey(generation int) []byte {
 func SeedsKey() []byte { return []byte("ri") }
 
 // LocationKey holds the location of the store.
-func HomeKey() []byte { return []byte("rl") }
+func LocationKey() []byte { return []byte("rl") }
 
 // CopiedSeedsKey holds the seeds that the store had when its location changed without a clean close. A process with
 // these keys may still run at the old location.

@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// ErrEnded refuses a record after the end of a closed log, because nobody would read it.
-var ErrEnded = errors.New("replica: the log is closed")
+// ErrLogClosed refuses a record after the end of a closed log, because nobody would read it.
+var ErrLogClosed = errors.New("replica: the log is closed")
 
 // maxSkew is how far the times of replayed records may be ahead of this machine's clock, and how far they may step back
 // in total. Nobody has signed those times, and the clocks of the log follow them.
@@ -39,13 +39,13 @@ func Replay(ctx context.Context, st store.Store, records []meta.Input) (err erro
 				return err
 			}
 			if conf.Closed && int64(conf.Generation) == in.Offset/dsv.LogPlaces {
-				return ErrEnded
+				return ErrLogClosed
 			}
-			steppedBack += max(0, head.At-meta.AppendTime(in.AppendTime))
+			steppedBack += max(0, head.AppendTime-meta.AppendTime(in.AppendTime))
 			if in.AppendTime > time.Now().Add(maxSkew).UnixMicro() || steppedBack > maxSkew.Microseconds() {
 				return errors.New("the times of the records cannot be true")
 			}
-			run := meta.NewRun(tx)
+			run := meta.NewApplier(tx)
 			_, err = run.Apply(in)
 			return errors.Join(err, run.Flush())
 		})
@@ -59,13 +59,13 @@ func Replay(ctx context.Context, st store.Store, records []meta.Input) (err erro
 // ApplyMissedConfigs applies the CONFIGs that a partition's snapshot has missed because a rebuilt log lost them before
 // they were read. No later log could deliver them, because the CONFIG that begins a log is valid only in that log.
 // configs are all CONFIGs that have taken effect.
-func CatchUp(ctx context.Context, st store.Store, p dsv.Partition, configs []*metapb.Config) error {
+func ApplyMissedConfigs(ctx context.Context, st store.Store, p dsv.Partition, configs []*metapb.Config) error {
 	return store.Transact(ctx, st, store.ReadWrite, store.Txn.CommitNoSync, func(tx store.Txn) error {
 		current, head, err := readConfigAndHead(tx, p)
 		if err != nil {
 			return err
 		}
-		run, controlRun := meta.NewRun(tx), control.NewConfigRun(tx)
+		run, controlRun := meta.NewApplier(tx), control.NewConfigApplier(tx)
 		offset := head.Offset
 		for _, c := range configs {
 			next, void := meta.Accept(current, c)
@@ -81,7 +81,7 @@ func CatchUp(ctx context.Context, st store.Store, p dsv.Partition, configs []*me
 				err = controlRun.Apply(offset, c)
 			} else {
 				record := &metapb.Record{Body: &metapb.Record_Config{Config: c}}
-				_, err = run.Apply(meta.Input{Partition: p, Offset: offset, AppendTime: head.At, Record: record})
+				_, err = run.Apply(meta.Input{Partition: p, Offset: offset, AppendTime: head.AppendTime, Record: record})
 			}
 			if err != nil {
 				return err

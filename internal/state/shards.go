@@ -79,7 +79,7 @@ func CountShards(tx store.Txn) (int, error) { return tx.Count([]byte(ShardRows))
 func CountMissing(tx store.Txn) (int, error) { return tx.Count([]byte(missingRows)) }
 
 // DestroyedRange is a range of destroyed versions of one secret whose shards are still to be removed or kept.
-type Destroyed struct {
+type DestroyedRange struct {
 	Partition      dsv.Partition
 	Path           dsv.Path
 	After, Through uint64 // The range has the versions above After, up to and including Through.
@@ -93,15 +93,21 @@ type Destroyed struct {
 }
 
 // Key returns the key of the range's row. A secret has at most one.
-func (d Destroyed) Key() []byte { return AppendPath(partitionKey(destroyedRows, d.Partition), d.Path) }
+func (d DestroyedRange) Key() []byte {
+	return AppendPath(partitionKey(destroyedRows, d.Partition), d.Path)
+}
 
-func (d Destroyed) trimKey() []byte { return AppendPath(keptKey(d.Partition, trimRangeKind), d.Path) }
+func (d DestroyedRange) trimKey() []byte {
+	return AppendPath(keptKey(d.Partition, trimRangeKind), d.Path)
+}
 
 // Trimmed reports whether max_versions has destroyed a version of the range.
-func (d Destroyed) Trimmed(version uint64) bool { return d.TrimmedBy != 0 && version > d.TrimmedAfter }
+func (d DestroyedRange) Trimmed(version uint64) bool {
+	return d.TrimmedBy != 0 && version > d.TrimmedAfter
+}
 
 // Save stores the range, or removes the stored one if nothing is left of it.
-func (d Destroyed) Save(tx store.Txn) error {
+func (d DestroyedRange) Save(tx store.Txn) error {
 	if d.After < d.Through {
 		rangeErr := putPair(tx, d.Key(), d.After, d.Through)
 		return errors.Join(rangeErr, putPair(tx, d.trimKey(), d.TrimmedAfter, uint64(d.TrimmedBy)))
@@ -116,7 +122,7 @@ func (d Destroyed) Save(tx store.Txn) error {
 
 // MergeStored returns d merged with the stored range of the same secret, if there is one. If d is not a trim, no
 // version of the result counts as trimmed, because a destroy of all versions also covers the trimmed ones.
-func (d Destroyed) Resume(tx store.Txn) (Destroyed, error) {
+func (d DestroyedRange) MergeStored(tx store.Txn) (DestroyedRange, error) {
 	earlier, err := readDestroyed(tx, d.Partition, d.Path)
 	if err != nil || !earlier.stored {
 		return d, err
@@ -129,8 +135,8 @@ func (d Destroyed) Resume(tx store.Txn) (Destroyed, error) {
 	return d, nil
 }
 
-func readDestroyed(tx store.Txn, p dsv.Partition, path dsv.Path) (d Destroyed, err error) {
-	d = Destroyed{Partition: p, Path: path}
+func readDestroyed(tx store.Txn, p dsv.Partition, path dsv.Path) (d DestroyedRange, err error) {
+	d = DestroyedRange{Partition: p, Path: path}
 	d.After, d.Through, err = readPair(tx, d.Key())
 	d.stored = d.Through > 0
 	if err != nil || !d.stored {
@@ -142,7 +148,7 @@ func readDestroyed(tx store.Txn, p dsv.Partition, path dsv.Path) (d Destroyed, e
 }
 
 // FirstDestroyed returns the first stored range, or nil if there is none, and whether more follow.
-func FirstDestroyed(tx store.Txn) (*Destroyed, bool, error) {
+func FirstDestroyed(tx store.Txn) (*DestroyedRange, bool, error) {
 	rows, more, err := tx.Scan([]byte(destroyedRows), store.Page{Limit: 1})
 	if err != nil || len(rows) == 0 {
 		return nil, false, err

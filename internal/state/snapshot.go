@@ -83,7 +83,7 @@ func ValidateChunk(
 	p dsv.Partition, chunk *metapb.Chunk, configs []*metapb.Config, current meta.Config, newLog int,
 ) (tokenIDs []string, err error) {
 	for _, r := range chunk.GetRows() {
-		if err := meta.JudgeRow(p, r, configs, current, newLog); err != nil {
+		if err := meta.ValidateRow(p, r, configs, current, newLog); err != nil {
 			return nil, err
 		}
 		if err := control.ValidateRow(r, configs, newLog); err != nil {

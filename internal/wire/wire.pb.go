@@ -692,7 +692,7 @@ func (x *Wanted) GetVersion() uint64 {
 	return 0
 }
 
-type Answer struct {
+type FetchResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Store         []byte                 `protobuf:"bytes,1,opt,name=store,proto3" json:"store,omitempty"`
 	Decided       int64                  `protobuf:"varint,2,opt,name=decided,proto3" json:"decided,omitempty"` // log offset of the newest decided change, -1: none
@@ -706,20 +706,20 @@ type Answer struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Answer) Reset() {
-	*x = Answer{}
+func (x *FetchResponse) Reset() {
+	*x = FetchResponse{}
 	mi := &file_wire_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Answer) String() string {
+func (x *FetchResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Answer) ProtoMessage() {}
+func (*FetchResponse) ProtoMessage() {}
 
-func (x *Answer) ProtoReflect() protoreflect.Message {
+func (x *FetchResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_wire_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -732,60 +732,60 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 }
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
-func (*Answer) Descriptor() ([]byte, []int) {
+func (*FetchResponse) Descriptor() ([]byte, []int) {
 	return file_wire_proto_rawDescGZIP(), []int{10}
 }
 
-func (x *Answer) GetStore() []byte {
+func (x *FetchResponse) GetStore() []byte {
 	if x != nil {
 		return x.Store
 	}
 	return nil
 }
 
-func (x *Answer) GetDecided() int64 {
+func (x *FetchResponse) GetDecided() int64 {
 	if x != nil {
 		return x.Decided
 	}
 	return 0
 }
 
-func (x *Answer) GetStaged() [][]byte {
+func (x *FetchResponse) GetStaged() [][]byte {
 	if x != nil {
 		return x.Staged
 	}
 	return nil
 }
 
-func (x *Answer) GetState() uint32 {
+func (x *FetchResponse) GetState() uint32 {
 	if x != nil {
 		return x.State
 	}
 	return 0
 }
 
-func (x *Answer) GetShard() []byte {
+func (x *FetchResponse) GetShard() []byte {
 	if x != nil {
 		return x.Shard
 	}
 	return nil
 }
 
-func (x *Answer) GetHoldersOffset() int64 {
+func (x *FetchResponse) GetHoldersOffset() int64 {
 	if x != nil {
 		return x.HoldersOffset
 	}
 	return 0
 }
 
-func (x *Answer) GetBatch() [][]byte {
+func (x *FetchResponse) GetBatch() [][]byte {
 	if x != nil {
 		return x.Batch
 	}
 	return nil
 }
 
-func (x *Answer) GetEffects() []*Effect {
+func (x *FetchResponse) GetEffects() []*Effect {
 	if x != nil {
 		return x.Effects
 	}
@@ -1161,14 +1161,14 @@ type Info struct {
 	Stopping         bool                   `protobuf:"varint,21,opt,name=stopping,proto3" json:"stopping,omitempty"`                                          // it was told to stop, and serves a moment longer
 	Diskless         bool                   `protobuf:"varint,22,opt,name=diskless,proto3" json:"diskless,omitempty"`                                          // its store was deleted or moved while it runs
 	KeeperAlarm      bool                   `protobuf:"varint,23,opt,name=keeper_alarm,json=keeperAlarm,proto3" json:"keeper_alarm,omitempty"`                 // its own status says more
-	Displaced        string                 `protobuf:"bytes,24,opt,name=displaced,proto3" json:"displaced,omitempty"`                                         // status shows it after the node's name
+	ShownWarning     string                 `protobuf:"bytes,24,opt,name=displaced,proto3" json:"displaced,omitempty"`                                         // status shows it after the node's name
 	Unreadable       int64                  `protobuf:"varint,25,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                                      // see dsv.MemberStatus
 	Refusing         bool                   `protobuf:"varint,26,opt,name=refusing,proto3" json:"refusing,omitempty"`                                          // it judges no caller, and so gives no shards
 	Epoch            uint64                 `protobuf:"varint,27,opt,name=epoch,proto3" json:"epoch,omitempty"`                                                // of the newest CONFIG that it had read when it set whole; earlier versions do not tell
 	Clock            int64                  `protobuf:"varint,28,opt,name=clock,proto3" json:"clock,omitempty"`                                                // its time, in seconds since 1970; earlier versions do not tell
 	Store            string                 `protobuf:"bytes,29,opt,name=store,proto3" json:"store,omitempty"`                                                 // its store.driver; empty for badger
 	StoreServer      string                 `protobuf:"bytes,30,opt,name=store_server,json=storeServer,proto3" json:"store_server,omitempty"`                  // see dsv.MemberStatus
-	StoreAway        bool                   `protobuf:"varint,31,opt,name=store_away,json=storeAway,proto3" json:"store_away,omitempty"`                       // see dsv.MemberStatus
+	StoreUnreachable bool                   `protobuf:"varint,31,opt,name=store_away,json=storeAway,proto3" json:"store_away,omitempty"`                       // see dsv.MemberStatus
 	Zone             string                 `protobuf:"bytes,32,opt,name=zone,proto3" json:"zone,omitempty"`                                                   // by its own configuration; earlier versions do not tell
 	TooFewKeepers    bool                   `protobuf:"varint,70,opt,name=too_few_keepers,json=tooFewKeepers,proto3" json:"too_few_keepers,omitempty"`         // it would need the key custodians after a restart
 	AuditFailing     bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`              // see dsv.MemberStatus
@@ -1375,9 +1375,9 @@ func (x *Info) GetKeeperAlarm() bool {
 	return false
 }
 
-func (x *Info) GetDisplaced() string {
+func (x *Info) GetShownWarning() string {
 	if x != nil {
-		return x.Displaced
+		return x.ShownWarning
 	}
 	return ""
 }
@@ -1424,9 +1424,9 @@ func (x *Info) GetStoreServer() string {
 	return ""
 }
 
-func (x *Info) GetStoreAway() bool {
+func (x *Info) GetStoreUnreachable() bool {
 	if x != nil {
-		return x.StoreAway
+		return x.StoreUnreachable
 	}
 	return false
 }
@@ -3332,7 +3332,7 @@ var file_wire_proto_goTypes = []any{
 	(*Fetch)(nil),                // 7: dsv.wire.v1.Fetch
 	(*FetchBatch)(nil),           // 8: dsv.wire.v1.FetchBatch
 	(*Wanted)(nil),               // 9: dsv.wire.v1.Wanted
-	(*Answer)(nil),               // 10: dsv.wire.v1.Answer
+	(*FetchResponse)(nil),        // 10: dsv.wire.v1.Answer
 	(*Effect)(nil),               // 11: dsv.wire.v1.Effect
 	(*MissingShard)(nil),         // 12: dsv.wire.v1.Lost
 	(*RepairRequest)(nil),        // 13: dsv.wire.v1.Help

@@ -33,7 +33,7 @@ func TestSignedFields(t *testing.T) {
 	id := string(store.ID[:])
 
 	join := meta.NewJoin("cluster", 3, "n1", 7, store, member)
-	meta.GoOn("cluster", 3, join, store)
+	meta.SignContinuation("cluster", 3, join, store)
 	fields := []string{three, "n1", seven, id, string(store.Mask.PublicKey().Bytes())}
 	want(proof.Join, store.ID[:], join.Signature, fields...)
 	want(proof.Join, store.ID[:], join.FormerSignature, fields...)

@@ -42,7 +42,7 @@ func (w *world) backup(i int) (h recovery.Header, err error) {
 	return h, err
 }
 
-func (w *world) askAsAdmin(i int) *recovery.Node {
+func (w *world) askAsAdmin(i int) *recovery.Client {
 	c, err := people.ReadCluster(w.lay.CustodianCluster())
 	w.must(err)
 	text, err := os.ReadFile(w.lay.AdminToken())
@@ -51,7 +51,7 @@ func (w *world) askAsAdmin(i int) *recovery.Node {
 	w.must(err)
 	conf, err := c.TLS(c.Nodes[i].ID, recovery.Protocol)
 	w.must(err)
-	return &recovery.Node{ID: c.Nodes[i].ID, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: admin.ID, Key: admin.Key(), Dial: w.net.DialFrom("operator")}
+	return &recovery.Client{ID: c.Nodes[i].ID, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: admin.ID, Key: admin.Key(), Dial: w.net.DialFrom("operator")}
 }
 
 // A node that is told to stop cuts off a slow backup, and ends without an error. The backup must not pass for whole.
@@ -84,7 +84,7 @@ func TestABackupWithoutKafkaWarns(t *testing.T) {
 		w.cutLog()
 		time.Sleep(2 * time.Minute)
 		for i := 1; i < 4; i++ {
-			if h, err := w.backup(i); err != nil || h.Gap() == "" {
+			if h, err := w.backup(i); err != nil || h.Shortfall() == "" {
 				w.t.Errorf("n%d gives no backup, or no warning: %v", i+1, err)
 			}
 		}

@@ -148,10 +148,10 @@ func mostRows(e meta.Effects) int {
 		most += 8 * len(keys)
 		for i, o := range d.Ops {
 			switch {
-			case o.AllGone && meta.HasShards(o.Kind): // a trim, which keeps the shards
-				most += 6 + 6*int(min(o.GoneThrough-o.GoneAfter, 1000))
-			case o.AllGone: // It also takes the kept shards of all earlier versions.
-				most += 6 + 5*int(min(o.GoneThrough, 1000))
+			case o.RangeDestroyed && meta.HasShards(o.Kind): // a trim, which keeps the shards
+				most += 6 + 6*int(min(o.DestroyedThrough-o.DestroyedAfter, 1000))
+			case o.RangeDestroyed: // It also takes the kept shards of all earlier versions.
+				most += 6 + 5*int(min(o.DestroyedThrough, 1000))
 			case o.Kind == metapb.OpKind_DESTROY:
 				most += 6 * len(d.Msg.GetOps()[i].GetVersions())
 			}

@@ -93,7 +93,7 @@ func (s *secrecy) recordAppended(p dsv.Partition, body []byte) {
 }
 
 func (s *secrecy) messageReceived(b []byte, m any) {
-	if _, reads := m.(*wire.Answer); !reads || slices.ContainsFunc(s.secrets.find(b), func(f *secret) bool { return f.value == 0 }) {
+	if _, reads := m.(*wire.FetchResponse); !reads || slices.ContainsFunc(s.secrets.find(b), func(f *secret) bool { return f.value == 0 }) {
 		s.gets(thisNode(), b)
 	}
 }

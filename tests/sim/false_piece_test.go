@@ -65,10 +65,10 @@ func unknownField(t *testing.T, dir string) {
 	w.stopNode(4)
 	w.must(store.Transact(ctx, st, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
 		head, _ := meta.ReadHead(tx, 0)
-		run := meta.NewRun(tx)
-		_, err := run.Apply(meta.Input{Offset: head.Offset + 1, AppendTime: head.At}) // a void record
+		run := meta.NewApplier(tx)
+		_, err := run.Apply(meta.Input{Offset: head.Offset + 1, AppendTime: head.AppendTime}) // a void record
 		w.must(err)
-		w.must(tx.Put([]byte("ry\x00\x00x"), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(head.Offset+1)), uint64(head.At))))
+		w.must(tx.Put([]byte("ry\x00\x00x"), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(head.Offset+1)), uint64(head.AppendTime))))
 		return run.Flush()
 	}))
 	src := &recovery.Source{Store: st, ClusterID: id, Partitions: 1, Host: core.Follows(false)}

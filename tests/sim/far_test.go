@@ -78,8 +78,8 @@ func TestFarApart(t *testing.T) {
 		w.start(4)
 		works("a new disk")
 
-		if h, err := w.backup(0); err != nil || h.Gap() != "" {
-			w.t.Errorf("the backup: %q, %v", h.Gap(), err)
+		if h, err := w.backup(0); err != nil || h.Shortfall() != "" {
+			w.t.Errorf("the backup: %q, %v", h.Shortfall(), err)
 		}
 	})
 }

@@ -118,8 +118,8 @@ func TestMembersChangeFarFromKafka(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{Old: "n2", New: w.newSlot(5).described(), Compromised: true, Dry: true}))
-		if h, err := w.backup(0); err != nil || h.Gap() != "" {
-			w.t.Errorf("the backup: %q, %v", h.Gap(), err)
+		if h, err := w.backup(0); err != nil || h.Shortfall() != "" {
+			w.t.Errorf("the backup: %q, %v", h.Shortfall(), err)
 		}
 	})
 }
@@ -157,8 +157,8 @@ func TestBackupsAtADeposedLeaderWarn(t *testing.T) {
 		w.put(0, p, "old")
 		time.Sleep(20 * time.Second)
 		before := w.nodes[2].replica().Partitions.Applied(0)
-		if h, err := w.backup(2); err != nil || h.Gap() != "" || w.nodes[2].replica().Partitions.Applied(0) != before {
-			w.t.Errorf("the backup of a quiet cluster warns, or writes to the log: %q, %v", h.Gap(), err)
+		if h, err := w.backup(2); err != nil || h.Shortfall() != "" || w.nodes[2].replica().Partitions.Applied(0) != before {
+			w.t.Errorf("the backup of a quiet cluster warns, or writes to the log: %q, %v", h.Shortfall(), err)
 		}
 		defer w.depose(2)()
 		w.put(0, p, "new")
@@ -166,7 +166,7 @@ func TestBackupsAtADeposedLeaderWarn(t *testing.T) {
 			time.Sleep(wait)
 			silent := 0
 			for i := 2; i < 5; i++ {
-				if h, err := w.backup(i); err == nil && h.Gap() == "" {
+				if h, err := w.backup(i); err == nil && h.Shortfall() == "" {
 					silent++
 				}
 			}

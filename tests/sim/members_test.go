@@ -94,7 +94,7 @@ func membersChange(t *testing.T, q dsv.Quorum) {
 		gone := slices.IndexFunc(c.Nodes, func(n *core.Node) bool { return n.ID == old })
 		c.CutLog(gone)
 		c.CutLog(late)
-		c.Enforce(c.Config().Retire(old), 0, commitlog.Control)
+		c.Enforce(c.Config().RemoveMember(old), 0, commitlog.Control)
 		time.Sleep(time.Duration(500+r.IntN(5000)) * time.Millisecond)
 		if late != gone && slices.Contains(c.Config().Members, c.Nodes[late].ID) {
 			c.HealLog(late)

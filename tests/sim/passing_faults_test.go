@@ -116,7 +116,7 @@ func TestHiddenTopicsComeBack(t *testing.T) {
 			w.put(0, simPath("K1"), "old")
 			end := faults.HideTopics(w.broker)
 			time.Sleep(d - time.Second)
-			if w.nodes[0].replica().Log.Gone() == "" {
+			if w.nodes[0].replica().Log.GoneTopics() == "" {
 				w.t.Fatal("the topics do not count as gone: this shows nothing")
 			}
 			end()

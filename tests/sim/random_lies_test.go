@@ -35,7 +35,7 @@ const (
 
 var (
 	requests = map[byte]proto.Message{1: &wire.PrepareRequest{}, 2: &wire.Abort{}, 3: &wire.Fetch{}, 5: &wire.RepairRequest{}, 6: &wire.MissingShard{}, 12: &wire.PrepareGroupRequest{}, 14: &wire.FetchBatch{}, 15: &wire.Pull{}}
-	answers  = map[byte]proto.Message{1: &metapb.Ack{}, 3: &wire.Answer{}, 4: &wire.Info{}, 5: &wire.RepairResponse{}, 12: &wire.PrepareGroupResponse{}, 14: &wire.Answer{}, 15: &wire.Pulled{}}
+	answers  = map[byte]proto.Message{1: &metapb.Ack{}, 3: &wire.FetchResponse{}, 4: &wire.Info{}, 5: &wire.RepairResponse{}, 12: &wire.PrepareGroupResponse{}, 14: &wire.FetchResponse{}, 15: &wire.Pulled{}}
 )
 
 type frame struct {
@@ -193,7 +193,7 @@ func (l *relay) lie(f frame) []frame {
 	case how < 13:
 		f.body = pick(l.rnd, l.said[kind])
 	case how < 16 && kind == 3: // it knows of no write
-		a := new(wire.Answer)
+		a := new(wire.FetchResponse)
 		_ = proto.Unmarshal(f.body, a)
 		a.Decided, a.Staged, a.HoldersOffset = -1, nil, 0
 		f.body = wire.Marshal(a)

@@ -26,7 +26,7 @@ func TestATableIsDamagedUnderItsNode(t *testing.T) {
 		"nothing": func(*world) {},
 		"a backup": func(w *world) {
 			if h, err := w.backup(quorum.N - 1); err == nil {
-				w.t.Errorf("the backup has no error, and says %q", h.Gap())
+				w.t.Errorf("the backup has no error, and says %q", h.Shortfall())
 			}
 		},
 	} {

@@ -60,22 +60,22 @@ func (t *Type[T]) findIndexFaults(tx store.Txn) ([]indexFault, error) {
 		return nil, nil
 	}
 	seed := maphash.MakeSeed()
-	var due []uint64
+	var expected []uint64
 	err := t.Each(tx, func(item T) error {
 		for _, key := range t.indexKeys(item) {
-			due = append(due, maphash.String(seed, key))
+			expected = append(expected, maphash.String(seed, key))
 		}
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	slices.Sort(due)
+	slices.Sort(expected)
 
 	var faults []indexFault
-	present := make([]bool, len(due))
+	present := make([]bool, len(expected))
 	err = store.Walk(tx, []byte(t.index), store.Page{Limit: indexPage}, func(row store.Row) (bool, error) {
-		if i, found := slices.BinarySearch(due, maphash.Bytes(seed, row.Key)); found {
+		if i, found := slices.BinarySearch(expected, maphash.Bytes(seed, row.Key)); found {
 			present[i] = true
 		} else {
 			faults = append(faults, indexFault{id: t.idOfIndexKey(row.Key), orphan: row.Key})
@@ -87,7 +87,7 @@ func (t *Type[T]) findIndexFaults(tx store.Txn) ([]indexFault, error) {
 	}
 
 	missing := func(key string) bool {
-		i, found := slices.BinarySearch(due, maphash.String(seed, key))
+		i, found := slices.BinarySearch(expected, maphash.String(seed, key))
 		return !found || !present[i]
 	}
 	err = t.Each(tx, func(item T) error {
@@ -102,12 +102,12 @@ func (t *Type[T]) findIndexFaults(tx store.Txn) ([]indexFault, error) {
 // repairFault repairs the index rows of one item. It reads the item again, which may have changed since the fault was
 // found.
 func (t *Type[T]) repairFault(tx store.Txn, f indexFault) (written int, err error) {
-	due, err := t.dueIndexKeys(tx, f.id)
+	expected, err := t.expectedIndexKeys(tx, f.id)
 	if err != nil {
 		return 0, err
 	}
-	if f.orphan != nil && !contains(due, string(f.orphan)) {
+	if f.orphan != nil && !contains(expected, string(f.orphan)) {
 		return tx.Delete(f.orphan)
 	}
-	return len(due), putIndexRows(tx, due)
+	return len(expected), putIndexRows(tx, expected)
 }

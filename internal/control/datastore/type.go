@@ -116,7 +116,7 @@ func (t *Type[T]) indexKeys(item T) []string {
 }
 
 // expectedIndexKeys returns the indexKeys of the item that is stored under id, if there is one.
-func (t *Type[T]) dueIndexKeys(tx store.Txn, id string) ([]string, error) {
+func (t *Type[T]) expectedIndexKeys(tx store.Txn, id string) ([]string, error) {
 	if len(t.fields) == 0 {
 		return nil, nil
 	}
@@ -129,7 +129,7 @@ func (t *Type[T]) dueIndexKeys(tx store.Txn, id string) ([]string, error) {
 
 // replaceIndexRows replaces the index rows of the item that is stored under id by those with the given keys.
 func (t *Type[T]) replaceIndexRows(tx store.Txn, id string, keys []string) error {
-	old, err := t.dueIndexKeys(tx, id)
+	old, err := t.expectedIndexKeys(tx, id)
 	if err != nil {
 		return err
 	}

@@ -1253,7 +1253,7 @@ type Op struct {
 	Versions      []uint64               `protobuf:"varint,5,rep,packed,name=versions,proto3" json:"versions,omitempty"`                   // DESTROY, DELETE_VERSIONS, UNDELETE_VERSIONS: these, ascending
 	Digests       [][]byte               `protobuf:"bytes,6,rep,name=digests,proto3" json:"digests,omitempty"`                             // SHA-256 of each shard, rank order; n of them, or none for a marker
 	PaddedSize    uint32                 `protobuf:"varint,7,opt,name=padded_size,json=paddedSize,proto3" json:"padded_size,omitempty"`
-	Asked         OpKind                 `protobuf:"varint,8,opt,name=asked,proto3,enum=dsv.meta.v1.OpKind" json:"asked,omitempty"`                  // KEEP: what the caller asked for, UPDATE or PUT
+	RequestedKind OpKind                 `protobuf:"varint,8,opt,name=asked,proto3,enum=dsv.meta.v1.OpKind" json:"asked,omitempty"`                  // KEEP: what the caller asked for, UPDATE or PUT
 	KeptVersion   uint64                 `protobuf:"varint,9,opt,name=kept_version,json=keptVersion,proto3" json:"kept_version,omitempty"`           // KEEP: the version that has the value
 	KnownVersion  *uint64                `protobuf:"varint,10,opt,name=known_version,json=knownVersion,proto3,oneof" json:"known_version,omitempty"` // DESTROY, from level 3 on: the last version that its coordinator knew of
 	Options       *OpOptions             `protobuf:"bytes,11,opt,name=options,proto3" json:"options,omitempty"`                                      // from level 4 on
@@ -1340,9 +1340,9 @@ func (x *Op) GetPaddedSize() uint32 {
 	return 0
 }
 
-func (x *Op) GetAsked() OpKind {
+func (x *Op) GetRequestedKind() OpKind {
 	if x != nil {
-		return x.Asked
+		return x.RequestedKind
 	}
 	return OpKind_OP_KIND_UNSPECIFIED
 }

@@ -53,7 +53,7 @@ func Make(ctx context.Context, c *people.Cluster, node dsv.NodeID, author string
 	if err != nil {
 		return "", err
 	}
-	n := recovery.Node{ID: node, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: author, Key: key}
+	n := recovery.Client{ID: node, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: author, Key: key}
 	return o.store(ctx, c, node, n.Backup)
 }
 
@@ -72,13 +72,13 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 	}
 	var file string
 	if err := ask(ctx, func(r *recovery.Reader) error {
-		if r.Node != node || !r.Proves(cmp.Or(c.Fingerprint, c.ID)) || r.Cluster != c.Name {
+		if r.Node != node || !r.MatchesFingerprint(cmp.Or(c.Fingerprint, c.ID)) || r.Cluster != c.Name {
 			return fmt.Errorf("it gave one of %q of cluster %q, which does not fit its name or the fingerprint in the file of --cluster", r.Node, r.Cluster)
 		}
 		if err := o.checkSeparation(files, r.Header); err != nil {
 			return err
 		}
-		if gap := r.Gap(); gap != "" {
+		if gap := r.Shortfall(); gap != "" {
 			o.Warn("%s %s: back up all other nodes too, and this one again when dsvctl status says HEALTHY", node, gap)
 		}
 		if owned, of, text := r.HeldPartitions(); owned == 0 {
@@ -184,7 +184,7 @@ func Read(ctx context.Context, file, fingerprint string, use func(*recovery.Read
 		return dsv.Invalid("BACKUP", fmt.Sprintf("%q is no name that dsvctl backup gives: somebody has renamed it", file))
 	}
 	return read(ctx, file, func(r *recovery.Reader) error {
-		if !r.Proves(strings.ToLower(fingerprint)) {
+		if !r.MatchesFingerprint(strings.ToLower(fingerprint)) {
 			return dsv.Invalid(file, "does not fit the fingerprint, which has 64 of 0-9 and a-f. If that is typed right, "+
 				"the backup is of another cluster, forged, or older than an operator key: "+
 				"see docs/runbooks/restore-refused.md")

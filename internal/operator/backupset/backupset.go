@@ -32,9 +32,9 @@ func Compare(backups []Backup, warn func(string, ...any)) (shared string, err er
 		if err := b.fits(backups[0]); err != nil {
 			return "", err
 		}
-		if b.Gap() != "" {
+		if b.Shortfall() != "" {
 			warn("WARNING: %s is from when %s %s, so some versions may be lost. If the complete backups are enough, "+
-				"leave it out: see docs/runbooks/restore-refused.md", b.File, b.Node, b.Gap())
+				"leave it out: see docs/runbooks/restore-refused.md", b.File, b.Node, b.Shortfall())
 		}
 	}
 	return compareConfigs(backups, warn)

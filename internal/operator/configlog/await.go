@@ -64,8 +64,8 @@ func AwaitConfig(
 	lagged := make([]bool, len(nodes))
 	lists.AtOnce(nodes, func(i int, n *reports.Node) {
 		for {
-			n.Report, n.Err = n.Node.Report(ctx)
-			lags := n.Err == nil && n.Epoch < conf.Epoch || errors.Is(n.Err, recovery.ErrKey)
+			n.Report, n.Err = n.Client.Report(ctx)
+			lags := n.Err == nil && n.Epoch < conf.Epoch || errors.Is(n.Err, recovery.ErrOperatorKey)
 			lagged[i] = lagged[i] || lags
 			if !lags || !sleep.For(ctx, pollInterval) {
 				return

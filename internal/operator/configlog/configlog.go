@@ -65,14 +65,14 @@ func maySign(ctx context.Context, d *setup.Directory, now meta.Config, key ed255
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a compromised node must not delay its own removal
 	defer cancel()
 	nodes, err := reports.Nodes(d, key)
-	reports.Ask(ctx, nodes, 0, (*recovery.Node).Report)
+	reports.Ask(ctx, nodes, 0, (*recovery.Client).Report)
 	if later := reports.Filter(nodes, func(n *reports.Node) bool { return n.Generation > now.Generation }); len(later) >= now.Q.K {
 		return failure.Conflict("the log", "is an old one, so nothing was done: "+reports.IDs(later)+" follow a newer one. Use the copy of this directory that has made it, or correct log.brokers in "+d.Layout().Topology())
 	} else if later = reports.Filter(nodes, func(n *reports.Node) bool { return n.Epoch > now.Epoch }); len(later) >= now.Q.K {
 		return failure.Conflict("the log", "lacks a change that "+reports.IDs(later)+" have read, so nothing was done. If another command has changed the cluster just now, run this again. Else Kafka has lost it: run dsvctl log rebuild --close first")
 	} else if !now.HasOperator(key) {
 		return dsv.Invalid("--with", "is not a current operator key")
-	} else if later = reports.Filter(nodes, func(n *reports.Node) bool { return errors.Is(n.Err, recovery.ErrKey) }); len(later) >= now.Q.K { // Kafka may have lost its replacement
+	} else if later = reports.Filter(nodes, func(n *reports.Node) bool { return errors.Is(n.Err, recovery.ErrOperatorKey) }); len(later) >= now.Q.K { // Kafka may have lost its replacement
 		return dsv.Invalid("--with", "does not count for "+reports.IDs(later)+", so nothing was done: use the key that has replaced it, or the other operator key")
 	}
 	return err

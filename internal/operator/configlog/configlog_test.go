@@ -90,7 +90,7 @@ func checkFingerprint(t *testing.T, l setup.Layout, before *people.Cluster, ours
 	setuptest.Must(t, err)
 	proves := func(all []*metapb.Config) bool {
 		list := meta.WriteChain(all)
-		return recovery.Header{ClusterID: after.ID, Configs: list}.Proves(after.Fingerprint)
+		return recovery.Header{ClusterID: after.ID, Configs: list}.MatchesFingerprint(after.Fingerprint)
 	}
 	if after.Fingerprint != before.Fingerprint {
 		t.Errorf("people/cluster.yaml: %.8s became %.8s (topology %.8s). True backups fit: %v. The thief's fit: %v",
@@ -205,11 +205,11 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	setuptest.Must(t, err)
 	setuptest.Must(t, setuptest.AppendConfig(ctx, forged, log.Found.Configs[0], commitlog.Control))
 	setuptest.Must(t, setuptest.AppendConfig(ctx, forged, pb, commitlog.Control))
-	setuptest.Must(t, logio.AppendSetting(ctx, forged, recovery.Filled(fork, compromised, ours.Key, false)))
+	setuptest.Must(t, logio.AppendSetting(ctx, forged, recovery.FilledSetting(fork, compromised, ours.Key, false)))
 	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}})
 	setuptest.Must(t, err)
 	setuptest.Must(t, setuptest.AppendRaw(ctx, forged, body, commitlog.Control))
-	if g, err := recovery.Newer(ctx, ours, was); g != 0 || err != nil {
+	if g, err := recovery.NewestGeneration(ctx, ours, was); g != 0 || err != nil {
 		t.Fatalf("nodes would follow log %d, %v", g, err)
 	}
 

@@ -153,7 +153,7 @@ func (p pruner) followers(ctx context.Context) (map[int][]*reports.Node, error) 
 	followers := map[int][]*reports.Node{}
 	var silent []*reports.Node
 	var causes string
-	for _, n := range reports.Ask(ctx, nodes, 0, (*recovery.Node).Report) {
+	for _, n := range reports.Ask(ctx, nodes, 0, (*recovery.Client).Report) {
 		if n.Err != nil {
 			silent = append(silent, n)
 			causes += fmt.Sprintf("\n  %s: %v", n.ID, n.Err)
@@ -175,7 +175,7 @@ func (p pruner) followers(ctx context.Context) (map[int][]*reports.Node, error) 
 
 // newestComplete returns the newest complete generation.
 func (p pruner) newestComplete(ctx context.Context) (int, error) {
-	newest, err := recovery.Newer(ctx, p.cfg, p.signed)
+	newest, err := recovery.NewestGeneration(ctx, p.cfg, p.signed)
 	return newest, failure.Log("topics", unlessWrongSettings(err))
 }
 
@@ -195,7 +195,7 @@ func (p pruner) retire(topics logTopics) error {
 		return err
 	}
 	for generation := range topics {
-		if generation <= p.cfg.Generation+recovery.Ahead { // No rebuild would get as far as a higher one.
+		if generation <= p.cfg.Generation+recovery.MaxGenerationsAhead { // No rebuild would get as far as a higher one.
 			used = max(used, generation)
 		}
 	}

@@ -46,7 +46,7 @@ func checkLevels(ctx context.Context, d *setup.Directory, key []byte, members []
 	if err != nil {
 		return err
 	}
-	reports.Ask(ctx, nodes, 0, (*recovery.Node).Report)
+	reports.Ask(ctx, nodes, 0, (*recovery.Client).Report)
 	var lack []string
 	for _, m := range members {
 		i := slices.IndexFunc(nodes, func(n *reports.Node) bool { return n.ID == m })

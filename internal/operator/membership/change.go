@@ -109,13 +109,13 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 	if err != nil {
 		return err
 	}
-	inSync := inSyncOf(reports.Ask(ctx, nodes, l.Found.Config.Epoch, (*recovery.Node).FreshReport))
+	inSync := inSyncOf(reports.Ask(ctx, nodes, l.Found.Config.Epoch, (*recovery.Client).FreshReport))
 	for _, n := range reports.Filter(nodes, func(n *reports.Node) bool { return n.Err != nil || !n.InSync }) {
 		d.Printf("%s  %v", n.ID, cmp.Or(n.Err, errors.New("does not count: it lacks shards, cannot read and write the log, or hears too few others")))
 	}
 	marginNow, marginMeanwhile := l.Found.Config.MinHolders(inSync)-next.Q.K, next.MinHolders(inSync)-next.Q.K
 	if ch.Gone {
-		marginMeanwhile = next.Retire(ch.Old).MinHoldersWithShards(l.Found.Config, inSync) - next.Q.K
+		marginMeanwhile = next.RemoveMember(ch.Old).MinHoldersWithShards(l.Found.Config, inSync) - next.Q.K
 	}
 	for _, learner := range slices.Sorted(maps.Keys(learners)) {
 		d.Printf("%s takes over %d of %d partitions from %s", learner, learners[learner], next.Partitions, ch.Old)
@@ -131,7 +131,7 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 	case learns > 0 && marginNow < 0:
 		return failure.Conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: "+
 			"keep it and its disk. Start the nodes that are off, and see docs/runbooks/member-change-stuck.md")
-	case ch.Gone && slices.ContainsFunc(nodes, func(n *reports.Node) bool { return n.ID == ch.Old && !errors.Is(n.Err, recovery.ErrSilent) }):
+	case ch.Gone && slices.ContainsFunc(nodes, func(n *reports.Node) bool { return n.ID == ch.Old && !errors.Is(n.Err, recovery.ErrUnreachable) }):
 		return failure.Conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
 	case ch.Gone && marginMeanwhile < 0:
 		return failure.Conflict(string(ch.Old), fmt.Sprintf("of some secrets the others may have fewer than the %d shards that it takes. "+
@@ -156,7 +156,7 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 	case ch.Compromised:
 		next = next.RemoveCompromised(ch.Old)
 	case ch.Gone:
-		next = next.Retire(ch.Old)
+		next = next.RemoveMember(ch.Old)
 	}
 	if !next.SameMembers(l.Found.Config) {
 		if err := l.Activate(ctx, next, key); err != nil {
@@ -177,7 +177,7 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 		if err := awaitAuditCopies(ctx, d, nodes, ch.Old); err != nil {
 			return err
 		}
-		if err := l.Activate(ctx, l.Found.Config.Retire(ch.Old), key); err != nil {
+		if err := l.Activate(ctx, l.Found.Config.RemoveMember(ch.Old), key); err != nil {
 			return err
 		}
 	}
@@ -241,7 +241,7 @@ func finishRemoval(ctx context.Context, d *setup.Directory, l *configlog.Log, ch
 	}
 	protect.PrintFingerprint(d)
 	err = dropMember(d, ch.Old)
-	if c := l.Found.Config; c.MinHolders(inSyncOf(reports.Ask(ctx, nodes, c.Epoch, (*recovery.Node).FreshReport))) < c.Q.N { // nobody knows any more who its learners were
+	if c := l.Found.Config; c.MinHolders(inSyncOf(reports.Ask(ctx, nodes, c.Epoch, (*recovery.Client).FreshReport))) < c.Q.N { // nobody knows any more who its learners were
 		d.Printf("WARNING: not all nodes have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)
 	}
 	return err
@@ -255,7 +255,7 @@ func plan(now meta.Config, ch Change, zones placement.Zones) (next meta.Config, 
 	case id != "" && id == ch.Old, slices.Contains(now.Removed, id):
 		return next, nil, dsv.Invalid("ID", fmt.Sprintf("%s is the name of a member that leaves or has left: give the new one another name", id))
 	case id != "" && !slices.Contains(now.Members, id):
-		next = now.Add(id, nil) // see addMember
+		next = now.AddMember(id, nil) // see addMember
 	}
 	if ch.Old == "" {
 		return next, nil, nil
@@ -344,11 +344,11 @@ func dropMember(d *setup.Directory, old dsv.NodeID) (err error) {
 func awaitLearners(ctx context.Context, d *setup.Directory, nodes []*reports.Node, c meta.Config, learners map[dsv.NodeID]int, ch Change) error {
 	defer ch.progress(0)
 	old := ch.Old
-	ready := func(ask func(*recovery.Node, context.Context) (recovery.Report, error)) bool {
+	ready := func(ask func(*recovery.Client, context.Context) (recovery.Report, error)) bool {
 		inSync := inSyncOf(reports.Ask(ctx, nodes, c.Epoch, ask))
 		return writesGoOn(c, old, inSync) && !slices.ContainsFunc(slices.Collect(maps.Keys(learners)), func(learner dsv.NodeID) bool { return !slices.Contains(inSync, learner) })
 	}
-	for printed := ""; len(learners) > 0 && !(ready((*recovery.Node).Report) && ready((*recovery.Node).FreshReport)); { // only the second writes to the log
+	for printed := ""; len(learners) > 0 && !(ready((*recovery.Client).Report) && ready((*recovery.Client).FreshReport)); { // only the second writes to the log
 		var wait []string
 		lacking := 0
 		for _, n := range nodes {
@@ -384,7 +384,7 @@ func writesGoOn(c meta.Config, old dsv.NodeID, inSync []dsv.NodeID) bool {
 	if !slices.Contains(c.Members, old) {
 		return c.MinHolders(inSync) >= c.Q.W
 	}
-	return c.Retire(old).MinHolders(inSync) >= max(c.Q.W, c.Q.N-c.Q.K+2)
+	return c.RemoveMember(old).MinHolders(inSync) >= max(c.Q.W, c.Q.N-c.Q.K+2)
 }
 
 // inSyncOf returns the nodes that have reported that they have all their shards.

@@ -148,17 +148,17 @@ func TestAHolderLeavesOnlyIfWritesGoOn(t *testing.T) {
 	for _, q := range []dsv.Quorum{{K: 2, N: 4, W: 3}, {K: 3, N: 5, W: 4}, {K: 3, N: 7, W: 5}, {K: 3, N: 5, W: 5}} {
 		c := meta.Config{Cluster: "test", Q: q, Partitions: 1}
 		for i := range q.N {
-			c = c.Add(dsv.NodeID("n"+string(rune('1'+i))), nil)
+			c = c.AddMember(dsv.NodeID("n"+string(rune('1'+i))), nil)
 		}
 		if _, err := c.Sign(make([]byte, 64), meta.Config{}); err != nil {
 			t.Fatal(err)
 		}
-		next, _, err := c.Add("n9", nil).AssignLearners("n1", "n9")
+		next, _, err := c.AddMember("n9", nil).AssignLearners("n1", "n9")
 		if err != nil {
 			t.Fatal(err)
 		}
-		others := next.Retire("n1").Members
-		if got := next.Retire("n1").MinHoldersWithShards(c.Add("n9", nil), others); got != q.N-1 {
+		others := next.RemoveMember("n1").Members
+		if got := next.RemoveMember("n1").MinHoldersWithShards(c.AddMember("n9", nil), others); got != q.N-1 {
 			t.Errorf("%+v: %d have shards if n1 is gone, and n9 owns nothing yet", q, got)
 		}
 		for off := range q.N {
@@ -167,7 +167,7 @@ func TestAHolderLeavesOnlyIfWritesGoOn(t *testing.T) {
 				t.Errorf("%+v, %d off: %v", q, off, got)
 			}
 		}
-		if !writesGoOn(next.Retire("n1"), "n1", others[q.N-q.W:]) {
+		if !writesGoOn(next.RemoveMember("n1"), "n1", others[q.N-q.W:]) {
 			t.Errorf("%+v: it is removed already, and the tool waits for more than w", q)
 		}
 	}
@@ -211,7 +211,7 @@ func changeMembers(ctx context.Context, dir, with string, ch Change, out io.Writ
 func TestALeavingNodeIsNoLearner(t *testing.T) {
 	c := meta.Config{Cluster: "test", Q: dsv.Quorum{K: 3, N: 5, W: 4}, Partitions: 12}
 	for _, id := range []dsv.NodeID{"n1", "n2", "n3", "n4", "n5", "n6", "n7"} {
-		c = c.Add(id, nil)
+		c = c.AddMember(id, nil)
 	}
 	_, err := c.Sign(make([]byte, 64), meta.Config{})
 	setuptest.Must(t, err)
@@ -234,7 +234,7 @@ func TestRunAgain(t *testing.T) {
 			setuptest.Must(t, setuptest.ReplaceMember(t.Context(), l.Dir, "n3", l.OperatorKey(1), io.Discard)) // the log works
 			n6 := setup.Node{ID: "n6", Host: "127.0.0.1", Ports: setup.Ports{API: 7600}}
 			setuptest.Interrupt(t, l, "dsvctl member add n6", func(r *setup.Directory, c meta.Config) meta.Config {
-				c = c.Add("n6", nil)
+				c = c.AddMember("n6", nil)
 				setuptest.Must(t, addMember(r, &c, n6))
 				return c
 			})

@@ -18,12 +18,12 @@ func TestLearnersStayApart(t *testing.T) {
 	setuptest.Must(t, top.Check())
 	now := meta.Config{Q: top.Quorum, Partitions: 12, Holders: top.Zones.Spread(top.Members(), top.Quorum.N, 12)}
 	for _, id := range top.Members() {
-		now = now.Add(id, nil)
+		now = now.AddMember(id, nil)
 	}
 	for _, old := range now.Members {
 		next, _, err := plan(now, Change{Old: old}, top.Zones)
 		setuptest.Must(t, err)
-		after := next.Retire(old)
+		after := next.RemoveMember(old)
 		layout := placement.Layout{Quorum: after.Q, Nodes: after.Members, Holders: after.Holders, Keepers: top.Keepers, Zones: top.Zones}
 		for _, d := range layout.Assess(placement.Faults{}) {
 			if d.Shards != 2 {

@@ -90,9 +90,9 @@ func TestTrustIsNeverIgnored(t *testing.T) {
 		nodes[4] = a.node(4, a.edit(func(tx store.Txn) error {
 			head, err := meta.ReadHead(tx, 0)
 			a.Must(err)
-			run := meta.NewRun(tx)
+			run := meta.NewApplier(tx)
 			lost.Version = 1
-			_, err = run.Apply(meta.Input{Offset: head.Offset + 1, AppendTime: head.At, Record: lost})
+			_, err = run.Apply(meta.Input{Offset: head.Offset + 1, AppendTime: head.AppendTime, Record: lost})
 			a.Must(err)
 			return run.Flush()
 		}))

@@ -66,7 +66,7 @@ func TestAttackerBetweenAppendAndRead(t *testing.T) {
 	setuptest.Must(t, err)
 	proves := func(all ...*metapb.Config) bool {
 		list := meta.WriteChain(all)
-		return after.Fingerprint == "" || recovery.Header{ClusterID: after.ID, Configs: list}.Proves(after.Fingerprint)
+		return after.Fingerprint == "" || recovery.Header{ClusterID: after.ID, Configs: list}.MatchesFingerprint(after.Fingerprint)
 	}
 	if _, now, _ := r.KnownConfigs(); now.Sum == fork.Sum {
 		t.Errorf("log.config has the thief's CONFIG in place of the one sent. True backups fit: %v, the thief's: %v", proves(ours...), proves(ours[0], pb))

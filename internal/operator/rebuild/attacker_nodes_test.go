@@ -117,7 +117,7 @@ func (r *attacked) higherLog() {
 	for _, c := range append(r.chain, pb) {
 		r.Must(setuptest.AppendConfig(ctx, forged, c, forged.Partitions()...))
 	}
-	r.Must(logio.AppendSetting(ctx, forged, recovery.Filled(fork, r.compromised, r.tool().Key, false)))
+	r.Must(logio.AppendSetting(ctx, forged, recovery.FilledSetting(fork, r.compromised, r.tool().Key, false)))
 	r.Must(recovery.Append(ctx, forged, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}}, forged.Partitions()...))
 }
 
@@ -213,7 +213,7 @@ func TestNodesThatKnowOfTheReplacementFollowTheOperator(t *testing.T) {
 				closeCore(r.Cluster)
 				want := r.fillLog(reportsOf(r.Cluster), 0).cfg.Generation
 				for _, n := range r.Nodes {
-					if g, err := recovery.Newer(r.t.Context(), r.tool(), n.Rep.Partitions.Config()); g != want || err != nil {
+					if g, err := recovery.NewestGeneration(r.t.Context(), r.tool(), n.Rep.Partitions.Config()); g != want || err != nil {
 						r.t.Errorf("%s sees log %d, not %d: %v", n.ID, g, want, err)
 					}
 					if g, err := r.follow(n); g.Number != want || err != nil {
@@ -231,12 +231,12 @@ func TestAReplacedKeyGetsNoSnapshot(t *testing.T) {
 	for name, replace := range replacements {
 		t.Run(name, func(t *testing.T) {
 			var rows []*metapb.Chunk
-			thief := recovery.Node{Author: auth.Operator}
+			thief := recovery.Client{Author: auth.Operator}
 			attack(t, func(r *attacked) {
 				replace(r)
 				rows, thief.Cluster, thief.Key = rowsOf(r.Nodes[4]), r.old.ClusterID, r.compromised
 			})
-			if err := restarted(t, thief, rows).Node.Rows(t.Context(), recovery.Snapshot, 0, func(*metapb.Chunk) error { return nil }); err == nil || errors.Is(err, recovery.ErrUnproven) {
+			if err := restarted(t, thief, rows).Client.Rows(t.Context(), recovery.Snapshot, 0, func(*metapb.Chunk) error { return nil }); err == nil || errors.Is(err, recovery.ErrUnproven) {
 				t.Errorf("the replaced key is not refused: %v", err)
 			}
 		})
@@ -247,7 +247,7 @@ func TestAReplacedKeyGetsNoSnapshot(t *testing.T) {
 // backup must tell of it: else no log could be made of its state.
 func TestABackupHasEveryConfig(t *testing.T) {
 	var rows []*metapb.Chunk
-	as := recovery.Node{Author: auth.Operator}
+	as := recovery.Client{Author: auth.Operator}
 	attack(t, func(r *attacked) {
 		loseASetting(r.Cluster)
 		as.Key = r.replaceKey()

@@ -37,7 +37,7 @@ func (b *rebuild) followsRestoredLog(ctx context.Context, nodes []*reported, cfg
 		return false
 	}
 	cfg.Generation--
-	complete, err := recovery.Newer(ctx, cfg, conf)
+	complete, err := recovery.NewestGeneration(ctx, cfg, conf)
 	return err == nil && complete == conf.Generation
 }
 
@@ -75,7 +75,7 @@ func (b *rebuild) backupSnapshots(
 ) (snapshotIDs []meta.LogStart, from [][]*reported, err error) {
 	_, conf, _ := newestChain(nodes, b.clusterID()) // run has checked the error.
 	b.revocations = nil
-	b.destroyed = make([][]meta.Ended, b.partitions()+1)
+	b.destroyed = make([][]meta.DestroyedVersion, b.partitions()+1)
 	if err := b.indexDestroys(ctx, nodes, conf); err != nil {
 		return nil, nil, err
 	}
@@ -192,7 +192,7 @@ func (b *rebuild) decidingBackup(ctx context.Context, nodes []*reported, conf me
 
 // CheckOwnKafka keeps a restore away from the topics of its original. Nothing tells whether that is lost or only stopped.
 func CheckOwnKafka(ctx context.Context, cfg commitlog.Config) error {
-	topics, err := recovery.Occupied(ctx, cfg)
+	topics, err := recovery.OccupiedTopics(ctx, cfg)
 	if err != nil || len(topics) == 0 {
 		return failure.Log("topics", err)
 	}

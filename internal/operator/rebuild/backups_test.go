@@ -18,7 +18,7 @@ import (
 func TestBackupOfALearnerChoosesNoSnapshot(t *testing.T) {
 	top, first, sign := setuptest.SignedConfigs(t)
 	second := sign(func(c *meta.Config) {
-		*c, _, _ = c.Add("n6", setuptest.Public(identity.NewKey())).AssignLearners("n2", "n6")
+		*c, _, _ = c.AddMember("n6", setuptest.Public(identity.NewKey())).AssignLearners("n2", "n6")
 	})
 	top.Nodes = append(top.Nodes, setup.Node{ID: "n6", Host: "127.0.0.6"})
 	for name, c := range map[string]struct {
@@ -36,7 +36,7 @@ func TestBackupOfALearnerChoosesNoSnapshot(t *testing.T) {
 			snapshotIDs := slices.Repeat([]meta.LogStart{{Next: c.offsets[id], Sum: blankSum}}, top.Log.Partitions+1)
 			report := recovery.Report{Configs: [][]byte{first, second}, Starts: snapshotIDs}
 			b.trust = append(b.trust, string(id))
-			nodes = append(nodes, &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: report})
+			nodes = append(nodes, &reported{source: blank{}, Client: recovery.Client{ID: id}, Report: report})
 		}
 		if snapshotIDs, _, err := b.backupSnapshots(t.Context(), nodes, false); (err == nil) != (c.want > 0) || err == nil && snapshotIDs[0].Next != c.want {
 			t.Errorf("%s: the snapshot is %v, %v", name, snapshotIDs, err)

@@ -49,7 +49,7 @@ func (b *rebuild) chooseSnapshots(
 		return nil, nil, false, b.errNoRestore()
 	}
 	for _, n := range nodes {
-		if errors.Is(n.err, recovery.ErrNew) {
+		if errors.Is(n.err, recovery.ErrEmptyNode) {
 			b.printf("%s  has an empty disk. Unless dsvctl keys rotate has done that: is its disk only not mounted? "+
 				"What is newer there would be lost", n.ID)
 		}
@@ -93,7 +93,7 @@ func (b *rebuild) atEnd(nodes []*reported, conf meta.Config, p int) []*reported 
 		return nil
 	}
 	nodes = filter(nodes, func(n *reported) bool {
-		ended := slices.Contains(n.Ended, p) && !n.Follows && n.Generation == conf.Generation
+		ended := slices.Contains(n.ReadToEnd, p) && !n.Follows && n.Generation == conf.Generation
 		return ended && !n.Restored && !n.outvoted(p)
 	})
 	for _, same := range slices.Backward(bySnapshot(nodes, p)) {

@@ -28,7 +28,7 @@ func (b *rebuild) mayClose(nodes []*reported, newest bool) error {
 		return b.errNoRestore()
 	}
 	for _, n := range nodes {
-		silent := n.err != nil && !errors.Is(n.err, recovery.ErrNew)
+		silent := n.err != nil && !errors.Is(n.err, recovery.ErrEmptyNode)
 		required := !newest || b.trusts(n) || len(answered) == 0
 		if silent && required {
 			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf(
@@ -88,7 +88,7 @@ func (b *rebuild) closeLog(ctx context.Context, nodes []*reported, configs []*me
 	}
 	// All nodes get the CONFIG at once. If this run broke off, a single node that has it could keep it for later.
 	errs := make([]error, len(followers))
-	lists.AtOnce(followers, func(i int, n *reported) { errs[i] = n.Node.Close(ctx, configs[len(configs)-1]) })
+	lists.AtOnce(followers, func(i int, n *reported) { errs[i] = n.Client.Close(ctx, configs[len(configs)-1]) })
 	for i, n := range followers {
 		if errs[i] != nil {
 			b.printf("%s  has closed only a part of the log, or none: %v", n.ID, errs[i])
@@ -144,7 +144,7 @@ func (b *rebuild) closedChain(nodes []*reported, key ed25519.PrivateKey) ([]*met
 		configs, conf = known, knownConf
 	}
 
-	ended := lists.Count(nodes, func(n *reported) bool { return len(n.Ended) > 0 })
+	ended := lists.Count(nodes, func(n *reported) bool { return len(n.ReadToEnd) > 0 })
 	if conf.Closed || b.restoring && ended < b.quorum().K {
 		return configs, conf, nil
 	}

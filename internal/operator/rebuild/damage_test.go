@@ -30,7 +30,7 @@ func reportsOf(c *core.Cluster) (out []*reported) {
 	for _, n := range c.Nodes {
 		s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotWhole: true, Stops: n.Rep.Partitions.StopOf}, Host: n.AsHost()}
 		r, err := s.Report()
-		out = append(out, &reported{Node: recovery.Node{ID: n.ID}, Report: r, err: err, source: &s})
+		out = append(out, &reported{Client: recovery.Client{ID: n.ID}, Report: r, err: err, source: &s})
 	}
 	return out
 }
@@ -93,14 +93,14 @@ func TestRebuildNamesWhatTheLogLost(t *testing.T) {
 		}
 		out.Reset()
 		nodes := reportsOf(c)
-		nodes[0].err, nodes[1].err = recovery.ErrNotOpen, recovery.ErrNotOpen
+		nodes[0].err, nodes[1].err = recovery.ErrStoreNotOpen, recovery.ErrStoreNotOpen
 		if _, _, _, err := r.chooseSnapshots(t.Context(), nodes, true); err != nil || !strings.Contains(out.String(), "n1, n2 may know more") {
 			t.Errorf("with these two silent it says %v:\n%s", err, out)
 		}
 		var diff meta.Diff
 		var got []string
-		eachChunk(c.Nodes[4], func(p *metapb.Chunk) error { diff.Base(p); return nil })
-		eachChunk(c.Nodes[0], func(p *metapb.Chunk) error { got = append(got, diff.Lacks(p)...); return nil })
+		eachChunk(c.Nodes[4], func(p *metapb.Chunk) error { diff.AddBase(p); return nil })
+		eachChunk(c.Nodes[0], func(p *metapb.Chunk) error { got = append(got, diff.MissingFromBase(p)...); return nil })
 		if got = slices.Compact(got); len(got) != 1 || got[0] != k.String() {
 			t.Errorf("it names %q", got)
 		}
@@ -115,7 +115,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 		if !c.Nodes[0].Rep.Health.Has(health.LogDamaged) {
 			t.Fatal("the control topic is not damaged")
 		}
-		c.Enforce(c.Config().Add("n6", make([]byte, 32)), commitlog.Control, 0)
+		c.Enforce(c.Config().AddMember("n6", make([]byte, 32)), commitlog.Control, 0)
 		time.Sleep(5 * time.Second)
 		r, _ := closeCore(c)
 		if _, _, _, err := r.chooseSnapshots(t.Context(), reportsOf(c), true); err != nil {
@@ -234,10 +234,10 @@ func TestRestoreWaitsForAllBackups(t *testing.T) {
 	r.trust = []string{"n1", "n2", "n3"}
 	setuptest.Must(t, os.WriteFile(r.dir.Layout().RestoreNotes(), []byte("n1\nn2\nn3\n"), 0o600))
 	said := func(id dsv.NodeID, next int64) *reported {
-		return &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: recovery.Report{Restored: true, Starts: []meta.LogStart{{Next: next, Sum: blankSum}, {Next: 1}}, Configs: [][]byte{first}}}
+		return &reported{source: blank{}, Client: recovery.Client{ID: id}, Report: recovery.Report{Restored: true, Starts: []meta.LogStart{{Next: next, Sum: blankSum}, {Next: 1}}, Configs: [][]byte{first}}}
 	}
-	for _, late := range []error{recovery.ErrNotOpen, recovery.ErrNew} {
-		nodes := []*reported{said("n1", 5), said("n2", 9), {Node: recovery.Node{ID: "n3"}, err: late}}
+	for _, late := range []error{recovery.ErrStoreNotOpen, recovery.ErrEmptyNode} {
+		nodes := []*reported{said("n1", 5), said("n2", 9), {Client: recovery.Client{ID: "n3"}, err: late}}
 		if _, _, _, err := r.chooseSnapshots(t.Context(), nodes, false); err == nil || !strings.Contains(err.Error(), "n3 has not told") {
 			t.Errorf("%v: %v", late, err)
 		}

@@ -21,13 +21,13 @@ import (
 // restorable is a snapshot from a backup, and the versions in it that come back as destroyed.
 type restorable struct {
 	choice
-	destroyed []meta.Ended
+	destroyed []meta.DestroyedVersion
 	undone    []string // the moves of secrets that come back under their old names
 }
 
 // lostValues counts the secrets whose current value max_versions or a move has taken from too many backups.
 func (r restorable) lostValues() int {
-	return lists.Count(r.destroyed, func(e meta.Ended) bool { return e.Live && !e.OnPurpose })
+	return lists.Count(r.destroyed, func(e meta.DestroyedVersion) bool { return e.Live && !e.ExplicitlyDestroyed })
 }
 
 // bestRestorable evaluates the snapshot that same have. If trims or moves have taken current values of it, an older
@@ -68,10 +68,10 @@ func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, con
 		return r
 	}
 
-	bySet := map[string]meta.Ended{}
-	var moved []meta.Ended
+	bySet := map[string]meta.DestroyedVersion{}
+	var moved []meta.DestroyedVersion
 	for _, group := range bySnapshot(later, index) {
-		ended, err := survivors.EndedIn(func(each func(*metapb.Chunk) error) error {
+		ended, err := survivors.DestroyedIn(func(each func(*metapb.Chunk) error) error {
 			return readSnapshot(ctx, group, p, each)
 		})
 		if err != nil {
@@ -84,18 +84,18 @@ func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, con
 			if e.Moved() {
 				moved = append(moved, e)
 			}
-			copyDestroyed := e.Moved() && b.destroys.OnPurpose(e.Path, e.Number)
-			if few && r.allListed || e.OnPurpose && trusted || copyDestroyed {
-				e.OnPurpose = e.OnPurpose || copyDestroyed || bySet[e.Set].OnPurpose
+			copyDestroyed := e.Moved() && b.destroys.ExplicitlyDestroyed(e.Path, e.Number)
+			if few && r.allListed || e.ExplicitlyDestroyed && trusted || copyDestroyed {
+				e.ExplicitlyDestroyed = e.ExplicitlyDestroyed || copyDestroyed || bySet[e.Set].ExplicitlyDestroyed
 				bySet[e.Set] = e
 			}
 		}
 	}
-	r.destroyed = slices.SortedFunc(maps.Values(bySet), func(x, y meta.Ended) int {
+	r.destroyed = slices.SortedFunc(maps.Values(bySet), func(x, y meta.DestroyedVersion) int {
 		return cmp.Or(cmp.Compare(x.Path.String(), y.Path.String()), cmp.Compare(x.Number, y.Number))
 	})
 
-	r.undone = sortedSet(lists.Pick(moved, func(e meta.Ended) (string, bool) {
+	r.undone = sortedSet(lists.Pick(moved, func(e meta.DestroyedVersion) (string, bool) {
 		_, destroyed := bySet[e.Set]
 		return fmt.Sprintf("%s, moved to %s", e.Path, e.MovedTo), !destroyed
 	}))
@@ -111,14 +111,14 @@ func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, con
 }
 
 // printDestroyed names the versions that come back as destroyed, and warns if other backups might have saved some.
-func (b *rebuild) printDestroyed(destroyed []meta.Ended) {
+func (b *rebuild) printDestroyed(destroyed []meta.DestroyedVersion) {
 	for _, e := range destroyed {
-		what := fmt.Sprintf("version %d of %s", e.Public, e.Path)
+		what := fmt.Sprintf("version %d of %s", e.PublicNumber, e.Path)
 		if e.Live {
 			what += ", which leaves that secret without a value"
 		}
 		switch {
-		case e.OnPurpose:
+		case e.ExplicitlyDestroyed:
 			b.printf("destroyed between the backups, and so restored as destroyed: %s", what)
 		case e.Moved():
 			b.printf("lost, since its move to %s has left too few shards in these backups, and restored as destroyed: %s", e.MovedTo, what)
@@ -126,7 +126,7 @@ func (b *rebuild) printDestroyed(destroyed []meta.Ended) {
 			b.printf("lost, since max_versions has left too few shards in these backups, and restored as destroyed: %s", what)
 		}
 	}
-	if slices.ContainsFunc(destroyed, func(e meta.Ended) bool { return !e.OnPurpose }) {
+	if slices.ContainsFunc(destroyed, func(e meta.DestroyedVersion) bool { return !e.ExplicitlyDestroyed }) {
 		b.printf("WARNING: backups of other nodes from the same time may still have these shards. " +
 			"Keep all backups, and see docs/runbooks/restore-refused.md#versions-come-back-as-destroyed")
 	}
@@ -162,5 +162,5 @@ func (b *rebuild) markDestroyed(ctx context.Context, st store.Store, snapshotIDs
 
 // copyIn returns what stands for a node whose snapshot was copied into st, and has changed there.
 func copyIn(st store.Store, of *reported, snapshotIDs []meta.LogStart) []*reported {
-	return []*reported{{Node: of.Node, Report: recovery.Report{Starts: snapshotIDs}, source: &recovery.Source{Store: st}}}
+	return []*reported{{Client: of.Client, Report: recovery.Report{Starts: snapshotIDs}, source: &recovery.Source{Store: st}}}
 }

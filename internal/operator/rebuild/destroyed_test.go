@@ -25,7 +25,7 @@ func restoredFrom(t *testing.T, c *core.Cluster, n *core.Node) *reported {
 	snapshotID, err := snapshotIDIn(t.Context(), st, 0)
 	c.Must(err)
 	report := recovery.Report{Restored: true, Starts: []meta.LogStart{snapshotID, {}}}
-	return &reported{Node: recovery.Node{ID: n.ID}, Report: report, source: &recovery.Source{Store: st}}
+	return &reported{Client: recovery.Client{ID: n.ID}, Report: report, source: &recovery.Source{Store: st}}
 }
 
 func TestRestoreMarksOnlyWhatLaterBackupsHaveDestroyed(t *testing.T) {
@@ -51,7 +51,7 @@ func TestRestoreMarksOnlyWhatLaterBackupsHaveDestroyed(t *testing.T) {
 		b := rebuildIn(&setup.Directory{Out: said})
 		b.dir.Topology.Quorum, b.dir.Topology.Log.Partitions = c.Config().Q, 1
 		b.trust = []string{"n1", "n2", "n3"}
-		b.destroyed = make([][]meta.Ended, 2)
+		b.destroyed = make([][]meta.DestroyedVersion, 2)
 		same, err := b.backupSnapshot(t.Context(), nodes, c.Config(), 0, false)
 		c.Must(err)
 		for _, line := range []string{

@@ -55,7 +55,7 @@ func trustAfterCut(t *testing.T, closed, stopped bool) {
 		t.Errorf("with --trust n1: %s; it says:\n%s", got, a.said)
 	}
 	if a.tool.trust = nil; stopped {
-		nodes[2].err, nodes[3].err, nodes[4].err = recovery.ErrNotOpen, recovery.ErrNotOpen, recovery.ErrNotOpen
+		nodes[2].err, nodes[3].err, nodes[4].err = recovery.ErrStoreNotOpen, recovery.ErrStoreNotOpen, recovery.ErrStoreNotOpen
 	}
 	a.said.Reset()
 	a.rebuild(nodes)

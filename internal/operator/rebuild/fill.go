@@ -34,7 +34,7 @@ type newLog struct {
 // begin creates and claims the topics of a generation after cfg.Generation. The caller closes l.Log.
 func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.PrivateKey) (err error) {
 	l.cfg = cfg
-	l.Log, l.cfg.Generation, err = recovery.Begin(ctx, cfg, l.now, key, l.used)
+	l.Log, l.cfg.Generation, err = recovery.BeginGeneration(ctx, cfg, l.now, key, l.used)
 	return failure.Log("topics", err)
 }
 
@@ -43,7 +43,7 @@ func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.Pr
 func (l *newLog) catchUp(ctx context.Context, st store.Store, snapshotIDs []meta.LogStart, from [][]*reported) error {
 	for i, same := range from {
 		missedConfig := slices.ContainsFunc(same, func(n *reported) bool {
-			return n.Generation < l.now.Generation || slices.Contains(n.Unopened, i)
+			return n.Generation < l.now.Generation || slices.Contains(n.NotStarted, i)
 		})
 		if !missedConfig {
 			continue
@@ -51,7 +51,7 @@ func (l *newLog) catchUp(ctx context.Context, st store.Store, snapshotIDs []meta
 		p := recovery.PartitionAt(i, l.now.Partitions)
 		err := copySnapshot(ctx, st, p, same...)
 		if err == nil {
-			err = state.CatchUp(ctx, st, p, l.configs)
+			err = state.ApplyMissedConfigs(ctx, st, p, l.configs)
 		}
 		if err == nil {
 			snapshotIDs[i], err = snapshotIDIn(ctx, st, p)

@@ -58,7 +58,7 @@ func (a *apart) reports() (nodes []*reported) {
 	for _, n := range a.Nodes {
 		s := &recovery.Source{Store: n.Store, ClusterID: a.Config().ClusterID, Partitions: 1, Host: core.Follows(false)}
 		rep, err := s.Report()
-		nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: rep, err: err, source: s})
+		nodes = append(nodes, &reported{Client: recovery.Client{ID: n.ID}, Report: rep, err: err, source: s})
 	}
 	return nodes
 }
@@ -228,7 +228,7 @@ func TestAFalseBackupClaimsToBeOld(t *testing.T) {
 				return tx.Put(hk, b)
 			})(a.Nodes[1].Store)
 			nodes := a.reports()
-			nodes[0].err, nodes[4].err, a.tool.restoring = recovery.ErrNew, recovery.ErrNew, true
+			nodes[0].err, nodes[4].err, a.tool.restoring = recovery.ErrEmptyNode, recovery.ErrEmptyNode, true
 			for _, n := range nodes {
 				n.Restored = true
 			}
@@ -259,7 +259,7 @@ func TestALiarWindsNoClock(t *testing.T) {
 			for j := range 36 {
 				a.edit(func(tx store.Txn) error {
 					head, _ := meta.ReadHead(tx, 0)
-					run, barrier := meta.NewRun(tx), &metapb.Record{Version: 1, Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}}
+					run, barrier := meta.NewApplier(tx), &metapb.Record{Version: 1, Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}}
 					body, _ := meta.Encode(barrier)
 					for i := range int64(1000) {
 						at := time.Now().UnixMicro() - (1-i%2)*5e6
@@ -284,8 +284,8 @@ func TestALiarWindsNoClock(t *testing.T) {
 func TestFalseReports(t *testing.T) {
 	long.Only(t)
 	for name, lie := range map[string]func(*reported){
-		"unopened": func(n *reported) { n.Unopened = []int{0, 1, 7, -1} },
-		"damaged":  func(n *reported) { n.Damaged, n.Ended = []int{0, 1}, []int{0, 1} },
+		"unopened": func(n *reported) { n.NotStarted = []int{0, 1, 7, -1} },
+		"damaged":  func(n *reported) { n.Damaged, n.ReadToEnd = []int{0, 1}, []int{0, 1} },
 		"next":     func(n *reported) { n.Starts[0].Next, n.Starts[1].Next = 1<<63-1, -5 },
 		"low":      func(n *reported) { n.Starts[0].Next, n.Generation = 1, 1<<23 },
 		"configs":  func(n *reported) { n.Configs = [][]byte{{1}} },

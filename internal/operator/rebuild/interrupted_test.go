@@ -24,9 +24,9 @@ func TestANewLogRemovesNobodyUnasked(t *testing.T) {
 	l := setuptest.Begin(t)
 	setuptest.Init(t, setup.Options{Dir: l.Dir})
 	setuptest.Interrupt(t, l, "dsvctl member replace n1 n6=127.0.0.1 --gone", func(_ *setup.Directory, c meta.Config) meta.Config {
-		next, _, err := c.Add("n6", setuptest.Public(identity.NewKey())).AssignLearners("n1", "n6")
+		next, _, err := c.AddMember("n6", setuptest.Public(identity.NewKey())).AssignLearners("n1", "n6")
 		setuptest.Must(t, err)
-		return next.Retire("n1")
+		return next.RemoveMember("n1")
 	})
 	r := setuptest.View(t, l, io.Discard)
 	key, err := setup.OperatorKey(l.OperatorKey(1))
@@ -108,7 +108,7 @@ func TestAChangeThatWasGivenUpInANewLog(t *testing.T) {
 	defer old.Close()
 	cfg, err := old.Access.Config(ctx)
 	setuptest.Must(t, err)
-	change := old.Found.Config.Add("n6", make([]byte, 32))
+	change := old.Found.Config.AddMember("n6", make([]byte, 32))
 	givenUp, err := change.Sign(key, old.Found.Config)
 	setuptest.Must(t, err)
 	for _, into := range [][]dsv.Partition{{0}, {commitlog.Control}, nil} {

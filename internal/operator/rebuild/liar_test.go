@@ -28,9 +28,9 @@ import (
 func TestLiarSaysRestored(t *testing.T) {
 	said := func(id dsv.NodeID, next int64, sum byte, restored bool) *reported {
 		at := meta.LogStart{Next: next, Sum: [32]byte{sum}}
-		return &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: recovery.Report{Starts: []meta.LogStart{at, at}, Configs: make([][]byte, 1), Restored: restored}}
+		return &reported{source: blank{}, Client: recovery.Client{ID: id}, Report: recovery.Report{Starts: []meta.LogStart{at, at}, Configs: make([][]byte, 1), Restored: restored}}
 	}
-	dead := &reported{err: recovery.ErrNotOpen}
+	dead := &reported{err: recovery.ErrStoreNotOpen}
 	for _, lie := range []bool{false, true} {
 		out := new(strings.Builder)
 		r := &rebuild{dir: &setup.Directory{Out: out, Topology: setup.Topology{Nodes: make([]setup.Node, 5), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}}
@@ -69,9 +69,9 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 		for _, n := range c.Nodes {
 			s := recovery.Source{Store: n.Store, ClusterID: id, Partitions: 1, Host: core.Follows(false)}
 			rep, err := s.Report()
-			nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: rep, err: err, source: &s})
+			nodes = append(nodes, &reported{Client: recovery.Client{ID: n.ID}, Report: rep, err: err, source: &s})
 		}
-		nodes[2].err, nodes[3].err, nodes[4].Restored, r.restoring = recovery.ErrNotOpen, recovery.ErrNotOpen, true, true
+		nodes[2].err, nodes[3].err, nodes[4].Restored, r.restoring = recovery.ErrStoreNotOpen, recovery.ErrStoreNotOpen, true, true
 		snapshotIDs, from, _, err := r.chooseSnapshots(t.Context(), nodes, false)
 		c.Must(err)
 		// The steps of rebuild, without TLS.
@@ -102,7 +102,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 				s := issue(c.Admin, auth.Admin)
 				auth.SignAs(auth.Operator, c.Operator, next.ID(), s)
 				c.Must(logio.AppendSetting(ctx, l.Log, s))
-				c.Must(logio.AppendSetting(ctx, l.Log, recovery.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false)))
+				c.Must(logio.AppendSetting(ctx, l.Log, recovery.FilledSetting(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false)))
 			}
 			tx, err := c.Nodes[from[i][0].ID[1]-'1'].Store.Begin(ctx, store.ReadOnly)
 			c.Must(err)

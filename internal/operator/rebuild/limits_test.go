@@ -16,12 +16,12 @@ import (
 )
 
 func TestRebuildNamesLostLimits(t *testing.T) {
-	var as recovery.Node
+	var as recovery.Client
 	var limited, lifted []*metapb.Chunk
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		n := c.Nodes[0]
-		as = recovery.Node{ID: "n1", Cluster: c.Config().ClusterID, Author: auth.Operator, Key: slices.Clone(c.Operator)}
+		as = recovery.Client{ID: "n1", Cluster: c.Config().ClusterID, Author: auth.Operator, Key: slices.Clone(c.Operator)}
 		limit := func(namespace string, versions int64) []*metapb.Chunk {
 			change := dsv.LimitsChange{MaxVersions: &versions}
 			_, err := n.Gateway.Secrets.SetLimits(t.Context(), n.Session(), core.Path(namespace, "K").NS, change, coordinator.Meta{})

@@ -32,8 +32,8 @@ type losses struct {
 
 // snapshotDiff finds the changes that a base snapshot lacks. It takes all chunks of the base first.
 type snapshotDiff interface {
-	Base(*metapb.Chunk)
-	Lacks(*metapb.Chunk) []string
+	AddBase(*metapb.Chunk)
+	MissingFromBase(*metapb.Chunk) []string
 }
 
 // compare reads the snapshots that nodes have of a partition, and finds the changes that c lacks.
@@ -51,7 +51,7 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 	}
 	var baseLimits meta.LimitRows
 	baseErr := readSnapshot(ctx, c.same, p, func(chunk *metapb.Chunk) error {
-		diff.Base(chunk)
+		diff.AddBase(chunk)
 		if index < b.partitions() {
 			baseLimits.Add(chunk)
 		}
@@ -65,7 +65,7 @@ func (b *rebuild) compare(ctx context.Context, c candidate, nodes []*reported, i
 		err := baseErr
 		if err == nil {
 			err = readSnapshot(ctx, same, p, func(chunk *metapb.Chunk) error {
-				names = append(names, diff.Lacks(chunk)...)
+				names = append(names, diff.MissingFromBase(chunk)...)
 				if index < b.partitions() {
 					limits.Add(chunk)
 				}
@@ -123,7 +123,7 @@ func (b *rebuild) countShards(ctx context.Context, c candidate, nodes []*reporte
 	}
 
 	s := shortage{fewShards: map[string]dsv.Path{}}
-	var kept meta.Kept
+	var kept meta.RetainedVersions
 	if err := readSnapshot(ctx, c.same, p, kept.Add); err != nil {
 		s.unsure = append(s.unsure,
 			fmt.Sprintf("versions in %s, whose shards could not be counted: %v", state.PartitionName(p), err))
@@ -149,7 +149,7 @@ func (b *rebuild) countShards(ctx context.Context, c candidate, nodes []*reporte
 
 // listShards returns, for each share set in kept, the nodes that claim to have a shard of it.
 func (b *rebuild) listShards(
-	ctx context.Context, nodes []*reported, p dsv.Partition, kept *meta.Kept,
+	ctx context.Context, nodes []*reported, p dsv.Partition, kept *meta.RetainedVersions,
 ) (haveShard map[string][]*reported, allListed bool) {
 	haveShard, allListed = map[string][]*reported{}, true
 	for _, n := range nodes {
@@ -219,7 +219,7 @@ func revisionOf(item control.PolicyRow) uint64 {
 	return item.Item.GetRevision()
 }
 
-func (d settingsDiff) Base(chunk *metapb.Chunk) {
+func (d settingsDiff) AddBase(chunk *metapb.Chunk) {
 	for _, row := range chunk.GetRows() {
 		d.keys[string(row.GetKey())] = true
 		d.logouts.base(row)
@@ -232,8 +232,8 @@ func (d settingsDiff) Base(chunk *metapb.Chunk) {
 	}
 }
 
-// Lacks names the settings whose last change the base lacks. What the base has revoked or deleted is no loss.
-func (d settingsDiff) Lacks(chunk *metapb.Chunk) (names []string) {
+// MissingFromBase names the settings whose last change the base lacks. What the base has revoked or deleted is no loss.
+func (d settingsDiff) MissingFromBase(chunk *metapb.Chunk) (names []string) {
 	for _, row := range chunk.GetRows() {
 		s, revoked := settingOf(row)
 		if _, live := d.live[s]; live && revoked {

@@ -34,7 +34,7 @@ func rowsOf(n *core.Node) (all []*metapb.Chunk) {
 }
 
 // restarted is a node that has these rows, and knows of no damage.
-func restarted(t *testing.T, as recovery.Node, rows []*metapb.Chunk) *reported {
+func restarted(t *testing.T, as recovery.Client, rows []*metapb.Chunk) *reported {
 	st := badger.OpenMemory()
 	for _, p := range rows {
 		setuptest.Must(t, state.AddBackupChunk(t.Context(), st, p))
@@ -54,18 +54,18 @@ func restarted(t *testing.T, as recovery.Node, rows []*metapb.Chunk) *reported {
 	t.Cleanup(func() { web.Close(); _ = l.Close(); <-done; _ = st.Close() })
 	as.API, as.TLS, as.Member = l.Addr().String(), &tls.Config{InsecureSkipVerify: true}, setuptest.Public(member)
 	r, err := s.Report()
-	return &reported{Node: as, Report: r, err: err, source: &as}
+	return &reported{Client: as, Report: r, err: err, source: &as}
 }
 
 // Kafka loses a write and a token, one node reads on far beyond their offsets, and all restart without a log.
 func TestRebuildComparesRows(t *testing.T) {
 	long.Only(t)
-	var as recovery.Node
+	var as recovery.Client
 	var before, lost, far []*metapb.Chunk
 	var token string
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true})
-		as = recovery.Node{Cluster: c.Config().ClusterID, Author: auth.Operator, Key: append([]byte(nil), c.Operator...)}
+		as = recovery.Client{Cluster: c.Config().ClusterID, Author: auth.Operator, Key: append([]byte(nil), c.Operator...)}
 		put := func(key string) {
 			c.Eventually(time.Minute, func() error { _, err := c.Nodes[0].Put(core.Path("app", key), time.Now().String()); return err })
 			time.Sleep(time.Second)

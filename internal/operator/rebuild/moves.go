@@ -14,7 +14,7 @@ import (
 
 // indexDestroys sets b.fates from the newest trusted snapshot of each partition.
 func (b *rebuild) indexDestroys(ctx context.Context, nodes []*reported, conf meta.Config) error {
-	b.destroys = meta.Fates{}
+	b.destroys = meta.DestroyIndex{}
 	trusted := filter(nodes, b.trusts)
 	if conf.Level < meta.IfUnchangedLevel || len(trusted) == 0 {
 		return nil
@@ -64,11 +64,11 @@ func (b *rebuild) checkMoves(ctx context.Context, from [][]*reported, conf meta.
 			return err
 		}
 	}
-	torn := b.destroys.Torn(offsets)
+	torn := b.destroys.TornMoves(offsets)
 	for _, move := range torn {
 		b.printf("lost, since these backups have its old name after a move and its new name before it: %s, moved to %s", move.From, move.To)
 	}
-	shardless := lists.Count(slices.Concat(b.destroyed...), func(e meta.Ended) bool { return e.Moved() && !e.OnPurpose })
+	shardless := lists.Count(slices.Concat(b.destroyed...), func(e meta.DestroyedVersion) bool { return e.Moved() && !e.ExplicitlyDestroyed })
 	if len(torn)+shardless == 0 || acceptsLosses {
 		return nil
 	}
@@ -79,7 +79,7 @@ func (b *rebuild) checkMoves(ctx context.Context, from [][]*reported, conf meta.
 // printDoubts names the versions that come back although they may have been destroyed after a move. It believes
 // any backup, since it changes nothing.
 func (b *rebuild) printDoubts(ctx context.Context, nodes []*reported, from [][]*reported) {
-	var doubts meta.Doubts
+	var doubts meta.SuspectFinder
 	destroyed := map[meta.Location]bool{}
 	for p := range b.partitions() {
 		for _, same := range slices.Backward(bySnapshot(nodes, p)) {
@@ -102,7 +102,7 @@ func (b *rebuild) printDoubts(ctx context.Context, nodes []*reported, from [][]*
 	for _, d := range doubts.List() {
 		if !destroyed[d.Location] {
 			b.printf("WARNING: version %d of %s comes back, and may have been destroyed under the name %s. If so, destroy it again",
-				d.Public, d.Path, d.NewName)
+				d.PublicNumber, d.Path, d.NewName)
 		}
 	}
 }

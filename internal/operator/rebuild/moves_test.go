@@ -42,7 +42,7 @@ func TestMovesAreFollowedInTheNewestBackupThatCanBeRead(t *testing.T) {
 		if !strings.Contains(said.String(), "backup of n3 could not be read") {
 			t.Errorf("it does not name the damaged backup:\n%s", said)
 		}
-		if !b.destroys.OnPurpose(core.Path("app", "OLD"), 1) {
+		if !b.destroys.ExplicitlyDestroyed(core.Path("app", "OLD"), 1) {
 			t.Error("what was destroyed under its new name would come back under the old one")
 		}
 	})
@@ -98,7 +98,7 @@ func TestRestoreNamesWhatMayHaveBeenDestroyedAfterAMove(t *testing.T) {
 		b.dir.Topology.Log.Partitions = 1
 		b.trust = []string{"n1", "n2"}
 		c.Must(b.indexDestroys(t.Context(), nodes, c.Config()))
-		b.destroyed = [][]meta.Ended{b.restorableOf(t.Context(), nodes[:1], nodes, c.Config(), 0).destroyed}
+		b.destroyed = [][]meta.DestroyedVersion{b.restorableOf(t.Context(), nodes[:1], nodes, c.Config(), 0).destroyed}
 		b.printDoubts(t.Context(), nodes, [][]*reported{nodes[:1]})
 		var named []string
 		for _, m := range regexp.MustCompile(`version 1 of old:(\w+) comes back.* new:(\w+)`).FindAllStringSubmatch(said.String(), -1) {

@@ -32,10 +32,10 @@ func (b *rebuild) requestReports(ctx context.Context, nodes []*reported, wait bo
 		deadline := time.Now().Add(startTimeout)
 		for {
 			n.err = n.withinBudget(ctx, func(ctx context.Context) (err error) {
-				n.Report, err = n.Node.Report(ctx)
+				n.Report, err = n.Client.Report(ctx)
 				return err
 			})
-			mayChange := errors.Is(n.err, recovery.ErrNotOpen) || n.err == nil && n.Follows
+			mayChange := errors.Is(n.err, recovery.ErrStoreNotOpen) || n.err == nil && n.Follows
 			timeLeft := !time.Now().After(deadline) && ctx.Err() == nil
 			if !mayChange || !wait || !timeLeft {
 				return
@@ -77,7 +77,7 @@ func (b *rebuild) following(nodes []*reported) []*reported {
 // far ahead of the signed CONFIG.
 func (b *rebuild) newestGeneration(nodes []*reported, signed meta.Config) (newest int) {
 	for _, n := range b.answered(nodes) {
-		if n.Generation <= signed.Generation+recovery.Ahead {
+		if n.Generation <= signed.Generation+recovery.MaxGenerationsAhead {
 			newest = max(newest, n.Generation)
 		}
 	}
@@ -186,7 +186,7 @@ func (b *rebuild) awaitNodes(ctx context.Context, nodes []*reported, generation 
 					"the new log is complete, but %s does not follow it yet. Look at its log and at "+
 						"dsvctl status --addr https://%s, and see docs/runbooks/log-lost.md", n.ID, n.API))
 			}
-			if report, err := n.Node.Report(ctx); err == nil {
+			if report, err := n.Client.Report(ctx); err == nil {
 				n.Report = report
 			}
 		}

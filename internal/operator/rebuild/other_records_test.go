@@ -29,7 +29,7 @@ import (
 func (a *apart) play(records []commitlog.Record) func(store.Store) {
 	return a.edit(func(tx store.Txn) error {
 		head, _ := meta.ReadHead(tx, 0)
-		run := meta.NewRun(tx)
+		run := meta.NewApplier(tx)
 		for i, r := range records {
 			m := meta.Decode(r.Body)
 			at := head.Offset + 1 + int64(i)
@@ -199,7 +199,7 @@ func TestDecoysInABackup(t *testing.T) {
 				liar.Starts[0].Sum = [32]byte(meta.ChainSum(meta.RowsSum(chunk), nil))
 				liar.source = sends{liar.source.(*recovery.Source), chunk}
 			}
-			nodes[1], nodes[0].err, nodes[4].err, a.tool.restoring = liar, recovery.ErrNew, recovery.ErrNew, true
+			nodes[1], nodes[0].err, nodes[4].err, a.tool.restoring = liar, recovery.ErrEmptyNode, recovery.ErrEmptyNode, true
 			for _, n := range nodes {
 				n.Restored = true
 			}

@@ -53,7 +53,7 @@ func TestTheLastNodeThatIsNotOutvotedDoesNotDecide(t *testing.T) {
 		for i, n := range c.Nodes {
 			s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotWhole: true, Stops: core.OutvotedIf(func(dsv.Partition) bool { return i < 4 })}, Host: core.Follows(false)}
 			report, err := s.Report()
-			nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: report, err: err, source: &s})
+			nodes = append(nodes, &reported{Client: recovery.Client{ID: n.ID}, Report: report, err: err, source: &s})
 		}
 		if _, from, _, err := r.chooseSnapshots(t.Context(), nodes, true); err != nil || ids(from[0]) != "n1, n2, n3, n4" {
 			t.Errorf("%v, says:\n%s", err, out)

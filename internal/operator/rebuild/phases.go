@@ -171,7 +171,7 @@ func (p *phases) detectRestore(ctx context.Context) (done bool, _ error) {
 // resumeEarlierRun looks for a new log that an interrupted run has completed. If the nodes can follow that log, it waits
 // until they do, and the run is done. If they cannot, the rebuild goes on with a later generation.
 func (p *phases) resumeEarlierRun(ctx context.Context) (done bool, _ error) {
-	made, err := recovery.Newer(ctx, p.cfg, p.log.now)
+	made, err := recovery.NewestGeneration(ctx, p.cfg, p.log.now)
 	if err != nil {
 		return false, failure.Log("topics", err)
 	}
@@ -310,7 +310,7 @@ func (p *phases) writeNewLog(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	settings := append(b.signedRevocations(p.next, p.key), recovery.Filled(p.next, p.key, p.cfg.Key, restored))
+	settings := append(b.signedRevocations(p.next, p.key), recovery.FilledSetting(p.next, p.key, p.cfg.Key, restored))
 	return p.log.fill(ctx, p.signed, settings, p.from)
 }
 
@@ -346,7 +346,7 @@ func (p *phases) resetCredentials(ctx context.Context) (err error) {
 func (p *phases) verifyNewLog(ctx context.Context) error {
 	generation := p.log.cfg.Generation
 	for _, known := range []meta.Config{p.log.now, p.next} {
-		found, err := recovery.Newer(ctx, p.cfg, known)
+		found, err := recovery.NewestGeneration(ctx, p.cfg, known)
 		if err != nil || found != generation {
 			return failure.Log("topics", cmp.Or(err, recovery.ErrConcurrentRebuild))
 		}

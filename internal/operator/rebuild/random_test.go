@@ -56,7 +56,7 @@ func TestRandomForks(t *testing.T) {
 				silent := f.Perm(5)[:max(0, f.IntN(5)-2)]
 				for _, i := range silent {
 					t.Logf("n%d is silent", i+1)
-					nodes[i].err = recovery.ErrNotOpen
+					nodes[i].err = recovery.ErrStoreNotOpen
 				}
 				newest := f.obey(nodes)
 				said := f.said.String()

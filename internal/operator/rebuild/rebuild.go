@@ -56,8 +56,8 @@ type rebuild struct {
 	moving    bool             // dir's topology has new brokers, which its file may not have yet
 	restoring bool             // dir was made by dsvctl restore, and has had no log yet
 
-	destroyed [][]meta.Ended // by partition, the versions that a restore brings back as destroyed
-	destroys  meta.Fates     // of the versions in the backups of a restore
+	destroyed [][]meta.DestroyedVersion // by partition, the versions that a restore brings back as destroyed
+	destroys  meta.DestroyIndex         // of the versions in the backups of a restore
 
 	revocations []*auth.Setting // that the chosen settings lack, and that the new log repeats
 }
@@ -106,7 +106,7 @@ func (b *rebuild) forgetIfUnusable(ctx context.Context, cfg commitlog.Config, ge
 	empty := badger.OpenMemory()
 	defer func() { _ = empty.Close() }()
 	cfg.Generation = generation
-	_, err := recovery.Behind(ctx, empty, cfg)
+	_, err := recovery.NeedsCheckpoint(ctx, empty, cfg)
 	if !errors.Is(err, recovery.ErrNoSnapshot) {
 		return false, err
 	}

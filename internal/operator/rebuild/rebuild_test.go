@@ -48,7 +48,7 @@ func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
 			sum[0] += lie
 			return &reported{source: blank{}, Report: recovery.Report{Starts: []meta.LogStart{{Next: 9}, {Next: next, Sum: sum}}, Configs: make([][]byte, 1)}}
 		}
-		dead := &reported{err: recovery.ErrNotOpen}
+		dead := &reported{err: recovery.ErrStoreNotOpen}
 		for name, c := range map[string]struct {
 			nodes []*reported // the first is honest
 			agree bool
@@ -120,11 +120,11 @@ func rebuildTakesTheNewestSnapshot(t *testing.T) {
 	top, first, sign := setuptest.SignedConfigs(t)
 	restored := func(r *recovery.Report) { r.Restored, r.Configs, r.Starts[0].Sum = true, [][]byte{first}, blankSum }
 	last := sign(func(c *meta.Config) { c.Closed = true })
-	ended := func(r *recovery.Report) { r.Ended, r.Configs = []int{0, 1}, [][]byte{first, last} }
+	ended := func(r *recovery.Report) { r.ReadToEnd, r.Configs = []int{0, 1}, [][]byte{first, last} }
 	damaged := func(r *recovery.Report) { r.Starts[0].Sum[0]++ }
 	plain := func(r *recovery.Report) { r.Starts[0].Sum = blankSum } // it can be compared, and has no change
 	cut := func(r *recovery.Report) { r.Damaged = []int{0} }
-	silent, empty := &reported{err: recovery.ErrNotOpen}, &reported{err: recovery.ErrNew}
+	silent, empty := &reported{err: recovery.ErrStoreNotOpen}, &reported{err: recovery.ErrEmptyNode}
 	for name, c := range map[string]struct {
 		nodes       []*reported
 		want, trust int64 // Next of partition 0; trust with --newest; 0: refused
@@ -226,11 +226,11 @@ func TestRebuildClosesDamagedSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: row}, configs, now, now.Generation+1); err != nil {
+	if err := meta.ValidateRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: row}, configs, now, now.Generation+1); err != nil {
 		t.Error(err)
 	}
 	now.Generation++ // as a node may claim after a new log was given up
-	if meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: row}, configs, now, now.Generation+1) == nil {
+	if meta.ValidateRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: row}, configs, now, now.Generation+1) == nil {
 		t.Error("a state is taken that could never follow the newest CONFIG")
 	}
 }

@@ -24,7 +24,7 @@ import (
 
 // reported is a node, and what it has reported last. Any node may lie.
 type reported struct {
-	recovery.Node
+	recovery.Client
 	recovery.Report
 	err    error         // why there is no report
 	source rowSource     // the node itself, or a copy that this command has made
@@ -39,7 +39,7 @@ type rowSource interface {
 // nodesOf returns all nodes of the topology, not yet asked. key signs the requests to them.
 func nodesOf(d *setup.Directory, key ed25519.PrivateKey) ([]*reported, error) {
 	nodes, err := reports.Nodes(d, key)
-	return lists.Map(nodes, func(n *reports.Node) *reported { return &reported{Node: n.Node, source: &n.Node} }), err
+	return lists.Map(nodes, func(n *reports.Node) *reported { return &reported{Client: n.Client, source: &n.Client} }), err
 }
 
 // outvoted reports whether k others have contradicted the node's snapshot of a partition, or it has reported none.
@@ -67,7 +67,7 @@ func (n *reported) withinBudget(ctx context.Context, transfer func(context.Conte
 	defer func() { n.spent += time.Since(began) }()
 	for attempt := 1; ; attempt++ {
 		err := transfer(ctx)
-		final := err == nil || errors.Is(err, recovery.ErrNew) || errors.Is(err, recovery.ErrKey)
+		final := err == nil || errors.Is(err, recovery.ErrEmptyNode) || errors.Is(err, recovery.ErrOperatorKey)
 		if final || attempt == readAttempts || !sleep.For(ctx, time.Second) {
 			return err
 		}

@@ -163,7 +163,7 @@ func (v *review) reviewRevocations(c choice, doubtful bool) {
 func (v *review) reviewUndecided(ctx context.Context, c choice, p int) error {
 	q := v.b.quorum()
 	stagedAt := c.same
-	var kept meta.Kept
+	var kept meta.RetainedVersions
 	// If so few holders have the snapshot, w holders can have stored a write without an honest one among these.
 	mayHaveMissed := !c.closed && countHolders(c.same, v.conf, p) <= q.N-q.W+1
 	if mayHaveMissed && v.b.undecided(v.counted, p, nil) != nil {

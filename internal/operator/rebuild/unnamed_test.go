@@ -155,11 +155,11 @@ func TestARestoreNamesAMissingShard(t *testing.T) {
 
 // A node lists its shards over its real connection, without their bytes.
 func TestListOfShards(t *testing.T) {
-	var as recovery.Node
+	var as recovery.Client
 	var none, many []*metapb.Chunk
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		as = recovery.Node{Cluster: c.Config().ClusterID, Author: auth.Operator, Key: append([]byte(nil), c.Operator...)}
+		as = recovery.Client{Cluster: c.Config().ClusterID, Author: auth.Operator, Key: append([]byte(nil), c.Operator...)}
 		time.Sleep(time.Second)
 		none = rowsOf(c.Nodes[0])
 		for i := range 30 {

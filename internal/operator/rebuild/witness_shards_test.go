@@ -56,7 +56,7 @@ func TestASilentNodeIsNoShard(t *testing.T) {
 			n.Reopen()
 		}
 		nodes := a.reports()
-		nodes[2].err = recovery.ErrNotOpen
+		nodes[2].err = recovery.ErrStoreNotOpen
 		a.tool.trust = []string{"n1", "n2"}
 		if got := a.taken(nodes, false); !strings.Contains(got, "shards") || !strings.Contains(a.said.String(), "app:K") {
 			t.Errorf("%s; it says:\n%s", got, a.said)

@@ -71,13 +71,13 @@ func (a *apart) node(i int, change func(store.Store)) *reported {
 	s := &recovery.Source{Store: st, ClusterID: a.Config().ClusterID, Partitions: 1, Host: core.Follows(false)}
 	r, err := s.Report()
 	a.Must(err)
-	return &reported{Node: recovery.Node{ID: a.Nodes[i].ID}, Report: r, source: s}
+	return &reported{Client: recovery.Client{ID: a.Nodes[i].ID}, Report: r, source: s}
 }
 
 // honest are the reports of some nodes. The others are silent.
 func (a *apart) honest(some ...int) (nodes []*reported) {
 	for i, n := range a.Nodes {
-		nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, err: recovery.ErrNotOpen})
+		nodes = append(nodes, &reported{Client: recovery.Client{ID: n.ID}, err: recovery.ErrStoreNotOpen})
 		if slices.Contains(some, i) {
 			nodes[i] = a.node(i, nil)
 		}
@@ -119,7 +119,7 @@ func (a *apart) barriers(n int, at time.Time) func(store.Store) {
 	return a.edit(func(tx store.Txn) error {
 		head, err := meta.ReadHead(tx, 0)
 		a.Must(err)
-		run, barrier := meta.NewRun(tx), &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}}
+		run, barrier := meta.NewApplier(tx), &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}}
 		body, _ := meta.Encode(barrier)
 		for i := range int64(n) {
 			_, err := run.Apply(meta.Input{Offset: head.Offset + 1 + i, AppendTime: at.UnixMicro(), Record: barrier})
@@ -327,7 +327,7 @@ func (a *apart) fillLog(nodes []*reported, after int) *newLog {
 	next.Generation, next.Starts = l.cfg.Generation, snapshotIDs
 	pb, err := next.Sign(c.Operator, l.now)
 	c.Must(err)
-	filled := recovery.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false)
+	filled := recovery.FilledSetting(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false)
 	c.Must(l.fill(ctx, pb, append(r.signedRevocations(next, c.Operator), filled), from))
 	l.configs = append(l.configs, pb)
 	return l

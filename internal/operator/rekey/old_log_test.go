@@ -33,7 +33,7 @@ func TestNoKeyIsReplacedOnAnOldLog(t *testing.T) {
 	setuptest.Must(t, err)
 	setuptest.Must(t, state.SetGeneration(ctx, st, state.Generation{Number: 1, Complete: true}, false))
 	setuptest.Must(t, store.Transact(ctx, st, store.ReadWriteReserve, store.Txn.Commit, func(tx store.Txn) error {
-		_, err := meta.KeepConfig(tx, commitlog.Control, 0, configs[0])
+		_, err := meta.ApplyControlConfig(tx, commitlog.Control, 0, configs[0])
 		return err
 	}))
 	r.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -94,10 +94,10 @@ func Replace(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, no
 // warnOfUnawareMembers names the members that do not confirm that they have read the new operator key.
 func warnOfUnawareMembers(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, now meta.Config) {
 	nodes, _ := reports.Nodes(d, key) // after an error all are named
-	reports.Ask(ctx, nodes, 0, (*recovery.Node).Report)
+	reports.Ask(ctx, nodes, 0, (*recovery.Client).Report)
 	for _, id := range now.Members {
 		if !slices.ContainsFunc(nodes, func(n *reports.Node) bool {
-			return n.ID == id && n.Err == nil && recovery.Header{ClusterID: now.ClusterID, Configs: n.Configs}.Proves(d.Topology.Fingerprint)
+			return n.ID == id && n.Err == nil && recovery.Header{ClusterID: now.ClusterID, Configs: n.Configs}.MatchesFingerprint(d.Topology.Fingerprint)
 		}) {
 			d.Printf("WARNING: %s may not have read this, so keep strangers from Kafka. Before it starts, delete the topics "+
 				"%s.log.N and %[2]s.control.N with an N above %d, but none that a later log rebuild or log move of yours has made. "+

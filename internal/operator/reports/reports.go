@@ -17,7 +17,7 @@ import (
 
 // Node is a node, and what it has reported last. Any node may lie.
 type Node struct {
-	recovery.Node
+	recovery.Client
 	recovery.Report
 	// Err says why there is no report.
 	Err error
@@ -36,7 +36,7 @@ func Nodes(d *setup.Directory, key ed25519.PrivateKey) ([]*Node, error) {
 		if err != nil {
 			return nil, err
 		}
-		node := recovery.Node{
+		node := recovery.Client{
 			ID:      n.ID,
 			API:     n.API,
 			TLS:     tlsConfig,
@@ -46,7 +46,7 @@ func Nodes(d *setup.Directory, key ed25519.PrivateKey) ([]*Node, error) {
 			Member:  d.KeyOfMember(n.ID, configs, known),
 			Dial:    d.Dial,
 		}
-		nodes = append(nodes, &Node{Node: node})
+		nodes = append(nodes, &Node{Client: node})
 	}
 	return nodes, nil
 }
@@ -55,10 +55,10 @@ func Nodes(d *setup.Directory, key ed25519.PrivateKey) ([]*Node, error) {
 // failed.
 func Ask(
 	ctx context.Context, nodes []*Node, epoch uint64,
-	ask func(*recovery.Node, context.Context) (recovery.Report, error),
+	ask func(*recovery.Client, context.Context) (recovery.Report, error),
 ) []*Node {
 	lists.AtOnce(nodes, func(_ int, n *Node) {
-		n.Report, n.Err = ask(&n.Node, ctx)
+		n.Report, n.Err = ask(&n.Client, ctx)
 		if n.Err == nil && uint64(len(n.Configs)) < epoch {
 			n.Err = errors.New("has not read the newest CONFIG yet")
 		}

@@ -113,10 +113,10 @@ func (r *request) checkBackups() error {
 // completeUntil returns the latest time up to which k complete backups of each partition have all writes. It is zero if
 // the backups form no such set.
 func completeUntil(backups []backupset.Backup, conf meta.Config) time.Time {
-	complete := map[dsv.NodeID]recovery.Complete{}
+	complete := map[dsv.NodeID]recovery.CompleteBackup{}
 	for _, b := range backups {
-		if b.Gap() == "" {
-			complete[b.Node] = recovery.Complete{Time: b.Time, Coverage: b.Coverage}
+		if b.Shortfall() == "" {
+			complete[b.Node] = recovery.CompleteBackup{Time: b.Time, Coverage: b.Coverage}
 		}
 	}
 	return recovery.RestorableUntil(complete, conf, time.Time{})

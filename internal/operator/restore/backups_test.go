@@ -115,7 +115,7 @@ func TestRestoreRefusesADirectoryThatHadALog(t *testing.T) {
 func TestRestoreBesideALearner(t *testing.T) {
 	top, first, sign := setuptest.SignedConfigs(t)
 	second := sign(func(c *meta.Config) {
-		*c, _, _ = c.Add("n6", setuptest.Public(identity.NewKey())).AssignLearners("n2", "n6")
+		*c, _, _ = c.AddMember("n6", setuptest.Public(identity.NewKey())).AssignLearners("n2", "n6")
 	})
 	top.Nodes = append(top.Nodes, setup.Node{ID: "n6", Host: "127.0.0.6"})
 	of := func(id dsv.NodeID, at int64, lacks int) backupset.Backup {

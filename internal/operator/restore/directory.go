@@ -196,11 +196,11 @@ func (d *ClusterDirectory) NodeStates(ctx context.Context) (map[dsv.NodeID]NodeS
 		return nil, err
 	}
 	unsealed := reports.Filter(nodes, func(n *reports.Node) bool { return states[n.ID] == NodeLoading })
-	for _, n := range reports.Ask(ctx, unsealed, 0, (*recovery.Node).Report) {
+	for _, n := range reports.Ask(ctx, unsealed, 0, (*recovery.Client).Report) {
 		switch {
 		case n.Err == nil:
 			states[n.ID] = NodeLoaded
-		case errors.Is(n.Err, recovery.ErrNew), errors.Is(n.Err, recovery.ErrKey), errors.Is(n.Err, recovery.ErrUnproven):
+		case errors.Is(n.Err, recovery.ErrEmptyNode), errors.Is(n.Err, recovery.ErrOperatorKey), errors.Is(n.Err, recovery.ErrUnproven):
 			return nil, failure.Conflict(string(n.ID), fmt.Sprintf("has not started from its backup with this directory's files (%v). "+
 				"See docs/runbooks/restore-refused.md", n.Err))
 		}

@@ -50,7 +50,7 @@ func (a *LogAccess) Config(ctx context.Context) (commitlog.Config, error) {
 		return cfg, err
 	}
 	cfg.Generation = a.Known.Generation
-	if g, err := recovery.Newer(ctx, cfg, a.Known); err == nil { // else the caller will find out why
+	if g, err := recovery.NewestGeneration(ctx, cfg, a.Known); err == nil { // else the caller will find out why
 		cfg.Generation = g
 	}
 	return cfg, nil

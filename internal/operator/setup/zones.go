@@ -123,7 +123,7 @@ func (d *Directory) printDomains(title string, domains []dsv.Domain) {
 // PrintDomainChange compares the domains now with those once the leaving node, if there is one, has retired from next.
 func (d *Directory) PrintDomainChange(now, next meta.Config, leaving dsv.NodeID) {
 	if leaving != "" {
-		next = next.Retire(leaving)
+		next = next.RemoveMember(leaving)
 	}
 	d.printDomains("Failure domains now", d.domains(now))
 	d.printDomains("Failure domains after this change", d.domains(next))

@@ -53,7 +53,7 @@ func (d *Directory) printChoices(t *Topology) {
 		return
 	}
 	choices := t.Zones.Choices(nodes, quorumFor(len(nodes)))
-	if taken := t.Zones.Judge(nodes, t.Quorum); !slices.Contains(choices, taken) {
+	if taken := t.Zones.Evaluate(nodes, t.Quorum); !slices.Contains(choices, taken) {
 		choices = append(choices, taken)
 	}
 	d.Printf("Quorums for %d nodes in %d zones. The choice is for good:", len(nodes), zones)
@@ -63,7 +63,7 @@ func (d *Directory) printChoices(t *Topology) {
 		fmt.Fprintf(w, "  %d,%d,%d%s\t%s\t%s\t%s\t%d nodes%s\n", c.N, c.K, c.W, t.markOf(c),
 			either(c.KeepsData, "nothing is lost", "DATA CAN BE LOST"),
 			either(c.KeepsWriting, "writes go on", "writes stop"),
-			either(c.Restarts(), "writes go on", "writes stop"),
+			either(c.SurvivesRestart(), "writes go on", "writes stop"),
 			c.K, either(c.KeepsSecrecy, "", ", or ONE ZONE"))
 	}
 	_ = w.Flush()

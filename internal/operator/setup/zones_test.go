@@ -33,9 +33,9 @@ func TestLayoutsInTheManual(t *testing.T) {
 		}
 		setuptest.Must(t, setup.Preview(top, io.Discard))
 		setuptest.Must(t, top.Check())
-		c := top.Zones.Judge(top.Members(), top.Quorum)
+		c := top.Zones.Evaluate(top.Members(), top.Quorum)
 		want := fmt.Sprintf("%d,%d,%d | %s | %s | %s | %s |", c.N, c.K, c.W, setup.Either(c.KeepsData, "yes", "no"),
-			setup.Either(c.KeepsWriting, "yes", "no"), setup.Either(c.KeepsSecrecy, "yes", "no"), setup.Either(c.Restarts(), "yes", "no"))
+			setup.Either(c.KeepsWriting, "yes", "no"), setup.Either(c.KeepsSecrecy, "yes", "no"), setup.Either(c.SurvivesRestart(), "yes", "no"))
 		if !strings.Contains(strings.ReplaceAll(line, "*", ""), want) {
 			t.Errorf("%q should have %q", line, want)
 		}

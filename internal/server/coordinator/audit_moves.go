@@ -22,7 +22,7 @@ type moveFinder struct {
 // destination, so that a leaked value is never wrongly reported as destroyed.
 func (f moveFinder) Follow(path dsv.Path, set dsv.ShareSet) (now auditquery.MovedVersion, moved bool) {
 	err := f.db.View(func(tx store.Txn) error {
-		left, err := f.tracker.Departures(tx, path)
+		left, err := f.tracker.OutgoingMoves(tx, path)
 		n, found := left.Numbers[set]
 		if err != nil || !found {
 			return err
@@ -50,7 +50,7 @@ func (f moveFinder) describe(tx store.Txn, at meta.Location) (auditquery.MovedVe
 	}
 	v, ok, err := meta.LookupVersion(tx, p, at.Path, at.Number)
 	if ok {
-		out.Version = v.Public()
+		out.Version = v.PublicNumber()
 		out.State = auditState(v, secret.GetLastVersion())
 	}
 	return out, err
@@ -62,7 +62,7 @@ func (f moveFinder) describe(tx store.Txn, at meta.Location) (auditquery.MovedVe
 func (f moveFinder) Into(filter dsv.AuditFilter) ([]auditquery.Move, error) {
 	return replica.Read(f.db, func(tx store.Txn) (found []auditquery.Move, _ error) {
 		if path, err := dsv.ParsePath(filter.Namespace, filter.Key); err == nil {
-			first, _, err := meta.LookupPublic(tx, f.parts.PartitionOf(path.NS), path, 1)
+			first, _, err := meta.LookupByPublicNumber(tx, f.parts.PartitionOf(path.NS), path, 1)
 			if err != nil || first.Imported == nil {
 				return nil, err
 			}
@@ -98,7 +98,7 @@ func (f moveFinder) moveOf(tx store.Txn, m meta.Move, now dsv.Path) (auditquery.
 		if err != nil {
 			return out, err
 		}
-		copied, _, err := meta.LookupVersion(tx, f.parts.PartitionOf(m.To.NS), m.To, m.InCopy(n))
+		copied, _, err := meta.LookupVersion(tx, f.parts.PartitionOf(m.To.NS), m.To, m.NumberInCopy(n))
 		if err != nil {
 			return out, err
 		}

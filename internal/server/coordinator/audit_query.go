@@ -148,7 +148,7 @@ func (r *AuditReader) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int6
 			return nil
 		}
 		// An older secret may have moved to this name since.
-		if present, _, err := meta.LookupPublic(tx, r.parts.PartitionOf(path.NS), path, 1); err == nil && present.Imported == nil {
+		if present, _, err := meta.LookupByPublicNumber(tx, r.parts.PartitionOf(path.NS), path, 1); err == nil && present.Imported == nil {
 			secret = first.Intervals[0].From
 		}
 		return nil
@@ -213,12 +213,12 @@ func auditState(v meta.Version, last uint64) string {
 
 func (f versionFinder) lookUp(tx store.Txn, path dsv.Path, set dsv.ShareSet, hint uint64) error {
 	p := f.parts.PartitionOf(path.NS)
-	last, _, err := meta.LookupPublic(tx, p, path, 0)
+	last, _, err := meta.LookupByPublicNumber(tx, p, path, 0)
 	if err != nil {
 		return err
 	}
 	remember := func(v meta.Version) error {
-		f.known[v.ShareSet] = foundVersion{v.Public(), auditState(v, last.Number)}
+		f.known[v.ShareSet] = foundVersion{v.PublicNumber(), auditState(v, last.Number)}
 		return nil
 	}
 	v, ok, err := meta.LookupVersion(tx, p, path, hint)

@@ -72,7 +72,7 @@ func TestABatchWithFaultyHolders(t *testing.T) {
 		with := func(faults ...fault) error {
 			for i, change := range faults {
 				c.Nodes[1+i].Lie.Set(func(kind byte, b []byte) []byte {
-					m := new(wire.Answer)
+					m := new(wire.FetchResponse)
 					if kind != kindFetchBatch || change == nil || wire.Unmarshal(b, m, 0) != nil {
 						return b
 					}

@@ -53,7 +53,7 @@ func TestPostponedRepair(t *testing.T) {
 		c.Nodes[1].Wipe()
 		next, _, err := c.Invite(c.Nodes[5]).AssignLearners("n2", "n6")
 		c.Must(err)
-		c.Enforce(next.Retire("n2"), 0, commitlog.Control)
+		c.Enforce(next.RemoveMember("n2"), 0, commitlog.Control)
 		c.Nodes[2].Wipe()
 		c.Nodes[2].Start()
 		c.Nodes[4].Start()

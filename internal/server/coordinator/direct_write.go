@@ -94,7 +94,7 @@ func (h Holder) probeLog(ctx context.Context, p dsv.Partition) error {
 	if err := h.server.health.CanWrite(p); err != nil {
 		return err
 	}
-	if err := h.server.appender.SyncClock(ctx, p); err != nil || h.server.log.Good() {
+	if err := h.server.appender.SyncClock(ctx, p); err != nil || h.server.log.Healthy() {
 		return err
 	}
 	_, err := h.server.appender.Barrier(ctx, p)

@@ -29,7 +29,7 @@ func TestLogGone(t *testing.T) {
 		for _, when := range []string{"running", "restarted"} {
 			for _, n := range c.Nodes {
 				c.Eventually(10*time.Second, func() error {
-					if n.Rep.Log.Gone() != "test.log" {
+					if n.Rep.Log.GoneTopics() != "test.log" {
 						return errors.New("not noticed")
 					}
 					f, err := get(n, dsv.ReadOptions{})
@@ -70,7 +70,7 @@ func TestHoldersFollowANewerLog(t *testing.T) {
 				if kind != 3 { // Fetch
 					return answer
 				}
-				a := new(wire.Answer)
+				a := new(wire.FetchResponse)
 				c.Must(wire.Unmarshal(answer, a, replica.MaxStaged))
 				a.HoldersOffset += dsv.LogPlaces
 				return wire.Marshal(a)

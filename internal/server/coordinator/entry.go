@@ -40,7 +40,7 @@ func (sec *Secrets) Entry(ctx context.Context, s *Session, path dsv.Path, versio
 	ctx, cancel := sec.deadline(ctx)
 	defer cancel()
 	lookup := func(tx store.Txn) (match, error) {
-		v, ok, err := meta.LookupPublic(tx, sec.parts.PartitionOf(path.NS), path, version)
+		v, ok, err := meta.LookupByPublicNumber(tx, sec.parts.PartitionOf(path.NS), path, version)
 		if !ok || v.Trimmed {
 			return match{err: whereabouts{sec.db, sec.parts, s}.notFound(tx, path)}, err
 		}

@@ -89,7 +89,7 @@ func (sec *Secrets) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(s
 		var ok bool
 		switch {
 		case o.Version > 0:
-			m.version, ok, err = meta.LookupPublic(tx, p, path, o.Version)
+			m.version, ok, err = meta.LookupByPublicNumber(tx, p, path, o.Version)
 		case !o.At.IsZero():
 			if err := sec.clock.CheckReadTime(tx, path, o.At); err != nil {
 				return match{}, err
@@ -139,7 +139,7 @@ func found(path dsv.Path, v meta.Version, at time.Time) dsv.Found {
 	f := dsv.Found{
 		Namespace:   path.NS.String(),
 		Key:         path.Key.String(),
-		Version:     v.Public(),
+		Version:     v.PublicNumber(),
 		State:       stateOf(v),
 		RequestedAt: dsv.TimeOf(v.RequestedAt),
 		Author:      v.Author,

@@ -77,7 +77,7 @@ func (w whereabouts) movesFrom(tx store.Txn, ns dsv.Namespace, names []meta.List
 			continue
 		}
 		tracker := meta.NewTracker(w.parts.Count())
-		left, err := tracker.Departures(tx, dsv.Path{NS: ns, Key: name.Key})
+		left, err := tracker.OutgoingMoves(tx, dsv.Path{NS: ns, Key: name.Key})
 		if err != nil {
 			return nil, err
 		}

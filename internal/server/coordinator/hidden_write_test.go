@@ -18,10 +18,10 @@ import (
 )
 
 // changeAnswers makes a holder lie in its answers to reads.
-func changeAnswers(change func(*wire.Answer)) func(byte, []byte) []byte {
+func changeAnswers(change func(*wire.FetchResponse)) func(byte, []byte) []byte {
 	return func(kind byte, b []byte) []byte {
 		const fetch = 3
-		m := new(wire.Answer)
+		m := new(wire.FetchResponse)
 		if kind != fetch || wire.Unmarshal(b, m, 0) != nil {
 			return b
 		}
@@ -30,7 +30,7 @@ func changeAnswers(change func(*wire.Answer)) func(byte, []byte) []byte {
 	}
 }
 
-var hideWrites = changeAnswers(func(m *wire.Answer) { m.Decided, m.Staged = 0, nil })
+var hideWrites = changeAnswers(func(m *wire.FetchResponse) { m.Decided, m.Staged = 0, nil })
 
 // The reader is cut from Kafka, and does not know the new stores of the two honest holders. What they say must still warn it.
 func TestAnAnswerThatDoesNotCountStillWarns(t *testing.T) {
@@ -72,7 +72,7 @@ func TestANewerLogWarnsAReader(t *testing.T) {
 		c.Must(err)
 		time.Sleep(time.Second)
 		for _, n := range c.Nodes[:2] {
-			n.Lie.Set(changeAnswers(func(m *wire.Answer) { m.Decided = dsv.LogPlaces + 10 }))
+			n.Lie.Set(changeAnswers(func(m *wire.FetchResponse) { m.Decided = dsv.LogPlaces + 10 }))
 		}
 		if _, err := reader.Gateway.Secrets.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); !strings.Contains(fmt.Sprint(err), "rebuilt") {
 			t.Errorf("a strict read: %v", err)
@@ -176,7 +176,7 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 		for _, far := range c.Nodes[2:] {
 			c.Net.DelayBoth(far.Host, n.Host, 2*time.Millisecond)
 		}
-		c.Nodes[1].Lie.Set(changeAnswers(func(m *wire.Answer) { m.Decided = 1 << 30 }))
+		c.Nodes[1].Lie.Set(changeAnswers(func(m *wire.FetchResponse) { m.Decided = 1 << 30 }))
 		if _, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("old"))}, coordinator.Meta{}); err == nil {
 			t.Error("the update passes beside a liar")
 		}

@@ -64,7 +64,7 @@ func exposureOf(v meta.Version, conf *meta.Config) dsv.Exposure {
 
 func describe(v meta.Version) dsv.Version {
 	out := dsv.Version{
-		Version:     v.Public(),
+		Version:     v.PublicNumber(),
 		State:       stateOf(v),
 		RequestedAt: dsv.TimeOf(v.RequestedAt),
 		Author:      v.Author,

@@ -62,7 +62,7 @@ func (sec *Secrets) metadataOf(tx store.Txn, path dsv.Path, row *metapb.SecretRo
 	if err != nil {
 		return dsv.Metadata{}, err
 	}
-	first, hasVersion, err := meta.LookupPublic(tx, p, path, 1)
+	first, hasVersion, err := meta.LookupByPublicNumber(tx, p, path, 1)
 	if err != nil {
 		return dsv.Metadata{}, err
 	}
@@ -77,7 +77,7 @@ func (sec *Secrets) metadataOf(tx store.Txn, path dsv.Path, row *metapb.SecretRo
 		Limits:      limitsOf(row.GetLimits()),
 		Effective:   limitsOf(meta.CombineLimits(row.GetLimits(), inherited)),
 		Revision:    row.GetRevision(),
-		LastVersion: meta.LastPublic(row),
+		LastVersion: meta.LastPublicNumber(row),
 		SyncMark:    row.GetSyncMark(),
 		Importing:   row.GetImporting(),
 		Created:     dsv.TimeOf(created),

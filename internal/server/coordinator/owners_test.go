@@ -279,7 +279,7 @@ func TestAHolderLeavesDuringTheQuery(t *testing.T) {
 		_, at := c.Replace(c.Nodes[0])
 		asks.Applied(0, at)
 		time.Sleep(10 * time.Millisecond) // it asks
-		c.Enforce(c.Config().Retire("n5"), 0)
+		c.Enforce(c.Config().RemoveMember("n5"), 0)
 		time.Sleep(time.Second)
 		if o := asks.Rep.Inspector.Info().GetHolderChanges()[0]; o.Applied <= at || o.Known >= at {
 			t.Errorf("three stores do not know of the change at %d, and it counts as known: %v", at, o)
@@ -294,7 +294,7 @@ func TestASpareLeaves(t *testing.T) {
 			t.Fatal("n5 is no spare")
 		}
 		c.Nodes[3].Stop()
-		c.Enforce(c.Config().Retire("n5"), 0)
+		c.Enforce(c.Config().RemoveMember("n5"), 0)
 		put(t, c.Nodes[0], "K", "v")
 	})
 }

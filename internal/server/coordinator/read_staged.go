@@ -66,11 +66,11 @@ func (r *quorumRead) unaffected(path dsv.Path, number uint64, staged stagedWrite
 	}
 	stays, err := replica.Read(r.secrets.db, func(tx store.Txn) (bool, error) {
 		secret, _, err := meta.LookupSecret(tx, r.partition, path)
-		if err != nil || number >= meta.LastPublic(secret) {
+		if err != nil || number >= meta.LastPublicNumber(secret) {
 			return false, err
 		}
 		writes, err := staged.undecided(tx)
-		newer := meta.LastPublic(secret) - number + uint64(len(writes))
+		newer := meta.LastPublicNumber(secret) - number + uint64(len(writes))
 		if r.q.by.Direct != nil { // Other holders may have staged any number of further puts.
 			newer = math.MaxUint64
 		}

@@ -165,7 +165,7 @@ func TestAllHoldersMustCallAWriteAPut(t *testing.T) {
 					c.Begin("app", test.op).Stage(1, 2, 3)
 					c.Nodes[3].Stop()
 					c.Net.DelayBoth(c.Nodes[0].Host, c.Nodes[2].Host, time.Millisecond)
-					c.Nodes[odd].Lie.Set(changeAnswers(func(m *wire.Answer) { m.Effects = test.effects }))
+					c.Nodes[odd].Lie.Set(changeAnswers(func(m *wire.FetchResponse) { m.Effects = test.effects }))
 					cutAllFromLog(c)
 					_, err := get(c.Nodes[0], dsv.ReadOptions{Version: 1})
 					blocked(t, err)
@@ -206,7 +206,7 @@ func TestABlockedReadNamesTheKeyAndTheWayOut(t *testing.T) {
 func TestOneHolderCannotChooseTheBlockingKey(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		invented := c.Begin("app", update("K", "new")).Tx.Bytes()
-		c.Nodes[1].Lie.Set(changeAnswers(func(m *wire.Answer) {
+		c.Nodes[1].Lie.Set(changeAnswers(func(m *wire.FetchResponse) {
 			m.Staged = [][]byte{invented, invented}
 			m.Effects = []*wire.Effect{{Key: "INVENTED"}, {Key: "INVENTED"}}
 		}))

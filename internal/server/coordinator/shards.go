@@ -50,7 +50,7 @@ func (sec *Secrets) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.
 func (sec *Secrets) shardsOf(
 	ctx context.Context, s *Session, path dsv.Path, v meta.Version, holders []dsv.NodeID,
 ) dsv.VersionShards {
-	out := dsv.VersionShards{Version: v.Public(), ShareSet: v.ShareSet.String()}
+	out := dsv.VersionShards{Version: v.PublicNumber(), ShareSet: v.ShareSet.String()}
 	// No shard is sent, but each holder decrypts its own, so the probe counts like a read.
 	release, err := acquireTransit(ctx, &sec.reads, s, int64(v.PaddedSize/sec.member.Quorum.K))
 	if err == nil {

@@ -109,7 +109,7 @@ func (sec *Secrets) transact(
 			return nil, pos, err
 		case same.Number == 0:
 		case !req.NeedsLog():
-			return req.LeftOut(same.Public(), pos), pos, nil
+			return req.LeftOut(same.PublicNumber(), pos), pos, nil
 		default:
 			keep := *req
 			keep.Write = req.Keeping(same.Number)
@@ -213,7 +213,7 @@ func (sec *Secrets) unchanged(
 	if err != nil && ctx.Err() != nil {
 		return meta.Version{}, got.position, err
 	}
-	if err != nil || f.Version != got.version.Public() || f.ValidFrom != found(path, got.version, time.Time{}).ValidFrom {
+	if err != nil || f.Version != got.version.PublicNumber() || f.ValidFrom != found(path, got.version, time.Time{}).ValidFrom {
 		return meta.Version{}, got.position, nil
 	}
 	return got.version, got.position, nil

@@ -14,7 +14,7 @@ import (
 // hideWrites makes a holder answer reads as if it knew of no write.
 func hideWrites(kind byte, b []byte) []byte {
 	const fetch = 3
-	m := new(wire.Answer)
+	m := new(wire.FetchResponse)
 	if kind != fetch || wire.Unmarshal(b, m, 0) != nil {
 		return b
 	}

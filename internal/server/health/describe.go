@@ -44,7 +44,7 @@ func describe(findings []*Finding, since map[identity]time.Time) []dsv.Finding {
 		}
 		described = append(described, d)
 	}
-	return divergence.Lead(described)
+	return divergence.AsRootCause(described)
 }
 
 // groupAlike groups the findings that are shown as one. See Finding.About.

@@ -135,7 +135,7 @@ func TestARemovedMemberNoLongerCounts(t *testing.T) {
 		removed.Stop()
 		w.works(l.Token)
 
-		w.Enforce(w.Config().Retire(removed.ID), 0, commitlog.Control)
+		w.Enforce(w.Config().RemoveMember(removed.ID), 0, commitlog.Control)
 		time.Sleep(time.Second)
 		holder := (spare + 1) % 6
 		w.wantKind(w.read(w.Nodes[holder], l.Token), dsv.KindUnauthenticated)

@@ -80,7 +80,7 @@ func (s *Service) authenticateAlone(ctx context.Context, chain *auth.Chain) (*au
 // returns the caller.
 func (s *Service) Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller, error) {
 	v, err := s.verify(string(chain), func(member dsv.NodeID) dsv.StoreID {
-		if store := s.parts.StoreOf(p, member); !store.Ended {
+		if store := s.parts.StoreOf(p, member); !store.Retired {
 			return store.ID
 		}
 		return dsv.StoreID{}

@@ -40,7 +40,7 @@ func (n *Node) assessment() []dsv.Finding {
 func (n *Node) raised() []*health.Finding {
 	found := n.alarms.All()
 	if o := n.opened.Load(); o != nil {
-		if topics := o.log.Gone(); topics != "" {
+		if topics := o.log.GoneTopics(); topics != "" {
 			found = append(found, health.TopicsGone.Because(errLogGone(topics)))
 		}
 	}

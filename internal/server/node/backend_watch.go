@@ -61,7 +61,7 @@ func (n *Node) describeStore(info *wire.Info) {
 	}
 	if o := n.parts(); o.database != nil {
 		info.StoreServer = o.database.Server()
-		info.StoreAway = o.databaseAway()
+		info.StoreUnreachable = o.databaseAway()
 	}
 }
 

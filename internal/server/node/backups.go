@@ -116,12 +116,12 @@ func (l *backupLedger) markChanged() {
 func (l *backupLedger) summary(conf meta.Config) status.Backups {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	era := recovery.Era(conf)
-	newest, ofEra := map[dsv.NodeID]time.Time{}, map[dsv.NodeID]recovery.Complete{}
+	era := recovery.MembershipHash(conf)
+	newest, ofEra := map[dsv.NodeID]time.Time{}, map[dsv.NodeID]recovery.CompleteBackup{}
 	for node, b := range l.content.Nodes {
 		newest[node] = time.UnixMicro(b.Micros).UTC()
 		if b.Era == era && !inFuture(newest[node]) {
-			ofEra[node] = recovery.Complete{Time: newest[node], Coverage: b.Coverage}
+			ofEra[node] = recovery.CompleteBackup{Time: newest[node], Coverage: b.Coverage}
 		}
 	}
 	until := recovery.RestorableUntil(ofEra, conf, l.lastTrim)
@@ -148,9 +148,9 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 }
 
 // unprotected returns the protected prefixes that no set of backups is known to contain. The caller holds l.mu.
-func (l *backupLedger) unprotected(conf meta.Config, ofEra map[dsv.NodeID]recovery.Complete) dsv.Protected {
-	now := recovery.Protection(conf)
-	current := map[dsv.NodeID]recovery.Complete{}
+func (l *backupLedger) unprotected(conf meta.Config, ofEra map[dsv.NodeID]recovery.CompleteBackup) dsv.Protected {
+	now := recovery.ProtectionHash(conf)
+	current := map[dsv.NodeID]recovery.CompleteBackup{}
 	for node, complete := range ofEra {
 		b := l.content.Nodes[node]
 		if b.Protection == 0 { // Assume the current prefixes: the backup cannot have later ones.
@@ -207,9 +207,9 @@ func (n *Node) saveBackupLedger(ctx context.Context, file string) {
 
 // onBackupStored implements recovery.Source.Stored.
 func (n *Node) noteBackup(h recovery.Header) {
-	if conf, err := h.Config(); err == nil && h.Gap() == "" {
+	if conf, err := h.Config(); err == nil && h.Shortfall() == "" {
 		n.backups.note(h.Node, storedBackup{
-			Micros: h.Time.UnixMicro(), Era: recovery.Era(conf), Coverage: h.Coverage, Protection: recovery.Protection(conf),
+			Micros: h.Time.UnixMicro(), Era: recovery.MembershipHash(conf), Coverage: h.Coverage, Protection: recovery.ProtectionHash(conf),
 		})
 	}
 }

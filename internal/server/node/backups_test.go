@@ -23,7 +23,7 @@ func TestLedgerFindsTheNewestSetThatCanBeRestored(t *testing.T) {
 	}
 	backUp := func(why string, node dsv.NodeID, at, want int64) {
 		t.Helper()
-		l.note(node, storedBackup{Micros: at, Era: recovery.Era(conf)})
+		l.note(node, storedBackup{Micros: at, Era: recovery.MembershipHash(conf)})
 		if got := max(l.summary(conf).Restorable.UnixMicro(), 0); got != want {
 			t.Errorf("%s: the set is from %d, want %d", why, got, want)
 		}
@@ -54,7 +54,7 @@ func TestLedgerKnowsWhichPrefixesNoSetHas(t *testing.T) {
 		if err := l.init(text); err != nil {
 			t.Fatal(err)
 		}
-		l.note(node, storedBackup{Micros: at, Era: recovery.Era(conf), Protection: protection})
+		l.note(node, storedBackup{Micros: at, Era: recovery.MembershipHash(conf), Protection: protection})
 		if got := l.summary(conf).Unprotected; !slices.Equal(got, want) {
 			t.Errorf("%s: the set lacks %v, want %v", why, got, want)
 		}
@@ -62,10 +62,10 @@ func TestLedgerKnowsWhichPrefixesNoSetHas(t *testing.T) {
 	}
 	backUp("one is no set", "n1", 10, 0, "bank")
 	backUp("those of release 0.4 raise no false alarm", "n2", 20, 0)
-	before := recovery.Protection(conf)
+	before := recovery.ProtectionHash(conf)
 	conf.Protected = conf.Protected.With("pay")
 	backUp("but they lack a later prefix", "n2", 20, 0, "pay")
-	backUp("one new backup is not enough", "n1", 30, recovery.Protection(conf), "pay")
+	backUp("one new backup is not enough", "n1", 30, recovery.ProtectionHash(conf), "pay")
 	backUp("nor is that of a node that lags", "n3", 40, before, "pay")
-	backUp("a new set has it", "n2", 50, recovery.Protection(conf))
+	backUp("a new set has it", "n2", 50, recovery.ProtectionHash(conf))
 }

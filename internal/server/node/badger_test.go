@@ -61,8 +61,8 @@ func TestUnpatchedBadgerWarns(t *testing.T) {
 			}
 			var info wire.Info
 			n.describe(&info)
-			if strings.Contains(info.Displaced, badgerRunbook) != c.warns {
-				t.Errorf("it tells its peers %q", info.Displaced)
+			if strings.Contains(info.ShownWarning, badgerRunbook) != c.warns {
+				t.Errorf("it tells its peers %q", info.ShownWarning)
 			}
 			var member dsv.MemberStatus
 			peer.SetStatus(&member, &info)
@@ -86,10 +86,10 @@ func TestUnpatchedWarningHidesNoOther(t *testing.T) {
 		{warning: "has a fault", shown: "has a fault"},
 		{displaced: "was replaced", warning: "has a fault", shown: "was replaced"},
 	} {
-		info := &wire.Info{Displaced: c.displaced, Warning: c.warning}
+		info := &wire.Info{ShownWarning: c.displaced, Warning: c.warning}
 		addUnpatchedWarning(info)
-		if !strings.HasPrefix(info.Displaced, c.shown) || !strings.HasSuffix(info.Displaced, badgerRunbook) {
-			t.Errorf("%+v: status shows %q", c, info.Displaced)
+		if !strings.HasPrefix(info.ShownWarning, c.shown) || !strings.HasSuffix(info.ShownWarning, badgerRunbook) {
+			t.Errorf("%+v: status shows %q", c, info.ShownWarning)
 		}
 		if info.Warning != c.warning {
 			t.Errorf("%+v: the reason why it must run is now %q", c, info.Warning)

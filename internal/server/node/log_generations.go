@@ -54,7 +54,7 @@ type restarter interface {
 func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current state.Generation, node restarter) {
 	var searched time.Time
 	for sleep.For(ctx, f.untilTurn(time.Now())) {
-		gone := o.log.Gone() != ""
+		gone := o.log.GoneTopics() != ""
 		if f.followsWell(o) && !gone && time.Since(searched) < idleSearchInterval {
 			continue
 		}
@@ -104,15 +104,15 @@ func (f *logFollower) searchOtherLog(
 ) (found, listed bool, err error) {
 	client, _ := f.nextClient() // A reload logs the faults of the file.
 	client.Generation = current.Number
-	newest, err := recovery.Newer(ctx, client, o.rep.Partitions.Config())
+	newest, err := recovery.NewestGeneration(ctx, client, o.rep.Partitions.Config())
 	found = newest > current.Number
 	listed = err == nil
 	switch {
 	case found:
 		client.Generation = newest
-		_, err = recovery.Behind(ctx, o.store, client)
+		_, err = recovery.NeedsCheckpoint(ctx, o.store, client)
 	case listed && o.rep.Health.Has(health.LogDamaged):
-		found, err = recovery.Behind(ctx, o.store, f.clientFor(current))
+		found, err = recovery.NeedsCheckpoint(ctx, o.store, f.clientFor(current))
 	}
 	return found, listed, err
 }

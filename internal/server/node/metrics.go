@@ -36,7 +36,7 @@ func (n *Node) metrics(add api.AddMetric) {
 	flag("dsv_log_damaged", "1 if a part of the log is damaged, and this node refuses what lies there.",
 		findings.Has(health.LogDamaged))
 	flag("dsv_log_misconfigured", "1 if somebody has changed the topics, or this node's rights on them.",
-		o.log.Wrong() != "")
+		o.log.ConfigProblem() != "")
 	count("dsv_log_brokers_out_of_sync", "Kafka brokers that are off, or lack records of the log.",
 		int64(len(o.log.OutOfSync())))
 	count("dsv_settings_revision",

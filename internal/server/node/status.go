@@ -66,12 +66,12 @@ func (n *Node) describe(info *wire.Info) {
 // would block the very restart that fixes the problem. info.ShownWarning has no such effect, but is displayed instead
 // of info.Warning. So addWarning appends to the text that would have been displayed.
 func addWarning(info *wire.Info, f *health.Finding) {
-	shown := cmp.Or(info.Displaced, info.Warning)
+	shown := cmp.Or(info.ShownWarning, info.Warning)
 	if shown == "" {
-		info.Displaced = f.Error()
+		info.ShownWarning = f.Error()
 		return
 	}
-	info.Displaced = shown + ". It also " + f.Error()
+	info.ShownWarning = shown + ". It also " + f.Error()
 }
 
 // nodeView implements status.NodeView.

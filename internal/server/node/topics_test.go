@@ -26,7 +26,7 @@ func TestChangedTopicIsTold(t *testing.T) {
 			time.Sleep(time.Second)
 			c.Must(faults.Alter(t.Context(), cfg, "test.log", "retention.ms", step.retention))
 			time.Sleep(inspectInterval)
-			if got := l.Wrong(); !strings.Contains(got, step.alarm) || (got == "") != (step.alarm == "") {
+			if got := l.ConfigProblem(); !strings.Contains(got, step.alarm) || (got == "") != (step.alarm == "") {
 				t.Errorf("with retention.ms=%s: %q", step.retention, got)
 			}
 		}

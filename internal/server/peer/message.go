@@ -120,7 +120,7 @@ func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 }
 
 func encodeAnswer(a replica.Answer) []byte {
-	m := &wire.Answer{Store: a.Store[:], Decided: a.Decided, HoldersOffset: a.HoldersChangedAt, State: uint32(a.State), Shard: a.Shard}
+	m := &wire.FetchResponse{Store: a.Store[:], Decided: a.Decided, HoldersOffset: a.HoldersChangedAt, State: uint32(a.State), Shard: a.Shard}
 	m.Staged = lists.Map(a.Staged, dsv.TxID.Bytes)
 	for _, e := range a.Effects {
 		m.Effects = append(m.Effects, &wire.Effect{Key: e.Key.String(), OnlyAdds: e.OnlyAdds, MaxVersions: e.MaxVersions})
@@ -133,7 +133,7 @@ func encodeAnswer(a replica.Answer) []byte {
 // response that is much larger than the requested shard. Otherwise a compromised holder could make each read keep a
 // full frame in memory.
 func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
-	m := new(wire.Answer)
+	m := new(wire.FetchResponse)
 	defer func() {
 		if clear(b); err != nil {
 			clear(m.Shard)
@@ -208,7 +208,7 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.AuditFailing = i.AuditFailing
 	m.Store = fmt.Sprintf("%.20s", cmp.Or(i.Store, "badger"))
 	m.StoreServer = fmt.Sprintf("%.100s", i.StoreServer)
-	m.StoreAway = i.StoreAway
+	m.StoreAway = i.StoreUnreachable
 	if placement.ValidName(i.Zone) {
 		m.Zone = i.Zone
 	}

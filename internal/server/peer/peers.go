@@ -161,7 +161,7 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	if p.serving.Load() != nil && p.Logins != nil {
 		p.Logins.HeardOfNotes(to, info.GetNotes())
 	}
-	info.Warning, info.Displaced, info.Custodians, info.TrustedCas, info.Keepers = clip(info.Warning), clip(info.Displaced), clip(info.Custodians), clip(info.TrustedCas), clip(info.Keepers)
+	info.Warning, info.ShownWarning, info.Custodians, info.TrustedCas, info.Keepers = clip(info.Warning), clip(info.ShownWarning), clip(info.Custodians), clip(info.TrustedCas), clip(info.Keepers)
 	return info, nil
 }
 

@@ -66,7 +66,7 @@ func newAppender(e *env, life *Lifecycle, parts *Partitions, monitor *health.Mon
 // offset once the log has answered.
 func (a *Appender) Append(p dsv.Partition, rec *metapb.Record, done func(int64, error)) error {
 	if a.parts.Ended(p) {
-		return state.ErrEnded
+		return state.ErrLogClosed
 	}
 	body, err := meta.Encode(rec)
 	if err != nil {

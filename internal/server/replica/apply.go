@@ -218,7 +218,7 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	tx = hook.WrapApplyTxn(tx)
 	defer func() { _ = tx.Abort() }()
 	out := &applied{confs: map[dsv.Partition]meta.Config{}}
-	run := meta.NewRun(tx)
+	run := meta.NewApplier(tx)
 	newest := map[dsv.Partition]entry{}
 	for _, rec := range records {
 		if a.parts.part(rec.Partition).stopped() || a.ended(rec.Partition, out) {
@@ -294,7 +294,7 @@ func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	err := r.Database.View(func(tx store.Txn) error {
 		for _, p := range r.Partitions.all {
 			head := p.headNow()
-			c := commitlog.Cursor{Next: head.Offset + 1, Time: head.At, Epoch: -1}
+			c := commitlog.Cursor{Next: head.Offset + 1, Time: head.AppendTime, Epoch: -1}
 			row, err := store.Value(tx, state.EpochKey(p.id))
 			if err != nil {
 				return err
@@ -329,7 +329,7 @@ func (a *applier) applySetting(tx store.Txn, rec entry, out *applied) error {
 }
 
 // applyRecord applies one record of any other partition.
-func (a *applier) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *applied) error {
+func (a *applier) applyRecord(tx store.Txn, run *meta.Applier, rec entry, out *applied) error {
 	eff, err := run.Apply(meta.Input{
 		Partition:  rec.Partition,
 		Offset:     rec.Offset,
@@ -370,7 +370,7 @@ func (a *applier) followCommits(tx store.Txn, rec entry, eff *meta.Effects, out 
 		if i == 1 && hook.FailPoint(hook.GroupAmidApply) {
 			return store.ErrExpired
 		}
-		verdict := eff.VerdictOf(i)
+		verdict := eff.ResultOf(i)
 		if verdict.Decided != nil {
 			if err := a.shards.decide(tx, verdict.Decided, &budget, &out.shards); err != nil {
 				return err
@@ -398,7 +398,7 @@ func (a *applier) followConfig(tx store.Txn, rec entry, eff meta.Effects, out *a
 	out.joins = append(out.joins, p)
 
 	// A partition that had no CONFIG has no versions, so no shards can be missing there.
-	gotRank := eff.Before.Epoch > 0 && eff.Before.Rank(p, a.node) < 0 && conf.Rank(p, a.node) >= 0
+	gotRank := eff.PreviousConfig.Epoch > 0 && eff.PreviousConfig.Rank(p, a.node) < 0 && conf.Rank(p, a.node) >= 0
 	if gotRank {
 		out.newRanks = append(out.newRanks, p)
 		if err := tx.Put(state.NewRankKey(p), nil); err != nil {

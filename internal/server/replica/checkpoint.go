@@ -98,7 +98,7 @@ func (c *checkpointer) run(ctx context.Context) {
 // follows reports whether this store has joined a partition, and applies its records as they come.
 func (c *checkpointer) follows(p *part) bool {
 	joined := p.complete.Load() && c.identity.joined(p.id) && !p.stopped()
-	return joined && !c.health.Has(health.StopsApplying) && !c.log.Silent(p.id)
+	return joined && !c.health.Has(health.StopsApplying) && !c.log.Unresponsive(p.id)
 }
 
 // participates reports whether this node takes part in the checkpoints of a partition, for which it must be a holder

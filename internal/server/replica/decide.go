@@ -166,32 +166,32 @@ func sweepSome(tx store.Txn, late []dsv.TxID, out *shardChanges) error {
 // or moved them. Of a whole range of versions it handles no more than budget allows, and clearDestroyed does the rest.
 func (s *Shards) dropDestroyedBy(tx store.Txn, d *meta.Decision, i int, budget *int, out *shardChanges) error {
 	o := d.Ops[i]
-	for _, set := range o.Gone {
+	for _, set := range o.DestroyedSets {
 		if err := dropDestroyed(tx, set, out); err != nil {
 			return err
 		}
 	}
-	if named := d.Msg.GetOps()[i].GetVersions(); o.Kind == metapb.OpKind_DESTROY && len(named) > len(o.Gone) {
+	if named := d.Msg.GetOps()[i].GetVersions(); o.Kind == metapb.OpKind_DESTROY && len(named) > len(o.DestroyedSets) {
 		return dropTrimmedAmong(tx, d.Tx.Partition, o.Path, named, out)
 	}
-	if !o.AllGone && o.HasTrimmed && meta.HasShards(o.Kind) { // meta.LastTrim cannot tell that this trims nothing.
+	if !o.RangeDestroyed && o.HasTrimmed && meta.HasShards(o.Kind) { // meta.LastTrim cannot tell that this trims nothing.
 		return s.changeTrims(tx, d.Tx.Partition, func(trims *state.Coverage) error {
 			trims.Offset = d.Status.DecidedOffset
 			return nil
 		})
 	}
-	if !o.AllGone {
+	if !o.RangeDestroyed {
 		return nil
 	}
 
-	versions := state.Destroyed{Partition: d.Tx.Partition, Path: o.Path, After: o.GoneAfter, Through: o.GoneThrough}
+	versions := state.DestroyedRange{Partition: d.Tx.Partition, Path: o.Path, After: o.DestroyedAfter, Through: o.DestroyedThrough}
 	isMove := o.MovedOffset == d.Status.DecidedOffset
 	keeps := meta.HasShards(o.Kind) || isMove
 	if keeps {
-		versions.TrimmedAfter, versions.TrimmedBy = o.GoneAfter, d.Status.DecidedOffset
+		versions.TrimmedAfter, versions.TrimmedBy = o.DestroyedAfter, d.Status.DecidedOffset
 		out.trimmed = true
 	}
-	versions, err := versions.Resume(tx)
+	versions, err := versions.MergeStored(tx)
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ func (s *Shards) keepsAny(out *shardChanges) bool {
 // dropTrimmedAmong removes the shards of those versions that a DESTROY names, and that max_versions had destroyed.
 func dropTrimmedAmong(tx store.Txn, p dsv.Partition, path dsv.Path, named []uint64, out *shardChanges) error {
 	for _, public := range named {
-		v, ok, err := meta.LookupPublic(tx, p, path, public)
+		v, ok, err := meta.LookupByPublicNumber(tx, p, path, public)
 		if err == nil && ok && v.Trimmed {
 			err = dropMaybeKept(tx, refOf(v), out)
 		}
@@ -249,7 +249,7 @@ func dropDestroyed(tx store.Txn, set dsv.ShareSet, out *shardChanges) error {
 
 // clearBatch removes or keeps the shards of as many destroyed versions as budget allows, and stores the range that
 // remains.
-func (s *Shards) clearSome(tx store.Txn, versions state.Destroyed, budget *int, out *shardChanges) error {
+func (s *Shards) clearSome(tx store.Txn, versions state.DestroyedRange, budget *int, out *shardChanges) error {
 	mayBeKept := s.keepsAny(out)
 	cost := 1
 	if mayBeKept || versions.TrimmedBy != 0 { // The key of a kept shard's note has the path.
@@ -292,7 +292,7 @@ func (s *Shards) clearSome(tx store.Txn, versions state.Destroyed, budget *int, 
 }
 
 // refsOf returns the first n versions of a range.
-func refsOf(tx store.Txn, versions state.Destroyed, n int) (refs []state.ShardRef, err error) {
+func refsOf(tx store.Txn, versions state.DestroyedRange, n int) (refs []state.ShardRef, err error) {
 	if n == 0 {
 		return nil, nil
 	}

@@ -132,7 +132,7 @@ func (ps *Partitions) detectStop(p dsv.Partition) *health.Finding {
 }
 
 func (ps *Partitions) detectSilence(p dsv.Partition) *health.Finding {
-	if ps.env.log.Silent(p) || ps.env.log.Blocked(p) || ps.Ended(p) {
+	if ps.env.log.Unresponsive(p) || ps.env.log.Blocked(p) || ps.Ended(p) {
 		return health.PartitionSilent.Because(ErrLogSilent)
 	}
 	return nil

@@ -82,7 +82,7 @@ func (f *Freshness) Fresh(spare bool) bool {
 // reachesEnd reports whether this node applies a partition up to the end that the log has reported.
 func (f *Freshness) reachesEnd(ctx context.Context, p *part, ends map[dsv.Partition]int64) bool {
 	end, known := ends[p.id]
-	if !known || f.env.log.Gone() != "" || p.stopped() {
+	if !known || f.env.log.GoneTopics() != "" || p.stopped() {
 		return false
 	}
 	return f.parts.await(ctx, p, end-1) == nil

@@ -166,7 +166,7 @@ func (r *reader) transaction(kind metapb.OpKind) (p *metapb.Prepare, c *metapb.C
 	case metapb.OpKind_DESTROY:
 		op.Versions = []uint64{1}
 	case metapb.OpKind_KEEP:
-		op.KeptVersion, op.Asked = 1, metapb.OpKind_PUT
+		op.KeptVersion, op.RequestedKind = 1, metapb.OpKind_PUT
 	}
 	if meta.HasShards(kind) {
 		op.Digests, op.PaddedSize = [][]byte{make([]byte, 32), make([]byte, 32), make([]byte, 32)}, 64

@@ -66,7 +66,7 @@ func openIdentity(e *env, cfg Config, db *Database, parts *Partitions) (*StoreId
 
 func (id *StoreIdentity) open(tx store.Txn, home string, closedCleanly bool) error {
 	seeds, seedsErr := store.Value(tx, state.SeedsKey())
-	lastHome, homeErr := store.Value(tx, state.HomeKey())
+	lastHome, homeErr := store.Value(tx, state.LocationKey())
 	copied, copiedErr := store.Value(tx, state.CopiedSeedsKey())
 	unchecked, uncheckedErr := store.Value(tx, state.UncheckedKey())
 	if err := errors.Join(seedsErr, homeErr, copiedErr, uncheckedErr, id.compareMemberKey(tx)); err != nil {
@@ -79,7 +79,7 @@ func (id *StoreIdentity) open(tx store.Txn, home string, closedCleanly bool) err
 		if !id.clean {
 			copied = seeds
 		}
-		if err := errors.Join(tx.Put(state.HomeKey(), []byte(home)), tx.Put(state.CopiedSeedsKey(), copied)); err != nil {
+		if err := errors.Join(tx.Put(state.LocationKey(), []byte(home)), tx.Put(state.CopiedSeedsKey(), copied)); err != nil {
 			return err
 		}
 	}

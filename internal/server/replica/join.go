@@ -119,7 +119,7 @@ func (j *joiner) join(p *part, before meta.Store) {
 	if underWay || !j.mayReplace(before) {
 		return
 	}
-	foreign := before.Number > 0 && !before.Ended && !j.identity.isOwn(before.ID)
+	foreign := before.Number > 0 && !before.Retired && !j.identity.isOwn(before.ID)
 	if foreign && !j.shards.Filling() && !j.wasReplaced.Swap(true) {
 		j.logger.Error(j.detectReplaced().Error())
 	}
@@ -127,7 +127,7 @@ func (j *joiner) join(p *part, before meta.Store) {
 	join := meta.NewJoin(j.clusterID, p.id, j.node, before.Number+1, j.identity.keys, j.identity.member)
 	for _, s := range j.identity.exclusive {
 		if s.ID == before.ID {
-			meta.GoOn(j.clusterID, p.id, join, s)
+			meta.SignContinuation(j.clusterID, p.id, join, s)
 		}
 	}
 	if hook.FailPoint(hook.BeforeJoin) {

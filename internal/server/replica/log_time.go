@@ -76,7 +76,7 @@ func (c *LogClock) learnAppendTime(ctx context.Context, p dsv.Partition) {
 // CheckWriteTime refuses a write to which the log's time would give a wrong expiry or outcome.
 func (c *LogClock) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
 	misjudgedAt := func(t int64) (dsv.Key, error) {
-		return Read(c.db, func(tx store.Txn) (dsv.Key, error) { return p.MisjudgedKey(tx, c.agreedNow(), t) })
+		return Read(c.db, func(tx store.Txn) (dsv.Key, error) { return p.KeyAffectedByClockLead(tx, c.agreedNow(), t) })
 	}
 	// The clock may have jumped unnoticed. That matters only if a jump would affect this write.
 	if c.parts.Idle(p.Tx.Partition) >= appendTimeAge {
@@ -122,7 +122,7 @@ func (c *LogClock) checkSettingTime(ctx context.Context, s *metapb.Setting) erro
 		return nil
 	}
 	c.learnAppendTime(ctx, commitlog.Control)
-	if !meta.IsAhead(c.parts.Head(commitlog.Control).At, c.agreedNow()) {
+	if !meta.IsAhead(c.parts.Head(commitlog.Control).AppendTime, c.agreedNow()) {
 		return nil
 	}
 	return request.ClockAhead("this token would expire too late")
@@ -131,7 +131,7 @@ func (c *LogClock) checkSettingTime(ctx context.Context, s *metapb.Setting) erro
 // explainVoidSetting returns an error if a setting had no effect only because its author had expired by the broker's
 // clock, and otherwise nil.
 func (c *LogClock) explainVoidSetting(s *metapb.Setting) error {
-	now, at := c.agreedNow(), c.parts.Head(commitlog.Control).At
+	now, at := c.agreedNow(), c.parts.Head(commitlog.Control).AppendTime
 	if !meta.IsAhead(at, now) {
 		return nil
 	}

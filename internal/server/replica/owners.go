@@ -266,7 +266,7 @@ func (q holderPoll) confirmedUpTo(known int64, members []dsv.NodeID, k int) int6
 	}
 	behind, replaced := 0, 0
 	for m, s := range q.stores { // A node without a store answers no read.
-		if s.Ended {
+		if s.Retired {
 			if s.Since > known {
 				replaced++
 			}

@@ -252,7 +252,7 @@ func (ps *Partitions) StoreOf(p dsv.Partition, n dsv.NodeID) meta.Store {
 // answers of that store count.
 func (ps *Partitions) IsCurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
 	s, joined := (*ps.part(p).stores.Load())[n]
-	return joined && !s.Ended && s.ID == id
+	return joined && !s.Retired && s.ID == id
 }
 
 // StopOf returns whether and why a partition has stopped.
@@ -280,18 +280,18 @@ func (ps *Partitions) anyEnded() bool {
 }
 
 // hasLog reports whether p has not stopped, and its topic is not gone.
-func (ps *Partitions) hasLog(p *part) bool { return !p.stopped() && ps.env.log.Gone() == "" }
+func (ps *Partitions) hasLog(p *part) bool { return !p.stopped() && ps.env.log.GoneTopics() == "" }
 
 // readsKafka reports whether this node gets the new records of p from Kafka.
 func (ps *Partitions) readsKafka(p *part) bool {
-	return p.complete.Load() && !p.stopped() && !ps.env.log.Silent(p.id)
+	return p.complete.Load() && !p.stopped() && !ps.env.log.Unresponsive(p.id)
 }
 
 // logLost reports whether this process is done with its log: the topics are gone, or every partition has stopped or is
 // closed.
 func (ps *Partitions) logLost() bool {
 	running := func(p *part) bool { return !p.stopped() && !ps.Ended(p.id) }
-	return ps.env.log.Gone() != "" || !slices.ContainsFunc(ps.all, running)
+	return ps.env.log.GoneTopics() != "" || !slices.ContainsFunc(ps.all, running)
 }
 
 // leaveIfClosed leaves a closed log once every partition is closed or has stopped. From then on it is as if the topics
@@ -305,6 +305,6 @@ func (ps *Partitions) leaveIfClosed() {
 // ReadingBacklog reports whether this node is still receiving records that were in the log before it started.
 func (ps *Partitions) ReadingBacklog() bool {
 	return slices.ContainsFunc(ps.all, func(p *part) bool {
-		return !p.complete.Load() && !ps.env.log.Silent(p.id) && !ps.Ended(p.id)
+		return !p.complete.Load() && !ps.env.log.Unresponsive(p.id) && !ps.Ended(p.id)
 	})
 }

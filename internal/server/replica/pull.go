@@ -108,7 +108,7 @@ func (pl *puller) needsPull(p *part, starving *goal) bool {
 	} else {
 		*starving = goal{}
 	}
-	if !pl.log.Silent(p.id) {
+	if !pl.log.Unresponsive(p.id) {
 		return starving.missed(applied) && !pl.health.Has(health.StopsApplying)
 	}
 	return behind || max(readers, int(p.readers.Load())) >= pl.quorum.K || pl.log.Suspended(p.id)

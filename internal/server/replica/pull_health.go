@@ -90,13 +90,13 @@ func Stalled(report *wire.Info) bool { return report.GetStalled() && !report.Get
 // Pulling reports whether a partition keeps up through the peers, while this node cannot read it from Kafka or
 // append to it.
 func (f *Freshness) Pulling(p dsv.Partition) bool {
-	return f.puller.active.Load() && f.env.log.Silent(p) && f.puller.obstacle(f.parts.part(p)) == nil
+	return f.puller.active.Load() && f.env.log.Unresponsive(p) && f.puller.obstacle(f.parts.part(p)) == nil
 }
 
 // throughPeers reports whether some partitions are Pulling, and Kafka serves all the others.
 func (f *Freshness) throughPeers() bool {
 	pulling := func(p *part) bool { return f.Pulling(p.id) }
-	stuck := func(p *part) bool { return f.env.log.Silent(p.id) && !f.Pulling(p.id) }
+	stuck := func(p *part) bool { return f.env.log.Unresponsive(p.id) && !f.Pulling(p.id) }
 	return slices.ContainsFunc(f.parts.all, pulling) && !slices.ContainsFunc(f.parts.all, stuck)
 }
 
@@ -104,7 +104,7 @@ func (f *Freshness) throughPeers() bool {
 // Kafka. It relies only on what they report over the peer connections, because gossip can be forged.
 func (pl *puller) watchCut(p *part) {
 	starved := p.behind() && pl.parts.Idle(p.id) >= maxBehind && !pl.health.Has(health.StopsApplying)
-	alone := (starved || pl.log.Silent(p.id)) && int(p.readers.Load()) >= pl.quorum.K
+	alone := (starved || pl.log.Unresponsive(p.id)) && int(p.readers.Load()) >= pl.quorum.K
 	if alone && !p.stopped() && pl.obstacle(p) != nil {
 		p.cutSince.CompareAndSwap(nil, new(time.Now()))
 	} else {

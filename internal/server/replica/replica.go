@@ -282,7 +282,7 @@ func (r *Replica) load(tx store.Txn) error {
 			return err
 		}
 	}
-	if !state.Absent(tx, state.LeftKey(r.Log.Generation())) {
+	if !state.Absent(tx, state.LeftGenerationKey(r.Log.Generation())) {
 		r.Log.Leave()
 	}
 	head, err := control.ReadHead(tx)
@@ -363,6 +363,6 @@ func (r *Replica) Leave(generation int) {
 	r.Log.Leave()
 	// A disk that is too full to note this takes no writes either.
 	_ = r.Database.update(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
-		return tx.Put(state.LeftKey(own), nil)
+		return tx.Put(state.LeftGenerationKey(own), nil)
 	})
 }

@@ -94,7 +94,7 @@ func (in *Inspector) Info() *wire.Info {
 		info.Outage = uint32(in.env.log.Outage().Cause)
 	}
 	if f := in.health.Find(health.StoreReplaced); f != nil {
-		info.Displaced = f.Error()
+		info.ShownWarning = f.Error()
 	}
 	for _, p := range stats.Partitions {
 		info.Applied += p.Head.Offset + 1

@@ -95,7 +95,7 @@ func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision
 		err = se.parts.WaitApplied(ctx, pos)
 	}
 	tombstone, readErr := Read(se.db, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, s.GetId()) })
-	tookEffect, holdsErr := Read(se.db, func(tx store.Txn) (bool, error) { return control.Holds(tx, s) })
+	tookEffect, holdsErr := Read(se.db, func(tx store.Txn) (bool, error) { return control.IsApplied(tx, s) })
 	if err := cmp.Or(err, readErr, holdsErr); err != nil {
 		return 0, false, &dsv.Error{
 			Kind: dsv.KindUnknownOutcome,
@@ -131,7 +131,7 @@ func precheckSetting(tx store.Txn, s *metapb.Setting) (offset int64, err error) 
 	if err == nil || !mayBeRepeated(s, err) {
 		return -1, err
 	}
-	if holds, readErr := control.Holds(tx, s); !holds {
+	if holds, readErr := control.IsApplied(tx, s); !holds {
 		return -1, cmp.Or(readErr, err)
 	}
 	offset, _, err = control.ReadOffset(tx)

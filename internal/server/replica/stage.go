@@ -170,7 +170,7 @@ func (s *Shards) check(ctx context.Context, q PrepareRequest, passed []*checkedP
 		return nil, err
 	}
 	// A write to a log that this node has left may be missing in the next log.
-	if !s.identity.joined(p) || s.log.Gone() != "" {
+	if !s.identity.joined(p) || s.log.GoneTopics() != "" {
 		return nil, ErrNotJoined
 	}
 

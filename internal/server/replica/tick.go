@@ -63,7 +63,7 @@ func (a *Appender) Barrier(ctx context.Context, p dsv.Partition) (_ dsv.Position
 			if err := a.health.Refusal(health.StopsApplying); err != nil {
 				return dsv.Position{}, err
 			}
-			if a.env.log.Silent(p) || a.env.log.Blocked(p) {
+			if a.env.log.Unresponsive(p) || a.env.log.Blocked(p) {
 				return dsv.Position{}, ErrLogSilent
 			}
 		}

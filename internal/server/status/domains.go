@@ -73,7 +73,7 @@ func layoutWarnings(l placement.Layout) []*health.Finding {
 }
 
 func sharedDatabase(d dsv.Domain) *health.Finding {
-	text := fmt.Sprintf("%s share one database server (%q): %s", placement.Join(d.Nodes), d.Name, placement.Stakes(d))
+	text := fmt.Sprintf("%s share one database server (%q): %s", placement.Join(d.Nodes), d.Name, placement.DescribeImpact(d))
 	if slices.Contains(d.Costs, dsv.CostRecentData) {
 		text += ". A failover to a lagging replica is such a loss for the newest writes"
 	}
@@ -86,7 +86,7 @@ func (r *report) setDomains(brokers brokerMap) {
 	faults := r.faults()
 	r.st.Domains = r.layout.Assess(faults)
 	for i, m := range r.st.Members {
-		r.st.Members[i].DomainsIfStopped = r.layout.Assess(faults.Stop(m.Node))
+		r.st.Members[i].DomainsIfStopped = r.layout.Assess(faults.WithStopped(m.Node))
 	}
 }
 

@@ -44,7 +44,7 @@ func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats
 	stats := log.Stats()
 	r.st.Log.Available = !log.Down()
 	r.st.Log.RestsOnService = lists.Map(log.Reliances(), commitlog.Reliance.String)
-	r.st.Log.Good = stats.Good
+	r.st.Log.Good = stats.Healthy
 	r.st.Log.OldestWait = dsv.MillisOf(stats.Oldest)
 	r.st.Log.Brokers = append(r.st.Log.Brokers, stats.Brokers...)
 }
@@ -117,5 +117,5 @@ func (r *report) inspectTopics(ctx context.Context) string {
 	if r.effort > fromMemory && !log.Down() {
 		_ = log.Inspect(ctx) // ConfigProblem has the result.
 	}
-	return log.Wrong()
+	return log.ConfigProblem()
 }

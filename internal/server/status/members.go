@@ -149,7 +149,7 @@ func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, applied int64) {
 // warningsIn returns the warnings that follow from a member's answer.
 func (r *report) warningsIn(node dsv.NodeID, info *wire.Info) []*health.Finding {
 	var warnings []*health.Finding
-	if said := cmp.Or(info.Displaced, info.Warning); said != "" {
+	if said := cmp.Or(info.ShownWarning, info.Warning); said != "" {
 		// The text is quoted, because a compromised node could give advice about others.
 		f := health.MemberWarns.Newf("%s says of itself: %#q", node, said)
 		warnings = append(warnings, f.About(string(node), fmt.Sprintf("%%s each say of themselves: %#q", said)))

@@ -88,7 +88,7 @@ func NameUnreadable(st *dsv.Status, versions []meta.Version, mayName func(dsv.Pa
 		return
 	}
 	names := lists.Pick(versions, func(v meta.Version) (string, bool) {
-		name := fmt.Sprintf("%s version %d", v.Path, v.Public())
+		name := fmt.Sprintf("%s version %d", v.Path, v.PublicNumber())
 		if st.Protected.Covers(v.Path.NS.String()) { // There the author has made the shards, and may have spoiled them.
 			name += " by " + v.Author
 		}

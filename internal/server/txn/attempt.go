@@ -148,7 +148,7 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 				a.step = stepRecommit
 			}
 		case <-tick:
-			if !a.handed() && a.r.log.Silent(a.tx.Partition) {
+			if !a.handed() && a.r.log.Unresponsive(a.tx.Partition) {
 				return a.giveUp(replica.ErrLogSilent)
 			}
 		case <-ctx.Done():
@@ -163,7 +163,7 @@ func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Resul
 // probeLog appends a BARRIER unless the log is known to be healthy. The COMMIT then waits for the log's response,
 // because once a COMMIT is sent, the caller can no longer be told that nothing took effect.
 func (a *attempt) askLog() error {
-	if a.probe != probeNone || a.r.log.Good() {
+	if a.probe != probeNone || a.r.log.Healthy() {
 		return nil
 	}
 	a.probe = probeSent
@@ -270,7 +270,7 @@ func (a *attempt) commitIfReady() error {
 	if hook.FailPoint(hook.AfterAcks) {
 		return a.noQuorum(true)
 	}
-	if a.probe != probeAnswered && !a.r.log.Good() {
+	if a.probe != probeAnswered && !a.r.log.Healthy() {
 		return a.askLog()
 	}
 	if hook.FailPoint(hook.BeforeCommit) {

@@ -124,7 +124,7 @@ func notify(wake chan<- struct{}) {
 
 // probeLog is attempt.probeLog with one BARRIER for each partition.
 func (g *group) askLog() {
-	if !g.r.log.Good() {
+	if !g.r.log.Healthy() {
 		g.probe()
 	}
 }
@@ -263,7 +263,7 @@ func (g *group) takeAnswers() {
 // the members that the replies to the group can no longer make ready.
 func (g *group) commitReady() {
 	g.release(func(a *attempt) bool { return a.probe == probeFailed || a.holdersInGroup() < a.need })
-	logGood := g.r.log.Good()
+	logGood := g.r.log.Healthy()
 	var ready []*attempt
 	for _, a := range g.members {
 		switch {

@@ -65,7 +65,7 @@ func goodBy(t *testing.T, c *core.Cluster, good bool) {
 			t.Fatal(err)
 		}
 	}
-	if got := c.Nodes[0].Log.Good(); got != good {
+	if got := c.Nodes[0].Log.Healthy(); got != good {
 		t.Fatalf("good %v, want %v", got, good)
 	}
 }

@@ -40,7 +40,7 @@ func (pr *prober) ask(p dsv.Partition, done func(error)) error {
 // probeEarly starts the probe that a write is about to need. It does nothing while SyncClock still has to run its own
 // barrier, since the probe could fill the offset at which that barrier would detect lost log records.
 func (pr *prober) askEarly(p dsv.Partition) {
-	if pr.appender.ClockSynced(p) && !pr.log.Good() {
+	if pr.appender.ClockSynced(p) && !pr.log.Healthy() {
 		_ = pr.ask(p, func(error) {}) // After a failure the log is still not healthy, so the write probes again.
 	}
 }

@@ -73,7 +73,7 @@ func fill(b *testing.B, st store.Store, count int, tokenOf func(int) *metapb.Tok
 	write := func(f func(store.Txn) error) {
 		must(b, store.Transact(b.Context(), st, store.ReadWrite, store.Txn.CommitNoSync, f))
 	}
-	write(func(tx store.Txn) error { return control.NewConfigRun(tx).Flush() })
+	write(func(tx store.Txn) error { return control.NewConfigApplier(tx).Flush() })
 	batch := 250
 	if indexed {
 		batch = 2000 // These tokens are small.

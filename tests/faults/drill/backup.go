@@ -106,7 +106,7 @@ func (d *drill) backup() {
 		for {
 			args := d.c.Printed("log rebuild", "OPERATOR_KEY", safe("operator.key"))
 			out, err := d.c.Ctl(ctx, append(args, "--keep-token", keep)...).CombinedOutput()
-			if err == nil || !bytes.Contains(out, []byte(recovery.ErrNotOpen.Error())) { // else a node still reads its backup
+			if err == nil || !bytes.Contains(out, []byte(recovery.ErrStoreNotOpen.Error())) { // else a node still reads its backup
 				return out, err
 			}
 		}

@@ -129,7 +129,7 @@ func (h *Hand) Prepare() *meta.Prepare {
 	for i, o := range h.ops {
 		op := &metapb.Op{Key: o.Key, Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
 		op.Options = o.Options
-		op.KeptVersion, op.Asked, op.KnownVersion = o.Version, o.Asked, o.known
+		op.KeptVersion, op.RequestedKind, op.KnownVersion = o.Version, o.Asked, o.known
 		if s := h.sealed[i]; s.Shards != nil {
 			op.PaddedSize = uint32(s.PaddedSize)
 			for j := range s.Digests {

@@ -28,7 +28,7 @@ func CheckHistories(tx store.Txn, p dsv.Partition) error {
 		}
 		for _, v := range page {
 			imported := v.Imported != nil // Its intervals may be empty, and may lie before those of purged versions.
-			if imported && v.Public() <= 1 {
+			if imported && v.PublicNumber() <= 1 {
 				ends[v.Path] = min(ends[v.Path], 0)
 			}
 			skipped := imported && v.Destroyed && v.ShareSet.Op >= dsv.MaxBatchOps

@@ -21,5 +21,5 @@ func (c *Cluster) Enforce(next meta.Config, to ...dsv.Partition) {
 
 // Invite returns the newest CONFIG with one more member.
 func (c *Cluster) Invite(n *Node) meta.Config {
-	return c.conf.Add(n.ID, c.memberKey(n.ID).Public().(ed25519.PublicKey))
+	return c.conf.AddMember(n.ID, c.memberKey(n.ID).Public().(ed25519.PublicKey))
 }

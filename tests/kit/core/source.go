@@ -62,7 +62,7 @@ func (f FakeReplica) Config() (conf meta.Config) {
 // Append implements recovery.Replica.
 func (f FakeReplica) Append(p dsv.Partition, rec *metapb.Record, done func(int64, error)) error {
 	if f.Replica == nil {
-		return recovery.ErrNotOpen
+		return recovery.ErrStoreNotOpen
 	}
 	return f.Replica.Appender.Append(p, rec, done)
 }

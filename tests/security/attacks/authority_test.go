@@ -129,7 +129,7 @@ func stateWith(t *testing.T, h recovery.Header, token auth.Token) store.Store {
 	st := badger.OpenMemory()
 	t.Cleanup(func() { _ = st.Close() })
 	for _, p := range []dsv.Partition{0, 1, commitlog.Control} {
-		must(t, state.CatchUp(t.Context(), st, p, configs))
+		must(t, state.ApplyMissedConfigs(t.Context(), st, p, configs))
 	}
 	key := token.Public()
 	row, err := proto.MarshalOptions{Deterministic: true}.Marshal(&metapb.Token{Id: token.ID, Key: key[:], Name: "thief", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()})

@@ -61,8 +61,8 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 		seed, _ := identity.ReadKeyFile(lay.MemberKey(c.NodeID(i)))
 		return seed
 	}
-	node := func(i int) *recovery.Node {
-		return &recovery.Node{ID: c.NodeID(i), API: strings.TrimPrefix(c.Endpoint(i), "https://"), Cluster: top.Cluster.ID, Author: auth.Operator, Key: op,
+	node := func(i int) *recovery.Client {
+		return &recovery.Client{ID: c.NodeID(i), API: strings.TrimPrefix(c.Endpoint(i), "https://"), Cluster: top.Cluster.ID, Author: auth.Operator, Key: op,
 			Member: ed25519.NewKeyFromSeed(member(i).Reveal()).Public().(ed25519.PublicKey),
 			TLS:    &tls.Config{InsecureSkipVerify: true, NextProtos: []string{recovery.Protocol}}}
 	}

@@ -283,7 +283,7 @@ func (n *stolen) fetch(ctx context.Context, v meta.Version, shards map[int][]byt
 		for _, ns := range []string{free, v.Path.NS.String()} { // the share set is of the second one
 			b, err := n.pool.Call(ctx, id, kindFetch, wire.Marshal(&wire.Fetch{Namespace: ns, Key: v.Path.Key.String(), ShareSet: v.ShareSet.Bytes(), Version: v.Number,
 				Proof: caller(id)}))
-			a := new(wire.Answer)
+			a := new(wire.FetchResponse)
 			if err == nil {
 				err = wire.Unmarshal(b, a, 100)
 			}

@@ -172,7 +172,7 @@ func (a *author) operation(namespace, key string) *metapb.Op {
 			op.Digests = append(op.Digests, a.random())
 		}
 	case op.Kind == keep:
-		op.Asked, op.KeptVersion = pick(a, update, put), some()
+		op.RequestedKind, op.KeptVersion = pick(a, update, put), some()
 	case op.Kind == destroy && a.odds(3):
 		op.All = true
 	case op.Kind == destroy:
@@ -208,7 +208,7 @@ func (a *author) unacknowledged(p *metapb.Prepare) *metapb.Commit {
 		func() { op.Digests = pick(a, nil, append(op.Digests, a.random())) },
 		func() { op.All = !op.All },
 		func() { op.Versions = pick(a, []uint64{1, 1}, []uint64{2, 1}, []uint64{1}) },
-		func() { op.Asked, op.KeptVersion = pick(a, 0, create, put), a.Uint64N(2) },
+		func() { op.RequestedKind, op.KeptVersion = pick(a, 0, create, put), a.Uint64N(2) },
 		func() { op.ProtoReflect().SetUnknown(unknownField) })
 	p.Txid = id.Bytes()
 	c.Prepare = marshal(p)

@@ -121,9 +121,9 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 			ok = ok && !op.All && (len(op.Versions) == 0 || is(op, hide, show) && rises(op.Versions)) && (op.KnownVersion != nil) == is(op, purge)
 		}
 		if op.Kind == keep {
-			ok = ok && (op.Asked == update || op.Asked == put)
+			ok = ok && (op.RequestedKind == update || op.RequestedKind == put)
 		} else {
-			ok = ok && op.Asked == 0 && op.KeptVersion == 0
+			ok = ok && op.RequestedKind == 0 && op.KeptVersion == 0
 		}
 	}
 	for _, check := range p.Checks {
@@ -162,7 +162,7 @@ func shapes(p *metapb.Prepare) (all []*metapb.OpShape) {
 	for _, op := range p.Ops {
 		s := &metapb.OpShape{Key: op.Key, Kind: op.Kind, IfVersion: op.IfVersion, All: op.All, Versions: op.Versions}
 		if op.Kind == keep {
-			s.Kind = op.Asked
+			s.Kind = op.RequestedKind
 		}
 		if op.Options != nil {
 			s.Options = sum(marshal(op.Options))

@@ -68,7 +68,7 @@ const recordsPerTxn = 128
 
 // compareChunk applies and compares records in one transaction. first is how many came before them.
 func (m *Machine) compareChunk(tx store.Txn, records []commitlog.Record, first int, agreed *Agreed) error {
-	run := meta.NewRun(tx)
+	run := meta.NewApplier(tx)
 	for i, r := range records {
 		record := meta.Decode(r.Body)
 		effects, err := run.Apply(meta.Input{Partition: r.Partition, Offset: r.Offset, AppendTime: r.AppendTime, Record: record})

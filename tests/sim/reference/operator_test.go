@@ -32,7 +32,7 @@ func (a *author) join(node dsv.NodeID) {
 	a.sometimes(8, func() { number-- }, func() { number++ }, func() { p++ }, func() { node = "stranger" })
 	j := meta.NewJoin(a.config.ClusterID, p, node, number, s, a.signer(node))
 	if len(before) > 0 && a.odds(2) {
-		meta.GoOn(a.config.ClusterID, p, j, pick(a, before[len(before)-1], before[len(before)-1], before[0]))
+		meta.SignContinuation(a.config.ClusterID, p, j, pick(a, before[len(before)-1], before[len(before)-1], before[0]))
 	}
 	a.sometimes(15, func() { j.Signature = nil }, func() { j.MaskKey = j.MaskKey[1:] }, func() { j.StoreId = make([]byte, 32) })
 	if a.add(&metapb.Record{Body: &metapb.Record_Join{Join: j}}) {
@@ -55,9 +55,9 @@ func (a *author) reconfigure() {
 		c.MemberKeys = slices.Clone(c.MemberKeys)
 		c.MemberKeys[a.IntN(len(c.Members))] = a.newKey()
 	case leaves >= 0:
-		c = pick(a, c.Retire, c.RemoveCompromised)(c.Members[leaves])
+		c = pick(a, c.RemoveMember, c.RemoveCompromised)(c.Members[leaves])
 	case len(c.Members) < c.Q.N+2:
-		c = c.Add(dsv.NodeID(fmt.Sprint("m", len(a.log))), a.newKey())
+		c = c.AddMember(dsv.NodeID(fmt.Sprint("m", len(a.log))), a.newKey())
 	default:
 		if next, _, err := c.AssignLearners(node, ""); err == nil {
 			c = next

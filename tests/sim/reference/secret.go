@@ -149,7 +149,7 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 	named, highest := s.named(op)
 	r := &metapb.OpResult{Key: op.Key, Kind: op.Kind, Version: highest, PurgedTo: s.purgedTo}
 	if op.Kind == keep {
-		r.Kind, r.Version, r.Unchanged = op.Asked, op.KeptVersion, true
+		r.Kind, r.Version, r.Unchanged = op.RequestedKind, op.KeptVersion, true
 		return r
 	}
 	if is(op, create, put) && s.moved != 0 && s.moved == s.changed && m.config.Level >= 7 {

@@ -88,7 +88,7 @@ func updateBindingAtRandom(t *testing.T, level uint32) {
 			widened++
 		}
 		node.View(func(tx store.Txn) error {
-			holds, err := control.Holds(tx, s)
+			holds, err := control.IsApplied(tx, s)
 			if holds != (stored.Revision == s.Revision) {
 				t.Errorf("revision %d is stored, and whether %d holds is %v", stored.Revision, s.Revision, holds)
 			}

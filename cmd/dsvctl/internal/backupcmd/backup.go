@@ -96,8 +96,8 @@ Exit code 6: the file is written, but may be incomplete.`,
 				return err
 			}
 			held, _, text := b.HeldPartitions()
-			plain := fmt.Sprintf("%s has no damage: node %s of cluster %s, as of %s, when it %s\n%s\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), cmp.Or(b.Gap(), "had all its shards"), text)
-			complete := held > 0 && b.Gap() == ""
+			plain := fmt.Sprintf("%s has no damage: node %s of cluster %s, as of %s, when it %s\n%s\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), cmp.Or(b.Shortfall(), "had all its shards"), text)
+			complete := held > 0 && b.Shortfall() == ""
 			result := map[string]any{"file": b.File, "node": b.Node, "cluster": info.Name, "time": b.Time, "sha256": b.SHA256, "complete": complete}
 			if err := a.PrintOr(result, plain); err != nil {
 				return err

@@ -66,7 +66,7 @@ func (r statusRound) compare(before statusRound) comparedStatus {
 		"it may have been created or revoked in records that only some nodes have",
 		"Keep every disk, and ask again with a token that is older and was never revoked.")
 	s.addDisagreement(cmp.Or(divergence.Compare(copies), r.reportedDisagreement()))
-	s.Findings = divergence.Lead(s.Findings)
+	s.Findings = divergence.AsRootCause(s.Findings)
 	return s
 }
 

@@ -22,10 +22,10 @@ type catalog struct {
 	selection  Selection
 	partitions []partition
 	contents   map[dsv.ShareSet]*content
-	secrets    []*secret   // the selected ones, in the order of their names; set by choose
-	destroys   meta.Fates  // of all secrets, since a selected one may have moved anywhere
-	torn       []meta.Move // from or to the selection, whose secrets the set has under no name; set by choose
-	hasBelow   bool        // the selection leaves out a namespace below its own
+	secrets    []*secret         // the selected ones, in the order of their names; set by choose
+	destroys   meta.DestroyIndex // of all secrets, since a selected one may have moved anywhere
+	torn       []meta.Move       // from or to the selection, whose secrets the set has under no name; set by choose
+	hasBelow   bool              // the selection leaves out a namespace below its own
 }
 
 func newCatalog(all sources, sel Selection) *catalog {
@@ -128,7 +128,7 @@ func (c *catalog) choose() {
 		}
 	}
 	offsets := lists.Map(c.partitions, func(p partition) int64 { return p.taken().offset })
-	c.torn = slices.DeleteFunc(c.destroys.Torn(offsets), func(m meta.Move) bool {
+	c.torn = slices.DeleteFunc(c.destroys.TornMoves(offsets), func(m meta.Move) bool {
 		return !c.selection.has(m.From) && !c.selection.has(m.To)
 	})
 	slices.SortFunc(c.secrets, func(a, b *secret) int {

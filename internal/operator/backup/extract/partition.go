@@ -28,8 +28,8 @@ type partition struct {
 type snapshot struct {
 	base    *source
 	offset  int64
-	newer   sources               // the others that have read at least as far, the furthest first
-	ended   map[string]meta.Ended // its versions that those have destroyed, by share set
+	newer   sources                          // the others that have read at least as far, the furthest first
+	ended   map[string]meta.DestroyedVersion // its versions that those have destroyed, by share set
 	secrets []*secret
 }
 
@@ -68,7 +68,7 @@ func (p *partition) findSnapshots(all sources, conf meta.Config) error {
 }
 
 // findEnded sets the ended versions of each snapshot. Only secrets in which the backups differ can have any.
-func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, destroys *meta.Fates) error {
+func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, destroys *meta.DestroyIndex) error {
 	chunks := map[*source]*metapb.Chunk{}
 	for _, src := range all {
 		chunk := new(metapb.Chunk)
@@ -88,14 +88,14 @@ func (p *partition) findEnded(all sources, differs map[dsv.Path]bool, destroys *
 		if err := survivors.Add(chunks[snap.base]); err != nil {
 			return err
 		}
-		snap.ended = map[string]meta.Ended{}
+		snap.ended = map[string]meta.DestroyedVersion{}
 		for _, src := range snap.newer {
-			ended, err := survivors.EndedIn(func(each func(*metapb.Chunk) error) error { return each(chunks[src]) })
+			ended, err := survivors.DestroyedIn(func(each func(*metapb.Chunk) error) error { return each(chunks[src]) })
 			if err != nil {
 				return err
 			}
 			for _, e := range ended {
-				e.OnPurpose = destroys.OnPurpose(e.Path, e.Number)
+				e.ExplicitlyDestroyed = destroys.ExplicitlyDestroyed(e.Path, e.Number)
 				e.MovedTo = cmp.Or(e.MovedTo, snap.ended[e.Set].MovedTo)
 				snap.ended[e.Set] = e
 			}

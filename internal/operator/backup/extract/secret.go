@@ -72,7 +72,7 @@ func (c *catalog) read(sec *secret, snap *snapshot) error {
 			return fmt.Errorf("%s: %w", src.File, err)
 		}
 	}
-	if move, arrived := c.destroys.ArrivalAfter(sec.path, snap.offset); arrived {
+	if move, arrived := c.destroys.IncompleteMoveTo(sec.path, snap.offset); arrived {
 		sec.change = fmt.Sprintf("was moved here between the backups, so ask for %s", move.From)
 	}
 	for i, v := range sec.versions {
@@ -93,7 +93,7 @@ func (c *catalog) read(sec *secret, snap *snapshot) error {
 // versionOf returns a version of the snapshot, without its content.
 func (s *snapshot) versionOf(stored meta.Version) *version {
 	v := &version{
-		number:     stored.Public(),
+		number:     stored.PublicNumber(),
 		state:      stateOf(stored, s.base.Time.UnixMicro()),
 		live:       stored.Live(),
 		properties: propertiesOf(stored),
@@ -104,7 +104,7 @@ func (s *snapshot) versionOf(stored meta.Version) *version {
 	e, ended := s.ended[string(stored.ShareSet.AppendBinary(nil))]
 	v.movedTo = e.MovedTo
 	switch {
-	case ended && e.OnPurpose:
+	case ended && e.ExplicitlyDestroyed:
 		v.outcome = destroyedLater
 	case ended:
 		v.outcome = trimmedLater
@@ -142,7 +142,7 @@ func (sec *secret) compare(history []meta.Version, newer *source) error {
 			sec.versions[i].outcome = contradicted
 			sec.versions[i].witness = newer
 		}
-		sec.purged = sec.purged || found && later.Public() != v.Public()
+		sec.purged = sec.purged || found && later.PublicNumber() != v.PublicNumber()
 	}
 	if sec.change != "" {
 		return nil
@@ -171,7 +171,7 @@ func changeOf(history, later []meta.Version) string {
 	readable := func(v meta.Version) bool { return v.Live() && v.Deleted == nil && !v.Destroyed }
 	switch {
 	case is.Number != was.Number:
-		return fmt.Sprintf("got version %d between the backups", is.Public())
+		return fmt.Sprintf("got version %d between the backups", is.PublicNumber())
 	case is.Destroyed && !was.Destroyed:
 		return "was destroyed between the backups"
 	case readable(was) && !readable(is):

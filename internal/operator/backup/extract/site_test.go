@@ -160,7 +160,7 @@ func (s *site) fetch(n *core.Node, file string, base recovery.Index) {
 			recovery.Serve(serverTLS(conn), func() {}, source, slog.New(slog.DiscardHandler))
 		}
 	})
-	client := recovery.Node{
+	client := recovery.Client{
 		ID: n.ID, API: addr, Cluster: source.ClusterID, Author: auth.Operator, Key: s.Operator,
 		TLS:  &tls.Config{InsecureSkipVerify: true, NextProtos: []string{recovery.Protocol}},
 		Dial: s.Net.DialFrom("10.0.3.2"),

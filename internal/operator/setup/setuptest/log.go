@@ -124,7 +124,7 @@ func RebuildLog(t *testing.T, l setup.Layout) {
 	closing, err := closed.Sign(key, before)
 	Must(t, err)
 	configs = append(configs, closing)
-	log, generation, err := recovery.Begin(ctx, cfg, closed, key, 0)
+	log, generation, err := recovery.BeginGeneration(ctx, cfg, closed, key, 0)
 	Must(t, err)
 	defer log.Close()
 	Must(t, r.RememberConfigs(configs))
@@ -139,7 +139,7 @@ func RebuildLog(t *testing.T, l setup.Layout) {
 	for _, c := range append(configs, pb) {
 		Must(t, AppendConfig(ctx, log, c, log.Partitions()...))
 	}
-	Must(t, logio.AppendSetting(ctx, log, recovery.Filled(next, key, cfg.Key, false)))
+	Must(t, logio.AppendSetting(ctx, log, recovery.FilledSetting(next, key, cfg.Key, false)))
 	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}})
 	Must(t, err)
 	Must(t, AppendRaw(ctx, log, body, commitlog.Control))
