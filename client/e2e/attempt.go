@@ -44,7 +44,7 @@ type attempt struct {
 
 // prepare sends PREPARE and the shards to the holders and learners. It returns nil once w holders have acknowledged.
 // After an error the attempt cannot take effect.
-func (a *attempt) prepare(ctx context.Context, w *request.Write, gateway dsv.NodeID, begun direct.Begun) error {
+func (a *attempt) prepare(ctx context.Context, w *request.Write, gateway dsv.NodeID, begun direct.BeginResponse) error {
 	if ctx.Err() != nil { // A staged write would make reads of its secrets use the log until it expires.
 		return errAgain
 	}
@@ -178,6 +178,6 @@ func (a *attempt) commit(ctx context.Context) (verdict direct.Verdict, _ error) 
 func (a *attempt) commitMessage() message {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	acks := lists.Pick(a.acks, func(ack *metapb.Ack) (*metapb.Ack, bool) { return ack, ack != nil })
+	acks := lists.FilterMap(a.acks, func(ack *metapb.Ack) (*metapb.Ack, bool) { return ack, ack != nil })
 	return a.t.post(direct.PathCommit, direct.Commit{Preimage: a.preimage[:], Acks: acks}, a.prepareBody)
 }

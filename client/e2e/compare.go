@@ -19,7 +19,7 @@ func (s *session) keptUnder(ctx context.Context, ns dsv.Namespace, key string) (
 // keyState returns the state of one of the caller's idempotency keys.
 func (s *session) answered(ctx context.Context, ns dsv.Namespace, key string) (request.KeyState, error) {
 	if key == "" {
-		return request.KeyOpen, nil
+		return request.KeyUndecided, nil
 	}
 	first, err := s.keptUnder(ctx, ns, key)
 	return request.KeyStateOf(first.Status), err
@@ -28,19 +28,19 @@ func (s *session) answered(ctx context.Context, ns dsv.Namespace, key string) (r
 // replay answers a repeated write from the verdict under its idempotency key, after comparing the values. As at a
 // gateway, a value is not compared if the caller may not read it, or if it is gone.
 func (t *transaction) repeat(ctx context.Context, first direct.Verdict) error {
-	valued := lists.Pick(t.Ops, func(op request.Op) (dsv.Path, bool) {
+	valued := lists.FilterMap(t.Ops, func(op request.Op) (dsv.Path, bool) {
 		return dsv.Path{NS: t.NS, Key: op.Key}, op.Value.Reveal() != nil
 	})
 	mayRead, err := t.s.allowed(ctx, auth.Read, valued)
 	if err != nil {
 		return notCompared(err)
 	}
-	err = t.Repeats(first.Status, func(path dsv.Path, number uint64) (dsv.Secret, error) {
+	err = t.CheckReplay(first.Status, func(path dsv.Path, number uint64) (dsv.Secret, error) {
 		if !mayRead(path) {
 			return dsv.Secret{}, nil
 		}
-		asked := []direct.Question{{Key: path.Key.String(), Number: number, Shard: true}}
-		got, err := t.s.fetch(ctx, t.NS, direct.Read{Questions: asked, MinPosition: new(first.Position())})
+		asked := []direct.ReadQuery{{Key: path.Key.String(), Number: number, Shard: true}}
+		got, err := t.s.fetch(ctx, t.NS, direct.Read{Queries: asked, MinPosition: new(first.Position())})
 		if err == nil && dsv.CodeOf(got.answers[0].Err) == dsv.CodeDeleted {
 			err = got.answers[0].Err
 		}
@@ -66,7 +66,7 @@ func notCompared(cause error) error {
 
 // findUnchanged returns the current version if the write would only duplicate it, and otherwise nil. Whatever
 // [request.ReadToCompare] leaves in doubt counts as different, and the log then decides.
-func (t *transaction) unchanged(ctx context.Context, begun direct.Begun) (*request.Current, dsv.Position, error) {
+func (t *transaction) unchanged(ctx context.Context, begun direct.BeginResponse) (*request.Current, dsv.Position, error) {
 	op := t.Ops[0]
 	if t.compare == request.CompareNothing || begun.PaddedSize != shard.PaddedSize(op.Value.Len()) {
 		return nil, dsv.Position{}, nil
@@ -74,7 +74,7 @@ func (t *transaction) unchanged(ctx context.Context, begun direct.Begun) (*reque
 	var same *request.Current
 	var found dsv.Found
 	err := request.ReadToCompare(ctx, func() bool { return begun.Trims }, func(ctx context.Context) (bool, error) {
-		got, err := t.s.fetch(ctx, t.NS, direct.Read{Questions: []direct.Question{{Key: op.Key.String(), Shard: true}}, Current: true})
+		got, err := t.s.fetch(ctx, t.NS, direct.Read{Queries: []direct.ReadQuery{{Key: op.Key.String(), Shard: true}}, Current: true})
 		defer request.Wipe(got.answers)
 		if err != nil || got.items[0].Current == nil || !t.compare.Unchanged(op, *got.items[0].Current, got.answers[0].Value) {
 			return false, err

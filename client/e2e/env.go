@@ -48,7 +48,7 @@ const maxDenied = 16
 // log. Holders audit only what they refuse themselves.
 func (e envSecrets) auditDenied(ctx context.Context) {
 	for p := range e.denied {
-		_, err := e.s.read(ctx, p.NS, []request.Question{{Key: p.Key}}, dsv.Local)
+		_, err := e.s.read(ctx, p.NS, []request.ReadQuery{{Key: p.Key}}, dsv.Local)
 		if dsv.KindOf(err) == dsv.KindUnavailable {
 			return
 		}
@@ -56,17 +56,17 @@ func (e envSecrets) auditDenied(ctx context.Context) {
 }
 
 // Read requests the caller's rights only after a refusal, to find the queries that caused it.
-func (e envSecrets) Read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error) {
+func (e envSecrets) Read(ctx context.Context, ns dsv.Namespace, asked []request.ReadQuery, how dsv.Consistency) ([]request.ReadResult, error) {
 	answers, refusal := e.s.read(ctx, ns, asked, how)
 	if dsv.KindOf(refusal) != dsv.KindDenied {
 		return answers, refusal
 	}
-	pathOf := func(q request.Question) dsv.Path { return dsv.Path{NS: ns, Key: q.Key} }
+	pathOf := func(q request.ReadQuery) dsv.Path { return dsv.Path{NS: ns, Key: q.Key} }
 	mayRead, err := e.s.allowed(ctx, auth.Read, lists.Map(asked, pathOf))
 	if err != nil {
 		return nil, err
 	}
-	isDenied := func(q request.Question) bool { return !mayRead(pathOf(q)) }
+	isDenied := func(q request.ReadQuery) bool { return !mayRead(pathOf(q)) }
 	first := slices.IndexFunc(asked, isDenied)
 	if first < 0 {
 		return nil, refusal
@@ -80,7 +80,7 @@ func (e envSecrets) Read(ctx context.Context, ns dsv.Namespace, asked []request.
 		if !isDenied(q) {
 			continue
 		}
-		answers = slices.Insert(answers, i, request.Answer{Err: auth.ErrDenied})
+		answers = slices.Insert(answers, i, request.ReadResult{Err: auth.ErrDenied})
 		if q.Key != asked[first].Key && len(e.denied) < maxDenied { // The holders have audited the first.
 			e.denied[pathOf(q)] = true
 		}
@@ -140,7 +140,7 @@ func (c envCaller) Authorize(verbs auth.Verb, p dsv.Path) error {
 	case verbs == auth.Read:
 		return nil
 	}
-	return auth.Unmarked(auth.CheckEndToEndValue(c.s.active.Load().Protected, p.NS))
+	return auth.WithoutExplained(auth.CheckEndToEndValue(c.s.active.Load().Protected, p.NS))
 }
 
 func (c envCaller) String() string { return c.name() }

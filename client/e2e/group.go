@@ -30,16 +30,16 @@ type groups struct {
 
 // getBatch is the gets that share one request. The first get to join sends it.
 type group struct {
-	questions []direct.Question
+	questions []direct.ReadQuery
 	started   bool
 
 	ended   chan struct{}
-	answers []request.Answer // nil if each get has to send its own request
+	answers []request.ReadResult // nil if each get has to send its own request
 }
 
 // get makes a strict read of one secret, in a batch with concurrent gets if possible.
-func (s *session) get(ctx context.Context, ns dsv.Namespace, question direct.Question) (request.Answer, error) {
-	alone := direct.Read{Questions: []direct.Question{question}, Labels: true}
+func (s *session) get(ctx context.Context, ns dsv.Namespace, question direct.ReadQuery) (request.ReadResult, error) {
+	alone := direct.Read{Queries: []direct.ReadQuery{question}, Labels: true}
 	g, index, before := s.groups.join(ns, question)
 	if g == nil {
 		return s.fetchOne(ctx, ns, alone)
@@ -69,11 +69,11 @@ func (s *session) runGroup(ctx context.Context, ns dsv.Namespace, g *group) {
 	defer s.groups.end(ns, g)
 	ctx, cancel := context.WithTimeout(ctx, aloneFor)
 	defer cancel()
-	got, err := s.fetch(ctx, ns, direct.Read{Questions: g.questions, Labels: true})
+	got, err := s.fetch(ctx, ns, direct.Read{Queries: g.questions, Labels: true})
 	if err == nil {
 		g.answers = got.answers
 	}
-	if err != nil || slices.ContainsFunc(g.answers, func(a request.Answer) bool { return a.PaddedSize > maxGroupedValue }) {
+	if err != nil || slices.ContainsFunc(g.answers, func(a request.ReadResult) bool { return a.PaddedSize > maxGroupedValue }) {
 		s.groups.suspend()
 	}
 }
@@ -88,7 +88,7 @@ func (g *group) discard(index int) {
 
 // join adds a query to a batch, and returns the batch and the query's index in it. The batch is nil while batching is
 // suspended. before is the batch that a new one waits for, or nil.
-func (gs *groups) join(ns dsv.Namespace, question direct.Question) (g *group, index int, before *group) {
+func (gs *groups) join(ns dsv.Namespace, question direct.ReadQuery) (g *group, index int, before *group) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	if time.Now().Before(gs.aloneUntil) {

@@ -214,7 +214,7 @@ func (l *login) endorsementIn(r *reply, c *cluster, pass []byte) (auth.Endorseme
 	var store dsv.StoreID
 	copy(store[:], l.terms.Stores[r.from.name])
 	e := auth.NewEndorsement(store, signature)
-	if !e.By(store, c.ClusterID, pass) {
+	if !e.SignedPassBy(store, c.ClusterID, pass) {
 		r.failure = errors.New("its signature is not one of its active store")
 	}
 	return e, r.succeeded()

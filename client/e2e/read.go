@@ -16,17 +16,17 @@ import (
 
 func (s *session) Read(ctx context.Context, p dsv.Path, o dsv.ReadOptions, value bool) (dsv.Found, error) {
 	q := direct.Read{
-		Questions:   []direct.Question{questionOf(request.Question{Key: p.Key, Version: o.Version, At: o.At, Value: value})},
+		Queries:     []direct.ReadQuery{questionOf(request.ReadQuery{Key: p.Key, Version: o.Version, At: o.At, Value: value})},
 		Consistency: o.Consistency,
 		Labels:      value,
 	}
 	if o.Consistency != dsv.Strict { // A strict read promises more than a minimum offset.
 		q.MinPosition = o.MinPosition
 	}
-	var answer request.Answer
+	var answer request.ReadResult
 	var err error
 	if strict := cmp.Or(o.Consistency, dsv.Strict) == dsv.Strict && q.MinPosition == nil; strict && value && o.At.IsZero() {
-		answer, err = s.get(ctx, p.NS, q.Questions[0])
+		answer, err = s.get(ctx, p.NS, q.Queries[0])
 	} else {
 		answer, err = s.fetchOne(ctx, p.NS, q)
 	}
@@ -36,22 +36,22 @@ func (s *session) Read(ctx context.Context, p dsv.Path, o dsv.ReadOptions, value
 	return answer.Found, nil
 }
 
-func (s *session) fetchOne(ctx context.Context, ns dsv.Namespace, q direct.Read) (request.Answer, error) {
+func (s *session) fetchOne(ctx context.Context, ns dsv.Namespace, q direct.Read) (request.ReadResult, error) {
 	got, err := s.fetch(ctx, ns, q)
 	if err != nil {
-		return request.Answer{}, err
+		return request.ReadResult{}, err
 	}
 	return got.answers[0], nil
 }
 
 // read serves queries about a namespace from one snapshot. The caller wipes the values.
-func (s *session) read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error) {
-	got, err := s.fetch(ctx, ns, direct.Read{Questions: lists.Map(asked, questionOf), Consistency: how})
+func (s *session) read(ctx context.Context, ns dsv.Namespace, asked []request.ReadQuery, how dsv.Consistency) ([]request.ReadResult, error) {
+	got, err := s.fetch(ctx, ns, direct.Read{Queries: lists.Map(asked, questionOf), Consistency: how})
 	return got.answers, err
 }
 
-func questionOf(q request.Question) direct.Question {
-	out := direct.Question{Key: q.Key.String(), Version: q.Version, Shard: q.Value}
+func questionOf(q request.ReadQuery) direct.ReadQuery {
+	out := direct.ReadQuery{Key: q.Key.String(), Version: q.Version, Shard: q.Value}
 	if !q.At.IsZero() {
 		out.AtMicros = new(q.At.UnixMicro())
 	}
@@ -62,10 +62,10 @@ func questionOf(q request.Question) direct.Question {
 type reading struct {
 	id        string // of the request
 	ns        dsv.Namespace
-	questions []direct.Question
+	questions []direct.ReadQuery
 
 	items   []direct.Item
-	answers []request.Answer
+	answers []request.ReadResult
 	pending bool // a write may have been hidden, or may still be decided
 	err     error
 }
@@ -73,9 +73,9 @@ type reading struct {
 func (s *session) fetch(ctx context.Context, ns dsv.Namespace, q direct.Read) (reading, error) {
 	q.Namespace = ns.String()
 	m := post(direct.PathRead, q)
-	r := reading{id: m.id, ns: ns, questions: q.Questions}
+	r := reading{id: m.id, ns: ns, questions: q.Queries}
 	asked := question{message: m, ns: ns, complete: r.complete}
-	if slices.ContainsFunc(q.Questions, func(each direct.Question) bool { return each.Version > 0 }) {
+	if slices.ContainsFunc(q.Queries, func(each direct.ReadQuery) bool { return each.Version > 0 }) {
 		q.SkipPuts = true
 		asked.skippingPuts = func() []byte { return direct.Encode(q) }
 	}
@@ -91,7 +91,7 @@ func (r *reading) complete(a agreement) bool {
 		return true
 	}
 	position := dsv.Position{Partition: a.cluster.partitionOf(r.ns), Offset: a.lowest()}
-	answers := make([]request.Answer, len(r.items))
+	answers := make([]request.ReadResult, len(r.items))
 	for i, item := range r.items {
 		answers[i].Found = item.Found
 		answers[i].Position = position

@@ -77,7 +77,7 @@ func (s *session) askThrough(ctx context.Context, way http.RoundTripper, to memb
 		req.Header[direct.HeaderCaller] = []string{s.name}
 	}
 	if m.minOffset > 0 {
-		req.Header[direct.HeaderFloor] = []string{strconv.FormatInt(m.minOffset, 10)}
+		req.Header[direct.HeaderMinOffset] = []string{strconv.FormatInt(m.minOffset, 10)}
 	}
 	if s.transport.Wrap != nil {
 		way = s.transport.Wrap(to.name, way)
@@ -162,7 +162,7 @@ func (r *reply) fromSnapshot() bool {
 type replies []*reply
 
 func (all replies) where(keep func(*reply) bool) replies {
-	return lists.Pick(all, func(r *reply) (*reply, bool) { return r, keep(r) })
+	return lists.FilterMap(all, func(r *reply) (*reply, bool) { return r, keep(r) })
 }
 
 // largestEqualSet returns the largest set of equal answers.

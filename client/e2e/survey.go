@@ -140,7 +140,7 @@ func (v *survey) active() meta.Config {
 }
 
 func noPinnedConfig(endpoints []member, got replies) error {
-	others := lists.Pick(got, func(r *reply) (string, bool) { return r.from.address, r.failure == errNotPinned })
+	others := lists.FilterMap(got, func(r *reply) (string, bool) { return r.from.address, r.failure == errNotPinned })
 	if len(others) == 0 {
 		return tooFew(endpoints, got, 1)
 	}
@@ -151,7 +151,7 @@ func noPinnedConfig(endpoints []member, got replies) error {
 // unconfirmed returns why fewer than k pinned members have reported the same CONFIG.
 func (v *survey) unconfirmed(members []member, got replies) error {
 	k := v.s.pinned.Q.K
-	gone := lists.Pick(members, func(m member) (string, bool) { return m.String(), v.seemsGone(m, got) })
+	gone := lists.FilterMap(members, func(m member) (string, bool) { return m.String(), v.seemsGone(m, got) })
 	slices.Sort(gone)
 	if len(members)-len(gone) < k {
 		return wrongFingerprint("the fingerprint is too old: of its nodes, " + strings.Join(gone, ", ") + " have left or have other keys")

@@ -30,7 +30,7 @@ func (s *session) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Logi
 	}
 	child := terms.Login
 	expiry := request.ChildExpiry(r.Life, request.Micros(child.Expires.Time))
-	chain, secret, err := s.signer(s.active.Load()).Child(terms.Restore, auth.Link{ExpiresMicros: expiry, Keeps: terms.Keeps})
+	chain, secret, err := s.signer(s.active.Load()).Child(terms.Restore, auth.Link{ExpiresMicros: expiry, Narrowing: terms.Narrowing})
 	if err != nil {
 		return dsv.Login{}, err
 	}

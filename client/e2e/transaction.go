@@ -46,7 +46,7 @@ func (t *transaction) run(ctx context.Context) error {
 		}
 		return err
 	})
-	if path, missing := t.Missing(err); missing {
+	if path, missing := t.MissingSecret(err); missing {
 		err = t.s.withGone(ctx, path, err)
 	}
 	return ofRequest(err, t.RequestID)
@@ -68,7 +68,7 @@ func (t *transaction) post(path string, request any, parts ...[]byte) message {
 
 // begin gets the inputs of PREPARE from the first holder that answers, and returns that holder. The attempt names it as
 // its gateway, although the client sends all messages itself.
-func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun direct.Begun, _ error) {
+func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun direct.BeginResponse, _ error) {
 	m := t.post(direct.PathBegin, direct.Begin{
 		Key: direct.Key{Namespace: t.NS.String(), IdempotencyKey: t.key},
 		Ops: lists.Map(t.Ops, func(op request.Op) direct.Op {
@@ -81,7 +81,7 @@ func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun
 		first:   1,
 		ask:     func(_ int, to member) *reply { return t.s.ask(ctx, to, m).under(c) },
 		done: func(got replies) bool {
-			begun = direct.Begun{}
+			begun = direct.BeginResponse{}
 			return got[len(got)-1].decode(&begun) || got.refusal(c.Q.K) != nil || got.outdate(c)
 		},
 	})
@@ -92,7 +92,7 @@ func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun
 }
 
 // try writes once, unless the write repeats an earlier one or would change nothing.
-func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, begun direct.Begun) error {
+func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, begun direct.BeginResponse) error {
 	if err := t.checkProtected(ctx, c); err != nil {
 		return err
 	}
@@ -116,10 +116,10 @@ func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, b
 	}
 	if same != nil {
 		if !t.NeedsLog() {
-			t.written = t.LeftOut(same.Public, position)
+			t.written = t.UnchangedResult(same.Public, position)
 			return nil
 		}
-		todo = t.Keeping(same.Number)
+		todo = t.AsKeep(same.Number)
 	}
 	a := &attempt{t: t, cluster: c}
 	if err := a.prepare(ctx, &todo, gateway, begun); err != nil {
@@ -155,7 +155,7 @@ func (t *transaction) checkProtected(ctx context.Context, c *cluster) error {
 	if now, err := t.s.refresh(ctx, c); err == nil && now.id != c.id {
 		return errAgain
 	}
-	return auth.Unmarked(refusal)
+	return auth.WithoutExplained(refusal)
 }
 
 // applyVerdict ends an attempt with the verdict that k holders have reported.
@@ -170,7 +170,7 @@ func (t *transaction) settle(ctx context.Context, v direct.Verdict) error {
 	case st.DuplicateOf.IsZero():
 		return t.Rejection(st)
 	case st.Code == dsv.CodeIdempotencyReuse, len(t.Checks) > 0:
-		return request.ErrReused
+		return request.ErrIdempotencyKeyReused
 	}
 	first, err := agreed[direct.Verdict](ctx, t.s, dsv.Namespace{}, t.post(direct.PathOutcome, direct.Outcome{Operation: st.DuplicateOf.String()}))
 	if err != nil {

@@ -66,7 +66,7 @@ func (s *session) batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m r
 		return dsv.BatchResult{}, err
 	}
 	if ops[0].Kind == dsv.OpGet {
-		answers, err := s.read(ctx, ns, request.QuestionsOf(ops), dsv.Strict)
+		answers, err := s.read(ctx, ns, request.QueriesOf(ops), dsv.Strict)
 		if err != nil {
 			return dsv.BatchResult{}, err
 		}
@@ -102,7 +102,7 @@ func (s *session) SetLimits(ctx context.Context, ns dsv.Namespace, change dsv.Li
 }
 
 func (s *session) newTransaction(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (*transaction, error) {
-	limited := lists.Pick(ops, func(op dsv.Op) (dsv.Path, bool) {
+	limited := lists.FilterMap(ops, func(op dsv.Op) (dsv.Path, bool) {
 		return dsv.Path{NS: ns, Key: op.Key}, op.Metadata != nil && op.Metadata.MaxVersions != nil
 	})
 	author, err := s.authorFor(ctx, limited)

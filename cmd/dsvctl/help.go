@@ -119,7 +119,7 @@ func catalog(root *cobra.Command, titles []string) string {
 }
 
 func commandsIn(root *cobra.Command, title string) []*cobra.Command {
-	return lists.Pick(root.Commands(), func(c *cobra.Command) (*cobra.Command, bool) { return c, c.GroupID == title && !c.Hidden })
+	return lists.FilterMap(root.Commands(), func(c *cobra.Command) (*cobra.Command, bool) { return c, c.GroupID == title && !c.Hidden })
 }
 
 func helpCommand(a *cmdutil.App) *cobra.Command {
@@ -154,7 +154,7 @@ func helpCommand(a *cmdutil.App) *cobra.Command {
 
 func completeHelp(cmd *cobra.Command, list []string, start string) ([]string, cobra.ShellCompDirective) {
 	named, _, _ := cmd.Root().Find(list) // It gives the last command that it knows.
-	names := lists.Pick(named.Commands(), func(c *cobra.Command) (string, bool) { return c.Name(), !c.Hidden })
+	names := lists.FilterMap(named.Commands(), func(c *cobra.Command) (string, bool) { return c.Name(), !c.Hidden })
 	if len(list) == 0 {
 		names = slices.AppendSeq(names, maps.Keys(topics))
 	}

@@ -53,7 +53,7 @@ func newRoot(h hangups) *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
-			for _, note := range flags.Notes(cmd) {
+			for _, note := range flags.Warnings(cmd) {
 				cmd.PrintErrln("note:", note)
 			}
 		},

@@ -18,9 +18,9 @@ const (
 	// MaxElements bounds the repeated fields of a request or a response.
 	MaxElements = 100_000
 	// maxResponseBytes is the size at which a response takes no further segment or record.
-	maxAnswerBytes = 2 << 20
+	maxResponseBytes = 2 << 20
 	// scanTimeLimit is how long a node scans before it responds with what it has, and says where to resume.
-	timeSlice = time.Second
+	scanTimeLimit = time.Second
 )
 
 var errNoChain = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node cannot open its audit log")
@@ -29,7 +29,7 @@ var errNoChain = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node cannot 
 var ErrNoCopy = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "this node has no copy of that chain")
 
 // Serve answers a query about the audit records that this node has, for a caller who may see those in scope.
-func (l *Log) Answer(ctx context.Context, cluster Cluster, scope Scope, q *auditpb.Request) (*auditpb.Response, error) {
+func (l *Log) Serve(ctx context.Context, cluster Cluster, scope Scope, q *auditpb.Request) (*auditpb.Response, error) {
 	needsAll := q.GetCheck() != nil || q.GetWitnessed() != nil
 	needsCaller := q.GetOwnHead() == nil && q.GetInventory() == nil && q.GetPart() == nil
 	if needsCaller && len(scope.trees) == 0 || needsAll && !scope.All() {
@@ -42,21 +42,21 @@ func (l *Log) Answer(ctx context.Context, cluster Cluster, scope Scope, q *audit
 	case q.GetInventory() != nil:
 		return l.inventory(cluster, q.GetInventory()), nil
 	case q.GetPart() != nil:
-		return l.takePart(ctx, cluster, q.GetPart())
+		return l.receivePart(ctx, cluster, q.GetPart())
 	}
 	needsDisk := q.GetOwnHead() != nil || q.GetExport() != nil && q.Copy == nil
 	if needsDisk && l.writer.err() == nil {
 		l.writer.awaitSync() // If the disk is slow, the response covers fewer records.
 	}
 
-	a := l.newAnswer(ctx, scope, l.cfg.Node, l.writer.chain.Load())
+	a := l.newResponder(ctx, scope, l.cfg.Node, l.writer.chain.Load())
 	a.pending = l.folds.pending
 	if q.Copy != nil {
-		held := l.copies.get(NameOf(q.Copy))
-		if held == nil || q.GetOwnHead() != nil {
+		stored := l.copies.get(NameOf(q.Copy))
+		if stored == nil || q.GetOwnHead() != nil {
 			return nil, ErrNoCopy
 		}
-		a = l.newAnswer(ctx, scope, held.name.Node, held.chain)
+		a = l.newResponder(ctx, scope, stored.name.Node, stored.chain)
 	}
 	var err error
 	switch q := q.Question.(type) {
@@ -86,7 +86,7 @@ func (l *Log) Answer(ctx context.Context, cluster Cluster, scope Scope, q *audit
 }
 
 // responder builds one response, from the records that the chain had when the query began.
-type answer struct {
+type responder struct {
 	*auditpb.Response
 	ctx      context.Context
 	log      *Log
@@ -100,8 +100,8 @@ type answer struct {
 	bytes    int // of Records
 }
 
-func (l *Log) newAnswer(ctx context.Context, scope Scope, node dsv.NodeID, c *chain.Chain) *answer {
-	a := &answer{ctx: ctx, log: l, scope: scope, node: node, chain: c, durable: c.Durable(), began: time.Now()}
+func (l *Log) newResponder(ctx context.Context, scope Scope, node dsv.NodeID, c *chain.Chain) *responder {
+	a := &responder{ctx: ctx, log: l, scope: scope, node: node, chain: c, durable: c.Durable(), began: time.Now()}
 	a.pending = func() []*auditpb.Record { return nil }
 	a.segments = c.Segments()
 	a.Response = &auditpb.Response{Chain: a.segments[0].Chain[:], Since: c.Extent().Since}
@@ -110,7 +110,7 @@ func (l *Log) newAnswer(ctx context.Context, scope Scope, node dsv.NodeID, c *ch
 
 // read calls each with the records of a segment that wanted selects, until each returns false. It notes any damage in
 // the response, and also returns it as an error.
-func (a *answer) read(s *chain.Segment, wanted func(uint64, chain.Tags) bool, each func(*auditpb.Record) bool) error {
+func (a *responder) read(s *chain.Segment, wanted func(uint64, chain.Tags) bool, each func(*auditpb.Record) bool) error {
 	if err := a.ctx.Err(); err != nil {
 		return err
 	}
@@ -127,15 +127,15 @@ func (a *answer) read(s *chain.Segment, wanted func(uint64, chain.Tags) bool, ea
 	return err
 }
 
-func (a *answer) add(r *auditpb.Record) {
+func (a *responder) add(r *auditpb.Record) {
 	a.Records = append(a.Records, r)
 	a.bytes += proto.Size(r)
 }
 
-func (a *answer) full() bool { return a.bytes > maxAnswerBytes }
+func (a *responder) full() bool { return a.bytes > maxResponseBytes }
 
-func (a *answer) late() bool { return time.Since(a.began) > timeSlice }
+func (a *responder) outOfTime() bool { return time.Since(a.began) > scanTimeLimit }
 
-func (a *answer) report(kind string, time int64, detail string) {
-	a.Problems = append(a.Problems, &auditpb.Problem{Kind: kind, Time: time, Detail: clean(detail)})
+func (a *responder) report(kind string, time int64, detail string) {
+	a.Problems = append(a.Problems, &auditpb.Problem{Kind: kind, Time: time, Detail: sanitize(detail)})
 }

@@ -11,18 +11,18 @@ import (
 )
 
 // SortKeyOf returns the key that orders a node's record among the records of all nodes.
-func PlaceOf(node dsv.NodeID, r *auditpb.Record) *auditpb.SortKey {
+func SortKeyOf(node dsv.NodeID, r *auditpb.Record) *auditpb.SortKey {
 	return &auditpb.SortKey{Time: r.Time, Node: string(node), Sequence: r.Sequence}
 }
 
 // CompareSortKeys orders records from the oldest to the newest.
-func ComparePlaces(a, b *auditpb.SortKey) int {
+func CompareSortKeys(a, b *auditpb.SortKey) int {
 	return cmp.Or(cmp.Compare(a.Time, b.Time), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Sequence, b.Sequence))
 }
 
 // newest finds the newest records before a sort key. Clocks can be set back, so it goes by the times of the segments
 // and not by their order.
-func (a *answer) newest(q *auditpb.Newest) {
+func (a *responder) newest(q *auditpb.Newest) {
 	node := a.node
 	limit := int(min(max(q.Limit, 1), dsv.MaxList))
 	before := cmp.Or(q.Before, &auditpb.SortKey{Time: math.MaxInt64})
@@ -38,12 +38,12 @@ func (a *answer) newest(q *auditpb.Newest) {
 		if a.Horizon != nil && s.Newest < a.Horizon.Time {
 			return
 		}
-		if a.late() && s.Newest+1 < before.Time {
+		if a.outOfTime() && s.Newest+1 < before.Time {
 			a.Horizon = &auditpb.SortKey{Time: s.Newest + 1}
 			return
 		}
 		_ = a.read(s, sel.mayMatch, func(r *auditpb.Record) bool {
-			if sel.matches(r) && ComparePlaces(PlaceOf(node, r), before) < 0 {
+			if sel.matches(r) && CompareSortKeys(SortKeyOf(node, r), before) < 0 {
 				a.Records = append(a.Records, r)
 			}
 			return true
@@ -53,7 +53,7 @@ func (a *answer) newest(q *auditpb.Newest) {
 				return cmp.Or(cmp.Compare(y.Time, x.Time), cmp.Compare(y.Sequence, x.Sequence))
 			})
 			a.Records = a.Records[:limit]
-			a.Horizon = PlaceOf(node, a.Records[limit-1])
+			a.Horizon = SortKeyOf(node, a.Records[limit-1])
 		}
 	}
 }
@@ -77,10 +77,10 @@ func SubjectOf(node dsv.NodeID, r *auditpb.Record) Subject {
 }
 
 // relatedWindow is how far apart the minutes of two records of one event can be.
-const reach = 2 * Minute
+const relatedWindow = 2 * Minute
 
 // related finds the records of the same subjects in the minutes around the given ones, and the summed records of those minutes.
-func (a *answer) related(q *auditpb.Related) {
+func (a *responder) related(q *auditpb.Related) {
 	type subjectAt struct {
 		Subject
 		minute int64
@@ -91,7 +91,7 @@ func (a *answer) related(q *auditpb.Related) {
 	secrets := map[tags]bool{}
 	for _, r := range q.To {
 		secrets[pattern{}.withSecret(r.Namespace, r.Key).value] = true
-		for offset := -reach; offset <= reach; offset += Minute {
+		for offset := -relatedWindow; offset <= relatedWindow; offset += Minute {
 			minute := MinuteOf(r.Time) + offset
 			wanted[subjectAt{SubjectOf(node, r), minute}] = true
 			minutes = append(minutes, minute)

@@ -13,7 +13,7 @@ import (
 
 // export finds the records after a bookmark. It leaves out those that a power cut could still undo, since others would
 // then get their sequence numbers.
-func (a *answer) export(q *auditpb.Export) error {
+func (a *responder) export(q *auditpb.Export) error {
 	if a.durable.Sequence == 0 {
 		return errNoChain
 	}
@@ -49,7 +49,7 @@ func (a *answer) export(q *auditpb.Export) error {
 			break
 		}
 		passed = last
-		if a.late() {
+		if a.outOfTime() {
 			break
 		}
 	}
@@ -60,7 +60,7 @@ func (a *answer) export(q *auditpb.Export) error {
 
 // reportGap adds an error to the response if it means that records are lost for good. It returns any other error, so
 // that the export tries again.
-func (a *answer) reportGap(s *chain.Segment, err error) error {
+func (a *responder) reportGap(s *chain.Segment, err error) error {
 	switch {
 	case errors.Is(err, chain.ErrChanged):
 		a.report(dsv.AuditChanged, s.Newest, err.Error())
@@ -73,7 +73,7 @@ func (a *answer) reportGap(s *chain.Segment, err error) error {
 }
 
 // resumeAfter returns the sequence number after which an export goes on.
-func (a *answer) resumeAfter(b *auditpb.Bookmark) uint64 {
+func (a *responder) resumeAfter(b *auditpb.Bookmark) uint64 {
 	switch {
 	case b == nil:
 		return a.segments[0].First - 1
@@ -91,7 +91,7 @@ func (a *answer) resumeAfter(b *auditpb.Bookmark) uint64 {
 }
 
 // timeOf returns the time of a record, or 0 if it cannot be read.
-func (a *answer) timeOf(sequence uint64) (time int64) {
+func (a *responder) timeOf(sequence uint64) (time int64) {
 	for i := range a.segments {
 		if s := &a.segments[i]; s.First <= sequence && sequence < s.Next() {
 			_ = a.read(s, func(n uint64, _ chain.Tags) bool { return n == sequence }, func(r *auditpb.Record) bool {
@@ -104,7 +104,7 @@ func (a *answer) timeOf(sequence uint64) (time int64) {
 }
 
 // firstAfter returns the sequence number of the first durable record that is newer than a time, or of the next one.
-func (a *answer) firstAfter(time int64) uint64 {
+func (a *responder) firstAfter(time int64) uint64 {
 	first := a.durable.Sequence + 1
 	for i := range a.segments {
 		if s := &a.segments[i]; s.Newest > time && s.First < first {

@@ -21,7 +21,7 @@ func Merge(tally, r *auditpb.Record) {
 
 // sum counts the fetches of each subject. A gateway has one tally of the values that it has handed out, and another,
 // with the operation compare, of all other fetches.
-func (a *answer) sum(q *auditpb.Sum) {
+func (a *responder) sum(q *auditpb.Sum) {
 	type tallyKey struct {
 		Subject
 		operation string
@@ -56,14 +56,14 @@ func (a *answer) sum(q *auditpb.Sum) {
 		if s.First < q.From || !sel.overlaps(s) {
 			continue
 		}
-		if s.First > q.From && (a.late() || a.full()) {
+		if s.First > q.From && (a.outOfTime() || a.full()) {
 			a.Resume = s.First
 			return
 		}
 		_ = a.read(s, sel.mayMatch, take)
 	}
 	for _, r := range a.pending() {
-		if a.bytes < 2*maxAnswerBytes { // Their first occurrences are counted even if these are left out.
+		if a.bytes < 2*maxResponseBytes { // Their first occurrences are counted even if these are left out.
 			take(r)
 		}
 	}

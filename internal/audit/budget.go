@@ -43,7 +43,7 @@ type account struct {
 	sums     int // in that minute
 }
 
-func (b *budgets) of(e *Entry) *account {
+func (b *budgets) accountFor(e *Entry) *account {
 	anonymous := e.Caller.Account == ""
 	key := accountKey{id: e.Caller.Account, login: anonymous && e.Operation == dsv.AuditLogin, refused: e.Caller.Refused}
 	a := b.accounts[key]

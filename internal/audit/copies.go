@@ -33,27 +33,27 @@ const (
 
 // copies are the chains that this node keeps for other members, and those of its own earlier disks.
 type copies struct {
-	turn     limit.Queue             // is held while files change
+	fileLock limit.Queue             // is held while files change
 	extended map[ChainName]time.Time // when each copy was last extended; guarded by fileLock
 
 	mu     sync.Mutex // It is never held during I/O.
-	byName map[ChainName]*held
+	byName map[ChainName]*storedChain
 }
 
-func (c *copies) get(name ChainName) *held {
+func (c *copies) get(name ChainName) *storedChain {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.byName[name]
 }
 
-func (c *copies) all() []*held {
+func (c *copies) all() []*storedChain {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Values(c.byName))
 }
 
 // put adds a copy to the list if it has records, and removes it otherwise.
-func (c *copies) put(h *held) {
+func (c *copies) put(h *storedChain) {
 	if h.chain.Durable().Sequence == 0 {
 		c.forget(h.name)
 		return
@@ -61,7 +61,7 @@ func (c *copies) put(h *held) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byName == nil {
-		c.byName = map[ChainName]*held{}
+		c.byName = map[ChainName]*storedChain{}
 	}
 	c.byName[h.name] = h
 }
@@ -99,7 +99,7 @@ func parsePrefix(file string) (ChainName, bool) {
 	return name, name.Valid() && strings.HasPrefix(file, name.prefix())
 }
 
-func (l *Log) takesCopies() bool {
+func (l *Log) acceptsCopies() bool {
 	return !l.inMemory.Load() && l.writer.err() == nil && !l.cfg.Detached()
 }
 
@@ -108,9 +108,9 @@ func (l *Log) takesCopies() bool {
 func (l *Log) loadCopies() error {
 	ctx, cancel := context.WithTimeout(context.Background(), diskTimeout)
 	defer cancel()
-	unlock, err := l.copies.turn.Lock(ctx, "")
+	unlock, err := l.copies.fileLock.Lock(ctx, "")
 	if err != nil {
-		return errHangs
+		return errDiskTimeout
 	}
 	defer unlock()
 	l.copies.close()
@@ -144,8 +144,8 @@ func (l *Log) reopenCopy(name ChainName) {
 	}
 }
 
-func (l *Log) openCopy(name ChainName) (*held, error) {
-	h := &held{name: name, bounds: &auditpb.Bounds{}}
+func (l *Log) openCopy(name ChainName) (*storedChain, error) {
+	h := &storedChain{name: name, bounds: &auditpb.Bounds{}}
 	stored, err := l.loadSealed(name.prefix()+boundsFile, l.keys.all()...)
 	if err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ func (l *Log) openCopy(name ChainName) (*held, error) {
 		Describe: describe,
 		Keep:     l.cfg.Keep,
 		MaxBytes: l.cfg.MaxBytes,
-		Room:     func() bool { return l.cfg.Room() && l.copies.bytes() < copyShare*l.cfg.MaxBytes },
+		HasRoom:  func() bool { return l.cfg.Room() && l.copies.bytes() < copyShare*l.cfg.MaxBytes },
 	}, name.prefix())
 	return h, err
 }
@@ -170,7 +170,7 @@ func errRefused(cause error) error {
 }
 
 // receivePart appends a part to a copy, and responds with how far the copy then goes.
-func (l *Log) takePart(ctx context.Context, cluster Cluster, p *auditpb.Part) (*auditpb.Response, error) {
+func (l *Log) receivePart(ctx context.Context, cluster Cluster, p *auditpb.Part) (*auditpb.Response, error) {
 	name := NameOf(p.Name)
 	switch {
 	case !name.Valid() || !slices.Contains(slices.Concat(cluster.Members(), cluster.Removed()), name.Node):
@@ -181,17 +181,17 @@ func (l *Log) takePart(ctx context.Context, cluster Cluster, p *auditpb.Part) (*
 	if p.Head != nil {
 		l.learnHeads(ctx, cluster, []*auditpb.Head{p.Head})
 	}
-	unlock, err := l.copies.turn.Lock(ctx, "")
+	unlock, err := l.copies.fileLock.Lock(ctx, "")
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	if !l.takesCopies() {
+	if !l.acceptsCopies() {
 		return nil, errRefused(errors.New("it cannot write to its disk"))
 	}
 	err = l.extendCopy(name, p)
 	response := &auditpb.Response{Diverged: errors.Is(err, chain.ErrDiverged)}
-	if err != nil && !response.Diverged && !errors.Is(err, chain.ErrMisplaced) {
+	if err != nil && !response.Diverged && !errors.Is(err, chain.ErrNotContiguous) {
 		return nil, errRefused(err)
 	}
 	if h := l.copies.get(name); h != nil {
@@ -205,7 +205,7 @@ func (l *Log) extendCopy(name ChainName, p *auditpb.Part) (err error) {
 	h := l.copies.get(name)
 	if h == nil {
 		if len(p.Frames) == 0 {
-			return chain.ErrMisplaced
+			return chain.ErrNotContiguous
 		}
 		if len(l.copies.all()) >= MaxCopies {
 			return chain.ErrNoRoom
@@ -219,7 +219,7 @@ func (l *Log) extendCopy(name ChainName, p *auditpb.Part) (err error) {
 		copy(part.Hash[:], p.Hash)
 		err = h.chain.Extend([]byte(name.ID), part)
 	}
-	refusals := []error{nil, chain.ErrMalformed, chain.ErrMisplaced, chain.ErrDiverged, chain.ErrNoRoom}
+	refusals := []error{nil, chain.ErrMalformed, chain.ErrNotContiguous, chain.ErrDiverged, chain.ErrNoRoom}
 	if !slices.Contains(refusals, err) {
 		h.chain.Close()
 		l.reopenCopy(name)
@@ -245,25 +245,25 @@ func joinBounds(a, b *auditpb.Bounds) *auditpb.Bounds {
 	}
 }
 
-func (l *Log) saveBounds(h *held, bounds *auditpb.Bounds) error {
+func (l *Log) saveBounds(h *storedChain, bounds *auditpb.Bounds) error {
 	if proto.Equal(bounds, h.bounds) {
 		return nil
 	}
 	if err := l.storeSealed(h.name.prefix()+boundsFile, l.keys.all()[0], wire.Marshal(bounds)); err != nil {
 		return err
 	}
-	l.copies.put(&held{name: h.name, chain: h.chain, bounds: bounds})
+	l.copies.put(&storedChain{name: h.name, chain: h.chain, bounds: bounds})
 	return nil
 }
 
 // trimCopies lets old records expire, and deletes the copies that are surplus and that nobody extends any more.
-func (l *Log) trimCopies(ctx context.Context, expired, surplus func(*held) bool) {
-	unlock, err := l.copies.turn.Lock(ctx, "")
+func (l *Log) trimCopies(ctx context.Context, expired, surplus func(*storedChain) bool) {
+	unlock, err := l.copies.fileLock.Lock(ctx, "")
 	if err != nil {
 		return
 	}
 	defer unlock()
-	if !l.takesCopies() {
+	if !l.acceptsCopies() {
 		return
 	}
 	for _, h := range l.copies.all() {

@@ -22,17 +22,17 @@ type Caller struct {
 func CallerOf(c *auth.Caller) Caller { return Caller{ID: c.ID, Name: c.Name, Account: c.Account} }
 
 // NamedCaller returns a caller who has no token, such as a node or a key custodian.
-func Named(kind, name string) Caller {
+func NamedCaller(kind, name string) Caller {
 	id := kind + ":" + name
 	return Caller{ID: id, Account: id}
 }
 
 // AuthorCaller returns the caller for a verified signature: the operator, or an admin by the id of the token.
-func Author(id string) Caller {
+func AuthorCaller(id string) Caller {
 	if id == auth.Operator {
 		return Caller{ID: id, Account: id}
 	}
-	return Named("token", id)
+	return NamedCaller("token", id)
 }
 
 // Entry describes an action that is to be recorded. It has no field for a value or a credential.
@@ -51,7 +51,7 @@ type Entry struct {
 }
 
 // DirectClient takes the place of the gateway when a holder gives a shard to an end-to-end client. No node can have this name.
-const Client dsv.NodeID = "(client)"
+const DirectClient dsv.NodeID = "(client)"
 
 // OutcomeOf returns the outcome of an action that has ended with err.
 func OutcomeOf(err error) dsv.Code {
@@ -62,7 +62,7 @@ func OutcomeOf(err error) dsv.Code {
 }
 
 // foldFields returns e with only the fields that it has in common with its repetitions.
-func (e Entry) identity() Entry {
+func (e Entry) foldFields() Entry {
 	e.RequestID = ""
 	e.Count = 0
 	if !e.Set.IsZero() {
@@ -75,16 +75,16 @@ func (e Entry) record(time int64) *auditpb.Record {
 	r := &auditpb.Record{
 		Time:       time,
 		Operation:  string(e.Operation),
-		Outcome:    clean(string(e.Outcome)),
-		Caller:     clean(e.Caller.ID),
-		CallerName: clean(e.Caller.Name),
+		Outcome:    sanitize(string(e.Outcome)),
+		Caller:     sanitize(e.Caller.ID),
+		CallerName: sanitize(e.Caller.Name),
 		Namespace:  e.Path.NS.String(),
 		Key:        e.Path.Key.String(),
 		Version:    e.Version,
 		GivenTo:    string(e.GivenTo),
-		Address:    clean(e.Address),
-		RequestId:  clean(e.RequestID),
-		Detail:     clean(e.Detail),
+		Address:    sanitize(e.Address),
+		RequestId:  sanitize(e.RequestID),
+		Detail:     sanitize(e.Detail),
 		Count:      e.Count,
 	}
 	switch {
@@ -101,7 +101,7 @@ func (e Entry) record(time int64) *auditpb.Record {
 const maxText = 200
 
 // sanitize removes credentials and control characters from text, and bounds its length.
-func clean(text string) string {
+func sanitize(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r

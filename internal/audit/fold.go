@@ -72,7 +72,7 @@ func (fs *folds) add(key *foldKey, r *auditpb.Record, sequence uint64) (full boo
 const noMinute = -1
 
 // flush closes the folds of all minutes but one, and returns the records with their counts.
-func (fs *folds) end(except int64) (counts []*auditpb.Record) {
+func (fs *folds) flush(except int64) (counts []*auditpb.Record) {
 	fs.mu.Lock()
 	ended := fs.open
 	fs.open = map[foldKey]*fold{} // A map never shrinks.

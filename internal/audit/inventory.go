@@ -39,13 +39,13 @@ func (n ChainName) Valid() bool {
 func IsComplete(h *auditpb.Holding) bool { return h.Last > 0 && h.Bounds.GetCompleteAt() == h.Last }
 
 // storedChain is a chain on this node's disk: its own, or a copy. An inventory describes it as an auditpb.Holding.
-type held struct {
+type storedChain struct {
 	name   ChainName
 	chain  *chain.Chain
 	bounds *auditpb.Bounds
 }
 
-func (h *held) holding() *auditpb.Holding {
+func (h *storedChain) holding() *auditpb.Holding {
 	extent, head := h.chain.Extent(), h.chain.Durable()
 	return &auditpb.Holding{
 		Name:    h.name.Message(),
@@ -63,28 +63,28 @@ func (h *held) holding() *auditpb.Holding {
 func (l *Log) ownName() ChainName { return l.nameOf(l.writer.chain.Load()) }
 
 func (l *Log) nameOf(own *chain.Chain) ChainName {
-	oldest, _, _ := own.Ends()
+	oldest, _, _ := own.Span()
 	return ChainName{l.cfg.Node, string(oldest.Chain[:])}
 }
 
 // ownChain returns the chain to which this node appends.
-func (l *Log) own(cluster Cluster) *held {
+func (l *Log) ownChain(cluster Cluster) *storedChain {
 	c := l.writer.chain.Load()
 	name := l.nameOf(c)
 	bounds := l.periodsAsBounds()
 	bounds.First = l.originOf(name, c.Extent().Began, cluster).first
-	return &held{name: name, chain: c, bounds: bounds}
+	return &storedChain{name: name, chain: c, bounds: bounds}
 }
 
 func (l *Log) inventory(cluster Cluster, q *auditpb.Inventory) *auditpb.Response {
 	if q.Asker != nil && !l.sender.isLive(NameOf(q.Asker)) {
 		l.sender.stale.Store(true)
 	}
-	own := l.own(cluster)
+	own := l.ownChain(cluster)
 	r := &auditpb.Response{
 		Holdings:    []*auditpb.Holding{own.holding()},
 		Heads:       slices.Collect(maps.Values(l.witness.newestHeads())),
-		TakesCopies: l.takesCopies(),
+		TakesCopies: l.acceptsCopies(),
 	}
 	r.Heads = append(r.Heads, l.witness.earlierRuns(NameOf(q.Asker))...)
 	r.Holdings[0].Forked = l.sender.forked.Load()
@@ -110,13 +110,13 @@ type origin struct {
 
 // MarkStoreUsed tells the audit log that the node's store was not empty at start. If a new chain begins all the same,
 // earlier records are missing: after a restore, or an upgrade from a release without an audit log. Call it before Open.
-func (l *Log) UsedStore() { l.usedStore = true }
+func (l *Log) MarkStoreUsed() { l.usedStore = true }
 
 // IsFirstChain decides whether a chain is the node's first, if that was not saved when the chain began. Since then, a
 // store move, a new root key or a kill on a SQL store may have looked like a new disk in the Kafka log. But a chain
 // that is older than every secret has missed no read.
-func WasFirst(cluster Cluster, node dsv.NodeID, began int64) (first, known bool) {
-	original, known := cluster.Original(node)
+func IsFirstChain(cluster Cluster, node dsv.NodeID, began int64) (first, known bool) {
+	original, known := cluster.HasOriginalStore(node)
 	if original || !known {
 		return original, known
 	}
@@ -134,10 +134,10 @@ func (l *Log) originOf(name ChainName, began int64, cluster Cluster) origin {
 	known := true
 	switch {
 	case before != nil: // The node had another chain.
-	case !l.begun.Load():
-		decided.first, known = WasFirst(cluster, l.cfg.Node, began)
+	case !l.startedEmpty.Load():
+		decided.first, known = IsFirstChain(cluster, l.cfg.Node, began)
 	case !l.usedStore:
-		decided.first, known = cluster.Original(l.cfg.Node)
+		decided.first, known = cluster.HasOriginalStore(l.cfg.Node)
 	}
 	if known {
 		l.origin.CompareAndSwap(before, &decided)
@@ -158,7 +158,7 @@ func (l *Log) loadOrigin() error {
 // saveOrigin writes the origin to its file. After a failure, the next call tries again.
 func (l *Log) saveOrigin() {
 	o := l.origin.Load()
-	if o == nil || o.saved || !l.takesCopies() {
+	if o == nil || o.saved || !l.acceptsCopies() {
 		return
 	}
 	content := []byte(o.name.ID + "\x00")

@@ -18,7 +18,7 @@ const (
 	// retryInterval is the wait between two attempts to reopen a chain that has failed.
 	retryInterval = time.Second
 	// reserveDuration is the time over which the log gradually reserves Config.ReserveBytes, so that a start is cheap.
-	reserveOver = time.Hour
+	reserveDuration = time.Hour
 	// memoryBytes bounds the ring of a detached node.
 	memoryBytes = 16 << 20
 	// A segment ends after 1/cutShare of Config.Keep, since only whole segments expire.
@@ -41,7 +41,7 @@ func (l *Log) Close() {
 	if l.stop == nil {
 		return
 	}
-	l.endOnce.Do(l.end)
+	l.shutdownOnce.Do(l.shutdown)
 	if c := l.writer.chain.Load(); c != nil {
 		c.Close()
 	}
@@ -50,16 +50,16 @@ func (l *Log) Close() {
 }
 
 // shutdown writes the last records, and refuses all later ones.
-func (l *Log) end() {
+func (l *Log) shutdown() {
 	l.stop()
 	l.wg.Wait()
-	l.appendAll(append(l.folds.end(noMinute), l.ownRecord(dsv.AuditStop, "")))
+	l.appendAll(append(l.folds.flush(noMinute), l.ownRecord(dsv.AuditStop, "")))
 	l.savePeriods()
 	l.writer.close()
 }
 
 func (l *Log) ownRecord(op dsv.AuditOp, detail string) *auditpb.Record {
-	e := Entry{Operation: op, Caller: Named("node", string(l.cfg.Node)), Detail: detail, Count: 1}
+	e := Entry{Operation: op, Caller: NamedCaller("node", string(l.cfg.Node)), Detail: detail, Count: 1}
 	return e.record(time.Now().UnixMicro())
 }
 
@@ -85,8 +85,8 @@ func (l *Log) openChain(again bool) {
 	}
 	c, err := l.load()
 	if err == nil {
-		_, active, _ := c.Ends()
-		l.begun.Store(active.Next() == 1)
+		_, active, _ := c.Span()
+		l.startedEmpty.Store(active.Next() == 1)
 		l.writer.chain.Store(c)
 	}
 	detail := ""
@@ -98,13 +98,13 @@ func (l *Log) openChain(again bool) {
 		l.writer.fail(err)
 		return
 	}
-	l.folds.end(noMinute) // Their records may be gone.
+	l.folds.flush(noMinute) // Their records may be gone.
 	l.writer.failure.Store(nil)
 
-	l.earlyMu.Lock()
-	first := append(l.early, l.ownRecord(dsv.AuditStart, detail))
-	l.early = nil
-	l.earlyMu.Unlock()
+	l.sealedMu.Lock()
+	first := append(l.sealedRecords, l.ownRecord(dsv.AuditStart, detail))
+	l.sealedRecords = nil
+	l.sealedMu.Unlock()
 	for _, r := range first {
 		_, _ = l.writer.append(r) // The writer remembers a failure.
 	}
@@ -116,13 +116,13 @@ func (l *Log) load() (_ *chain.Chain, err error) {
 		Describe: describe,
 		Keep:     l.cfg.Keep,
 		MaxBytes: l.cfg.MaxBytes,
-		Room:     l.cfg.Room,
+		HasRoom:  l.cfg.Room,
 	}
 	l.inMemory.Store(l.cfg.Detached())
 	if l.inMemory.Load() {
 		cfg.Volume = chain.NewMemory()
 		cfg.MaxBytes = memoryBytes
-		cfg.Room = func() bool { return true }
+		cfg.HasRoom = func() bool { return true }
 	} else if err := l.loadKeys(); err != nil {
 		return nil, err
 	} else if err := errors.Join(l.loadOrigin(), l.loadPeriods(), l.loadCopies()); err != nil {
@@ -143,7 +143,7 @@ func (l *Log) run(ctx context.Context) {
 			return
 		case <-minute.C:
 			minute.Reset(untilNextMinute())
-			l.endMinute()
+			l.flushMinute()
 		case <-l.writer.urgent:
 		case <-l.writer.dirty:
 			select {
@@ -158,7 +158,7 @@ func (l *Log) run(ctx context.Context) {
 			return
 		}
 		l.savePeriods()
-		share := min(1, float64(time.Since(began))/float64(reserveOver))
+		share := min(1, float64(time.Since(began))/float64(reserveDuration))
 		// Without a spare file, Append looks for one itself, and its error is then reported.
 		_ = l.writer.chain.Load().Reserve(int64(share * float64(l.cfg.ReserveBytes)))
 	}
@@ -184,8 +184,8 @@ func (l *Log) recover(ctx context.Context) bool {
 }
 
 // flushMinute appends the counts of the minute that is over, and lets old records expire.
-func (l *Log) endMinute() {
-	l.appendAll(l.folds.end(MinuteOf(time.Now().UnixMicro())))
+func (l *Log) flushMinute() {
+	l.appendAll(l.folds.flush(MinuteOf(time.Now().UnixMicro())))
 	if l.inMemory.Load() && !l.cfg.Detached() {
 		l.openChain(true)
 	}
@@ -194,10 +194,10 @@ func (l *Log) endMinute() {
 	}
 	l.budgets.forgetIdle()
 	c := l.writer.chain.Load()
-	_, active, _ := c.Ends()
+	_, active, _ := c.Span()
 	var err error
-	if active.Count > 0 && time.Since(time.UnixMicro(active.Oldest)) > l.cfg.Keep/cutShare && c.CanCut() {
-		err = c.Cut()
+	if active.Count > 0 && time.Since(time.UnixMicro(active.Oldest)) > l.cfg.Keep/cutShare && c.CanRotate() {
+		err = c.Rotate()
 	}
 	l.writer.unlock()
 	if err == nil {

@@ -44,9 +44,9 @@ type Log struct {
 	sender  sender
 	signed  atomic.Pointer[auditpb.Head] // the last head that it has signed
 
-	origin    atomic.Pointer[origin]
-	begun     atomic.Bool // the chain had no record when it was opened
-	usedStore bool        // see MarkStoreUsed
+	origin       atomic.Pointer[origin]
+	startedEmpty atomic.Bool // the chain had no record when it was opened
+	usedStore    bool        // see MarkStoreUsed
 
 	unrecorded periodList // periods in which this node served requests that it could not record
 	rolledBack periodList // see checkOwnHeads
@@ -55,12 +55,12 @@ type Log struct {
 	missed   atomic.Int64
 	summed   atomic.Int64
 
-	earlyMu sync.Mutex
-	early   []*auditpb.Record // see RecordSealed
+	sealedMu      sync.Mutex
+	sealedRecords []*auditpb.Record // see RecordSealed
 
-	stop    context.CancelFunc // nil before Open
-	wg      sync.WaitGroup
-	endOnce sync.Once
+	stop         context.CancelFunc // nil before Open
+	wg           sync.WaitGroup
+	shutdownOnce sync.Once
 }
 
 // New returns a log that records nothing before Open.
@@ -114,7 +114,7 @@ func (l *Log) foldOrWrite(entries []Entry) (uint64, error) {
 		return 0, err
 	}
 	write := func() (uint64, error) {
-		written, err := l.charge(fresh, now)
+		written, err := l.writeWithinBudget(fresh, now)
 		return max(folded, written), err
 	}
 	if to := fresh[0].GivenTo; to != "" && to != l.cfg.Node { // If this write hangs, the gateway asks another holder.
@@ -129,7 +129,7 @@ func (l *Log) foldOrWrite(entries []Entry) (uint64, error) {
 func (l *Log) fold(entries []Entry, now int64) (fresh []Entry, highest uint64) {
 	for i, e := range entries {
 		e.Count = max(e.Count, 1)
-		sequence, ok := l.folds.repeat(&foldKey{Entry: e.identity(), minute: MinuteOf(now)}, e.Count, now)
+		sequence, ok := l.folds.repeat(&foldKey{Entry: e.foldFields(), minute: MinuteOf(now)}, e.Count, now)
 		highest = max(highest, sequence)
 		if !ok {
 			fresh = append(slices.Grow(fresh, len(entries)-i), e)
@@ -140,23 +140,23 @@ func (l *Log) fold(entries []Entry, now int64) (fresh []Entry, highest uint64) {
 
 // writeWithinBudget writes the entries that their callers' budgets allow, and summarizes the others. It returns the
 // highest sequence number, and must be called with the writer's lock.
-func (l *Log) charge(entries []Entry, now int64) (highest uint64, _ error) {
+func (l *Log) writeWithinBudget(entries []Entry, now int64) (highest uint64, _ error) {
 	keys := make([]foldKey, 0, len(entries))
 	records := make([]*auditpb.Record, 0, len(entries))
 	for _, e := range entries {
-		key := foldKey{Entry: e.identity(), minute: MinuteOf(now)}
+		key := foldKey{Entry: e.foldFields(), minute: MinuteOf(now)}
 		if sequence, ok := l.folds.repeat(&key, e.Count, now); ok { // Another request came first.
 			highest = max(highest, sequence)
 			continue
 		}
 		r := e.record(now)
-		account := l.budgets.of(&e)
+		account := l.budgets.accountFor(&e)
 		if account.spend(costOf(r)) {
 			keys = append(keys, key)
 			records = append(records, r)
 			continue
 		}
-		sequence, err := l.sum(e, account, now)
+		sequence, err := l.summarize(e, account, now)
 		if err != nil {
 			return 0, err
 		}
@@ -169,7 +169,7 @@ func (l *Log) charge(entries []Entry, now int64) (highest uint64, _ error) {
 }
 
 // summarize counts an entry in a summed record, because its account is over budget. It must be called with the writer's lock.
-func (l *Log) sum(e Entry, account *account, now int64) (uint64, error) {
+func (l *Log) summarize(e Entry, account *account, now int64) (uint64, error) {
 	l.summed.Add(1)
 	key := &foldKey{Entry: e.perNamespace(), minute: MinuteOf(now), summed: true}
 	sequence, ok := l.folds.repeat(key, e.Count, now)
@@ -199,7 +199,7 @@ func (l *Log) write(keys []foldKey, records []*auditpb.Record) (sequence uint64,
 		full = l.folds.add(&keys[i], r, sequence)
 	}
 	if full {
-		for _, count := range l.folds.end(noMinute) {
+		for _, count := range l.folds.flush(noMinute) {
 			_, _ = l.writer.append(count) // The writer remembers a failure.
 		}
 	}
@@ -210,9 +210,9 @@ func (l *Log) write(keys []foldKey, records []*auditpb.Record) (sequence uint64,
 // before the node has its root key.
 func (l *Log) RecordSealed(e Entry) {
 	e.Count = 1
-	l.earlyMu.Lock()
-	defer l.earlyMu.Unlock()
-	l.early = append(l.early, e.record(time.Now().UnixMicro()))
+	l.sealedMu.Lock()
+	defer l.sealedMu.Unlock()
+	l.sealedRecords = append(l.sealedRecords, e.record(time.Now().UnixMicro()))
 }
 
 // Status is the condition of a log.
@@ -243,7 +243,7 @@ func (l *Log) Status() Status {
 		s.Failure = err
 	}
 	if c := l.writer.chain.Load(); c != nil {
-		oldest, active, bytes := c.Ends()
+		oldest, active, bytes := c.Span()
 		s.Since = time.UnixMicro(oldest.Since)
 		s.Dropping = l.droppedEarly(&oldest) && !l.inMemory.Load()
 		s.Bytes = bytes

@@ -78,7 +78,7 @@ func (l *Log) loadPeriods() error {
 
 // savePeriods writes the periods to their file if they have changed. After a failure, the next call tries again.
 func (l *Log) savePeriods() {
-	if !l.takesCopies() {
+	if !l.acceptsCopies() {
 		return
 	}
 	unrecorded, rolledBack := l.unrecorded.takeUnsaved(), l.rolledBack.takeUnsaved()

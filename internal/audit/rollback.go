@@ -15,10 +15,10 @@ import (
 
 // checkOwnHeads notes the periods for which this node's chain lacks records that it once signed a head for. The
 // reported heads must have been received before the call. It must be called with sender.roundLock held.
-func (l *Log) checkOwnHeads(cluster Cluster, told []*auditpb.Head) {
+func (l *Log) checkOwnHeads(cluster Cluster, reported []*auditpb.Head) {
 	c := l.writer.chain.Load()
 	name, opened := l.nameOf(c), c.Opened()
-	for _, h := range told {
+	for _, h := range reported {
 		if NameOfHead(h) != name || bytes.Equal(h.Run, opened.Run[:]) || l.sender.checked[string(h.Signature)] {
 			continue
 		}
@@ -33,7 +33,7 @@ func (l *Log) checkOwnHeads(cluster Cluster, told []*auditpb.Head) {
 		covers := func(p *auditpb.Period) bool { return p.From <= h.Time && h.Time < p.Until }
 		if lacks && !slices.ContainsFunc(l.rolledBack.all(), covers) {
 			l.cfg.Logger.Warn("the audit log lacks records that it once had, as after a return to a snapshot of the disk")
-			l.rolledBack.add(holeAround(c, h.Time))
+			l.rolledBack.add(gapAround(c, h.Time))
 			signal(l.writer.dirty)
 		}
 	}
@@ -60,17 +60,17 @@ func lacksHead(c *chain.Chain, h *auditpb.Head) (lacks bool, err error) {
 
 // gapAround returns the period around a time of an earlier run, from the last record before that time to the first one
 // after it. Records that cannot be read only make it longer.
-func holeAround(c *chain.Chain, at int64) *auditpb.Period {
+func gapAround(c *chain.Chain, at int64) *auditpb.Period {
 	opened := c.Opened()
-	hole := &auditpb.Period{Until: opened.Time}
-	if hole.Until <= at { // The clock has gone back too.
-		hole.Until = at + Minute
+	gap := &auditpb.Period{Until: opened.Time}
+	if gap.Until <= at { // The clock has gone back too.
+		gap.Until = at + Minute
 	}
-	pass := func(time int64) {
+	narrow := func(time int64) {
 		if time <= at {
-			hole.From = max(hole.From, time)
+			gap.From = max(gap.From, time)
 		} else {
-			hole.Until = min(hole.Until, time)
+			gap.Until = min(gap.Until, time)
 		}
 	}
 	earlier := func(sequence uint64, _ chain.Tags) bool { return sequence <= opened.Sequence }
@@ -78,15 +78,15 @@ func holeAround(c *chain.Chain, at int64) *auditpb.Period {
 		switch {
 		case s.Count == 0 || s.First > opened.Sequence:
 		case s.Next()-1 <= opened.Sequence && (s.Newest <= at || s.Oldest > at):
-			pass(s.Oldest)
-			pass(s.Newest)
+			narrow(s.Oldest)
+			narrow(s.Newest)
 		default:
 			_ = c.Read(s, earlier, func(_ uint64, record []byte) bool {
 				time, _ := describe(record)
-				pass(time)
+				narrow(time)
 				return true
 			})
 		}
 	}
-	return hole
+	return gap
 }

@@ -42,7 +42,7 @@ func (s Scope) has(r *auditpb.Record) bool {
 	}
 	ns, _ := dsv.ParseNamespace(r.Namespace) // Nobody has a right in the zero Namespace.
 	if r.Summed && IsFetch(r) {
-		return s.caller.SomeIn(auth.Audit, ns)
+		return s.caller.HasAnyIn(auth.Audit, ns)
 	}
 	return s.caller.AllowNamespace(auth.Audit, ns) == nil
 }

@@ -100,12 +100,12 @@ func (s *selector) matchesPath(r *auditpb.Record) bool {
 
 func (s *selector) matchesCaller(r *auditpb.Record) bool {
 	wanted := s.filter.Caller
-	return wanted == "" || wanted == r.CallerName || MayBeOf(r, wanted)
+	return wanted == "" || wanted == r.CallerName || MayBelongTo(r, wanted)
 }
 
 // MayBelongTo reports whether a record may be about a caller, who is given by id or name. A summed record for a whole
 // account has no name, and does not say which of a binding's logins it counts.
-func MayBeOf(r *auditpb.Record, caller string) bool {
+func MayBelongTo(r *auditpb.Record, caller string) bool {
 	forAccount := r.Summed && r.Caller != "" && r.CallerName == ""
 	switch {
 	case r.Caller == caller:

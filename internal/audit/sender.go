@@ -25,13 +25,13 @@ import (
 
 const (
 	// replicasPerChain is how many members keep each chain, its own node included.
-	disks = 2
+	replicasPerChain = 2
 	// sendInterval is the wait between two rounds.
 	sendInterval = time.Second
 	// idleInterval is that wait while everything is copied and nothing changes.
 	idleInterval = 15 * time.Second
-	// sendSlice is how long a round goes on sending one chain to one member.
-	sendSlice = time.Second
+	// sendTimeLimit is how long a round goes on sending one chain to one member.
+	sendTimeLimit = time.Second
 	// partTimeout is how long a member has to store a part.
 	partTimeout = 5 * time.Second
 	// finishTimeout is how long a node that stops goes on sending.
@@ -48,18 +48,18 @@ const (
 
 // sender has the state of the rounds.
 type sender struct {
-	turn        limit.Queue // is held during a round, and guards the three maps
-	silentSince map[dsv.NodeID]time.Time
-	refusedAt   map[placement]time.Time
-	checked     map[string]bool // the signatures of the heads that checkOwnHeads has checked
+	roundLock        limit.Queue // is held during a round, and guards the three maps
+	unreachableSince map[dsv.NodeID]time.Time
+	refusedAt        map[placement]time.Time
+	checked          map[string]bool // the signatures of the heads that checkOwnHeads has checked
 
-	started atomic.Bool
-	ended   atomic.Bool // the chain has its last record
-	stale   atomic.Bool // a member has a chain that the last round did not know
-	forked  atomic.Bool // see auditpb.Holding
-	outrun  atomic.Bool // records came during the last round of a node that leaves, so its copy is not marked complete
-	backlog atomic.Pointer[backlog]
-	live    atomic.Pointer[map[ChainName]bool] // the chains to which members appended in the last round
+	started            atomic.Bool
+	ended              atomic.Bool // the chain has its last record
+	stale              atomic.Bool // a member has a chain that the last round did not know
+	forked             atomic.Bool // see auditpb.Holding
+	recordsArrivedLate atomic.Bool // records came during the last round of a node that leaves, so its copy is not marked complete
+	backlog            atomic.Pointer[backlog]
+	live               atomic.Pointer[map[ChainName]bool] // the chains to which members appended in the last round
 
 	leavesUntil atomic.Int64                  // in microseconds
 	urgent      chan struct{}                 // asks for a round now
@@ -80,7 +80,7 @@ type backlog struct {
 }
 
 func (s *sender) init() {
-	s.silentSince = map[dsv.NodeID]time.Time{}
+	s.unreachableSince = map[dsv.NodeID]time.Time{}
 	s.refusedAt = map[placement]time.Time{}
 	s.checked = map[string]bool{}
 	s.urgent = make(chan struct{}, 1)
@@ -149,13 +149,13 @@ func (l *Log) Leave() (uncopied uint64) {
 		return uncopied
 	}
 	l.sender.leavesUntil.Store(time.Now().Add(leaveDuration).UnixMicro())
-	l.appendAll(l.folds.end(noMinute))
+	l.appendAll(l.folds.flush(noMinute))
 	for began := time.Now(); ; {
 		if !l.sender.awaitRound(partTimeout) {
 			return max(l.Status().Uncopied, 1)
 		}
 		// Requests that were under way end now, and their records may have come too late for that round.
-		if !l.sender.outrun.Load() || time.Since(began) > leaveRetryWindow {
+		if !l.sender.recordsArrivedLate.Load() || time.Since(began) > leaveRetryWindow {
 			return l.Status().Uncopied
 		}
 	}
@@ -171,8 +171,8 @@ func (l *Log) Finish(cluster Cluster) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finishTimeout)
 	defer cancel()
-	_, _ = l.keepHeads(ctx, nil, true) // On failure, the other members report the heads again.
-	l.endOnce.Do(l.end)
+	_, _ = l.storeHeads(ctx, nil, true) // On failure, the other members report the heads again.
+	l.shutdownOnce.Do(l.shutdown)
 	l.sender.ended.Store(true)
 	for before := uint64(0); ; {
 		r := l.send(ctx, cluster)
@@ -188,9 +188,9 @@ type round struct {
 	log     *Log
 	cluster Cluster
 	members []dsv.NodeID // sorted
-	last    bool         // the node stops or leaves, so it waits for no unreachable member
+	final   bool         // the node stops or leaves, so it waits for no unreachable member
 	// inventories lacks the members that did not answer. A member of an earlier release has an empty one.
-	answers map[dsv.NodeID]*auditpb.Response
+	inventories map[dsv.NodeID]*auditpb.Response
 
 	began      time.Time
 	head       chain.Head // of this node's own chain
@@ -201,7 +201,7 @@ type round struct {
 // send makes one round. It returns nil if it could not begin.
 func (l *Log) send(ctx context.Context, cluster Cluster) *round {
 	s := &l.sender
-	unlock, err := s.turn.Lock(ctx, "")
+	unlock, err := s.roundLock.Lock(ctx, "")
 	if err != nil {
 		return nil
 	}
@@ -212,27 +212,27 @@ func (l *Log) send(ctx context.Context, cluster Cluster) *round {
 	ended := s.ended.Load()
 	r := &round{log: l, cluster: cluster, members: slices.Sorted(slices.Values(cluster.Members()))}
 	r.began = time.Now()
-	r.last = ended || s.leaving()
-	if r.last && l.writer.err() == nil {
+	r.final = ended || s.leaving()
+	if r.final && l.writer.err() == nil {
 		l.writer.awaitSync()
 	}
-	heads := r.survey(ctx)
+	heads := r.fetchInventories(ctx)
 	l.checkOwnHeads(cluster, heads)
 
-	own := l.own(cluster)
+	own := l.ownChain(cluster)
 	r.head = own.chain.Durable()
-	if r.last && own.chain.EndsAt(r.head) {
+	if r.final && own.chain.EndsAt(r.head) {
 		own.bounds.CompleteAt = r.head.Sequence
 	}
-	orphans := slices.DeleteFunc(l.copies.all(), func(h *held) bool { return r.isLive(h.name) || r.isExpired(h) })
-	r.announce(append(orphans, own))
-	r.place(ctx, own, true)
-	s.outrun.Store(r.last && l.writer.err() == nil && !own.chain.EndsAt(r.head))
-	if s.outrun.Load() {
+	orphans := slices.DeleteFunc(l.copies.all(), func(h *storedChain) bool { return r.isLive(h.name) || r.isExpired(h) })
+	r.estimateBacklog(append(orphans, own))
+	r.replicateChain(ctx, own, true)
+	s.recordsArrivedLate.Store(r.final && l.writer.err() == nil && !own.chain.EndsAt(r.head))
+	if s.recordsArrivedLate.Load() {
 		signal(s.urgent) // The node may be removed before the next regular round.
 	}
 	for _, h := range orphans {
-		r.place(ctx, h, false)
+		r.replicateChain(ctx, h, false)
 	}
 	if r.backlog.refused > 0 {
 		r.backlog.refusedSince = cmp.Or(s.backlog.Load().refusedSince, r.began)
@@ -245,7 +245,7 @@ func (l *Log) send(ctx context.Context, cluster Cluster) *round {
 
 // estimateBacklog raises the backlog by the chains that no other member has at all. It runs before they are sent, since
 // that may take a while.
-func (r *round) announce(chains []*held) {
+func (r *round) estimateBacklog(chains []*storedChain) {
 	s := &r.log.sender
 	before := *s.backlog.Load()
 	var alone uint64
@@ -255,43 +255,43 @@ func (r *round) announce(chains []*held) {
 			alone += mine.Last - mine.Oldest + 1
 		}
 	}
-	takes := func(member dsv.NodeID) bool { return r.answers[member].GetTakesCopies() }
+	takes := func(member dsv.NodeID) bool { return r.inventories[member].GetTakesCopies() }
 	if before.refused == 0 && alone > max(before.waiting, maxBacklog) && slices.ContainsFunc(r.members, takes) {
 		s.backlog.Store(&backlog{waiting: alone})
 	}
 }
 
 // fetchInventories gets the other members' inventories, and returns the heads in them.
-func (r *round) survey(ctx context.Context) (heads []*auditpb.Head) {
+func (r *round) fetchInventories(ctx context.Context) (heads []*auditpb.Head) {
 	ctx, cancel := context.WithTimeout(ctx, headTimeout)
 	defer cancel()
 	s := &r.log.sender
-	question := &auditpb.Inventory{Asker: r.log.ownName().Message()}
-	request := &auditpb.Request{Question: &auditpb.Request_Inventory{Inventory: question}}
-	answers := make([]*auditpb.Response, len(r.members))
-	lists.AtOnce(r.members, func(i int, member dsv.NodeID) {
+	query := &auditpb.Inventory{Asker: r.log.ownName().Message()}
+	request := &auditpb.Request{Question: &auditpb.Request_Inventory{Inventory: query}}
+	responses := make([]*auditpb.Response, len(r.members))
+	lists.Parallel(r.members, func(i int, member dsv.NodeID) {
 		if member == r.log.cfg.Node {
 			return
 		}
-		answer, err := r.cluster.Ask(ctx, member, request)
-		if IsUnknownQuestion(err) {
-			answer = &auditpb.Response{}
+		response, err := r.cluster.Query(ctx, member, request)
+		if IsUnsupportedQuery(err) {
+			response = &auditpb.Response{}
 		}
-		answers[i] = answer
+		responses[i] = response
 	})
-	r.answers = map[dsv.NodeID]*auditpb.Response{}
+	r.inventories = map[dsv.NodeID]*auditpb.Response{}
 	live := map[ChainName]bool{}
 	for i, member := range r.members {
-		if answers[i] == nil {
-			if s.silentSince[member].IsZero() {
-				s.silentSince[member] = time.Now()
+		if responses[i] == nil {
+			if s.unreachableSince[member].IsZero() {
+				s.unreachableSince[member] = time.Now()
 			}
 			continue
 		}
-		delete(s.silentSince, member)
-		r.answers[member] = answers[i]
-		heads = append(heads, answers[i].Heads...)
-		if holdings := answers[i].Holdings; len(holdings) > 0 {
+		delete(s.unreachableSince, member)
+		r.inventories[member] = responses[i]
+		heads = append(heads, responses[i].Heads...)
+		if holdings := responses[i].Holdings; len(holdings) > 0 {
 			live[ChainName{member, string(holdings[0].Name.GetChain())}] = true
 		}
 	}
@@ -305,22 +305,22 @@ func (r *round) survey(ctx context.Context) (heads []*auditpb.Head) {
 }
 
 // IsUnsupportedQuery reports whether err is how a node of an earlier release refuses the query for its inventory.
-func IsUnknownQuestion(err error) bool {
+func IsUnsupportedQuery(err error) bool {
 	return err != nil && (dsv.KindOf(err) == dsv.KindDenied || dsv.KindOf(err) == dsv.KindInvalid)
 }
 
 // isLive reports whether a chain's node answers, and may still append to it.
 func (r *round) isLive(name ChainName) bool {
-	answer := r.answers[name.Node]
-	return r.log.sender.isLive(name) || answer != nil && len(answer.Holdings) == 0
+	response := r.inventories[name.Node]
+	return r.log.sender.isLive(name) || response != nil && len(response.Holdings) == 0
 }
 
 func (r *round) holdingAt(member dsv.NodeID, name ChainName) *auditpb.Holding {
-	return findHolding(r.answers[member], name)
+	return findHolding(r.inventories[member], name)
 }
 
-func findHolding(answer *auditpb.Response, name ChainName) *auditpb.Holding {
-	for _, h := range answer.GetHoldings() {
+func findHolding(response *auditpb.Response, name ChainName) *auditpb.Holding {
+	for _, h := range response.GetHoldings() {
 		if NameOf(h.Name) == name {
 			return h
 		}
@@ -330,7 +330,7 @@ func findHolding(answer *auditpb.Response, name ChainName) *auditpb.Holding {
 
 // placementOrder returns the members in the order in which they keep the chains of a node: that node and those after
 // it. The chains of former members are spread by rendezvous hashing.
-func (r *round) order(node dsv.NodeID) []dsv.NodeID {
+func (r *round) placementOrder(node dsv.NodeID) []dsv.NodeID {
 	if i := slices.Index(r.members, node); i >= 0 {
 		return slices.Concat(r.members[i:], r.members[:i])
 	}
@@ -340,28 +340,28 @@ func (r *round) order(node dsv.NodeID) []dsv.NodeID {
 
 // waitsFor reports whether an unreachable member keeps its place in the placement order. The larger the chain, the
 // longer waiting is cheaper than sending it elsewhere.
-func (r *round) waitsFor(member dsv.NodeID, h *held) bool {
+func (r *round) waitsFor(member dsv.NodeID, h *storedChain) bool {
 	wait := min(time.Duration(5+h.chain.Extent().Files)*time.Second, 10*time.Minute)
-	return !r.last && time.Since(r.log.sender.silentSince[member]) < wait
+	return !r.final && time.Since(r.log.sender.unreachableSince[member]) < wait
 }
 
 // replicateChain sends a chain to the members that should keep it, and adds to the backlog the records that none of them has.
-func (r *round) place(ctx context.Context, h *held, own bool) {
+func (r *round) replicateChain(ctx context.Context, h *storedChain, own bool) {
 	s := &r.log.sender
 	mine := h.holding()
 	copied := max(mine.Oldest, 1) - 1
-	places, others, refused := 0, 0, false
-	for _, member := range r.order(h.name.Node) {
-		answer := r.answers[member]
+	replicas, others, refused := 0, 0, false
+	for _, member := range r.placementOrder(h.name.Node) {
+		response := r.inventories[member]
 		switch {
-		case places == disks:
+		case replicas == replicasPerChain:
 		case member == r.log.cfg.Node:
-			places++
-		case answer == nil && r.waitsFor(member, h):
+			replicas++
+		case response == nil && r.waitsFor(member, h):
 			r.unfinished = true
-			places++
+			replicas++
 			others++
-		case !answer.GetTakesCopies():
+		case !response.GetTakesCopies():
 		case !s.refusedAt[placement{h.name, member}].IsZero():
 			refused = true
 		default:
@@ -376,8 +376,8 @@ func (r *round) place(ctx context.Context, h *held, own bool) {
 			}
 			copied = max(copied, last)
 			r.unfinished = r.unfinished || last < mine.Last
-			if err == nil || !r.last {
-				places++
+			if err == nil || !r.final {
+				replicas++
 				others++
 			}
 		}
@@ -396,7 +396,7 @@ var errDiverged = errors.New("the copy has other records")
 // sendTo sends a member the records that it lacks, for at most sendTimeLimit. It returns the sequence number up to
 // which nothing remains to be sent.
 func (r *round) sendTo(
-	ctx context.Context, member dsv.NodeID, h *held, mine *auditpb.Holding, own bool,
+	ctx context.Context, member dsv.NodeID, h *storedChain, mine *auditpb.Holding, own bool,
 ) (last uint64, _ error) {
 	theirs := r.holdingAt(member, h.name)
 	isAhead := own && theirs.GetLast() > mine.Last
@@ -404,7 +404,7 @@ func (r *round) sendTo(
 	if isAhead || differs {
 		return 0, errDiverged
 	}
-	for began := time.Now(); time.Since(began) < sendSlice; {
+	for began := time.Now(); time.Since(began) < sendTimeLimit; {
 		last = theirs.GetLast()
 		knowsBounds := theirs == nil || proto.Equal(joinBounds(theirs.Bounds, h.bounds), joinBounds(theirs.Bounds, nil))
 		if last >= mine.Last && knowsBounds {
@@ -421,7 +421,7 @@ func (r *round) sendTo(
 		if own {
 			head = r.log.sign(r.head)
 		}
-		answer, err := r.ask(ctx, member, &auditpb.Part{
+		response, err := r.sendPart(ctx, member, &auditpb.Part{
 			Head:   head,
 			Name:   h.name.Message(),
 			Bounds: h.bounds,
@@ -435,11 +435,11 @@ func (r *round) sendTo(
 		if err != nil {
 			return last, err
 		}
-		if answer.Diverged {
+		if response.Diverged {
 			return 0, errDiverged
 		}
 		before := theirs
-		theirs = findHolding(answer, h.name)
+		theirs = findHolding(response, h.name)
 		if proto.Equal(theirs, before) {
 			break
 		}
@@ -447,16 +447,16 @@ func (r *round) sendTo(
 	return theirs.GetLast(), nil
 }
 
-func (r *round) ask(ctx context.Context, member dsv.NodeID, part *auditpb.Part) (*auditpb.Response, error) {
+func (r *round) sendPart(ctx context.Context, member dsv.NodeID, part *auditpb.Part) (*auditpb.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, partTimeout)
 	defer cancel()
-	return r.cluster.Ask(ctx, member, &auditpb.Request{Question: &auditpb.Request_Part{Part: part}})
+	return r.cluster.Query(ctx, member, &auditpb.Request{Question: &auditpb.Request_Part{Part: part}})
 }
 
 // isExpired reports whether even the last record of a chain is past its retention. The last record of a complete chain
 // proves that nothing is missing up to the node's next chain, so it stays until the beginning of that chain is past it
 // too.
-func (r *round) isExpired(h *held) bool {
+func (r *round) isExpired(h *storedChain) bool {
 	l := r.log
 	isOld := func(micros int64) bool { return time.Since(time.UnixMicro(micros)) > l.cfg.Keep+l.cfg.Keep/cutShare }
 	mine := h.holding()
@@ -467,15 +467,15 @@ func (r *round) isExpired(h *held) bool {
 		return isOld(began)
 	}
 	node := h.name.Node
-	mayReturn := node != l.cfg.Node && slices.Contains(r.members, node) && r.answers[node] == nil
+	mayReturn := node != l.cfg.Node && slices.Contains(r.members, node) && r.inventories[node] == nil
 	return !mayReturn
 }
 
 // nextBegan returns when the same node's next chain began, if any member has that chain.
 func (r *round) nextBegan(before *auditpb.Holding) (began int64, ok bool) {
-	all := lists.Map(append(r.log.copies.all(), r.log.own(r.cluster)), (*held).holding)
-	for _, answer := range r.answers {
-		all = append(all, answer.Holdings...)
+	all := lists.Map(append(r.log.copies.all(), r.log.ownChain(r.cluster)), (*storedChain).holding)
+	for _, response := range r.inventories {
+		all = append(all, response.Holdings...)
 	}
 	for _, h := range all {
 		if h.Name.GetNode() == before.Name.Node && h.Began > before.Began && (!ok || h.Began < began) {
@@ -487,9 +487,9 @@ func (r *round) nextBegan(before *auditpb.Holding) (began int64, ok bool) {
 
 // isSurplus reports whether this node's copy is no longer needed: the node only stood in for a member, and the members
 // that should keep the chain have everything that the copy has.
-func (r *round) isSurplus(h *held) bool {
+func (r *round) isSurplus(h *storedChain) bool {
 	mine := h.holding()
-	order := r.order(h.name.Node)
+	order := r.placementOrder(h.name.Node)
 	lacks := func(member dsv.NodeID) bool {
 		theirs := r.holdingAt(member, h.name)
 		if theirs == nil || theirs.Forked || theirs.Since > mine.Since {
@@ -498,5 +498,5 @@ func (r *round) isSurplus(h *held) bool {
 		same := theirs.Last == mine.Last && bytes.Equal(theirs.Hash, mine.Hash) && IsComplete(theirs) == IsComplete(mine)
 		return !same && theirs.Last <= mine.Last
 	}
-	return !slices.ContainsFunc(order[:min(disks, len(order))], lacks)
+	return !slices.ContainsFunc(order[:min(replicasPerChain, len(order))], lacks)
 }

@@ -12,7 +12,7 @@ import (
 // happens. Finish records the request itself unless those records already cover it, so no route can forget to.
 //
 // It is safe for concurrent use. A nil Recorder records nothing.
-type Trail struct {
+type Recorder struct {
 	log       *Log
 	address   string
 	requestID string
@@ -24,80 +24,80 @@ type Trail struct {
 }
 
 // NewRecorder returns the recorder for a request from a client's address.
-func (l *Log) Begin(address, requestID string) *Trail {
+func (l *Log) NewRecorder(address, requestID string) *Recorder {
 	if l == nil {
 		return nil
 	}
-	return &Trail{log: l, address: address, requestID: requestID}
+	return &Recorder{log: l, address: address, requestID: requestID}
 }
 
-type trailKey struct{}
+type recorderKey struct{}
 
 // WithRecorder returns a context that carries r, for requests that have no session.
-func WithTrail(ctx context.Context, t *Trail) context.Context {
-	return context.WithValue(ctx, trailKey{}, t)
+func WithRecorder(ctx context.Context, r *Recorder) context.Context {
+	return context.WithValue(ctx, recorderKey{}, r)
 }
 
 // RecorderFrom returns the recorder that ctx carries, or nil.
-func TrailOf(ctx context.Context) *Trail {
-	t, _ := ctx.Value(trailKey{}).(*Trail)
-	return t
+func RecorderFrom(ctx context.Context) *Recorder {
+	r, _ := ctx.Value(recorderKey{}).(*Recorder)
+	return r
 }
 
 // Annotate adds what is now known of the request: its caller, operation, path or detail. Zero fields of e change nothing.
-func (t *Trail) Describe(e Entry) {
-	if t == nil {
+func (r *Recorder) Annotate(e Entry) {
+	if r == nil {
 		return
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.request.Caller = cmp.Or(e.Caller, t.request.Caller)
-	t.request.Operation = cmp.Or(e.Operation, t.request.Operation)
-	t.request.Path = cmp.Or(e.Path, t.request.Path)
-	t.request.Detail = cmp.Or(e.Detail, t.request.Detail)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.request.Caller = cmp.Or(e.Caller, r.request.Caller)
+	r.request.Operation = cmp.Or(e.Operation, r.request.Operation)
+	r.request.Path = cmp.Or(e.Path, r.request.Path)
+	r.request.Detail = cmp.Or(e.Detail, r.request.Detail)
 }
 
 // Record completes the entries in place, and records them as parts of the request. If the node cannot record, the request
 // goes on: the holders have their own records, and a finding tells the operator.
-func (t *Trail) Record(entries ...Entry) { _ = t.record(entries) }
+func (r *Recorder) Record(entries ...Entry) { _ = r.record(entries) }
 
-func (t *Trail) record(entries []Entry) error {
-	if t == nil {
+func (r *Recorder) record(entries []Entry) error {
+	if r == nil {
 		return nil
 	}
-	t.mu.Lock()
+	r.mu.Lock()
 	for i := range entries {
 		e := &entries[i]
-		e.Caller = t.request.Caller
-		e.Address = t.address
-		e.RequestID = t.requestID
+		e.Caller = r.request.Caller
+		e.Address = r.address
+		e.RequestID = r.requestID
 		if e.Operation != dsv.AuditCompare && e.Outcome != dsv.AuditSuperseded {
-			t.recorded = true
-			t.failed = t.failed || e.Outcome != ""
+			r.recorded = true
+			r.failed = r.failed || e.Outcome != ""
 		}
 	}
-	t.mu.Unlock()
-	return t.log.Record(entries...)
+	r.mu.Unlock()
+	return r.log.Record(entries...)
 }
 
 // RecordShards is Record for the shards that this holder gives to the request's end-to-end client. After an error it
 // must give none.
-func (t *Trail) RecordShards(entries ...Entry) error {
+func (r *Recorder) RecordShards(entries ...Entry) error {
 	for i := range entries {
 		entries[i].Operation = dsv.AuditRead
-		entries[i].GivenTo = Client
+		entries[i].GivenTo = DirectClient
 	}
-	return t.record(entries)
+	return r.record(entries)
 }
 
 // OmitSuccess makes Finish record only a failure. It is for a request that is one step of an action that is recorded later.
-func (t *Trail) OmitSuccess() {
-	if t == nil {
+func (r *Recorder) OmitSuccess() {
+	if r == nil {
 		return
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.recorded = true
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.recorded = true
 }
 
 // Route describes a request of which nothing else is known.
@@ -108,16 +108,16 @@ type Route struct {
 
 // Finish ends a request with an outcome, which is empty for success. It leaves out a success that has changed nothing
 // and for which no operation was named, such as a request for the status.
-func (t *Trail) Finish(route Route, outcome dsv.Code) {
-	if t == nil {
+func (r *Recorder) Finish(route Route, outcome dsv.Code) {
+	if r == nil {
 		return
 	}
-	t.mu.Lock()
-	e := t.request
-	told := t.failed || t.recorded && outcome == ""
-	t.mu.Unlock()
+	r.mu.Lock()
+	e := r.request
+	covered := r.failed || r.recorded && outcome == ""
+	r.mu.Unlock()
 	routine := e.Operation == "" && outcome == "" && !route.Write
-	if told || routine {
+	if covered || routine {
 		return
 	}
 	e.Outcome = outcome
@@ -128,5 +128,5 @@ func (t *Trail) Finish(route Route, outcome dsv.Code) {
 	case e.Operation == dsv.AuditRead && outcome == "": // No shard was fetched.
 		e.Operation = dsv.AuditMetadata
 	}
-	t.Record(e)
+	r.Record(e)
 }

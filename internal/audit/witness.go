@@ -28,13 +28,13 @@ const (
 	headTimeout = time.Second
 	// headPeriods is the number of periods into which a witness divides Config.Keep: by default, days. For each period
 	// it keeps the last head of each run.
-	periods = 90
+	headPeriods = 90
 	// maxRuns bounds the heads of one node in one period, so that restarts push no earlier head out.
 	maxRuns = 8
 	// maxChains bounds the chains of which a witness learns from others.
 	maxChains = MaxCopies
 	// maxRunsReported bounds the earlier runs whose heads a witness reports back to their node.
-	maxRunsTold = 16
+	maxRunsReported = 16
 )
 
 // Cluster gives access to the audit logs of all members, this node included.
@@ -44,13 +44,13 @@ type Cluster interface {
 	Removed() []dsv.NodeID
 	// HasOriginalStore reports whether a member still has the store with which it has joined: that was never replaced,
 	// and the cluster was not restored since. known is false while the Kafka log does not show it yet.
-	Original(dsv.NodeID) (original, known bool)
+	HasOriginalStore(dsv.NodeID) (original, known bool)
 	// FirstWrite returns when the first version of any secret was committed, in microseconds, or math.MaxInt64 if
 	// there is none. known is false while this node may lack that version.
 	FirstWrite() (micros int64, known bool)
 	// KeyOf returns the public key of a member, and nil for any other node.
 	KeyOf(dsv.NodeID) []byte
-	Ask(context.Context, dsv.NodeID, *auditpb.Request) (*auditpb.Response, error)
+	Query(context.Context, dsv.NodeID, *auditpb.Request) (*auditpb.Response, error)
 }
 
 // witness keeps heads of the other members' chains.
@@ -62,7 +62,7 @@ type witness struct {
 	newest atomic.Pointer[map[ChainName]*auditpb.Head]   // of each chain; the map is never changed
 	runs   atomic.Pointer[map[ChainName][]*auditpb.Head] // see earlierRuns; the map is never changed
 
-	turn    limit.Queue // guards the fields below, also during I/O
+	lock    limit.Queue // guards the fields below, also during I/O
 	heads   []*auditpb.Head
 	loaded  bool
 	unsaved bool
@@ -77,14 +77,14 @@ func (l *Log) Witness(ctx context.Context, cluster Cluster) {
 
 // collectHeads asks the other members for their heads, and returns all that this node keeps then.
 func (l *Log) collectHeads(ctx context.Context, cluster Cluster) ([]*auditpb.Head, error) {
-	return l.keepHeads(ctx, l.askHeads(ctx, cluster), true)
+	return l.storeHeads(ctx, l.fetchHeads(ctx, cluster), true)
 }
 
 // storeHeads adds heads that are already verified, and returns all that this node keeps. Unless save is set, they stay
 // in memory until a later call.
-func (l *Log) keepHeads(ctx context.Context, fresh []*auditpb.Head, save bool) ([]*auditpb.Head, error) {
+func (l *Log) storeHeads(ctx context.Context, fresh []*auditpb.Head, save bool) ([]*auditpb.Head, error) {
 	w := &l.witness
-	unlock, err := w.turn.Lock(ctx, "")
+	unlock, err := w.lock.Lock(ctx, "")
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (l *Log) keepHeads(ctx context.Context, fresh []*auditpb.Head, save bool) (
 		}
 	}
 	for _, h := range fresh {
-		w.keep(h, l.cfg.Keep.Microseconds()/periods)
+		w.add(h, l.cfg.Keep.Microseconds()/headPeriods)
 	}
 	oldest := time.Now().Add(-l.cfg.Keep).UnixMicro()
 	w.heads = slices.DeleteFunc(w.heads, func(h *auditpb.Head) bool { return h.Seen < oldest })
@@ -120,7 +120,7 @@ func (w *witness) publish() {
 	for _, h := range slices.Backward(w.heads) {
 		name := NameOfHead(h)
 		sameRun := func(other *auditpb.Head) bool { return bytes.Equal(other.GetRun(), h.Run) }
-		if len(runs[name]) < maxRunsTold && !sameRun(newest[name]) && !slices.ContainsFunc(runs[name], sameRun) {
+		if len(runs[name]) < maxRunsReported && !sameRun(newest[name]) && !slices.ContainsFunc(runs[name], sameRun) {
 			runs[name] = append(runs[name], h)
 		}
 	}
@@ -145,11 +145,11 @@ func (w *witness) newestHeads() map[ChainName]*auditpb.Head {
 
 // learnHeads keeps the heads in the members' inventories that are newer than its own. So the knowledge that a chain
 // has existed, and how far it went, outlasts the disks of its first witnesses.
-func (l *Log) learnHeads(ctx context.Context, cluster Cluster, told []*auditpb.Head) {
+func (l *Log) learnHeads(ctx context.Context, cluster Cluster, reported []*auditpb.Head) {
 	known := l.witness.newestHeads()
 	var fresh []*auditpb.Head
 	newChains := 0
-	for _, h := range told {
+	for _, h := range reported {
 		name := NameOfHead(h)
 		own := name == l.ownName()
 		tooMany := known[name] == nil && len(known)+newChains >= maxChains
@@ -169,26 +169,26 @@ func (l *Log) learnHeads(ctx context.Context, cluster Cluster, told []*auditpb.H
 		}
 	}
 	if len(fresh) > 0 || known == nil {
-		_, _ = l.keepHeads(ctx, fresh, newChains > 0) // The next round tries again.
+		_, _ = l.storeHeads(ctx, fresh, newChains > 0) // The next round tries again.
 	}
 }
 
 // fetchHeads returns the valid heads of the members that answer.
-func (l *Log) askHeads(ctx context.Context, cluster Cluster) []*auditpb.Head {
+func (l *Log) fetchHeads(ctx context.Context, cluster Cluster) []*auditpb.Head {
 	ctx, cancel := context.WithTimeout(ctx, headTimeout)
 	defer cancel()
 	members := cluster.Members()
 	heads := make([]*auditpb.Head, len(members))
-	lists.AtOnce(members, func(i int, node dsv.NodeID) {
+	lists.Parallel(members, func(i int, node dsv.NodeID) {
 		if node == l.cfg.Node {
 			return
 		}
-		question := &auditpb.Request_OwnHead{OwnHead: &auditpb.OwnHead{}}
-		answer, err := cluster.Ask(ctx, node, &auditpb.Request{Question: question})
-		if err != nil || len(answer.Heads) != 1 {
+		query := &auditpb.Request_OwnHead{OwnHead: &auditpb.OwnHead{}}
+		response, err := cluster.Query(ctx, node, &auditpb.Request{Question: query})
+		if err != nil || len(response.Heads) != 1 {
 			return
 		}
-		if h := answer.Heads[0]; h.Node == string(node) && SignedBy(h, l.cfg.Cluster, cluster.KeyOf(node)) {
+		if h := response.Heads[0]; h.Node == string(node) && SignedBy(h, l.cfg.Cluster, cluster.KeyOf(node)) {
 			heads[i] = proto.CloneOf(h)
 			heads[i].Seen = time.Now().UnixMicro()
 		}
@@ -211,7 +211,7 @@ func (l *Log) loadHeads() error {
 }
 
 // add adds a head, which may replace one of the same period. period is the length of a period in microseconds.
-func (w *witness) keep(h *auditpb.Head, period int64) {
+func (w *witness) add(h *auditpb.Head, period int64) {
 	replace := -1
 	runs := 0
 	for i, kept := range w.heads {

@@ -89,7 +89,7 @@ func (w *world) store(t testing.TB, namespace string, n int) {
 
 func (w *world) issue(t testing.TB, name, prefix string, verbs ...string) string {
 	t.Helper()
-	token, err := w.Issue(ctx, w.client, auth.Request{Name: name, Prefixes: []string{prefix}, Verbs: verbs})
+	token, err := w.Issue(ctx, w.client, auth.TokenRequest{Name: name, Prefixes: []string{prefix}, Verbs: verbs})
 	must(t, err)
 	return string(token.Text().Reveal())
 }

@@ -16,8 +16,8 @@ import (
 const diskTimeout = 2 * time.Second
 
 var (
-	errClosed = errors.New("the audit log is not open")
-	errHangs  = errors.New("the disk does not answer")
+	errClosed      = errors.New("the audit log is not open")
+	errDiskTimeout = errors.New("the disk does not answer")
 )
 
 // writer guards the chain. No request waits long for it, so a gateway whose disk hangs serves with the shards of
@@ -25,11 +25,11 @@ var (
 type writer struct {
 	log *slog.Logger
 
-	turn    chan struct{} // the lock for appending
-	chain   atomic.Pointer[chain.Chain]
-	failure atomic.Pointer[error] // stays until the chain is opened again
-	stuck   atomic.Bool           // a wait has timed out, and the lock has not been released since
-	behind  atomic.Bool           // a wait for a sync has timed out, and no sync has finished since
+	appendLock  chan struct{} // the lock for appending
+	chain       atomic.Pointer[chain.Chain]
+	failure     atomic.Pointer[error] // stays until the chain is opened again
+	stuck       atomic.Bool           // a wait has timed out, and the lock has not been released since
+	syncOverdue atomic.Bool           // a wait for a sync has timed out, and no sync has finished since
 
 	jobs   chan func()                   // run by work
 	dirty  chan struct{}                 // asks for a sync soon
@@ -39,11 +39,11 @@ type writer struct {
 
 func newWriter(log *slog.Logger) *writer {
 	w := &writer{
-		log:    log,
-		turn:   make(chan struct{}, 1),
-		jobs:   make(chan func()),
-		dirty:  make(chan struct{}, 1),
-		urgent: make(chan struct{}, 1),
+		log:        log,
+		appendLock: make(chan struct{}, 1),
+		jobs:       make(chan func()),
+		dirty:      make(chan struct{}, 1),
+		urgent:     make(chan struct{}, 1),
 	}
 	w.failure.Store(&errClosed)
 	w.round.Store(new(make(chan struct{})))
@@ -65,8 +65,8 @@ func (w *writer) err() error {
 	if failure := w.failure.Load(); failure != nil {
 		return *failure
 	}
-	if w.behind.Load() || w.stuck.Load() && len(w.turn) > 0 {
-		return errHangs
+	if w.syncOverdue.Load() || w.stuck.Load() && len(w.appendLock) > 0 {
+		return errDiskTimeout
 	}
 	return nil
 }
@@ -81,21 +81,21 @@ func (w *writer) fail(err error) {
 }
 
 func (w *writer) lock() error {
-	if signal(w.turn) {
+	if signal(w.appendLock) {
 		return nil
 	}
 	select {
-	case w.turn <- struct{}{}:
+	case w.appendLock <- struct{}{}:
 		return nil
 	case <-time.After(diskTimeout):
 		w.stuck.Store(true)
-		return errHangs
+		return errDiskTimeout
 	}
 }
 
 func (w *writer) unlock() {
 	w.stuck.Store(false)
-	<-w.turn
+	<-w.appendLock
 }
 
 // unlockAfter calls write, and then unlock. A system call cannot be interrupted, so both run in a goroutine that the
@@ -121,7 +121,7 @@ func (w *writer) unlockAfter(write func() (uint64, error)) (uint64, error) {
 		return sequence, err
 	case <-timeout.C:
 		w.stuck.Store(true)
-		return 0, errHangs
+		return 0, errDiskTimeout
 	}
 }
 
@@ -163,7 +163,7 @@ func (w *writer) sync() {
 			w.fail(err)
 		}
 	}
-	w.behind.Store(false)
+	w.syncOverdue.Store(false)
 }
 
 // close syncs for the last time. No record gets in between, unless the disk hangs.
@@ -191,11 +191,11 @@ func (w *writer) awaitSync() bool {
 func (w *writer) awaitDurable(sequence uint64) error {
 	c := w.chain.Load()
 	if c.Durable().Sequence < sequence && !w.awaitSync() {
-		w.behind.Store(true)
+		w.syncOverdue.Store(true)
 		signal(w.urgent) // The sync may have ended just now, and only the end of another resets the flag.
 	}
 	if c.Durable().Sequence < sequence {
-		return errHangs
+		return errDiskTimeout
 	}
 	return nil
 }

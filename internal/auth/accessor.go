@@ -46,7 +46,7 @@ func withCheckDigits(short string) string {
 }
 
 // matches reports whether short is one of the accessor's two forms.
-func (a Accessor) isNamed(short string) bool { return short == a.String() || short == a.checked() }
+func (a Accessor) matches(short string) bool { return short == a.String() || short == a.checked() }
 
 // CheckAccessor takes the short form from [ParseAccessor], and reports whether it has check digits. The error is
 // KindInvalid if these show that it is mistyped.
@@ -120,11 +120,11 @@ func (s *Signer) ChainOf(accessor string) (*Chain, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.Chain != nil && s.Chain.Accessor().isNamed(short) {
+	if s.Chain != nil && s.Chain.Accessor().matches(short) {
 		return s.Chain, nil
 	}
 	own := s.ownChain()
-	if link == nil || len(own.Links) == MaxLinks || !link.accessor(own.Accessor()).isNamed(short) {
+	if link == nil || len(own.Links) == MaxLinks || !link.accessor(own.Accessor()).matches(short) {
 		return nil, ErrNotParent
 	}
 	return own.with(*link), nil

@@ -55,8 +55,8 @@ func (p *Pass) readExtension(s *cryptobyte.String) bool {
 	last := p.BindingID
 	for range count {
 		var other Admission
-		whole := readID(s, &other.BindingID) && s.ReadUint64(&other.Revision) && readValues(s, &other.Values)
-		if !whole || other.BindingID <= last {
+		ok := readID(s, &other.BindingID) && s.ReadUint64(&other.Revision) && readValues(s, &other.Values)
+		if !ok || other.BindingID <= last {
 			return false
 		}
 		last = other.BindingID
@@ -101,7 +101,7 @@ func (s *TokenSet) TermsOf(p *Pass) (Terms, bool) {
 	hasRole := false
 	for _, a := range p.Admissions() {
 		b := policy.Binding(a.BindingID)
-		if b == nil || !b.honors(a.Revision) || len(b.Variables) != len(a.Values) {
+		if b == nil || !b.acceptsRevision(a.Revision) || len(b.Variables) != len(a.Values) {
 			return Terms{}, false
 		}
 		t.Bindings = append(t.Bindings, b)
@@ -114,7 +114,7 @@ func (s *TokenSet) TermsOf(p *Pass) (Terms, bool) {
 }
 
 // CheckCombinable returns an error if one pass cannot combine the bindings at the given format level.
-func (t Terms) CheckTogether(level uint32) error {
+func (t Terms) CheckCombinable(level uint32) error {
 	first := t.Bindings[0]
 	switch {
 	case len(t.Bindings) == 1:
@@ -123,7 +123,7 @@ func (t Terms) CheckTogether(level uint32) error {
 		return errors.New("they belong to different issuers")
 	case slices.ContainsFunc(t.Bindings, func(b *Binding) bool { return b.nameClaim() != first.nameClaim() }):
 		return errors.New("they name the caller by different claims, until an administrator gives them the same --name-claim")
-	case slices.ContainsFunc(t.Bindings, (*Binding).MustBeNamed):
+	case slices.ContainsFunc(t.Bindings, (*Binding).RequiresExplicitLogin):
 		return errors.New("one of them belongs to a prefix")
 	case len(t.Bindings) > MaxBindings:
 		return fmt.Errorf("%d is the most", MaxBindings)

@@ -47,7 +47,7 @@ func (b *Binding) Path() string { return BindingPath(b.Issuer, b.Name) }
 
 // RequiresExplicitLogin reports whether a binding applies only to a login that names it. That holds for the bindings of
 // a prefix admin, who could otherwise shorten or revoke everybody's logins.
-func (b *Binding) MustBeNamed() bool { return OwnerOf(b.Name) != Prefix{} }
+func (b *Binding) RequiresExplicitLogin() bool { return OwnerOf(b.Name) != Prefix{} }
 
 // AgeLimit returns how long after its iat a JWT of the binding's issuer is accepted, or 0 for no limit.
 func (b *Binding) AgeLimit(issuer *Issuer) time.Duration {
@@ -96,17 +96,17 @@ func BindingSetting(b dsv.Binding) (*Setting, error) {
 func (b *Binding) fitsSingleRole() bool {
 	single := *b
 	single.singleRole = true
-	return len(b.Roles) == 1 && len(b.Variables) == 0 && b.Lifetime == Lifetime{TTL: b.TTL} && !single.admitsStrangers()
+	return len(b.Roles) == 1 && len(b.Variables) == 0 && b.Lifetime == Lifetime{TTL: b.TTL} && !single.admitsAnyone()
 }
 
 // lifetimeOf returns the lifetime of a stored binding. In the single-role form it ignores the maximum and the period,
 // as nodes below RenewalLevel do.
 func lifetimeOf(m *metapb.Binding) (Lifetime, error) {
 	life := Lifetime{TTL: time.Duration(m.GetTtlS()) * time.Second}
-	var most int64
+	var maxSeconds int64
 	if m.GetRole() == "" {
-		most = m.GetMaxTtlS()
-		life.Max = time.Duration(most) * time.Second
+		maxSeconds = m.GetMaxTtlS()
+		life.Max = time.Duration(maxSeconds) * time.Second
 		life.Periodic = m.GetPeriodic()
 	}
 	field := "ttl"
@@ -116,7 +116,7 @@ func lifetimeOf(m *metapb.Binding) (Lifetime, error) {
 	if m.GetTtlS() < 1 || m.GetTtlS() > seconds(MaxTTL) {
 		return life, dsv.Invalid(field, "must be between 1s and 24h")
 	}
-	if most != 0 && (most < m.GetTtlS() || most > seconds(longestMax)) {
+	if maxSeconds != 0 && (maxSeconds < m.GetTtlS() || maxSeconds > seconds(longestMax)) {
 		return life, dsv.Invalid("max_ttl", fmt.Sprintf("must be between the %s of %v and 10 years", field, life.TTL))
 	}
 	return life, nil
@@ -167,8 +167,8 @@ func parseBinding(m *metapb.PolicyItem) (*Binding, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.admitsStrangers() {
-		return nil, errStrangers
+	if b.admitsAnyone() {
+		return nil, errAdmitsAnyone
 	}
 	return b, nil
 }
@@ -223,7 +223,7 @@ func (b *Binding) Describe(p *Policy) dsv.Binding {
 		variables[v.Name] = v.Claim
 		summary += " --var " + v.Name + "=" + v.Claim
 	}
-	left := max(slices.IndexFunc(b.Roles, func(r RoleRef) bool { return p.Role(r.ID) != nil }), 0)
+	existing := max(slices.IndexFunc(b.Roles, func(r RoleRef) bool { return p.Role(r.ID) != nil }), 0)
 	ids := lists.Map(b.Roles, func(r RoleRef) string { return r.ID })
 	var period time.Duration
 	if b.Periodic {
@@ -234,7 +234,7 @@ func (b *Binding) Describe(p *Policy) dsv.Binding {
 		Issuer:        b.Issuer,
 		IssuerID:      b.IssuerID,
 		Role:          summary,
-		RoleID:        ids[left],
+		RoleID:        ids[existing],
 		Roles:         names,
 		RoleIDs:       ids,
 		Variables:     variables,

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-func TestBindingsThatAdmitStrangersAreRefused(t *testing.T) {
+func TestBindingsThatAdmitAnyoneAreRefused(t *testing.T) {
 	for claims, accepted := range map[string]bool{
 		"": false, "ref=refs/heads/main environment=prod": false, "job_workflow_ref=acme/shared/x.yml": false,
 		"sub=*": false, "sub=repo:*": false, "sub=repo:acme*": false, "sub=*:ref:refs/heads/main": false,
@@ -31,7 +31,7 @@ func TestBindingsThatAdmitStrangersAreRefused(t *testing.T) {
 			}
 			b.Claims[claim] = append(b.Claims[claim], value)
 		}
-		if _, err := BindingSetting(b); accepted && err != nil || !accepted && err != error(errStrangers) {
+		if _, err := BindingSetting(b); accepted && err != nil || !accepted && err != error(errAdmitsAnyone) {
 			t.Errorf("%q: %v", claims, err)
 		}
 		b.Audiences = nil

@@ -49,7 +49,7 @@ func (c *Caller) AllowTree(v Verb, tree Prefix) error {
 // on any secret in or below the namespace.
 func (c *Caller) AllowFetch(v Verb, path dsv.Path) error {
 	if path.Key.IsZero() {
-		return deniedUnless(c.SomeUnder(v, PrefixOf(path.NS)))
+		return deniedUnless(c.HasAnyUnder(v, PrefixOf(path.NS)))
 	}
 	return c.Allow(v, path.NS, path.Key)
 }
@@ -75,18 +75,18 @@ func (c *Caller) VerbsOn(path dsv.Path) Verb {
 
 // HasAnyIn reports whether the caller has one of the verbs on some key of a namespace. Use it to decide whether a
 // request may begin, never which secrets it may access.
-func (c *Caller) SomeIn(v Verb, ns dsv.Namespace) bool {
-	return !ns.IsZero() && c.meets(v, namespaceGlob(ns))
+func (c *Caller) HasAnyIn(v Verb, ns dsv.Namespace) bool {
+	return !ns.IsZero() && c.overlaps(v, namespaceGlob(ns))
 }
 
 // HasAnyUnder is HasAnyIn for all namespaces under a prefix.
-func (c *Caller) SomeUnder(v Verb, tree Prefix) bool {
-	return tree != Prefix{} && c.meets(v, tree.glob())
+func (c *Caller) HasAnyUnder(v Verb, tree Prefix) bool {
+	return tree != Prefix{} && c.overlaps(v, tree.glob())
 }
 
-func (c *Caller) meets(v Verb, g glob) bool {
+func (c *Caller) overlaps(v Verb, g glob) bool {
 	for p := range c.patterns(v) {
-		if p.meets(g) {
+		if p.overlaps(g) {
 			return true
 		}
 	}
@@ -97,7 +97,7 @@ func (c *Caller) meets(v Verb, g glob) bool {
 func (c *Caller) verbsOnAll(v Verb, g glob) Verb {
 	var verbs Verb
 	for verb := range v.each() {
-		if coverAll(slices.Collect(c.patterns(verb)), g, maxPatches) {
+		if coverAll(slices.Collect(c.patterns(verb)), g, maxCoverDepth) {
 			verbs |= verb
 		}
 	}
@@ -122,7 +122,7 @@ func (c *Caller) Roots(v Verb, under Prefix) []Prefix {
 		both, _ := p.base.intersect(under.glob())
 		root, _ := ParsePrefix(both.root())
 		known := func(other Prefix) bool { return other.contains(root) }
-		if under.contains(root) && p.meets(under.glob()) && !slices.ContainsFunc(roots, known) {
+		if under.contains(root) && p.overlaps(under.glob()) && !slices.ContainsFunc(roots, known) {
 			roots = append(slices.DeleteFunc(roots, root.contains), root)
 		}
 	}
@@ -145,7 +145,7 @@ func (c *Caller) patterns(v Verb) iter.Seq[Pattern] {
 	return func(yield func(Pattern) bool) {
 		for _, set := range c.rights() {
 			for _, r := range set.Keep(v).All() {
-				if r.Pattern.counts() && !yield(r.Pattern) {
+				if r.Pattern.usable() && !yield(r.Pattern) {
 					return
 				}
 			}
@@ -176,7 +176,7 @@ func (c *Caller) Describe() dsv.Identity {
 	id := dsv.Identity{
 		Caller:   c.ID,
 		Name:     c.Name,
-		Role:     Only(c.RoleNames()),
+		Role:     SoleElement(c.RoleNames()),
 		Roles:    c.RoleNames(),
 		Issuer:   c.Issuer,
 		Bindings: c.Bindings,

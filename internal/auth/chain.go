@@ -67,10 +67,10 @@ func ParseChain(b []byte) (*Chain, error) {
 	s := cryptobyte.String(b)
 	var c Chain
 	if !c.readRoot(&s) || !readEndorsements(&s, &c.Endorsements) || !c.readLinks(&s) {
-		return nil, errRefused
+		return nil, errInvalidToken
 	}
 	if c.Pass == nil && (len(c.Links) == 0 || len(c.Endorsements) > 0) {
-		return nil, errRefused
+		return nil, errInvalidToken
 	}
 	return NewChain(c), nil
 }
@@ -177,7 +177,7 @@ func (s *TokenSet) rootOf(c *Chain, nowMicros int64) (Link, error) {
 	}
 	g, err := s.active(c.Static, nowMicros)
 	if err != nil || g.Verbs.SignsOnly() {
-		return Link{}, errRefused
+		return Link{}, errInvalidToken
 	}
 	return Link{Key: g.Key, ExpiresMicros: g.ExpiresMicros}, nil
 }
@@ -199,7 +199,7 @@ func (c *Chain) verifyLinksFrom(parent Link, cluster, restore string) error {
 		outlives := parent.ExpiresMicros != 0 && l.hardExpiry() > parent.hardExpiry()
 		fields := linkFields(c.lineage[i+1], restore)
 		if outlives || !proof.Verify(parent.Key[:], l.Signature[:], proof.Child, cluster, fields...) {
-			return errRefused
+			return errInvalidToken
 		}
 		parent = l
 	}
@@ -209,7 +209,7 @@ func (c *Chain) verifyLinksFrom(parent Link, cluster, restore string) error {
 // rootCaller is [TokenSet.CallerOf] with all rights of the chain's root.
 func (s *TokenSet) rootCaller(c *Chain, nowMicros int64) (*Caller, error) {
 	if nowMicros >= c.HardExpiresMicros() {
-		return nil, errRefused
+		return nil, errInvalidToken
 	}
 	if s.Policy().HasLoggedOut(c) {
 		return nil, errLoggedOut
@@ -225,7 +225,7 @@ func (s *TokenSet) rootCaller(c *Chain, nowMicros int64) (*Caller, error) {
 	}
 	terms, ok := s.TermsOf(c.Pass)
 	if !ok {
-		return nil, errRefused
+		return nil, errInvalidToken
 	}
 	return terms.Caller(s, c), nil
 }

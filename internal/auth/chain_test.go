@@ -17,7 +17,7 @@ func FuzzParseChain(f *testing.F) {
 		{Static: id},
 		{Static: id, Links: []Link{link}},
 		{Static: id, Links: []Link{{ExpiresMicros: 1, Label: "token-a", Lease: Lease{TTL: MaxTTL, Step: MaxTTL, HardExpiresMicros: never}}}},
-		{Static: id, Links: []Link{{ExpiresMicros: 1, Keeps: Narrowing{Verbs: Read, RoleIDs: []string{id}}}, link}},
+		{Static: id, Links: []Link{{ExpiresMicros: 1, Narrowing: Narrowing{Verbs: Read, RoleIDs: []string{id}}}, link}},
 		{Static: id, Links: []Link{link, link, link, link}},
 		{Pass: &several},
 		{Pass: pass, Endorsements: make([]Endorsement, 3), Links: []Link{link}},
@@ -42,7 +42,7 @@ func TestNoCharacterOfAChildIsFree(t *testing.T) {
 		s, err := ParseSigner(cluster, text)
 		return err == nil && set.VerifyLinks(cluster, "", s.Chain, 0) == nil
 	}
-	chain, secret, err := NewSigner("cluster", parent).Child("", Link{ExpiresMicros: 1000, Keeps: Narrowing{Verbs: Read, RoleIDs: []string{parent.ID}}})
+	chain, secret, err := NewSigner("cluster", parent).Child("", Link{ExpiresMicros: 1000, Narrowing: Narrowing{Verbs: Read, RoleIDs: []string{parent.ID}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ const (
 	// chainScheme begins the text of a pass or a child. The secret and the chain follow, in unpadded base64url.
 	chainScheme = scheme + "p."
 	// maxTextLength is the length that a token's text stays within, unless k endorsements alone make it longer.
-	shortText = 1024
+	maxTextLength = 1024
 )
 
 // ParseSigner returns the signer of any token: a static one, a pass or a child. It does not keep text, and verifies
@@ -33,7 +33,7 @@ func ParseSigner(cluster string, text []byte) (*Signer, error) {
 	raw, err := base64.RawURLEncoding.Strict().AppendDecode(nil, encoded)
 	defer clear(raw)
 	if err != nil || len(raw) < secretSize || base64.RawURLEncoding.EncodedLen(len(raw)) != len(encoded) {
-		return nil, errRefused
+		return nil, errInvalidToken
 	}
 	chain, err := ParseChain(raw[secretSize:])
 	if err != nil {
@@ -41,7 +41,7 @@ func ParseSigner(cluster string, text []byte) (*Signer, error) {
 	}
 	s := NewSigner(cluster, Token{ID: chain.RootID(), Secret: dsv.SecretOf(raw[:secretSize])})
 	if s.public != chain.last().Key {
-		return nil, errRefused
+		return nil, errInvalidToken
 	}
 	s.Chain = chain
 	return s, nil
@@ -52,7 +52,7 @@ func ParseSigner(cluster string, text []byte) (*Signer, error) {
 // narrowings are not counted towards that length, so they cost a pass none of its spare endorsements.
 func (c *Chain) Text(secret dsv.Secret, k int) dsv.Secret {
 	size := len(chainScheme) + base64.RawURLEncoding.EncodedLen(secretSize+len(c.encoded))
-	limit := shortText + base64.RawURLEncoding.EncodedLen(len(c.Narrowings()))
+	limit := maxTextLength + base64.RawURLEncoding.EncodedLen(len(c.Narrowings()))
 	if c.Pass != nil {
 		limit += base64.RawURLEncoding.EncodedLen(len(c.Pass.extension()))
 	}
@@ -104,7 +104,7 @@ func (s *Signer) sign(label proof.Label, fields ...[]byte) []byte {
 // JoinAppRole returns the text of the static token dsv.ROLE_ID.SECRET_ID. The caller wipes it.
 func JoinAppRole(roleID string, secretID dsv.Secret) (dsv.Secret, error) {
 	if !IsID(roleID) {
-		return dsv.Secret{}, errRefused
+		return dsv.Secret{}, errInvalidToken
 	}
 	return dsv.SecretOf(slices.Concat([]byte(scheme+roleID+"."), bytes.TrimSpace(secretID.Reveal()))), nil
 }

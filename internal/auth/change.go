@@ -44,14 +44,14 @@ func (s *TokenSet) With(revision uint64, changes []Change) *TokenSet {
 	return later
 }
 
-func changeGrant(bucket map[string]*entry, c Change) {
+func changeGrant(bucket map[string]*grantEntry, c Change) {
 	g, granted := c.Value.(Grant)
 	if !granted || g.Validate() != nil {
 		delete(bucket, c.ID)
 		return
 	}
 	g.Prefixes = slices.Clone(g.Prefixes)
-	bucket[g.ID] = &entry{Grant: g}
+	bucket[g.ID] = &grantEntry{Grant: g}
 }
 
 // copyOf differs from maps.Clone in that the copy is never nil, and has no room left over from deleted entries.

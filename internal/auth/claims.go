@@ -36,7 +36,7 @@ func BindsEmail(m *metapb.Binding) bool {
 
 // DomainCaseMatters reports whether value is an email address with upper-case letters in its domain, and the condition
 // is an older one that does not ignore their case.
-func (c Condition) MindsDomainCase(value string) bool {
+func (c Condition) DomainCaseMatters(value string) bool {
 	return isEmail(c.Claim) && !c.ignoresDomainCase && lowerDomain(value) != value
 }
 
@@ -109,10 +109,10 @@ func (c Condition) Accepts(value string) bool {
 }
 
 func valueMatches(pattern, value string) bool {
-	if prefix, open := strings.CutSuffix(pattern, "*"); open {
+	if prefix, wildcard := strings.CutSuffix(pattern, "*"); wildcard {
 		return strings.HasPrefix(value, prefix)
 	}
-	if suffix, open := strings.CutPrefix(pattern, "*"); open {
+	if suffix, wildcard := strings.CutPrefix(pattern, "*"); wildcard {
 		return strings.HasSuffix(value, suffix)
 	}
 	return value == pattern

@@ -30,11 +30,11 @@ func SignerOf(cluster, name string, key ed25519.PublicKey) (*Signer, error) {
 	}
 	encoded, err := base64.RawURLEncoding.Strict().DecodeString(name)
 	if err != nil {
-		return nil, errRefused
+		return nil, errInvalidToken
 	}
 	s.Chain, err = ParseChain(encoded)
 	if err != nil || s.Chain.last().Key != s.public {
-		return nil, errRefused
+		return nil, errInvalidToken
 	}
 	s.ID = s.Chain.RootID()
 	return s, nil

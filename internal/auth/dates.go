@@ -2,7 +2,7 @@ package auth
 
 // LatestChangeMicros returns the latest log time at which an active token was created or a logout was made. Those are
 // the settings whose times decide who is authenticated. It scans all of them.
-func (s *TokenSet) LatestDate() (latest int64) {
+func (s *TokenSet) LatestChangeMicros() (latest int64) {
 	for _, bucket := range s.grants {
 		for _, g := range bucket {
 			latest = max(latest, g.CreatedMicros)

@@ -19,7 +19,7 @@ func (c *Caller) Denial(v Verb, path dsv.Path) error {
 		return c.denial(v&^c.verbsOnAll(v, glob{ns: path.NS.String()}), "in "+namespaceText(path.NS))
 	}
 	lacking := v &^ c.VerbsOn(path)
-	if c.SomeIn(lacking, path.NS) {
+	if c.HasAnyIn(lacking, path.NS) {
 		return c.denial(lacking, "on "+path.String())
 	}
 	return c.denial(lacking, "in "+namespaceText(path.NS))
@@ -28,7 +28,7 @@ func (c *Caller) Denial(v Verb, path dsv.Path) error {
 // TreeDenial is Denial for an access to all secrets under a prefix.
 func (c *Caller) TreeDenial(v Verb, tree Prefix) error {
 	lacking := v &^ c.verbsOnAll(v, tree.glob())
-	if tree.all || !c.SomeUnder(lacking, tree) {
+	if tree.all || !c.HasAnyUnder(lacking, tree) {
 		return c.denial(lacking, "in "+namespaceText(tree.ns))
 	}
 	return c.denial(lacking, "on a part of what lies in and below "+namespaceText(tree.ns))

@@ -56,7 +56,7 @@ func (s *TokenSet) Explain(who dsv.Subject, path dsv.Path, nowMicros int64) (dsv
 // WhoCanAccess yields the bindings and then the tokens that have a right to a secret at a time, or can grant one. Each
 // has only the rules that allow something, and comes with a cursor. The sequence begins after the cursor in after, or
 // at the start if that is "".
-func (s *TokenSet) Who(path dsv.Path, after string, nowMicros int64) iter.Seq2[string, dsv.Rights] {
+func (s *TokenSet) WhoCanAccess(path dsv.Path, after string, nowMicros int64) iter.Seq2[string, dsv.Rights] {
 	type candidate struct {
 		cursor  string
 		explain func() dsv.Rights
@@ -89,7 +89,7 @@ func (s *TokenSet) Who(path dsv.Path, after string, nowMicros int64) iter.Seq2[s
 	}
 }
 
-func (s *TokenSet) explainToken(g *entry, path dsv.Path, nowMicros int64) dsv.Rights {
+func (s *TokenSet) explainToken(g *grantEntry, path dsv.Path, nowMicros int64) dsv.Rights {
 	caller := s.caller(g)
 	if g.expired(nowMicros) {
 		caller.Rights = nil
@@ -112,7 +112,7 @@ func (s *TokenSet) explainBinding(b *Binding, path dsv.Path) dsv.Rights {
 		return withNote(explain(about, caller, b, path), "its issuer was deleted, so it admits nobody")
 	}
 	caller.addRoles(s.Policy(), b.Roles, nil)
-	if b.MustBeNamed() {
+	if b.RequiresExplicitLogin() {
 		about = withNote(about, mustBeNamedNote)
 	}
 	return explain(about, caller, b, path)

@@ -34,7 +34,7 @@ func TestWhoLeavesOutExpiredTokens(t *testing.T) {
 	set := NewTokenSet(1, []Grant{{ID: token.ID, Key: token.Public(), Prefixes: []Prefix{Everything}, Verbs: Read, ExpiresMicros: 10}})
 	for now, want := range map[int64]bool{9: true, 10: false} {
 		listed := false
-		for _, rights := range set.Who(secret(t, "a:K"), "", now) {
+		for _, rights := range set.WhoCanAccess(secret(t, "a:K"), "", now) {
 			listed = slices.Equal(rights.Verbs, Read.Names())
 		}
 		if listed != want {

@@ -121,7 +121,7 @@ func (g Grant) Validate() error {
 }
 
 // SupportedAt reports whether a grant uses only features that the given format level has.
-func (g Grant) CountsAt(level uint32) bool {
+func (g Grant) SupportedAt(level uint32) bool {
 	if g.EndToEnd && level < EndToEndLevel {
 		return false
 	}

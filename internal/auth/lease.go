@@ -49,7 +49,7 @@ func (l Lifetime) hardExpiry(now time.Time) int64 {
 }
 
 // ForPass returns the initial expiry and the lease of a pass that is made now.
-func (l Lifetime) OfPass(now time.Time) (expiresMicros int64, _ Lease) {
+func (l Lifetime) ForPass(now time.Time) (expiresMicros int64, _ Lease) {
 	expiresMicros = now.Add(l.TTL).UnixMicro()
 	if l.longest() <= l.TTL {
 		return expiresMicros, Lease{}
@@ -59,7 +59,7 @@ func (l Lifetime) OfPass(now time.Time) (expiresMicros int64, _ Lease) {
 
 // ForChild returns the initial expiry and the lease of a renewable child that is made now. parentExpiry is the hard
 // expiry of its parent in microseconds, or 0 if it has none. The TTL must be 1s to MaxTTL.
-func (l Lifetime) OfChild(now time.Time, parentExpiry int64) (expiresMicros int64, _ Lease) {
+func (l Lifetime) ForChild(now time.Time, parentExpiry int64) (expiresMicros int64, _ Lease) {
 	lease := Lease{
 		Step:              l.TTL,
 		HardExpiresMicros: min(l.hardExpiry(now), cmp.Or(parentExpiry, never)),
@@ -74,9 +74,9 @@ func (l Lifetime) OfChild(now time.Time, parentExpiry int64) (expiresMicros int6
 }
 
 // AllowsLease reports whether a pass that was made no later than latest may have the lease.
-func (l Lifetime) Admits(lease Lease, latest time.Time) bool {
-	_, most := l.OfPass(latest)
-	return lease.Step <= most.Step && lease.HardExpiresMicros <= most.HardExpiresMicros
+func (l Lifetime) AllowsLease(lease Lease, latest time.Time) bool {
+	_, limit := l.ForPass(latest)
+	return lease.Step <= limit.Step && lease.HardExpiresMicros <= limit.HardExpiresMicros
 }
 
 // Lease is the signed part of a token that lets renewals extend its expiry. The zero Lease means a fixed expiry.
@@ -134,12 +134,12 @@ func (l *Lease) readExpiry(s *cryptobyte.String, expiry *uint64) bool {
 	*expiry &^= leaseBit
 	var ttl, step uint32
 	var periodic uint8
-	whole := s.ReadUint32(&ttl) && s.ReadUint32(&step) && readExpiry(s, &l.HardExpiresMicros) && s.ReadUint8(&periodic)
+	ok := s.ReadUint32(&ttl) && s.ReadUint32(&step) && readExpiry(s, &l.HardExpiresMicros) && s.ReadUint8(&periodic)
 	l.TTL = time.Duration(ttl) * time.Second
 	l.Step = time.Duration(step) * time.Second
 	l.Periodic = periodic == 1
 	inOrder := 0 < l.TTL && l.TTL <= l.Step && l.Step <= MaxTTL
-	return whole && inOrder && periodic <= 1
+	return ok && inOrder && periodic <= 1
 }
 
 // allowsInitialExpiry reports whether a token with this lease can have the given initial expiry.

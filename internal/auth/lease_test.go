@@ -16,13 +16,13 @@ func TestTheShortestTimesOfSeveralBindingsCount(t *testing.T) {
 		{TTL: hour, Periodic: true}: {TTL: hour, Step: hour, HardExpiresMicros: never, Periodic: true},
 	} {
 		life := Terms{Bindings: []*Binding{{Lifetime: endless}, {Lifetime: other}}}.Lifetime()
-		if _, lease := life.OfPass(now); lease != want || !life.Admits(lease, now) {
+		if _, lease := life.ForPass(now); lease != want || !life.AllowsLease(lease, now) {
 			t.Errorf("with %+v, the lease is %+v, want %+v", other, lease, want)
 		}
 		longerStep, laterExpiry := want, want
 		longerStep.Step += time.Second
 		laterExpiry.HardExpiresMicros = never
-		if life.Admits(longerStep, now) || life.Admits(laterExpiry, now) != want.NeverExpires() {
+		if life.AllowsLease(longerStep, now) || life.AllowsLease(laterExpiry, now) != want.NeverExpires() {
 			t.Errorf("with %+v, endorsers admit more than %+v", other, want)
 		}
 	}

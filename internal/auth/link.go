@@ -37,7 +37,7 @@ type Link struct {
 	Key           [ed25519.PublicKeySize]byte
 	ExpiresMicros int64
 	Lease         Lease
-	Keeps         Narrowing
+	Narrowing     Narrowing
 	Label         string                      // the display_name of Vault's API, or ""; it names no caller and grants nothing
 	Signature     [ed25519.SignatureSize]byte // by the parent, of linkFields
 }
@@ -81,15 +81,15 @@ func (n *Narrowing) read(s *cryptobyte.String) bool {
 func (l Link) writeSigned(b *cryptobyte.Builder) {
 	b.AddBytes(l.Key[:])
 	expiry := uint64(l.ExpiresMicros)
-	if !l.Keeps.IsZero() {
+	if !l.Narrowing.IsZero() {
 		expiry |= narrowBit
 	}
 	if l.Label != "" {
 		expiry |= labelBit
 	}
 	l.Lease.writeExpiry(b, expiry)
-	if !l.Keeps.IsZero() {
-		l.Keeps.write(b)
+	if !l.Narrowing.IsZero() {
+		l.Narrowing.write(b)
 	}
 	if l.Label != "" {
 		b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(l.Label)) })
@@ -106,7 +106,7 @@ func (l *Link) read(s *cryptobyte.String) bool {
 	if !s.CopyBytes(l.Key[:]) || !l.Lease.readExpiry(s, &expiry) {
 		return false
 	}
-	if expiry&narrowBit != 0 && !l.Keeps.read(s) {
+	if expiry&narrowBit != 0 && !l.Narrowing.read(s) {
 		return false
 	}
 	if expiry&labelBit != 0 && !l.readLabel(s) {
@@ -118,9 +118,9 @@ func (l *Link) read(s *cryptobyte.String) bool {
 
 func (l *Link) readLabel(s *cryptobyte.String) bool {
 	var label cryptobyte.String
-	whole := s.ReadUint8LengthPrefixed(&label)
+	ok := s.ReadUint8LengthPrefixed(&label)
 	l.Label = string(label)
-	return whole && l.Label != "" && len(l.Label) <= MaxLabel && l.Label == CleanLabel(l.Label)
+	return ok && l.Label != "" && len(l.Label) <= MaxLabel && l.Label == CleanLabel(l.Label)
 }
 
 // Label returns the label of a child, and "" for any other token, also for a nil Chain.
@@ -136,7 +136,7 @@ func (c *Chain) Level() uint32 {
 	switch {
 	case c.HasLease():
 		return RenewalLevel
-	case slices.ContainsFunc(c.Links, func(l Link) bool { return !l.Keeps.IsZero() || l.Label != "" }):
+	case slices.ContainsFunc(c.Links, func(l Link) bool { return !l.Narrowing.IsZero() || l.Label != "" }):
 		return ChildrenLevel
 	}
 	return PolicyLevel
@@ -166,8 +166,8 @@ func (c *Chain) Narrowings() []byte {
 	}
 	var b cryptobyte.Builder
 	for _, l := range c.Links {
-		if !l.Keeps.IsZero() {
-			l.Keeps.write(&b)
+		if !l.Narrowing.IsZero() {
+			l.Narrowing.write(&b)
 		}
 	}
 	return b.BytesOrPanic()

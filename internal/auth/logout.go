@@ -30,8 +30,8 @@ var errLoggedOut = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "an a
 
 // Logout revokes one pass or child with its children, or all earlier passes of one name.
 type Logout struct {
-	AtMicros int64  // A JWT that was issued earlier no longer logs in under the name.
-	Settings uint64 // Passes of the name are revoked if their revision of the settings is at most this.
+	AtMicros         int64  // A JWT that was issued earlier no longer logs in under the name.
+	SettingsRevision uint64 // Passes of the name are revoked if their revision of the settings is at most this.
 }
 
 // IsAccessor reports whether s has the form of [Accessor.String].
@@ -89,7 +89,7 @@ func ParseLogout(m *metapb.Logout) (*Logout, error) {
 	if m.GetId() != target.id() {
 		return nil, dsv.Invalid("value", "is not the logout with this id")
 	}
-	return &Logout{AtMicros: m.GetUpdatedUs(), Settings: m.GetSettings()}, nil
+	return &Logout{AtMicros: m.GetUpdatedUs(), SettingsRevision: m.GetSettings()}, nil
 }
 
 func (t LogoutTarget) check() error {
@@ -128,5 +128,5 @@ func (p *Policy) HasLoggedOut(c *Chain) bool {
 		return false
 	}
 	logout := p.LogoutOf(binding.Issuer, c.Pass.Name)
-	return logout != nil && c.Pass.Settings <= logout.Settings
+	return logout != nil && c.Pass.SettingsRevision <= logout.SettingsRevision
 }

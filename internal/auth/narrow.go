@@ -16,8 +16,8 @@ func (s *TokenSet) CallerOf(c *Chain, nowMicros int64) (*Caller, error) {
 		return nil, err
 	}
 	for _, l := range c.Links {
-		if !l.Keeps.IsZero() {
-			caller = caller.Narrowed(l.Keeps)
+		if !l.Narrowing.IsZero() {
+			caller = caller.Narrowed(l.Narrowing)
 		}
 	}
 	return caller, nil

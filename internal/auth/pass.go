@@ -23,11 +23,11 @@ type Pass struct {
 	Values                          []string    // of that binding's variables
 	Others                          []Admission // of the other bindings
 
-	Settings      uint64 // a revision that has all the settings above; a node at an older one is behind
-	Name          string // of the caller
-	Key           [ed25519.PublicKeySize]byte
-	ExpiresMicros int64 // the first microsecond at which the pass is expired, unless it is renewed
-	Lease         Lease
+	SettingsRevision uint64 // a revision that has all the settings above; a node at an older one is behind
+	Name             string // of the caller
+	Key              [ed25519.PublicKeySize]byte
+	ExpiresMicros    int64 // the first microsecond at which the pass is expired, unless it is renewed
+	Lease            Lease
 }
 
 // Bytes returns what members sign.
@@ -37,7 +37,7 @@ func (p *Pass) Bytes() []byte {
 	addID(&b, p.RoleID)
 	b.AddUint64(p.BindingRevision)
 	b.AddUint64(p.IssuerRevision)
-	b.AddUint64(p.Settings)
+	b.AddUint64(p.SettingsRevision)
 	b.AddBytes(p.extension())
 	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(p.Name)) })
 	b.AddBytes(p.Key[:])
@@ -50,7 +50,7 @@ func ParsePass(b []byte) (*Pass, error) {
 	s := cryptobyte.String(b)
 	p := new(Pass)
 	if !p.read(&s) || !s.Empty() {
-		return nil, errRefused
+		return nil, errInvalidToken
 	}
 	return p, nil
 }
@@ -58,18 +58,18 @@ func ParsePass(b []byte) (*Pass, error) {
 func (p *Pass) read(s *cryptobyte.String) bool {
 	var name cryptobyte.String
 	var expiry uint64
-	whole := readID(s, &p.BindingID) &&
+	ok := readID(s, &p.BindingID) &&
 		readID(s, &p.RoleID) &&
 		s.ReadUint64(&p.BindingRevision) &&
 		s.ReadUint64(&p.IssuerRevision) &&
-		s.ReadUint64(&p.Settings) &&
+		s.ReadUint64(&p.SettingsRevision) &&
 		p.readExtension(s) &&
 		s.ReadUint8LengthPrefixed(&name) &&
 		s.CopyBytes(p.Key[:]) &&
 		p.Lease.readExpiry(s, &expiry)
 	p.ExpiresMicros = int64(expiry)
 	p.Name = string(name)
-	return whole && p.Lease.allowsInitialExpiry(p.ExpiresMicros) && p.Name != "" && printable(p.Name)
+	return ok && p.Lease.allowsInitialExpiry(p.ExpiresMicros) && p.Name != "" && printable(p.Name)
 }
 
 // CallerID returns the caller's id, which is the same for all logins of one name through one binding.
@@ -96,12 +96,12 @@ func NewEndorsement(store dsv.StoreID, signature []byte) Endorsement {
 }
 
 // SignedPassBy reports whether the endorsement is the given store's signature of the [Pass.Bytes] of a pass.
-func (e Endorsement) By(store dsv.StoreID, cluster string, pass []byte) bool {
-	return e.Signs(store, proof.Pass, cluster, pass)
+func (e Endorsement) SignedPassBy(store dsv.StoreID, cluster string, pass []byte) bool {
+	return e.SignedBy(store, proof.Pass, cluster, pass)
 }
 
 // SignedBy reports whether the endorsement is the given store's signature of a message under a label.
-func (e Endorsement) Signs(store dsv.StoreID, label proof.Label, cluster string, message []byte) bool {
+func (e Endorsement) SignedBy(store dsv.StoreID, label proof.Label, cluster string, message []byte) bool {
 	if store == (dsv.StoreID{}) { // The zero id means no store, and anybody can forge a signature for it.
 		return false
 	}

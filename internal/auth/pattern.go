@@ -78,11 +78,11 @@ func (p Pattern) Within(prefix Prefix) bool {
 }
 
 func (p *Pattern) coversSecret(secret glob) bool {
-	return p.counts() && p.base.contains(secret) && !p.excepts(secret)
+	return p.usable() && p.base.contains(secret) && !p.excepts(secret)
 }
 
 // usable reports whether p can cover anything: it is parsed, and has no unfilled variable.
-func (p *Pattern) counts() bool { return p.parsed && len(p.variables) == 0 }
+func (p *Pattern) usable() bool { return p.parsed && len(p.variables) == 0 }
 
 // excepts reports whether one exception has all of g.
 func (p *Pattern) excepts(g glob) bool {
@@ -91,7 +91,7 @@ func (p *Pattern) excepts(g glob) bool {
 
 // overlaps reports whether p covers some of g. It also returns true if it takes several exceptions together to exclude
 // all of g.
-func (p *Pattern) meets(g glob) bool {
+func (p *Pattern) overlaps(g glob) bool {
 	both, some := p.base.intersect(g)
-	return some && p.counts() && !p.excepts(both)
+	return some && p.usable() && !p.excepts(both)
 }

@@ -62,7 +62,7 @@ func (s *TokenSet) UnderProtection(rights dsv.Rights) dsv.Rights {
 	}
 	if rights.Kind != dsv.RightsOfRole {
 		rights.Verbs = withoutSecretVerbs(rights.Verbs)
-		left := lists.Pick(rights.Rules, func(r dsv.RuleEffect) (dsv.RuleEffect, bool) {
+		left := lists.FilterMap(rights.Rules, func(r dsv.RuleEffect) (dsv.RuleEffect, bool) {
 			r.Verbs = withoutSecretVerbs(r.Verbs)
 			return r, len(r.Verbs) > 0
 		})
@@ -82,7 +82,7 @@ func explained(code dsv.Code, detail string) error {
 
 // WithoutExplained returns a refusal without its cause [ErrExplained], which only nodes use. It is for clients that
 // refuse a request by themselves. It returns nil for nil.
-func Unmarked(refusal error) error {
+func WithoutExplained(refusal error) error {
 	if e := dsv.AsError(refusal); e != nil {
 		return dsv.E(e.Kind, e.Code, e.Detail)
 	}

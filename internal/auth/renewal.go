@@ -21,26 +21,26 @@ type Renewal struct {
 // Renewal returns a renewal of the signer's pass or child, without endorsements.
 func (s *Signer) Renewal(expiresMicros int64) Renewal {
 	r := Renewal{Generation: len(s.Chain.Links), ExpiresMicros: expiresMicros}
-	copy(r.Signature[:], s.sign(proof.Renew, r.Signed(s.Chain)))
+	copy(r.Signature[:], s.sign(proof.Renew, r.SignedBytes(s.Chain)))
 	return r
 }
 
 // SignedBytes returns the message that the token and the members sign.
-func (r Renewal) Signed(c *Chain) []byte {
+func (r Renewal) SignedBytes(c *Chain) []byte {
 	accessor := c.lineage[r.Generation]
 	return binary.BigEndian.AppendUint64(accessor[:], uint64(r.ExpiresMicros))
 }
 
 // SignedByToken reports whether the key of the renewed token has signed r.
-func (r Renewal) ByToken(cluster string, c *Chain) bool {
+func (r Renewal) SignedByToken(cluster string, c *Chain) bool {
 	key := c.At(r.Generation).Key
-	return proof.Verify(key[:], r.Signature[:], proof.Renew, cluster, r.Signed(c))
+	return proof.Verify(key[:], r.Signature[:], proof.Renew, cluster, r.SignedBytes(c))
 }
 
 // EndorsedBy reports whether one of the endorsements is that of a store.
 func (r Renewal) EndorsedBy(store dsv.StoreID, cluster string, c *Chain) bool {
 	for _, e := range r.Endorsements {
-		if e.Signs(store, proof.Renewal, cluster, r.Signed(c)) {
+		if e.SignedBy(store, proof.Renewal, cluster, r.SignedBytes(c)) {
 			return true
 		}
 	}
@@ -63,17 +63,17 @@ func (c *Chain) ParseRenewal(b []byte) (Renewal, error) {
 	s := cryptobyte.String(b)
 	var r Renewal
 	var generation uint8
-	whole := s.ReadUint8(&generation) &&
+	ok := s.ReadUint8(&generation) &&
 		readExpiry(&s, &r.ExpiresMicros) &&
 		s.CopyBytes(r.Signature[:]) &&
 		readEndorsements(&s, &r.Endorsements) &&
 		s.Empty()
 	r.Generation = int(generation)
-	if !whole || r.Generation > len(c.Links) {
-		return Renewal{}, errRefused
+	if !ok || r.Generation > len(c.Links) {
+		return Renewal{}, errInvalidToken
 	}
 	if token := c.At(r.Generation); r.ExpiresMicros <= token.ExpiresMicros || r.ExpiresMicros > token.Lease.HardExpiresMicros {
-		return Renewal{}, errRefused
+		return Renewal{}, errInvalidToken
 	}
 	return r, nil
 }

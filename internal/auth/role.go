@@ -70,19 +70,19 @@ func (r *Role) index() {
 
 // parseRule reads the rule with the index i. The error names it.
 func parseRule(i int, text string, verbNames []string) (Rule, error) {
-	place := fmt.Sprintf("rule %d (%.80q)", i+1, text)
+	where := fmt.Sprintf("rule %d (%.80q)", i+1, text)
 	pattern, err := ParsePattern(text)
 	if err != nil {
-		return Rule{}, dsv.Invalid("rules", fmt.Sprintf("have a fault in %s: %v", place, err))
+		return Rule{}, dsv.Invalid("rules", fmt.Sprintf("have a fault in %s: %v", where, err))
 	}
 	verbs, err := ParseVerbs(verbNames)
 	if err != nil {
 		fault := dsv.AsError(err)
-		fault.Detail = "of " + place + " " + fault.Detail
+		fault.Detail = "of " + where + " " + fault.Detail
 		return Rule{}, fault
 	}
 	if !AllVerbs.Has(verbs) {
-		return Rule{}, dsv.Invalid("verbs", "of "+place+" must be one or more of "+AllVerbs.String())
+		return Rule{}, dsv.Invalid("verbs", "of "+where+" must be one or more of "+AllVerbs.String())
 	}
 	return Rule{pattern, verbs}, nil
 }

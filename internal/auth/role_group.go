@@ -22,8 +22,8 @@ type roleGroup struct {
 
 // roleGroups caches the groups that callers have needed at one revision of the settings, by the ids of their roles.
 type roleGroups struct {
-	mu   sync.Mutex
-	made map[string]*roleGroup
+	mu        sync.Mutex
+	byRoleIDs map[string]*roleGroup
 }
 
 // group returns the group of some roles, or nil if they are few, one is deleted, or there is no room.
@@ -38,7 +38,7 @@ func (p *Policy) group(refs []RoleRef) *roleGroup {
 	}
 	p.groups.mu.Lock()
 	defer p.groups.mu.Unlock()
-	if g := p.groups.made[ids.String()]; g != nil || len(p.groups.made) >= maxGroups {
+	if g := p.groups.byRoleIDs[ids.String()]; g != nil || len(p.groups.byRoleIDs) >= maxGroups {
 		return g
 	}
 	if slices.ContainsFunc(refs, func(ref RoleRef) bool { return p.Role(ref.ID) == nil }) {
@@ -50,10 +50,10 @@ func (p *Policy) group(refs []RoleRef) *roleGroup {
 		g.sets = append(g.sets, role.RuleSet())
 		g.index.add(role.Rules, n*MaxRules)
 	}
-	if p.groups.made == nil {
-		p.groups.made = map[string]*roleGroup{}
+	if p.groups.byRoleIDs == nil {
+		p.groups.byRoleIDs = map[string]*roleGroup{}
 	}
-	p.groups.made[ids.String()] = g
+	p.groups.byRoleIDs[ids.String()] = g
 	return g
 }
 

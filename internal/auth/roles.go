@@ -54,7 +54,7 @@ func RoleNames(refs []RoleRef) []string {
 
 // SoleElement returns the element of a list that has exactly one, and "" otherwise. It fills the fields that name a
 // single role.
-func Only(list []string) string {
+func SoleElement(list []string) string {
 	if len(list) != 1 {
 		return ""
 	}
@@ -89,7 +89,7 @@ func (p *Policy) HasAnyRole(refs []RoleRef) bool {
 
 // DeletedRoles returns the names of those roles that no longer exist.
 func (p *Policy) DeletedRoles(refs []RoleRef) []string {
-	return lists.Pick(refs, func(r RoleRef) (string, bool) { return r.Name, p.Role(r.ID) == nil })
+	return lists.FilterMap(refs, func(r RoleRef) (string, bool) { return r.Name, p.Role(r.ID) == nil })
 }
 
 // addRoles gives the caller the rights of roles, with values for their variables.
@@ -121,7 +121,7 @@ func (c *Caller) RoleNames() []string {
 	if c.lostAllRoles() {
 		return sortedSet(c.deletedRoles)
 	}
-	return sortedSet(lists.Pick(c.Rights, func(s RuleSet) (string, bool) { return s.Role, s.Role != "" }))
+	return sortedSet(lists.FilterMap(c.Rights, func(s RuleSet) (string, bool) { return s.Role, s.Role != "" }))
 }
 
 func (c *Caller) lostAllRoles() bool { return len(c.Rights) == 0 && len(c.deletedRoles) > 0 }

@@ -7,14 +7,14 @@ import (
 
 // ruleIndex is a trie of the parts of patterns, so that a decision about a secret tries only the rules along its path.
 type ruleIndex struct {
-	rules []int // those that end here
-	named map[string]*ruleIndex
-	open  []openPart
-	keys  *ruleIndex // of the rules with a key in this namespace
+	rules     []int // those that end here
+	named     map[string]*ruleIndex
+	wildcards []wildcardPart
+	keys      *ruleIndex // of the rules with a key in this namespace
 }
 
 // wildcardPart is the edge for a wildcard or a variable. It matches each name that begins with its stem.
-type openPart struct {
+type wildcardPart struct {
 	stem string
 	next *ruleIndex
 }
@@ -39,12 +39,12 @@ func (x *ruleIndex) add(rules []Rule, first int) {
 // child returns the node for a part, and adds it if it is missing.
 func (x *ruleIndex) child(part string) *ruleIndex {
 	if stem, wild := strings.CutSuffix(part, "*"); wild {
-		i := slices.IndexFunc(x.open, func(o openPart) bool { return o.stem == stem })
+		i := slices.IndexFunc(x.wildcards, func(o wildcardPart) bool { return o.stem == stem })
 		if i < 0 {
-			i = len(x.open)
-			x.open = append(x.open, openPart{stem, new(ruleIndex)})
+			i = len(x.wildcards)
+			x.wildcards = append(x.wildcards, wildcardPart{stem, new(ruleIndex)})
 		}
-		return x.open[i].next
+		return x.wildcards[i].next
 	}
 	if x.named == nil {
 		x.named = map[string]*ruleIndex{}
@@ -70,7 +70,7 @@ func (x *ruleIndex) visit(rest glob, try func(rule int)) {
 	var name string
 	name, rest.ns = nextSegment(rest.ns)
 	x.named[name].visit(rest, try)
-	for _, o := range x.open {
+	for _, o := range x.wildcards {
 		if strings.HasPrefix(name, o.stem) {
 			o.next.visit(rest, try)
 		}

@@ -81,12 +81,12 @@ func (s *RuleSet) verbsOfRule(i int, secret glob) Verb {
 
 // maxCoverDepth bounds the work of coverAll: a second pattern may cover an exception of the first, and a third pattern
 // an exception of the second.
-const maxPatches = 2
+const maxCoverDepth = 2
 
 // coverAll reports whether the patterns together cover all of g. It is conservative: it returns false if more than
 // depth patterns in a row would have to make up for exceptions, or if a glob is covered only by several patterns
 // together.
-func coverAll(patterns []Pattern, g glob, patches int) bool {
+func coverAll(patterns []Pattern, g glob, depth int) bool {
 	best, bestGaps := -1, []glob(nil)
 	for i := range patterns {
 		p := &patterns[i]
@@ -106,6 +106,6 @@ func coverAll(patterns []Pattern, g glob, patches int) bool {
 			best, bestGaps = i, gaps
 		}
 	}
-	open := func(gap glob) bool { return !coverAll(patterns, gap, patches-1) }
-	return best >= 0 && patches > 0 && !slices.ContainsFunc(bestGaps, open)
+	uncovered := func(gap glob) bool { return !coverAll(patterns, gap, depth-1) }
+	return best >= 0 && depth > 0 && !slices.ContainsFunc(bestGaps, uncovered)
 }

@@ -22,18 +22,18 @@ const TokenType = "token"
 type Setting = metapb.Setting
 
 // TokenRequest describes a token that is to be issued.
-type Request struct {
+type TokenRequest struct {
 	Name     string        // for display
 	Prefixes []string      // namespaces, each with all below it; "" = all
 	Verbs    []string      // see AllVerbs, or admin alone
 	Roles    []string      // in place of Prefixes and Verbs
-	Life     time.Duration // from the setting's log time; 0 = for ever
+	TTL      time.Duration // from the setting's log time; 0 = for ever
 	EndToEnd bool          // see [Token.EndToEndText]
 }
 
 // Issue returns the setting that activates a new token once an admin has signed it. The error is KindInvalid and names
 // the field of r.
-func Issue(t Token, r Request) (*metapb.Setting, error) {
+func Issue(t Token, r TokenRequest) (*metapb.Setting, error) {
 	switch {
 	case r.Name == "":
 		return nil, dsv.Invalid("name", "is missing: say what the token is for")
@@ -43,11 +43,11 @@ func Issue(t Token, r Request) (*metapb.Setting, error) {
 		return nil, dsv.Invalid("prefixes", `is missing: name the namespaces, or "" for all`)
 	case len(r.Roles) == 0 && len(r.Verbs) == 0:
 		return nil, dsv.Invalid("verbs", "is missing: name one or more of "+AllVerbs.String())
-	case r.Life != 0 && r.Life < time.Second:
+	case r.TTL != 0 && r.TTL < time.Second:
 		return nil, dsv.Invalid("life", "must be at least 1s")
 	}
 	key := t.Public()
-	row := &metapb.Token{Id: t.ID, Key: key[:], Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, LifeUs: r.Life.Microseconds()}
+	row := &metapb.Token{Id: t.ID, Key: key[:], Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, LifeUs: r.TTL.Microseconds()}
 	if r.EndToEnd {
 		row.Key = nil
 		row.EndToEndKey = key[:]
@@ -81,7 +81,7 @@ const Operator = "operator"
 // SigningScope returns the scope that a setting's signature is bound to. A revocation is valid in the cluster for ever.
 // A new token is valid only under the active CONFIG: a restored cluster has forgotten newer settings, and nobody must
 // bring a revoked token back by replaying its log record.
-func Scope(s *Setting, of dsv.SettingScope) string {
+func SigningScope(s *Setting, of dsv.SettingScope) string {
 	if len(s.GetValue()) == 0 {
 		return of.Cluster
 	}
@@ -98,11 +98,11 @@ func (t Token) Sign(scope string, s *Setting) {
 // SignAs signs a setting with the key of an author.
 func SignAs(author string, key ed25519.PrivateKey, scope string, s *Setting) {
 	s.Author = author
-	s.Signature = proof.Sign(key, proof.Setting, scope, signed(s)...)
+	s.Signature = proof.Sign(key, proof.Setting, scope, signedFields(s)...)
 }
 
 // ToAPISetting converts a signed setting to the form that the API takes.
-func ToSend(s *metapb.Setting) dsv.Setting {
+func ToAPISetting(s *metapb.Setting) dsv.Setting {
 	return dsv.Setting{Type: s.Type, ID: s.Id, Revision: s.Revision, Value: s.Value, Author: s.Author, Signature: s.Signature}
 }
 
@@ -114,15 +114,15 @@ func (t Token) SignCommand(cluster string, store, connection, command []byte) st
 }
 
 // VerifySetting reports whether a setting is signed with the given key for the scope.
-func Signed(key []byte, scope string, s *metapb.Setting) bool {
-	return proof.Verify(key, s.GetSignature(), proof.Setting, scope, signed(s)...)
+func VerifySetting(key []byte, scope string, s *metapb.Setting) bool {
+	return proof.Verify(key, s.GetSignature(), proof.Setting, scope, signedFields(s)...)
 }
 
 // VerifySettingAny is VerifySetting for any one of several keys.
-func SignedByAny(keys [][]byte, scope string, s *metapb.Setting) bool {
-	return slices.ContainsFunc(keys, func(key []byte) bool { return Signed(key, scope, s) })
+func VerifySettingAny(keys [][]byte, scope string, s *metapb.Setting) bool {
+	return slices.ContainsFunc(keys, func(key []byte) bool { return VerifySetting(key, scope, s) })
 }
 
-func signed(s *metapb.Setting) [][]byte {
+func signedFields(s *metapb.Setting) [][]byte {
 	return [][]byte{[]byte(s.GetType()), []byte(s.GetId()), binary.BigEndian.AppendUint64(nil, s.GetRevision()), []byte(s.GetAuthor()), crypt.Sum(s.GetValue())}
 }

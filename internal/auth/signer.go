@@ -33,16 +33,16 @@ type Signer struct {
 	ID    string // the token's, or the [Chain.RootID]
 	Chain *Chain // nil for a static token
 
-	cluster string
-	public  [ed25519.PublicKeySize]byte
-	key     ed25519.PrivateKey
-	mu      sync.Mutex
-	made    map[dsv.StoreID][]byte
+	cluster    string
+	public     [ed25519.PublicKeySize]byte
+	key        ed25519.PrivateKey
+	mu         sync.Mutex
+	statements map[dsv.StoreID][]byte
 }
 
 // NewSigner makes the signer of a token. It does not keep the secret, and its key is wiped when it is collected.
 func NewSigner(cluster string, t Token) *Signer {
-	s := &Signer{ID: t.ID, cluster: cluster, key: t.Key(), made: map[dsv.StoreID][]byte{}}
+	s := &Signer{ID: t.ID, cluster: cluster, key: t.Key(), statements: map[dsv.StoreID][]byte{}}
 	copy(s.public[:], s.key.Public().(ed25519.PublicKey))
 	runtime.AddCleanup(s, func(key ed25519.PrivateKey) { clear(key) }, s.key)
 	return s
@@ -52,13 +52,13 @@ func NewSigner(cluster string, t Token) *Signer {
 func (s *Signer) Statement(store dsv.StoreID) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	b := s.made[store]
+	b := s.statements[store]
 	if b == nil {
-		if len(s.made) >= maxStatements {
-			clear(s.made)
+		if len(s.statements) >= maxStatements {
+			clear(s.statements)
 		}
 		b = proof.Sign(s.key, proof.Caller, s.cluster, []byte(s.ID), store[:])
-		s.made[store] = b
+		s.statements[store] = b
 	}
 	return b
 }

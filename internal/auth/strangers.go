@@ -10,7 +10,7 @@ import (
 // This file decides whether a binding restricts who may log in. Nodes use these rules when they apply the log, so
 // changing them needs a new format level.
 
-var errStrangers = dsv.Invalid("claims", "would admit strangers: bind one that says who the caller is, such as sub, "+
+var errAdmitsAnyone = dsv.Invalid("claims", "would admit strangers: bind one that says who the caller is, such as sub, "+
 	"repository, project_path, nomad_namespace, groups, a verified email, or the name claim. A * may only follow a whole owner, as in acme/*")
 
 // NamespaceClaim is the claim with the Kubernetes namespace of a pod.
@@ -37,17 +37,19 @@ var commonClaims = []string{
 
 // admitsAnyone reports whether unrelated users of a shared issuer could log in. A variable for a pod's namespace is as
 // good as a condition, since it confines each namespace to its own secrets.
-func (b *Binding) admitsStrangers() bool {
+func (b *Binding) admitsAnyone() bool {
 	isNamespace := func(v Variable) bool { return v.Claim == NamespaceClaim }
-	return !b.namesCallers() && !slices.ContainsFunc(b.Variables, isNamespace)
+	return !b.restrictsCallers() && !slices.ContainsFunc(b.Variables, isNamespace)
 }
 
 // restrictsCallers reports whether some condition restricts who may log in. A stored binding without one admits the
 // pods of every Kubernetes namespace.
-func (b *Binding) namesCallers() bool { return slices.ContainsFunc(b.Conditions, b.excludesStrangers) }
+func (b *Binding) restrictsCallers() bool {
+	return slices.ContainsFunc(b.Conditions, b.identifiesCaller)
+}
 
 // identifiesCaller reports whether a condition alone keeps out the unrelated users of a shared issuer.
-func (b *Binding) excludesStrangers(c Condition) bool {
+func (b *Binding) identifiesCaller(c Condition) bool {
 	claim := c.Claim
 	if strings.LastIndex(claim, "/") == 0 { // The pointer /aud is the claim aud.
 		claim = claim[1:]
@@ -55,7 +57,7 @@ func (b *Binding) excludesStrangers(c Condition) bool {
 	var identifies bool
 	switch {
 	case claim == "email":
-		identifies = slices.ContainsFunc(b.Conditions, demandsVerifiedEmail)
+		identifies = slices.ContainsFunc(b.Conditions, requiresVerifiedEmail)
 	case slices.Contains(identityClaims, claim), strings.HasSuffix(claim, "groups"), strings.HasSuffix(claim, "roles"):
 		identifies = true
 	case claim == nomadNamespaceClaim && !b.singleRole:
@@ -63,22 +65,22 @@ func (b *Binding) excludesStrangers(c Condition) bool {
 	case c.Claim == b.NameClaim:
 		identifies = !slices.Contains(commonClaims, claim)
 	}
-	open := func(pattern string) bool { return !fixesOwner(claim, pattern) }
-	return identifies && !slices.ContainsFunc(c.Values, open)
+	tooWide := func(pattern string) bool { return !matchesOneOwner(claim, pattern) }
+	return identifies && !slices.ContainsFunc(c.Values, tooWide)
 }
 
-func demandsVerifiedEmail(c Condition) bool {
+func requiresVerifiedEmail(c Condition) bool {
 	return c.Claim == "email_verified" && slices.Equal(c.Values, []string{"true"})
 }
 
 // matchesOneOwner reports whether all values that match a pattern belong to one owner, such as a GitHub organization.
 // "repo:acme/*" does, and "repo:acme*" does not, because anybody can register acme-other.
-func fixesOwner(claim, pattern string) bool {
-	if suffix, open := strings.CutPrefix(pattern, "*"); open {
+func matchesOneOwner(claim, pattern string) bool {
+	if suffix, wildcard := strings.CutPrefix(pattern, "*"); wildcard {
 		return claim == "email" && len(suffix) > 1 && suffix[0] == '@'
 	}
-	prefix, open := strings.CutSuffix(pattern, "*")
-	if !open {
+	prefix, wildcard := strings.CutSuffix(pattern, "*")
+	if !wildcard {
 		return true
 	}
 	const separators = "/:"

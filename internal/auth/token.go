@@ -43,18 +43,18 @@ func ParseToken(b []byte) (Token, error) {
 		b = bytes.TrimPrefix(b, []byte(dsv.EndToEndPrefix))
 	}
 	if len(b) != textSize || !bytes.HasPrefix(b, []byte(scheme)) || b[len(scheme)+idSize] != '.' {
-		return Token{}, errRefused
+		return Token{}, errInvalidToken
 	}
 	id := string(b[len(scheme) : len(scheme)+idSize])
 	if !IsID(id) {
-		return Token{}, errRefused
+		return Token{}, errInvalidToken
 	}
 	// The decoder skips line breaks, so the decoded length is checked to detect them.
 	secret := make([]byte, secretSize+1)
 	n, err := base64.RawURLEncoding.Strict().Decode(secret, b[len(scheme)+idSize+1:])
 	if err != nil || n != secretSize {
 		clear(secret)
-		return Token{}, errRefused
+		return Token{}, errInvalidToken
 	}
 	return Token{ID: id, Secret: dsv.SecretOf(secret[:n])}, nil
 }
@@ -77,4 +77,4 @@ func (t Token) text(prefix string) dsv.Secret {
 }
 
 // errInvalidToken is the same error for every token that is not valid.
-var errRefused = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "the token is unknown, wrong or expired")
+var errInvalidToken = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "the token is unknown, wrong or expired")

@@ -14,8 +14,8 @@ import (
 // use. The zero TokenSet authenticates nobody.
 type TokenSet struct {
 	revision uint64
-	grants   [256]map[string]*entry    // by bucketOf, so that a change copies only one bucket
-	others   map[string]map[string]any // the other settings, by type and id
+	grants   [256]map[string]*grantEntry // by bucketOf, so that a change copies only one bucket
+	others   map[string]map[string]any   // the other settings, by type and id
 	groups   roleGroups
 }
 
@@ -23,7 +23,7 @@ func bucketOf(id string) byte { return byte(crc32.ChecksumIEEE([]byte(id))) }
 
 // grantEntry is a grant, with the last statement of its token that was verified. A token has only one statement for
 // each store, because Ed25519 signatures are deterministic.
-type entry struct {
+type grantEntry struct {
 	Grant
 	verified atomic.Pointer[verifiedStatement]
 }
@@ -72,7 +72,7 @@ func (s *TokenSet) Has(id string) bool { return s.grants[bucketOf(id)][id] != ni
 func (s *TokenSet) Authenticate(signer *Signer, nowMicros int64) (*Caller, error) {
 	g, err := s.active(signer.ID, nowMicros)
 	if err != nil || subtle.ConstantTimeCompare(signer.public[:], g.Key[:]) != 1 {
-		return nil, errRefused
+		return nil, errInvalidToken
 	}
 	if g.Verbs == Admin || g.Verbs == Manage {
 		return nil, errAdminSent(g.ID)
@@ -87,7 +87,7 @@ func (s *TokenSet) Authenticate(signer *Signer, nowMicros int64) (*Caller, error
 // AuthenticateStatement is Authenticate for a holder, which never sees the token. It verifies that statement comes from
 // the token's [Signer] and is meant for one of the stores. A token that is not active gets KindUnauthenticated, and a
 // wrong statement gets [ErrOtherStore].
-func (s *TokenSet) Judge(cluster, id string, statement []byte, nowMicros int64, stores ...dsv.StoreID) (*Caller, error) {
+func (s *TokenSet) AuthenticateStatement(cluster, id string, statement []byte, nowMicros int64, stores ...dsv.StoreID) (*Caller, error) {
 	g, err := s.active(id, nowMicros)
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (s *TokenSet) VerifyBackup(id string, nowMicros int64, signed func(key []by
 	g, err := s.active(id, nowMicros)
 	switch {
 	case err != nil || !signed(g.Key[:]):
-		return errRefused
+		return errInvalidToken
 	case g.Verbs != Backup && g.Verbs != Admin:
 		return dsv.E(dsv.KindDenied, dsv.CodeAdministration,
 			"this token may not make backups: dsvctl token create --verb backup makes one that may")
@@ -132,14 +132,14 @@ func (s *TokenSet) VerifyBackup(id string, nowMicros int64, signed func(key []by
 }
 
 // active returns the grant of a token that exists and has not expired.
-func (s *TokenSet) active(id string, nowMicros int64) (*entry, error) {
+func (s *TokenSet) active(id string, nowMicros int64) (*grantEntry, error) {
 	g := s.grants[bucketOf(id)][id]
 	if g == nil || g.expired(nowMicros) {
-		return nil, errRefused
+		return nil, errInvalidToken
 	}
 	return g, nil
 }
 
-func (s *TokenSet) caller(g *entry) *Caller {
+func (s *TokenSet) caller(g *grantEntry) *Caller {
 	return g.Caller(s.revision, s.Policy())
 }

@@ -71,11 +71,11 @@ func TestAuthenticateGivesOneAnswerToAllWhoFail(t *testing.T) {
 		t.Fatalf("caller %+v", c)
 	}
 
-	stranger := NewToken()
-	wrong := Token{ID: tok.ID, Secret: stranger.Secret}
+	outsider := NewToken()
+	wrong := Token{ID: tok.ID, Secret: outsider.Secret}
 	var texts []string
 	for name, try := range map[string]func() (*Caller, error){
-		"unknown id":   func() (*Caller, error) { return b.Authenticate(signer(stranger), 1) },
+		"unknown id":   func() (*Caller, error) { return b.Authenticate(signer(outsider), 1) },
 		"wrong secret": func() (*Caller, error) { return b.Authenticate(signer(wrong), 1) },
 		"expired":      func() (*Caller, error) { return b.Authenticate(signer(tok), 1000) },
 		"zero token":   func() (*Caller, error) { return b.Authenticate(signer(Token{}), 1) },
@@ -219,7 +219,7 @@ func TestBookIsASnapshot(t *testing.T) {
 
 func TestIssue(t *testing.T) {
 	tok := NewToken()
-	s, err := Issue(tok, Request{Name: "ci", Verbs: []string{"read", "watch"}, Prefixes: []string{"", "a/b"}, Life: time.Hour})
+	s, err := Issue(tok, TokenRequest{Name: "ci", Verbs: []string{"read", "watch"}, Prefixes: []string{"", "a/b"}, TTL: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -234,15 +234,15 @@ func TestIssue(t *testing.T) {
 	if _, err := NewTokenSet(1, []Grant{g}).Authenticate(signer(tok), 1); err != nil {
 		t.Error(err)
 	}
-	for field, r := range map[string]Request{
+	for field, r := range map[string]TokenRequest{
 		"name": {Verbs: []string{"read"}, Prefixes: []string{""}}, "prefixes": {Name: "n", Verbs: []string{"read"}}, "verbs": {Name: "n", Prefixes: []string{""}},
-		"life": {Name: "n", Verbs: []string{"read"}, Prefixes: []string{""}, Life: time.Millisecond},
+		"life": {Name: "n", Verbs: []string{"read"}, Prefixes: []string{""}, TTL: time.Millisecond},
 	} {
 		if _, err := Issue(tok, r); dsv.KindOf(err) != dsv.KindInvalid || dsv.AsError(err).Field != field {
 			t.Errorf("%s: %v", field, err)
 		}
 	}
-	if _, err := Issue(tok, Request{Name: "n", Verbs: []string{"admin", "read"}, Prefixes: []string{""}}); err == nil || !strings.Contains(err.Error(), "second token") {
+	if _, err := Issue(tok, TokenRequest{Name: "n", Verbs: []string{"admin", "read"}, Prefixes: []string{""}}); err == nil || !strings.Contains(err.Error(), "second token") {
 		t.Errorf("admin and read: %v", err)
 	}
 }
@@ -312,24 +312,24 @@ func TestStatementCountsAtOneStore(t *testing.T) {
 	for range 2 { // also once the book remembers it
 		b := NewTokenSet(7, []Grant{g, h})
 		for range 2 {
-			if c, err := b.Judge("test", tok.ID, statement, 999, here); err != nil || c.ID != "token:"+tok.ID || c.Revision != 7 {
+			if c, err := b.AuthenticateStatement("test", tok.ID, statement, 999, here); err != nil || c.ID != "token:"+tok.ID || c.Revision != 7 {
 				t.Fatalf("%+v, %v", c, err)
 			}
 		}
 		for name, err := range map[string]error{
-			"another store":   second(b.Judge("test", tok.ID, signer(tok).Statement(there), 1, here)),
-			"another token":   second(b.Judge("test", other.ID, statement, 1, here)),
-			"another cluster": second(b.Judge("test", tok.ID, NewSigner("else", tok).Statement(here), 1, here)),
-			"unknown":         second(b.Judge("test", "0123456789abcdef", statement, 1, here)),
-			"expired":         second(b.Judge("test", tok.ID, statement, 1000, here)),
-			"none":            second(b.Judge("test", tok.ID, nil, 1, here)),
+			"another store":   second(b.AuthenticateStatement("test", tok.ID, signer(tok).Statement(there), 1, here)),
+			"another token":   second(b.AuthenticateStatement("test", other.ID, statement, 1, here)),
+			"another cluster": second(b.AuthenticateStatement("test", tok.ID, NewSigner("else", tok).Statement(here), 1, here)),
+			"unknown":         second(b.AuthenticateStatement("test", "0123456789abcdef", statement, 1, here)),
+			"expired":         second(b.AuthenticateStatement("test", tok.ID, statement, 1000, here)),
+			"none":            second(b.AuthenticateStatement("test", tok.ID, nil, 1, here)),
 		} {
 			if err == nil || (dsv.KindOf(err) == dsv.KindUnauthenticated) != (name == "unknown" || name == "expired") { // else the asking node may lag
 				t.Errorf("%s: %v", name, err)
 			}
 		}
 	}
-	if _, err := NewTokenSet(8, []Grant{g}).Judge("test", tok.ID, statement, 1, there); err == nil {
+	if _, err := NewTokenSet(8, []Grant{g}).AuthenticateStatement("test", tok.ID, statement, 1, there); err == nil {
 		t.Error("a statement counts at another store")
 	}
 }
@@ -338,7 +338,7 @@ func second(_ *Caller, err error) error { return err }
 
 // Nodes of level 4 do not know the verb, and count such a token as void.
 func TestBackupNeedsItsLevel(t *testing.T) {
-	if _, g := grant(t, Backup, ""); g.CountsAt(4) || !g.CountsAt(5) {
+	if _, g := grant(t, Backup, ""); g.SupportedAt(4) || !g.SupportedAt(5) {
 		t.Error("the verb backup does not begin with level 5")
 	}
 }

@@ -112,8 +112,8 @@ func ParseVerbs(names []string) (Verb, error) {
 			v |= 1 << i
 			continue
 		}
-		unknown = append(unknown, shown(name))
-		faults = append(faults, dsv.Fault{Name: shown(name), Code: dsv.CodeInvalid, Detail: "is not a right"})
+		unknown = append(unknown, quoteVerb(name))
+		faults = append(faults, dsv.Fault{Name: quoteVerb(name), Code: dsv.CodeInvalid, Detail: "is not a right"})
 	}
 	if unknown != nil {
 		e := dsv.Invalid("verbs", "has unknown rights: "+strings.Join(unknown, ", ")+"; use "+AllVerbs.String())
@@ -154,7 +154,7 @@ func (v Verb) each() iter.Seq[Verb] {
 
 // quoteVerb returns a word in a form that is safe for an error message. It hides a long one, which may be a secret that
 // was put into the wrong place.
-func shown(word string) string {
+func quoteVerb(word string) string {
 	if len(word) > 16 {
 		return "one of more than 16 characters"
 	}

@@ -15,14 +15,14 @@ func (r *Role) Warnings() []string {
 	others := slices.Clone(r.Rules)
 	for i, rule := range slices.Backward(r.Rules) { // Of two equal rules, the later one is redundant.
 		others[i] = Rule{}
-		if why := rule.whyNeedless(others); why != "" {
+		if why := rule.whyRedundant(others); why != "" {
 			warnings = append(warnings, fmt.Sprintf("rule %d (%v) has no effect: %s", i+1, rule.Pattern.name(), why))
 		} else {
 			others[i] = rule
 		}
 	}
 	slices.Reverse(warnings)
-	return slices.Concat(warnings, undone(r, r), r.shallowExceptions())
+	return slices.Concat(warnings, undoneExceptions(r, r), r.shallowExceptions())
 }
 
 // shallowExceptions warns about exceptions like shop/prod/*. In a shell and in Vault's policies, that would include the
@@ -54,7 +54,7 @@ func EveryPodWarnings(described dsv.Binding, roles []*Role) (warnings []string) 
 	for name, claim := range described.Variables {
 		b.Variables = append(b.Variables, Variable{Name: name, Claim: claim})
 	}
-	if b.namesCallers() {
+	if b.restrictsCallers() {
 		return nil
 	}
 	const advice = "If that is not meant, give it through a binding with --service-account"
@@ -77,7 +77,7 @@ func EveryPodWarnings(described dsv.Binding, roles []*Role) (warnings []string) 
 // its own secrets.
 func (b *Binding) verbsOfEveryPod(rule Rule) Verb {
 	unfilled := func(variable string) bool { return b.claimOf(variable) == "" }
-	if b.namesCallers() || slices.ContainsFunc(rule.Pattern.variables, unfilled) {
+	if b.restrictsCallers() || slices.ContainsFunc(rule.Pattern.variables, unfilled) {
 		return 0
 	}
 	isOwn := func(part string) bool { return b.claimOf(variableOf(part)) == NamespaceClaim }
@@ -95,7 +95,7 @@ func JointWarnings(roles []*Role) []string {
 			if other == r {
 				continue
 			}
-			for _, warning := range undone(r, other) {
+			for _, warning := range undoneExceptions(r, other) {
 				warnings = append(warnings, "in role "+r.Name+", "+warning)
 			}
 		}
@@ -103,8 +103,8 @@ func JointWarnings(roles []*Role) []string {
 	return warnings
 }
 
-// whyNeedless returns why a rule adds nothing to some others, or "" if it may add something.
-func (r Rule) whyNeedless(others []Rule) string {
+// whyRedundant returns why a rule adds nothing to some others, or "" if it may add something.
+func (r Rule) whyRedundant(others []Rule) string {
 	const allowed = "other rules allow all that it does"
 	if r.Verbs.Has(Observe) && !slices.ContainsFunc(others, func(o Rule) bool { return o.Verbs.Has(Observe) }) {
 		return ""
@@ -122,16 +122,16 @@ func (r Rule) whyNeedless(others []Rule) string {
 			patterns = append(patterns, Pattern{base: e})
 		}
 		for _, o := range others {
-			if o.Verbs.Has(verb) && o.Pattern.counts() {
+			if o.Verbs.Has(verb) && o.Pattern.usable() {
 				patterns = append(patterns, o.Pattern)
 			}
 		}
-		if !coverAll(patterns, base, maxPatches) {
+		if !coverAll(patterns, base, maxCoverDepth) {
 			return ""
 		}
 	}
 	restricts := func(o Rule) bool {
-		return o.Verbs&^r.Verbs != 0 && o.Pattern.base != base && o.Pattern.base.contains(base) && o.Pattern.meets(base)
+		return o.Verbs&^r.Verbs != 0 && o.Pattern.base != base && o.Pattern.base.contains(base) && o.Pattern.overlaps(base)
 	}
 	if i := slices.IndexFunc(others, restricts); i >= 0 {
 		wider := others[i].Pattern.name()
@@ -143,7 +143,7 @@ func (r Rule) whyNeedless(others []Rule) string {
 
 // undoneExceptions reports which exceptions in r are undone by a rule of other. A rule for only a part of an exception
 // is taken to be intended.
-func undone(r, other *Role) []string {
+func undoneExceptions(r, other *Role) []string {
 	var warnings []string
 	for i, rule := range r.Rules {
 		for _, e := range rule.Pattern.except {

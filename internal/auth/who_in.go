@@ -18,7 +18,7 @@ type Listing struct {
 
 // WhoCanAccessTree is [TokenSet.WhoCanAccess] for all secrets under a prefix, whether they exist or not. The detail of
 // a rule says if it reaches only some of them.
-func (l Listing) WhoIn(tree Prefix, now time.Time) []dsv.Rights {
+func (l Listing) WhoCanAccessTree(tree Prefix, now time.Time) []dsv.Rights {
 	all := []dsv.Rights{}
 	for _, b := range l.Policy.Bindings {
 		if at := slices.IndexFunc(l.Policy.Issuers, func(i dsv.Issuer) bool { return i.ID == b.IssuerID }); at >= 0 {
@@ -76,7 +76,7 @@ func (l Listing) ofBinding(listed dsv.Binding) grantee {
 			g.roles = append(g.roles, role)
 		}
 	}
-	if b.MustBeNamed() {
+	if b.RequiresExplicitLogin() {
 		g.about = withNote(g.about, mustBeNamedNote)
 	}
 	return g
@@ -121,10 +121,10 @@ func reachOf(p Pattern, b *Binding, tree glob) (part glob, detail string, reache
 	if !p.parsed || slices.ContainsFunc(p.variables, isUnfilled) {
 		return glob{}, "", false
 	}
-	needed, possible := b.claimsToMatch(p.base.downTo(tree), tree)
+	needed, possible := b.claimsToMatch(p.base.truncateTo(tree), tree)
 	fill := func(variable string) string { return cmp.Or(needed[b.claimOf(variable)], "{"+variable+"}") }
-	part, meets := p.base.replace(fill).intersect(tree)
-	if !possible || !meets {
+	part, overlaps := p.base.replace(fill).intersect(tree)
+	if !possible || !overlaps {
 		return glob{}, "", false
 	}
 	var details []string
@@ -147,7 +147,7 @@ func reachOf(p Pattern, b *Binding, tree glob) (part glob, detail string, reache
 }
 
 // truncateTo returns g without its key, and without the segments that lie deeper than the top of a tree.
-func (g glob) downTo(tree glob) glob {
+func (g glob) truncateTo(tree glob) glob {
 	if tree.ns == "" {
 		return glob{}
 	}

@@ -67,7 +67,7 @@ func TestWhoInLeavesOutWhatGrantsNothing(t *testing.T) {
 			{Name: "manager", Prefixes: []string{"pay"}, Verbs: Manage.Names()},
 		},
 	}
-	got := lists.Map(l.WhoIn(Everything, time.Now()), func(r dsv.Rights) string { return r.Name })
+	got := lists.Map(l.WhoCanAccessTree(Everything, time.Now()), func(r dsv.Rights) string { return r.Name })
 	if want := []string{"ci/whole", "with-role", "end-to-end", "manager"}; !slices.Equal(got, want) {
 		t.Errorf("it lists %v, want %v", got, want)
 	}

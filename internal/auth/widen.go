@@ -39,7 +39,7 @@ func (b *Binding) includes(other *Binding, issuer *Issuer) bool {
 }
 
 // acceptsRevision reports whether passes that the binding issued at the given revision are still valid.
-func (b *Binding) honors(revision uint64) bool {
+func (b *Binding) acceptsRevision(revision uint64) bool {
 	return b.OldestRevision <= revision && revision <= b.Revision
 }
 

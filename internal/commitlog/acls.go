@@ -65,8 +65,8 @@ func (a *Admin) RepairACLs(ctx context.Context, node string, others ...string) (
 	}
 	prefix := a.cfg.Cluster + "."
 	wanted := nodeACLs(node, prefix)
-	missing := lists.Pick(wanted, func(acl ACL) (ACL, bool) { return acl, !slices.Contains(found, acl) })
-	surplus := lists.Pick(found, func(acl ACL) (ACL, bool) {
+	missing := lists.FilterMap(wanted, func(acl ACL) (ACL, bool) { return acl, !slices.Contains(found, acl) })
+	surplus := lists.FilterMap(found, func(acl ACL) (ACL, bool) {
 		managed := acl.Principal == node || slices.Contains(others, acl.Principal)
 		return acl, managed && acl.covers(prefix) && !slices.Contains(wanted, acl)
 	})

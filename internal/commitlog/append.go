@@ -123,7 +123,7 @@ func (p *producer) unlock(flush bool) {
 		p.sent++
 	}
 	p.mu.Unlock()
-	_ = p.cl.Flush(sleep.Never) // with a context that is done, Flush starts sending but does not wait
+	_ = p.cl.Flush(sleep.Canceled) // with a context that is done, Flush starts sending but does not wait
 }
 
 // complete removes a record from the pending list, and calls its done callback.

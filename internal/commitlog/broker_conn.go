@@ -125,8 +125,8 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 		time.Sleep(acceptBackoff) // out of file descriptors and the like
 		conn, err = l.Listener.Accept()
 	}
-	wire := limit.Meter(conn, limit.Handshake)
-	l.broker.unauthenticated.Admit(conn, maxUnauthenticated)
+	wire := limit.Meter(conn, limit.HandshakeBytes)
+	l.broker.unauthenticated.AddByHost(conn, maxUnauthenticated)
 	c := &brokerConn{Conn: wire, wire: wire, broker: l.broker, number: l.broker.accepted.Add(1)}
 	if conf := l.broker.cfg.TLS; conf != nil {
 		c.secure = tls.Server(wire, conf)
@@ -198,7 +198,7 @@ func (c *brokerConn) next() error {
 		c.fetches.Store(binary.BigEndian.Uint32(head[8:]), version)
 	}
 	c.left = 4 + int(size)
-	c.firstRequest.Do(func() { c.broker.unauthenticated.Leave(c.wire.Conn); c.wire.Allow(math.MaxInt64) })
+	c.firstRequest.Do(func() { c.broker.unauthenticated.Remove(c.wire.Conn); c.wire.Allow(math.MaxInt64) })
 	return nil
 }
 
@@ -236,6 +236,6 @@ func markFetch(b []byte, version int16) {
 
 func (c *brokerConn) Close() error {
 	c.broker.conns.Delete(c.number)
-	c.broker.unauthenticated.Leave(c.wire.Conn)
+	c.broker.unauthenticated.Remove(c.wire.Conn)
 	return c.Conn.Close()
 }

@@ -140,7 +140,7 @@ func (e *elector) step(ctx context.Context, id kadm.TopicID, p kadm.PartitionDet
 	if p.Replicas[0] != leader.broker {
 		return cmp.Or(e.prefer(ctx, p, leader.broker), errElecting)
 	}
-	e.unfit[key] = lists.Pick(logs, func(l replicaLog) (int32, bool) {
+	e.unfit[key] = lists.FilterMap(logs, func(l replicaLog) (int32, bool) {
 		return l.broker, l.broker != leader.broker && !l.covers(leader)
 	})
 	if err := e.electFirst(ctx, p); err != nil {

@@ -151,7 +151,7 @@ func (h *health) dueForPing() []int32 {
 
 // probe tracks the leaders and pings those that have not responded lately, until Close.
 func (l *Log) probe() {
-	for down := false; sleep.Tick(l.lifetime, probeEvery); {
+	for down := false; sleep.UntilTick(l.lifetime, probeEvery); {
 		l.health.noteRunning()
 		l.refreshLeaders()
 		for _, id := range l.health.dueForPing() {

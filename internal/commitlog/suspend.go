@@ -106,7 +106,7 @@ func (l *Log) Delivers(p dsv.Partition) bool {
 
 // resumeLoop checks the cursors of the suspended partitions as Start does, until none is left.
 func (l *Log) resumeLoop() {
-	for sleep.Tick(l.lifetime, resumeEvery) {
+	for sleep.UntilTick(l.lifetime, resumeEvery) {
 		due, left := l.dueForCheck()
 		if !left {
 			return

@@ -219,7 +219,7 @@ func CheckKeepers(f *Faults, prefix string, set dsv.KeeperSet) {
 		checkID(f, row+".id", target.Keeper, ids)
 		checkDial(f, row+".address", target.Addr, addresses)
 		for _, other := range set.Keepers[:i] {
-			if other.Keeper != target.Keeper && keeper.Place(other.Keeper) == keeper.Place(target.Keeper) {
+			if other.Keeper != target.Keeper && keeper.ShareIndex(other.Keeper) == keeper.ShareIndex(target.Keeper) {
 				f.Add(row+".id", "%q and %q would get one and the same share: give one of them another id",
 					other.Keeper, target.Keeper)
 			}

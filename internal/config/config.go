@@ -41,8 +41,8 @@ type Config struct {
 
 	// Warnings has one message for each deprecated setting that Load or Parse accepted. The caller shows them.
 	Warnings []string `yaml:"-"`
-	// PartitionsUnnamed says that the file has no log.partitions. The cluster's number then replaces the default.
-	PartitionsUnnamed bool `yaml:"-"`
+	// PartitionsUnset says that the file has no log.partitions. The cluster's number then replaces the default.
+	PartitionsUnset bool `yaml:"-"`
 }
 
 // ClusterConfig names the cluster.

@@ -22,7 +22,7 @@ func TestGoodConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := Default()
-	want.PartitionsUnnamed = true
+	want.PartitionsUnset = true
 	files := identity.Files{CA: "/etc/dsv/ca.crt", Cert: "/etc/dsv/tls.crt", Key: "/etc/dsv/tls.key"}
 	want.Cluster = ClusterConfig{Name: "prod", ID: "6f1d2c3b4a59687786950a1b2c3d4e5f"}
 	want.Node = SelfConfig{ID: "n1", DataDir: "/etc/dsv/data"}
@@ -274,7 +274,7 @@ func TestConfigRoundTrip(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
 	}
-	c.PartitionsUnnamed = false // The text has the number.
+	c.PartitionsUnset = false // The text has the number.
 	if d := cmp.Diff(c, again); d != "" {
 		t.Error(d)
 	}

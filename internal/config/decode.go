@@ -19,7 +19,7 @@ func (f *Faults) DecodeYAML(text []byte, into any) {
 func (f *Faults) ParseYAML(text []byte) *yaml.Node {
 	root, err := yamlfile.Document(text)
 	if fault, ok := errors.AsType[*yamlfile.Error](err); ok {
-		f.Unread = true
+		f.Unparsed = true
 		f.addAt(fault.Line, "", fault.Cause)
 	}
 	if root == nil {

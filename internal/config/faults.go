@@ -13,7 +13,7 @@ import (
 // among its consequences. The zero Faults is ready to use.
 type Faults struct {
 	// Unparsed is set if the text is not YAML. Further checks would only report spurious faults.
-	Unread bool
+	Unparsed bool
 
 	list    []dsv.Fault
 	lines   map[string]int // by path

@@ -14,8 +14,8 @@ import (
 // checkOnDisk checks the files that c names. A key that has a fault already gets no second one.
 func (c *Config) checkOnDisk(f *Faults) {
 	id := checkIdentity(f, "identity", c.Identity, identity.Load)
-	if id != nil && c.Foreign(id.ID()) != "" {
-		f.Add("identity.cert", "%s", c.Foreign(id.ID()))
+	if id != nil && c.IdentityMismatch(id.ID()) != "" {
+		f.Add("identity.cert", "%s", c.IdentityMismatch(id.ID()))
 	}
 	if c.APIIdentity != c.Identity {
 		checkIdentity(f, "api_identity", c.APIIdentity, identity.LoadPublic)
@@ -37,7 +37,7 @@ func (c *Config) checkOnDisk(f *Faults) {
 }
 
 // IdentityMismatch returns "" if id is this node's. Otherwise it returns a message that names id and the identity needed.
-func (c *Config) Foreign(id identity.ID) string {
+func (c *Config) IdentityMismatch(id identity.ID) string {
 	if id.Cluster == c.Cluster.Name && id.Role == identity.RoleNode && id.NodeID() == c.Node.ID {
 		return ""
 	}
@@ -80,5 +80,5 @@ func checkSecret(f *Faults, path, file string, read func(string) (dsv.Secret, er
 // ReadCustodians reads and checks a file with the public keys of the key custodians.
 func ReadCustodians(path string) (people.Group, error) {
 	group, err := people.ReadGroup(path)
-	return group, cmp.Or(err, group.Check())
+	return group, cmp.Or(err, group.Validate())
 }

@@ -58,7 +58,7 @@ func (k *KafkaConfig) CheckFiles(f *Faults) {
 
 // loadIdentity loads the identity for brokers that have a CA of their own.
 func (k *KafkaConfig) loadIdentity() (*identity.Identity, error) {
-	return identity.LoadGuest(identity.Files{CA: k.CA, Cert: k.Cert, Key: k.Key})
+	return identity.LoadExternal(identity.Files{CA: k.CA, Cert: k.Cert, Key: k.Key})
 }
 
 // LogClient returns the configuration of a client of the log. The caller adds keys, incarnation and logger.
@@ -76,16 +76,16 @@ func (c *Config) LogClient(own *identity.Identity) (client commitlog.Config, ext
 		Login:      k.login(),
 		Managed:    k.ManagedSettings,
 	}
-	shown := own
+	presented := own
 	if k.CA != "" {
 		external, err = k.loadIdentity()
 		if err != nil {
 			return client, nil, err
 		}
-		shown = external
+		presented = external
 	}
-	if c.Log.TLS && shown != nil {
-		client.TLS = shown.BrokerTLS
+	if c.Log.TLS && presented != nil {
+		client.TLS = presented.BrokerTLS
 	}
 	return client, external, nil
 }

@@ -54,7 +54,7 @@ func Load(path string, env Env) (Config, error) {
 	f := &Faults{}
 	dir := disk.Abs(filepath.Dir(path))
 	c := parseText(f, text, dir, env)
-	if f.Unread {
+	if f.Unparsed {
 		return c, f.Err("config", path)
 	}
 	if err := c.refuseOldNode(dir); err != nil {
@@ -74,7 +74,7 @@ func Parse(text []byte, dir string, env Env) (Config, error) {
 func parseText(f *Faults, text []byte, dir string, env Env) Config {
 	c := Default()
 	f.DecodeYAML(text, &c)
-	if f.Unread {
+	if f.Unparsed {
 		return c
 	}
 	if env != nil {
@@ -88,7 +88,7 @@ func parseText(f *Faults, text []byte, dir string, env Env) Config {
 	if env != nil {
 		c.preferWorkloadAPI(f, env)
 	}
-	c.PartitionsUnnamed = !f.Given("log.partitions")
+	c.PartitionsUnset = !f.Given("log.partitions")
 	c.acceptDeprecated(f)
 	c.check(f)
 	return c

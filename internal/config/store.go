@@ -146,7 +146,7 @@ func (s StoreConfig) checkOnDisk(f *Faults) {
 		checkSecret(f, "store.password_file", s.PasswordFile, identity.ReadPasswordFile)
 	}
 	if s.CA != "" {
-		checkIdentity(f, "store", s.files(), identity.LoadGuest)
+		checkIdentity(f, "store", s.files(), identity.LoadExternal)
 	}
 }
 
@@ -161,7 +161,7 @@ func (c *Config) StoreClient() (driver.Config, *identity.Identity, error) {
 	if s.CA == "" {
 		return client, nil, nil
 	}
-	id, err := identity.LoadGuest(s.files())
+	id, err := identity.LoadExternal(s.files())
 	if err != nil {
 		return client, nil, err
 	}

@@ -71,7 +71,7 @@ func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record
 			return nil
 		}
 		// The signature may be for this log alone, because the restore may be a drill.
-		if auth.SignedByAny(conf.Operators, scope, setting) {
+		if auth.VerifySettingAny(conf.Operators, scope, setting) {
 			conf.ClusterID = scope
 		}
 	}

@@ -170,19 +170,19 @@ func tokenOf(tx store.Txn, level uint32, s *metapb.Setting, at int64) (*metapb.T
 	if err != nil {
 		return nil, err
 	}
-	if grant.EndToEnd && !grant.CountsAt(level) {
+	if grant.EndToEnd && !grant.SupportedAt(level) {
 		return nil, dsv.Invalid("", "an end-to-end token needs level 6: upgrade all nodes, then run dsvctl log upgrade")
 	}
-	if grant.Verbs == auth.Backup && !grant.CountsAt(level) {
+	if grant.Verbs == auth.Backup && !grant.SupportedAt(level) {
 		return nil, dsv.Invalid("", "the backup right needs level 5: upgrade all nodes, then run dsvctl log upgrade")
 	}
-	if len(grant.Roles) > 1 && !grant.CountsAt(level) {
+	if len(grant.Roles) > 1 && !grant.SupportedAt(level) {
 		return nil, errSeveralRolesLevel
 	}
-	if grant.Verbs == auth.Manage && !grant.CountsAt(level) {
+	if grant.Verbs == auth.Manage && !grant.SupportedAt(level) {
 		return nil, errManageLevel
 	}
-	if !grant.CountsAt(level) {
+	if !grant.SupportedAt(level) {
 		return nil, errPolicyLevel
 	}
 	if len(grant.Roles) > 0 {
@@ -210,9 +210,9 @@ func authorOf(s *metapb.Setting) string {
 // verifySigner fails unless the author of a setting has signed it, and is the operator, an admin or a prefix admin. It
 // returns the prefix that the author may sign for.
 func verifySigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (none auth.Prefix, _ error) {
-	scope := auth.Scope(s, conf.Scope())
+	scope := auth.SigningScope(s, conf.Scope())
 	if s.GetAuthor() == auth.Operator {
-		if !auth.SignedByAny(conf.Operators, scope, s) {
+		if !auth.VerifySettingAny(conf.Operators, scope, s) {
 			return none, dsv.E(dsv.KindDenied, dsv.CodeAdministration, "no current operator key has signed this")
 		}
 		return auth.Everything, nil
@@ -228,6 +228,6 @@ func verifySigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 	if g, err := auth.FromProto(author); err == nil {
 		grants = append(grants, g)
 	}
-	signed := func(key []byte) bool { return auth.Signed(key, scope, s) }
+	signed := func(key []byte) bool { return auth.VerifySetting(key, scope, s) }
 	return auth.NewTokenSet(0, grants).VerifySigner(s.GetAuthor(), at, signed)
 }

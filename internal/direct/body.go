@@ -16,11 +16,11 @@ const MediaType = "application/vnd.dsv.parts"
 
 // Limits of a request.
 const (
-	MaxQuestions = meta.MaxChecks                       // secrets of one read
-	MaxGets      = 64                                   // secrets of a read with labels
-	MaxBody      = meta.MaxRecord + 2*dsv.MaxBatchBytes // bytes
+	MaxReadQueries = meta.MaxChecks                       // secrets of one read
+	MaxGets        = 64                                   // secrets of a read with labels
+	MaxBody        = meta.MaxRecord + 2*dsv.MaxBatchBytes // bytes
 
-	maxParts    = 2 + MaxQuestions
+	maxParts    = 2 + MaxReadQueries
 	maxElements = 1 << 15 // of all lists and objects in a message
 	lengthSize  = 4
 )

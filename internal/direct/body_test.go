@@ -22,8 +22,8 @@ func FuzzSplit(f *testing.F) {
 }
 
 func TestTheLargestReadFitsAndALongerListDoesNot(t *testing.T) {
-	question := Question{Key: strings.Repeat("K", dsv.MaxKey), Version: 1, AtMicros: new(int64), Shard: true}
-	body := Encode(Read{Questions: slices.Repeat([]Question{question}, MaxQuestions)})
+	question := ReadQuery{Key: strings.Repeat("K", dsv.MaxKey), Version: 1, AtMicros: new(int64), Shard: true}
+	body := Encode(Read{Queries: slices.Repeat([]ReadQuery{question}, MaxReadQueries)})
 	if err := Decode(body[lengthSize:], new(Read)); err != nil || len(body) > MaxBody {
 		t.Errorf("%d bytes: %v", len(body), err)
 	}

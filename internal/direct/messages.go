@@ -29,8 +29,8 @@ const (
 
 // The headers of a request.
 const (
-	HeaderCaller = "Dsv-Caller" // see auth.Signer.Name
-	HeaderFloor  = "Dsv-Floor"  // the highest offset that a holder has reported for this read
+	HeaderCaller    = "Dsv-Caller" // see auth.Signer.Name
+	HeaderMinOffset = "Dsv-Floor"  // the highest offset that a holder has reported for this read
 )
 
 // The headers of a response. Only a response that is read from a snapshot of a partition has the last two.
@@ -49,7 +49,7 @@ type Cluster struct {
 // Read asks about secrets of one namespace, as of one snapshot.
 type Read struct {
 	Namespace   string          `json:"namespace"`
-	Questions   []Question      `json:"questions"`
+	Queries     []ReadQuery     `json:"questions"`
 	Consistency dsv.Consistency `json:"consistency,omitempty"`
 	MinPosition *dsv.Position   `json:"min_position,omitempty"`
 	Labels      bool            `json:"labels,omitempty"`  // each query is a separate get, which returns the labels too
@@ -62,7 +62,7 @@ type Read struct {
 }
 
 // ReadQuery asks for one version.
-type Question struct {
+type ReadQuery struct {
 	Key      string `json:"key"`
 	Version  uint64 `json:"version,omitempty"`
 	Number   uint64 `json:"number,omitempty"` // a meta.Version.Number, in place of Version
@@ -131,7 +131,7 @@ type Op struct {
 
 // BeginResponse answers a Begin. The client need not trust it: if it is wrong, the holders refuse the prepare, or the
 // client makes a needless request, or it writes a value that was already current.
-type Begun struct {
+type BeginResponse struct {
 	T0         int64         `json:"t0"`
 	Basis      request.Basis `json:"basis"`
 	KeyUsed    bool          `json:"key_used,omitempty"`
@@ -178,9 +178,9 @@ type Child struct {
 
 // ChildTerms answers a Child.
 type ChildTerms struct {
-	Keeps   auth.Narrowing `json:"keeps"`
-	Restore string         `json:"restore,omitempty"` // see auth.Signer.Child
-	Login   dsv.Login      `json:"login"`             // with the parent's accessor and expiry
+	Narrowing auth.Narrowing `json:"keeps"`
+	Restore   string         `json:"restore,omitempty"` // see auth.Signer.Child
+	Login     dsv.Login      `json:"login"`             // with the parent's accessor and expiry
 }
 
 // Token names the caller's token or one of its children.

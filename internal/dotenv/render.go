@@ -315,7 +315,7 @@ func (d *dialect) fillsIn(variable []byte) bool {
 
 // activeAt returns the start of each part that is active in this dialect.
 func (d *dialect) activeAt(r reading) []int {
-	return lists.Pick(r.active, func(a span) (int, bool) {
+	return lists.FilterMap(r.active, func(a span) (int, bool) {
 		return a.from, strings.IndexByte(d.fills, r.value[a.from]) >= 0 && (d.fills != "${" || bytes.HasPrefix(r.value[a.from:], []byte(d.fills)))
 	})
 }

@@ -181,7 +181,7 @@ func (v *variables) value(it *item, name, or string, text []byte) (value []byte,
 // that text for the value.
 func (f *File) Unfilled() (faults []dsv.Fault) {
 	for _, it := range f.items {
-		names := lists.Pick(f.variables(it), func(m [][]byte) (string, bool) { return string(m[1]), len(m[1]) > 0 })
+		names := lists.FilterMap(f.variables(it), func(m [][]byte) (string, bool) { return string(m[1]), len(m[1]) > 0 })
 		if len(names) > 0 {
 			faults = append(faults, invalid(it.line, it.name, "has variables that cannot all be filled in: "+strings.Join(names, ", ")+
 				". "+f.fillAdvice(it)+"; single quotes keep the text"))

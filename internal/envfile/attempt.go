@@ -12,9 +12,9 @@ import (
 type attempt struct {
 	*file
 
-	found  map[string]request.Answer // what the reads returned
-	values map[string]dsv.Secret     // to render with: what the file stores, or else what was read
-	stores map[string]string         // the state of each enc(), as in dsv.Reference
+	found  map[string]request.ReadResult // what the reads returned
+	values map[string]dsv.Secret         // to render with: what the file stores, or else what was read
+	stores map[string]string             // the state of each enc(), as in dsv.Reference
 
 	ops           []dsv.Op
 	preconditions []request.Precondition
@@ -26,7 +26,7 @@ type attempt struct {
 func (f *file) try(ctx context.Context) (dsv.Env, error) {
 	a := &attempt{
 		file:   f,
-		found:  map[string]request.Answer{},
+		found:  map[string]request.ReadResult{},
 		values: map[string]dsv.Secret{},
 		stores: map[string]string{},
 	}

@@ -35,7 +35,7 @@ func (f *file) metered(ctx context.Context, reserved *int, work func(dotenv.Mete
 		case steps > maxSteps:
 			return errTooMuchWork
 		case ctx.Err() != nil:
-			return request.ErrLate
+			return request.ErrTimeout
 		case f.Quota == nil:
 			return nil
 		}

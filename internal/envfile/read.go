@@ -23,19 +23,19 @@ func (a *attempt) read(ctx context.Context) error {
 		named[r.ID()] = true
 	}
 	compares := a.compares()
-	questions := map[dsv.Namespace][]request.Question{}
+	questions := map[dsv.Namespace][]request.ReadQuery{}
 	for _, r := range a.refs {
 		r.Back = 0 // readEarlier counts back from the version that is found here.
 		id := r.ID()
 		if _, seen := a.found[id]; seen {
 			continue
 		}
-		a.found[id] = request.Answer{Err: auth.ErrDenied}
+		a.found[id] = request.ReadResult{Err: auth.ErrDenied}
 		_, stored := a.values[id]
 		if stored && !compares || !a.mayRead(r, stored) {
 			continue
 		}
-		questions[r.NS] = append(questions[r.NS], request.Question{
+		questions[r.NS] = append(questions[r.NS], request.ReadQuery{
 			Key:     r.Key,
 			Version: r.Version,
 			At:      r.At,
@@ -60,7 +60,7 @@ func (a *attempt) mayRead(r dotenv.Ref, stored bool) bool {
 	return a.authorize(auth.Read, path)
 }
 
-func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions []request.Question) error {
+func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions []request.ReadQuery) error {
 	answers, err := a.ask(ctx, ns, questions)
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ var errEarlierExpired = dsv.E(dsv.KindNotFound, dsv.CodeExpired, "the version ha
 // readEarlier looks up the references like NAME@-1. A version never changes its value, so they belong to
 // the same snapshot as the versions that they count back from.
 func (a *attempt) readEarlier(ctx context.Context) error {
-	questions := map[dsv.Namespace][]request.Question{}
+	questions := map[dsv.Namespace][]request.ReadQuery{}
 	ids := map[dsv.Namespace][]string{}
 	instants := map[string]time.Time{}
 	for _, r := range a.refs {
@@ -98,9 +98,9 @@ func (a *attempt) readEarlier(ctx context.Context) error {
 			continue
 		}
 		current := a.found[dotenv.Ref{NS: r.NS, Key: r.Key, At: r.At}.ID()]
-		a.found[r.ID()] = request.Answer{Err: cmp.Or(current.Err, errNoEarlier)}
+		a.found[r.ID()] = request.ReadResult{Err: cmp.Or(current.Err, errNoEarlier)}
 		if current.Err == nil && current.Version > r.Back {
-			q := request.Question{Key: r.Key, Version: current.Version - r.Back, Value: a.Answer != dsv.AnswerNothing}
+			q := request.ReadQuery{Key: r.Key, Version: current.Version - r.Back, Value: a.Answer != dsv.AnswerNothing}
 			questions[r.NS] = append(questions[r.NS], q)
 			ids[r.NS] = append(ids[r.NS], r.ID())
 			instants[r.ID()] = cmp.Or(r.At, time.Now())
@@ -115,7 +115,7 @@ func (a *attempt) readEarlier(ctx context.Context) error {
 			if expires := answers[i].Expires; !expires.IsZero() && !expires.After(instants[id]) {
 				// Only a caller who names its number, or a time before its expiry, gets an expired value.
 				answers[i].Value.Wipe()
-				answers[i] = request.Answer{Err: errEarlierExpired}
+				answers[i] = request.ReadResult{Err: errEarlierExpired}
 			}
 			a.found[id] = answers[i]
 			if answers[i].Err == nil {
@@ -128,10 +128,10 @@ func (a *attempt) readEarlier(ctx context.Context) error {
 
 var errNoEarlier error = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the secret has no such earlier version")
 
-func (a *attempt) ask(ctx context.Context, ns dsv.Namespace, questions []request.Question) ([]request.Answer, error) {
+func (a *attempt) ask(ctx context.Context, ns dsv.Namespace, questions []request.ReadQuery) ([]request.ReadResult, error) {
 	answers, err := a.secrets.Read(ctx, ns, questions, a.Consistency)
 	if errors.Is(err, context.DeadlineExceeded) && dsv.KindOf(err) == dsv.KindInternal {
-		err = request.ErrLate // Otherwise the API would report a write with an unknown outcome.
+		err = request.ErrTimeout // Otherwise the API would report a write with an unknown outcome.
 	}
 	if err != nil {
 		return nil, dsv.AtIndex(err, 0) // The index of a question means nothing to the caller.

@@ -11,7 +11,7 @@ import (
 // Secrets is one caller's access to a cluster: in a gateway, or from an end-to-end client.
 type Secrets interface {
 	// Read answers all questions as of one point in the log.
-	Read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error)
+	Read(ctx context.Context, ns dsv.Namespace, asked []request.ReadQuery, how dsv.Consistency) ([]request.ReadResult, error)
 	Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error)
 	Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error)
 	// Answered returns the state of one of the caller's idempotency keys.

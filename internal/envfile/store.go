@@ -58,14 +58,14 @@ func (a *attempt) store(ctx context.Context) error {
 // the log has to confirm the versions. An update that changes nothing then uses up the idempotency key, so that a retry
 // of the request cannot undo a later change.
 func (a *attempt) confirmUnchanged(ctx context.Context, m request.Meta) error {
-	questions := lists.Map(a.plan.Stores, func(st dotenv.Store) request.Question {
-		return request.Question{Key: st.Key}
+	questions := lists.Map(a.plan.Stores, func(st dotenv.Store) request.ReadQuery {
+		return request.ReadQuery{Key: st.Key}
 	})
 	now, err := a.secrets.Read(ctx, a.Namespace, questions, dsv.Index)
 	if err != nil {
 		return err
 	}
-	same := func(answer request.Answer, st dotenv.Store) bool {
+	same := func(answer request.ReadResult, st dotenv.Store) bool {
 		compared := a.found[a.id(st.Key)] // After a purge or a move, another secret can have its number.
 		return answer.Err == nil && answer.Version == compared.Version && answer.ValidFrom.Equal(compared.ValidFrom.Time)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // maxGap is the longest time between two changes that still belong together.
-const maxPause = 2 * time.Second
+const maxGap = 2 * time.Second
 
 // Change is what somebody did to one secret at one instant.
 type Change struct {
@@ -21,7 +21,7 @@ type Change struct {
 
 // continues reports whether c belongs together with the change just before it.
 func (c Change) continues(earlier Change) bool {
-	return c.Author == earlier.Author && c.At.Sub(earlier.At.Time).Abs() <= maxPause
+	return c.Author == earlier.Author && c.At.Sub(earlier.At.Time).Abs() <= maxGap
 }
 
 // Changes returns what was done in this cluster to successive versions of a secret, newest first.

@@ -165,7 +165,7 @@ func TestWhatBelongsTogether(t *testing.T) {
 	if got := fmt.Sprint(keys); got != "[[F] [E] [C D] [B C] [A]]" || !next.IsZero() {
 		t.Errorf("entries %s, next %v", got, next)
 	}
-	run := NewestRun(lists.Map(changes, func(c Change) Deletion { return Deletion{Change: c} }))
+	run := NewestBurst(lists.Map(changes, func(c Change) Deletion { return Deletion{Change: c} }))
 	if got := fmt.Sprint(lists.Map(run, func(d Deletion) string { return d.Key })); got != "[F D C B C]" {
 		t.Errorf("the newest run is %s", got)
 	}

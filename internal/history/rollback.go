@@ -54,7 +54,7 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 	if step.Version == step.Current && s.Gone == "" && !s.Importing && !r.importEnded(s) && !r.importAmended(s, last) {
 		return r.keptExpiry(step, s, last)
 	}
-	if detail := s.rotation(); detail != "" {
+	if detail := s.rotationConflict(); detail != "" {
 		step.Action = dsv.StepSkip
 		step.Reason = dsv.ObstacleRotated
 		step.Detail = detail
@@ -65,7 +65,7 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 	}
 	planned := s.plan(step, old, last)
 	planned.Detail = s.limitWarning(*planned.Op, r.Now)
-	for _, o := range []obstacle{r.otherIdentity(s), s.trimmed(old), unusable(old, last, r.Now), s.refusal(*planned.Op, last)} {
+	for _, o := range []obstacle{r.identityObstacle(s), s.trimObstacle(old), valueObstacle(old, last, r.Now), s.writeObstacle(*planned.Op, last)} {
 		if o.reason != "" {
 			return blocked(step, o), true
 		}
@@ -104,7 +104,7 @@ func (r Rollback) importAmended(s Secret, last dsv.Version) bool {
 }
 
 // rotationConflict says why an old value of the secret would no longer match an external system, or returns "".
-func (s Secret) rotation() string {
+func (s Secret) rotationConflict() string {
 	if renewer := s.Labels.Get(dsv.RenewedByLabel); renewer != "" {
 		return "it is renewed by " + renewer
 	}
@@ -195,7 +195,7 @@ func denial(verbs auth.Verb) obstacle {
 }
 
 // identityObstacle returns an obstacle if the versions that the name has now do not show what it had at r.At.
-func (r Rollback) otherIdentity(s Secret) obstacle {
+func (r Rollback) identityObstacle(s Secret) obstacle {
 	switch {
 	case s.Gone == dsv.GoneMoved:
 		return obstacle{dsv.ObstacleMoved, "it " + s.Gone.Phrase(s.MovedTo) + " since"}
@@ -211,7 +211,7 @@ func (r Rollback) otherIdentity(s Secret) obstacle {
 
 // trimObstacle returns an obstacle if max_versions, and not a caller, has destroyed old. Its value is gone, so there is
 // no way to know whether the write that displaced it was its own restore.
-func (s Secret) trimmed(old dsv.Version) obstacle {
+func (s Secret) trimObstacle(old dsv.Version) obstacle {
 	if old.State != dsv.VersionDestroyed || !old.DestroyedAt.IsZero() || s.Limits.MaxVersions == 0 {
 		return obstacle{}
 	}
@@ -219,7 +219,7 @@ func (s Secret) trimmed(old dsv.Version) obstacle {
 }
 
 // valueObstacle returns an obstacle if the value of old must not become live again.
-func unusable(old, last dsv.Version, now time.Time) obstacle {
+func valueObstacle(old, last dsv.Version, now time.Time) obstacle {
 	version := fmt.Sprint("version ", old.Version)
 	switch {
 	case old.State == dsv.VersionDestroyed:
@@ -236,7 +236,7 @@ func unusable(old, last dsv.Version, now time.Time) obstacle {
 
 // writeObstacle returns an obstacle if the caller may not make an operation, or if the operation could not be rolled
 // back in turn.
-func (s Secret) refusal(op dsv.Op, last dsv.Version) obstacle {
+func (s Secret) writeObstacle(op dsv.Op, last dsv.Version) obstacle {
 	verbs := request.VerbsOf(op.Kind)
 	if op.HasValue() {
 		verbs |= auth.Read

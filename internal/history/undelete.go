@@ -28,7 +28,7 @@ func DeletionOf(path dsv.Path, versions []dsv.Version) (Deletion, bool) {
 
 // Step returns the step that undoes the delete, or skips a value that must not become live again.
 func (d Deletion) Step(now time.Time) dsv.RollbackStep {
-	if o := unusable(d.last, d.last, now); o.reason != "" {
+	if o := valueObstacle(d.last, d.last, now); o.reason != "" {
 		return dsv.RollbackStep{Key: d.Key, Version: d.Version, Action: dsv.StepSkip, Reason: o.reason, Detail: o.detail}
 	}
 	return dsv.RollbackStep{Key: d.Key, Version: d.Version, Action: dsv.StepUndelete, Op: new(undeleteOp(d.Path.Key, d.last))}
@@ -41,7 +41,7 @@ func undeleteOp(key dsv.Key, v dsv.Version) dsv.Op {
 }
 
 // NewestBurst returns the newest deletion, and those that its author made just before it, each within maxGap of the next.
-func NewestRun(all []Deletion) (run []Deletion) {
+func NewestBurst(all []Deletion) (run []Deletion) {
 	for _, d := range slices.SortedFunc(slices.Values(all), func(a, b Deletion) int { return newestFirst(a.Change, b.Change) }) {
 		if len(run) == 0 || run[len(run)-1].continues(d.Change) {
 			run = append(run, d)

@@ -26,8 +26,8 @@ import (
 // KeySize is the length of a shared key in bytes.
 const KeySize = 32
 
-// maxFile bounds every file read here.
-const maxFile = 1 << 20
+// maxFileSize bounds every file read here.
+const maxFileSize = 1 << 20
 
 // NewKey generates a new shared key.
 func NewKey() dsv.Secret {
@@ -45,7 +45,7 @@ func WriteKeyFile(path string, key dsv.Secret) error {
 	line := base64.StdEncoding.AppendEncode(nil, key.Reveal())
 	line = append(line, '\n')
 	defer clear(line)
-	return WriteIf(path, line, 0o600, func() error {
+	return WriteAtomicIf(path, line, 0o600, func() error {
 		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 			return cmp.Or(err, fs.ErrExist)
 		}
@@ -89,7 +89,7 @@ func ReadPasswordFile(path string) (dsv.Secret, error) {
 // replaces existing files. A concurrent reader, or a reader after a crash, finds either the old or the
 // new identity, complete.
 func WriteFiles(f Files, ca, cert, key []byte) error {
-	if err := WriteWhole(f.CA, ca, 0o644); err != nil {
+	if err := WriteAtomic(f.CA, ca, 0o644); err != nil {
 		return err
 	}
 	return writePair(f.Cert, cert, f.Key, key)
@@ -102,33 +102,33 @@ func writePair(certPath string, cert []byte, keyPath string, key []byte) error {
 	defer clear(old)
 	both := slices.Concat(key, old)
 	defer clear(both)
-	if err := WriteWhole(keyPath, both, 0o600); err != nil {
+	if err := WriteAtomic(keyPath, both, 0o600); err != nil {
 		return err
 	}
-	if err := WriteWhole(certPath, cert, 0o644); err != nil {
+	if err := WriteAtomic(certPath, cert, 0o644); err != nil {
 		return err
 	}
-	return WriteWhole(keyPath, key, 0o600)
+	return WriteAtomic(keyPath, key, 0o600)
 }
 
 // WriteAtomic writes or replaces a file. The file is complete at any moment, and on disk when WriteAtomic returns. The
 // umask is ignored.
-func WriteWhole(path string, data []byte, mode fs.FileMode) error {
-	return WriteIf(path, data, mode, nil)
+func WriteAtomic(path string, data []byte, mode fs.FileMode) error {
+	return WriteAtomicIf(path, data, mode, nil)
 }
 
 // WriteAtomicIf is WriteAtomic, but gives up if guard returns an error. guard may be nil. It is called after the
 // temporary file is written beside the old one, so no file is replaced that guard has not seen: if a disk is mounted
 // there later, the rename fails.
-func WriteIf(path string, data []byte, mode fs.FileMode, may func() error) error {
-	dropPending(path)
+func WriteAtomicIf(path string, data []byte, mode fs.FileMode, guard func() error) error {
+	removeTempFiles(path)
 	f, err := disk.NewPending(path, mode)
 	if err != nil {
 		return cannotWrite(path, err)
 	}
 	defer func() { _ = f.Cleanup() }()
-	if _, err = f.Write(data); err == nil && may != nil {
-		err = may()
+	if _, err = f.Write(data); err == nil && guard != nil {
+		err = guard()
 	}
 	if err == nil {
 		err = errors.Join(f.CloseAtomicallyReplace(), disk.SyncDir(filepath.Dir(path)))
@@ -138,7 +138,7 @@ func WriteIf(path string, data []byte, mode fs.FileMode, may func() error) error
 
 // removeTempFiles removes the hidden temporary files that killed writers of path have left. They may hold keys, and
 // nobody would look for them.
-func dropPending(path string) {
+func removeTempFiles(path string) {
 	entries, _ := os.ReadDir(filepath.Dir(path))
 	for _, e := range entries {
 		if n, ok := strings.CutPrefix(e.Name(), "."+filepath.Base(path)); ok && len(n) >= 15 && strings.Trim(n, "0123456789") == "" { // disk.NewPending nearly always appends at least 15 digits; a date is shorter
@@ -187,8 +187,8 @@ func readFile(what, path string, private bool) ([]byte, error) {
 		return nil, fmt.Errorf("identity: %s %s does not exist: %w", what, path, fs.ErrNotExist)
 	case err != nil:
 		return nil, fmt.Errorf("identity: %s cannot be read: %w", what, err)
-	case !st.Mode().IsRegular() || st.Size() > maxFile:
-		return nil, fmt.Errorf("identity: %s %s is not a file of at most %d bytes", what, path, maxFile)
+	case !st.Mode().IsRegular() || st.Size() > maxFileSize:
+		return nil, fmt.Errorf("identity: %s %s is not a file of at most %d bytes", what, path, maxFileSize)
 	case !private || isForOurGroup(st) || disk.Perm(path, st)&0o077 == 0:
 	case runtime.GOOS == "windows":
 		return nil, fmt.Errorf("identity: %s %s is open to other users: run %s", what, path, disk.MakePrivateCommand(path))

@@ -137,7 +137,7 @@ func TestKeyFile(t *testing.T) {
 	for name, s := range map[string]string{
 		"empty": "", "junk": "%%%", "short": line[:40], "31": base64.StdEncoding.EncodeToString(make([]byte, 31)),
 		"33": base64.StdEncoding.EncodeToString(make([]byte, 33)), "two": line + "\n" + line, "split": line[:20] + "\n" + line[20:],
-		"url": strings.Repeat("_", 43) + "=", "space": " " + line, "huge": strings.Repeat("A", maxFile+4),
+		"url": strings.Repeat("_", 43) + "=", "space": " " + line, "huge": strings.Repeat("A", maxFileSize+4),
 	} {
 		p := filepath.Join(dir, "bad-"+name)
 		if err := os.WriteFile(p, []byte(s), 0o600); err != nil {
@@ -162,7 +162,7 @@ func TestAKilledWriterLeavesNoKey(t *testing.T) {
 	defer killed.Close()
 	others := []string{".ca.key", ".ca.key20260131", ".ca.key20260131120000", ".ca.key.before-the-change", ".tls.key1234567890123456789"}
 	for _, name := range append(others, "ca.key") {
-		if err := WriteWhole(filepath.Join(dir, name), nil, 0o600); err != nil {
+		if err := WriteAtomic(filepath.Join(dir, name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

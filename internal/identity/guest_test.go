@@ -7,16 +7,16 @@ import (
 
 // TestLoadExternal: towards external brokers, their CA counts, not ours; new files are in use as soon as they are read;
 // and without a certificate none is shown.
-func TestGuest(t *testing.T) {
+func TestLoadExternal(t *testing.T) {
 	corp, next := mustCA(t, domain), mustCA(t, domain)
 	all := func(ID) error { return nil }
 	old, renewed := mustIdentity(t, corp, RoleBroker, "b", "localhost"), mustIdentity(t, next, RoleBroker, "b", "localhost")
 	f := secret(t, issueFiles(t, corp, corp, RoleOperator, "dsv", time.Hour))
-	both, err := LoadGuest(f)
+	both, err := LoadExternal(f)
 	if err != nil {
 		t.Fatal(err)
 	}
-	alone, err := LoadGuest(Files{CA: f.CA})
+	alone, err := LoadExternal(Files{CA: f.CA})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -45,12 +45,14 @@ func Load(f Files) (*Identity, error) { return load(f.read) }
 
 // LoadPublic loads an identity that is good only for HTTPServerTLS: any certificate and its key, from any CA, even
 // without a SPIFFE ID. It is for the clients to verify it.
-func LoadPublic(f Files) (*Identity, error) { return load(Files{Cert: f.Cert, Key: f.Key}.readForeign) }
+func LoadPublic(f Files) (*Identity, error) {
+	return load(Files{Cert: f.Cert, Key: f.Key}.readExternal)
+}
 
 // LoadExternal loads the identity for an external service, such as a Kafka that others run: the CAs that sign the
 // servers' certificates, and optionally a client certificate and key. These need no SPIFFE ID. BrokerTLS needs nothing
 // else.
-func LoadGuest(f Files) (*Identity, error) { return load(f.readForeign) }
+func LoadExternal(f Files) (*Identity, error) { return load(f.readExternal) }
 
 func load(read func() (ID, *material, error)) (*Identity, error) {
 	id, m, err := read()
@@ -73,8 +75,8 @@ func FromPEM(ca, cert, key []byte) (*Identity, error) {
 }
 
 func newIdentity(id ID, read func() (ID, *material, error), m *material) *Identity {
-	s := &source{read: read, seen: map[ID]sighting{}}
-	s.now.Store(m)
+	s := &source{read: read, peers: map[ID]peerCert{}}
+	s.current.Store(m)
 	return &Identity{id: id, source: s}
 }
 
@@ -91,7 +93,7 @@ func (f Files) readWith(read reader) (ID, *material, error) {
 }
 
 // readExternal reads CAs, a certificate with its key, or both, without checking who issued them.
-func (f Files) readForeign() (id ID, m *material, err error) {
+func (f Files) readExternal() (id ID, m *material, err error) {
 	var cas []*x509.Certificate
 	if f.CA != "" {
 		cas, err = readCerts(readFile, "CA certificate", f.CA)
@@ -148,7 +150,7 @@ func build(f Files, cas, certs []*x509.Certificate, keys []crypto.Signer) (ID, *
 	}
 	var grace time.Duration
 	if slices.Contains([]Role{RoleNode, RoleKeeper}, id.Role) {
-		grace = Grace
+		grace = ExpiryGrace
 	}
 	now := time.Now()
 	switch {

@@ -20,7 +20,7 @@ import (
 const (
 	// ExpiryGrace is how long an expired certificate is still accepted for one purpose: the exchange of root-key shares
 	// between nodes and keepers (see ForRootKeys).
-	Grace = 90 * 24 * time.Hour
+	ExpiryGrace = 90 * 24 * time.Hour
 
 	// warnBefore is how long before a certificate expires the warnings begin. For a short-lived certificate they begin
 	// in the last third of its life, if that is later.
@@ -29,40 +29,40 @@ const (
 	// PollInterval is how often files that may have changed are read again.
 	PollInterval = 5 * time.Second
 
-	forgetSeen = 10 * time.Minute // how long a peer is remembered after its certificate was last checked
+	peerRetention = 10 * time.Minute // how long a peer is remembered after its certificate was last checked
 )
 
 // source supplies an identity's current material. The identities that ForRootKeys derives share it.
 type source struct {
 	read func() (ID, *material, error) // nil: there is nothing to read again
 
-	now     atomic.Pointer[material]
+	current atomic.Pointer[material]
 	refused atomic.Bool // see RejectsFiles
 
-	mu   sync.Mutex // guards peers, and is held while current is replaced
-	seen map[ID]sighting
+	mu    sync.Mutex // guards peers, and is held while current is replaced
+	peers map[ID]peerCert
 }
 
 // peerCert is a peer's certificate, with the time at which it was last verified.
-type sighting struct {
+type peerCert struct {
 	cert *x509.Certificate
 	at   time.Time
 }
 
 // notePeer remembers a peer's certificate when its connection is verified again. It ignores calls during the handshake,
 // when the peer has not proved its key yet and anybody can present an old certificate.
-func (s *source) saw(id ID, cs tls.ConnectionState) {
+func (s *source) notePeer(id ID, cs tls.ConnectionState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if cs.HandshakeComplete {
-		s.seen[id] = sighting{cs.PeerCertificates[0], time.Now()}
+		s.peers[id] = peerCert{cs.PeerCertificates[0], time.Now()}
 	}
 }
 
 // ownExpiry returns when this process's certificate expires. An identity from LoadExternal may have none.
 func (m *material) ownExpiry() Expiry {
 	if m.cert.Leaf == nil {
-		return Expiry{Who: "others"}
+		return Expiry{Subject: "others"}
 	}
 	return expiryOf(m.cert.Leaf)
 }
@@ -74,25 +74,25 @@ func (i *Identity) Reload() (changed bool, err error) {
 	if i.source.read == nil {
 		return false, nil
 	}
-	return i.take(i.source.read())
+	return i.install(i.source.read())
 }
 
 // TrustedCAs returns a summary that identifies the CAs in use, like "2 authorities, 1a2b3c4d".
-func (i *Identity) TrustedCAs() string { return i.source.now.Load().trustedCAs }
+func (i *Identity) TrustedCAs() string { return i.source.current.Load().trustedCAs }
 
 // RejectsFiles reports whether the files had a fault when they were last read, or the Workload API does not answer.
-func (i *Identity) Refuses() bool { return i.source.refused.Load() }
+func (i *Identity) RejectsFiles() bool { return i.source.refused.Load() }
 
 // install starts to use the material that was just read, or notes that it is refused. readErr is the error from reading it.
-func (i *Identity) take(id ID, m *material, unread error) (changed bool, err error) {
+func (i *Identity) install(id ID, m *material, readErr error) (changed bool, err error) {
 	s := i.source
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer func() { s.refused.Store(err != nil) }()
-	if unread != nil {
-		return false, unread
+	if readErr != nil {
+		return false, readErr
 	}
-	old := s.now.Load()
+	old := s.current.Load()
 	expiry := m.ownExpiry().At
 	switch {
 	case m.sum == old.sum:
@@ -104,24 +104,24 @@ func (i *Identity) take(id ID, m *material, unread error) (changed bool, err err
 	case time.Now().After(expiry) && expiry.Before(old.ownExpiry().At):
 		return false, fmt.Errorf("identity: the new certificate ended at %s, before the one in use", expiry.Format(time.RFC3339))
 	}
-	s.now.Store(m)
+	s.current.Store(m)
 	return true, nil
 }
 
 // Watch polls the files every 5 s and reloads them when they change, until ctx is done. It warns daily about
 // certificates that expire soon, and hourly about expired ones.
 func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
-	var last, told string // the last fault, and the last one that was logged
+	var last, logged string // the last fault, and the last one that was logged
 	warned := map[string]time.Time{}
 	for wait := time.Duration(0); sleep.For(ctx, wait); wait = PollInterval {
 		changed, err := i.Reload()
 		if changed {
-			own := i.source.now.Load().ownExpiry()
-			log.Info("the certificate files have changed and are in use", "of", own.Who, "ends", own.At)
+			own := i.source.current.Load().ownExpiry()
+			log.Info("the certificate files have changed and are in use", "of", own.Subject, "ends", own.At)
 		}
 		fault := fmt.Sprint(err)
-		if fault == last && fault != told { // seen twice: nobody is writing the files right now
-			if told = fault; err != nil {
+		if fault == last && fault != logged { // seen twice: nobody is writing the files right now
+			if logged = fault; err != nil {
 				log.Error("the certificate files have changed and are refused; those from before stay in use", "err", err)
 			}
 		}
@@ -145,7 +145,7 @@ func (i *Identity) warn(log *slog.Logger, warned map[string]time.Time) {
 
 // Expiry says when a certificate expires.
 type Expiry struct {
-	Who         string // "node n1", or "the authority"
+	Subject     string // "node n1", or "the authority"
 	At          time.Time
 	warnFrom    time.Time // when the warnings begin
 	afterExpiry string    // says what still works after the expiry
@@ -154,9 +154,9 @@ type Expiry struct {
 func expiryOf(c *x509.Certificate) Expiry {
 	e := Expiry{c.Subject.CommonName, c.NotAfter, c.NotAfter.Add(-min(warnBefore, c.NotAfter.Sub(c.NotBefore)/3)), ""}
 	if id, err := certID(c); err == nil {
-		e.Who, e.afterExpiry = string(id.Role)+" "+id.Name, "; until then, nodes and keepers still give each other root-key shares unless it is from SPIFFE, and it is good for nothing else"
+		e.Subject, e.afterExpiry = string(id.Role)+" "+id.Name, "; until then, nodes and keepers still give each other root-key shares unless it is from SPIFFE, and it is good for nothing else"
 	} else if c.IsCA {
-		e.Who = "the authority"
+		e.Subject = "the authority"
 	}
 	return e
 }
@@ -183,9 +183,9 @@ func (e Expiry) Warning() string {
 	at := e.At.UTC().Format(time.RFC3339)
 	switch e.State() {
 	case "ended":
-		return fmt.Sprintf("the certificate of %s ended at %s: renew it%s", e.Who, at, e.afterExpiry)
+		return fmt.Sprintf("the certificate of %s ended at %s: renew it%s", e.Subject, at, e.afterExpiry)
 	case "soon":
-		return fmt.Sprintf("the certificate of %s ends at %s: renew it", e.Who, at)
+		return fmt.Sprintf("the certificate of %s ends at %s: renew it", e.Subject, at)
 	}
 	return ""
 }
@@ -196,13 +196,13 @@ func (i *Identity) Expiries() []Expiry {
 	s := i.source
 	var peers []Expiry
 	s.mu.Lock()
-	maps.DeleteFunc(s.seen, func(_ ID, x sighting) bool { return time.Since(x.at) > forgetSeen })
-	for _, x := range s.seen {
+	maps.DeleteFunc(s.peers, func(_ ID, x peerCert) bool { return time.Since(x.at) > peerRetention })
+	for _, x := range s.peers {
 		peers = append(peers, expiryOf(x.cert))
 	}
 	s.mu.Unlock()
-	slices.SortFunc(peers, func(a, b Expiry) int { return cmp.Compare(a.Who, b.Who) })
-	if own := s.now.Load().ownExpiry(); !own.At.IsZero() {
+	slices.SortFunc(peers, func(a, b Expiry) int { return cmp.Compare(a.Subject, b.Subject) })
+	if own := s.current.Load().ownExpiry(); !own.At.IsZero() {
 		peers = append([]Expiry{own}, peers...)
 	}
 	return peers
@@ -210,6 +210,6 @@ func (i *Identity) Expiries() []Expiry {
 
 // Expired reports whether this process's certificate has expired, or is not valid yet by this machine's clock.
 func (i *Identity) Expired() bool {
-	leaf := i.source.now.Load().cert.Leaf
+	leaf := i.source.current.Load().cert.Leaf
 	return leaf != nil && (time.Now().After(leaf.NotAfter) || time.Now().Before(leaf.NotBefore))
 }

@@ -134,7 +134,7 @@ func TestOnlyRootKeysAfterExpiry(t *testing.T) {
 		for _, c := range []struct {
 			after        time.Duration
 			shares, rest bool
-		}{{0, true, true}, {time.Hour + time.Second, true, false}, {Grace - time.Hour, true, false}, {2 * time.Hour, false, false}} {
+		}{{0, true, true}, {time.Hour + time.Second, true, false}, {ExpiryGrace - time.Hour, true, false}, {2 * time.Hour, false, false}} {
 			time.Sleep(c.after)
 			if shares, rest := meet(); (shares == nil) != c.shares || (rest == nil) != c.rest {
 				t.Errorf("after %v more: shares %v, the rest %v", c.after, shares, rest)
@@ -205,11 +205,11 @@ func TestWatch(t *testing.T) {
 func TestExpiriesAreThoseOfProvedPeers(t *testing.T) {
 	ca := mustCA(t, domain)
 	own, n2 := mustIdentity(t, ca, RoleNode, "n1"), mustIdentity(t, ca, RoleNode, "n2")
-	stranger := mustIdentity(t, ca, RoleNode, "n2")
-	stranger.source.now.Load().cert.PrivateKey = own.source.now.Load().cert.PrivateKey
+	outsider := mustIdentity(t, ca, RoleNode, "n2")
+	outsider.source.current.Load().cert.PrivateKey = own.source.current.Load().cert.PrivateKey
 	server := own.ServerTLS(allowRole(RoleNode))
-	_, _, called, _ := shake(server, stranger.ClientTLS(own.ID()))
-	_, _, _, calls := shake(stranger.ServerTLS(allowRole(RoleNode)), own.ClientTLS(n2.ID()))
+	_, _, called, _ := shake(server, outsider.ClientTLS(own.ID()))
+	_, _, _, calls := shake(outsider.ServerTLS(allowRole(RoleNode)), own.ClientTLS(n2.ID()))
 	if called == nil || calls == nil || len(own.Expiries()) != 1 {
 		t.Errorf("a stranger: %v, %v, ends %v", called, calls, own.Expiries())
 	}

@@ -30,8 +30,8 @@ const (
 	// would miss a clock that is corrected meanwhile.
 	clockPoll = 250 * time.Millisecond
 
-	// maxOffers bounds the certificates that are kept while none of them becomes valid.
-	maxOffers = 64
+	// maxPendingSVIDs bounds the certificates that are kept while none of them becomes valid.
+	maxPendingSVIDs = 64
 )
 
 // FromWorkloadAPI gets this process's identity from the SPIFFE Workload API at the address in SocketVar, and waits
@@ -43,7 +43,7 @@ func FromWorkloadAPI(ctx context.Context, role Role, log *slog.Logger) (*Identit
 	if err != nil {
 		return nil, fmt.Errorf("identity: %s: %w", SocketVar, err)
 	}
-	w := newFollower(role, os.Getenv(SocketVar), log)
+	w := newWorkloadWatcher(role, os.Getenv(SocketVar), log)
 	ended := make(chan error, 1)
 	go func() {
 		defer c.Close()
@@ -59,32 +59,32 @@ func FromWorkloadAPI(ctx context.Context, role Role, log *slog.Logger) (*Identit
 
 // pendingSVID is a certificate from the Workload API that is not in use yet. It must be kept, since the API sends each
 // certificate only once.
-type offer struct {
+type pendingSVID struct {
 	svid   *x509svid.SVID
 	begins time.Time // when its whole chain is valid
 }
 
 // workloadWatcher keeps an identity at the newest valid certificate that the Workload API has sent.
-type follower struct {
+type workloadWatcher struct {
 	role    Role
 	address string
 	log     *slog.Logger
 	first   chan *Identity
 
-	mu      sync.Mutex
-	own     *Identity       // nil until the first certificate is valid
-	bundles *x509bundle.Set // of the newest update
-	current *x509svid.SVID  // the newest certificate that has become valid
-	early   []offer         // later ones, in order of arrival
-	failing bool            // the API does not answer, or its newest update has no certificate for this process
+	mu       sync.Mutex
+	identity *Identity       // nil until the first certificate is valid
+	bundles  *x509bundle.Set // of the newest update
+	current  *x509svid.SVID  // the newest certificate that has become valid
+	pending  []pendingSVID   // later ones, in order of arrival
+	failing  bool            // the API does not answer, or its newest update has no certificate for this process
 }
 
-func newFollower(role Role, address string, log *slog.Logger) *follower {
-	return &follower{role: role, address: address, log: log, first: make(chan *Identity, 1)}
+func newWorkloadWatcher(role Role, address string, log *slog.Logger) *workloadWatcher {
+	return &workloadWatcher{role: role, address: address, log: log, first: make(chan *Identity, 1)}
 }
 
 // watch follows the API until ctx ends, or until the API fails for good before the first identity.
-func (w *follower) watch(ctx context.Context, c *workloadapi.Client) error {
+func (w *workloadWatcher) watch(ctx context.Context, c *workloadapi.Client) error {
 	var clock sync.WaitGroup
 	defer clock.Wait()
 	ctx, stop := context.WithCancel(ctx)
@@ -93,7 +93,7 @@ func (w *follower) watch(ctx context.Context, c *workloadapi.Client) error {
 	for {
 		err := c.WatchX509Context(ctx, w)
 		w.mu.Lock()
-		started := w.own != nil || len(w.early) > 0
+		started := w.identity != nil || len(w.pending) > 0
 		w.mu.Unlock()
 		if !started || !sleep.For(ctx, time.Second) { // some errors end a watch, and without a new one the certificates would soon expire
 			return err
@@ -102,7 +102,7 @@ func (w *follower) watch(ctx context.Context, c *workloadapi.Client) error {
 }
 
 // watchClock starts to use pending certificates as they become valid, until ctx is done.
-func (w *follower) watchClock(ctx context.Context) {
+func (w *workloadWatcher) watchClock(ctx context.Context) {
 	for sleep.For(ctx, clockPoll) {
 		w.mu.Lock()
 		if w.advance() {
@@ -112,7 +112,7 @@ func (w *follower) watchClock(ctx context.Context) {
 	}
 }
 
-func (w *follower) OnX509ContextWatchError(err error) {
+func (w *workloadWatcher) OnX509ContextWatchError(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.fail()
@@ -141,20 +141,20 @@ func hiddenByPrivateTmp(address string) bool {
 	return err != nil
 }
 
-func (w *follower) OnX509ContextUpdate(x *workloadapi.X509Context) {
+func (w *workloadWatcher) OnX509ContextUpdate(x *workloadapi.X509Context) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	next, err := w.choose(x)
 	if err != nil {
-		w.early = nil // the API has withdrawn them
+		w.pending = nil // the API has withdrawn them
 		w.fail()
 		w.logRefusal(err)
 		return
 	}
 	w.bundles, w.failing = x.Bundles, false
-	w.keep(next)
+	w.enqueue(next)
 	w.advance()
-	if len(w.early) > 0 {
+	if len(w.pending) > 0 {
 		w.log.Warn("a certificate of the SPIFFE Workload API is not valid yet, and will be used from its start. "+
 			"Compare the clocks of this machine and of the SPIRE server", "begins", next.begins)
 	}
@@ -164,24 +164,24 @@ func (w *follower) OnX509ContextUpdate(x *workloadapi.X509Context) {
 }
 
 // choose finds this process's certificate in an update.
-func (w *follower) choose(x *workloadapi.X509Context) (offer, error) {
+func (w *workloadWatcher) choose(x *workloadapi.X509Context) (pendingSVID, error) {
 	want := fmt.Sprintf("spiffe://TRUST-DOMAIN/dsv/CLUSTER/%s/NAME", w.role)
-	if w.own != nil {
-		want = w.own.id.String()
+	if w.identity != nil {
+		want = w.identity.id.String()
 	}
 	i := slices.IndexFunc(x.SVIDs, func(s *x509svid.SVID) bool { // several may fit, in any order
 		id, err := certID(s.Certificates[0])
-		return err == nil && id.Role == w.role && (w.own == nil || id == w.own.id)
+		return err == nil && id.Role == w.role && (w.identity == nil || id == w.identity.id)
 	})
 	if i < 0 {
-		return offer{}, fmt.Errorf("identity: the SPIFFE Workload API has no %s for this process: register one", want)
+		return pendingSVID{}, fmt.Errorf("identity: the SPIFFE Workload API has no %s for this process: register one", want)
 	}
 	svid := x.SVIDs[i]
 	bundle, err := x.Bundles.GetX509BundleForTrustDomain(svid.ID.TrustDomain())
 	if err != nil {
-		return offer{}, err
+		return pendingSVID{}, err
 	}
-	return offer{svid, chainBegins(svid.Certificates, bundle.X509Authorities())}, nil
+	return pendingSVID{svid, chainBegins(svid.Certificates, bundle.X509Authorities())}, nil
 }
 
 // chainBegins returns the time from which a chain and a CA that signed it are all valid.
@@ -199,41 +199,41 @@ func chainBegins(chain, cas []*x509.Certificate) time.Time {
 
 // enqueue queues a certificate. Earlier ones stay queued: if the clocks differ by more than the rotation period, each
 // certificate is followed by the next before it is valid.
-func (w *follower) keep(next offer) {
-	w.early = slices.DeleteFunc(w.early, func(o offer) bool {
+func (w *workloadWatcher) enqueue(next pendingSVID) {
+	w.pending = slices.DeleteFunc(w.pending, func(o pendingSVID) bool {
 		return o.svid.ID != next.svid.ID || !o.begins.Before(next.begins)
 	})
-	w.early = append(w.early[:min(len(w.early), maxOffers-1)], next)
+	w.pending = append(w.pending[:min(len(w.pending), maxPendingSVIDs-1)], next)
 }
 
 // advance makes the newest queued certificate that is valid the current one, and reports whether there was one.
-func (w *follower) advance() bool {
+func (w *workloadWatcher) advance() bool {
 	advanced := false
-	for len(w.early) > 0 && !time.Now().Before(w.early[0].begins) {
-		w.current, w.early = w.early[0].svid, w.early[1:]
+	for len(w.pending) > 0 && !time.Now().Before(w.pending[0].begins) {
+		w.current, w.pending = w.pending[0].svid, w.pending[1:]
 		advanced = true
 	}
 	return advanced
 }
 
 // apply starts to use the current certificate, with the newest CAs.
-func (w *follower) apply() {
+func (w *workloadWatcher) apply() {
 	id, m, err := w.material()
-	if w.own != nil {
-		_, err = w.own.take(id, m, err)
+	if w.identity != nil {
+		_, err = w.identity.install(id, m, err)
 	} else if err == nil {
-		w.own = newIdentity(id, nil, m)
-		w.first <- w.own
+		w.identity = newIdentity(id, nil, m)
+		w.first <- w.identity
 	}
 	if err != nil {
 		w.logRefusal(err)
 	}
-	if w.own != nil && (w.failing || len(w.early) > 0) {
-		w.own.source.refused.Store(true) // a restart would have to wait
+	if w.identity != nil && (w.failing || len(w.pending) > 0) {
+		w.identity.source.refused.Store(true) // a restart would have to wait
 	}
 }
 
-func (w *follower) material() (ID, *material, error) {
+func (w *workloadWatcher) material() (ID, *material, error) {
 	bundle, err := w.bundles.GetX509BundleForTrustDomain(w.current.ID.TrustDomain())
 	if err != nil {
 		return ID{}, nil, err
@@ -244,13 +244,13 @@ func (w *follower) material() (ID, *material, error) {
 }
 
 // fail notes that a restart would wait for the agent.
-func (w *follower) fail() {
+func (w *workloadWatcher) fail() {
 	w.failing = true
-	if w.own != nil {
-		w.own.source.refused.Store(true)
+	if w.identity != nil {
+		w.identity.source.refused.Store(true)
 	}
 }
 
-func (w *follower) logRefusal(err error) {
+func (w *workloadWatcher) logRefusal(err error) {
 	w.log.Error("what the SPIFFE Workload API says is refused; what was in use stays in use", "err", err)
 }

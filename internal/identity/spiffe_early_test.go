@@ -40,9 +40,9 @@ func answerOf(t *testing.T, ca *CA, delay time.Duration, trusted ...*CA) *worklo
 }
 
 // following runs a test with a follower on simulated time.
-func following(t *testing.T, test func(t *testing.T, w *follower, ca *CA)) {
+func following(t *testing.T, test func(t *testing.T, w *workloadWatcher, ca *CA)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newFollower(RoleNode, "", slog.New(slog.DiscardHandler))
+		w := newWorkloadWatcher(RoleNode, "", slog.New(slog.DiscardHandler))
 		go w.watchClock(t.Context())
 		test(t, w, mustCA(t, domain))
 	})
@@ -53,13 +53,13 @@ func usesAfter(t *testing.T, d time.Duration, own *Identity, want *workloadapi.X
 	t.Helper()
 	time.Sleep(d)
 	synctest.Wait()
-	if got := own.source.now.Load().cert.Leaf; !got.Equal(want.SVIDs[0].Certificates[0]) {
+	if got := own.source.current.Load().cert.Leaf; !got.Equal(want.SVIDs[0].Certificates[0]) {
 		t.Errorf("at %v the certificate from %v is in use", time.Now(), got.NotBefore)
 	}
 }
 
 func TestEarlyCertificateIsUsedFromItsStart(t *testing.T) {
-	following(t, func(t *testing.T, w *follower, ca *CA) {
+	following(t, func(t *testing.T, w *workloadWatcher, ca *CA) {
 		began := time.Now()
 		first := answerOf(t, ca, 11*time.Second)
 		w.OnX509ContextUpdate(first)
@@ -72,14 +72,14 @@ func TestEarlyCertificateIsUsedFromItsStart(t *testing.T) {
 		w.OnX509ContextUpdate(second)
 		usesAfter(t, 10*time.Second, own, first)
 		usesAfter(t, time.Second, own, second)
-		if own.Refuses() {
+		if own.RejectsFiles() {
 			t.Error("the identity still reports a refusal")
 		}
 	})
 }
 
 func TestEarlyCertificatesQueue(t *testing.T) {
-	following(t, func(t *testing.T, w *follower, ca *CA) {
+	following(t, func(t *testing.T, w *workloadWatcher, ca *CA) {
 		w.OnX509ContextUpdate(answerOf(t, ca, 0))
 		own := <-w.first
 		second, third := answerOf(t, ca, time.Minute), answerOf(t, ca, 2*time.Minute)
@@ -88,7 +88,7 @@ func TestEarlyCertificatesQueue(t *testing.T) {
 		w.OnX509ContextWatchError(errors.New("the agent has stopped"))
 		usesAfter(t, time.Minute, own, second)
 		usesAfter(t, time.Minute, own, third)
-		if !own.Refuses() {
+		if !own.RejectsFiles() {
 			t.Error("the identity no longer reports that the agent is away")
 		}
 
@@ -106,7 +106,7 @@ func TestEarlyCertificatesQueue(t *testing.T) {
 }
 
 func TestEarlyCA(t *testing.T) {
-	following(t, func(t *testing.T, w *follower, ca *CA) {
+	following(t, func(t *testing.T, w *workloadWatcher, ca *CA) {
 		first := answerOf(t, ca, 0)
 		w.OnX509ContextUpdate(first)
 		own := <-w.first
@@ -142,7 +142,7 @@ func TestHiddenSocketNamesPrivateTmp(t *testing.T) {
 		"tcp://127.0.0.1:8081":                          false,
 	} {
 		var log strings.Builder
-		w := newFollower(RoleNode, address, slog.New(slog.NewTextHandler(&log, nil)))
+		w := newWorkloadWatcher(RoleNode, address, slog.New(slog.NewTextHandler(&log, nil)))
 		w.OnX509ContextWatchError(errors.New("no connection"))
 		if strings.Contains(log.String(), "PrivateTmp") != want || !strings.Contains(log.String(), "does not answer") {
 			t.Errorf("%s: %s", address, &log)

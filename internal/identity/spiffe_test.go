@@ -69,7 +69,7 @@ func TestWorkloadAPI(t *testing.T) {
 		} else {
 			a.Say(svids(t, next.WithoutOthers(), [2]string{"node", "n1"})...)
 		}
-		for end := time.Now().Add(10 * time.Second); n1.Refuses() != away; time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(10 * time.Second); n1.RejectsFiles() != away; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatalf("the agent is away: %v, and the identity says the opposite", away)
 			}

@@ -13,7 +13,7 @@ func (i *Identity) ForRootKeys() *Identity {
 	if i.source.read == nil {
 		return i
 	}
-	return &Identity{id: i.id, source: i.source, grace: Grace}
+	return &Identity{id: i.id, source: i.source, grace: ExpiryGrace}
 }
 
 // ServerTLS is the server side between nodes, keepers and operators. The
@@ -27,7 +27,7 @@ func (i *Identity) ForRootKeys() *Identity {
 func (i *Identity) ServerTLS(allow func(ID) error) *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
-		GetCertificate:         i.show,
+		GetCertificate:         i.getCertificate,
 		ClientAuth:             tls.RequireAnyClientCert, // the chain is checked below, with a reason
 		SessionTicketsDisabled: true,
 		VerifyConnection: i.verifier(x509.ExtKeyUsageClientAuth, func(id ID) error {
@@ -48,7 +48,7 @@ func (i *Identity) ServerTLS(allow func(ID) error) *tls.Config {
 func (i *Identity) ClientTLS(want ID) *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
-		GetClientCertificate:   i.showClient,
+		GetClientCertificate:   i.getClientCertificate,
 		InsecureSkipVerify:     true, // no host name: VerifyConnection checks the chain and the ID
 		SessionTicketsDisabled: true,
 		VerifyConnection: i.verifier(x509.ExtKeyUsageServerAuth, func(id ID) error {
@@ -60,18 +60,18 @@ func (i *Identity) ClientTLS(want ID) *tls.Config {
 	}
 }
 
-func (i *Identity) show(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-	return &i.source.now.Load().cert, nil
+func (i *Identity) getCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	return &i.source.current.Load().cert, nil
 }
 
-func (i *Identity) showClient(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-	return i.show(nil)
+func (i *Identity) getClientCertificate(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+	return i.getCertificate(nil)
 }
 
 // verifier checks that the peer is of this cluster, and lets accept decide about its ID.
 func (i *Identity) verifier(usage x509.ExtKeyUsage, accept func(ID) error) func(tls.ConnectionState) error {
 	return func(cs tls.ConnectionState) error {
-		if err := VerifyChain(i.source.now.Load().roots, cs.PeerCertificates, usage, i.grace); err != nil {
+		if err := VerifyChain(i.source.current.Load().roots, cs.PeerCertificates, usage, i.grace); err != nil {
 			return err
 		}
 		id, err := certID(cs.PeerCertificates[0])
@@ -82,7 +82,7 @@ func (i *Identity) verifier(usage x509.ExtKeyUsage, accept func(ID) error) func(
 			return fmt.Errorf("%w: %s is of another cluster than %s", ErrUntrusted, id, i.id)
 		}
 		if err = accept(id); err == nil {
-			i.source.saw(id, cs)
+			i.source.notePeer(id, cs)
 		}
 		return err
 	}
@@ -101,7 +101,7 @@ func PeerID(cs *tls.ConnectionState) (ID, error) {
 // HTTPServerTLS is the server side of the public HTTP API. It asks for no client
 // certificate: callers show a token.
 func (i *Identity) HTTPServerTLS() *tls.Config {
-	return &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: i.show, NextProtos: []string{"http/1.1"}}
+	return &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: i.getCertificate, NextProtos: []string{"http/1.1"}}
 }
 
 // HTTPClientTLS is the client side of the public HTTP API: host names are
@@ -127,10 +127,10 @@ func (i *Identity) ServiceTLS(host string, checkName func(leaf *x509.Certificate
 	return &tls.Config{
 		MinVersion:           tls.VersionTLS12,
 		ServerName:           host,
-		GetClientCertificate: i.showClient,
+		GetClientCertificate: i.getClientCertificate,
 		InsecureSkipVerify:   true, // VerifyConnection checks the chain and the host, with the current CAs
 		VerifyConnection: func(cs tls.ConnectionState) error {
-			if err := VerifyChain(i.source.now.Load().roots, cs.PeerCertificates, x509.ExtKeyUsageServerAuth, 0); err != nil {
+			if err := VerifyChain(i.source.current.Load().roots, cs.PeerCertificates, x509.ExtKeyUsageServerAuth, 0); err != nil {
 				return err
 			}
 			leaf := cs.PeerCertificates[0]
@@ -138,7 +138,7 @@ func (i *Identity) ServiceTLS(host string, checkName func(leaf *x509.Certificate
 				return fmt.Errorf("%w: %w", ErrWrongPeer, err)
 			}
 			if id, err := certID(leaf); err == nil { // brokers may have certificates without one
-				i.source.saw(id, cs)
+				i.source.notePeer(id, cs)
 			}
 			return nil
 		},

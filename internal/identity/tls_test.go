@@ -154,7 +154,7 @@ func TestServerRefuses(t *testing.T) {
 	old.MinVersion, old.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
 	both := foreign(t, otherDomain, ca, RoleNode, "n2", time.Hour)
 	twoRoots := server.ServerTLS(allowRole(RoleNode))
-	cross := made(server.id, server.source.now.Load().cert, ca, otherDomain)
+	cross := made(server.id, server.source.current.Load().cert, ca, otherDomain)
 
 	for _, c := range []struct {
 		name   string
@@ -272,7 +272,7 @@ func TestLoadRefuses(t *testing.T) {
 		{"key open to the group", open, []string{"mode 0640"}},
 		{"a certificate for a key", Files{good.CA, good.Cert, filepath.Join(caDir, CACertFile)}, []string{"open to group or others"}},
 		{"ended", issueFiles(t, ca, ca, RoleOperator, "alice", -time.Minute), []string{"ended at"}},
-		{"ended long ago", issueFiles(t, ca, ca, RoleNode, "n1", -Grace-time.Minute), []string{"ended at"}},
+		{"ended long ago", issueFiles(t, ca, ca, RoleNode, "n1", -ExpiryGrace-time.Minute), []string{"ended at"}},
 		{"no SPIFFE ID", Files{good.CA, filepath.Join(caDir, CACertFile), filepath.Join(caDir, CAKeyFile)}, []string{"no single DSV SPIFFE ID"}},
 		{"other CA", issueFiles(t, ca, other, RoleNode, "n1", time.Hour), []string{"not trusted"}},
 	} {
@@ -347,7 +347,7 @@ func TestExpiresWhileRunning(t *testing.T) {
 // An unauthenticated client cannot have long chains or giant certificates checked.
 func TestChainsAreShort(t *testing.T) {
 	ca := mustCA(t, domain)
-	leaf := mustIdentity(t, ca, RoleNode, "n1").source.now.Load().cert.Leaf
+	leaf := mustIdentity(t, ca, RoleNode, "n1").source.current.Load().cert.Leaf
 	giant := &x509.Certificate{Raw: make([]byte, maxChainBytes)}
 	server := mustIdentity(t, ca, RoleKeeper, "k1").ServerTLS(allowRole(RoleNode))
 	for _, chain := range [][]*x509.Certificate{{leaf, ca.cert, ca.cert, ca.cert, ca.cert}, {leaf, giant}} {

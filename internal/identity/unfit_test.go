@@ -40,7 +40,7 @@ func TestAnUnfitCertificateIsNotTaken(t *testing.T) {
 	}{
 		"a node's, only for servers": {Load, -time.Minute, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}},
 		"the API's, not begun":       {LoadPublic, 48 * time.Hour, nil},
-		"for Kafka, not begun":       {LoadGuest, 48 * time.Hour, nil},
+		"for Kafka, not begun":       {LoadExternal, 48 * time.Hour, nil},
 	} {
 		f, write := ownCA(t)
 		own, err := c.load(f)

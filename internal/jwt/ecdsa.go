@@ -92,7 +92,7 @@ func (k ecdsaScheme[P]) base(d digest, signature []byte) (R P, valid bool) {
 func (k ecdsaScheme[P]) prove(random io.Reader, d digest, signature []byte, hash challenger) []byte {
 	R, _ := k.base(d, signature)
 	s, _ := residue(signature[k.order.Size():], k.order)
-	u := draw(random, k.order)
+	u := randomResidue(random, k.order)
 	defer wipe(s, u)
 	U := k.times(u, R)
 	challenge := hash(R.Bytes(), U.Bytes())

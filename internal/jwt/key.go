@@ -48,14 +48,14 @@ type Context struct {
 }
 
 // MatchesHeader reports whether the key id and the algorithm in the JWT's header match this key.
-func (k *Key) Fits(t *Token) bool {
+func (k *Key) MatchesHeader(t *Token) bool {
 	named := k.ID == t.KeyID || k.ID == "" || t.KeyID == ""
 	return named && slices.Contains(k.algorithms, t.Algorithm)
 }
 
 // Verify reports whether signature is this key's for the JWT.
 func (k *Key) Verify(t *Token, signature dsv.Secret) bool {
-	return k.Fits(t) && k.scheme.verify(t.digest(), signature.Reveal())
+	return k.MatchesHeader(t) && k.scheme.verify(t.digest(), signature.Reveal())
 }
 
 // Prove returns a zero-knowledge proof of the signature, or nil if Verify does not accept it.
@@ -68,7 +68,7 @@ func (k *Key) Prove(t *Token, signature dsv.Secret, c Context) []byte {
 
 // VerifyProof reports whether the maker of a proof had this key's signature for the JWT, and made the proof for c.
 func (k *Key) VerifyProof(t *Token, proof []byte, c Context) bool {
-	return k.Fits(t) && k.scheme.verifyProof(t.digest(), proof, k.challenger(t, c))
+	return k.MatchesHeader(t) && k.scheme.verifyProof(t.digest(), proof, k.challenger(t, c))
 }
 
 func (k *Key) challenger(t *Token, c Context) challenger {
@@ -84,8 +84,8 @@ func residue(b []byte, m *bigmod.Modulus) (*bigmod.Nat, bool) {
 	return x, err == nil && x.IsZero() == 0
 }
 
-// draw returns a uniformly random number between 1 and m-1.
-func draw(random io.Reader, m *bigmod.Modulus) *bigmod.Nat {
+// randomResidue returns a uniformly random number between 1 and m-1.
+func randomResidue(random io.Reader, m *bigmod.Modulus) *bigmod.Nat {
 	b := make([]byte, m.Size())
 	defer clear(b)
 	for {

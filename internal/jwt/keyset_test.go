@@ -79,7 +79,7 @@ func TestAKeyFitsOnlyItsAlgorithms(t *testing.T) {
 	for ofKey, k := range all {
 		for ofToken, v := range all {
 			want := ofKey == ofToken || ofKey[0] == 'R' && ofToken[0] == 'R'
-			if k.key.Fits(v.token) != want {
+			if k.key.MatchesHeader(v.token) != want {
 				t.Errorf("the key of %s and a JWT of %s: want %v", ofKey, ofToken, want)
 			}
 		}

@@ -61,7 +61,7 @@ func (k rsaScheme) prove(random io.Reader, _ digest, signature []byte, hash chal
 	masks := make([]*bigmod.Nat, rounds)
 	commitments := make([][]byte, rounds)
 	for i := range rounds {
-		masks[i] = draw(random, k.n)
+		masks[i] = randomResidue(random, k.n)
 		commitments[i] = k.power(masks[i], exponent).Bytes(k.n)
 	}
 	defer wipe(masks...)

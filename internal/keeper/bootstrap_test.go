@@ -16,7 +16,7 @@ import (
 // bootstrap is Obtain for a new directory, with the limits that a node has.
 func (w *world) bootstrap() (took time.Duration, err error) {
 	c := w.client("n1")
-	c.cfg.Bootstrap = DefaultLimits
+	c.cfg.Bootstrap = DefaultBootstrapLimits
 	began := time.Now()
 	root, _, err := c.Obtain(w.t.Context(), ObtainOptions{NewDirectory: true})
 	if err == nil {
@@ -83,7 +83,7 @@ type restless struct {
 }
 
 func (a restless) WriteHeader(status int) {
-	a.Header().Set(headClaimed, fmt.Sprint(a.claimed))
+	a.Header().Set(headerClaimed, fmt.Sprint(a.claimed))
 	a.ResponseWriter.WriteHeader(status)
 }
 
@@ -129,7 +129,7 @@ func TestOldDirectoryNeverGivesUp(t *testing.T) {
 				k.stop()
 			}
 			c := w.client("n1")
-			c.cfg.Bootstrap = DefaultLimits
+			c.cfg.Bootstrap = DefaultBootstrapLimits
 			w.sealed(c, opt, 5*time.Minute)
 		})
 	}
@@ -138,7 +138,7 @@ func TestOldDirectoryNeverGivesUp(t *testing.T) {
 func TestNoShareIsAnnouncedToKeepersThatHoldTheKey(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.dayZero()
+		w.bootstrapping()
 		before := len(w.logs.String())
 		_, err := w.bootstrap()
 		if said := w.logs.String()[before:]; err != nil || !strings.Contains(said, "nothing is overwritten") || strings.Contains(said, "Sending shard") {

@@ -118,20 +118,20 @@ func (k *keepers) collision() string {
 
 // clash reports whether a keeper of this name cannot serve beside those of the list.
 func (k *keepers) clash(name string) bool {
-	return slices.ContainsFunc(k.ids(), func(id dsv.NodeID) bool { return Place(id) == Place(dsv.NodeID(name)) })
+	return slices.ContainsFunc(k.ids(), func(id dsv.NodeID) bool { return ShareIndex(id) == ShareIndex(dsv.NodeID(name)) })
 }
 
 // opens reports whether the keepers of the list have the key between them.
 func (k *keepers) opens() bool {
-	groups := map[head][]share{}
+	groups := map[splitHeader][]share{}
 	for _, p := range k.list {
 		shares, _ := decodeShares(p.share("n1"))
 		for _, s := range shares {
-			groups[s.head] = append(groups[s.head], s)
+			groups[s.splitHeader] = append(groups[s.splitHeader], s)
 		}
 	}
 	for h, shares := range groups {
-		if s := combine(shares); s != nil && h.key == k.check.Value {
+		if s := combine(shares); s != nil && h.keyCheck == k.check.Value {
 			s.wipe()
 			return true
 		}

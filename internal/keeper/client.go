@@ -33,19 +33,19 @@ type ClientConfig struct {
 	// TLS is the client side of mutual TLS towards one keeper; it must check
 	// that the server is that keeper.
 	TLS          func(keeper dsv.NodeID) *tls.Config
-	Insecure     bool          // allows a nil TLS; for simulations only
-	Logger       *slog.Logger  // nil: silent
-	PollInterval time.Duration // 0 = DefaultPollInterval
-	Bootstrap    Limits        // for making a new root key; zero = DefaultBootstrapLimits
+	Insecure     bool            // allows a nil TLS; for simulations only
+	Logger       *slog.Logger    // nil: silent
+	PollInterval time.Duration   // 0 = DefaultPollInterval
+	Bootstrap    BootstrapLimits // for making a new root key; zero = DefaultBootstrapLimits
 }
 
 // Client is the node's side of the protocol. It gets the root key at start (Obtain), and makes sure that every keeper
 // holds its share while the node runs (Run).
 type Client struct {
-	cfg    ClientConfig // Keepers sorted by id
-	log    *slog.Logger
-	links  []*link                    // in the order of cfg.Keepers
-	orders chan func(context.Context) // from Reshare to Run, which calls them with its context
+	cfg      ClientConfig // Keepers sorted by id
+	log      *slog.Logger
+	conns    []*keeperConn              // in the order of cfg.Keepers
+	reshares chan func(context.Context) // from Reshare to Run, which calls them with its context
 
 	reason atomic.Value // a string: see Reason
 
@@ -54,13 +54,13 @@ type Client struct {
 	custodianKey *split // rebuilt from the custodians' shares, until Obtain takes it
 
 	// Obtain and Run alone use these, and never at the same time.
-	dayZero  bool                // Obtain is running for a new directory, and does its own logging
-	met      time.Time           // when the keepers were last seen without a majority for another split
-	newest   uint64              // highest generation that the keepers showed
-	holders  map[dsv.NodeID]bool // the keepers that were seen holding their own share of split
-	changing bool                // reshare is running
-	next     *split              // the new split of the same key, while reshare is running
-	insist   bool                // overwrite any other split, since this one was just obtained or chosen
+	bootstrapping  bool                // Obtain is running for a new directory, and does its own logging
+	lastContact    time.Time           // when the keepers were last seen without a majority for another split
+	newest         uint64              // highest generation that the keepers showed
+	hadShare       map[dsv.NodeID]bool // the keepers that were seen holding their own share of split
+	resharing      bool                // reshare is running
+	next           *split              // the new split of the same key, while reshare is running
+	forceOverwrite bool                // overwrite any other split, since this one was just obtained or chosen
 }
 
 // NewClient returns a client without contacting any keeper. The caller must ensure that no two keepers have the same
@@ -69,14 +69,14 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	switch n, k := len(cfg.Keepers), cfg.Threshold; {
 	case n > MaxKeepers || k < 2 || k > n || 2*k <= n:
 		return nil, dsv.Invalid("keepers.threshold", "must be at least 2, and more than half of the keepers, who must not be too many")
-	case cfg.Cluster == "" || len(cfg.Cluster) > maxCluster:
+	case cfg.Cluster == "" || len(cfg.Cluster) > maxClusterIDLen:
 		return nil, dsv.Invalid("cluster.id", "must have 1 to 255 characters")
 	case (cfg.TLS == nil) != cfg.Insecure:
 		return nil, errors.New("keeper: TLS is needed towards keepers")
 	}
 	cfg.PollInterval = cmp.Or(cfg.PollInterval, DefaultPollInterval)
-	cfg.Bootstrap = cmp.Or(cfg.Bootstrap, DefaultLimits)
-	c := &Client{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), orders: make(chan func(context.Context))}
+	cfg.Bootstrap = cmp.Or(cfg.Bootstrap, DefaultBootstrapLimits)
+	c := &Client{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), reshares: make(chan func(context.Context))}
 	c.reason.Store("no keeper was asked for the root key yet")
 	c.connect(cfg.Keepers, attemptTimeout)
 	return c, nil
@@ -87,17 +87,17 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 func (c *Client) connect(list []dsv.KeeperAddress, timeout time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	was := map[dsv.KeeperAddress]*link{}
-	for _, l := range c.links {
-		l.http.CloseIdleConnections()
-		was[l.KeeperAddress] = l
+	was := map[dsv.KeeperAddress]*keeperConn{}
+	for _, kc := range c.conns {
+		kc.http.CloseIdleConnections()
+		was[kc.KeeperAddress] = kc
 	}
 	c.cfg.Keepers = slices.SortedFunc(slices.Values(list), func(a, b dsv.KeeperAddress) int { return cmp.Compare(a.Keeper, b.Keeper) })
-	c.links = make([]*link, len(list))
+	c.conns = make([]*keeperConn, len(list))
 	for i, k := range c.cfg.Keepers {
-		c.links[i] = newLink(k, c.cfg, timeout)
+		c.conns[i] = newKeeperConn(k, c.cfg, timeout)
 		if old := was[k]; old != nil {
-			c.links[i].status, c.links[i].alarm = old.status, old.alarm
+			c.conns[i].status, c.conns[i].alarm = old.status, old.alarm
 		}
 	}
 }
@@ -106,11 +106,11 @@ func (c *Client) connect(list []dsv.KeeperAddress, timeout time.Duration) {
 func (c *Client) Status() []dsv.KeeperStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return lists.Map(c.links, func(l *link) dsv.KeeperStatus { return l.status })
+	return lists.Map(c.conns, func(kc *keeperConn) dsv.KeeperStatus { return kc.status })
 }
 
 // ActiveSet returns the keepers in use. While a reshare is under way, these are the new keepers.
-func (c *Client) Set() dsv.KeeperSet {
+func (c *Client) ActiveSet() dsv.KeeperSet {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return dsv.KeeperSet{Threshold: c.cfg.Threshold, Keepers: c.cfg.Keepers}
@@ -130,13 +130,13 @@ func (c *Client) Threshold() int {
 func (c *Client) Alarms() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return lists.Pick(c.links, func(l *link) (string, bool) { return l.alarm, l.alarm != "" })
+	return lists.FilterMap(c.conns, func(kc *keeperConn) (string, bool) { return kc.alarm, kc.alarm != "" })
 }
 
-func (c *Client) raise(l *link, alarm string) {
+func (c *Client) raiseAlarm(kc *keeperConn, alarm string) {
 	c.mu.Lock()
-	known := l.alarm == alarm
-	l.alarm = alarm
+	known := kc.alarm == alarm
+	kc.alarm = alarm
 	c.mu.Unlock()
 	if !known {
 		c.log.Error(alarm)
@@ -147,7 +147,7 @@ func (c *Client) raise(l *link, alarm string) {
 func (c *Client) Reason() string { return c.reason.Load().(string) }
 
 func (c *Client) setReason(text string) {
-	if c.reason.Swap(text) != text && text != "" && !c.dayZero {
+	if c.reason.Swap(text) != text && text != "" && !c.bootstrapping {
 		c.log.Warn(text)
 	}
 }
@@ -160,23 +160,23 @@ func (c *Client) Close() {
 	c.split.wipe()
 	c.custodianKey.wipe()
 	c.split, c.custodianKey = nil, nil
-	for _, l := range c.links {
-		l.http.CloseIdleConnections()
+	for _, kc := range c.conns {
+		kc.http.CloseIdleConnections()
 	}
 }
 
 // updateStatus stores a keeper's latest status, and logs what has changed.
-func (c *Client) note(l *link, seen dsv.KeeperStatus) {
+func (c *Client) updateStatus(kc *keeperConn, seen dsv.KeeperStatus) {
 	c.mu.Lock()
-	old := l.status
-	seen.Keeper, seen.Addr, seen.LastSeen = l.Keeper, l.Addr, old.LastSeen
+	old := kc.status
+	seen.Keeper, seen.Addr, seen.LastSeen = kc.Keeper, kc.Addr, old.LastSeen
 	if seen.Reachable {
 		seen.LastSeen.Time = time.Now()
 	}
-	l.status = seen
+	kc.status = seen
 	c.mu.Unlock()
 	switch {
-	case c.dayZero:
+	case c.bootstrapping:
 	case seen.Problem != "" && seen.Problem != old.Problem:
 		c.log.Warn("keeper "+seen.Problem, "keeper", seen.Keeper, "addr", seen.Addr)
 	case seen.Holds && !old.Holds:

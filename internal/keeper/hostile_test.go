@@ -49,7 +49,7 @@ func TestGenerationsAreNotUsedUp(t *testing.T) {
 	for _, generation := range []uint64{math.MaxUint64, math.MaxUint64 - 2, maxGeneration, maxGeneration - 1} {
 		bubble(t, func(t *testing.T) {
 			w := newWorld(t)
-			check, _, shares := w.dayZero()
+			check, _, shares := w.bootstrapping()
 			c := w.client("n1")
 			w.obtain(c, w.old(check))
 			stop := w.run(c)
@@ -71,7 +71,7 @@ func TestGenerationsAreNotUsedUp(t *testing.T) {
 			w.obtain(w.client("n1"), w.old(check))
 
 			// The attacker has the root key, and splits it as well.
-			attacker := c.split.again(generation, 2)
+			attacker := c.split.resplit(generation, 2)
 			defer attacker.wipe()
 			for i, k := range w.k {
 				k.plant(t, "n1", 9, shareOf(attacker, i))
@@ -94,12 +94,12 @@ func TestANewKeeperThatLies(t *testing.T) {
 	for _, lie := range []string{"the share of k3", "the highest generation", "nothing"} {
 		bubble(t, func(t *testing.T) {
 			w := newWorld(t)
-			check, _, shares := w.dayZero()
+			check, _, shares := w.bootstrapping()
 			c := w.of(few)
 			w.obtain(c, w.old(check))
-			ahead := c.split.again(check.Generation+maxAhead, 2)
+			ahead := c.split.resplit(check.Generation+maxAhead, 2)
 			defer ahead.wipe()
-			old := c.split.share(Place("k4"))
+			old := c.split.share(ShareIndex("k4"))
 			stop := w.run(c)
 			time.Sleep(time.Minute)
 			w.wrap = func(_ dsv.NodeID, h http.Handler) http.Handler {
@@ -112,7 +112,7 @@ func TestANewKeeperThatLies(t *testing.T) {
 					h.ServeHTTP(rw, r)
 				})
 			}
-			w.start(t, "k4").plant(t, "n1", 1, map[string][]byte{"the share of k3": shares[2], "the highest generation": ahead.share(Place("k4")), "nothing": {0}}[lie])
+			w.start(t, "k4").plant(t, "n1", 1, map[string][]byte{"the share of k3": shares[2], "the highest generation": ahead.share(ShareIndex("k4")), "nothing": {0}}[lie])
 			to := dsv.KeeperSet{Threshold: 2, Keepers: []dsv.KeeperAddress{at("k1", "k1"), at("k2", "k2"), at("k4", "k4")}}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
@@ -139,7 +139,7 @@ func TestAHighClaimLeadsNobody(t *testing.T) {
 			t.Errorf("%s", told)
 		}
 		w.restart(2)
-		if check, _, _ := w.dayZero(); check.Generation > 10 {
+		if check, _, _ := w.bootstrapping(); check.Generation > 10 {
 			t.Errorf("generation %d", check.Generation)
 		}
 	})

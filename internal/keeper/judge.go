@@ -20,38 +20,38 @@ const (
 )
 
 // reply is one keeper's response or error in one round, with its decoded shares.
-type view struct {
-	answer
-	asked   bool // the request has finished, and the caller had not canceled it
-	retired bool // it holds a share of ObtainOptions.Retired
-	err     error
-	shares  []share // if there is no problem: one, or two while the threshold changes
-	problem string  // text that completes the sentence "keeper k1 ..."
+type reply struct {
+	response
+	completed bool // the request has finished, and the caller had not canceled it
+	retired   bool // it holds a share of ObtainOptions.Retired
+	err       error
+	shares    []share // if there is no problem: one, or two while the threshold changes
+	problem   string  // text that completes the sentence "keeper k1 ..."
 }
 
 // fail marks the keeper's request as failed.
-func (v *view) fail(err error) { v.err, v.problem = err, "does not answer: "+err.Error() }
+func (r *reply) fail(err error) { r.err, r.problem = err, "does not answer: "+err.Error() }
 
 // decodeHeld decodes the shares that a keeper holds. Its second result says what is wrong with them, or is "". known
 // identifies the expected root key, and may be nil.
-func read(a answer, cfg *ClientConfig, known *Check) ([]share, string) {
+func decodeHeld(a response, cfg *ClientConfig, known *Check) ([]share, string) {
 	shares, err := decodeShares(a.body)
 	if err != nil {
 		return nil, "a damaged share"
 	}
-	most := uint64(maxGeneration)
+	limit := uint64(maxGeneration)
 	if known != nil {
-		most = known.Generation + maxAhead
+		limit = known.Generation + maxAhead
 	}
 	for _, s := range shares {
 		switch {
-		case s.generation > most:
+		case s.generation > limit:
 			return nil, "a share of a generation that nobody can have reached"
 		case s.cluster != cfg.Cluster:
 			return nil, "a share of another cluster"
 		case s.node != cfg.Node:
 			return nil, fmt.Sprintf("a share of another node (%s)", s.node)
-		case known != nil && s.key != known.Value:
+		case known != nil && s.keyCheck != known.Value:
 			return nil, "a share of another root key than this node's data is under"
 		}
 	}
@@ -59,41 +59,41 @@ func read(a answer, cfg *ClientConfig, known *Check) ([]share, string) {
 }
 
 // has reports whether the reply contains exactly the share s.
-func (v *view) has(s share) bool {
-	return slices.ContainsFunc(v.shares, func(o share) bool { return o.head == s.head && o.x == s.x && bytes.Equal(o.y, s.y) })
+func (r *reply) has(s share) bool {
+	return slices.ContainsFunc(r.shares, func(o share) bool { return o.splitHeader == s.splitHeader && o.x == s.x && bytes.Equal(o.y, s.y) })
 }
 
 // groupShares decodes each keeper's shares, and groups them by the split that they belong to.
-func (o *obtain) sort(views []view) map[head][]share {
-	groups := map[head][]share{}
-	for i := range views {
-		v := &views[i]
-		v.shares, v.problem = nil, ""
-		if v.err != nil {
-			v.fail(v.err)
+func (o *obtainer) groupShares(replies []reply) map[splitHeader][]share {
+	groups := map[splitHeader][]share{}
+	for i := range replies {
+		r := &replies[i]
+		r.shares, r.problem = nil, ""
+		if r.err != nil {
+			r.fail(r.err)
 		}
-		if v.err == nil && o.dayZero && max(v.generation, v.claimed) >= maxGeneration {
-			v.problem = "speaks of a generation that nobody can have reached: restart that keeper"
+		if r.err == nil && o.bootstrapping && max(r.generation, r.claimed) >= maxGeneration {
+			r.problem = "speaks of a generation that nobody can have reached: restart that keeper"
 			continue
 		}
-		if v.err != nil || v.generation == 0 {
+		if r.err != nil || r.generation == 0 {
 			continue
 		}
-		shares, wrong := read(v.answer, &o.cfg, o.opt.Known)
+		shares, wrong := decodeHeld(r.response, &o.cfg, o.opt.Known)
 		if wrong != "" {
-			v.problem = "holds " + wrong
+			r.problem = "holds " + wrong
 		}
 		for _, s := range shares {
-			if v.retired = o.opt.Retired != nil && s.key == o.opt.Retired.Value; v.retired {
+			if r.retired = o.opt.Retired != nil && s.keyCheck == o.opt.Retired.Value; r.retired {
 				continue
 			}
-			if j := slices.IndexFunc(views[:i], func(other view) bool { return other.has(s) }); j >= 0 {
-				v.problem = fmt.Sprintf("holds the same share as keeper %s", o.cfg.Keepers[j].Keeper)
+			if j := slices.IndexFunc(replies[:i], func(other reply) bool { return other.has(s) }); j >= 0 {
+				r.problem = fmt.Sprintf("holds the same share as keeper %s", o.cfg.Keepers[j].Keeper)
 				continue
 			}
-			v.shares = append(v.shares, s)
+			r.shares = append(r.shares, s)
 			o.newest = max(o.newest, s.generation)
-			groups[s.head] = append(groups[s.head], s)
+			groups[s.splitHeader] = append(groups[s.splitHeader], s)
 		}
 	}
 	return groups
@@ -105,31 +105,31 @@ func (o *obtain) sort(views []view) map[head][]share {
 //
 // A node that does not remember its key requires its configured threshold of keepers, so that fewer keepers cannot give
 // it a key of their own.
-func (o *obtain) judge(views []view) (found *split, have, need int) {
+func (o *obtainer) evaluate(replies []reply) (found *split, have, need int) {
 	need = o.cfg.Threshold
-	groups := o.sort(views)
-	newest := func(a, b head) int { return cmp.Compare(b.generation, a.generation) } // first the split that an interrupted Reshare was distributing
+	groups := o.groupShares(replies)
+	newest := func(a, b splitHeader) int { return cmp.Compare(b.generation, a.generation) } // first the split that an interrupted Reshare was distributing
 	for _, h := range slices.SortedFunc(maps.Keys(groups), newest) {
 		shares := groups[h]
-		takes := h.threshold
+		required := h.threshold
 		if o.opt.Known == nil {
-			takes = max(takes, o.cfg.Threshold)
+			required = max(required, o.cfg.Threshold)
 		}
 		if len(shares) > have {
-			have, need = len(shares), takes
+			have, need = len(shares), required
 		}
-		if o.mint != nil && h == o.mint.head || found != nil || len(shares) < h.threshold {
+		if o.candidate != nil && h == o.candidate.splitHeader || found != nil || len(shares) < h.threshold {
 			continue
 		}
 		problem := "holds a share that makes no root key together with those that belong to it" // the header is forged, which affects every keeper that has it
-		if len(shares) < takes {
-			problem = fmt.Sprintf("holds a share of a root key that takes %d shares; this node is set to a threshold of %d and needs as many", h.threshold, takes)
+		if len(shares) < required {
+			problem = fmt.Sprintf("holds a share of a root key that takes %d shares; this node is set to a threshold of %d and needs as many", h.threshold, required)
 		} else if found = combine(shares); found != nil {
 			continue
 		}
-		for i := range views {
-			if v := &views[i]; v.problem == "" && slices.ContainsFunc(v.shares, func(s share) bool { return s.head == h }) {
-				v.problem = problem
+		for i := range replies {
+			if r := &replies[i]; r.problem == "" && slices.ContainsFunc(r.shares, func(s share) bool { return s.splitHeader == h }) {
+				r.problem = problem
 			}
 		}
 	}

@@ -188,7 +188,7 @@ func (p *proc) plant(t testing.TB, node string, generation uint64, b []byte) {
 
 // shareOf is the share of s that is due to one of the keepers k1 to k3.
 func shareOf(s *split, i int) []byte {
-	return s.share(Place([]dsv.NodeID{"k1", "k2", "k3"}[i]))
+	return s.share(ShareIndex([]dsv.NodeID{"k1", "k2", "k3"}[i]))
 }
 
 // world is a network with three keepers, k1 to k3.
@@ -246,7 +246,7 @@ func (l *logBuffer) String() string {
 }
 
 // noRivalActive goes on far longer than any test.
-var noRivalActive = Limits{Timeout: 10000 * attemptTimeout, Attempts: 10000}
+var noRivalActive = BootstrapLimits{Timeout: 10000 * attemptTimeout, Attempts: 10000}
 
 func (w *world) client(node dsv.NodeID) *Client {
 	w.t.Helper()
@@ -299,8 +299,8 @@ func (w *world) sealed(c *Client, opt ObtainOptions, d time.Duration) error {
 	return err
 }
 
-// dayZero makes the root key of node n1 and returns it with its three shares.
-func (w *world) dayZero() (Check, dsv.Secret, [][]byte) {
+// bootstrapping makes the root key of node n1 and returns it with its three shares.
+func (w *world) bootstrapping() (Check, dsv.Secret, [][]byte) {
 	w.t.Helper()
 	c := w.client("n1")
 	root, fresh := w.obtain(c, ObtainOptions{NewDirectory: true})

@@ -36,17 +36,17 @@ func TestANodeDoesNotYieldToItsOwnSplit(t *testing.T) {
 func TestWellFormedFalseSharesRaiseAnAlarm(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, _, _ := w.dayZero()
+		check, _, _ := w.bootstrapping()
 		c := w.client("n1")
 		w.obtain(c, w.old(check))
 		defer w.run(c)()
 		time.Sleep(time.Minute)
-		for i, l := range w.client("n1").links {
+		for i, l := range w.client("n1").conns {
 			a, _ := l.do(t.Context(), http.MethodGet, 0, "", nil)
 			s, err := decodeShare(a.body)
 			if err == nil {
 				s.generation, s.y = s.generation+1, make([]byte, keySize)
-				s.check[0] ^= byte(i + 1)
+				s.splitCheck[0] ^= byte(i + 1)
 				_, err = l.put(t.Context(), a.generation+1, "", s.encode())
 			}
 			if err != nil {

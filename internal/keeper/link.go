@@ -27,23 +27,23 @@ const reconnectInterval = 10 * time.Second
 
 // keeperConn is a node's HTTP client for one keeper, with that keeper's last known status. Its callers send one request
 // at a time.
-type link struct {
+type keeperConn struct {
 	dsv.KeeperAddress
 	status dsv.KeeperStatus // under Client.mu
 	alarm  string           // the last one, or ""; under Client.mu
 
-	url     string
-	node    dsv.NodeID
-	timeout time.Duration
-	http    *http.Transport
-	fresh   time.Time            // when the connection was last reopened
-	seen    *tls.ConnectionState // of the last response; all responses on one connection share it
+	url         string
+	node        dsv.NodeID
+	timeout     time.Duration
+	http        *http.Transport
+	connectedAt time.Time            // when the connection was last reopened
+	tlsState    *tls.ConnectionState // of the last response; all responses on one connection share it
 }
 
 // newKeeperConn returns a client for the keeper t. timeout bounds a whole request. It also bounds each step of
 // connecting, because the next request waits for a connection that is still being set up.
-func newLink(t dsv.KeeperAddress, cfg ClientConfig, timeout time.Duration) *link {
-	l := &link{KeeperAddress: t, url: "http://" + t.Addr + pathShare, node: cfg.Node, timeout: timeout, http: &http.Transport{
+func newKeeperConn(t dsv.KeeperAddress, cfg ClientConfig, timeout time.Duration) *keeperConn {
+	kc := &keeperConn{KeeperAddress: t, url: "http://" + t.Addr + pathShare, node: cfg.Node, timeout: timeout, http: &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { // setting this disables HTTP/2
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
@@ -54,95 +54,95 @@ func newLink(t dsv.KeeperAddress, cfg ClientConfig, timeout time.Duration) *link
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: maxHeader,
 	}}
-	l.status = dsv.KeeperStatus{Keeper: t.Keeper, Addr: t.Addr, Problem: "has not answered yet"}
+	kc.status = dsv.KeeperStatus{Keeper: t.Keeper, Addr: t.Addr, Problem: "has not answered yet"}
 	if cfg.TLS != nil {
-		l.url, l.http.TLSClientConfig = "https://"+t.Addr+pathShare, cfg.TLS(t.Keeper)
+		kc.url, kc.http.TLSClientConfig = "https://"+t.Addr+pathShare, cfg.TLS(t.Keeper)
 	}
-	return l
+	return kc
 }
 
 // get fetches the share. The caller wipes the response's body.
-func (l *link) get(ctx context.Context) (answer, error) {
-	return l.do(ctx, http.MethodGet, 0, "", nil)
+func (kc *keeperConn) get(ctx context.Context) (response, error) {
+	return kc.do(ctx, http.MethodGet, 0, "", nil)
 }
 
 // claim reserves a generation and responds like get. It returns errConflict if the same or a higher one is claimed or held.
-func (l *link) claim(ctx context.Context, generation uint64, claim string) (answer, error) {
-	return l.do(ctx, http.MethodPost, generation, claim, nil)
+func (kc *keeperConn) claim(ctx context.Context, generation uint64, claim string) (response, error) {
+	return kc.do(ctx, http.MethodPost, generation, claim, nil)
 }
 
 // put stores a share at the keeper, under a claim unless that is "". It returns errConflict if the keeper holds something else.
-func (l *link) put(ctx context.Context, generation uint64, claim string, share []byte) (answer, error) {
-	return l.do(ctx, http.MethodPut, generation, claim, share)
+func (kc *keeperConn) put(ctx context.Context, generation uint64, claim string, share []byte) (response, error) {
+	return kc.do(ctx, http.MethodPut, generation, claim, share)
 }
 
 // do sends one request and reads the whole response. Each of its errors is one short line for users, which completes
 // "the keeper does not answer: ".
-func (l *link) do(ctx context.Context, method string, generation uint64, claim string, share []byte) (answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.timeout)
+func (kc *keeperConn) do(ctx context.Context, method string, generation uint64, claim string, share []byte) (response, error) {
+	ctx, cancel := context.WithTimeout(ctx, kc.timeout)
 	defer cancel()
-	if time.Since(l.fresh) >= reconnectInterval {
-		l.fresh = time.Now()
-		l.http.CloseIdleConnections()
+	if time.Since(kc.connectedAt) >= reconnectInterval {
+		kc.connectedAt = time.Now()
+		kc.http.CloseIdleConnections()
 	}
-	if hook.FailPoint(hook.KeeperRequest, method, l.Keeper, len(share)) {
-		return answer{}, hook.ErrDropped
+	if hook.FailPoint(hook.KeeperRequest, method, kc.Keeper, len(share)) {
+		return response{}, hook.ErrDropped
 	}
-	req, err := http.NewRequestWithContext(ctx, method, l.url, bytes.NewReader(share))
+	req, err := http.NewRequestWithContext(ctx, method, kc.url, bytes.NewReader(share))
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	req.Header.Set(headNode, string(l.node))
-	req.Header.Set(headGeneration, strconv.FormatUint(generation, 10))
-	req.Header.Set(headClaim, claim)
-	var a answer
-	resp, err := l.http.RoundTrip(req)
+	req.Header.Set(headerNode, string(kc.node))
+	req.Header.Set(headerGeneration, strconv.FormatUint(generation, 10))
+	req.Header.Set(headerClaim, claim)
+	var a response
+	resp, err := kc.http.RoundTrip(req)
 	if err == nil {
-		a, err = readAnswer(resp)
-		if resp.TLS != nil && resp.TLS != l.seen && l.http.TLSClientConfig.VerifyConnection != nil {
-			l.seen = resp.TLS
-			_ = l.http.TLSClientConfig.VerifyConnection(*resp.TLS) // lets the node note when the keeper's certificate expires
+		a, err = readResponse(resp)
+		if resp.TLS != nil && resp.TLS != kc.tlsState && kc.http.TLSClientConfig.VerifyConnection != nil {
+			kc.tlsState = resp.TLS
+			_ = kc.http.TLSClientConfig.VerifyConnection(*resp.TLS) // lets the node note when the keeper's certificate expires
 		}
 	}
 	switch {
 	case err == nil || errors.As(err, new(refusal)):
 		return a, err
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return answer{}, fmt.Errorf("no answer within %v", l.timeout)
+		return response{}, fmt.Errorf("no answer within %v", kc.timeout)
 	}
-	return answer{}, errors.New(clip(err.Error()))
+	return response{}, errors.New(sanitize(err.Error()))
 }
 
 // trustsPattern matches the only values of a keeper's Dsv-Trusts header that the status repeats.
-var trustsText = regexp.MustCompile(`^\d{1,3} authorit(y|ies), [0-9a-f]{8}$`)
+var trustsPattern = regexp.MustCompile(`^\d{1,3} authorit(y|ies), [0-9a-f]{8}$`)
 
-func readAnswer(resp *http.Response) (answer, error) {
+func readResponse(resp *http.Response) (response, error) {
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusSwitchingProtocols { // the body is the connection itself, which ignores the context
-		return answer{}, errors.New("it wants to switch protocols")
+		return response{}, errors.New("it wants to switch protocols")
 	}
-	body := make([]byte, MaxShare+1)
+	body := make([]byte, MaxShareSize+1)
 	n, err := io.ReadFull(resp.Body, body)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		clear(body)
-		return answer{}, err
+		return response{}, err
 	}
 	for _, r := range []refusal{errNotNode, errConflict, errClosed, errFull} {
 		if r.status == resp.StatusCode {
-			return answer{}, r
+			return response{}, r
 		}
 	}
 	if resp.StatusCode >= http.StatusMultipleChoices {
-		return answer{}, fmt.Errorf("it answers with status %d", resp.StatusCode)
+		return response{}, fmt.Errorf("it answers with status %d", resp.StatusCode)
 	}
-	a := answer{digest: resp.Header.Get(headDigest), claim: resp.Header.Get(headClaim), stored: resp.StatusCode == http.StatusCreated, body: body[:n]}
-	a.refuses, a.trusts = resp.Header.Get(headRefuses) == "true", trustsText.FindString(resp.Header.Get(headTrusts))
+	a := response{digest: resp.Header.Get(headerDigest), claim: resp.Header.Get(headerClaim), stored: resp.StatusCode == http.StatusCreated, body: body[:n]}
+	a.rejectsFiles, a.trustedCAs = resp.Header.Get(headerRefuses) == "true", trustsPattern.FindString(resp.Header.Get(headerTrusts))
 	var err1, err2 error
-	a.generation, err1 = strconv.ParseUint(resp.Header.Get(headGeneration), 10, 64)
-	a.claimed, err2 = strconv.ParseUint(resp.Header.Get(headClaimed), 10, 64)
+	a.generation, err1 = strconv.ParseUint(resp.Header.Get(headerGeneration), 10, 64)
+	a.claimed, err2 = strconv.ParseUint(resp.Header.Get(headerClaimed), 10, 64)
 	if err1 != nil || err2 != nil || n > 0 && digestOf(a.body) != a.digest {
 		clear(body)
-		return answer{}, errors.New("what answers there is no keeper")
+		return response{}, errors.New("what answers there is no keeper")
 	}
 	return a, nil
 }
@@ -150,7 +150,7 @@ func readAnswer(resp *http.Response) (answer, error) {
 var controls = regexp.MustCompile(`\p{Cc}`)
 
 // sanitize cuts untrusted text down to one short, printable line.
-func clip(s string) string {
+func sanitize(s string) string {
 	if len(s) > 200 {
 		s = s[:200] + "…"
 	}

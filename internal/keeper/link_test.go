@@ -69,7 +69,7 @@ func TestAHungConnectionIsGivenUp(t *testing.T) {
 					t.Fatal(err)
 				}
 				defer c.Close()
-				w.obtain(c, w.old(s.checkFile()))
+				w.obtain(c, w.old(s.rootCheck()))
 				defer w.run(c)()
 				time.Sleep(time.Until(back) + 3*attemptTimeout)
 				if k3.share("n1") == nil {

@@ -25,7 +25,7 @@ type ObtainOptions struct {
 }
 
 // NeedsNewKey reports whether the node has no root key yet.
-func (o ObtainOptions) New() bool { return o.NewDirectory && o.Known == nil }
+func (o ObtainOptions) NeedsNewKey() bool { return o.NewDirectory && o.Known == nil }
 
 // Obtain asks all keepers until it has the root key or ctx ends. The node owns the Root and wipes it. fresh reports
 // that the key was made just now. For a new directory it gives up, with dsv.ErrBootstrapKeeperUnreachable, when a
@@ -41,11 +41,11 @@ func (o ObtainOptions) New() bool { return o.NewDirectory && o.Known == nil }
 //
 // The error, when ctx ends, is KindUnavailable with CodeSealed and the reason.
 func (c *Client) Obtain(ctx context.Context, opt ObtainOptions) (root *Root, fresh bool, err error) {
-	o := &obtain{Client: c, opt: opt, word: newWord(), try: attempts{count: make([]int, len(c.cfg.Keepers)), failed: make([]bool, len(c.cfg.Keepers))}}
-	defer o.drop()
-	c.dayZero = opt.New()
-	if c.dayZero {
-		c.connect(c.cfg.Keepers, c.cfg.Bootstrap.attempt())
+	o := &obtainer{Client: c, opt: opt, claimID: newClaimID(), attempts: attempts{count: make([]int, len(c.cfg.Keepers)), failed: make([]bool, len(c.cfg.Keepers))}}
+	defer o.discardCandidate()
+	c.bootstrapping = opt.NeedsNewKey()
+	if c.bootstrapping {
+		c.connect(c.cfg.Keepers, c.cfg.Bootstrap.attemptTimeout())
 	}
 	for {
 		s, err := o.round(ctx)
@@ -56,10 +56,10 @@ func (c *Client) Obtain(ctx context.Context, opt ObtainOptions) (root *Root, fre
 			s = o.takeCustodianKey()
 		}
 		if s != nil {
-			if fresh = o.mint == s; fresh {
-				o.mint = nil // keeps discardCandidate from wiping it
+			if fresh = o.candidate == s; fresh {
+				o.candidate = nil // keeps discardCandidate from wiping it
 			}
-			o.keep(ctx, s)
+			o.install(ctx, s)
 			return s.root(), fresh, nil
 		}
 		if !o.waitForRetry(ctx) {
@@ -71,33 +71,33 @@ func (c *Client) Obtain(ctx context.Context, opt ObtainOptions) (root *Root, fre
 }
 
 // obtainer is the state of one call of Obtain.
-type obtain struct {
+type obtainer struct {
 	*Client
-	opt  ObtainOptions
-	mint *split // a key that this call has generated, and not all keepers have confirmed
-	word string // identifies this call's claims at the keepers
+	opt       ObtainOptions
+	candidate *split // a key that this call has generated, and not all keepers have confirmed
+	claimID   string // identifies this call's claims at the keepers
 
-	quiet string    // what the keepers last held of an unfinished key; see noRivalActive
-	since time.Time // when rivalState last changed
-	first time.Time // when this call first saw an unfinished key
-	try   attempts
+	rivalState     string    // what the keepers last held of an unfinished key; see noRivalActive
+	rivalChangedAt time.Time // when rivalState last changed
+	rivalSeenAt    time.Time // when this call first saw an unfinished key
+	attempts       attempts
 }
 
 // install stores the root key for Run. For a new directory, every reachable keeper that lacks its share gets it before
 // the key is used.
-func (o *obtain) keep(ctx context.Context, s *split) {
-	if o.dayZero {
-		o.dayZero = false
+func (o *obtainer) install(ctx context.Context, s *split) {
+	if o.bootstrapping {
+		o.bootstrapping = false
 		o.connect(o.cfg.Keepers, attemptTimeout)
 	}
 	o.mu.Lock()
 	o.split.wipe()
 	o.split = s
 	o.setReason("")
-	o.insist, o.holders = true, map[dsv.NodeID]bool{}
+	o.forceOverwrite, o.hadShare = true, map[dsv.NodeID]bool{}
 	o.mu.Unlock()
 	if o.opt.NewDirectory {
-		o.tend(ctx)
+		o.reconcile(ctx)
 	}
 }
 
@@ -105,85 +105,85 @@ var errTooSlow = errors.New("the keepers took longer than an attempt may")
 
 // round queries every keeper once, in parallel, and returns the root key as soon as a threshold of shares rebuilds it.
 // If it returns nil without an error, the caller tries again.
-func (o *obtain) round(ctx context.Context) (*split, error) {
-	views := make([]view, len(o.links))
-	defer wipeViews(views)
-	if !o.dayZero {
-		return o.ask(ctx, views, (*link).get), nil
+func (o *obtainer) round(ctx context.Context) (*split, error) {
+	replies := make([]reply, len(o.conns))
+	defer wipeReplies(replies)
+	if !o.bootstrapping {
+		return o.requestAll(ctx, replies, (*keeperConn).get), nil
 	}
-	defer o.begin()()
-	attempt, cancel := context.WithTimeoutCause(ctx, o.cfg.Bootstrap.attempt(), errTooSlow) // of all requests together
+	defer o.beginRound()()
+	attempt, cancel := context.WithTimeoutCause(ctx, o.cfg.Bootstrap.attemptTimeout(), errTooSlow) // of all requests together
 	defer cancel()
-	if s := o.bootstrap(attempt, views); s != nil || ctx.Err() != nil {
+	if s := o.bootstrap(attempt, replies); s != nil || ctx.Err() != nil {
 		return s, nil
 	}
-	return nil, o.tally(views)
+	return nil, o.checkAttempts(replies)
 }
 
 // bootstrap is a round for a new directory. It goes on to make a root key if there is none, and notes in replies which
 // keepers prevented that.
-func (o *obtain) bootstrap(ctx context.Context, views []view) *split {
-	if s := o.ask(ctx, views, (*link).get); s != nil || ctx.Err() != nil {
+func (o *obtainer) bootstrap(ctx context.Context, replies []reply) *split {
+	if s := o.requestAll(ctx, replies, (*keeperConn).get); s != nil || ctx.Err() != nil {
 		return s
 	}
-	if o.mint == nil {
-		if !sound(views) || !o.noRivalActive(views) {
+	if o.candidate == nil {
+		if !allHealthy(replies) || !o.noRivalActive(replies) {
 			return nil
 		}
 		o.announce()
-		if s := o.reserve(ctx, views); s != nil || o.mint == nil {
+		if s := o.reserve(ctx, replies); s != nil || o.candidate == nil {
 			return s
 		}
 	}
-	return o.advance(ctx, views)
+	return o.distribute(ctx, replies)
 }
 
 // requestAll sends one request to every keeper and fills replies. It stops early, and returns the key, once a threshold
 // of shares rebuilds one.
-func (o *obtain) ask(parent context.Context, views []view, request func(*link, context.Context) (answer, error)) (found *split) {
+func (o *obtainer) requestAll(parent context.Context, replies []reply, request func(*keeperConn, context.Context) (response, error)) (found *split) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
-	replies, answered := make([]view, len(o.links)), make(chan int)
-	for i, l := range o.links {
+	results, answered := make([]reply, len(o.conns)), make(chan int)
+	for i, kc := range o.conns {
 		go func() {
-			a, err := request(l, ctx)
-			end := context.Cause(parent)
-			replies[i] = view{answer: a, err: err, asked: end == nil || end == errTooSlow}
+			a, err := request(kc, ctx)
+			cause := context.Cause(parent)
+			results[i] = reply{response: a, err: err, completed: cause == nil || cause == errTooSlow}
 			answered <- i
 		}()
 	}
 	have, need := 0, 0
-	for range o.links {
+	for range o.conns {
 		i := <-answered
 		if found != nil {
-			clear(replies[i].body)
+			clear(results[i].body)
 			continue
 		}
-		views[i] = replies[i]
-		if found, have, need = o.judge(views); found != nil {
+		replies[i] = results[i]
+		if found, have, need = o.evaluate(replies); found != nil {
 			cancel()
 		}
 	}
-	reason := o.report(views, have, need)
+	reason := o.report(replies, have, need)
 	if found != nil {
 		reason = ""
 	}
 	o.setReason(reason)
-	if found != nil && o.dayZero {
-		o.log.Info("the keepers hold this node's root key already; nothing is overwritten", "generation", found.generation, "made_by", maker(views, found.generation))
+	if found != nil && o.bootstrapping {
+		o.log.Info("the keepers hold this node's root key already; nothing is overwritten", "generation", found.generation, "made_by", claimant(replies, found.generation))
 	}
 	return found
 }
 
 // report updates the status of each keeper, and returns why there is no root key.
-func (o *obtain) report(views []view, have, need int) string {
-	reason := o.lacks(views, have, need)
-	for i, v := range views {
-		if v.asked {
-			o.note(o.links[i], dsv.KeeperStatus{Reachable: v.err == nil, Holds: len(v.shares) > 0 && v.problem == "", Generation: v.generation, Problem: v.problem})
+func (o *obtainer) report(replies []reply, have, need int) string {
+	reason := o.describeShortfall(replies, have, need)
+	for i, r := range replies {
+		if r.completed {
+			o.updateStatus(o.conns[i], dsv.KeeperStatus{Reachable: r.err == nil, Holds: len(r.shares) > 0 && r.problem == "", Generation: r.generation, Problem: r.problem})
 		}
 		problem := o.Status()[i].Problem // the previous status, if the round was cut short
-		if problem == "" && v.generation == 0 {
+		if problem == "" && r.generation == 0 {
 			problem = "holds no share"
 		}
 		if problem != "" {
@@ -194,21 +194,21 @@ func (o *obtain) report(views []view, have, need int) string {
 }
 
 // describeShortfall says what is missing for a root key, and what to do about it.
-func (o *obtain) lacks(views []view, have, need int) string {
+func (o *obtainer) describeShortfall(replies []reply, have, need int) string {
 	text := fmt.Sprintf("%d of %d shares of the root key were found", have, need)
 	switch {
-	case o.mint != nil:
+	case o.candidate != nil:
 		return "a new root key waits until every keeper has confirmed its share"
-	case o.dayZero:
+	case o.bootstrapping:
 		return text + "; a new one is made only when every keeper answers and holds nothing unsound"
-	case slices.ContainsFunc(views, func(v view) bool { return v.err != nil }):
+	case slices.ContainsFunc(replies, func(r reply) bool { return r.err != nil }):
 		return text + ": start the keepers that do not answer, and restart none that runs; or let the key custodians run `dsvctl unseal`"
 	}
 	return text + ", and every keeper answers: only a keeper that never restarted has a share. Let the key custodians run `dsvctl unseal`"
 }
 
-func wipeViews(views []view) {
-	for _, v := range views {
-		clear(v.body)
+func wipeReplies(replies []reply) {
+	for _, r := range replies {
+		clear(r.body)
 	}
 }

@@ -59,7 +59,7 @@ func TestAnyThresholdOfKeepersIsEnough(t *testing.T) {
 	for down := range 3 {
 		bubble(t, func(t *testing.T) {
 			w := newWorld(t)
-			check, key, _ := w.dayZero()
+			check, key, _ := w.bootstrapping()
 			w.k[down].stop()
 			c := w.client("n1")
 			start := time.Now()
@@ -77,7 +77,7 @@ func TestAnyThresholdOfKeepersIsEnough(t *testing.T) {
 func TestOldDirectoryStaysSealed(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, key, shares := w.dayZero()
+		check, key, shares := w.bootstrapping()
 		for i := range w.k {
 			w.restart(i) // all memory is gone
 		}
@@ -119,7 +119,7 @@ func TestReasonTellsTheThresholdOfTheKey(t *testing.T) {
 			k.plant(t, "n1", 1, shareOf(s, i))
 		}
 		c := w.client("n1")
-		w.sealed(c, w.old(s.checkFile()), time.Minute)
+		w.sealed(c, w.old(s.rootCheck()), time.Minute)
 		if !strings.Contains(c.Reason(), "2 of 3 shares") {
 			t.Error(c.Reason())
 		}
@@ -129,7 +129,7 @@ func TestReasonTellsTheThresholdOfTheKey(t *testing.T) {
 func TestSealedNodeUnsealsWhenKeepersReturn(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, key, shares := w.dayZero()
+		check, key, shares := w.bootstrapping()
 		for _, k := range w.k {
 			k.stop()
 		}
@@ -251,8 +251,8 @@ func TestWrongSharesAreLeftOutAndPutRight(t *testing.T) {
 		{"garbage", 1, func([][]byte) []byte { return []byte("x") }, "damaged"},
 		{"lying y", 1, func(s [][]byte) []byte { return lie(s[0], func(s *share) { s.y[3] ^= 1 }) }, "another split"},
 		{"lying x", 1, func(s [][]byte) []byte { return lie(s[0], func(s *share) { s.x ^= 0x55 }) }, "another split"},
-		{"lying check value", 1, func(s [][]byte) []byte { return lie(s[0], func(s *share) { s.check[0] ^= 1 }) }, "another split"},
-		{"lying key check", 1, func(s [][]byte) []byte { return lie(s[0], func(s *share) { s.key[0] ^= 1 }) }, "another root key"},
+		{"lying check value", 1, func(s [][]byte) []byte { return lie(s[0], func(s *share) { s.splitCheck[0] ^= 1 }) }, "another split"},
+		{"lying key check", 1, func(s [][]byte) []byte { return lie(s[0], func(s *share) { s.keyCheck[0] ^= 1 }) }, "another root key"},
 		{"lying threshold", 1, func(s [][]byte) []byte { return lie(s[0], func(s *share) { s.threshold = 3 }) }, "another split"},
 		{"another keeper's share", 1, func(s [][]byte) []byte { return s[1] }, ""},
 		{"another node's share", 1, func([][]byte) []byte { return foreign("n2", "c1", 1) }, "another node (n2)"},
@@ -265,7 +265,7 @@ func TestWrongSharesAreLeftOutAndPutRight(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, known %v", tt.name, known), func(t *testing.T) {
 				bubble(t, func(t *testing.T) {
 					w := newWorld(t)
-					check, key, shares := w.dayZero()
+					check, key, shares := w.bootstrapping()
 					bad := tt.make(clone(shares))
 					w.k[0].plant(t, "n1", tt.generation, bad)
 					opt := ObtainOptions{}
@@ -299,7 +299,7 @@ func TestWrongSharesAreLeftOutAndPutRight(t *testing.T) {
 					w.sealed(w.client("n1"), ObtainOptions{NewDirectory: true}, 3*time.Minute)
 					// The same when the third answers, and is empty: nobody makes a new
 					// key over something that cannot be read.
-					if _, wrong := read(answer{body: bad}, &c.cfg, nil); wrong != "" {
+					if _, wrong := decodeHeld(response{body: bad}, &c.cfg, nil); wrong != "" {
 						w.k[2] = w.start(t, "k3")
 						w.sealed(w.client("n1"), ObtainOptions{NewDirectory: true}, 3*time.Minute)
 					}
@@ -331,7 +331,7 @@ func TestFewKeepersCannotOfferAKeyOfTheirOwn(t *testing.T) {
 			w.sealed(c, ObtainOptions{NewDirectory: true}, time.Minute)
 			wantProblem(t, c, "k1", "threshold of 3")
 			// Who remembers the key takes it: the threshold was raised since.
-			root, _ := w.obtain(c, ObtainOptions{Known: &Check{7, s.key}})
+			root, _ := w.obtain(c, ObtainOptions{Known: &Check{7, s.keyCheck}})
 			root.Wipe()
 		}
 	})

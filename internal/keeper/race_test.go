@@ -78,7 +78,7 @@ func TestTwoBootstrapsOneWinner(t *testing.T) {
 				t.Fatalf("seed %d: %d made a key of %v", seed, fresh, checks)
 			}
 			for _, k := range w.k {
-				if s, err := decodeShare(k.share("n1")); err != nil || s.key != checks[0].Value {
+				if s, err := decodeShare(k.share("n1")); err != nil || s.keyCheck != checks[0].Value {
 					t.Errorf("seed %d: keeper %s: %v", seed, k.id, err)
 				}
 			}
@@ -149,7 +149,7 @@ func TestUnfinishedBootstrap(t *testing.T) {
 				}
 				return
 			}
-			if fresh || root.Check() != s.checkFile() {
+			if fresh || root.Check() != s.rootCheck() {
 				t.Errorf("%d shares: %+v", have, root.Check())
 			}
 			for i, k := range w.k {
@@ -225,7 +225,7 @@ func TestAnotherKeyShowsAtTheClaim(t *testing.T) {
 				}
 				return
 			}
-			if fresh || root.Check() != s.checkFile() {
+			if fresh || root.Check() != s.rootCheck() {
 				t.Errorf("%d shares: %+v", have, root.Check())
 			}
 		})
@@ -248,7 +248,7 @@ func TestRestartBetweenClaimAndPut(t *testing.T) {
 			t.Errorf("%+v", root.Check())
 		}
 		for _, k := range w.k {
-			if s, err := decodeShare(k.share("n1")); err != nil || s.key != root.Check().Value {
+			if s, err := decodeShare(k.share("n1")); err != nil || s.keyCheck != root.Check().Value {
 				t.Errorf("keeper %s: %v", k.id, err)
 			}
 		}

@@ -26,31 +26,31 @@ const reshareTimeout = 4 * attemptTimeout
 //  3. Run gives every new keeper the new share alone.
 //
 // After an error the old set stays active. ctx should time out within seconds.
-func (c *Client) Reshare(ctx context.Context, to dsv.KeeperSet, keep func() error) error {
+func (c *Client) Reshare(ctx context.Context, to dsv.KeeperSet, persist func() error) error {
 	done := make(chan error, 1)
-	order := func(running context.Context) {
+	request := func(running context.Context) {
 		both, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(running, cancel)()
-		done <- c.reshare(both, to, keep)
+		done <- c.reshare(both, to, persist)
 	}
 	select {
-	case c.orders <- order:
+	case c.reshares <- request:
 		return <-done
 	case <-ctx.Done():
 		return errors.New("the node is busy with its keepers: try again")
 	}
 }
 
-func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() error) error {
+func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, persist func() error) error {
 	old := c.cfg.Keepers
 	c.connect(to.Keepers, attemptTimeout)
-	c.insist, c.changing = true, true
-	err := c.stage(ctx, to.Threshold)
+	c.forceOverwrite, c.resharing = true, true
+	err := c.distributeNext(ctx, to.Threshold)
 	next := c.next
-	c.next, c.changing, c.insist = nil, false, true // shares left by this attempt must not look like those of a newer process
+	c.next, c.resharing, c.forceOverwrite = nil, false, true // shares left by this attempt must not look like those of a newer process
 	if err == nil {
-		err = keep()
+		err = persist()
 	}
 	if err != nil {
 		next.wipe()
@@ -61,37 +61,37 @@ func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() erro
 	c.split.wipe()
 	c.split, c.cfg.Threshold = next, to.Threshold
 	c.mu.Unlock()
-	clear(c.holders)
+	clear(c.hadShare)
 	c.log.Info("the root key is split anew", "generation", c.split.generation, "keepers", len(to.Keepers), "threshold", to.Threshold)
 	return nil // Run takes the next step at once
 }
 
 // distributeNext gives every keeper a share of a new split, and verifies that these shares rebuild the key.
-func (c *Client) stage(ctx context.Context, threshold int) error {
-	if err := c.settle(ctx); err != nil { // so all keepers answer, and c.newest covers their generations
+func (c *Client) distributeNext(ctx context.Context, threshold int) error {
+	if err := c.reconcileUntilDone(ctx); err != nil { // so all keepers answer, and c.newest covers their generations
 		return err
 	}
-	c.next = c.split.again(c.newest+1, threshold)
-	if err := c.settle(ctx); err != nil {
+	c.next = c.split.resplit(c.newest+1, threshold)
+	if err := c.reconcileUntilDone(ctx); err != nil {
 		return err
 	}
 	var held []share
-	for _, l := range c.links {
-		a, err := l.get(ctx)
+	for _, kc := range c.conns {
+		a, err := kc.get(ctx)
 		defer clear(a.body)
 		if err != nil {
-			return fmt.Errorf("keeper %s does not answer: %w", l.Keeper, err)
+			return fmt.Errorf("keeper %s does not answer: %w", kc.Keeper, err)
 		}
 		shares, _ := decodeShares(a.body)
 		shares = slices.DeleteFunc(shares, func(s share) bool { return !c.next.has(s) })
 		if len(shares) != 1 {
-			return fmt.Errorf("keeper %s gives back another share than it was given", l.Keeper)
+			return fmt.Errorf("keeper %s gives back another share than it was given", kc.Keeper)
 		}
 		held = append(held, shares[0])
 	}
 	made := combine(held)
 	defer made.wipe()
-	if made == nil || made.key != c.split.key {
+	if made == nil || made.keyCheck != c.split.keyCheck {
 		return errors.New("the new shares do not make the root key")
 	}
 	return nil
@@ -99,12 +99,12 @@ func (c *Client) stage(ctx context.Context, threshold int) error {
 
 // reconcileUntilDone repeats reconcile until each keeper holds what it should. If ctx is done first, the error names
 // the keepers that do not.
-func (c *Client) settle(ctx context.Context) error {
-	for !c.tend(ctx) {
+func (c *Client) reconcileUntilDone(ctx context.Context) error {
+	for !c.reconcile(ctx) {
 		if sleep.For(ctx, jitter(retryInterval)) {
 			continue
 		}
-		faults := lists.Pick(c.Status(), func(k dsv.KeeperStatus) (string, bool) {
+		faults := lists.FilterMap(c.Status(), func(k dsv.KeeperStatus) (string, bool) {
 			return fmt.Sprintf("keeper %s at %s %s", k.Keeper, k.Addr, k.Problem), k.Problem != ""
 		})
 		return errors.New(cmp.Or(strings.Join(faults, "; "), "the keepers are too slow"))

@@ -130,7 +130,7 @@ func well(c *Client) int { return margin(c) + c.cfg.Threshold }
 func TestReshareThatFailsChangesNothing(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, _, _ := w.dayZero()
+		check, _, _ := w.bootstrapping()
 		c := w.of(few)
 		w.obtain(c, w.old(check))
 		w.run(c)

@@ -62,9 +62,9 @@ func (c Check) line() []byte {
 	return fmt.Appendf(text, " %x\n", crypt.Sum(text)[:4])
 }
 
-// WriteCheck atomically writes c to a file of mode 0600, and returns when it is on disk. For guard, see identity.WriteIf.
-func WriteCheck(path string, c Check, may func() error) error {
-	return identity.WriteIf(path, c.line(), 0o600, may)
+// WriteCheck atomically writes c to a file of mode 0600, and returns when it is on disk. For guard, see identity.WriteAtomicIf.
+func WriteCheck(path string, c Check, guard func() error) error {
+	return identity.WriteAtomicIf(path, c.line(), 0o600, guard)
 }
 
 // ReadCheck reads what WriteCheck wrote. It returns fs.ErrNotExist for a missing file, and another error for a damaged one.
@@ -91,20 +91,20 @@ func parseCheck(b []byte) (c Check, ok bool) {
 // Split splits the root key into total shares for custodians, of 33 bytes each. Any threshold of them unseal the node
 // through Client.Unseal, and fewer reveal nothing. It requires 2 <= threshold <= total <= 255. Every call makes
 // different shares. The caller wipes them.
-func (r *Root) Split(need, of int) ([][]byte, error) {
+func (r *Root) Split(threshold, total int) ([][]byte, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.key == nil {
 		return nil, errors.New("keeper: the root key is wiped")
 	}
-	return shard.SplitKey(dsv.SecretOf(r.key.b), need, of)
+	return shard.SplitKey(dsv.SecretOf(r.key.b), threshold, total)
 }
 
 // Unseal rebuilds the root key from a threshold of the shares that Root.Split made, and passes it to a waiting Obtain.
 // The key must match check.Value. Its shares for the keepers get a generation well above check.Generation, since the
 // node may have split the key again without saving that generation.
 func (c *Client) Unseal(shares [][]byte, check Check) error {
-	h := head{generation: check.Generation + maxSkip/8, threshold: c.cfg.Threshold, cluster: c.cfg.Cluster, node: c.cfg.Node}
+	h := splitHeader{generation: check.Generation + maxSkip/8, threshold: c.cfg.Threshold, cluster: c.cfg.Cluster, node: c.cfg.Node}
 	s, err := splitFromCustodians(shares, h, check)
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func (c *Client) Unseal(shares [][]byte, check Check) error {
 // check.Value. The caller wipes it.
 func CombineRoot(cluster string, node dsv.NodeID, shares [][]byte, check Check) (*Root, error) {
 	const anyThreshold = 2 // No keeper gets this split, and the key's check value does not depend on the threshold.
-	s, err := splitFromCustodians(shares, head{generation: check.Generation, threshold: anyThreshold, cluster: cluster, node: node}, check)
+	s, err := splitFromCustodians(shares, splitHeader{generation: check.Generation, threshold: anyThreshold, cluster: cluster, node: node}, check)
 	if err != nil {
 		return nil, err
 	}
@@ -129,14 +129,14 @@ func CombineRoot(cluster string, node dsv.NodeID, shares [][]byte, check Check) 
 }
 
 // splitFromCustodians combines shares that Root.Split has made, verifies the key against check.Value, and splits it as h says.
-func splitFromCustodians(shares [][]byte, h head, check Check) (*split, error) {
+func splitFromCustodians(shares [][]byte, h splitHeader, check Check) (*split, error) {
 	key, err := shard.CombineKey(shares)
 	if err != nil {
 		return nil, err
 	}
 	defer key.Wipe()
 	s := splitKey(key.Reveal(), h)
-	if s.key != check.Value {
+	if s.keyCheck != check.Value {
 		s.wipe()
 		return nil, errors.New("keeper: these shares make another root key than the one that the node's data is under")
 	}
@@ -152,5 +152,5 @@ func (c *Client) takeCustodianKey() (s *split) {
 		return s
 	}
 	defer s.wipe()
-	return s.again(min(c.newest, s.generation+maxSkip)+1, s.threshold)
+	return s.resplit(min(c.newest, s.generation+maxSkip)+1, s.threshold)
 }

@@ -19,9 +19,9 @@ import (
 // differs from ClientConfig.Threshold, Run splits the key again. Obtain must have succeeded.
 func (c *Client) Run(ctx context.Context) {
 	for {
-		if c.tend(ctx) && c.split.threshold != c.cfg.Threshold {
+		if c.reconcile(ctx) && c.split.threshold != c.cfg.Threshold {
 			limited, cancel := context.WithTimeout(ctx, reshareTimeout)
-			err := c.reshare(limited, c.Set(), func() error { return nil })
+			err := c.reshare(limited, c.ActiveSet(), func() error { return nil })
 			cancel()
 			if err != nil && ctx.Err() == nil {
 				c.log.Warn("the root key still takes another number of shares than the configuration says", "threshold", c.split.threshold, "err", err)
@@ -30,8 +30,8 @@ func (c *Client) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case order := <-c.orders:
-			order(ctx)
+		case request := <-c.reshares:
+			request(ctx)
 		case <-time.After(jitter(c.cfg.PollInterval)):
 		}
 	}
@@ -39,61 +39,61 @@ func (c *Client) Run(ctx context.Context) {
 
 // reconcile sends each keeper the shares that it lacks, and reports whether none lacked any. It observes all keepers
 // before it writes to one: see superseded.
-func (c *Client) tend(ctx context.Context) bool {
+func (c *Client) reconcile(ctx context.Context) bool {
 	began := time.Now().Round(0) // a machine that sleeps stops the monotonic clock
-	seen := make([]sight, len(c.links))
-	lists.AtOnce(c.links, func(i int, l *link) { seen[i] = c.look(ctx, l) })
-	if ctx.Err() != nil || c.yields(began, seen) {
+	seen := make([]observation, len(c.conns))
+	lists.Parallel(c.conns, func(i int, kc *keeperConn) { seen[i] = c.observe(ctx, kc) })
+	if ctx.Err() != nil || c.superseded(began, seen) {
 		return false
 	}
 	c.newest = c.split.generation
 	for i, s := range seen {
 		c.newest = max(c.newest, s.newest)
-		if s.own {
-			c.holders[c.links[i].Keeper] = true
+		if s.ownShare {
+			c.hadShare[c.conns[i].Keeper] = true
 		}
 	}
-	full := make([]bool, len(c.links))
-	lists.AtOnce(c.links, func(i int, l *link) { full[i] = c.fill(ctx, l, seen[i]) })
+	full := make([]bool, len(c.conns))
+	lists.Parallel(c.conns, func(i int, kc *keeperConn) { full[i] = c.ensureShare(ctx, kc, seen[i]) })
 	return !slices.Contains(full, false)
 }
 
 // observation is what one poll of a keeper has shown.
-type sight struct {
-	answer            // its body is wiped
-	at      time.Time // when the answer came
-	err     error
-	holds   bool     // the keeper holds a share of this split
-	own     bool     // that share has the keeper's own index; any other may come from a keeper that leaves
-	foreign string   // describes a share that this node never gave the keeper, or ""
-	other   [32]byte // the split check of another split that the keeper holds
-	newest  uint64   // generation of the shares that it holds
+type observation struct {
+	response             // its body is wiped
+	at         time.Time // when the answer came
+	err        error
+	holds      bool     // the keeper holds a share of this split
+	ownShare   bool     // that share has the keeper's own index; any other may come from a keeper that leaves
+	foreign    string   // describes a share that this node never gave the keeper, or ""
+	otherSplit [32]byte // the split check of another split that the keeper holds
+	newest     uint64   // generation of the shares that it holds
 }
 
 // observe polls a keeper for what it holds.
-func (c *Client) look(ctx context.Context, l *link) sight {
-	due := c.due(l)
-	defer clear(due)
-	a, err := l.do(ctx, http.MethodHead, 0, "", nil) // fetches the digest, but not the share
-	if err == nil && a.generation > 0 && (due == nil || a.digest != digestOf(due)) {
-		a, err = l.get(ctx)
+func (c *Client) observe(ctx context.Context, kc *keeperConn) observation {
+	desired := c.desiredShares(kc)
+	defer clear(desired)
+	a, err := kc.do(ctx, http.MethodHead, 0, "", nil) // fetches the digest, but not the share
+	if err == nil && a.generation > 0 && (desired == nil || a.digest != digestOf(desired)) {
+		a, err = kc.get(ctx)
 		defer clear(a.body)
 	}
-	s := sight{answer: a, at: time.Now(), err: err}
+	s := observation{response: a, at: time.Now(), err: err}
 	switch {
 	case err != nil || a.generation == 0:
-	case due != nil && a.digest == digestOf(due):
-		s.holds, s.own = true, c.next == nil
+	case desired != nil && a.digest == digestOf(desired):
+		s.holds, s.ownShare = true, c.next == nil
 	default:
-		c.inspect(&s, l.Keeper, a.body)
+		c.inspect(&s, kc.Keeper, a.body)
 	}
 	return s
 }
 
 // inspect looks for a share of this split in what a keeper holds, and fills in s. A share of the same key with another
 // generation is left over from an interrupted change of the threshold.
-func (c *Client) inspect(s *sight, id dsv.NodeID, body []byte) {
-	check := c.split.checkFile()
+func (c *Client) inspect(s *observation, id dsv.NodeID, body []byte) {
+	check := c.split.rootCheck()
 	shares, _ := decodeShares(body)
 	for _, sh := range shares {
 		if sh.generation <= c.split.generation+maxSkip {
@@ -102,15 +102,15 @@ func (c *Client) inspect(s *sight, id dsv.NodeID, body []byte) {
 	}
 	for _, sh := range shares {
 		if c.split.has(sh) {
-			s.holds, s.own, s.other = true, sh.x == Place(id), [32]byte{}
+			s.holds, s.ownShare, s.otherSplit = true, sh.x == ShareIndex(id), [32]byte{}
 			return
 		}
-		if sh.key != c.split.key || sh.generation >= c.split.generation { // an earlier split cannot come from a newer process
-			s.other = sh.check
+		if sh.keyCheck != c.split.keyCheck || sh.generation >= c.split.generation { // an earlier split cannot come from a newer process
+			s.otherSplit = sh.splitCheck
 		}
 	}
-	_, s.foreign = read(answer{body: body}, &c.cfg, &check)
-	if s.foreign == "" && !c.changing && (c.holders[id] || slices.ContainsFunc(shares, func(sh share) bool { return sh.generation == check.Generation })) {
+	_, s.foreign = decodeHeld(response{body: body}, &c.cfg, &check)
+	if s.foreign == "" && !c.resharing && (c.hadShare[id] || slices.ContainsFunc(shares, func(sh share) bool { return sh.generation == check.Generation })) {
 		s.foreign = "a share of another split"
 	}
 }
@@ -118,56 +118,56 @@ func (c *Client) inspect(s *sight, id dsv.NodeID, body []byte) {
 // desiredShares returns what a keeper should hold: its share, and during a reshare also its share of the next split. A
 // new keeper gets no share of a split that is being replaced. That share could rebuild the key together with those of
 // keepers that leave, or with fewer keepers than the new threshold. The caller wipes the result.
-func (c *Client) due(l *link) []byte {
+func (c *Client) desiredShares(kc *keeperConn) []byte {
 	var b []byte
-	if c.holders[l.Keeper] || !c.changing && c.split.threshold >= c.cfg.Threshold {
-		b = c.split.share(Place(l.Keeper))
+	if c.hadShare[kc.Keeper] || !c.resharing && c.split.threshold >= c.cfg.Threshold {
+		b = c.split.share(ShareIndex(kc.Keeper))
 	}
 	if c.next == nil {
 		return b
 	}
-	next := c.next.share(Place(l.Keeper))
+	next := c.next.share(ShareIndex(kc.Keeper))
 	defer clear(next)
 	return append(b, next...) // b has the capacity, so no copy is left behind: see share.encode
 }
 
 // ensureShare sends a keeper what it should hold, and updates its status. It reports whether the keeper held that already.
-func (c *Client) fill(ctx context.Context, l *link, s sight) (held bool) {
-	due := c.due(l)
-	defer clear(due)
-	if s.err == nil && due == nil {
-		c.note(l, dsv.KeeperStatus{Reachable: true, Problem: "is new, and gets its share when all keepers answer"})
+func (c *Client) ensureShare(ctx context.Context, kc *keeperConn, s observation) (held bool) {
+	desired := c.desiredShares(kc)
+	defer clear(desired)
+	if s.err == nil && desired == nil {
+		c.updateStatus(kc, dsv.KeeperStatus{Reachable: true, Problem: "is new, and gets its share when all keepers answer"})
 		return true
 	}
-	held = s.err == nil && s.digest == digestOf(due)
+	held = s.err == nil && s.digest == digestOf(desired)
 	if s.err == nil && !held {
 		generation := c.split.generation
 		if s.generation < maxGeneration { // above that, the keeper accepts any generation
 			generation = max(generation, s.generation+1)
 		}
-		_, s.err = l.put(ctx, generation, "", due)
+		_, s.err = kc.put(ctx, generation, "", desired)
 	}
 	switch {
 	case ctx.Err() != nil:
 		return false
 	case errors.Is(s.err, errConflict):
-		c.note(l, dsv.KeeperStatus{Reachable: true, Holds: s.holds, Generation: s.generation,
+		c.updateStatus(kc, dsv.KeeperStatus{Reachable: true, Holds: s.holds, Generation: s.generation,
 			Problem: "holds " + cmp.Or(s.foreign, "something else") + " and does not take this node's share: restart that keeper"})
 		return false
 	case s.err != nil:
-		c.note(l, dsv.KeeperStatus{Problem: "does not answer: " + s.err.Error()})
+		c.updateStatus(kc, dsv.KeeperStatus{Problem: "does not answer: " + s.err.Error()})
 		return false
 	case s.foreign != "":
-		c.raise(l, fmt.Sprintf("keeper %s held %s; it was given the share of %s again: %s ran with another data directory, somebody else uses its identity, or that keeper is faulty",
-			l.Keeper, s.foreign, c.cfg.Node, c.cfg.Node))
+		c.raiseAlarm(kc, fmt.Sprintf("keeper %s held %s; it was given the share of %s again: %s ran with another data directory, somebody else uses its identity, or that keeper is faulty",
+			kc.Keeper, s.foreign, c.cfg.Node, c.cfg.Node))
 	case s.generation == 0:
-		c.log.Info("keeper held no share and was given its own", "keeper", l.Keeper, "generation", c.split.generation)
+		c.log.Info("keeper held no share and was given its own", "keeper", kc.Keeper, "generation", c.split.generation)
 	}
-	seen := dsv.KeeperStatus{Reachable: true, Holds: true, Generation: c.split.generation, Trusts: s.trusts}
-	if s.refuses {
+	seen := dsv.KeeperStatus{Reachable: true, Holds: true, Generation: c.split.generation, Trusts: s.trustedCAs}
+	if s.rejectsFiles {
 		seen.Problem = "cannot take its certificate files, or a certificate from SPIFFE, and would not start again: its log says why"
 	}
-	c.note(l, seen)
+	c.updateStatus(kc, seen)
 	return held
 }
 
@@ -186,36 +186,36 @@ const awayAfter = 2 * attemptTimeout
 // A process that was never out of contact is not superseded, and overwrites foreign shares: see ensureShare.
 //
 // The observations count as of began, not as of now, since the process may have been paused after they arrived.
-func (c *Client) yields(began time.Time, seen []sight) bool {
+func (c *Client) superseded(began time.Time, seen []observation) bool {
 	var gap time.Duration // from c.lastContact until another split was seen
 	votes, most, silent, away := map[[32]byte]int{}, 0, 0, awayAfter
 	for _, s := range seen {
 		switch {
 		case s.err != nil:
 			silent++
-		case s.other != [32]byte{}:
-			gap = max(gap, s.at.Sub(c.met))
-			votes[s.other]++
-			most = max(most, votes[s.other])
+		case s.otherSplit != [32]byte{}:
+			gap = max(gap, s.at.Sub(c.lastContact))
+			votes[s.otherSplit]++
+			most = max(most, votes[s.otherSplit])
 			if s.generation <= c.split.generation { // the keeper has restarted, or it would have refused this generation
 				away = c.cfg.PollInterval * 5 / 4
 			}
 		}
 	}
 	if most+silent < c.split.threshold {
-		c.met, c.insist = began, false
+		c.lastContact, c.forceOverwrite = began, false
 	}
-	if most < c.split.threshold || c.insist || gap < away {
+	if most < c.split.threshold || c.forceOverwrite || gap < away {
 		return false
 	}
 	for i, s := range seen {
-		if s.err != nil || s.other == [32]byte{} {
-			c.note(c.links[i], dsv.KeeperStatus{Reachable: s.err == nil, Holds: s.holds, Generation: s.generation})
+		if s.err != nil || s.otherSplit == [32]byte{} {
+			c.updateStatus(c.conns[i], dsv.KeeperStatus{Reachable: s.err == nil, Holds: s.holds, Generation: s.generation})
 			continue
 		}
-		c.note(c.links[i], dsv.KeeperStatus{Reachable: true, Generation: s.generation, Problem: "holds the share of another process of " + string(c.cfg.Node)})
-		c.raise(c.links[i], fmt.Sprintf("keeper %s got a share from another process of %s while this one was away, and keeps it: stop this process if %s has a new machine, else run dsvctl keepers reshare",
-			c.links[i].Keeper, c.cfg.Node, c.cfg.Node))
+		c.updateStatus(c.conns[i], dsv.KeeperStatus{Reachable: true, Generation: s.generation, Problem: "holds the share of another process of " + string(c.cfg.Node)})
+		c.raiseAlarm(c.conns[i], fmt.Sprintf("keeper %s got a share from another process of %s while this one was away, and keeps it: stop this process if %s has a new machine, else run dsvctl keepers reshare",
+			c.conns[i].Keeper, c.cfg.Node, c.cfg.Node))
 	}
 	return true
 }

@@ -20,7 +20,7 @@ import (
 func TestEmptyKeeperIsRefilledWithTheSameBytes(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, _, shares := w.dayZero()
+		check, _, shares := w.bootstrapping()
 		c := w.client("n1")
 		w.obtain(c, w.old(check))
 		w.run(c)
@@ -50,7 +50,7 @@ func TestLostKeeperIsToldAndRefilledWhenItReturns(t *testing.T) {
 	long.Only(t)
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, _, shares := w.dayZero()
+		check, _, shares := w.bootstrapping()
 		w.k[1].stop()
 		c := w.client("n1")
 		w.obtain(c, w.old(check))
@@ -84,7 +84,7 @@ func TestLostKeeperIsToldAndRefilledWhenItReturns(t *testing.T) {
 func TestTheHighestGenerationIsNotTheLast(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, _, _ := w.dayZero()
+		check, _, _ := w.bootstrapping()
 		w.k[0].plant(t, "n1", 1<<64-1, []byte("x"))
 		c := w.client("n1")
 		w.obtain(c, w.old(check))
@@ -100,7 +100,7 @@ func TestTheHighestGenerationIsNotTheLast(t *testing.T) {
 func TestOrderMeansNothing(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, key, shares := w.dayZero()
+		check, key, shares := w.bootstrapping()
 		for i, k := range w.k {
 			k.plant(t, "n1", 1, shares[(i+1)%3])
 		}
@@ -125,7 +125,7 @@ func TestOrderMeansNothing(t *testing.T) {
 func TestNewKeeperGetsAShareOfItsOwn(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, _, shares := w.dayZero()
+		check, _, shares := w.bootstrapping()
 		w.k[0].stop()
 		w.k[2].stop()
 		w.k[2] = w.start(t, "k3")
@@ -157,14 +157,14 @@ func TestNewKeeperGetsAShareOfItsOwn(t *testing.T) {
 }
 
 // Keepers with the usual names have different share indexes.
-func TestPlaces(t *testing.T) {
+func TestShareIndexes(t *testing.T) {
 	for _, form := range []string{"k%d", "keeper%d", "keeper-%d", "kp%02d", "dsv-keeper-%d", "keeper-%c"} {
 		seen := map[byte]bool{0: true}
 		for i := range MaxKeepers + 1 {
 			if strings.HasSuffix(form, "c") {
 				i += 'a'
 			}
-			x := Place(dsv.NodeID(fmt.Sprintf(form, i)))
+			x := ShareIndex(dsv.NodeID(fmt.Sprintf(form, i)))
 			if seen[x] {
 				t.Errorf("%s: %d has the place of another one", form, i)
 			}
@@ -194,7 +194,7 @@ func TestBadKeepersAreBoundedAndNamed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				w := newWorld(t)
-				check, key, _ := w.dayZero()
+				check, key, _ := w.bootstrapping()
 				w.k[0].stop()
 				w.bad("k1", serve)
 				c := w.client("n1")
@@ -306,7 +306,7 @@ func TestObtainEndsWithItsContext(t *testing.T) {
 func TestNoShareIsToldToAnyone(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, key, shares := w.dayZero()
+		check, key, shares := w.bootstrapping()
 		w.k[2].plant(t, "n1", 1, shares[0])
 		w.restart(1)
 		c := w.client("n1")

@@ -27,7 +27,7 @@ const (
 
 	// These keep its connections within 64 MB.
 	maxUnauthenticated = 64       // connections that have not shown a node's certificate yet
-	maxVisits          = maxNodes // connections of nodes, which need one each
+	maxNodeConns       = maxNodes // connections of nodes, which need one each
 	maxRequest         = 4 << 10  // bytes of a request's header and body
 )
 
@@ -40,7 +40,7 @@ type ServerConfig struct {
 	Caller func(*tls.ConnectionState) (string, error)
 	// Identity reports the state of the keeper's certificates to the nodes. It may be nil.
 	Identity interface {
-		Refuses() bool
+		RejectsFiles() bool
 		TrustedCAs() string
 	}
 	Logger *slog.Logger // nil: silent
@@ -56,11 +56,11 @@ type ServerConfig struct {
 // Server is a keeper: it holds one share of a root key for each node, in
 // memory only, and gives it back to that node alone.
 type Server struct {
-	cfg   ServerConfig
-	log   *slog.Logger
-	table *table
-	http  *http.Server
-	lines limit.Lines
+	cfg        ServerConfig
+	log        *slog.Logger
+	table      *table
+	http       *http.Server
+	logLimiter limit.LogLimiter
 
 	unauthenticated, nodes limit.Conns // open connections: see trackConn
 	counters               counters
@@ -96,7 +96,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 		WriteTimeout:      bodyTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeader,
-		ConnState:         s.watch,
+		ConnState:         s.trackConn,
 		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
 	return s, nil
@@ -128,11 +128,11 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 // meter bounds what a connection may send before it is authenticated.
-func meter(conn net.Conn) net.Conn { return limit.Meter(conn, limit.Handshake+maxRequest) }
+func meter(conn net.Conn) net.Conn { return limit.Meter(conn, limit.HandshakeBytes+maxRequest) }
 
 // trackConn counts each connection against its limit. A connection counts as unauthenticated until its first request
 // shows that the handshake is complete.
-func (s *Server) watch(conn net.Conn, state http.ConnState) {
+func (s *Server) trackConn(conn net.Conn, state http.ConnState) {
 	c, ok := conn.(*tls.Conn)
 	if !ok {
 		return // in simulations
@@ -140,17 +140,17 @@ func (s *Server) watch(conn net.Conn, state http.ConnState) {
 	v := c.NetConn().(*limit.Metered)
 	switch state {
 	case http.StateNew:
-		s.unauthenticated.Admit(v, maxUnauthenticated)
+		s.unauthenticated.AddByHost(v, maxUnauthenticated)
 	case http.StateIdle:
 		v.Allow(maxRequest)
 	case http.StateActive:
-		if v.Allow(maxRequest); s.unauthenticated.Leave(v) {
+		if v.Allow(maxRequest); s.unauthenticated.Remove(v) {
 			id, _ := s.cfg.Caller(new(c.ConnectionState()))
-			s.nodes.Enter(v, id, maxVisits)
+			s.nodes.Add(v, id, maxNodeConns)
 		}
 	case http.StateClosed:
-		s.unauthenticated.Leave(v)
-		s.nodes.Leave(v)
+		s.unauthenticated.Remove(v)
+		s.nodes.Remove(v)
 	}
 }
 
@@ -162,28 +162,28 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		w.Header().Set("Connection", "close") // the next handshake may show a newer certificate
 		s.counters.refused.Add(1)
-		http.Error(w, errNotNode.why, errNotNode.status)
+		http.Error(w, errNotNode.reason, errNotNode.status)
 		return
 	}
 	a, err := s.do(node, r)
 	defer clear(a.body)
 	if err != nil {
-		no, ok := errors.AsType[refusal](err)
+		refused, ok := errors.AsType[refusal](err)
 		if !ok {
-			no = refusal{http.StatusInternalServerError, "the share could not be kept"}
+			refused = refusal{http.StatusInternalServerError, "the share could not be kept"}
 			s.log.Error("a share could not be kept", "err", err)
 		}
 		s.counters.refused.Add(1)
-		http.Error(w, no.why, no.status)
+		http.Error(w, refused.reason, refused.status)
 		return
 	}
-	w.Header().Set(headGeneration, strconv.FormatUint(a.generation, 10))
-	w.Header().Set(headClaimed, strconv.FormatUint(a.claimed, 10))
-	w.Header().Set(headClaim, a.claim)
-	w.Header().Set(headDigest, a.digest)
+	w.Header().Set(headerGeneration, strconv.FormatUint(a.generation, 10))
+	w.Header().Set(headerClaimed, strconv.FormatUint(a.claimed, 10))
+	w.Header().Set(headerClaim, a.claim)
+	w.Header().Set(headerDigest, a.digest)
 	if id := s.cfg.Identity; id != nil {
-		w.Header().Set(headRefuses, strconv.FormatBool(id.Refuses()))
-		w.Header().Set(headTrusts, id.TrustedCAs())
+		w.Header().Set(headerRefuses, strconv.FormatBool(id.RejectsFiles()))
+		w.Header().Set(headerTrusts, id.TrustedCAs())
 	}
 	switch {
 	case a.stored:
@@ -192,7 +192,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	case len(a.body) == 0:
 		w.WriteHeader(http.StatusNoContent)
 	case r.Method != http.MethodHead:
-		s.counters.given.Add(1)
+		s.counters.served.Add(1)
 		w.Header().Set("Content-Type", "application/octet-stream")
 		_, _ = w.Write(a.body)
 	}
@@ -200,33 +200,33 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 
 func (s *Server) caller(r *http.Request) (string, error) {
 	if s.cfg.TLS == nil {
-		node, err := dsv.ParseNodeID(r.Header.Get(headNode))
+		node, err := dsv.ParseNodeID(r.Header.Get(headerNode))
 		return string(node), err
 	}
 	return s.cfg.Caller(r.TLS)
 }
 
 // do carries out a node's request.
-func (s *Server) do(node string, r *http.Request) (answer, error) {
-	generation, err := strconv.ParseUint(r.Header.Get(headGeneration), 10, 64)
-	claim := r.Header.Get(headClaim)
+func (s *Server) do(node string, r *http.Request) (response, error) {
+	generation, err := strconv.ParseUint(r.Header.Get(headerGeneration), 10, 64)
+	claim := r.Header.Get(headerClaim)
 	switch {
 	case r.Method == http.MethodGet || r.Method == http.MethodHead:
 		return s.table.get(node)
 	case err != nil || generation == 0 || len(claim) > 64:
-		return answer{}, errMalformed
+		return response{}, errMalformed
 	case r.Method == http.MethodPost && claim != "":
 		return s.table.claim(node, generation, claim)
-	case r.Method != http.MethodPut || r.ContentLength < 1 || r.ContentLength > MaxShare:
-		return answer{}, errMalformed
+	case r.Method != http.MethodPut || r.ContentLength < 1 || r.ContentLength > MaxShareSize:
+		return response{}, errMalformed
 	}
 	share := make([]byte, r.ContentLength)
 	defer clear(share)
 	if _, err := io.ReadFull(r.Body, share); err != nil {
-		return answer{}, errMalformed
+		return response{}, errMalformed
 	}
 	a, err := s.table.put(node, generation, claim, share)
-	if a.stored && s.lines.Allow(fmt.Sprint(node, " ", generation)) {
+	if a.stored && s.logLimiter.Allow(fmt.Sprint(node, " ", generation)) {
 		s.log.Info("keeping a share", "node", node, "generation", generation)
 	}
 	return a, err

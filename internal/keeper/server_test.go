@@ -34,12 +34,12 @@ func TestServerRules(t *testing.T) {
 	call := func(node, method, path, generation string, body []byte, claim ...string) *httptest.ResponseRecorder {
 		t.Helper()
 		r := httptest.NewRequest(method, path, bytes.NewReader(body))
-		r.Header.Set(headNode, node)
+		r.Header.Set(headerNode, node)
 		if generation != "" {
-			r.Header.Set(headGeneration, generation)
+			r.Header.Set(headerGeneration, generation)
 		}
 		if len(claim) > 0 {
-			r.Header.Set(headClaim, claim[0])
+			r.Header.Set(headerClaim, claim[0])
 		}
 		w := httptest.NewRecorder()
 		s.http.Handler.ServeHTTP(w, r)
@@ -68,13 +68,13 @@ func TestServerRules(t *testing.T) {
 		{"n1", "PUT", "/v1/share", "1e3", one, "", 400},
 		{"n1", "PUT", "/v1/share", "18446744073709551616", one, "", 400},
 		{"n1", "PUT", "/v1/share", "9", nil, "", 400},
-		{"n1", "PUT", "/v1/share", "9", make([]byte, MaxShare+1), "", 400},
+		{"n1", "PUT", "/v1/share", "9", make([]byte, MaxShareSize+1), "", 400},
 		{"n1", "PUT", "/v1/share", "9", one, strings.Repeat("x", 65), 400},
 		{"n1", "PUT", "/v1/share", "9", one, id, 409},
 		{"n1", "POST", "/v1/share", "9", nil, "", 400},
 		{"n1", "POST", "/v1/share", "", nil, id, 400},
 		{"n1", "POST", "/v1/share", "3", nil, id, 409},
-		{"n2", "PUT", "/v1/share", "1", make([]byte, MaxShare), "", 201},
+		{"n2", "PUT", "/v1/share", "1", make([]byte, MaxShareSize), "", 201},
 		{"n3", "POST", "/v1/share", "1", nil, id, 204},
 		{"n4", "PUT", "/v1/share", "1", one, "", 507},
 		{"n4", "POST", "/v1/share", "1", nil, id, 507},
@@ -101,17 +101,17 @@ func TestServerRules(t *testing.T) {
 		}
 	}
 	w := call("n1", "GET", "/v1/share", "", nil)
-	if !bytes.Equal(w.Body.Bytes(), two) || w.Header().Get(headGeneration) != "3" || w.Header().Get("Cache-Control") != "no-store" {
+	if !bytes.Equal(w.Body.Bytes(), two) || w.Header().Get(headerGeneration) != "3" || w.Header().Get("Cache-Control") != "no-store" {
 		t.Errorf("%q %v", w.Body, w.Header())
 	}
 	w = call("n1", "HEAD", "/v1/share", "", nil)
-	if w.Body.Len() > 0 || w.Header().Get(headDigest) != digestOf(two) || w.Header().Get(headGeneration) != "3" {
+	if w.Body.Len() > 0 || w.Header().Get(headerDigest) != digestOf(two) || w.Header().Get(headerGeneration) != "3" {
 		t.Errorf("%q %v", w.Body, w.Header())
 	}
 	// A body that ends early changes nothing.
 	r := httptest.NewRequest("PUT", "/v1/share", iotestShort{})
-	r.Header.Set(headNode, "n1")
-	r.Header.Set(headGeneration, "10")
+	r.Header.Set(headerNode, "n1")
+	r.Header.Set(headerGeneration, "10")
 	r.ContentLength = 10
 	rec := httptest.NewRecorder()
 	s.http.Handler.ServeHTTP(rec, r)

@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	shareFormat = 1
-	keySize     = 32
-	shareHeader = 1 + 8 + 1 + 32 + 32 // format, generation, threshold, key check, split check
-	maxCluster  = 255
+	shareFormat     = 1
+	keySize         = 32
+	shareHeaderSize = 1 + 8 + 1 + 32 + 32 // format, generation, threshold, key check, split check
+	maxClusterIDLen = 255
 
 	// MaxKeepers is the most keepers a node can have.
 	MaxKeepers = 9
 	// MaxShareSize is the most bytes that a keeper accepts as a share.
-	MaxShare = 1024
+	MaxShareSize = 1024
 )
 
 // errDamaged reports a share that fails its checksum or is malformed.
 var errDamaged = errors.New("keeper: a damaged share")
 
 // splitHeader is what all shares of one split have in common. Shares are combined only if their headers are equal.
-type head struct {
+type splitHeader struct {
 	generation uint64   // from 1
 	threshold  int      // at least 2
-	key        [32]byte // identifies the root key
-	check      [32]byte // identifies the split
+	keyCheck   [32]byte // identifies the root key
+	splitCheck [32]byte // identifies the split
 	cluster    string
 	node       dsv.NodeID
 }
@@ -39,17 +39,17 @@ type head struct {
 // share is one share of a root key: the value at x, never 0, of the
 // polynomials whose value at 0 is the key.
 type share struct {
-	head
+	splitHeader
 	x byte
 	y []byte // 32 bytes, secret
 }
 
 // encode writes the share as the package comment says.
 func (s share) encode() []byte {
-	b := make([]byte, 0, MaxShare)
+	b := make([]byte, 0, MaxShareSize)
 	b = append(b, shareFormat)
 	b = binary.BigEndian.AppendUint64(b, s.generation)
-	b = append(append(append(b, byte(s.threshold)), s.key[:]...), s.check[:]...)
+	b = append(append(append(b, byte(s.threshold)), s.keyCheck[:]...), s.splitCheck[:]...)
 	b = append(append(b, byte(len(s.cluster))), s.cluster...)
 	b = append(append(b, byte(len(s.node))), s.node...)
 	b = append(append(b, s.x), s.y...)
@@ -59,13 +59,13 @@ func (s share) encode() []byte {
 // decodeShare accepts exactly what encode writes. The share's y aliases b.
 func decodeShare(b []byte) (s share, err error) {
 	body := b[:max(0, len(b)-sha256.Size)]
-	if len(body) < shareHeader || string(crypt.Sum(body)) != string(b[len(body):]) || b[0] != shareFormat {
+	if len(body) < shareHeaderSize || string(crypt.Sum(body)) != string(b[len(body):]) || b[0] != shareFormat {
 		return s, errDamaged
 	}
 	in := cryptobyte.String(body[1:])
 	var threshold uint8
 	var cluster, node cryptobyte.String
-	ok := in.ReadUint64(&s.generation) && in.ReadUint8(&threshold) && in.CopyBytes(s.key[:]) && in.CopyBytes(s.check[:]) &&
+	ok := in.ReadUint64(&s.generation) && in.ReadUint8(&threshold) && in.CopyBytes(s.keyCheck[:]) && in.CopyBytes(s.splitCheck[:]) &&
 		in.ReadUint8LengthPrefixed(&cluster) && in.ReadUint8LengthPrefixed(&node) && in.ReadUint8(&s.x)
 	s.threshold, s.cluster, s.y = int(threshold), string(cluster), in
 	if s.node, err = dsv.ParseNodeID(string(node)); !ok || err != nil || s.cluster == "" || len(s.y) != keySize || s.x == 0 || s.generation == 0 || s.threshold < 2 {
@@ -82,7 +82,7 @@ func decodeShares(b []byte) ([]share, error) {
 	}
 	first, err1 := decodeShare(b[:len(b)/2])
 	second, err2 := decodeShare(b[len(b)/2:])
-	if err1 != nil || err2 != nil || first.check == second.check {
+	if err1 != nil || err2 != nil || first.splitCheck == second.splitCheck {
 		return nil, errDamaged
 	}
 	return []share{first, second}, nil
@@ -92,7 +92,7 @@ func decodeShares(b []byte) ([]share, error) {
 // claims to have lost its share, gets the same share again. With two different shares it could unseal the node. Two
 // keepers with the same index cannot serve the same node. Ids of equal length that differ in one character have
 // different indexes.
-func Place(keeper dsv.NodeID) byte {
+func ShareIndex(keeper dsv.NodeID) byte {
 	x := 0
 	for _, c := range []byte(keeper) {
 		x = (16*x + int(c)) % 251

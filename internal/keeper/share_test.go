@@ -27,7 +27,7 @@ func TestShareHasOneEncoding(t *testing.T) {
 	for x := byte(1); x != 0; x++ {
 		b := s.share(x)
 		got, err := decodeShare(b)
-		if err != nil || got.x != x || got.head != s.head || !s.has(got) || !bytes.Equal(got.encode(), b) {
+		if err != nil || got.x != x || got.splitHeader != s.splitHeader || !s.has(got) || !bytes.Equal(got.encode(), b) {
 			t.Fatalf("%d: %v", x, err)
 		}
 	}
@@ -52,7 +52,7 @@ func TestShareHasOneEncoding(t *testing.T) {
 	}
 	long := newSplit(strings.Repeat("c", 255), dsv.NodeID(strings.Repeat("n", 64)), 1<<64-1, MaxKeepers)
 	defer long.wipe()
-	if got, err := decodeShare(long.share(8)); err != nil || got.head != long.head || 2*len(long.share(8)) > MaxShare { // a keeper holds two while the threshold changes
+	if got, err := decodeShare(long.share(8)); err != nil || got.splitHeader != long.splitHeader || 2*len(long.share(8)) > MaxShareSize { // a keeper holds two while the threshold changes
 		t.Error("the longest share", err)
 	}
 }
@@ -61,9 +61,9 @@ func TestShareHasOneEncoding(t *testing.T) {
 // twice.
 func TestTwoSharesAreOfTwoSplits(t *testing.T) {
 	s := testSplit(t, 2)
-	next := s.again(s.generation+1, 3)
+	next := s.resplit(s.generation+1, 3)
 	defer next.wipe()
-	if next.key != s.key || next.check == s.check || !bytes.Equal(next.at(0), s.at(0)) {
+	if next.keyCheck != s.keyCheck || next.splitCheck == s.splitCheck || !bytes.Equal(next.at(0), s.at(0)) {
 		t.Error("the next split is not one of the same key")
 	}
 	if got, err := decodeShares(append(s.share(5), next.share(5)...)); err != nil || len(got) != 2 || !s.has(got[0]) || !next.has(got[1]) {
@@ -122,7 +122,7 @@ func TestCombine(t *testing.T) {
 		}
 		for _, some := range subsets(all, k) {
 			got := combine(some)
-			if got == nil || got.head != s.head || !bytes.Equal(got.mem.b, s.mem.b) {
+			if got == nil || got.splitHeader != s.splitHeader || !bytes.Equal(got.mem.b, s.mem.b) {
 				t.Fatalf("%d of %d: another split", k, n)
 			}
 			got.wipe()
@@ -137,13 +137,13 @@ func TestCombine(t *testing.T) {
 			}
 		}
 		// A head all of them lie about.
-		for i, change := range []func(*head){
-			func(h *head) { h.check[31] ^= 1 }, func(h *head) { h.generation++ }, func(h *head) { h.cluster = "other" }, func(h *head) { h.node = "n2" },
-			func(h *head) { h.threshold++ },
+		for i, change := range []func(*splitHeader){
+			func(h *splitHeader) { h.splitCheck[31] ^= 1 }, func(h *splitHeader) { h.generation++ }, func(h *splitHeader) { h.cluster = "other" }, func(h *splitHeader) { h.node = "n2" },
+			func(h *splitHeader) { h.threshold++ },
 		} {
 			bad := slices.Clone(all)
 			for j := range bad {
-				change(&bad[j].head)
+				change(&bad[j].splitHeader)
 			}
 			if combine(bad) != nil {
 				t.Errorf("%d of %d: lie %d", k, n, i)
@@ -225,7 +225,7 @@ func TestCheckFile(t *testing.T) {
 func TestRoot(t *testing.T) {
 	s := testSplit(t, 2)
 	r := s.root()
-	if r.Check() != s.checkFile() {
+	if r.Check() != s.rootCheck() {
 		t.Error(r.Check())
 	}
 	if r.Derive("a").Equal(r.Derive("b")) || bytes.Equal(r.Derive("a").Reveal(), s.at(0)) {

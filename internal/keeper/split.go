@@ -17,7 +17,7 @@ import (
 // split is a root key with enough shares to compute any other share. Its locked memory holds the key, and then the
 // shares at 1, 2 and so on up to the threshold, in the format of package shard.
 type split struct {
-	head
+	splitHeader
 	mem *buffer
 }
 
@@ -25,20 +25,20 @@ type split struct {
 func newSplit(cluster string, node dsv.NodeID, generation uint64, threshold int) *split {
 	key := identity.NewKey()
 	defer key.Wipe()
-	return splitKey(key.Reveal(), head{generation: generation, threshold: threshold, cluster: cluster, node: node})
+	return splitKey(key.Reveal(), splitHeader{generation: generation, threshold: threshold, cluster: cluster, node: node})
 }
 
 // resplit makes a new split of the same key, with a later generation.
-func (s *split) again(generation uint64, threshold int) *split {
-	return splitKey(s.at(0), head{generation: generation, threshold: threshold, cluster: s.cluster, node: s.node})
+func (s *split) resplit(generation uint64, threshold int) *split {
+	return splitKey(s.at(0), splitHeader{generation: generation, threshold: threshold, cluster: s.cluster, node: s.node})
 }
 
 // splitKey splits key, and adds the checks to h. Its threshold was checked by NewClient or Reshare.
-func splitKey(key []byte, h head) *split {
+func splitKey(key []byte, h splitHeader) *split {
 	parts := crypt.Must(shard.SplitKey(dsv.SecretOf(key), h.threshold, h.threshold))
 	defer crypt.Wipe(parts)
 	s := splitOf(h, parts)
-	s.key, s.check = s.checkValues()
+	s.keyCheck, s.splitCheck = s.checkValues()
 	return s
 }
 
@@ -55,12 +55,12 @@ func combine(shares []share) *split {
 				parts = append(parts, slices.Concat(sh.y, []byte{sh.x})) // the form of package shard
 			}
 		}
-		s := splitOf(shares[0].head, parts)
+		s := splitOf(shares[0].splitHeader, parts)
 		crypt.Wipe(parts)
 		if s == nil {
 			continue
 		}
-		if key, check := s.checkValues(); key == s.key && check == s.check {
+		if key, check := s.checkValues(); key == s.keyCheck && check == s.splitCheck {
 			return s
 		}
 		s.wipe()
@@ -69,13 +69,13 @@ func combine(shares []share) *split {
 }
 
 // splitOf computes the key and the first shares from a threshold of shares. It returns nil if two of them have the same x.
-func splitOf(h head, parts [][]byte) *split {
+func splitOf(h splitHeader, parts [][]byte) *split {
 	key, err := shard.CombineKey(parts)
 	if err != nil {
 		return nil
 	}
 	defer key.Wipe()
-	s := &split{head: h, mem: newBuffer((1 + h.threshold) * shard.KeyShareSize)}
+	s := &split{splitHeader: h, mem: newBuffer((1 + h.threshold) * shard.KeyShareSize)}
 	copy(s.at(0), key.Reveal())
 	for x := 1; x <= h.threshold; x++ {
 		part := crypt.Must(shard.KeyShareAt(parts, byte(x)))
@@ -111,7 +111,7 @@ func (s *split) share(x byte) []byte {
 	parts := slices.Collect(slices.Chunk(s.mem.b, shard.KeyShareSize))
 	y := crypt.Must(shard.KeyShareAt(parts[1:], x)) // x is never 0
 	defer clear(y)
-	return share{s.head, x, y[:keySize]}.encode()
+	return share{s.splitHeader, x, y[:keySize]}.encode()
 }
 
 // has reports whether sh is a share of this split.
@@ -124,12 +124,12 @@ func (s *split) has(sh share) bool {
 
 // root copies the key into a Root of its own.
 func (s *split) root() *Root {
-	r := &Root{key: newBuffer(keySize), check: s.checkFile()}
+	r := &Root{key: newBuffer(keySize), check: s.rootCheck()}
 	copy(r.key.b, s.at(0))
 	return r
 }
 
-func (s *split) checkFile() Check { return Check{s.generation, s.key} }
+func (s *split) rootCheck() Check { return Check{s.generation, s.keyCheck} }
 
 func (s *split) wipe() {
 	if s != nil {

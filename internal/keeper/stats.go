@@ -11,10 +11,10 @@ type Stats struct {
 	Requests uint64 // that came past the TLS handshake
 	Refused  uint64 // of those, answered with an error
 	Stored   uint64 // shares that it has taken
-	Given    uint64 // shares that it has handed out
+	Served   uint64 // shares that it has handed out
 }
 
-type counters struct{ requests, refused, stored, given atomic.Uint64 }
+type counters struct{ requests, refused, stored, served atomic.Uint64 }
 
 // Stats returns the keeper's counts.
 func (s *Server) Stats() Stats {
@@ -23,7 +23,7 @@ func (s *Server) Stats() Stats {
 		Requests: s.counters.requests.Load(),
 		Refused:  s.counters.refused.Load(),
 		Stored:   s.counters.stored.Load(),
-		Given:    s.counters.given.Load(),
+		Served:   s.counters.served.Load(),
 	}
 	stats.Shares, stats.Locked = s.table.usage()
 	return stats

@@ -33,21 +33,21 @@ type row struct {
 }
 
 func newTable(nodes int) *table {
-	return &table{mem: newBuffer(nodes * MaxShare), rows: make(map[string]*row)}
+	return &table{mem: newBuffer(nodes * MaxShareSize), rows: make(map[string]*row)}
 }
 
 // get returns what the table holds for the node, with a copy of the share.
-func (t *table) get(node string) (answer, error) {
+func (t *table) get(node string) (response, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.mem == nil {
-		return answer{}, errClosed
+		return response{}, errClosed
 	}
-	return cmp.Or(t.rows[node], new(row)).answer(), nil
+	return cmp.Or(t.rows[node], new(row)).response(), nil
 }
 
-func (r *row) answer() answer {
-	a := answer{generation: r.generation, claimed: r.claimed, claim: r.claim}
+func (r *row) response() response {
+	a := response{generation: r.generation, claimed: r.claimed, claim: r.claim}
 	if r.generation > 0 {
 		a.digest, a.body = digestOf(r.share), bytes.Clone(r.share)
 	}
@@ -58,26 +58,26 @@ func (r *row) answer() answer {
 // generation is in use. put returns errConflict and changes nothing if it holds a higher generation, or other bytes of
 // the same generation. The response omits the share. Only an attacker with the node's identity reaches maxGeneration,
 // so any other generation may replace a share at or above it. Otherwise the node could not put its own share back.
-func (t *table) put(node string, generation uint64, claim string, share []byte) (answer, error) {
+func (t *table) put(node string, generation uint64, claim string, share []byte) (response, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r, err := t.row(node)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
-	a := answer{generation: generation, digest: digestOf(share), claimed: r.claimed, claim: r.claim}
+	a := response{generation: generation, digest: digestOf(share), claimed: r.claimed, claim: r.claim}
 	switch {
 	case claim != "" && (r.claimed != generation || r.claim != claim), generation < r.generation && r.generation < maxGeneration:
-		return answer{}, errConflict
+		return response{}, errConflict
 	case generation == r.generation:
 		if subtle.ConstantTimeCompare(r.share, share) != 1 {
-			return answer{}, errConflict
+			return response{}, errConflict
 		}
 		return a, nil
 	}
 	if t.persist != nil {
 		if err := t.persist(node, generation, share); err != nil {
-			return answer{}, err
+			return response{}, err
 		}
 	}
 	clear(r.share)
@@ -88,19 +88,19 @@ func (t *table) put(node string, generation uint64, claim string, share []byte) 
 
 // claim reserves a generation that is higher than any held or claimed, and returns what is held. Afterwards, a put
 // under a lower claim fails.
-func (t *table) claim(node string, generation uint64, claim string) (answer, error) {
+func (t *table) claim(node string, generation uint64, claim string) (response, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	r, err := t.row(node)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	again := r.claimed == generation && r.claim == claim
 	if !again && generation <= max(r.generation, r.claimed) {
-		return answer{}, errConflict
+		return response{}, errConflict
 	}
 	r.claimed, r.claim = generation, claim
-	return r.answer(), nil
+	return r.response(), nil
 }
 
 // row finds or makes the row of a node.
@@ -112,10 +112,10 @@ func (t *table) row(node string) (*row, error) {
 		return r, nil
 	}
 	n := len(t.rows)
-	if n*MaxShare >= len(t.mem.b) {
+	if n*MaxShareSize >= len(t.mem.b) {
 		return nil, errFull
 	}
-	r := &row{share: t.mem.b[n*MaxShare : n*MaxShare : (n+1)*MaxShare]}
+	r := &row{share: t.mem.b[n*MaxShareSize : n*MaxShareSize : (n+1)*MaxShareSize]}
 	t.rows[node] = r
 	return r, nil
 }
@@ -144,9 +144,9 @@ func (t *table) persistTo(dir string) error {
 		}
 	}
 	t.persist = func(node string, generation uint64, share []byte) error {
-		b := append(binary.BigEndian.AppendUint64(make([]byte, 0, 8+MaxShare), generation), share...)
+		b := append(binary.BigEndian.AppendUint64(make([]byte, 0, 8+MaxShareSize), generation), share...)
 		defer clear(b)
-		return identity.WriteWhole(filepath.Join(dir, url.PathEscape(node)+persistSuffix), b, 0o600)
+		return identity.WriteAtomic(filepath.Join(dir, url.PathEscape(node)+persistSuffix), b, 0o600)
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (t *table) load(dir, name string) error {
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
-	if len(b) <= 8 || len(b) > 8+MaxShare || binary.BigEndian.Uint64(b) == 0 {
+	if len(b) <= 8 || len(b) > 8+MaxShareSize || binary.BigEndian.Uint64(b) == 0 {
 		return errors.New("it is damaged")
 	}
 	_, err := t.put(node, binary.BigEndian.Uint64(b), "", b[8:])

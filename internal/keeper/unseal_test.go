@@ -13,7 +13,7 @@ import (
 func TestCustodiansEndTheWait(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, derived, _ := w.dayZero()
+		check, derived, _ := w.bootstrapping()
 		root, _ := w.obtain(w.client("n1"), w.old(check))
 		custodianShares, err := root.Split(2, 3)
 		if err != nil {
@@ -70,12 +70,12 @@ func TestCustodiansEndTheWait(t *testing.T) {
 func TestCustodiansAfterAReshare(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, _, _ := w.dayZero()
+		check, _, _ := w.bootstrapping()
 		c := w.client("n1")
 		root, _ := w.obtain(c, w.old(check))
 		custodianShares, err := root.Split(2, 3)
 		stop := w.run(c)
-		if err := errors.Join(err, c.Reshare(t.Context(), c.Set(), func() error { return nil })); err != nil {
+		if err := errors.Join(err, c.Reshare(t.Context(), c.ActiveSet(), func() error { return nil })); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(DefaultPollInterval)
@@ -101,7 +101,7 @@ func TestCustodiansAfterAReshare(t *testing.T) {
 func TestRetiredKey(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		old, derived, _ := w.dayZero()
+		old, derived, _ := w.bootstrapping()
 		opt, began := ObtainOptions{NewDirectory: true, Retired: &old}, time.Now()
 		root, fresh := w.obtain(w.client("n1"), opt)
 		if !fresh || root.Derive("test").Equal(derived) || time.Since(began) > time.Second {
@@ -119,14 +119,14 @@ func TestRetiredKey(t *testing.T) {
 func TestPausedInALook(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		check, _, _ := w.dayZero()
+		check, _, _ := w.bootstrapping()
 		c := w.client("n1")
 		w.obtain(c, w.old(check))
-		own := sight{at: time.Now(), holds: true}
+		own := observation{at: time.Now(), holds: true}
 		time.Sleep(time.Minute)
-		c.yields(own.at, []sight{own, own, own})
-		other := sight{at: time.Now(), other: [32]byte{1}, answer: answer{generation: 1}}
-		if !c.yields(other.at, []sight{other, other, other}) {
+		c.superseded(own.at, []observation{own, own, own})
+		other := observation{at: time.Now(), otherSplit: [32]byte{1}, response: response{generation: 1}}
+		if !c.superseded(other.at, []observation{other, other, other}) {
 			t.Error("it does not yield")
 		}
 	})

@@ -11,7 +11,7 @@ import (
 func TestSwitchingProtocolsIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		silent, _ := io.Pipe()
-		if _, err := readAnswer(&http.Response{StatusCode: http.StatusSwitchingProtocols, ContentLength: -1, Body: silent}); err == nil {
+		if _, err := readResponse(&http.Response{StatusCode: http.StatusSwitchingProtocols, ContentLength: -1, Body: silent}); err == nil {
 			t.Error("it is taken for an answer")
 		}
 	})

@@ -10,27 +10,27 @@ import (
 const (
 	pathShare = "/v1/share"
 
-	headGeneration = "Dsv-Generation"
-	headDigest     = "Dsv-Digest"
-	headClaimed    = "Dsv-Claimed"
-	headClaim      = "Dsv-Claim"
-	headRefuses    = "Dsv-Refuses-Files"
-	headTrusts     = "Dsv-Trusts"
-	headNode       = "Dsv-Node" // used only without TLS
+	headerGeneration = "Dsv-Generation"
+	headerDigest     = "Dsv-Digest"
+	headerClaimed    = "Dsv-Claimed"
+	headerClaim      = "Dsv-Claim"
+	headerRefuses    = "Dsv-Refuses-Files"
+	headerTrusts     = "Dsv-Trusts"
+	headerNode       = "Dsv-Node" // used only without TLS
 
 	maxHeader = 8 << 10
 )
 
 // response is a keeper's reply about a node's share.
-type answer struct {
-	generation uint64 // of the share that is held; 0 = none
-	digest     string // of that share, see digestOf
-	claimed    uint64 // the highest generation that was claimed; 0 = none
-	claim      string // the id of that claim
-	stored     bool   // the share was not held before
-	refuses    bool   // the keeper cannot use its certificate files: see identity.Source.RejectsFiles
-	trusts     string // a summary of the CAs that the keeper trusts
-	body       []byte // the secret share, only if the request asked for it
+type response struct {
+	generation   uint64 // of the share that is held; 0 = none
+	digest       string // of that share, see digestOf
+	claimed      uint64 // the highest generation that was claimed; 0 = none
+	claim        string // the id of that claim
+	stored       bool   // the share was not held before
+	rejectsFiles bool   // the keeper cannot use its certificate files: see identity.Source.RejectsFiles
+	trustedCAs   string // a summary of the CAs that the keeper trusts
+	body         []byte // the secret share, only if the request asked for it
 }
 
 // digestOf returns the SHA-256 of an encoded share in hex. A share has enough random bytes that its digest does not
@@ -40,10 +40,10 @@ func digestOf(share []byte) string { return fmt.Sprintf("%x", sha256.Sum256(shar
 // refusal is a keeper's rejection of a request: the HTTP status, and the reason as the node reports it.
 type refusal struct {
 	status int
-	why    string
+	reason string
 }
 
-func (r refusal) Error() string { return r.why }
+func (r refusal) Error() string { return r.reason }
 
 var (
 	errMalformed = refusal{http.StatusBadRequest, "it finds the request malformed"}

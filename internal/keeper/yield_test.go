@@ -17,7 +17,7 @@ func TestAnOldProcessDoesNotOverwriteANewKey(t *testing.T) {
 	for lost := 2; lost <= 3; lost++ {
 		bubble(t, func(t *testing.T) {
 			w := newWorld(t)
-			check, _, _ := w.dayZero()
+			check, _, _ := w.bootstrapping()
 			old := w.client("n1")
 			w.obtain(old, w.old(check))
 			sleep := w.run(old)
@@ -54,7 +54,7 @@ func TestARunningNodePutsItsShareBack(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		bubble(t, func(t *testing.T) {
 			w := newWorld(t)
-			check, key, _ := w.dayZero()
+			check, key, _ := w.bootstrapping()
 			c := w.client("n1")
 			w.obtain(c, w.old(check))
 			w.run(c)
@@ -98,9 +98,9 @@ func TestAnEarlierSplitIsNoSuccessor(t *testing.T) {
 				case id == "k3" && cut.Load():
 					panic(http.ErrAbortHandler)
 				case id == "k1" && lie.Load():
-					rw.Header().Set(headGeneration, "2")
-					rw.Header().Set(headClaimed, "0")
-					rw.Header().Set(headDigest, digestOf(old))
+					rw.Header().Set(headerGeneration, "2")
+					rw.Header().Set(headerClaimed, "0")
+					rw.Header().Set(headerDigest, digestOf(old))
 					_, _ = rw.Write(old)
 				default:
 					h.ServeHTTP(rw, r)
@@ -110,12 +110,12 @@ func TestAnEarlierSplitIsNoSuccessor(t *testing.T) {
 		for _, id := range []dsv.NodeID{"k1", "k2", "k3"} {
 			w.k = append(w.k, w.start(t, id))
 		}
-		check, _, _ := w.dayZero()
+		check, _, _ := w.bootstrapping()
 		c := w.client("n1")
 		root, _ := w.obtain(c, w.old(check))
 		people, _ := root.Split(2, 3)
 		stop := w.run(c)
-		if err := c.Reshare(t.Context(), c.Set(), func() error { return nil }); err != nil {
+		if err := c.Reshare(t.Context(), c.ActiveSet(), func() error { return nil }); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)

@@ -89,7 +89,7 @@ func ReadCommit(c *metapb.Commit, n int, signed func(Root) bool) *Commit {
 	if out.void != "" {
 		return out
 	}
-	out.acks = lists.Pick(c.GetAcks(), func(a *metapb.Ack) (*metapb.Ack, bool) {
+	out.acks = lists.FilterMap(c.GetAcks(), func(a *metapb.Ack) (*metapb.Ack, bool) {
 		root, ok := RootOf(a, out.Digest)
 		return a, int(a.GetHolder()) < n && ok && signed(root)
 	})

@@ -6,7 +6,7 @@ import (
 )
 
 // No backup can be made with such a file, and the error says that the node rewrites it.
-func TestSharesWithAnExtraLineAreMadeAnew(t *testing.T) {
+func TestSharesWithAnExtraLineAreRewritten(t *testing.T) {
 	s := newSite(t)
 	root := s.root("n1")
 	s.renew("n1", root)
@@ -15,7 +15,7 @@ func TestSharesWithAnExtraLineAreMadeAnew(t *testing.T) {
 		t.Fatal("the file was not changed")
 	}
 	s.renew("n1", root)
-	if _, err := ReadFile(s.file("n1")); err != nil {
+	if _, err := ReadShareFile(s.file("n1")); err != nil {
 		t.Error(err)
 	}
 }

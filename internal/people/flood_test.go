@@ -9,7 +9,7 @@ import (
 )
 
 // An unauthenticated client that opens endless connections does not close that of a slow custodian.
-func TestAFloodEndsNoOtherConversation(t *testing.T) {
+func TestAFloodClosesNoOtherConnection(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -37,7 +37,7 @@ func TestAFloodEndsNoOtherConversation(t *testing.T) {
 		return c
 	}
 	slowClient := call(net.IPv4(127, 0, 0, 1))
-	for range 3 * maxTalks {
+	for range 3 * maxConns {
 		call(net.IPv4(127, 0, 0, 2))
 	}
 	if _, err := slowClient.Write(make([]byte, idSize+shareSize)); err != nil {

@@ -50,9 +50,9 @@ func fuzzFile(f *testing.F, seeds []any, read func(t *testing.T, path string)) {
 // FuzzPublicFiles reads any text as the public keys of custodians, and as a cluster.
 func FuzzPublicFiles(f *testing.F) {
 	k := fixedKey(f)
-	fuzzFile(f, []any{Group{Need: 2, Custodians: []Custodian{k.Custodian()}}, map[string]any{"cluster": k.Cluster}}, func(_ *testing.T, path string) {
+	fuzzFile(f, []any{Group{Threshold: 2, Custodians: []Custodian{k.Custodian()}}, map[string]any{"cluster": k.Cluster}}, func(_ *testing.T, path string) {
 		if g, err := ReadGroup(path); err == nil {
-			_, _ = g.Check(), g.String()
+			_, _ = g.Validate(), g.String()
 		}
 		if c, err := ReadCluster(path); err == nil {
 			_, _ = c.TLS("n1", "any")
@@ -71,7 +71,7 @@ func FuzzUnsealFile(f *testing.F) {
 			_, _ = k.Cluster.TLS("n1", "any")
 		}
 		k.Name, k.Cluster = "a", nil
-		err = os.WriteFile(path, k.Text(), 0o600)
+		err = os.WriteFile(path, k.Encode(), 0o600)
 		if again, unread := ReadKey(path); err != nil || unread != nil || !again.Custodian().SameKey(k.Custodian()) {
 			t.Fatal(err, unread)
 		}
@@ -86,7 +86,7 @@ func FuzzShares(f *testing.F) {
 	for i, keyID := range [][]byte{k.Custodian().id(), make([]byte, idSize)} {
 		share := bytes.Repeat([]byte{byte(i + 1)}, shareSize)
 		digest := sha256.Sum256(share)
-		line, err := json.Marshal(Share{Generation: 1, Check: make([]byte, 32), Need: 2, Of: 2, Place: i + 1, KeyID: keyID, Digest: digest[:], Sealed: share})
+		line, err := json.Marshal(Share{Generation: 1, Check: make([]byte, 32), Threshold: 2, Total: 2, Index: i + 1, KeyID: keyID, Digest: digest[:], Ciphertext: share})
 		if err != nil {
 			f.Fatal(err)
 		}
@@ -111,16 +111,16 @@ func FuzzShares(f *testing.F) {
 		}
 		g := &Gate{File: path, Cluster: clusterID, Keepers: keepers, Log: slog.New(slog.DiscardHandler)}
 		check, _ := RootCheck(path)
-		g.Wait(check)
+		g.StartAccepting(check)
 		for ; len(said) >= idSize+shareSize; said = said[idSize+shareSize:] {
-			a := g.answer(said[:idSize], said[idSize:][:shareSize])
+			a := g.respond(said[:idSize], said[idSize:][:shareSize])
 			if !a.Sealed {
 				t.Fatal("the node is open")
 			}
 			if a.Share == nil {
 				continue
 			}
-			if _, err := a.Share.open(k, k.Cluster.ID, "n1"); err == nil {
+			if _, err := a.Share.decrypt(k, k.Cluster.ID, "n1"); err == nil {
 				t.Fatal("a share opens that nobody has sealed")
 			}
 		}

@@ -23,17 +23,17 @@ const (
 	shareSize = 33
 
 	exchangeTimeout = 5 * time.Second // for one request and its response
-	maxTalks        = 64              // open at a time
+	maxConns        = 64              // open at a time
 )
 
 // Response is a node's reply to a custodian.
-type Answer struct {
-	Cluster string `json:"cluster"` // id
-	Sealed  bool   `json:"sealed"`  // the node waits for its root key
-	Share   *Share `json:"share,omitempty"`
-	Given   bool   `json:"given,omitempty"`   // the node has this custodian's share
-	Missing int    `json:"missing,omitempty"` // shares that the node still needs, from any custodian
-	Problem string `json:"problem,omitempty"`
+type Response struct {
+	Cluster      string `json:"cluster"` // id
+	Sealed       bool   `json:"sealed"`  // the node waits for its root key
+	Share        *Share `json:"share,omitempty"`
+	Submitted    bool   `json:"given,omitempty"`   // the node has this custodian's share
+	SharesNeeded int    `json:"missing,omitempty"` // shares that the node still needs, from any custodian
+	Problem      string `json:"problem,omitempty"`
 
 	Roster *Roster `json:"roster,omitempty"` // set only if Share is set
 }
@@ -44,61 +44,61 @@ type Gate struct {
 	Cluster string // id
 	Keepers *keeper.Client
 	Log     *slog.Logger
-	Taken   func(custodian string) // if set, is called once for each correct share
+	OnShare func(custodian string) // if set, is called once for each correct share
 	Roster  func() *Roster         // if set, returns the members, or nil if they are unknown
 
-	mu    sync.Mutex
-	known *keeper.Check     // identifies the store's root key; nil if the node does not remember it
-	given map[string][]byte // secret shares by their digest; nil unless the gate accepts shares
-	talks limit.Conns
+	mu        sync.Mutex
+	rootCheck *keeper.Check     // identifies the store's root key; nil if the node does not remember it
+	shares    map[string][]byte // secret shares by their digest; nil unless the gate accepts shares
+	conns     limit.Conns
 }
 
 // StartAccepting makes the gate accept shares. rootCheck identifies the root key, or is nil if the node does not remember it.
-func (g *Gate) Wait(known *keeper.Check) {
+func (g *Gate) StartAccepting(rootCheck *keeper.Check) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.known, g.given = known, map[string][]byte{}
+	g.rootCheck, g.shares = rootCheck, map[string][]byte{}
 }
 
 // StopAccepting wipes the received shares and accepts no more. Call it when the node has its root key or gives up.
-func (g *Gate) Done() {
+func (g *Gate) StopAccepting() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.done()
+	g.wipeShares()
 }
 
-func (g *Gate) done() {
-	for _, share := range g.given {
+func (g *Gate) wipeShares() {
+	for _, share := range g.shares {
 		clear(share)
 	}
-	g.given = nil
+	g.shares = nil
 }
 
 // Serve answers one request of an unauthenticated client, and closes conn.
 func (g *Gate) Serve(conn net.Conn) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(exchangeTimeout))
-	g.talks.Admit(conn, maxTalks)
-	defer g.talks.Leave(conn)
-	var said [idSize + shareSize]byte
-	defer clear(said[:])
-	if _, err := io.ReadFull(conn, said[:]); err != nil {
+	g.conns.AddByHost(conn, maxConns)
+	defer g.conns.Remove(conn)
+	var request [idSize + shareSize]byte
+	defer clear(request[:])
+	if _, err := io.ReadFull(conn, request[:]); err != nil {
 		return
 	}
-	a := g.answer(said[:idSize], said[idSize:])
+	a := g.respond(request[:idSize], request[idSize:])
 	if a.Share != nil && g.Roster != nil {
 		a.Roster = g.Roster()
 	}
 	_ = json.NewEncoder(conn).Encode(a)
 }
 
-func (g *Gate) answer(keyID, share []byte) Answer {
+func (g *Gate) respond(keyID, share []byte) Response {
 	list, err := readShares(g.File)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	a := Answer{Cluster: g.Cluster, Sealed: g.given != nil}
-	if g.known != nil {
-		list = slices.DeleteFunc(list, func(s Share) bool { return !bytes.Equal(s.Check, g.known.Value[:]) })
+	a := Response{Cluster: g.Cluster, Sealed: g.shares != nil}
+	if g.rootCheck != nil {
+		list = slices.DeleteFunc(list, func(s Share) bool { return !bytes.Equal(s.Check, g.rootCheck.Value[:]) })
 	}
 	i := slices.IndexFunc(list, func(s Share) bool { return bytes.Equal(s.KeyID, keyID) })
 	switch {
@@ -115,49 +115,49 @@ func (g *Gate) answer(keyID, share []byte) Answer {
 		return a
 	}
 	if share[shareSize-1] != 0 { // the last byte is the share's x, which is never 0
-		g.take(&a, list, share)
+		g.accept(&a, list, share)
 	}
-	a.Given = g.given[string(a.Share.Digest)] != nil
+	a.Submitted = g.shares[string(a.Share.Digest)] != nil
 	if a.Sealed {
-		a.Missing = max(a.Share.Need-len(g.of(list)), 0)
+		a.SharesNeeded = max(a.Share.Threshold-len(g.received(list)), 0)
 	}
 	return a
 }
 
 // accept keeps the share if it is correct. Once there are enough, it passes them to the keeper client to unseal the node.
-func (g *Gate) take(a *Answer, list []Share, share []byte) {
-	if !a.Share.fits(share) {
+func (g *Gate) accept(a *Response, list []Share, share []byte) {
+	if !a.Share.matchesDigest(share) {
 		a.Problem = "this is not the share that was sealed to " + a.Share.Name
 		g.Log.Debug("a wrong share of the root key was refused", "person", a.Share.Name) // only Debug, since anybody can flood the log with these
 		return
 	}
-	if g.given[string(a.Share.Digest)] == nil {
-		g.given[string(a.Share.Digest)] = bytes.Clone(share)
-		if g.Taken != nil {
-			g.Taken(a.Share.Name)
+	if g.shares[string(a.Share.Digest)] == nil {
+		g.shares[string(a.Share.Digest)] = bytes.Clone(share)
+		if g.OnShare != nil {
+			g.OnShare(a.Share.Name)
 		}
 	}
-	have := g.of(list)
-	g.Log.Warn("a person gave a share of the root key", "person", a.Share.Name, "have", len(have), "need", a.Share.Need)
-	if len(have) < a.Share.Need {
+	have := g.received(list)
+	g.Log.Warn("a person gave a share of the root key", "person", a.Share.Name, "have", len(have), "need", a.Share.Threshold)
+	if len(have) < a.Share.Threshold {
 		return
 	}
 	check := keeper.Check{Generation: a.Share.Generation, Value: [32]byte(a.Share.Check)}
-	if g.known != nil {
-		check.Generation = max(check.Generation, g.known.Generation)
+	if g.rootCheck != nil {
+		check.Generation = max(check.Generation, g.rootCheck.Generation)
 	}
-	if err := g.Keepers.Unseal(have[:a.Share.Need], check); err != nil {
+	if err := g.Keepers.Unseal(have[:a.Share.Threshold], check); err != nil {
 		a.Problem = err.Error()
 		return
 	}
-	g.done()
+	g.wipeShares()
 	a.Sealed = false
 }
 
 // received returns the submitted shares that belong to list.
-func (g *Gate) of(list []Share) [][]byte {
-	return lists.Pick(list, func(s Share) ([]byte, bool) {
-		share := g.given[string(s.Digest)]
+func (g *Gate) received(list []Share) [][]byte {
+	return lists.FilterMap(list, func(s Share) ([]byte, bool) {
+		share := g.shares[string(s.Digest)]
 		return share, share != nil
 	})
 }

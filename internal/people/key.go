@@ -62,27 +62,27 @@ func (p Custodian) SameKey(q Custodian) bool { return bytes.Equal(p.Public, q.Pu
 
 // Group is the key custodians of a cluster. Any Threshold of them can unseal a node together.
 type Group struct {
-	Need       int         `yaml:"need,omitempty"` // 0 in the file of a single custodian's public key
+	Threshold  int         `yaml:"need,omitempty"` // 0 in the file of a single custodian's public key
 	Custodians []Custodian `yaml:"people"`
 }
 
 // String returns a summary that identifies the group, like "2 of 3, keys 1a2b3c4d5e6f7a8b". It does not depend on the
 // custodians' names or order.
 func (g Group) String() string {
-	return summary(g.Need, lists.Map(g.Custodians, Custodian.id))
+	return summary(g.Threshold, lists.Map(g.Custodians, Custodian.id))
 }
 
-func summary(need int, ids [][]byte) string {
+func summary(threshold int, ids [][]byte) string {
 	slices.SortFunc(ids, bytes.Compare)
-	return fmt.Sprintf("%d of %d, keys %x", need, len(ids), crypt.Sum(bytes.Join(ids, nil))[:8])
+	return fmt.Sprintf("%d of %d, keys %x", threshold, len(ids), crypt.Sum(bytes.Join(ids, nil))[:8])
 }
 
 // Validate returns an error if the threshold is below two or above the number of custodians, if there are more than
 // MaxCustodians, or if a name or key occurs twice.
-func (g Group) Check() error {
-	if g.Need < 2 || g.Need > len(g.Custodians) || len(g.Custodians) > MaxCustodians {
+func (g Group) Validate() error {
+	if g.Threshold < 2 || g.Threshold > len(g.Custodians) || len(g.Custodians) > MaxCustodians {
 		return dsv.Invalid("people", fmt.Sprintf("%d of %d: at least 2 must be needed, so that no one can unseal the nodes alone, and there can be %d key custodians",
-			g.Need, len(g.Custodians), MaxCustodians))
+			g.Threshold, len(g.Custodians), MaxCustodians))
 	}
 	seen := map[string]bool{}
 	for _, p := range g.Custodians {
@@ -162,7 +162,7 @@ func (k *Key) Custodian() Custodian {
 }
 
 // DropPrivate wipes the private half of k, and returns k. The key can still query the nodes, but decrypts no share.
-func (k *Key) Forget() *Key {
+func (k *Key) DropPrivate() *Key {
 	k.public = k.Custodian().Public
 	clear(k.Private)
 	k.Private = nil
@@ -172,7 +172,7 @@ func (k *Key) Forget() *Key {
 
 // ReadKey reads a custodian's private key file.
 func ReadKey(path string) (*Key, error) {
-	text, err := textfile.ReadAtMost(path, MaxFile)
+	text, err := textfile.ReadAtMost(path, MaxFileSize)
 	defer clear(text)
 	if err != nil {
 		return nil, err
@@ -205,10 +205,10 @@ func ReadCluster(path string) (*Cluster, error) {
 }
 
 // MaxFileSize is the size in bytes of the largest file that this package reads.
-const MaxFile = 1 << 20
+const MaxFileSize = 1 << 20
 
 func readYAML(path string, into any) error {
-	text, err := textfile.ReadAtMost(path, MaxFile)
+	text, err := textfile.ReadAtMost(path, MaxFileSize)
 	defer clear(text)
 	if err != nil {
 		return err
@@ -232,30 +232,30 @@ func decodeYAML(source string, text []byte, into any) error {
 	return nil
 }
 
-const keyHead = `# The private key of %s for the cluster %s. Together with other people it opens the
+const keyFileHeader = `# The private key of %s for the cluster %s. Together with other people it opens the
 # cluster's nodes after everything was off:   dsvctl unseal THIS-FILE
 # Keep it like a password, on no machine of the cluster, and try it once a year:
 # dsvctl unseal THIS-FILE --check
 `
 
 // Encode returns the content of the file that ReadKey reads. The caller wipes it.
-func (k *Key) Text() []byte {
+func (k *Key) Encode() []byte {
 	cluster := "that has its public key"
 	if k.Cluster != nil {
 		cluster = k.Cluster.Name
 	}
 	text := crypt.Must(yaml.Marshal(k))
 	defer clear(text)
-	return append(fmt.Appendf(nil, keyHead, k.Name, cluster), text...)
+	return append(fmt.Appendf(nil, keyFileHeader, k.Name, cluster), text...)
 }
 
 // GenerateKeyFiles generates a key and writes NAME.key and NAME.pub into the working directory. It never overwrites a file.
-func MakeFiles(name string) error {
+func GenerateKeyFiles(name string) error {
 	k, err := NewKey(name)
 	if err != nil {
 		return err
 	}
-	private := k.Text()
+	private := k.Encode()
 	defer clear(private)
 	public := crypt.Must(yaml.Marshal(Group{Custodians: []Custodian{k.Custodian()}}))
 	if err := identity.WriteNew(name+".key", private, 0o600); err != nil {

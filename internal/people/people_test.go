@@ -41,7 +41,7 @@ const clusterID = "c1"
 
 func newSite(t *testing.T) *site {
 	t.Helper()
-	s := &site{t: t, dir: t.TempDir(), group: Group{Need: 2}}
+	s := &site{t: t, dir: t.TempDir(), group: Group{Threshold: 2}}
 	var err error
 	if s.ca, err = identity.NewCA("prod", time.Hour); err != nil {
 		t.Fatal(err)
@@ -104,7 +104,7 @@ func (s *site) file(node dsv.NodeID) string { return filepath.Join(s.dir, string
 
 func (s *site) renew(node dsv.NodeID, root *keeper.Root) {
 	s.t.Helper()
-	if _, err := Renew(s.file(node), clusterID, node, root, s.group, nil); err != nil {
+	if _, err := WriteShares(s.file(node), clusterID, node, root, s.group, nil); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -132,7 +132,7 @@ func (s *site) sealed(node dsv.NodeID, known *keeper.Check, life time.Duration) 
 		roster, _ := stored.(*Roster)
 		return roster
 	}
-	g.Wait(known)
+	g.StartAccepting(known)
 	go func() {
 		for {
 			c, err := l.Accept()
@@ -154,8 +154,8 @@ func (s *site) sealed(node dsv.NodeID, known *keeper.Check, life time.Duration) 
 	return l.Addr().String(), out
 }
 
-// give lets a custodian submit a share to the only node.
-func (s *site) give(k *Key) NodeStatus { return k.QueryNodes(s.t.Context(), true)[0] }
+// submit lets a custodian submit a share to the only node.
+func (s *site) submit(k *Key) NodeStatus { return k.QueryNodes(s.t.Context(), true)[0] }
 
 func ptr[T any](v T) *T { return &v }
 
@@ -167,27 +167,27 @@ func TestCustodiansUnsealANode(t *testing.T) {
 	s.renew("n1", root)
 	addr, opened := s.sealed("n1", ptr(root.Check()), -time.Minute)
 
-	if l := s.keys[2].QueryNodes(t.Context(), false)[0]; !l.Good || !l.Sealed || l.Given || l.Missing != 2 || l.Need != 2 || l.Of != 3 || !strings.Contains(l.Warning, "certificate ended") {
+	if l := s.keys[2].QueryNodes(t.Context(), false)[0]; !l.ShareValid || !l.Sealed || l.Submitted || l.SharesNeeded != 2 || l.Threshold != 2 || l.Total != 3 || !strings.Contains(l.Warning, "certificate ended") {
 		t.Errorf("a look: %+v", l)
 	}
-	stranger := s.newCustodian("d")
-	stranger.Cluster = s.keys[0].Cluster
-	if l := s.give(stranger); l.Good || !strings.Contains(l.Problem, "not among") {
+	outsider := s.newCustodian("d")
+	outsider.Cluster = s.keys[0].Cluster
+	if l := s.submit(outsider); l.ShareValid || !strings.Contains(l.Problem, "not among") {
 		t.Errorf("a stranger: %+v", l)
 	}
 	for range 2 { // twice by the same one is once
-		if l := s.give(s.keys[2]); !l.Good || !l.Sealed || !l.Given || l.Missing != 1 || l.Problem != "" {
+		if l := s.submit(s.keys[2]); !l.ShareValid || !l.Sealed || !l.Submitted || l.SharesNeeded != 1 || l.Problem != "" {
 			t.Errorf("the first person: %+v", l)
 		}
 	}
 	s.disturb(addr)
-	if l := s.give(s.keys[0]); !l.Good || l.Sealed || l.Problem != "" {
+	if l := s.submit(s.keys[0]); !l.ShareValid || l.Sealed || l.Problem != "" {
 		t.Errorf("the second person: %+v", l)
 	}
 	if got := <-opened; !got.Derive("x").Equal(root.Derive("x")) {
 		t.Error("it opened with another key")
 	}
-	if l := s.give(s.keys[1]); !l.Good || l.Sealed || l.Problem != "" {
+	if l := s.submit(s.keys[1]); !l.ShareValid || l.Sealed || l.Problem != "" {
 		t.Errorf("one too many: %+v", l)
 	}
 }
@@ -196,7 +196,7 @@ func TestCustodiansUnsealANode(t *testing.T) {
 // and noise.
 func (s *site) disturb(addr string) {
 	s.t.Helper()
-	for i := range 3 * maxTalks {
+	for i := range 3 * maxConns {
 		c, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{Protocol}})
 		if err != nil {
 			s.t.Fatal(err)
@@ -239,7 +239,7 @@ func TestSharesStayWhereTheyBelong(t *testing.T) {
 		if err := os.WriteFile(s.file("n1"), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if l := s.give(k); l.Good || l.Given || !strings.Contains(l.Problem, want) {
+		if l := s.submit(k); l.ShareValid || l.Submitted || !strings.Contains(l.Problem, want) {
 			t.Errorf("%s: %+v", name, l)
 		}
 	}
@@ -252,7 +252,7 @@ func TestSharesStayWhereTheyBelong(t *testing.T) {
 	wrong := *s.keys[0].Cluster
 	wrong.ID = "c2"
 	try("another cluster", damaged, &Key{Name: "a", key: s.keys[0].key, Cluster: &wrong}, "another cluster")
-	if l := s.give(s.keys[0]); !l.Given || l.Missing != 1 {
+	if l := s.submit(s.keys[0]); !l.Submitted || l.SharesNeeded != 1 {
 		t.Errorf("the line before the damaged one: %+v", l)
 	}
 
@@ -261,12 +261,12 @@ func TestSharesStayWhereTheyBelong(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.sealed("n3", nil, time.Hour)
-	if l := s.keys[0].QueryNodes(t.Context(), true)[1]; l.Good || l.Given || !strings.Contains(l.Problem, "another node") {
+	if l := s.keys[0].QueryNodes(t.Context(), true)[1]; l.ShareValid || l.Submitted || !strings.Contains(l.Problem, "another node") {
 		t.Errorf("a share that was sealed for another node: %+v", l)
 	}
 	// n2 stands where n1 should.
 	s.keys[0].Cluster.Nodes[0].API = s.keys[0].Cluster.Nodes[1].API
-	if l := s.give(s.keys[0]); l.Reached || !strings.Contains(l.Problem, "not node n1") {
+	if l := s.submit(s.keys[0]); l.Reached || !strings.Contains(l.Problem, "not node n1") {
 		t.Errorf("another node at its address: %+v", l)
 	}
 }
@@ -286,7 +286,7 @@ func TestANodeHangs(t *testing.T) {
 	root := s.root("n1")
 	s.renew("n1", root)
 	s.sealed("n1", ptr(root.Check()), time.Hour)
-	if found := k.QueryNodes(t.Context(), true); found[0].Reached || found[0].Problem == "" || !found[1].Given {
+	if found := k.QueryNodes(t.Context(), true); found[0].Reached || found[0].Problem == "" || !found[1].Submitted {
 		t.Errorf("%+v", found)
 	}
 }
@@ -294,10 +294,10 @@ func TestANodeHangs(t *testing.T) {
 // TestKeyFiles: what is damaged is named, and nothing is overwritten.
 func TestKeyFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := MakeFiles("alice"); err != nil {
+	if err := GenerateKeyFiles("alice"); err != nil {
 		t.Fatal(err)
 	}
-	if err := MakeFiles("alice"); !errors.Is(err, os.ErrExist) {
+	if err := GenerateKeyFiles("alice"); !errors.Is(err, os.ErrExist) {
 		t.Errorf("made again: %v", err)
 	}
 	k, err := ReadKey("alice.key")
@@ -323,7 +323,7 @@ func TestKeyFiles(t *testing.T) {
 	if err := os.Remove("alice.key"); err != nil { // it lies in a safe
 		t.Fatal(err)
 	}
-	if err := MakeFiles("alice"); err == nil {
+	if err := GenerateKeyFiles("alice"); err == nil {
 		t.Error("a public key is overwritten")
 	}
 	if _, err := os.Stat("alice.key"); err == nil {
@@ -350,7 +350,7 @@ func TestKeyFiles(t *testing.T) {
 // TestCertificatesOfNodesExpire: a certificate that expired last year no longer proves that the server is a node.
 func TestCertificatesOfNodesExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca, err := identity.NewCA("prod", 2*identity.Grace)
+		ca, err := identity.NewCA("prod", 2*identity.ExpiryGrace)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -371,7 +371,7 @@ func TestCertificatesOfNodesExpire(t *testing.T) {
 			if err := conf.VerifyConnection(tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}); (err == nil) != good {
 				t.Errorf("at %v: %v", time.Now(), err)
 			}
-			time.Sleep(identity.Grace)
+			time.Sleep(identity.ExpiryGrace)
 		}
 	})
 }

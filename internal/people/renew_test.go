@@ -8,12 +8,12 @@ import (
 )
 
 // TestWriteShares: the file is written when the root key or the custodians change, and otherwise stays.
-func TestRenew(t *testing.T) {
+func TestWriteShares(t *testing.T) {
 	s := newSite(t)
 	root := s.root("n1")
 	renewed := func(want bool) {
 		t.Helper()
-		if got, err := Renew(s.file("n1"), clusterID, "n1", root, s.group, nil); err != nil || got != want {
+		if got, err := WriteShares(s.file("n1"), clusterID, "n1", root, s.group, nil); err != nil || got != want {
 			t.Errorf("renewed %v, %v", got, err)
 		}
 	}
@@ -21,7 +21,7 @@ func TestRenew(t *testing.T) {
 	renewed(false)
 	s.group.Custodians[1] = s.newCustodian("d").Custodian()
 	renewed(true)
-	s.group.Need = 3
+	s.group.Threshold = 3
 	renewed(true)
 	renewed(false)
 	root = s.root("n1")

@@ -28,18 +28,18 @@ func RecoverRoot(text []byte, cluster string, node dsv.NodeID, keys []*Key) (*ke
 			missing = append(missing, s.Name)
 			continue
 		}
-		part, err := s.open(keys[i], cluster, node)
+		part, err := s.decrypt(keys[i], cluster, node)
 		if err != nil {
 			return nil, fmt.Errorf("the share of %s is damaged, or is not for %s", s.Name, node)
 		}
 		parts = append(parts, part)
 	}
 	first := list[0]
-	if len(parts) < first.Need {
+	if len(parts) < first.Threshold {
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeDenied, fmt.Sprintf(
 			"the root key of %s takes the keys of %d custodians, and %d of the given ones fit. Add the key that one of these had then: %s",
-			node, first.Need, len(parts), strings.Join(missing, ", ")))
+			node, first.Threshold, len(parts), strings.Join(missing, ", ")))
 	}
 	check := keeper.Check{Generation: first.Generation, Value: [32]byte(first.Check)}
-	return keeper.CombineRoot(cluster, node, parts[:first.Need], check)
+	return keeper.CombineRoot(cluster, node, parts[:first.Threshold], check)
 }

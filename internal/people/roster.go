@@ -27,7 +27,7 @@ type Member struct {
 	API    string     `json:"api" yaml:"api"`
 }
 
-const rosterHead = "# The members as this node last knew them, for dsvctl unseal and dsvctl doctor. The node rewrites this file.\n"
+const rosterFileHeader = "# The members as this node last knew them, for dsvctl unseal and dsvctl doctor. The node rewrites this file.\n"
 
 // ReadRoster reads what Save wrote.
 func ReadRoster(path string) (*Roster, error) {
@@ -38,14 +38,14 @@ func ReadRoster(path string) (*Roster, error) {
 	return &r, nil
 }
 
-// Save writes r to path, unless the file already has that content. For guard, see identity.WriteIf.
-func (r *Roster) Save(path string, may func() error) error {
-	text := append([]byte(rosterHead), crypt.Must(yaml.Marshal(r))...)
+// Save writes r to path, unless the file already has that content. For guard, see identity.WriteAtomicIf.
+func (r *Roster) Save(path string, guard func() error) error {
+	text := append([]byte(rosterFileHeader), crypt.Must(yaml.Marshal(r))...)
 	old, _ := textfile.ReadBytes(path, textfile.MaxSize)
 	if bytes.Equal(old, text) {
 		return nil
 	}
-	return identity.WriteIf(path, text, 0o600, may)
+	return identity.WriteAtomicIf(path, text, 0o600, guard)
 }
 
 func (r *Roster) has(m Member) bool { return r != nil && slices.Contains(r.Members, m) }

@@ -25,56 +25,56 @@ import (
 type Share struct {
 	Generation uint64 `json:"generation"` // of the root key when it was split
 	Check      []byte `json:"check"`      // the root key's check value: see keeper.Check
-	Need       int    `json:"need"`
-	Of         int    `json:"of"`
-	Place      int    `json:"place"`  // among the custodians, from 1
+	Threshold  int    `json:"need"`
+	Total      int    `json:"of"`
+	Index      int    `json:"place"`  // among the custodians, from 1
 	Name       string `json:"name"`   // of the custodian
 	KeyID      []byte `json:"person"` // identifies the custodian's public key
 	Digest     []byte `json:"digest"` // SHA-256 of the share
-	Sealed     []byte `json:"sealed"`
+	Ciphertext []byte `json:"sealed"`
 	Tag        []byte `json:"tag"` // a MAC by which the node recognizes a file that it wrote itself
 }
 
 // info returns the HPKE info, which binds the share to its cluster, node, root key and index.
 func (s Share) info(cluster string, node dsv.NodeID) []byte {
-	return fmt.Appendf(nil, "dsv people share 1 %q %q %d %x %d %d %d", cluster, string(node), s.Generation, s.Check, s.Need, s.Of, s.Place)
+	return fmt.Appendf(nil, "dsv people share 1 %q %q %d %x %d %d %d", cluster, string(node), s.Generation, s.Check, s.Threshold, s.Total, s.Index)
 }
 
 // decrypt returns the plaintext share, which the caller wipes.
-func (s Share) open(k *Key, cluster string, node dsv.NodeID) ([]byte, error) {
-	share, err := hpke.Open(k.key, kdf, aead, s.info(cluster, node), s.Sealed)
-	if err != nil || !s.fits(share) {
+func (s Share) decrypt(k *Key, cluster string, node dsv.NodeID) ([]byte, error) {
+	share, err := hpke.Open(k.key, kdf, aead, s.info(cluster, node), s.Ciphertext)
+	if err != nil || !s.matchesDigest(share) {
 		clear(share)
 		return nil, errors.New("the share is damaged, or was sealed for another node or cluster: is the disk of another node attached there?")
 	}
 	return share, nil
 }
 
-func (s Share) fits(share []byte) bool {
+func (s Share) matchesDigest(share []byte) bool {
 	return bytes.Equal(crypt.Sum(share), s.Digest)
 }
 
 // WriteShares splits root among the custodians of g, and atomically writes the shares to a file of mode 0600. If the
 // file already has such shares, WriteShares leaves it alone and returns false, so that backups of the file stay valid.
-// For guard, see identity.WriteIf.
-func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group, may func() error) (bool, error) {
+// For guard, see identity.WriteAtomicIf.
+func WriteShares(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group, guard func() error) (bool, error) {
 	check := root.Check()
-	if old, err := readShares(path); err == nil && current(old, root, g) {
+	if old, err := readShares(path); err == nil && upToDate(old, root, g) {
 		return false, nil
 	}
-	parts, err := root.Split(g.Need, len(g.Custodians))
+	parts, err := root.Split(g.Threshold, len(g.Custodians))
 	if err != nil {
 		return false, err
 	}
 	defer crypt.Wipe(parts)
 	var list []Share
 	for i, p := range g.Custodians {
-		s := Share{Generation: check.Generation, Check: check.Value[:], Need: g.Need, Of: len(g.Custodians), Place: i + 1, Name: p.Name, KeyID: p.id(), Digest: crypt.Sum(parts[i])}
+		s := Share{Generation: check.Generation, Check: check.Value[:], Threshold: g.Threshold, Total: len(g.Custodians), Index: i + 1, Name: p.Name, KeyID: p.id(), Digest: crypt.Sum(parts[i])}
 		to, err := kem.NewPublicKey(p.Public)
 		if err != nil {
 			return false, err
 		}
-		if s.Sealed, err = hpke.Seal(to, kdf, aead, s.info(cluster, node), parts[i]); err != nil {
+		if s.Ciphertext, err = hpke.Seal(to, kdf, aead, s.info(cluster, node), parts[i]); err != nil {
 			return false, err
 		}
 		list = append(list, s)
@@ -86,14 +86,14 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group, ma
 		line, _ := json.Marshal(s) // plain fields always encode
 		text = fmt.Appendf(text, "%x %s\n", crypt.Sum(line)[:4], line)
 	}
-	return true, identity.WriteIf(path, text, 0o600, may)
+	return true, identity.WriteAtomicIf(path, text, 0o600, guard)
 }
 
 // upToDate reports whether list is a complete set of shares of root for the custodians of g.
-func current(list []Share, root *keeper.Root, g Group) bool {
+func upToDate(list []Share, root *keeper.Root, g Group) bool {
 	want := tag(root, list)
 	return slices.EqualFunc(list, g.Custodians, func(s Share, p Custodian) bool {
-		return hmac.Equal(s.Tag, want) && s.Need == g.Need && bytes.Equal(s.KeyID, p.id())
+		return hmac.Equal(s.Tag, want) && s.Threshold == g.Threshold && bytes.Equal(s.KeyID, p.id())
 	})
 }
 
@@ -111,7 +111,7 @@ func tag(root *keeper.Root, list []Share) []byte {
 }
 
 // ReadShareFile returns the content of a share file, or an error if one of its shares is damaged.
-func ReadFile(path string) ([]byte, error) {
+func ReadShareFile(path string) ([]byte, error) {
 	if _, err := readShares(path); err != nil {
 		return nil, err
 	}
@@ -122,11 +122,11 @@ func ReadFile(path string) ([]byte, error) {
 func ActiveGroup(path string, root *keeper.Root) string {
 	list, _ := readShares(path)
 	check := root.Check()
-	ids := lists.Pick(list, func(s Share) ([]byte, bool) { return s.KeyID, bytes.Equal(s.Check, check.Value[:]) })
-	if len(ids) == 0 || len(ids) < list[0].Need {
+	ids := lists.FilterMap(list, func(s Share) ([]byte, bool) { return s.KeyID, bytes.Equal(s.Check, check.Value[:]) })
+	if len(ids) == 0 || len(ids) < list[0].Threshold {
 		return dsv.Nobody
 	}
-	return summary(list[0].Need, ids)
+	return summary(list[0].Threshold, ids)
 }
 
 var errUnreadable = errors.New("this node cannot read its file")
@@ -166,7 +166,7 @@ func parseShares(text []byte) (list []Share, damaged bool) {
 	for line := range bytes.Lines(text) {
 		want, line, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(" "))
 		var s Share
-		if hex.EncodeToString(crypt.Sum(line)[:4]) != string(want) || json.Unmarshal(line, &s) != nil || len(s.Check) != sha256.Size || s.Need < 2 {
+		if hex.EncodeToString(crypt.Sum(line)[:4]) != string(want) || json.Unmarshal(line, &s) != nil || len(s.Check) != sha256.Size || s.Threshold < 2 {
 			damaged = true
 			continue
 		}

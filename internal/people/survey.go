@@ -22,7 +22,7 @@ type Survey struct {
 // So no single node can direct a share to an address of its choice, or keep a share from another node. Survey submits
 // no share: see SubmitShares.
 func (k *Key) Survey(ctx context.Context) Survey {
-	known := witnesses(k.QueryNodes(ctx, false))
+	known := nodeReports(k.QueryNodes(ctx, false))
 	if k.Cluster.Partial {
 		return Survey{Nodes: known}
 	}
@@ -35,15 +35,15 @@ func (k *Key) Survey(ctx context.Context) Survey {
 		}
 	}
 
-	var further []Node
-	for _, m := range known.named() {
+	var toQuery []Node
+	for _, m := range known.members() {
 		i := s.index(m.ID)
 		settled := i >= 0 && (s.Nodes[i].Reached || s.Nodes[i].API == m.API)
 		if !settled && known.confirm(m) {
-			further = append(further, Node{ID: m.ID, API: m.API})
+			toQuery = append(toQuery, Node{ID: m.ID, API: m.API})
 		}
 	}
-	for _, status := range k.queryNodes(ctx, further, false) {
+	for _, status := range k.queryNodes(ctx, toQuery, false) {
 		i := s.index(status.Node)
 		switch {
 		case i < 0:
@@ -55,7 +55,7 @@ func (k *Key) Survey(ctx context.Context) Survey {
 		}
 	}
 
-	for _, m := range known.named() {
+	for _, m := range known.members() {
 		explained := s.index(m.ID) >= 0 || known.confirmRemoval(m.ID)
 		if !explained && !slices.Contains(s.Unconfirmed, m.ID) {
 			s.Unconfirmed = append(s.Unconfirmed, m.ID)
@@ -65,7 +65,7 @@ func (k *Key) Survey(ctx context.Context) Survey {
 }
 
 // SubmitShares sends this custodian's share to each sealed node of a survey, and returns the survey with their new status.
-func (k *Key) Give(ctx context.Context, s Survey) Survey {
+func (k *Key) SubmitShares(ctx context.Context, s Survey) Survey {
 	nodes := lists.Map(s.Nodes, func(status NodeStatus) Node { return Node{ID: status.Node, API: status.API} })
 	s.Nodes = k.queryNodes(ctx, nodes, true)
 	return s
@@ -76,12 +76,12 @@ func (s *Survey) index(id dsv.NodeID) int {
 }
 
 // nodeReports has the status of every node in a key file, including those that did not answer.
-type witnesses []NodeStatus
+type nodeReports []NodeStatus
 
 // members returns each member that any node reports, once for each address.
-func (w witnesses) named() []Member {
+func (reports nodeReports) members() []Member {
 	var all []Member
-	for _, status := range w {
+	for _, status := range reports {
 		if status.roster == nil {
 			continue
 		}
@@ -95,15 +95,15 @@ func (w witnesses) named() []Member {
 	return all
 }
 
-func (w witnesses) confirm(m Member) bool {
-	return w.majority(func(status NodeStatus) bool { return status.roster.has(m) })
+func (reports nodeReports) confirm(m Member) bool {
+	return reports.majority(func(status NodeStatus) bool { return status.roster.has(m) })
 }
 
-func (w witnesses) confirmRemoval(id dsv.NodeID) bool {
-	return w.majority(func(status NodeStatus) bool { return status.roster.removed(id) })
+func (reports nodeReports) confirmRemoval(id dsv.NodeID) bool {
+	return reports.majority(func(status NodeStatus) bool { return status.roster.removed(id) })
 }
 
 // majority reports whether more than half of the nodes agree. It requires two, even if the key file was cut down to one node.
-func (w witnesses) majority(says func(NodeStatus) bool) bool {
-	return lists.Count(w, says) > max(len(w)/2, 1)
+func (reports nodeReports) majority(agrees func(NodeStatus) bool) bool {
+	return lists.Count(reports, agrees) > max(len(reports)/2, 1)
 }

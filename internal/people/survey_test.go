@@ -39,10 +39,10 @@ func TestSurveyFollowsOnlyAMajority(t *testing.T) {
 	survey(after, before, "added [] moved [] removed [] unconfirmed [n4]")
 	survey(after, elsewhere, "added [] moved [] removed [] unconfirmed [n4]")
 	found := survey(after, after, "added [n4] moved [] removed [n3] unconfirmed []")
-	if l := k.Give(t.Context(), found).Nodes[2]; l.Node != "n4" || !l.Given || l.Missing != 1 {
+	if l := k.SubmitShares(t.Context(), found).Nodes[2]; l.Node != "n4" || !l.Submitted || l.SharesNeeded != 1 {
 		t.Errorf("the new node: %+v", l)
 	}
-	if l := k.QueryNodes(t.Context(), false)[2]; l.Given {
+	if l := k.QueryNodes(t.Context(), false)[2]; l.Submitted {
 		t.Errorf("the removed node got a share: %+v", l)
 	}
 
@@ -52,9 +52,9 @@ func TestSurveyFollowsOnlyAMajority(t *testing.T) {
 	k.Cluster.Partial = true
 	survey(after, after, "added [] moved [] removed [] unconfirmed []")
 
-	stranger := s.newCustodian("stranger")
-	stranger.Cluster = k.Cluster
-	if l := stranger.QueryNodes(t.Context(), false)[0]; l.roster != nil {
+	outsider := s.newCustodian("stranger")
+	outsider.Cluster = k.Cluster
+	if l := outsider.QueryNodes(t.Context(), false)[0]; l.roster != nil {
 		t.Error("a stranger was told the members")
 	}
 }
@@ -63,7 +63,7 @@ func TestForgottenKeyAsksButGivesNothing(t *testing.T) {
 	s := newSite(t)
 	s.renew("n1", s.root("n1"))
 	s.sealed("n1", nil, time.Hour)
-	if l := s.give(s.keys[0].Forget()); !l.Sealed || l.Missing != 2 || l.Given || l.Problem != "" {
+	if l := s.submit(s.keys[0].DropPrivate()); !l.Sealed || l.SharesNeeded != 2 || l.Submitted || l.Problem != "" {
 		t.Errorf("%+v", l)
 	}
 }

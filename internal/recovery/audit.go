@@ -25,7 +25,7 @@ func (s *Source) recordAudit(conn net.Conn, q *request, refusal error) {
 	}
 	e.Address, _, _ = net.SplitHostPort(conn.RemoteAddr().String())
 	if refusal == nil {
-		e.Caller = audit.Author(q.Author)
+		e.Caller = audit.AuthorCaller(q.Author)
 	} else {
 		e.Outcome = dsv.CodeDenied
 	}

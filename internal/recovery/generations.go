@@ -93,7 +93,7 @@ type controlTopic struct {
 func (c *controlTopic) claimants(operators [][]byte, clusterID string) int {
 	tools := map[string]bool{}
 	for _, s := range c.claims {
-		if auth.SignedByAny(operators, clusterID, s) {
+		if auth.VerifySettingAny(operators, clusterID, s) {
 			tools[string(s.GetValue())] = true
 		}
 	}

@@ -77,5 +77,5 @@ func isFilled(s *auth.Setting, first meta.Config, keyID []byte) bool {
 	if !strings.HasPrefix(s.GetType(), filledType) || !bytes.HasPrefix(keyID, s.GetValue()) {
 		return false
 	}
-	return auth.SignedByAny(first.Operators, first.ID(), s)
+	return auth.VerifySettingAny(first.Operators, first.ID(), s)
 }

@@ -88,7 +88,7 @@ func coverAllPartitions(coverage map[dsv.NodeID][]state.Coverage, conf meta.Conf
 	reached := make([]int64, len(conf.Holders))
 	covered := make([]int64, len(conf.Holders))
 	for p, holders := range conf.Holders {
-		held := lists.Pick(holders, func(node dsv.NodeID) (state.Coverage, bool) {
+		held := lists.FilterMap(holders, func(node dsv.NodeID) (state.Coverage, bool) {
 			if coverage[node] == nil {
 				return state.Coverage{}, false
 			}

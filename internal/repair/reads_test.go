@@ -81,8 +81,8 @@ func readEndToEnd(c *core.Cluster) reader {
 		if err != nil {
 			return err
 		}
-		questions := lists.Map(keys, func(key string) direct.Question { return direct.Question{Key: key, Version: version, Shard: true} })
-		_, err = n.Gateway.EndToEnd.Holder(s).Read(ctx, direct.Read{Namespace: app.String(), Questions: questions})
+		questions := lists.Map(keys, func(key string) direct.ReadQuery { return direct.ReadQuery{Key: key, Version: version, Shard: true} })
+		_, err = n.Gateway.EndToEnd.Holder(s).Read(ctx, direct.Read{Namespace: app.String(), Queries: questions})
 		return err
 	}
 }

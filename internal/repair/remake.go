@@ -45,7 +45,7 @@ func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (re
 			size += shard.EncodedSize(jobs[n].PaddedSize, r.member.Quorum.K)
 		}
 		repaired += r.repairGroup(ctx, slices.Concat(conf.Holders[p], conf.Learners(p)), jobs[:n])
-		unreadable = append(unreadable, lists.Pick(jobs[:n], func(j *job) (state.ShardRef, bool) { return j.ShardRef, j.unreadable })...)
+		unreadable = append(unreadable, lists.FilterMap(jobs[:n], func(j *job) (state.ShardRef, bool) { return j.ShardRef, j.unreadable })...)
 		jobs = jobs[n:]
 	}
 	return repaired, unreadable
@@ -182,7 +182,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	asking, cancel := context.WithTimeout(ctx, repairTimeout/4) // This leaves time for other helpers if one does not respond.
 	defer cancel()
 	began, took := time.Now(), make([]time.Duration, len(choice))
-	lists.AtOnce(choice, func(i, helper int) {
+	lists.Parallel(choice, func(i, helper int) {
 		var err error
 		answers[i], err = r.cfg.Peers.FetchRepairParts(asking, holders[helper], q)
 		took[i] = time.Since(began)

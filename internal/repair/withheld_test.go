@@ -21,12 +21,12 @@ const stageKind, fetchKind, helpKind = 1, 3, 5
 func TestWithheldToken(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		tok, n := auth.NewToken(), c.Nodes[1]
-		s, err := auth.Issue(tok, auth.Request{Name: "ci", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+		s, err := auth.Issue(tok, auth.TokenRequest{Name: "ci", Prefixes: []string{"app"}, Verbs: []string{"read"}})
 		c.Must(err)
-		kept := auth.ToSend(c.Signed(s).GetSetting())
+		kept := auth.ToAPISetting(c.Signed(s).GetSetting())
 		c.CutLog(4)
 		for range 2 {
-			_, err = n.Gateway.Access.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(tok.ID)).GetSetting()))
+			_, err = n.Gateway.Access.PutSetting(ctx, auth.ToAPISetting(c.Signed(auth.Revocation(tok.ID)).GetSetting()))
 			if dsv.KindOf(err) != dsv.KindNotFound || !strings.Contains(err.Error(), "n5") {
 				t.Errorf("the revocation: %v", err)
 			}

@@ -49,7 +49,7 @@ func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Con
 		inDoubt, _ = read(ctx)
 	}
 	if ctx.Err() != nil {
-		return ErrLate
+		return ErrTimeout
 	}
 	if inDoubt {
 		return errInDoubt
@@ -73,7 +73,7 @@ func ComparisonOf(op dsv.Op, m Meta) Comparison {
 		return CompareNothing
 	}
 	for _, field := range optionsOf(op) {
-		if field.forces && !(field.keptSame && m.KeepSame) {
+		if field.forces && !(field.yieldsToKeepSame && m.KeepSame) {
 			return CompareNothing
 		}
 	}
@@ -124,21 +124,21 @@ func (w *Write) NeedsLog() bool {
 }
 
 // UnchangedResult returns the result of an unchanged write that does not need the log. version is a public number.
-func (w *Write) LeftOut(version uint64, position dsv.Position) []dsv.Written {
+func (w *Write) UnchangedResult(version uint64, position dsv.Position) []dsv.Written {
 	return []dsv.Written{{Namespace: w.NS.String(), Key: w.Ops[0].Key.String(), Version: version, Unchanged: true, Position: position}}
 }
 
 // AsKeep returns the KEEP transaction for an unchanged write that needs the log. It stores only its result, and no new version.
-func (w *Write) Keeping(number uint64) Write {
+func (w *Write) AsKeep(number uint64) Write {
 	op := w.Ops[0]
 	keep := *w
 	keep.Ops = []Op{{
-		Kind:      metapb.OpKind_KEEP,
-		Asked:     op.Kind,
-		Key:       op.Key,
-		IfVersion: op.IfVersion,
-		Version:   number,
-		Options:   op.Options,
+		Kind:          metapb.OpKind_KEEP,
+		RequestedKind: op.Kind,
+		Key:           op.Key,
+		IfVersion:     op.IfVersion,
+		Version:       number,
+		Options:       op.Options,
 	}}
 	return keep
 }
@@ -146,9 +146,9 @@ func (w *Write) Keeping(number uint64) Write {
 // CheckReplay returns nil if w repeats first, the transaction stored under its idempotency key, and so gets the same
 // results. Both must have the same operations and values. stored reads a value by its meta.Version.Number, or returns
 // the zero Secret for one that is not to be compared.
-func (w *Write) Repeats(first meta.TxStatus, stored func(dsv.Path, uint64) (dsv.Secret, error)) error {
+func (w *Write) CheckReplay(first meta.TxStatus, stored func(dsv.Path, uint64) (dsv.Secret, error)) error {
 	if !slices.EqualFunc(first.Shapes, w.Ops, sameShape) {
-		return ErrReused
+		return ErrIdempotencyKeyReused
 	}
 	if first.State == meta.TxRejected {
 		return w.Rejection(first)
@@ -164,7 +164,7 @@ func (w *Write) Repeats(first meta.TxStatus, stored func(dsv.Path, uint64) (dsv.
 		differs := value.Reveal() != nil && !value.Equal(op.Value)
 		value.Wipe()
 		if differs {
-			return ErrReused
+			return ErrIdempotencyKeyReused
 		}
 	}
 	return nil
@@ -185,7 +185,7 @@ func sameCondition(a, b *uint64) bool {
 }
 
 // ErrIdempotencyKeyReused refuses a write whose idempotency key was already used for a different request.
-var ErrReused = &dsv.Error{
+var ErrIdempotencyKeyReused = &dsv.Error{
 	Kind:   dsv.KindUnprocessable,
 	Code:   dsv.CodeIdempotencyReuse,
 	Field:  "Idempotency-Key",

@@ -20,7 +20,7 @@ type opField struct {
 
 	// forces means that a write with the option is made even if its value is already current. yieldsToKeepSame means
 	// that Meta.KeepSame overrides that.
-	forces, keptSame bool
+	forces, yieldsToKeepSame bool
 
 	// toLog sets the option in the log's form. It is nil for a field that Op has itself, or that is not written to the log.
 	toLog func(*metapb.OpOptions, callerOp)
@@ -93,13 +93,13 @@ var opFields = []opField{
 		forces: true,
 	},
 	{
-		name:     "expires",
-		given:    func(op dsv.Op) bool { return !op.Expires.IsZero() },
-		kinds:    putsAnd(dsv.OpUndelete, dsv.OpUndeleteVersions, dsv.OpImport),
-		inEnv:    true,
-		forces:   true,
-		keptSame: true,
-		toLog:    func(o *metapb.OpOptions, op callerOp) { o.ExpiresUs = Micros(op.Expires.Time) },
+		name:             "expires",
+		given:            func(op dsv.Op) bool { return !op.Expires.IsZero() },
+		kinds:            putsAnd(dsv.OpUndelete, dsv.OpUndeleteVersions, dsv.OpImport),
+		inEnv:            true,
+		forces:           true,
+		yieldsToKeepSame: true,
+		toLog:            func(o *metapb.OpOptions, op callerOp) { o.ExpiresUs = Micros(op.Expires.Time) },
 	},
 	{
 		name:   "ttl_seconds",
@@ -146,7 +146,7 @@ func putsAnd(others ...dsv.OpKind) []dsv.OpKind {
 
 // optionsOf returns the rows of the options that an operation has.
 func optionsOf(op dsv.Op) []opField {
-	return lists.Pick(opFields, func(f opField) (opField, bool) { return f, f.given != nil && f.given(op) })
+	return lists.FilterMap(opFields, func(f opField) (opField, bool) { return f, f.given != nil && f.given(op) })
 }
 
 // CheckEnvOptions refuses options that the value of an enc() in a .env file cannot have.
@@ -154,7 +154,7 @@ func CheckEnvOptions(op dsv.Op) error {
 	if !slices.ContainsFunc(optionsOf(op), func(f opField) bool { return !f.inEnv }) {
 		return nil
 	}
-	names := lists.Pick(opFields, func(f opField) (string, bool) { return f.name, f.inEnv })
+	names := lists.FilterMap(opFields, func(f opField) (string, bool) { return f.name, f.inEnv })
 	last := len(names) - 1
 	return dsv.Invalid("values", "takes no other options than "+strings.Join(names[:last], ", ")+" and "+names[last])
 }
@@ -216,7 +216,7 @@ func CheckFieldsOf(op dsv.Op) error {
 	if op.Value.Len() > dsv.MaxValue {
 		return ValueTooLarge(dsv.MaxValue)
 	}
-	given := lists.Pick(optionsOf(op), func(f opField) (string, bool) { return f.name, f.kinds == nil })
+	given := lists.FilterMap(optionsOf(op), func(f opField) (string, bool) { return f.name, f.kinds == nil })
 	if op.Value.Reveal() != nil {
 		given = append(given, "value")
 	}

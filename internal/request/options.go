@@ -137,11 +137,11 @@ func checkTotals(ns dsv.Namespace, ops ...dsv.Op) error {
 			labeled++
 		}
 	}
-	isNew := func(op dsv.Op) bool {
+	needsOptionsLevel := func(op dsv.Op) bool {
 		return logKind(op) > metapb.OpKind_KEEP || op.Key.Extended() || op.Metadata != nil || new(Author).logOptions(ns, op) != nil
 	}
 	switch {
-	case len(ops) > 1 && rows > meta.MaxNamedInBatch && slices.ContainsFunc(ops, isNew):
+	case len(ops) > 1 && rows > meta.MaxNamedInBatch && slices.ContainsFunc(ops, needsOptionsLevel):
 		return BatchTooLarge(fmt.Sprintf("name more than %d versions and intervals: send several batches", meta.MaxNamedInBatch))
 	case rows > meta.MaxDestroyed:
 		return dsv.Invalid("versions", fmt.Sprintf("and intervals are more than %d in all: send several requests", meta.MaxDestroyed))

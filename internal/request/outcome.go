@@ -88,7 +88,7 @@ func (w *Write) Rejection(s meta.TxStatus) error {
 }
 
 // MissingSecret returns the secret whose absence made the log reject w, if err is such a rejection.
-func (w *Write) Missing(err error) (dsv.Path, bool) {
+func (w *Write) MissingSecret(err error) (dsv.Path, bool) {
 	if dsv.CodeOf(err) != dsv.CodeNotFound {
 		return dsv.Path{}, false
 	}
@@ -120,7 +120,7 @@ type KeyState uint8
 
 // The states of an idempotency key.
 const (
-	KeyOpen      KeyState = iota // no outcome is known
+	KeyUndecided KeyState = iota // no outcome is known
 	KeyRejected                  // the log has rejected the request, and stores that outcome under the key
 	KeyCommitted                 // the request has taken effect
 )
@@ -133,7 +133,7 @@ func KeyStateOf(st meta.TxStatus) KeyState {
 	case meta.TxCommitted:
 		return KeyCommitted
 	}
-	return KeyOpen
+	return KeyUndecided
 }
 
 // UnknownOutcome returns the error of a transaction that may still take effect.
@@ -158,7 +158,7 @@ func WithOp(err error, op string, path string) error {
 }
 
 // ErrTimeout is the error of a request that has run out of time and has had no effect.
-var ErrLate = &dsv.Error{
+var ErrTimeout = &dsv.Error{
 	Kind:       dsv.KindUnavailable,
 	Code:       dsv.CodeNotReady,
 	Detail:     "no answer in time",

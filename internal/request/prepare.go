@@ -84,7 +84,7 @@ func (w *Write) Seal(conf *meta.Config, tx dsv.TxID, gateway dsv.NodeID, basis B
 			All:           o.All,
 			Versions:      o.Versions,
 			KeptVersion:   o.Version,
-			RequestedKind: o.Asked,
+			RequestedKind: o.RequestedKind,
 			Options:       o.Options,
 		}
 		if o.needsKnownVersion(conf.Level) {

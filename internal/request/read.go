@@ -8,7 +8,7 @@ import (
 )
 
 // ReadQuery asks for one version of a secret, as dsv.ReadOptions do.
-type Question struct {
+type ReadQuery struct {
 	Key     dsv.Key
 	Version uint64
 	At      time.Time
@@ -16,22 +16,22 @@ type Question struct {
 }
 
 // ReadResult is the result of a ReadQuery. Err, if set, is a 404 or 410.
-type Answer struct {
+type ReadResult struct {
 	dsv.Found
 	Err error
 }
 
 // QueriesOf returns the queries for a batch of gets.
-func QuestionsOf(gets []dsv.Op) []Question {
-	return lists.Map(gets, func(o dsv.Op) Question { return Question{Key: o.Key, Version: o.Version, Value: true} })
+func QueriesOf(gets []dsv.Op) []ReadQuery {
+	return lists.Map(gets, func(o dsv.Op) ReadQuery { return ReadQuery{Key: o.Key, Version: o.Version, Value: true} })
 }
 
 // BatchOf returns the result of a batch of gets. Unless all secrets exist, it fails and wipes the values.
-func BatchOf(ns dsv.Namespace, gets []dsv.Op, answers []Answer) (dsv.BatchResult, error) {
+func BatchOf(ns dsv.Namespace, gets []dsv.Op, results []ReadResult) (dsv.BatchResult, error) {
 	var out dsv.BatchResult
-	for i, a := range answers {
+	for i, a := range results {
 		if a.Err != nil {
-			Wipe(answers)
+			Wipe(results)
 			path := dsv.Path{NS: ns, Key: gets[i].Key}
 			return dsv.BatchResult{}, dsv.AtIndex(WithOp(a.Err, "batch", path.String()), i+1)
 		}
@@ -42,7 +42,7 @@ func BatchOf(ns dsv.Namespace, gets []dsv.Op, answers []Answer) (dsv.BatchResult
 }
 
 // Wipe wipes the values in the results.
-func Wipe(list []Answer) {
+func Wipe(list []ReadResult) {
 	for _, a := range list {
 		a.Value.Wipe()
 	}

@@ -23,7 +23,7 @@ func TestReadToCompare(t *testing.T) {
 		"in time":                  {trims: true, reads: 1},
 		"slow without a limit":     {takes: time.Second, reads: 1},
 		"slow":                     {trims: true, takes: time.Second, reads: 2},
-		"too slow for the request": {trims: true, takes: time.Hour, reads: 2, want: ErrLate},
+		"too slow for the request": {trims: true, takes: time.Hour, reads: 2, want: ErrTimeout},
 		"a lost value":             {trims: true, failure: lost, reads: 1},
 		"in doubt without a limit": {doubts: 2, reads: 1},
 		"in doubt for a moment":    {trims: true, doubts: 2, reads: 3},

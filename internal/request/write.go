@@ -46,15 +46,15 @@ func (m Meta) Validate() error {
 
 // Op is one operation of a transaction.
 type Op struct {
-	Kind      metapb.OpKind
-	Key       dsv.Key
-	Value     dsv.Secret
-	IfVersion *uint64
-	All       bool
-	Versions  []uint64
-	Version   uint64        // for KEEP: the version that stays
-	Asked     metapb.OpKind // for KEEP: the kind that the caller requested
-	Options   *metapb.OpOptions
+	Kind          metapb.OpKind
+	Key           dsv.Key
+	Value         dsv.Secret
+	IfVersion     *uint64
+	All           bool
+	Versions      []uint64
+	Version       uint64        // for KEEP: the version that stays
+	RequestedKind metapb.OpKind // for KEEP: the kind that the caller requested
+	Options       *metapb.OpOptions
 }
 
 // Write is one transaction in one namespace. All its operations take effect or none.

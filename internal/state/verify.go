@@ -45,7 +45,7 @@ func VerifySettings(tx store.Txn) error {
 // VerifyPartition returns ErrDamaged unless the rows of a partition match the digest in its head.
 func VerifyPartition(tx store.Txn, p dsv.Partition) error {
 	head, err := meta.ReadHead(tx, p)
-	if errors.Is(err, store.ErrAway) {
+	if errors.Is(err, store.ErrUnreachable) {
 		return err
 	}
 	if err != nil {

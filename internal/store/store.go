@@ -25,7 +25,7 @@ var (
 	ErrMissed    = errors.New("store: the watcher has missed changes, and must read its rows again")
 
 	// ErrUnreachable ends a read-only transaction whose database does not answer. A later one may succeed.
-	ErrAway = errors.New("store: the database is away")
+	ErrUnreachable = errors.New("store: the database is away")
 
 	// ErrGone wraps ErrDiskFull, so that callers wait as they do for free space. Its text leaves that error out.
 	ErrGone = fmt.Errorf("store: its files were deleted or moved%.0w", ErrDiskFull)

@@ -63,11 +63,11 @@ func (w *Watcher) Take() ([]Event, error) {
 
 // Staleness returns how long ago the database last confirmed that it has exactly the commits that the store knows of. A
 // store checks that about once a second. For a store inside the process, Staleness is 0.
-func (w *Watcher) Silence() time.Duration {
-	if w.feed.Silence == nil {
+func (w *Watcher) Staleness() time.Duration {
+	if w.feed.Staleness == nil {
 		return 0
 	}
-	return w.feed.Silence()
+	return w.feed.Staleness()
 }
 
 func (w *Watcher) covers(key string) bool {
@@ -87,15 +87,15 @@ func (w *Watcher) wake() {
 	}
 }
 
-func (w *Watcher) miss() {
+func (w *Watcher) invalidate() {
 	w.clear()
 	w.missed = true
 	w.wake()
 }
 
-func (w *Watcher) add(revision uint64, wrote map[string][]byte) {
+func (w *Watcher) add(revision uint64, writes map[string][]byte) {
 	var rows []Row
-	for key, value := range wrote {
+	for key, value := range writes {
 		if w.covers(key) {
 			rows = append(rows, Row{Key: []byte(key), Value: bytes.Clone(value)})
 			w.size += len(key) + len(value) + rowOverhead
@@ -104,7 +104,7 @@ func (w *Watcher) add(revision uint64, wrote map[string][]byte) {
 	switch {
 	case rows == nil:
 	case w.missed || w.size > WatchBytes:
-		w.miss()
+		w.invalidate()
 	default:
 		slices.SortFunc(rows, func(a, b Row) int { return bytes.Compare(a.Key, b.Key) })
 		w.events = append(w.events, Event{Revision: revision, Rows: rows})
@@ -115,7 +115,7 @@ func (w *Watcher) add(revision uint64, wrote map[string][]byte) {
 // Feed hands commits to watchers. Implementations of Store build Watch on it. The zero value is ready for use.
 type Feed struct {
 	// Staleness, if set, implements Watcher.Staleness.
-	Silence func() time.Duration
+	Staleness func() time.Duration
 
 	mu       sync.Mutex
 	watchers map[*Watcher]func() bool // The function detaches a watcher from its context.
@@ -157,20 +157,20 @@ func (f *Feed) remove(w *Watcher, reason error) {
 
 // Publish queues a commit, in which a nil value marks a deleted key. Call it in the order of the commits, each time
 // after transactions can see the commit: a watcher that begins too late for the event then reads its rows.
-func (f *Feed) Publish(revision uint64, wrote map[string][]byte) {
+func (f *Feed) Publish(revision uint64, writes map[string][]byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for w := range f.watchers {
-		w.add(revision, wrote)
+		w.add(revision, writes)
 	}
 }
 
 // Invalidate tells all watchers to read their rows again.
-func (f *Feed) Miss() {
+func (f *Feed) Invalidate() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for w := range f.watchers {
-		w.miss()
+		w.invalidate()
 	}
 }
 

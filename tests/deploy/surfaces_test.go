@@ -127,7 +127,7 @@ func (w *watched) finds(what, causes string, on []surface) {
 	w.t.Helper()
 	want := slices.Sorted(strings.FieldsSeq(causes))
 	began, took := time.Now(), make([]string, len(on))
-	lists.AtOnce(on, func(i int, s surface) {
+	lists.Parallel(on, func(i int, s surface) {
 		err := cluster.Within(w.t.Context(), showWithin+s.delay, func() error {
 			got, err := s.causes()
 			if slices.Sort(got); err == nil && !slices.Equal(got, want) {

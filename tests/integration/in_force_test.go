@@ -39,7 +39,7 @@ func TestAChangeThatIsNotInForceIsNoSuccess(t *testing.T) {
 	signed := " --dir " + lay.Dir + " --with " + lay.OperatorKey(1)
 	expect := func(code int, line string) { w.expectInForce(t, code, line) }
 	tokens := lists.Map([]string{"first", "second"}, func(name string) string {
-		token, err := w.Issue(t.Context(), w.at[0], auth.Request{Name: name, Prefixes: []string{"a"}, Verbs: []string{"read"}})
+		token, err := w.Issue(t.Context(), w.at[0], auth.TokenRequest{Name: name, Prefixes: []string{"a"}, Verbs: []string{"read"}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +76,7 @@ func TestNodesThatAreHeldBackConfirmNoChange(t *testing.T) {
 	long.Only(t)
 	w := ownWorld(t, "held-back", 5, func(o *cluster.Options) { o.CuttableLog = true })
 	replace := "operator replace --dir " + w.Layout().Dir + " --with " + w.Layout().OperatorKey(1)
-	token, err := w.Issue(t.Context(), w.at[0], auth.Request{Name: "ci", Prefixes: []string{"a"}, Verbs: []string{"read"}})
+	token, err := w.Issue(t.Context(), w.at[0], auth.TokenRequest{Name: "ci", Prefixes: []string{"a"}, Verbs: []string{"read"}})
 	if err := errors.Join(err, w.CutLog(2), w.CutLog(3), w.CutLog(4)); err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ func TestTokens(t *testing.T) {
 		}
 	}
 	t.Run("at once after creation", func(t *testing.T) { testFreshTokens(t, w) })
-	tok, err := w.Issue(t.Context(), w.at[1], auth.Request{Name: "reader of team-a", Prefixes: []string{"team-a"}, Verbs: []string{"read", "list", "update"}})
+	tok, err := w.Issue(t.Context(), w.at[1], auth.TokenRequest{Name: "reader of team-a", Prefixes: []string{"team-a"}, Verbs: []string{"read", "list", "update"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func testFreshTokens(t *testing.T, w *world) {
 	for i := range w.Nodes() {
 		wg.Go(func() {
 			for n := range 6 {
-				tok, err := w.Issue(t.Context(), w.at[i], auth.Request{Name: fmt.Sprintf("fresh-%d-%d", i, n), Prefixes: []string{"fresh"}, Verbs: []string{"create", "read"}})
+				tok, err := w.Issue(t.Context(), w.at[i], auth.TokenRequest{Name: fmt.Sprintf("fresh-%d-%d", i, n), Prefixes: []string{"fresh"}, Verbs: []string{"create", "read"}})
 				if err != nil {
 					t.Errorf("create a token on %s: %v", nodeNo(i), err)
 					return

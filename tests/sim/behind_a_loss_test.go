@@ -77,7 +77,7 @@ func TestARevocationBehindALoss(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		issue := func() string {
-			s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
+			s, err := auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
 			w.must(err)
 			w.administer(s)
 			return s.GetId()

@@ -50,15 +50,15 @@ func (w *world) apiClient() *client.Client {
 }
 
 // issue returns a new token, and the setting that creates it.
-func (w *world) issue(r auth.Request) (auth.Token, *metapb.Setting) {
+func (w *world) issue(r auth.TokenRequest) (auth.Token, *metapb.Setting) {
 	token := auth.NewToken()
 	s, err := auth.Issue(token, r)
 	w.must(err)
 	return token, s
 }
 
-func reader(name string, life time.Duration) auth.Request {
-	return auth.Request{Name: name, Prefixes: []string{""}, Verbs: []string{"read"}, Life: life}
+func reader(name string, life time.Duration) auth.TokenRequest {
+	return auth.TokenRequest{Name: name, Prefixes: []string{""}, Verbs: []string{"read"}, TTL: life}
 }
 
 func (w *world) wantClockRefusal(what string, err error) {
@@ -104,7 +104,7 @@ func TestAClockJumpRefusesWhatWouldBeWrong(t *testing.T) {
 		w.put(0, gone, "v")
 		victim, setting := w.issue(reader("victim", 0))
 		w.must(w.administerAsOperator(c, setting))
-		admin, setting := w.issue(auth.Request{Name: "admin", Prefixes: []string{""}, Verbs: []string{"admin"}, Life: time.Hour})
+		admin, setting := w.issue(auth.TokenRequest{Name: "admin", Prefixes: []string{""}, Verbs: []string{"admin"}, TTL: time.Hour})
 		w.must(w.administerAsOperator(c, setting))
 		time.Sleep(2 * time.Second)
 
@@ -142,7 +142,7 @@ func TestAClockJumpRefusesWhatWouldBeWrong(t *testing.T) {
 
 		revocation := auth.Revocation(victim.ID)
 		admin.Sign(w.nodes[0].replica().Member.ClusterID, revocation)
-		_, err = c.PutSetting(ctx, auth.ToSend(revocation))
+		_, err = c.PutSetting(ctx, auth.ToAPISetting(revocation))
 		w.wantClockRefusal("a revocation by an admin token that seems expired", err)
 		w.administer(auth.Revocation(victim.ID))
 		if n := w.takes(victim.Text()); n > 0 {
@@ -177,7 +177,7 @@ func (w *world) checkCommandsWhileAhead(c *client.Client, p dsv.Path) {
 }
 
 func (w *world) endToEndClient(gateway *client.Client) *client.Client {
-	token, setting := w.issue(auth.Request{Name: "direct", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names(), EndToEnd: true})
+	token, setting := w.issue(auth.TokenRequest{Name: "direct", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names(), EndToEnd: true})
 	w.must(w.administerAsOperator(gateway, setting))
 	var configs []*metapb.Config
 	w.must(w.nodes[0].replica().Database.View(func(tx store.Txn) (err error) {
@@ -197,8 +197,8 @@ func (w *world) endToEndClient(gateway *client.Client) *client.Client {
 func (w *world) administerAsOperator(c *client.Client, s *metapb.Setting) error {
 	key, err := setup.OperatorKey(w.lay.OperatorKey(1))
 	w.must(err)
-	auth.SignAs(auth.Operator, key, auth.Scope(s, w.nodes[0].replica().Partitions.Config().Scope()), s)
-	_, err = c.PutSetting(w.t.Context(), auth.ToSend(s))
+	auth.SignAs(auth.Operator, key, auth.SigningScope(s, w.nodes[0].replica().Partitions.Config().Scope()), s)
+	_, err = c.PutSetting(w.t.Context(), auth.ToAPISetting(s))
 	return err
 }
 

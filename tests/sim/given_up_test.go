@@ -28,7 +28,7 @@ func TestNobodyWaitsForASettingThatWasGivenUp(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		w.stopNode(3)
 		w.stopNode(4)
-		s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
+		s, err := auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
 		w.must(err)
 		w.administer(s)
 		time.Sleep(3 * time.Second)

@@ -26,7 +26,7 @@ func TestWhatKOutvotedNodesHaveIsKept(t *testing.T) {
 			withQuorum(t, q, 1, func(w *world) {
 				ctx, path, token := context.Background(), simPath("DB"), auth.NewToken()
 				w.put(0, path, "old")
-				made, err := auth.Issue(token, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
+				made, err := auth.Issue(token, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
 				w.must(err)
 				w.administer(made)
 				time.Sleep(3 * time.Second)

@@ -142,7 +142,7 @@ func TestStatusCountsNoHolderWithOldTokens(t *testing.T) {
 		if st := w.status(0); st.State != dsv.ReadOnly {
 			w.t.Errorf("before the change it is %s: %q", st.State, st.Why)
 		}
-		s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+		s, err := auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "x", Prefixes: []string{"app"}, Verbs: []string{"read"}})
 		w.must(err)
 		w.administer(s)
 		c, session, _ := w.session(0)

@@ -109,7 +109,7 @@ func TestANodeWithoutKafkaKeepsUp(t *testing.T) {
 func keepsUp(w *world) {
 	cut := len(w.nodes) - 1
 	revoked := auth.NewToken()
-	issue, err := auth.Issue(revoked, auth.Request{Name: "revoked", Prefixes: []string{""}, Verbs: []string{"list"}})
+	issue, err := auth.Issue(revoked, auth.TokenRequest{Name: "revoked", Prefixes: []string{""}, Verbs: []string{"list"}})
 	w.must(err)
 	w.administer(issue)
 	for _, key := range []string{"K1", "K2", "K3"} {
@@ -265,7 +265,7 @@ func TestANodeRestartsAndPulls(t *testing.T) {
 			stop()
 			value := fmt.Sprint("missed ", i)
 			w.put(0, simPath("K1"), value)
-			issue, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
+			issue, err := auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
 			w.must(err)
 			w.administer(issue)
 			w.start(4)

@@ -152,7 +152,7 @@ func (r *run) addOrRemove(rnd *rand.Rand) string {
 
 // rebuild runs dsvctl log rebuild. The operator adds --close and --trust when it advises them, but never --newest, which may lose writes.
 func (r *run) rebuild(rnd *rand.Rand, how rebuild.Options, ended func()) {
-	honest := lists.Pick(r.nodes, func(s *slot) (string, bool) { return string(s.id), !r.enemy.is(s) })
+	honest := lists.FilterMap(r.nodes, func(s *slot) (string, bool) { return string(s.id), !r.enemy.is(s) })
 	r.operate(rnd, func(ctx context.Context, tool *setup.Directory, key ed25519.PrivateKey) error {
 		err := rebuild.Run(ctx, tool, key, how)
 		how.Close = how.Close || strings.Contains(fmt.Sprint(err), "add --close")

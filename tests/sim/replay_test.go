@@ -33,7 +33,7 @@ func (l *life) replayLog() error {
 	}
 	for _, p := range log.Partitions() {
 		head, m := rep.Partitions.Head(p), reference.New(p, log.Scope)
-		records := lists.Pick(all, func(r commitlog.Record) (commitlog.Record, bool) { return r, r.Partition == p })
+		records := lists.FilterMap(all, func(r commitlog.Record) (commitlog.Record, bool) { return r, r.Partition == p })
 		if len(records) == 0 || records[len(records)-1].Offset != head.Offset {
 			return fmt.Errorf("%s is not at the end of partition %d", rep.Member.Node, p)
 		}

@@ -52,7 +52,7 @@ func TestLifecycleStatesOutlastRepairAndRestore(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
 		kept := auth.NewToken()
 		verbs := strings.Fields("read list history create update delete undelete destroy import")
-		issue, err := auth.Issue(kept, auth.Request{Name: "kept", Prefixes: []string{""}, Verbs: verbs})
+		issue, err := auth.Issue(kept, auth.TokenRequest{Name: "kept", Prefixes: []string{""}, Verbs: verbs})
 		w.must(err)
 		w.administer(issue)
 		w.token = kept.Text()

@@ -20,7 +20,7 @@ func TestAPrefixAdminKeepsItsBoundsThroughARestore(t *testing.T) {
 		lead := auth.NewToken()
 		send := func(sign func(scope string, s *auth.Setting), s *auth.Setting) {
 			rep := w.nodes[0].replica()
-			sign(auth.Scope(s, rep.Partitions.Config().Scope()), s)
+			sign(auth.SigningScope(s, rep.Partitions.Config().Scope()), s)
 			body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
 			w.must(err)
 			w.must(rep.Log.Append(commitlog.Control, body, nil))
@@ -32,7 +32,7 @@ func TestAPrefixAdminKeepsItsBoundsThroughARestore(t *testing.T) {
 		}
 		operator, err := setup.OperatorKey(w.lay.OperatorKey(1))
 		w.must(err)
-		appoint, err := auth.Issue(lead, auth.Request{Name: "lead", Prefixes: []string{"shop"}, Verbs: auth.Manage.Names()})
+		appoint, err := auth.Issue(lead, auth.TokenRequest{Name: "lead", Prefixes: []string{"shop"}, Verbs: auth.Manage.Names()})
 		w.must(err)
 		send(func(scope string, s *auth.Setting) { auth.SignAs(auth.Operator, operator, scope, s) }, appoint)
 		ofCluster := role("cluster")
@@ -40,7 +40,7 @@ func TestAPrefixAdminKeepsItsBoundsThroughARestore(t *testing.T) {
 
 		try := func(name string, roles int) {
 			outside := auth.NewToken()
-			grant, err := auth.Issue(outside, auth.Request{Name: "outside", Prefixes: []string{"bank"}, Verbs: []string{"read"}})
+			grant, err := auth.Issue(outside, auth.TokenRequest{Name: "outside", Prefixes: []string{"bank"}, Verbs: []string{"read"}})
 			w.must(err)
 			for _, s := range []*auth.Setting{grant, auth.Deletion(auth.RoleType, ofCluster.Id), role(name), role("shop:" + name)} {
 				send(lead.Sign, s)

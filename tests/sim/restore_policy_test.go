@@ -32,7 +32,7 @@ func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
 		put(auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Verbs: []string{"read"}}}}))
 		put(auth.IssuerSetting(dsv.Issuer{PolicyItem: item, Kind: dsv.IssuerJWT, Issuer: "a", Keys: "{}"}))
 		put(auth.BindingSetting(binding))
-		put(auth.Issue(kept, auth.Request{Name: "kept", Roles: []string{"a"}}))
+		put(auth.Issue(kept, auth.TokenRequest{Name: "kept", Roles: []string{"a"}}))
 		time.Sleep(15 * time.Second)
 		w.restore(w.backUpAll(), func(*slot) {})
 		var said strings.Builder
@@ -88,7 +88,7 @@ func TestLogoutsAndSeveralRolesOutlastARestore(t *testing.T) {
 		for _, name := range []string{"a", "b"} {
 			put(auth.RoleSetting(dsv.Role{PolicyItem: auth.Item{Name: name}, Rules: []dsv.Rule{{Prefix: name, Verbs: []string{"read"}}}}))
 		}
-		put(auth.Issue(kept, auth.Request{Name: "kept", Roles: []string{"a", "b"}}))
+		put(auth.Issue(kept, auth.TokenRequest{Name: "kept", Roles: []string{"a", "b"}}))
 		put(auth.IssuerSetting(dsv.Issuer{PolicyItem: auth.Item{Name: "sso"}, Kind: dsv.IssuerJWT, Issuer: "a", Keys: "{}"}))
 		put(auth.LogoutSetting(auth.LogoutTarget{Issuer: "sso", Name: "early"}, 0))
 		put(auth.LogoutSetting(auth.LogoutTarget{Issuer: "sso", Name: "twice"}, 0))
@@ -129,7 +129,7 @@ func TestLogoutsAndSeveralRolesOutlastARestore(t *testing.T) {
 func TestARestoreEndsTheChildrenOfKeptTokens(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
 		ctx, parent := context.Background(), auth.NewToken()
-		s, err := auth.Issue(parent, auth.Request{Name: "kept", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+		s, err := auth.Issue(parent, auth.TokenRequest{Name: "kept", Prefixes: []string{"app"}, Verbs: []string{"read"}})
 		w.must(err)
 		w.administer(s)
 		as := func(node int, token dsv.Secret) (*coordinator.Session, error) {

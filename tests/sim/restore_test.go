@@ -96,7 +96,7 @@ func (w *world) takes(token dsv.Secret) int {
 func (w *world) restoreAndLose(lose func()) (dsv.Secret, error) {
 	w.put(0, simPath("K1"), "value")
 	old := auth.NewToken()
-	s, err := auth.Issue(old, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
+	s, err := auth.Issue(old, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
 	w.must(err)
 	w.administer(s)
 	time.Sleep(15 * time.Second)

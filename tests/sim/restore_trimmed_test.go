@@ -29,7 +29,7 @@ func withTrimStoryIn(t *testing.T, partitions int, f func(s *trimStory)) {
 	withPartitions(t, partitions, func(w *world) {
 		s := &trimStory{world: w, kept: auth.NewToken()}
 		verbs := strings.Fields("read history create update delete destroy import observe")
-		issue, err := auth.Issue(s.kept, auth.Request{Name: "kept", Prefixes: []string{""}, Verbs: verbs})
+		issue, err := auth.Issue(s.kept, auth.TokenRequest{Name: "kept", Prefixes: []string{""}, Verbs: verbs})
 		w.must(err)
 		w.administer(issue)
 		w.token = s.kept.Text()

@@ -18,7 +18,7 @@ func TestFourOldStatesDoNotOutvoteThreeNewOnes(t *testing.T) {
 	withQuorum(t, dsv.Quorum{N: 7, K: 3, W: 5}, 1, func(w *world) {
 		w.put(0, simPath("DB"), "secret")
 		token := auth.NewToken()
-		made, err := auth.Issue(token, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
+		made, err := auth.Issue(token, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
 		w.must(err)
 		w.administer(made)
 		time.Sleep(3 * time.Second)

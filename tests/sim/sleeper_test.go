@@ -93,8 +93,8 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 			}
 			sc, err := c.Access.SettingScope()
 			if err == nil {
-				a.Sign(auth.Scope(s, sc), s)
-				_, err = c.Access.PutSetting(ctx, auth.ToSend(s))
+				a.Sign(auth.SigningScope(s, sc), s)
+				_, err = c.Access.PutSetting(ctx, auth.ToAPISetting(s))
 			}
 			return err
 		})
@@ -117,7 +117,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 	var victims []string
 	for range 3 {
 		tok := auth.NewToken()
-		s, _ := auth.Issue(tok, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
+		s, _ := auth.Issue(tok, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
 		admin(s)
 		tokens, victims = append(tokens, tok), append(victims, put())
 	}

@@ -20,7 +20,7 @@ func TestANodeOnAnOldSnapshotCatchesUp(t *testing.T) {
 
 func rollBack(w *world, catchUp string) {
 	revoked := auth.NewToken()
-	issue, err := auth.Issue(revoked, auth.Request{Name: "revoked", Prefixes: []string{""}, Verbs: []string{"list"}})
+	issue, err := auth.Issue(revoked, auth.TokenRequest{Name: "revoked", Prefixes: []string{""}, Verbs: []string{"list"}})
 	w.must(err)
 	w.administer(issue)
 	w.put(0, simPath("K1"), "old")

@@ -24,7 +24,7 @@ func TestTwoOthersTellOfARevocation(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
 		w.stopNode(3)
 		w.stopNode(4)
-		s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+		s, err := auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "x", Prefixes: []string{"app"}, Verbs: []string{"read"}})
 		w.must(err)
 		w.administer(s)
 		time.Sleep(time.Second)
@@ -52,7 +52,7 @@ func TestAFormerDiskHearsOfARevocation(t *testing.T) {
 			withPartitions(t, 1, func(w *world) {
 				w.put(2, simPath("K1"), "value")
 				thief := auth.NewToken()
-				s, err := auth.Issue(thief, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
+				s, err := auth.Issue(thief, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
 				w.must(err)
 				w.administer(s)
 				time.Sleep(20 * time.Second)
@@ -108,7 +108,7 @@ func TestANewDiskReadsTheTokensFirst(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		thief := auth.NewToken()
-		s, err := auth.Issue(thief, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
+		s, err := auth.Issue(thief, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
 		w.must(err)
 		w.administer(s)
 		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))

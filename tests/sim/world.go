@@ -225,7 +225,7 @@ func (w *world) signed(s *metapb.Setting) dsv.Setting {
 	t, err := setup.LoadTopology(w.lay.Topology())
 	w.must(err)
 	admin.Sign(t.Cluster.ID, s)
-	return auth.ToSend(s)
+	return auth.ToAPISetting(s)
 }
 
 // cutLog takes the log away from all nodes, healLog gives it back.

@@ -17,7 +17,7 @@ type Config struct {
 	Describe Describe
 	Keep     time.Duration
 	MaxBytes int64
-	Room     func() bool // reports whether the disk can spare another segment
+	HasRoom  func() bool // reports whether the disk can spare another segment
 }
 
 // Head identifies a record. Its hash also covers all records before it.
@@ -71,7 +71,7 @@ func (c *Chain) Append(records ...Record) (uint64, error) {
 		if len(records) == 0 {
 			return first, nil
 		}
-		if err := c.Cut(); err != nil {
+		if err := c.Rotate(); err != nil {
 			return 0, err
 		}
 	}
@@ -105,7 +105,7 @@ func (c *Chain) active() *Segment {
 }
 
 // Rotate begins a new segment. It does not wait for the disk: the next Sync finishes the old one.
-func (c *Chain) Cut() error {
+func (c *Chain) Rotate() error {
 	last := c.active()
 	return c.begin(header{
 		Chain:    last.Chain,
@@ -225,7 +225,7 @@ func (c *Chain) Segments() []Segment {
 }
 
 // Span returns copies of the oldest and of the active segment, and the size of all files.
-func (c *Chain) Ends() (oldest, active Segment, bytes int64) {
+func (c *Chain) Span() (oldest, active Segment, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return *c.segments[0], *c.segments[len(c.segments)-1], int64(c.files()) * SegmentSize

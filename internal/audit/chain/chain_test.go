@@ -25,7 +25,7 @@ func configFor(v Volume) Config {
 		Describe: func([]byte) (int64, Tags) { return time.Now().UnixMicro(), Tags{} },
 		Keep:     time.Hour,
 		MaxBytes: 6 * SegmentSize,
-		Room:     func() bool { return true },
+		HasRoom:  func() bool { return true },
 	}
 }
 
@@ -129,7 +129,7 @@ func TestTheRingReusesItsFiles(t *testing.T) {
 	for room, files := range map[bool]int{true: 6, false: minFiles} {
 		v := NewMemory()
 		cfg := configFor(v)
-		cfg.Room = func() bool { return room }
+		cfg.HasRoom = func() bool { return room }
 		c := open(t, cfg)
 		for range 10 {
 			fill(t, c, perSegment)
@@ -153,7 +153,7 @@ func TestOnlyOldRecordsExpire(t *testing.T) {
 		c := open(t, cfg)
 		for range 2 {
 			fill(t, c, 5)
-			must(t, errors.Join(c.Cut(), c.Sync()))
+			must(t, errors.Join(c.Rotate(), c.Sync()))
 			time.Sleep(40 * time.Minute)
 		}
 		must(t, errors.Join(c.Expire(), c.Expire()))
@@ -165,7 +165,7 @@ func TestEveryChangedPartIsFound(t *testing.T) {
 	v := NewMemory()
 	c := open(t, configFor(v))
 	fill(t, c, 3)
-	must(t, errors.Join(c.Cut(), c.Sync()))
+	must(t, errors.Join(c.Rotate(), c.Sync()))
 	s := c.Segments()[0]
 	for part, offset := range map[string]int{
 		"magic": 0, "salt": len(magic), "header": headerAt + 20, "summary": summaryAt + 20,
@@ -217,7 +217,7 @@ func FuzzDamage(f *testing.F) {
 		v := NewMemory()
 		c := open(t, configFor(v))
 		fill(t, c, 2)
-		must(t, errors.Join(c.Cut(), c.Sync()))
+		must(t, errors.Join(c.Rotate(), c.Sync()))
 		fill(t, c, 2)
 		for _, s := range c.Segments() {
 			at := int(offset) % len(v.files[s.name])

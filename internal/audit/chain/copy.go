@@ -13,9 +13,9 @@ import (
 
 // The reasons for which Extend refuses a part.
 var (
-	ErrMalformed = errors.New("the part is malformed")
-	ErrMisplaced = errors.New("the part does not begin where the copy ends")
-	ErrDiverged  = errors.New("the part does not continue the records of the copy")
+	ErrMalformed     = errors.New("the part is malformed")
+	ErrNotContiguous = errors.New("the part does not begin where the copy ends")
+	ErrDiverged      = errors.New("the part does not continue the records of the copy")
 )
 
 // Part is a range of consecutive records within one segment.
@@ -124,8 +124,8 @@ func OpenCopy(cfg Config, name string) (*Chain, error) {
 	c := &Chain{cfg: cfg, copyName: name}
 	err := c.loadAll()
 	if err == nil && len(c.segments) > 0 {
-		c.order()
-		err = c.dropTornEnd()
+		c.sortSegments()
+		err = c.dropTornTail()
 	}
 	if err != nil {
 		c.Close()
@@ -184,18 +184,18 @@ func (c *Chain) Extend(id []byte, p Part) error {
 func (c *Chain) segmentFor(given *Segment, first uint64) (*Segment, error) {
 	if c.Extent().Files == 0 {
 		if first != given.First {
-			return nil, ErrMisplaced
+			return nil, ErrNotContiguous
 		}
 		return given, nil
 	}
 	last := c.active()
-	goesOn := first == last.Next()
+	contiguous := first == last.Next()
 	switch {
-	case goesOn && bytes.Equal(given.key, last.key) && last.file != nil:
+	case contiguous && bytes.Equal(given.key, last.key) && last.file != nil:
 		return last, nil
-	case first < last.Next(), !goesOn && first != given.First:
-		return nil, ErrMisplaced
-	case given.Number <= last.Number, goesOn && !given.Follows(last):
+	case first < last.Next(), !contiguous && first != given.First:
+		return nil, ErrNotContiguous
+	case given.Number <= last.Number, contiguous && !given.Follows(last):
 		return nil, ErrDiverged
 	}
 	return given, nil
@@ -232,7 +232,7 @@ var ErrNoRoom = errors.New("there is no room for the copy")
 
 // beginCopied gives a copied segment its file. A copy drops records only where the original does: at MaxBytes.
 func (c *Chain) beginCopied(s *Segment, front []byte) (err error) {
-	if files, spare := c.counts(); spare == 0 && files < c.maxFiles() && !c.cfg.Room() {
+	if files, spare := c.counts(); spare == 0 && files < c.maxFiles() && !c.cfg.HasRoom() {
 		return ErrNoRoom
 	}
 	s.name, err = c.takeFile()

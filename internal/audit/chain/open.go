@@ -53,12 +53,12 @@ func (c *Chain) open() error {
 		_, _ = rand.Read(h.Chain[:])
 		return c.begin(h)
 	}
-	c.order()
-	if err := c.dropTornEnd(); err != nil {
+	c.sortSegments()
+	if err := c.dropTornTail(); err != nil {
 		return err
 	}
 	if last := c.active(); last.file == nil || last.oldKey {
-		return c.Cut()
+		return c.Rotate()
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func isShort(f File) bool {
 }
 
 // sortSegments sorts the segments, and sets those aside that belong to an older chain or duplicate others.
-func (c *Chain) order() {
+func (c *Chain) sortSegments() {
 	all := c.segments
 	slices.SortStableFunc(all, func(a, b *Segment) int {
 		return cmp.Or(cmp.Compare(a.Began, b.Began), cmp.Compare(a.Number, b.Number), cmp.Compare(b.Count, a.Count))
@@ -120,7 +120,7 @@ func (c *Chain) order() {
 
 // dropTornTail erases the segments that follow a gap left by a power cut. Only the unfinished segments at the end can
 // have such a gap, and no Sync has covered what follows it.
-func (c *Chain) dropTornEnd() error {
+func (c *Chain) dropTornTail() error {
 	end := len(c.segments)
 	for i := end - 1; i > 0 && c.segments[i].file != nil && c.segments[i-1].file != nil; i-- {
 		if !c.segments[i].Follows(c.segments[i-1]) {

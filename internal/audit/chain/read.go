@@ -96,7 +96,7 @@ func (c *Chain) withFile(s *Segment, read func(File) error) error {
 	if err == nil {
 		return nil
 	}
-	if oldest, _, _ := c.Ends(); oldest.Number > s.Number {
+	if oldest, _, _ := c.Span(); oldest.Number > s.Number {
 		return ErrDropped
 	}
 	return err

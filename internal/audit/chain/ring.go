@@ -44,14 +44,14 @@ func (c *Chain) findFile() (string, error) {
 	if err == nil {
 		return name, nil
 	}
-	if name, ok := c.sacrifice(); ok {
+	if name, ok := c.evict(); ok {
 		return name, nil
 	}
 	return "", err
 }
 
 // evict frees the file whose contents are worth least: a foreign one, or else the oldest segment.
-func (c *Chain) sacrifice() (name string, ok bool) {
+func (c *Chain) evict() (name string, ok bool) {
 	if name, ok := c.pop(&c.foreign); ok {
 		return name, true
 	}
@@ -78,10 +78,10 @@ func (c *Chain) addSpare(name string) {
 func (c *Chain) expired(s *Segment) bool { return time.Since(time.UnixMicro(s.Newest)) > c.cfg.Keep }
 
 // dropOldest takes the oldest segment out of the chain, if it is finished and droppable accepts it.
-func (c *Chain) dropOldest(mayGo func(*Segment) bool) (name string, ok bool) {
+func (c *Chain) dropOldest(droppable func(*Segment) bool) (name string, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.segments) < 2 || c.segments[0].file != nil || !mayGo(c.segments[0]) {
+	if len(c.segments) < 2 || c.segments[0].file != nil || !droppable(c.segments[0]) {
 		return "", false
 	}
 	name = c.segments[0].name
@@ -92,7 +92,7 @@ func (c *Chain) dropOldest(mayGo func(*Segment) bool) (name string, ok bool) {
 // grow makes a new file, if the limit and the disk allow it.
 func (c *Chain) grow() (string, error) {
 	files, _ := c.counts()
-	if files >= c.maxFiles() || files >= minFiles && !c.cfg.Room() {
+	if files >= c.maxFiles() || files >= minFiles && !c.cfg.HasRoom() {
 		return "", errNoFile
 	}
 	c.mu.Lock()
@@ -141,7 +141,7 @@ func (c *Chain) Expire() error {
 	for files, _ := c.counts(); files > c.maxFiles(); files-- {
 		name, ok := c.pop(&c.spare)
 		if !ok {
-			name, ok = c.sacrifice()
+			name, ok = c.evict()
 		}
 		if !ok {
 			break
@@ -170,8 +170,8 @@ func (c *Chain) erase(name string) error {
 	return cmp.Or(err, f.Close())
 }
 
-// CanCut reports whether a new segment would cost no records that are younger than Keep.
-func (c *Chain) CanCut() bool {
+// CanRotate reports whether a new segment would cost no records that are younger than Keep.
+func (c *Chain) CanRotate() bool {
 	files, spare := c.counts()
-	return spare > 1 || files < c.maxFiles() && c.cfg.Room()
+	return spare > 1 || files < c.maxFiles() && c.cfg.HasRoom()
 }

@@ -94,7 +94,7 @@ func (d Dir) Load(name string) ([]byte, error) { return os.ReadFile(d.path(name)
 
 // Store implements Volume.
 func (d Dir) Store(name string, content []byte) error {
-	return identity.WriteWhole(d.path(name), content, 0o600)
+	return identity.WriteAtomic(d.path(name), content, 0o600)
 }
 
 type diskFile struct{ *os.File }

@@ -149,7 +149,7 @@ func (c *cluster) Removed() []dsv.NodeID {
 	return c.removed
 }
 
-func (c *cluster) Original(id dsv.NodeID) (original, known bool) {
+func (c *cluster) HasOriginalStore(id dsv.NodeID) (original, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.replaced[id], true
@@ -161,7 +161,7 @@ func (c *cluster) KeyOf(id dsv.NodeID) []byte {
 	return ed25519.NewKeyFromSeed(crypt.Sum([]byte(id)))[32:]
 }
 
-func (c *cluster) Ask(ctx context.Context, id dsv.NodeID, q *auditpb.Request) (*auditpb.Response, error) {
+func (c *cluster) Query(ctx context.Context, id dsv.NodeID, q *auditpb.Request) (*auditpb.Response, error) {
 	n := c.nodes[id]
 	c.mu.Lock()
 	down, lie := n.down, n.lie
@@ -172,7 +172,7 @@ func (c *cluster) Ask(ctx context.Context, id dsv.NodeID, q *auditpb.Request) (*
 	if n.earlier && (q.GetInventory() != nil || q.GetPart() != nil) {
 		return nil, dsv.Invalid("question", "is not one this node knows")
 	}
-	response, err := n.Answer(ctx, c, c.scope, q)
+	response, err := n.Serve(ctx, c, c.scope, q)
 	if err == nil && lie != nil {
 		response = proto.CloneOf(response)
 		lie(response)

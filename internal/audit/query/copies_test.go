@@ -416,14 +416,14 @@ func TestAMemberOfAnEarlierRelease(t *testing.T) {
 func TestOnlyItsNodeSendsACurrentChain(t *testing.T) {
 	withCopies(t, nil, func(t *testing.T, r *replicating) {
 		inventory := &auditpb.Request{Question: &auditpb.Request_Inventory{Inventory: &auditpb.Inventory{}}}
-		name := crypt.Must(r.Ask(ctx, "n1", inventory)).Holdings[0].Name
+		name := crypt.Must(r.Query(ctx, "n1", inventory)).Holdings[0].Name
 		for what, part := range map[string]*auditpb.Part{
 			"from another member": {Name: name, Sender: "n3", Bounds: &auditpb.Bounds{CompleteAt: 1}},
 			"of a stranger":       {Name: &auditpb.ChainName{Node: "n9", Chain: name.Chain}, Sender: "n9"},
 			"with a path":         {Name: &auditpb.ChainName{Node: "../n1", Chain: name.Chain}},
 			"malformed":           {Name: name, Sender: "n1", Frames: []byte("frames")},
 		} {
-			_, err := r.Ask(ctx, "n2", &auditpb.Request{Question: &auditpb.Request_Part{Part: part}})
+			_, err := r.Query(ctx, "n2", &auditpb.Request{Question: &auditpb.Request_Part{Part: part}})
 			same(t, what+" is refused", err != nil, true)
 		}
 	})

@@ -26,9 +26,9 @@ const recentChains = 4
 // bookmark of a node's current chain has its plain name. All others add a slash and a number, and one without a chain
 // stands for a gap that was reported or, if it has a sequence number, for an entry of exportedUntil.
 type cursor struct {
-	bookmarks map[audit.ChainName]*auditpb.Bookmark
-	told      map[gapEnd]bool
-	passed    map[dsv.NodeID]int64 // Ended chains that began up to this time, and have no bookmark, are fully exported.
+	bookmarks     map[audit.ChainName]*auditpb.Bookmark
+	reported      map[gapEnd]bool
+	exportedUntil map[dsv.NodeID]int64 // Ended chains that began up to this time, and have no bookmark, are fully exported.
 }
 
 type gapEnd struct {
@@ -39,18 +39,18 @@ type gapEnd struct {
 // advanceUnrecorded notes a period in which a node could not record, and reports whether the export has yet to report
 // it. Such a gap grows while the fault lasts, and there may be many. So the cursor has only the latest end for each
 // node, under a name that no node can have.
-func (c *cursor) advanceUnrecorded(g gap) (untold bool) {
+func (c *cursor) advanceUnrecorded(g gap) (unreported bool) {
 	latest := gapEnd{g.node + " " + dsv.AuditUnrecorded, g.until}
-	untold = true
-	for end := range c.told {
+	unreported = true
+	for end := range c.reported {
 		if end.node == latest.node {
-			untold = end.until <= g.from
+			unreported = end.until <= g.from
 			latest.until = max(latest.until, end.until)
-			delete(c.told, end)
+			delete(c.reported, end)
 		}
 	}
-	c.told[latest] = true
-	return untold
+	c.reported[latest] = true
+	return unreported
 }
 
 func parseCursor(text string) (*cursor, error) {
@@ -58,15 +58,15 @@ func parseCursor(text string) (*cursor, error) {
 	if err := decodeCursor(text, &stored); err != nil {
 		return nil, err
 	}
-	c := &cursor{bookmarks: map[audit.ChainName]*auditpb.Bookmark{}, told: map[gapEnd]bool{}}
-	c.passed = map[dsv.NodeID]int64{}
+	c := &cursor{bookmarks: map[audit.ChainName]*auditpb.Bookmark{}, reported: map[gapEnd]bool{}}
+	c.exportedUntil = map[dsv.NodeID]int64{}
 	for _, b := range stored.Bookmarks {
 		node, _, _ := strings.Cut(b.Node, "/")
 		name := audit.ChainName{Node: dsv.NodeID(node), ID: string(b.Chain)}
 		if name.ID == "" && b.Sequence > 0 {
-			c.passed[name.Node] = b.Time
+			c.exportedUntil[name.Node] = b.Time
 		} else if name.ID == "" {
-			c.told[gapEnd{name.Node, b.Time}] = true
+			c.reported[gapEnd{name.Node, b.Time}] = true
 		} else if b.Sequence >= c.bookmarks[name].GetSequence() {
 			c.bookmarks[name] = b
 		}
@@ -82,22 +82,22 @@ func (c *cursor) heads() (heads []*auditpb.Head) {
 	return heads
 }
 
-func (c *cursor) hasPassed(known *knownChain) bool {
-	upTo, ok := c.passed[known.name.Node]
+func (c *cursor) fullyExported(known *knownChain) bool {
+	upTo, ok := c.exportedUntil[known.name.Node]
 	return ok && known.current == nil && c.bookmarks[known.name] == nil && known.began() <= upTo
 }
 
 // compactCursor replaces the bookmarks of old, fully exported chains with one time for each node. A cursor must fit
 // into a URL, and a node without a volume begins a chain at each start.
-func (q *Query) shorten(c *cursor) {
+func (q *Query) compactCursor(c *cursor) {
 	if len(q.silent) > 1 { // They may have both copies of a chain.
 		return
 	}
 	for _, node := range slices.Concat(q.members, q.cfg.Cluster.Removed()) {
 		chains := q.chainsOf(node)
 		for _, known := range chains[:max(0, len(chains)-recentChains)] {
-			best := q.best(known)
-			if c.hasPassed(known) || best == nil && len(q.silent) == 0 {
+			best := q.bestSource(known)
+			if c.fullyExported(known) || best == nil && len(q.silent) == 0 {
 				continue
 			}
 			exported := c.bookmarks[known.name].GetSequence()
@@ -107,7 +107,7 @@ func (q *Query) shorten(c *cursor) {
 			if known.began() > time.Now().UnixMicro() { // Its clock was wrong, so later chains may seem to be older.
 				break
 			}
-			c.passed[node] = max(c.passed[node], known.began())
+			c.exportedUntil[node] = max(c.exportedUntil[node], known.began())
 			if exported == best.Last {
 				delete(c.bookmarks, known.name)
 			}
@@ -141,12 +141,12 @@ func (q *Query) encode(c *cursor) string {
 			unknown = append(unknown, b)
 		}
 	}
-	for _, node := range sortedNodes(c.passed) {
-		b := &auditpb.Bookmark{Node: string(node) + "/passed", Sequence: 1, Time: c.passed[node]}
+	for _, node := range sortedNodes(c.exportedUntil) {
+		b := &auditpb.Bookmark{Node: string(node) + "/passed", Sequence: 1, Time: c.exportedUntil[node]}
 		stored.Bookmarks = append(stored.Bookmarks, b)
 	}
-	for end := range c.told {
-		if end.until > expiry-skew {
+	for end := range c.reported {
+		if end.until > expiry-maxSkew {
 			unknown = append(unknown, &auditpb.Bookmark{Node: string(end.node) + "/", Time: end.until})
 		}
 	}

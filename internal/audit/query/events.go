@@ -11,8 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// pageTime is how long Events tries to fill a page.
-const pageTime = 2 * time.Second
+// pageTimeLimit is how long Events tries to fill a page.
+const pageTimeLimit = 2 * time.Second
 
 // Events returns up to limit events, the newest first. after is the Next of the page before, or empty.
 //
@@ -20,43 +20,43 @@ const pageTime = 2 * time.Second
 // listed when the walk passes that. So no event is on two pages, wherever its other records are in the order. A page
 // covers the time through which it has walked.
 func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, limit int) (dsv.AuditEvents, error) {
-	var place *auditpb.SortKey
+	var sortKey *auditpb.SortKey
 	if after != "" {
-		place = new(auditpb.SortKey)
-		if err := decodeCursor(after, place); err != nil {
+		sortKey = new(auditpb.SortKey)
+		if err := decodeCursor(after, sortKey); err != nil {
 			return dsv.AuditEvents{}, err
 		}
 	}
 	covered := q.periodOf(f)
-	if place != nil {
-		covered.until = min(covered.until, place.Time)
+	if sortKey != nil {
+		covered.until = min(covered.until, sortKey.Time)
 	}
 	filters, hidden, err := q.eventFilters(f)
 	if err != nil {
 		return dsv.AuditEvents{}, err
 	}
-	q.survey(ctx, nil)
+	q.discoverChains(ctx, nil)
 	page := dsv.AuditEvents{Events: []dsv.AuditEvent{}}
 	for began := time.Now(); ; {
 		var records []record
-		records, place = q.newest(ctx, filters, place, limit)
+		records, sortKey = q.newest(ctx, filters, sortKey, limit)
 		join, joined := q.join(ctx, records)
 		for i, r := range records {
 			if i == joined || len(page.Events) == limit {
-				place = records[i-1].place()
+				sortKey = records[i-1].sortKey()
 				break
 			}
 			if event, ok := join.eventOf(r); ok {
 				page.Events = append(page.Events, event)
 			}
 		}
-		if place == nil || len(page.Events) == limit || time.Since(began) > pageTime {
+		if sortKey == nil || len(page.Events) == limit || time.Since(began) > pageTimeLimit {
 			break
 		}
 	}
-	if place != nil {
-		page.Next = encodeCursor(place)
-		covered.from = max(covered.from, place.Time)
+	if sortKey != nil {
+		page.Next = encodeCursor(sortKey)
+		covered.from = max(covered.from, sortKey.Time)
 	}
 	page.AuditCoverage = withHidden(q.coverage(covered, q.cfg.SecretSince), hidden)
 	return page, ctx.Err()
@@ -67,12 +67,12 @@ func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, lim
 func (q *Query) newest(
 	ctx context.Context, filters []*auditpb.Filter, before *auditpb.SortKey, limit int,
 ) (records []record, horizon *auditpb.SortKey) {
-	isBefore := func(p *auditpb.SortKey) bool { return before == nil || audit.ComparePlaces(p, before) < 0 }
-	beyond := func(p *auditpb.SortKey) bool { return horizon != nil && audit.ComparePlaces(p, horizon) < 0 }
+	isBefore := func(p *auditpb.SortKey) bool { return before == nil || audit.CompareSortKeys(p, before) < 0 }
+	beyond := func(p *auditpb.SortKey) bool { return horizon != nil && audit.CompareSortKeys(p, horizon) < 0 }
 	for _, filter := range filters {
 		// A member can have two records of a read: as its gateway, and as a holder.
-		question := &auditpb.Newest{Filter: filter, Before: before, Limit: uint32(2 * limit)}
-		for i, response := range q.askAll(ctx, &auditpb.Request{Question: &auditpb.Request_Newest{Newest: question}}) {
+		query := &auditpb.Newest{Filter: filter, Before: before, Limit: uint32(2 * limit)}
+		for i, response := range q.queryAll(ctx, &auditpb.Request{Question: &auditpb.Request_Newest{Newest: query}}) {
 			for _, r := range response.GetRecords()[:min(len(response.GetRecords()), dsv.MaxList)] {
 				records = append(records, q.sources[i].record(r))
 			}
@@ -81,23 +81,23 @@ func (q *Query) newest(
 			}
 		}
 	}
-	records = slices.DeleteFunc(records, func(r record) bool { return beyond(r.place()) || !isBefore(r.place()) })
-	slices.SortFunc(records, func(a, b record) int { return audit.ComparePlaces(b.place(), a.place()) })
+	records = slices.DeleteFunc(records, func(r record) bool { return beyond(r.sortKey()) || !isBefore(r.sortKey()) })
+	slices.SortFunc(records, func(a, b record) int { return audit.CompareSortKeys(b.sortKey(), a.sortKey()) })
 	same := func(a, b record) bool { return a.id() == b.id() } // as two copies of a chain have it
 	return slices.CompactFunc(records, same), horizon
 }
 
 // maxQueryBytes bounds the names in one query for related records.
-const maxQuestionBytes = 2 << 20
+const maxQueryBytes = 2 << 20
 
 // join fetches the related records for the first n of records. n is as large as the size of the responses allows, and
 // at least 1.
 func (q *Query) join(ctx context.Context, records []record) (_ *join, n int) {
-	for size := 0; n < len(records) && size < maxQuestionBytes; n++ {
+	for size := 0; n < len(records) && size < maxQueryBytes; n++ {
 		size += len(records[n].Namespace) + len(records[n].Key) + 100
 	}
 	for ; n > 0; n /= 2 {
-		question := &auditpb.Related{To: lists.Map(records[:n], func(r record) *auditpb.Record {
+		query := &auditpb.Related{To: lists.Map(records[:n], func(r record) *auditpb.Record {
 			return &auditpb.Record{
 				Time:      r.Time,
 				Caller:    r.Caller,
@@ -107,7 +107,7 @@ func (q *Query) join(ctx context.Context, records []record) (_ *join, n int) {
 				GivenTo:   string(r.subject().Gateway),
 			}
 		})}
-		responses := q.askAll(ctx, &auditpb.Request{Question: &auditpb.Request_Related{Related: question}})
+		responses := q.queryAll(ctx, &auditpb.Request{Question: &auditpb.Request_Related{Related: query}})
 		if n == 1 || !slices.ContainsFunc(responses, (*auditpb.Response).GetMore) {
 			return q.newJoin(records[:n], responses), n
 		}

@@ -18,12 +18,12 @@ func (q *Query) Export(ctx context.Context, f dsv.AuditFilter, after string, lim
 	if err != nil {
 		return dsv.AuditRecords{}, err
 	}
-	q.survey(ctx, cursor.heads())
+	q.discoverChains(ctx, cursor.heads())
 	sources := q.exportSources(cursor)
 	responses := make([]*auditpb.Response, len(sources))
 	q.eachSource(sources, func(i int, s *source) {
-		question := &auditpb.Export{Filter: encodeFilter(f), After: cursor.bookmarks[s.name], Limit: uint32(limit)}
-		responses[i] = q.ask(ctx, s, &auditpb.Request{Question: &auditpb.Request_Export{Export: question}})
+		query := &auditpb.Export{Filter: encodeFilter(f), After: cursor.bookmarks[s.name], Limit: uint32(limit)}
+		responses[i] = q.querySource(ctx, s, &auditpb.Request{Question: &auditpb.Request_Export{Export: query}})
 	})
 
 	page := dsv.AuditRecords{Records: []dsv.AuditRecord{}, Gaps: []dsv.AuditProblem{}}
@@ -44,8 +44,8 @@ func (q *Query) Export(ctx context.Context, f dsv.AuditFilter, after string, lim
 		cursor.bookmarks[s.name] = bookmark
 	}
 	page.Silent = sortedNodes(silent)
-	page.Gaps = append(page.Gaps, q.untoldGaps(cursor, f, after == "")...)
-	q.shorten(cursor)
+	page.Gaps = append(page.Gaps, q.unreportedGaps(cursor, f, after == "")...)
+	q.compactCursor(cursor)
 	page.Cursor = q.encode(cursor)
 	return page, ctx.Err()
 }
@@ -54,9 +54,9 @@ func (q *Query) Export(ctx context.Context, f dsv.AuditFilter, after string, lim
 // The copy of an unreachable member's chain is not used, since that member has the newest records.
 func (q *Query) exportSources(c *cursor) (sources []*source) {
 	for _, known := range q.chains {
-		s := cmp.Or(known.current, q.best(known))
+		s := cmp.Or(known.current, q.bestSource(known))
 		taken := slices.ContainsFunc(sources, func(other *source) bool { return other.name.Node == known.name.Node })
-		if s == nil || taken || c.hasPassed(known) {
+		if s == nil || taken || c.fullyExported(known) {
 			continue
 		}
 		if !s.isCopy || q.hasEnded(known) && c.bookmarks[s.name].GetSequence() < s.Last {
@@ -68,7 +68,7 @@ func (q *Query) exportSources(c *cursor) (sources []*source) {
 
 // unreportedGaps returns the gaps that the export has not reported yet. Records that a chain drops later are noticed
 // when the export reaches them. While a member is unreachable, it may have what seems to be missing.
-func (q *Query) untoldGaps(c *cursor, f dsv.AuditFilter, firstPage bool) (problems []dsv.AuditProblem) {
+func (q *Query) unreportedGaps(c *cursor, f dsv.AuditFilter, firstPage bool) (problems []dsv.AuditProblem) {
 	wanted := q.periodOf(f)
 	for _, g := range q.gaps() {
 		if g.kind == dsv.AuditUnrecorded && c.advanceUnrecorded(g) && g.overlaps(wanted) {
@@ -81,11 +81,11 @@ func (q *Query) untoldGaps(c *cursor, f dsv.AuditFilter, firstPage bool) (proble
 			continue
 		}
 		end := gapEnd{g.node, g.until}
-		if c.told[end] {
+		if c.reported[end] {
 			continue
 		}
 		if ended {
-			c.told[end] = true
+			c.reported[end] = true
 		}
 		if !g.overlaps(wanted) {
 			continue

@@ -13,7 +13,7 @@ import (
 )
 
 // openEnded is the end of a period that still lasts.
-const open = math.MaxInt64
+const openEnded = math.MaxInt64
 
 // period is a half-open span of time, in microseconds.
 type period struct{ from, until int64 }
@@ -23,7 +23,7 @@ func (p period) overlaps(other period) bool { return p.from < other.until && oth
 // periodOf returns the time that a filter asks about.
 func (q *Query) periodOf(f dsv.AuditFilter) period {
 	filter := encodeFilter(f)
-	return period{max(filter.Since, q.cfg.CallerSince), cmp.Or(filter.Until, open)}
+	return period{max(filter.Since, q.cfg.CallerSince), cmp.Or(filter.Until, openEnded)}
 }
 
 // gap is a dsv.AuditGap.
@@ -38,7 +38,7 @@ func (q *Query) gaps() (all []gap) {
 	for _, node := range slices.Concat(q.members, q.cfg.Cluster.Removed()) {
 		all = append(all, q.gapsOf(node)...)
 	}
-	expiry := time.Now().Add(-q.cfg.Keep).UnixMicro() + skew
+	expiry := time.Now().Add(-q.cfg.Keep).UnixMicro() + maxSkew
 	all = slices.DeleteFunc(all, func(g gap) bool { return g.kind == dsv.AuditUnrecorded && g.until <= expiry })
 	for i := range all {
 		if all[i].until <= expiry {
@@ -57,14 +57,14 @@ func (q *Query) gapsOf(node dsv.NodeID) (gaps []gap) {
 	missing := true
 	chains := q.chainsOf(node)
 	for i, c := range chains {
-		best := q.best(c)
+		best := q.bestSource(c)
 		known = max(known, c.head.GetTime())
 		if best == nil {
 			missing = true
 			continue
 		}
-		asked := slices.DeleteFunc(q.usable(c), func(s *source) bool { return s != best && !c.needs(s) })
-		earliest := slices.MinFunc(asked, func(a, b *source) int { return cmp.Compare(a.Since, b.Since) })
+		queried := slices.DeleteFunc(q.usable(c), func(s *source) bool { return s != best && !c.needs(s) })
+		earliest := slices.MinFunc(queried, func(a, b *source) int { return cmp.Compare(a.Since, b.Since) })
 		isFirst := i == 0 && best.Bounds.GetFirst()
 		if missing && !isFirst {
 			until := best.Began
@@ -76,11 +76,11 @@ func (q *Query) gapsOf(node dsv.NodeID) (gaps []gap) {
 		if earliest.Dropped {
 			add(dsv.AuditLost, min(best.Began, earliest.Since-1), earliest.Since)
 		}
-		isWhole := func(s *source) bool { return !s.damaged && s.Last >= best.Last }
-		if best.damaged && !slices.ContainsFunc(asked, isWhole) {
+		isIntact := func(s *source) bool { return !s.damaged && s.Last >= best.Last }
+		if best.damaged && !slices.ContainsFunc(queried, isIntact) {
 			until := best.Newest + 1
 			if !best.isCopy {
-				until = open
+				until = openEnded
 			}
 			add(dsv.AuditChanged, best.Since, until)
 		}
@@ -94,9 +94,9 @@ func (q *Query) gapsOf(node dsv.NodeID) (gaps []gap) {
 		add(dsv.AuditUnrecorded, p.From, p.Until)
 	}
 	switch {
-	case q.answers(node):
+	case q.reachable(node):
 	case slices.Contains(q.members, node):
-		add(dsv.AuditSilent, covered, open)
+		add(dsv.AuditSilent, covered, openEnded)
 	case missing && len(chains) > 0: // A witness would know of any record that is a minute newer.
 		add(dsv.AuditEnded, covered, max(covered, known)+audit.Minute)
 	}
@@ -115,21 +115,21 @@ func periodsIn(chains []*knownChain, of func(*auditpb.Bounds) []*auditpb.Period)
 }
 
 // shardGaps returns the gaps in which a node may have given out shards. A node gives out none while it cannot record.
-func ofShards(gaps []gap) []gap {
-	return lists.Pick(gaps, func(g gap) (gap, bool) { return g, g.kind != dsv.AuditUnrecorded })
+func shardGaps(gaps []gap) []gap {
+	return lists.FilterMap(gaps, func(g gap) (gap, bool) { return g, g.kind != dsv.AuditUnrecorded })
 }
 
 // markFor returns the mark for fetches at the given times that the gateway has no record of.
 func (q *Query) markFor(gateway dsv.NodeID, gaps []gap, times ...int64) string {
-	if gateway == audit.Client { // There was no gateway that could have recorded them.
+	if gateway == audit.DirectClient { // There was no gateway that could have recorded them.
 		return ""
 	}
-	if len(q.chainsOf(gateway)) == 0 && !q.answers(gateway) {
+	if len(q.chainsOf(gateway)) == 0 && !q.reachable(gateway) {
 		return dsv.AuditGatewaySilent
 	}
 	mark := dsv.AuditGatewayGap
 	for _, at := range times {
-		i := slices.IndexFunc(gaps, func(g gap) bool { return g.node == gateway && g.overlaps(period{at - skew, at + skew}) })
+		i := slices.IndexFunc(gaps, func(g gap) bool { return g.node == gateway && g.overlaps(period{at - maxSkew, at + maxSkew}) })
 		switch {
 		case i < 0:
 			return dsv.AuditUnreported
@@ -141,10 +141,10 @@ func (q *Query) markFor(gateway dsv.NodeID, gaps []gap, times ...int64) string {
 }
 
 // coverage says what an answer about a period lacks. Records that expired before existsSince do not matter to it.
-func (q *Query) coverage(asked period, existsSince int64) dsv.AuditCoverage {
+func (q *Query) coverage(requested period, existsSince int64) dsv.AuditCoverage {
 	all := q.gaps()
 	relevant := slices.DeleteFunc(slices.Clone(all), func(g gap) bool {
-		return !g.overlaps(asked) || g.kind == dsv.AuditExpired && g.until <= existsSince
+		return !g.overlaps(requested) || g.kind == dsv.AuditExpired && g.until <= existsSince
 	})
 	damaged := map[dsv.NodeID]bool{}
 	for _, s := range q.sources {
@@ -154,18 +154,18 @@ func (q *Query) coverage(asked period, existsSince int64) dsv.AuditCoverage {
 	}
 	return dsv.AuditCoverage{
 		Complete:           len(relevant) == 0,
-		ReadsComplete:      lastOverlap(ofShards(relevant), q.cfg.K) == 0,
+		ReadsComplete:      lastOverlap(shardGaps(relevant), q.cfg.K) == 0,
 		Gaps:               append([]dsv.AuditGap{}, lists.Map(relevant, gap.public)...),
 		Silent:             sortedNodes(q.silent),
 		Damaged:            sortedNodes(damaged),
 		CompleteSince:      q.since(lastOverlap(all, 1)),
-		ReadsCompleteSince: q.since(lastOverlap(ofShards(all), q.cfg.K)),
+		ReadsCompleteSince: q.since(lastOverlap(shardGaps(all), q.cfg.K)),
 	}
 }
 
 func (g gap) public() dsv.AuditGap {
 	public := dsv.AuditGap{Node: g.node, Kind: g.kind, From: timeOf(g.from)}
-	if g.until != open {
+	if g.until != openEnded {
 		public.Until = timeOf(g.until)
 	}
 	return public
@@ -190,7 +190,7 @@ func lastOverlap(gaps []gap, nodes int) (end int64) {
 // since returns the time from which the records are complete, given the end of the last gap. It returns zero if that
 // gap still lasts.
 func (q *Query) since(end int64) dsv.Time {
-	if end == open || len(q.sources) == 0 {
+	if end == openEnded || len(q.sources) == 0 {
 		return dsv.Time{}
 	}
 	oldest := slices.MinFunc(q.sources, func(a, b *source) int { return cmp.Compare(a.Since, b.Since) })

@@ -10,7 +10,7 @@ import (
 
 // maxSkew is how far two nodes' times for one fetch may differ, in microseconds. It allows for the 10 s beyond which
 // the status warns about their clocks, and for the longest request.
-const skew = 20 * dsv.MicrosPerSecond
+const maxSkew = 20 * dsv.MicrosPerSecond
 
 // join combines audit records into events.
 //
@@ -62,7 +62,7 @@ func (q *Query) newJoin(records []record, related []*auditpb.Response) *join {
 		}
 	}
 	for _, list := range j.holders {
-		slices.SortFunc(list, func(a, b record) int { return audit.ComparePlaces(a.place(), b.place()) })
+		slices.SortFunc(list, func(a, b record) int { return audit.CompareSortKeys(a.sortKey(), b.sortKey()) })
 	}
 	return j
 }
@@ -87,7 +87,7 @@ func (j *join) add(r record) {
 // mayCover reports whether r may account for a fetch that another node recorded at the given time. It allows for the
 // rest of r's minute, since a killed node may have lost the count of repetitions.
 func (r record) mayCover(time int64) bool {
-	return r.Time-skew <= time && time <= audit.MinuteOf(r.Time)+audit.Minute+skew
+	return r.Time-maxSkew <= time && time <= audit.MinuteOf(r.Time)+audit.Minute+maxSkew
 }
 
 // eventOf returns the event for which a record stands, if there is one.
@@ -115,7 +115,7 @@ func (j *join) unreported(subject audit.Subject) (groups [][]record) {
 		if slices.ContainsFunc(j.gateways[subject], func(g record) bool { return g.mayCover(h.Time) }) {
 			continue
 		}
-		if last := len(groups) - 1; last >= 0 && belongs(h, groups[last]) {
+		if last := len(groups) - 1; last >= 0 && belongsToGroup(h, groups[last]) {
 			groups[last] = append(groups[last], h)
 		} else {
 			groups = append(groups, []record{h})
@@ -125,10 +125,10 @@ func (j *join) unreported(subject audit.Subject) (groups [][]record) {
 }
 
 // belongsToGroup reports whether a holder's record is about the same minute's fetches as a group of older records.
-func belongs(h record, group []record) bool {
+func belongsToGroup(h record, group []record) bool {
 	sameMinute := audit.MinuteOf(h.Time) == audit.MinuteOf(group[0].Time)
 	again := slices.ContainsFunc(group, func(r record) bool { return r.node == h.node })
-	return sameMinute || !again && h.Time-group[0].Time <= skew
+	return sameMinute || !again && h.Time-group[0].Time <= maxSkew
 }
 
 func (j *join) eventOfHolders(group []record) dsv.AuditEvent {
@@ -157,7 +157,7 @@ func (j *join) eventOfHolders(group []record) dsv.AuditEvent {
 // includes reports whether a gateway's sum may count the fetches of a subject.
 func (r record) includes(s audit.Subject) bool {
 	ofNamespace := r.Namespace == "" || r.Namespace == s.Namespace
-	return r.node == s.Gateway && ofNamespace && audit.MayBeOf(r.Record, s.Caller)
+	return r.node == s.Gateway && ofNamespace && audit.MayBelongTo(r.Record, s.Caller)
 }
 
 // withNode adds a node to a sorted set.

@@ -61,7 +61,7 @@ func (q *Query) movesInto(f dsv.AuditFilter) (shown, hidden []Move, _ error) {
 	for _, m := range all {
 		switch {
 		case !q.cfg.Scope.HasSecret(m.Now):
-		case q.cfg.Scope.HasSecret(m.From) && m.Until+skew >= audit.MinuteOf(oldest):
+		case q.cfg.Scope.HasSecret(m.From) && m.Until+maxSkew >= audit.MinuteOf(oldest):
 			shown = append(shown, m)
 		case m.Until > oldest:
 			hidden = append(hidden, m)
@@ -100,8 +100,8 @@ func (q *Query) eventFilters(f dsv.AuditFilter) (filters []*auditpb.Filter, hidd
 		former := encodeFilter(f)
 		former.Namespace = m.From.NS.String()
 		former.Key = m.From.Key.String()
-		former.Since = max(former.Since, m.Since-skew)
-		former.Until = min(q.periodOf(f).until, m.Until+skew)
+		former.Since = max(former.Since, m.Since-maxSkew)
+		former.Until = min(q.periodOf(f).until, m.Until+maxSkew)
 		filters = append(filters, former)
 	}
 	return filters, hidden, err
@@ -109,7 +109,7 @@ func (q *Query) eventFilters(f dsv.AuditFilter) (filters []*auditpb.Filter, hidd
 
 // followMove gives a read of a moved version the name, number and state that its value has now. A name outside the scope
 // stays hidden, and the state is then unknown.
-func (q *Query) followMove(u *use) {
+func (q *Query) followMove(u *readRow) {
 	hasItsName := u.Version != 0 && u.State != ""
 	if u.set.IsZero() || u.path.NS.IsZero() || hasItsName || q.cfg.Moves == nil {
 		return
@@ -128,7 +128,7 @@ func (q *Query) followMove(u *use) {
 
 // usesUnder returns the reads of some names by caller, with the summed records of their namespaces. It queries once for
 // each namespace.
-func (q *Query) usesUnder(ctx context.Context, f dsv.AuditFilter, names map[dsv.Path]bool) (all []use, _ error) {
+func (q *Query) usesUnder(ctx context.Context, f dsv.AuditFilter, names map[dsv.Path]bool) (all []readRow, _ error) {
 	keys := map[string][]string{}
 	for name := range names {
 		keys[name.NS.String()] = append(keys[name.NS.String()], name.Key.String())
@@ -143,7 +143,7 @@ func (q *Query) usesUnder(ctx context.Context, f dsv.AuditFilter, names map[dsv.
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, lists.Pick(found, func(u use) (use, bool) { return u, u.Namespace == ns && (u.Summed || names[u.path]) })...)
+		all = append(all, lists.FilterMap(found, func(u readRow) (readRow, bool) { return u, u.Namespace == ns && (u.Summed || names[u.path]) })...)
 		if len(all) > maxSubjects {
 			return nil, errTooManyReads
 		}
@@ -152,7 +152,7 @@ func (q *Query) usesUnder(ctx context.Context, f dsv.AuditFilter, names map[dsv.
 }
 
 // withFormerReaders adds to the rows by caller the reads that moved secrets had under names outside the filter.
-func (q *Query) withFormerReaders(ctx context.Context, f dsv.AuditFilter, uses []use, moves []Move) ([]use, error) {
+func (q *Query) withFormerReaders(ctx context.Context, f dsv.AuditFilter, uses []readRow, moves []Move) ([]readRow, error) {
 	names := map[dsv.Path]bool{}
 	for _, m := range moves {
 		if !Selects(f, m.From) {
@@ -170,20 +170,20 @@ func (q *Query) withFormerReaders(ctx context.Context, f dsv.AuditFilter, uses [
 
 // underCurrentNames changes the rows by secret so that a moved secret has the reads of all its names, except those that
 // the moves themselves made.
-func (q *Query) underPresentNames(ctx context.Context, f dsv.AuditFilter, uses []use, moves []Move) ([]use, error) {
+func (q *Query) underCurrentNames(ctx context.Context, f dsv.AuditFilter, uses []readRow, moves []Move) ([]readRow, error) {
 	names := map[dsv.Path]bool{}
 	for _, m := range moves {
 		names[m.From] = true
 		names[m.Now] = true
 	}
 	detailed, err := q.usesUnder(ctx, f, names)
-	totals := map[dsv.Path]use{}
+	totals := map[dsv.Path]readRow{}
 	forMoves := readsOf(moves)
 	for _, u := range detailed {
 		u.Count -= min(u.Count, forMoves[reader{u.Caller, u.set}])
 		secrets := []dsv.Path{u.now}
 		if u.Summed { // It may be of any secret that has left its namespace.
-			secrets = lists.Pick(moves, func(m Move) (dsv.Path, bool) { return m.Now, m.From.NS.String() == u.Namespace })
+			secrets = lists.FilterMap(moves, func(m Move) (dsv.Path, bool) { return m.Now, m.From.NS.String() == u.Namespace })
 		}
 		for _, path := range secrets {
 			if u.Count > 0 && Selects(f, path) {
@@ -191,7 +191,7 @@ func (q *Query) underPresentNames(ctx context.Context, f dsv.AuditFilter, uses [
 			}
 		}
 	}
-	uses = slices.DeleteFunc(uses, func(u use) bool { return names[u.path] })
+	uses = slices.DeleteFunc(uses, func(u readRow) bool { return names[u.path] })
 	return slices.AppendSeq(uses, maps.Values(totals)), err
 }
 
@@ -215,7 +215,7 @@ func readsOf(moves []Move) map[reader]uint64 {
 }
 
 // plus returns the total of a secret with one more row added.
-func (total use) plus(u use, secret dsv.Path) use {
+func (total readRow) plus(u readRow, secret dsv.Path) readRow {
 	total.Namespace = secret.NS.String()
 	total.Key = secret.Key.String()
 	if total.Count == 0 || u.First.Before(total.First.Time) {

@@ -65,15 +65,15 @@ func New(cfg Config) *Query {
 
 // queryMember sends a request to a member, and returns nil if that fails. The member then counts as unreachable, unless
 // tolerate accepts the error.
-func (q *Query) askMember(
+func (q *Query) queryMember(
 	ctx context.Context, member dsv.NodeID, request *auditpb.Request, tolerate func(error) bool,
 ) *auditpb.Response {
-	if !q.answers(member) {
+	if !q.reachable(member) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	response, err := q.cfg.Cluster.Ask(ctx, member, request)
+	response, err := q.cfg.Cluster.Query(ctx, member, request)
 	if err == nil {
 		return response
 	}
@@ -86,12 +86,12 @@ func (q *Query) askMember(
 }
 
 // querySource sends a request to a source, and returns nil if that fails. Only one goroutine at a time may query a source.
-func (q *Query) ask(ctx context.Context, s *source, request *auditpb.Request) *auditpb.Response {
+func (q *Query) querySource(ctx context.Context, s *source, request *auditpb.Request) *auditpb.Response {
 	request = &auditpb.Request{Question: request.Question}
 	if s.isCopy {
 		request.Copy = s.Name
 	}
-	response := q.askMember(ctx, s.member, request, func(err error) bool {
+	response := q.queryMember(ctx, s.member, request, func(err error) bool {
 		s.deleted = s.isCopy && dsv.KindOf(err) == dsv.KindOf(audit.ErrNoCopy)
 		return s.deleted
 	})
@@ -109,7 +109,7 @@ func (q *Query) ask(ctx context.Context, s *source, request *auditpb.Request) *a
 // eachSource calls visit for each source with its index. Members are visited in parallel, and the sources of one member
 // in turn.
 func (q *Query) eachSource(sources []*source, visit func(i int, s *source)) {
-	lists.AtOnce(q.members, func(_ int, member dsv.NodeID) {
+	lists.Parallel(q.members, func(_ int, member dsv.NodeID) {
 		for i, s := range sources {
 			if s.member == member {
 				visit(i, s)
@@ -119,9 +119,9 @@ func (q *Query) eachSource(sources []*source, visit func(i int, s *source)) {
 }
 
 // queryAll returns the responses in the order of the sources.
-func (q *Query) askAll(ctx context.Context, request *auditpb.Request) []*auditpb.Response {
+func (q *Query) queryAll(ctx context.Context, request *auditpb.Request) []*auditpb.Response {
 	responses := make([]*auditpb.Response, len(q.sources))
-	q.eachSource(q.sources, func(i int, s *source) { responses[i] = q.ask(ctx, s, request) })
+	q.eachSource(q.sources, func(i int, s *source) { responses[i] = q.querySource(ctx, s, request) })
 	return responses
 }
 
@@ -132,7 +132,7 @@ func (q *Query) scan(
 	ctx, cancel := context.WithTimeout(ctx, scanTimeout)
 	defer cancel()
 	for from := uint64(0); ; {
-		response := q.ask(ctx, s, request(from))
+		response := q.querySource(ctx, s, request(from))
 		if response == nil || !each(response) || response.Resume <= from {
 			return
 		}
@@ -140,7 +140,7 @@ func (q *Query) scan(
 	}
 }
 
-func (q *Query) answers(node dsv.NodeID) bool {
+func (q *Query) reachable(node dsv.NodeID) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return slices.Contains(q.members, node) && q.silent[node] == nil
@@ -163,9 +163,9 @@ type record struct {
 
 func (s *source) record(r *auditpb.Record) record { return record{r, s.name.Node, s.name.ID} }
 
-func (r record) place() *auditpb.SortKey { return audit.PlaceOf(r.node, r.Record) }
-func (r record) subject() audit.Subject  { return audit.SubjectOf(r.node, r.Record) }
-func (r record) ofHolder() bool          { return r.GivenTo != "" }
+func (r record) sortKey() *auditpb.SortKey { return audit.SortKeyOf(r.node, r.Record) }
+func (r record) subject() audit.Subject    { return audit.SubjectOf(r.node, r.Record) }
+func (r record) ofHolder() bool            { return r.GivenTo != "" }
 
 // version returns the number and the state of the version that a record is about.
 func (q *Query) version(r *auditpb.Record) (number uint64, state string) {

@@ -35,11 +35,11 @@ type fetches struct {
 	sample  *auditpb.Record
 	read    tally // values that the gateway has handed out
 	other   tally // comparisons and failures at the gateway
-	holders []given
+	holders []holderTally
 }
 
 // holderTally counts the shards that one holder has given out.
-type given struct {
+type holderTally struct {
 	tally
 	node dsv.NodeID
 }
@@ -53,7 +53,7 @@ func (t tally) larger(u tally) tally {
 }
 
 // readRow is one row of the result of Reads, with the version that it is about.
-type use struct {
+type readRow struct {
 	dsv.AuditUse
 	path, now dsv.Path // the secret's name in the records, and after its moves; both are zero for a summed record
 	set       dsv.ShareSet
@@ -65,14 +65,14 @@ func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupi
 	if err != nil {
 		return dsv.AuditReads{}, err
 	}
-	q.survey(ctx, nil)
+	q.discoverChains(ctx, nil)
 	uses, err := q.uses(ctx, f, by)
 	if err != nil {
 		return dsv.AuditReads{}, err
 	}
 	follow := q.withFormerReaders
 	if by == dsv.AuditBySecret {
-		follow = q.underPresentNames
+		follow = q.underCurrentNames
 	}
 	if uses, err = follow(ctx, f, uses, moves); err != nil {
 		return dsv.AuditReads{}, err
@@ -90,7 +90,7 @@ func (q *Query) Reads(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupi
 }
 
 // uses adds up the records that a filter matches, and returns the rows in no order.
-func (q *Query) uses(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGrouping) ([]use, error) {
+func (q *Query) uses(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGrouping) ([]readRow, error) {
 	subjects, sums := q.fetches(ctx, encodeFilter(f), by == dsv.AuditBySecret)
 	if len(subjects) > maxSubjects {
 		return nil, errTooManyReads
@@ -104,7 +104,7 @@ func (q *Query) uses(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupin
 	gaps := q.gaps()
 	rows := map[audit.Subject]row{}
 	for subject, fetched := range subjects {
-		reads, untold := fetched.reads()
+		reads, unreported := fetched.reads()
 		other := fetched.other
 		if by == dsv.AuditBySecret {
 			other = tally{}
@@ -114,8 +114,8 @@ func (q *Query) uses(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupin
 		}
 		mark := ""
 		inSum := func(sum record) bool { return sum.includes(subject) }
-		if len(untold) > 0 && !fetched.sample.Summed && !slices.ContainsFunc(sums, inSum) {
-			mark = q.markFor(subject.Gateway, gaps, untold...)
+		if len(unreported) > 0 && !fetched.sample.Summed && !slices.ContainsFunc(sums, inSum) {
+			mark = q.markFor(subject.Gateway, gaps, unreported...)
 		}
 		subject.Gateway = ""
 		before := rows[subject]
@@ -125,10 +125,10 @@ func (q *Query) uses(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupin
 		rows[subject] = row{fetched.sample, before.reads.plus(reads), before.other.plus(other), mark}
 	}
 
-	out := make([]use, 0, len(rows))
+	out := make([]readRow, 0, len(rows))
 	for subject, r := range rows {
 		times := cmp.Or(r.reads, r.other)
-		var u use
+		var u readRow
 		u.AuditUse = dsv.AuditUse{
 			Namespace: subject.Namespace,
 			Key:       subject.Key,
@@ -157,57 +157,57 @@ func (q *Query) fetches(
 	ctx context.Context, filter *auditpb.Filter, bySecret bool,
 ) (subjects map[audit.Subject]*fetches, sums []record) {
 	request := func(from uint64) *auditpb.Request {
-		question := &auditpb.Sum{Filter: filter, BySecret: bySecret, From: from}
-		return &auditpb.Request{Question: &auditpb.Request_Sum{Sum: question}}
+		query := &auditpb.Sum{Filter: filter, BySecret: bySecret, From: from}
+		return &auditpb.Request{Question: &auditpb.Request_Sum{Sum: query}}
 	}
 	var mu sync.Mutex
-	told := map[audit.Subject]*claims{}
+	bySubject := map[audit.Subject]*sourceTallies{}
 	q.eachSource(q.sources, func(_ int, s *source) {
 		q.scan(ctx, s, request, func(response *auditpb.Response) bool {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, r := range response.Records {
 				subject := audit.SubjectOf(s.name.Node, r)
-				if told[subject] == nil {
-					told[subject] = &claims{sample: r}
+				if bySubject[subject] == nil {
+					bySubject[subject] = &sourceTallies{sample: r}
 				}
-				c := told[subject].of(s)
+				c := bySubject[subject].of(s)
 				if r.Summed && r.GivenTo == "" && c.read.count+c.other.count == 0 {
 					sums = append(sums, s.record(r))
 				}
 				c.add(r)
 			}
-			return len(told) <= maxSubjects
+			return len(bySubject) <= maxSubjects
 		})
 	})
-	subjects = make(map[audit.Subject]*fetches, len(told))
-	for subject, c := range told {
+	subjects = make(map[audit.Subject]*fetches, len(bySubject))
+	for subject, c := range bySubject {
 		subjects[subject] = c.total()
 	}
 	return subjects, sums
 }
 
 // sourceTallies has what each source reports about one subject.
-type claims struct {
+type sourceTallies struct {
 	sample *auditpb.Record
-	list   []claim
+	list   []sourceTally
 }
 
-type claim struct {
+type sourceTally struct {
 	source             *source
 	read, other, given tally
 }
 
-func (c *claims) of(s *source) *claim {
-	i := slices.IndexFunc(c.list, func(one claim) bool { return one.source == s })
+func (c *sourceTallies) of(s *source) *sourceTally {
+	i := slices.IndexFunc(c.list, func(one sourceTally) bool { return one.source == s })
 	if i < 0 {
 		i = len(c.list)
-		c.list = append(c.list, claim{source: s})
+		c.list = append(c.list, sourceTally{source: s})
 	}
 	return &c.list[i]
 }
 
-func (c *claim) add(r *auditpb.Record) {
+func (c *sourceTally) add(r *auditpb.Record) {
 	t := tally{first: r.Time, last: r.Time + r.Span, count: max(r.Count, 1)}
 	switch {
 	case r.GivenTo != "":
@@ -221,10 +221,10 @@ func (c *claim) add(r *auditpb.Record) {
 
 // total adds up the chains, and takes for each the source with the highest counts. So a source that hides a read
 // changes nothing.
-func (c *claims) total() *fetches {
-	var chains []claim
+func (c *sourceTallies) total() *fetches {
+	var chains []sourceTally
 	for _, one := range c.list {
-		i := slices.IndexFunc(chains, func(other claim) bool { return other.source.name == one.source.name })
+		i := slices.IndexFunc(chains, func(other sourceTally) bool { return other.source.name == one.source.name })
 		if i < 0 {
 			chains = append(chains, one)
 			continue
@@ -238,38 +238,38 @@ func (c *claims) total() *fetches {
 		f.read = f.read.plus(chain.read)
 		f.other = f.other.plus(chain.other)
 		node := chain.source.name.Node
-		i := slices.IndexFunc(f.holders, func(h given) bool { return h.node == node })
+		i := slices.IndexFunc(f.holders, func(h holderTally) bool { return h.node == node })
 		if i < 0 {
-			f.holders = append(f.holders, given{chain.given, node})
+			f.holders = append(f.holders, holderTally{chain.given, node})
 		} else {
 			f.holders[i].tally = f.holders[i].plus(chain.given)
 		}
 	}
-	slices.SortFunc(f.holders, func(a, b given) int { return cmp.Compare(a.node, b.node) })
+	slices.SortFunc(f.holders, func(a, b holderTally) int { return cmp.Compare(a.node, b.node) })
 	return f
 }
 
 // reads returns the reads of a subject: those that the gateway has recorded, and all further fetches that a holder has
 // served. unreported has the times of such fetches that lie outside the period for which the gateway has records.
-func (f *fetches) reads() (reads tally, untold []int64) {
-	told := f.read.plus(f.other)
-	from := told.first - skew
-	to := audit.MinuteOf(told.last) + audit.Minute + skew
+func (f *fetches) reads() (reads tally, unreported []int64) {
+	reported := f.read.plus(f.other)
+	from := reported.first - maxSkew
+	to := audit.MinuteOf(reported.last) + audit.Minute + maxSkew
 	reads = f.read
 	for _, given := range f.holders {
-		known := len(untold)
+		known := len(unreported)
 		for _, time := range []int64{given.first, given.last} {
 			if given.count > 0 && (time < from || time > to) {
-				untold = append(untold, time)
+				unreported = append(unreported, time)
 			}
 		}
-		if len(untold) == known && given.count <= told.count {
+		if len(unreported) == known && given.count <= reported.count {
 			continue
 		}
-		further := max(given.count, told.count+1) - told.count
+		further := max(given.count, reported.count+1) - reported.count
 		count := max(reads.count, f.read.count+further)
 		reads = reads.plus(given.tally)
 		reads.count = count
 	}
-	return reads, untold
+	return reads, unreported
 }

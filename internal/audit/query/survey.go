@@ -23,9 +23,9 @@ type source struct {
 	member dsv.NodeID
 	isCopy bool
 
-	damaged  bool // it could not read some records
-	deleted  bool // it was surplus, and was deleted after discoverChains
-	computed computed
+	damaged bool // it could not read some records
+	deleted bool // it was surplus, and was deleted after discoverChains
+	checked checkResult
 }
 
 // knownChain is a chain of which a member has records or a head.
@@ -46,9 +46,9 @@ func (c *knownChain) began() int64 {
 
 // discoverChains finds out which chains exist, and which sources to query for their records. heads are further heads
 // that the caller knows. Afterwards the chains of a node are sorted by time, and its current one is the last.
-func (q *Query) survey(ctx context.Context, heads []*auditpb.Head) {
+func (q *Query) discoverChains(ctx context.Context, heads []*auditpb.Head) {
 	inventories := make([]*auditpb.Response, len(q.members))
-	lists.AtOnce(q.members, func(i int, member dsv.NodeID) { inventories[i] = q.inventory(ctx, member) })
+	lists.Parallel(q.members, func(i int, member dsv.NodeID) { inventories[i] = q.inventory(ctx, member) })
 	nodes := slices.Concat(q.members, q.cfg.Cluster.Removed())
 	known := map[audit.ChainName]*knownChain{}
 	chainOf := func(name audit.ChainName) *knownChain {
@@ -59,12 +59,12 @@ func (q *Query) survey(ctx context.Context, heads []*auditpb.Head) {
 		return known[name]
 	}
 	for i, inventory := range inventories {
-		for place, h := range inventory.GetHoldings() {
+		for index, h := range inventory.GetHoldings() {
 			c := chainOf(audit.NameOf(h.Name))
 			if c == nil {
 				continue
 			}
-			s := &source{Holding: proto.CloneOf(h), name: c.name, member: q.members[i], isCopy: place > 0}
+			s := &source{Holding: proto.CloneOf(h), name: c.name, member: q.members[i], isCopy: index > 0}
 			c.sources = append(c.sources, s)
 			if !s.isCopy {
 				c.current = s
@@ -86,7 +86,7 @@ func (q *Query) survey(ctx context.Context, heads []*auditpb.Head) {
 		)
 	})
 	for _, c := range q.chains {
-		q.sources = append(q.sources, lists.Pick(c.sources, func(s *source) (*source, bool) { return s, c.needs(s) })...)
+		q.sources = append(q.sources, lists.FilterMap(c.sources, func(s *source) (*source, bool) { return s, c.needs(s) })...)
 	}
 }
 
@@ -99,7 +99,7 @@ func (c *knownChain) needs(s *source) bool {
 // inventory fetches a member's inventory, whose first holding is the member's own chain. It returns nil on failure.
 func (q *Query) inventory(ctx context.Context, member dsv.NodeID) *auditpb.Response {
 	request := &auditpb.Request{Question: &auditpb.Request_Inventory{Inventory: &auditpb.Inventory{}}}
-	response := q.askMember(ctx, member, request, audit.IsUnknownQuestion)
+	response := q.queryMember(ctx, member, request, audit.IsUnsupportedQuery)
 	if response == nil {
 		response = q.inventoryOfEarlierRelease(ctx, member)
 	}
@@ -121,16 +121,16 @@ func (q *Query) inventory(ctx context.Context, member dsv.NodeID) *auditpb.Respo
 // response names that chain, and an export from its first record shows whether some records are gone.
 func (q *Query) inventoryOfEarlierRelease(ctx context.Context, member dsv.NodeID) *auditpb.Response {
 	nothing := &auditpb.Request_Related{Related: &auditpb.Related{}}
-	named := q.askMember(ctx, member, &auditpb.Request{Question: nothing}, nil)
+	named := q.queryMember(ctx, member, &auditpb.Request{Question: nothing}, nil)
 	if named == nil {
 		return nil
 	}
-	question := &auditpb.Export{Filter: &auditpb.Filter{Until: 1}, After: &auditpb.Bookmark{Chain: named.Chain}}
-	exported := q.askMember(ctx, member, &auditpb.Request{Question: &auditpb.Request_Export{Export: question}}, nil)
+	query := &auditpb.Export{Filter: &auditpb.Filter{Until: 1}, After: &auditpb.Bookmark{Chain: named.Chain}}
+	exported := q.queryMember(ctx, member, &auditpb.Request{Question: &auditpb.Request_Export{Export: query}}, nil)
 	if exported == nil {
 		return nil
 	}
-	first, _ := audit.WasFirst(q.cfg.Cluster, member, named.Since)
+	first, _ := audit.IsFirstChain(q.cfg.Cluster, member, named.Since)
 	return &auditpb.Response{Holdings: []*auditpb.Holding{{
 		Name:    &auditpb.ChainName{Node: string(member), Chain: named.Chain},
 		Bounds:  &auditpb.Bounds{First: first},
@@ -150,21 +150,21 @@ func (q *Query) chain(name audit.ChainName) *knownChain {
 }
 
 func (q *Query) chainsOf(node dsv.NodeID) []*knownChain {
-	return lists.Pick(q.chains, func(c *knownChain) (*knownChain, bool) { return c, c.name.Node == node })
+	return lists.FilterMap(q.chains, func(c *knownChain) (*knownChain, bool) { return c, c.name.Node == node })
 }
 
 // hasEnded reports whether a chain's node is known to have stopped appending to it.
 func (q *Query) hasEnded(c *knownChain) bool {
-	return c.current == nil && (q.answers(c.name.Node) || !slices.Contains(q.members, c.name.Node))
+	return c.current == nil && (q.reachable(c.name.Node) || !slices.Contains(q.members, c.name.Node))
 }
 
 // usable returns the sources of a chain that have answered all requests.
 func (q *Query) usable(c *knownChain) []*source {
-	return lists.Pick(c.sources, func(s *source) (*source, bool) { return s, q.answers(s.member) && !s.deleted })
+	return lists.FilterMap(c.sources, func(s *source) (*source, bool) { return s, q.reachable(s.member) && !s.deleted })
 }
 
 // bestSource returns the chain at its own node, or else the copy that goes furthest. It is nil if none answers.
-func (q *Query) best(c *knownChain) *source {
+func (q *Query) bestSource(c *knownChain) *source {
 	usable := q.usable(c)
 	if len(usable) == 0 {
 		return nil

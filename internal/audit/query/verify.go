@@ -23,16 +23,16 @@ const (
 
 // Verify has each member read all its chains and copies, and compares them with the heads which the others keep.
 func (q *Query) Verify(ctx context.Context) (dsv.AuditChains, error) {
-	q.survey(ctx, nil)
-	heads := q.witnessed(ctx)
+	q.discoverChains(ctx, nil)
+	heads := q.fetchWitnessHeads(ctx)
 	var sources []*source
 	for _, c := range q.chains {
 		sources = append(sources, c.sources...)
 		if heads[c.name.Node] == nil {
-			heads[c.name.Node] = testimony{}
+			heads[c.name.Node] = headsByWitness{}
 		}
 	}
-	q.eachSource(sources, func(_ int, s *source) { s.computed = q.compute(ctx, s, heads[s.name.Node]) })
+	q.eachSource(sources, func(_ int, s *source) { s.checked = q.checkSource(ctx, s, heads[s.name.Node]) })
 	chains := lists.Map(sortedNodes(heads), func(node dsv.NodeID) dsv.AuditChain { return q.verify(node, heads[node]) })
 	chains = slices.DeleteFunc(chains, func(c dsv.AuditChain) bool {
 		return len(c.Problems) == 0 && c.Records == 0 && !slices.Contains(q.members, c.Node)
@@ -41,18 +41,18 @@ func (q *Query) Verify(ctx context.Context) (dsv.AuditChains, error) {
 }
 
 // headsByWitness has the heads of one node, by the witness that keeps them.
-type testimony map[dsv.NodeID][]*auditpb.Head
+type headsByWitness map[dsv.NodeID][]*auditpb.Head
 
 // fetchWitnessHeads returns the heads that witnesses keep of each member, and of former members.
-func (q *Query) witnessed(ctx context.Context) map[dsv.NodeID]testimony {
-	about := map[dsv.NodeID]testimony{}
+func (q *Query) fetchWitnessHeads(ctx context.Context) map[dsv.NodeID]headsByWitness {
+	about := map[dsv.NodeID]headsByWitness{}
 	for _, node := range q.members {
-		about[node] = testimony{}
+		about[node] = headsByWitness{}
 	}
-	question := &auditpb.Request_Witnessed{Witnessed: &auditpb.Witnessed{}}
+	query := &auditpb.Request_Witnessed{Witnessed: &auditpb.Witnessed{}}
 	responses := make([]*auditpb.Response, len(q.members))
-	lists.AtOnce(q.members, func(i int, member dsv.NodeID) {
-		responses[i] = q.askMember(ctx, member, &auditpb.Request{Question: question}, nil)
+	lists.Parallel(q.members, func(i int, member dsv.NodeID) {
+		responses[i] = q.queryMember(ctx, member, &auditpb.Request{Question: query}, nil)
 	})
 	for i, response := range responses {
 		witness := q.members[i]
@@ -62,7 +62,7 @@ func (q *Query) witnessed(ctx context.Context) map[dsv.NodeID]testimony {
 				continue
 			}
 			if about[node] == nil {
-				about[node] = testimony{}
+				about[node] = headsByWitness{}
 			}
 			about[node][witness] = append(about[node][witness], h)
 		}
@@ -71,38 +71,38 @@ func (q *Query) witnessed(ctx context.Context) map[dsv.NodeID]testimony {
 }
 
 // checkResult is what a member reports after it has verified a chain or a copy.
-type computed struct {
+type checkResult struct {
 	hashes   map[uint64][]byte // at the sequence numbers of the heads; nil where the record is gone
 	records  uint64
 	problems []dsv.AuditProblem
 }
 
-func (q *Query) verify(node dsv.NodeID, heads testimony) dsv.AuditChain {
+func (q *Query) verify(node dsv.NodeID, heads headsByWitness) dsv.AuditChain {
 	result := dsv.AuditChain{Node: node, Witnesses: []dsv.NodeID{}, Problems: []dsv.AuditProblem{}}
 	for _, c := range q.chainsOf(node) {
 		q.addChain(&result, c)
 	}
-	if slices.Contains(q.members, node) && !q.answers(node) {
+	if slices.Contains(q.members, node) && !q.reachable(node) {
 		silent := dsv.AuditProblem{Node: node, Kind: dsv.AuditSilent, Detail: "it did not answer, so it was not checked"}
 		result.Problems = append(result.Problems, silent)
 		return result
 	}
-	disputes := map[string]testimony{dsv.AuditChanged: {}, dsv.AuditLost: {}, dsv.AuditEnded: {}}
+	disputes := map[string]headsByWitness{dsv.AuditChanged: {}, dsv.AuditLost: {}, dsv.AuditEnded: {}}
 	for witness, list := range heads {
 		for _, h := range list {
-			kind := q.judge(h)
+			kind := q.checkHead(h)
 			// A node may have dropped a record on time by its own clock.
-			young := time.Since(time.UnixMicro(h.Time-skew)) < q.cfg.Keep
+			retained := time.Since(time.UnixMicro(h.Time-maxSkew)) < q.cfg.Keep
 			switch {
 			case kind == "":
 				result.Witnesses = withNode(result.Witnesses, witness)
-			case young || kind == dsv.AuditChanged:
+			case retained || kind == dsv.AuditChanged:
 				disputes[kind][witness] = append(disputes[kind][witness], h)
 			}
 		}
 	}
 	for _, kind := range []string{dsv.AuditChanged, dsv.AuditLost, dsv.AuditEnded} {
-		problem, ok := q.accuse(node, kind, disputes[kind])
+		problem, ok := q.problemFromHeads(node, kind, disputes[kind])
 		// Records that the node itself reports as unreadable are not reported again because a head covers them.
 		covers := func(p dsv.AuditProblem) bool { return !p.Time.Before(problem.Time.Time) }
 		repeats := kind == dsv.AuditLost && slices.ContainsFunc(result.Problems, covers)
@@ -115,16 +115,16 @@ func (q *Query) verify(node dsv.NodeID, heads testimony) dsv.AuditChain {
 
 // addChain adds to the result what the members find by themselves in one chain and its copies.
 func (q *Query) addChain(result *dsv.AuditChain, c *knownChain) {
-	best := q.best(c)
+	best := q.bestSource(c)
 	if best == nil {
 		return
 	}
-	result.Records += best.computed.records
+	result.Records += best.checked.records
 	if since := timeOf(best.Since); result.Since.IsZero() || since.Before(result.Since.Time) {
 		result.Since = since
 	}
 	for _, s := range c.sources {
-		for _, p := range s.computed.problems {
+		for _, p := range s.checked.problems {
 			// A copy begins later than the chain if that had lost records before, which is no second problem.
 			if s != best && p.Kind == dsv.AuditLost {
 				continue
@@ -135,8 +135,8 @@ func (q *Query) addChain(result *dsv.AuditChain, c *knownChain) {
 			result.Problems = append(result.Problems, p)
 		}
 	}
-	young := time.Since(time.UnixMicro(best.Newest)) < q.cfg.Keep
-	if best.isCopy && young && !audit.IsComplete(best.Holding) && q.hasEnded(c) && c.head.GetSequence() <= best.Last {
+	retained := time.Since(time.UnixMicro(best.Newest)) < q.cfg.Keep
+	if best.isCopy && retained && !audit.IsComplete(best.Holding) && q.hasEnded(c) && c.head.GetSequence() <= best.Last {
 		detail := fmt.Sprintf("a chain has ended without a stop, and its copy may lack records after %d", best.Last)
 		problem := dsv.AuditProblem{Node: c.name.Node, Kind: dsv.AuditEnded, Time: timeOf(best.Newest), Detail: detail}
 		result.Problems = append(result.Problems, problem)
@@ -144,8 +144,8 @@ func (q *Query) addChain(result *dsv.AuditChain, c *knownChain) {
 }
 
 // checkSource has a member verify a chain or a copy, and compute its hashes at the sequence numbers of the heads.
-func (q *Query) compute(ctx context.Context, s *source, heads testimony) computed {
-	c := computed{hashes: map[uint64][]byte{}}
+func (q *Query) checkSource(ctx context.Context, s *source, heads headsByWitness) checkResult {
+	c := checkResult{hashes: map[uint64][]byte{}}
 	var at []uint64
 	for _, list := range heads {
 		for _, h := range list {
@@ -175,7 +175,7 @@ func (q *Query) compute(ctx context.Context, s *source, heads testimony) compute
 // checkHead returns the kind of problem that a head reveals, or "" if its chain matches it. A node must have the
 // records of its current chain itself. For an ended chain, some copy must have the head's record, and no copy a
 // different one.
-func (q *Query) judge(h *auditpb.Head) string {
+func (q *Query) checkHead(h *auditpb.Head) string {
 	c := q.chain(audit.NameOfHead(h))
 	if c == nil {
 		return dsv.AuditEnded
@@ -186,7 +186,7 @@ func (q *Query) judge(h *auditpb.Head) string {
 	}
 	kind := missing
 	for _, s := range sources {
-		switch hash := s.computed.hashes[h.Sequence]; {
+		switch hash := s.checked.hashes[h.Sequence]; {
 		case bytes.Equal(hash, h.Hash) && hash != nil:
 			kind = ""
 		case hash != nil:
@@ -196,7 +196,7 @@ func (q *Query) judge(h *auditpb.Head) string {
 	return kind
 }
 
-var accusations = map[string]string{
+var mismatchFormats = map[string]string{
 	dsv.AuditChanged: "its records up to %d differ from the head that it gave to %s",
 	dsv.AuditLost:    "it no longer has record %d, whose head it gave to %s",
 	dsv.AuditEnded:   "a chain has ended, and no node has its record %d, whose head is kept by %s",
@@ -204,7 +204,7 @@ var accusations = map[string]string{
 
 // problemFromHeads returns the problem that mismatching heads prove. One witness is enough only if the head has the
 // node's signature. Two are enough without it, since the node may have a new key, or have left.
-func (q *Query) accuse(node dsv.NodeID, kind string, heads testimony) (dsv.AuditProblem, bool) {
+func (q *Query) problemFromHeads(node dsv.NodeID, kind string, heads headsByWitness) (dsv.AuditProblem, bool) {
 	var newest *auditpb.Head
 	var witnesses []string
 	for _, witness := range sortedNodes(heads) {
@@ -221,6 +221,6 @@ func (q *Query) accuse(node dsv.NodeID, kind string, heads testimony) (dsv.Audit
 	if newest == nil {
 		return dsv.AuditProblem{}, false
 	}
-	detail := fmt.Sprintf(accusations[kind], newest.Sequence, strings.Join(witnesses, ", "))
+	detail := fmt.Sprintf(mismatchFormats[kind], newest.Sequence, strings.Join(witnesses, ", "))
 	return dsv.AuditProblem{Node: node, Kind: kind, Time: timeOf(newest.Time), Detail: detail}, true
 }

@@ -38,7 +38,7 @@ func mock(t *testing.T) *httptest.Server {
 	return server
 }
 
-func TestPlaces(t *testing.T) {
+func TestSources(t *testing.T) {
 	const keys = "aws_access_key_id = FILE\naws_secret_access_key = hidden\n"
 	for name, c := range map[string]struct{ env, file, want string }{
 		"variables first":       {"AWS_ACCESS_KEY_ID=ENV AWS_SECRET_ACCESS_KEY=hidden AWS_PROFILE=x", "", "key ENV"},

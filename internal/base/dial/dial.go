@@ -11,7 +11,7 @@ import (
 // Func opens a connection. Simulations supply their own, and nil uses the real network.
 type Func func(ctx context.Context, network, addr string) (net.Conn, error)
 
-var found sync.Map // the IP address and port that each host:port last resolved to
+var lastResolved sync.Map // the IP address and port that each host:port last resolved to
 
 // TCP connects to host:port. If no name server answers within 300 ms, it uses the address that the name last resolved
 // to. A silent name server costs 5 s (resolv.conf(5)), longer than most callers wait, so the lookup continues in the
@@ -20,15 +20,15 @@ func (f Func) TCP(ctx context.Context, addr string) (net.Conn, error) {
 	if f != nil {
 		return f(ctx, "tcp", addr)
 	}
-	search, answered := context.WithTimeout(ctx, 300*time.Millisecond)
+	lookup, done := context.WithTimeout(ctx, 300*time.Millisecond)
 	go func(name string) {
-		defer answered()
+		defer done()
 		if to, err := net.ResolveTCPAddr("tcp", name); err == nil {
-			found.Store(name, to.String())
+			lastResolved.Store(name, to.String())
 		}
 	}(addr)
-	<-search.Done()
-	if to, ok := found.Load(addr); ok && search.Err() == context.DeadlineExceeded {
+	<-lookup.Done()
+	if to, ok := lastResolved.Load(addr); ok && lookup.Err() == context.DeadlineExceeded {
 		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.(string)); err == nil { // on failure, the name may have other addresses
 			return Direct(conn), nil
 		}

@@ -8,10 +8,10 @@ import (
 )
 
 // read and write take a socket that does not block, and at least one byte.
-func read(fd int, b []byte) (int, error)  { return unannounced(syscall.SYS_READ, fd, b) }
-func write(fd int, b []byte) (int, error) { return unannounced(syscall.SYS_WRITE, fd, b) }
+func read(fd int, b []byte) (int, error)  { return rawSyscall(syscall.SYS_READ, fd, b) }
+func write(fd int, b []byte) (int, error) { return rawSyscall(syscall.SYS_WRITE, fd, b) }
 
-func unannounced(trap uintptr, fd int, b []byte) (int, error) {
+func rawSyscall(trap uintptr, fd int, b []byte) (int, error) {
 	n, _, errno := syscall.RawSyscall(trap, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
 	if errno != 0 {
 		return 0, errno

@@ -5,4 +5,4 @@ package disk
 import "os"
 
 // FileID returns "", which means that the creation time is unknown.
-func Born(*os.File) string { return "" }
+func FileID(*os.File) string { return "" }

@@ -36,7 +36,7 @@ func adopt(f *pflag.Flag) {
 	if isList {
 		normalize = eachOf(normalize)
 	}
-	f.Value = &value{Value: f.Value, normalize: normalize, addsUp: isList}
+	f.Value = &value{Value: f.Value, normalize: normalize, accumulates: isList}
 	// The help omits a default only if it recognizes it as the zero value of its type.
 	if f.DefValue == "0s" || isList && f.DefValue == "[]" {
 		f.DefValue = "0"
@@ -92,8 +92,8 @@ func eachOf(normalize normalizer) normalizer {
 // value wraps the value that a command has declared.
 type value struct {
 	pflag.Value
-	normalize normalizer
-	addsUp    bool
+	normalize   normalizer
+	accumulates bool
 
 	last    *string
 	dropped bool
@@ -104,13 +104,13 @@ func (v *value) Set(text string) error {
 	if err != nil {
 		return err
 	}
-	v.dropped = v.dropped || !v.addsUp && v.last != nil && *v.last != text
+	v.dropped = v.dropped || !v.accumulates && v.last != nil && *v.last != text
 	v.last = &text
 	return v.Value.Set(text)
 }
 
 // Warnings returns a sentence for each flag that was given with several values, of which only the last is used.
-func Notes(cmd *cobra.Command) (notes []string) {
+func Warnings(cmd *cobra.Command) (notes []string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if v, ok := f.Value.(*value); !ok || !v.dropped {
 			return

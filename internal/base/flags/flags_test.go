@@ -29,7 +29,7 @@ func TestAdopt(t *testing.T) {
 		versions := cmd.Flags().UintSlice("versions", nil, "several")
 		ttl := cmd.Flags().Duration("ttl", 720*time.Hour, "lifetime")
 		cmd.Flags().Duration("wait", 0, "pause")
-		cmd.Run = func(*cobra.Command, []string) { fmt.Fprintln(&out, *version, *ttl, *versions, Notes(cmd)) }
+		cmd.Run = func(*cobra.Command, []string) { fmt.Fprintln(&out, *version, *ttl, *versions, Warnings(cmd)) }
 		Adopt(root)
 		root.SetOut(&out)
 		root.SetErr(&out)

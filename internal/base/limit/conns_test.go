@@ -10,12 +10,12 @@ import (
 func TestOneNetworkIsOneOrigin(t *testing.T) {
 	var c Conns
 	honest, _ := net.Pipe()
-	c.Enter(honest, "2001:db8:0:1::1", 4)
+	c.Add(honest, "2001:db8:0:1::1", 4)
 	for i := range 10 {
 		conn, _ := net.Pipe()
-		c.Enter(conn, fmt.Sprint("2001:db8:0:2::", i), 4)
+		c.Add(conn, fmt.Sprint("2001:db8:0:2::", i), 4)
 	}
-	if !c.Leave(honest) {
+	if !c.Remove(honest) {
 		t.Error("the honest connection was closed")
 	}
 }
@@ -27,14 +27,14 @@ func TestTheLoudestLosesHisOldest(t *testing.T) {
 	for _, from := range []string{"a", "b", "c", "c", "b", "d", "e"} {
 		conn, _ := net.Pipe()
 		conns = append(conns, conn)
-		c.Enter(conn, from, 4)
+		c.Add(conn, from, 4)
 	}
 	for i, want := range []bool{false, false, false, true, true, true, true} {
-		if c.Leave(conns[i]) != want {
+		if c.Remove(conns[i]) != want {
 			t.Errorf("connection %d is there: %v", i, !want)
 		}
 	}
-	if len(c.count.of) > 0 {
-		t.Errorf("nobody is there, and these are counted: %v", c.count.of)
+	if len(c.count.byCaller) > 0 {
+		t.Errorf("nobody is there, and these are counted: %v", c.count.byCaller)
 	}
 }

@@ -34,7 +34,7 @@ func TestFourLargeCertificatesFitAHandshake(t *testing.T) {
 			Certificates: []tls.Certificate{{Certificate: slices.Repeat([][]byte{der}, n), PrivateKey: key}}}
 		client, server := net.Pipe()
 		go func() { _, _ = io.Copy(io.Discard, tls.Client(client, conf)) }()
-		if err := tls.Server(Meter(server, Handshake), conf).Handshake(); (err == nil) != fits {
+		if err := tls.Server(Meter(server, HandshakeBytes), conf).Handshake(); (err == nil) != fits {
 			t.Errorf("%d certificates: %v", n, err)
 		}
 		_ = server.Close()

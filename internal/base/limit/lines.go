@@ -9,14 +9,14 @@ const linesPerMinute = 100
 
 // LogLimiter bounds the log lines that others can cause: each line once a minute, and 100 lines in that minute. The
 // zero value is ready to use, and safe for concurrent use.
-type Lines struct {
+type LogLimiter struct {
 	mu     sync.Mutex
 	logged map[string]bool
 	since  time.Time
 }
 
 // Allow reports whether a line may be logged now.
-func (l *Lines) Allow(line string) bool {
+func (l *LogLimiter) Allow(line string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Since(l.since) >= time.Minute {

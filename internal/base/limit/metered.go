@@ -7,13 +7,13 @@ import (
 
 // HandshakeBytes is how many bytes the other side may send for a TLS handshake: a chain of four RSA-4096 certificates
 // fits. TLS parses certificates before they can be refused, and parsed certificates can take seventy times their size.
-const Handshake = 12 << 10
+const HandshakeBytes = 12 << 10
 
 // Metered is a connection below TLS that reads only as many bytes as it is allowed. Without it, TLS keeps
 // an incomplete handshake message of up to 256 KiB in memory, also long after the handshake.
 type Metered struct {
 	net.Conn
-	Moved atomic.Int64 // bytes read and written; the owner may reset the count
+	Transferred atomic.Int64 // bytes read and written; the owner may reset the count
 
 	left atomic.Int64
 }
@@ -36,13 +36,13 @@ func (m *Metered) Read(b []byte) (int, error) {
 	}
 	n, err := m.Conn.Read(b[:min(int64(len(b)), left)])
 	m.left.Add(-int64(n))
-	m.Moved.Add(int64(n))
+	m.Transferred.Add(int64(n))
 	return n, err
 }
 
 // Write counts the bytes, but does not limit them.
 func (m *Metered) Write(b []byte) (int, error) {
-	m.Moved.Add(int64(len(b)))
+	m.Transferred.Add(int64(len(b)))
 	return m.Conn.Write(b)
 }
 

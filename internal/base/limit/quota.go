@@ -7,16 +7,16 @@ import "sync"
 //
 // The zero value is ready to use. A Quota is safe for concurrent use and must not be copied.
 type Quota struct {
-	mu   sync.Mutex
-	used int64
-	of   map[string]int64 // only of callers that hold something
+	mu       sync.Mutex
+	used     int64
+	byCaller map[string]int64 // only of callers that hold something
 }
 
 // Take gives the caller n more of the total, and reports whether it could. It never waits.
 func (q *Quota) Take(caller string, n, total int64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	fits := q.of[caller]+n <= total-q.used
+	fits := q.byCaller[caller]+n <= total-q.used
 	if fits {
 		q.add(caller, n)
 	}
@@ -41,17 +41,17 @@ func (q *Quota) Used() int64 {
 func (q *Quota) Of(caller string) int64 {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.of[caller]
+	return q.byCaller[caller]
 }
 
 // add changes what a caller holds by n. It must run under a lock that guards q.
 func (q *Quota) add(caller string, n int64) {
-	if q.of == nil {
-		q.of = map[string]int64{}
+	if q.byCaller == nil {
+		q.byCaller = map[string]int64{}
 	}
 	q.used += n
-	q.of[caller] += n
-	if q.of[caller] == 0 {
-		delete(q.of, caller)
+	q.byCaller[caller] += n
+	if q.byCaller[caller] == 0 {
+		delete(q.byCaller, caller)
 	}
 }

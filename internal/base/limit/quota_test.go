@@ -21,7 +21,7 @@ func TestShare(t *testing.T) {
 	}
 	s.Release("a", 512)
 	if !s.Take("d", 200, 1024) || s.Take("a", 400, 1024) || s.Used() != 256+128+64+200 {
-		t.Errorf("%d are in use: %v", s.Used(), s.of)
+		t.Errorf("%d are in use: %v", s.Used(), s.byCaller)
 	}
 }
 
@@ -34,7 +34,7 @@ func TestQuotaForgetsCallersThatHoldNothing(t *testing.T) {
 		}
 		q.Release(caller, 5)
 	}
-	if len(q.of) != 0 || q.Used() != 0 {
-		t.Errorf("%d callers are left, and hold %d", len(q.of), q.Used())
+	if len(q.byCaller) != 0 || q.Used() != 0 {
+		t.Errorf("%d callers are left, and hold %d", len(q.byCaller), q.Used())
 	}
 }

@@ -12,7 +12,7 @@ func Map[T, U any](all []T, f func(T) U) (out []U) {
 }
 
 // FilterMap is like Map, but keeps only the results for which f also returns true.
-func Pick[T, U any](all []T, f func(T) (U, bool)) (out []U) {
+func FilterMap[T, U any](all []T, f func(T) (U, bool)) (out []U) {
 	for _, x := range all {
 		if y, ok := f(x); ok {
 			out = append(out, y)
@@ -32,7 +32,7 @@ func Count[T any](all []T, f func(T) bool) (n int) {
 }
 
 // Parallel calls f for all elements at the same time, and waits for them.
-func AtOnce[T any](all []T, f func(i int, x T)) {
+func Parallel[T any](all []T, f func(i int, x T)) {
 	var wg sync.WaitGroup
 	for i, x := range all {
 		wg.Go(func() { f(i, x) })

@@ -21,7 +21,7 @@ type calendar struct {
 	word             string // today, yesterday or tomorrow
 
 	hour, minute, second, fraction string
-	half                           string // am or pm
+	meridiem                       string // am or pm
 
 	sign, offsetHours, offsetMinutes string
 	zone                             string
@@ -96,7 +96,7 @@ func (c *calendar) readPart(text string) (length int, ok bool) {
 		return len(m[0]), fill(m[1:], &c.hour, &c.minute, &c.second, &c.fraction)
 	}
 	if m := hourSyntax().FindStringSubmatch(text); m != nil {
-		return len(m[0]), fill(m[1:], &c.hour, &c.half)
+		return len(m[0]), fill(m[1:], &c.hour, &c.meridiem)
 	}
 	if m := offsetSyntax().FindStringSubmatch(text); m != nil {
 		// After a zone's name or before a unit, the number could be meant as a distance from that time.
@@ -119,9 +119,9 @@ func (c *calendar) readWord(word string) bool {
 	case word == "at":
 		return true
 	case word == "noon":
-		return fill([]string{"12", "pm"}, &c.hour, &c.half)
+		return fill([]string{"12", "pm"}, &c.hour, &c.meridiem)
 	case word == "am" || word == "pm":
-		into = &c.half
+		into = &c.meridiem
 	case word == "today" || word == "yesterday" || word == "tomorrow":
 		into = &c.word
 	case indexOfName(months, word) >= 0:
@@ -149,7 +149,7 @@ func fill(values []string, parts ...*string) bool {
 }
 
 func (c *calendar) isComplete() bool {
-	if c.half != "" && c.hour == "" {
+	if c.meridiem != "" && c.hour == "" {
 		return false
 	}
 	if c.year+c.month+c.day != "" {
@@ -158,8 +158,8 @@ func (c *calendar) isComplete() bool {
 	return c.word+c.weekday+c.hour != "" && (c.word == "" || c.weekday == "")
 }
 
-// goesWith reports whether a word such as last or next may stand beside the parts.
-func (c *calendar) goesWith(direction Direction) bool {
+// allowsDirection reports whether a word such as last or next may stand beside the parts.
+func (c *calendar) allowsDirection(direction Direction) bool {
 	return c.month == "" && (c.weekday != "" || c.word == "yesterday" && direction == Past)
 }
 
@@ -186,10 +186,10 @@ func (c *calendar) resolve(now time.Time, direction Direction) (t time.Time, dep
 	if !keepsClock {
 		hour, minute, second, nanosecond = number(c.hour), number(c.minute), number(c.second), nanoseconds(c.fraction)
 	}
-	if hour > 23 || minute > 59 || second > 59 || c.half != "" && (hour < 1 || hour > 12) {
+	if hour > 23 || minute > 59 || second > 59 || c.meridiem != "" && (hour < 1 || hour > 12) {
 		return time.Time{}, 0, errNoSuch
 	}
-	switch c.half {
+	switch c.meridiem {
 	case "am":
 		hour %= 12
 	case "pm":

@@ -33,18 +33,18 @@ var (
 // Int reads a whole number from low to high. It is decimal even with leading zeros. Only the prefixes 0x, 0o and
 // 0b name another base.
 func Int(text string, low, high int64) (int64, error) {
-	n, err := whole(text, big.NewInt(low), big.NewInt(high))
+	n, err := parseInteger(text, big.NewInt(low), big.NewInt(high))
 	return n.Int64(), err
 }
 
 // Uint is Int for numbers without a sign.
 func Uint(text string, low, high uint64) (uint64, error) {
-	n, err := whole(text, new(big.Int).SetUint64(low), new(big.Int).SetUint64(high))
+	n, err := parseInteger(text, new(big.Int).SetUint64(low), new(big.Int).SetUint64(high))
 	return n.Uint64(), err
 }
 
 // parseInteger reads a whole number from low to high. With an error it returns zero, not nil.
-func whole(text string, low, high *big.Int) (*big.Int, error) {
+func parseInteger(text string, low, high *big.Int) (*big.Int, error) {
 	text = strings.TrimSpace(text)
 	n := new(big.Int)
 	ok := false

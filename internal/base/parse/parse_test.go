@@ -124,7 +124,7 @@ func TestSelectors(t *testing.T) {
 	cases := readCases(t)
 	for _, c := range cases.Selectors {
 		s, err := ParseSelector(c.Text)
-		right := (s.Doubt() != nil) == c.Doubt
+		right := (s.SyntaxError() != nil) == c.Doubt
 		for name, labels := range cases.Labels {
 			right = right && s.Matches(labels) == slices.Contains(c.Finds, name)
 		}

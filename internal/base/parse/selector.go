@@ -71,7 +71,7 @@ func ParseSelector(text string) (Selector, error) {
 	}
 	name, value, hasValue := strings.Cut(text, "=")
 	spellsLabel := name != "" && (value != "" || !hasValue && !setAttempt().MatchString(text))
-	if err := s.Doubt(); err != nil && !spellsLabel {
+	if err := s.SyntaxError(); err != nil && !spellsLabel {
 		return Selector{}, err
 	}
 	return s, nil
@@ -108,7 +108,7 @@ func unquote(text string) string {
 
 // SyntaxError returns an error if the text is not in the syntax of kubectl. Such a selector matches only the labels
 // that it spells out.
-func (s Selector) Doubt() error {
+func (s Selector) SyntaxError() error {
 	for at := 0; at < len(s.text); at = s.requirements[at].next {
 		if _, ok := s.requirements[at]; !ok {
 			return errSelector

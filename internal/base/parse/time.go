@@ -125,7 +125,7 @@ func readSpelling(text string, now time.Time, direction Direction) (time.Time, d
 	if err != nil {
 		return time.Time{}, 0, err
 	}
-	if (back || ahead) && !c.goesWith(direction) {
+	if (back || ahead) && !c.allowsDirection(direction) {
 		return time.Time{}, 0, errTime
 	}
 	return c.resolve(now, direction)

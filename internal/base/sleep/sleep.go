@@ -17,7 +17,7 @@ func For(ctx context.Context, d time.Duration) bool {
 
 // UntilTick is like For, but waits until the clock shows the next multiple of period. Loops that wait in this way share
 // their wake-ups, which are most of what an idle process costs.
-func Tick(ctx context.Context, period time.Duration) bool {
+func UntilTick(ctx context.Context, period time.Duration) bool {
 	return For(ctx, time.Until(NextTick(period)))
 }
 
@@ -28,7 +28,7 @@ func NextTick(period time.Duration) time.Time {
 }
 
 // Canceled is a context that is already done, for a call that must not wait.
-var Never = func() context.Context {
+var Canceled = func() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx

@@ -21,7 +21,7 @@ type Last struct {
 func (l *Last) Choose(text string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if isPart(text, l.jwt) && time.Now().Before(expiry(l.jwt)) {
+	if isTruncated(text, l.jwt) && time.Now().Before(expiry(l.jwt)) {
 		return l.jwt
 	}
 	l.jwt = text
@@ -33,7 +33,7 @@ const shortestSignature = 86
 
 // isTruncated reports whether text is only the beginning of the JWT that replaces last. With the same header, all
 // signatures have the same length.
-func isPart(text, last string) bool {
+func isTruncated(text, last string) bool {
 	parts, before := strings.Split(text, "."), strings.Split(last, ".")
 	switch {
 	case len(before) != 3 || len(parts) > 3:

@@ -49,8 +49,8 @@ func explain(err error) string {
 // NoBreakSpace ends the cause of an error for which such a character is to blame.
 const NoBreakSpace = "has a no-break space, which only looks like a blank"
 
-// falseBlank matches a line with a no-break space in its indentation, or behind its dash or its name.
-var falseBlank = lazy.Regexp(`^[ -]*(?:[^\s:#]+:)?[\x{a0}\x{2007}\x{202f}]`)
+// noBreakSpaceLine matches a line with a no-break space in its indentation, or behind its dash or its name.
+var noBreakSpaceLine = lazy.Regexp(`^[ -]*(?:[^\s:#]+:)?[\x{a0}\x{2007}\x{202f}]`)
 
 // syntaxError locates and explains the error of a parser that failed after read bytes. A no-break space often shows
 // only in the next line.
@@ -60,7 +60,7 @@ func syntaxError(text []byte, read int, err error) *Error {
 	for line := range bytes.Lines(text) {
 		number++
 		isNear := number == fault.Line || number == fault.Line-1
-		if isNear && falseBlank().Match(line) {
+		if isNear && noBreakSpaceLine().Match(line) {
 			fault.Cause = fmt.Sprintf("YAML needs ordinary blanks. Line %d %s", number, NoBreakSpace)
 			break
 		}

@@ -192,5 +192,5 @@ func (s *Sink) save() error {
 	if err != nil {
 		return err
 	}
-	return identity.WriteWhole(s.cfg.CursorFile, append(content, '\n'), 0o600)
+	return identity.WriteAtomic(s.cfg.CursorFile, append(content, '\n'), 0o600)
 }

@@ -63,14 +63,14 @@ func (d Destination) mayReplace(source, template []byte) error {
 		return d.LosesNothing(name, template, template)
 	}
 	before, after := old.ReferenceCounts(), next.ReferenceCounts()
-	open := lists.Pick(next.Assignments(), func(x dotenv.Assignment) (string, bool) {
+	open := lists.FilterMap(next.Assignments(), func(x dotenv.Assignment) (string, bool) {
 		return x.Name, after[x.Name] < before[x.Name]
 	})
 	if len(open) > 0 {
 		return dsv.Invalid("", name+" has secret() for "+strings.Join(open, ", ")+", and would get readable values there: make your changes in "+name+", and encrypt that with --in-place")
 	}
 	there, stored := old.PlainValues(), was.PlainValues()
-	replaced := lists.Pick(old.Assignments(), func(x dotenv.Assignment) (string, bool) {
+	replaced := lists.FilterMap(old.Assignments(), func(x dotenv.Assignment) (string, bool) {
 		return x.Name, x.Plain && len(there[x.Name]) > 0 && !bytes.Equal(there[x.Name], stored[x.Name]) && after[x.Name] > 0
 	})
 	return d.LosesNothing(name, template, template, replaced...)

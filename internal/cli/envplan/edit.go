@@ -163,7 +163,7 @@ func (ed *Edit) tellStored(ctx context.Context, e *resolve.File, ops []dsv.Op, b
 	for _, op := range ops {
 		ed.planner.Note("%sd %s:%s", op.Kind, e.NS, op.Key)
 	}
-	ed.Written = lists.Pick(e.Writes(before), func(w resolve.Write) (resolve.Write, bool) {
+	ed.Written = lists.FilterMap(e.Writes(before), func(w resolve.Write) (resolve.Write, bool) {
 		w.Version = 0 // That is the number of the replaced version.
 		return w, !e.Unchanged[w.Key]
 	})

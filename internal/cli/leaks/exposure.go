@@ -77,7 +77,7 @@ func (r *Reader) StillExposed(ctx context.Context, secrets []dsv.Path, isExposed
 			doubted[path] = fmt.Sprintf("%s has the value of %s", repeat.Name(), repeat.Exposed.NameWithVersion())
 		}
 	}
-	return found, lists.Pick(secrets, func(path dsv.Path) (Unread, bool) {
+	return found, lists.FilterMap(secrets, func(path dsv.Path) (Unread, bool) {
 		return Unread{path.String(), doubted[path]}, doubted[path] != "" && !found[path]
 	}), nil
 }

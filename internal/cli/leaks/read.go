@@ -59,7 +59,7 @@ func (r *Reader) Namespace(ctx context.Context, ns string, below, old bool) ([]V
 		r.Unread = append(r.Unread, Unread{namespaceName(ns), "it has no secret: check the name, or add -r for the namespaces below it"})
 	}
 	listed = slices.DeleteFunc(listed, func(l migrate.Listed) bool { return r.Except.has(l.Path, "") })
-	wanted := lists.Pick(listed, func(l migrate.Listed) (Version, bool) { return Version{Path: l.Path}, !l.Deleted })
+	wanted := lists.FilterMap(listed, func(l migrate.Listed) (Version, bool) { return Version{Path: l.Path}, !l.Deleted })
 	if old {
 		secrets := lists.Map(listed, func(l migrate.Listed) Version { return Version{Path: l.Path} })
 		earlier, err := r.each(ctx, secrets, r.oldVersions)
@@ -101,7 +101,7 @@ func (r *Reader) noteHidden(ctx context.Context, ns string, below bool) error {
 
 func (r *Reader) oldVersions(ctx context.Context, secret Version) ([]Version, error) {
 	history, err := r.Client.History(ctx, secret.Path, nil)
-	return lists.Pick(history.Versions, func(v dsv.Version) (Version, bool) {
+	return lists.FilterMap(history.Versions, func(v dsv.Version) (Version, bool) {
 		return Version{Path: secret.Path, Number: v.Version}, v.State != dsv.VersionCurrent && v.State != dsv.VersionDestroyed
 	}), err
 }

@@ -184,5 +184,5 @@ func (h History) attaching() *dsv.MetadataChange {
 
 // Recoverable lists the versions whose values the import leaves behind, although the source still has them.
 func (h History) Recoverable() []uint64 {
-	return lists.Pick(h.Versions, func(v Version) (uint64, bool) { return v.Version, v.Recoverable })
+	return lists.FilterMap(h.Versions, func(v Version) (uint64, bool) { return v.Version, v.Recoverable })
 }

@@ -81,8 +81,8 @@ func Items(p dsv.Policy) ([]Item, error) {
 			b.Roles = []string{b.Role}
 			b.RoleIDs = []string{b.RoleID}
 		}
-		b.Role = auth.Only(b.Roles) // What the node puts here for older clients is not the name of a role.
-		b.RoleID = auth.Only(b.RoleIDs)
+		b.Role = auth.SoleElement(b.Roles) // What the node puts here for older clients is not the name of a role.
+		b.RoleID = auth.SoleElement(b.RoleIDs)
 		i := bindingItem(b)
 		i.Warnings = falseExclusions(b)
 		for n, role := range b.Roles {

@@ -13,7 +13,7 @@ type Issuers []*dsv.Issuer
 
 // IssuersIn returns the issuers among some items.
 func IssuersIn(items []Item) Issuers {
-	return lists.Pick(items, func(item Item) (*dsv.Issuer, bool) {
+	return lists.FilterMap(items, func(item Item) (*dsv.Issuer, bool) {
 		issuer, ok := item.Value.(dsv.Issuer)
 		return &issuer, ok
 	})
@@ -46,7 +46,7 @@ func (all Issuers) Twins(name string) []string {
 	if own == nil {
 		return nil
 	}
-	return lists.Pick(all, func(i *dsv.Issuer) (string, bool) {
+	return lists.FilterMap(all, func(i *dsv.Issuer) (string, bool) {
 		sameKeys := i.DiscoveryURL == own.DiscoveryURL && i.JWKSURL == own.JWKSURL && i.Keys == own.Keys
 		return i.Name, i.EndToEnd != own.EndToEnd && i.Issuer == own.Issuer && sameKeys
 	})
@@ -60,7 +60,7 @@ func (all Issuers) PossibleTwins(name string) []string {
 		return nil
 	}
 	twins := all.Twins(name)
-	return lists.Pick(all, func(i *dsv.Issuer) (string, bool) {
+	return lists.FilterMap(all, func(i *dsv.Issuer) (string, bool) {
 		return i.Name, i.EndToEnd != own.EndToEnd && i.Issuer == own.Issuer && !slices.Contains(twins, i.Name)
 	})
 }

@@ -30,10 +30,10 @@ func Losses(before auth.Listing, added dsv.Protected) []Loss {
 			continue
 		}
 		kept := map[string][]string{}
-		for _, r := range after.WhoIn(tree, now) {
+		for _, r := range after.WhoCanAccessTree(tree, now) {
 			kept[r.Kind+r.ID] = r.Verbs
 		}
-		for _, r := range before.WhoIn(tree, now) {
+		for _, r := range before.WhoCanAccessTree(tree, now) {
 			lost := slices.DeleteFunc(r.Verbs, func(verb string) bool { return slices.Contains(kept[r.Kind+r.ID], verb) })
 			if len(lost) > 0 {
 				losses = append(losses, Loss{Prefix: cmp.Or(prefix, "/"), Kind: r.Kind, ID: r.ID, Name: r.Name, Verbs: lost})

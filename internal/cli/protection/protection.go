@@ -44,7 +44,7 @@ func (v View) CheckWrite(ns dsv.Namespace) error {
 	if v.endToEnd {
 		check = auth.CheckEndToEndValue
 	}
-	return auth.Unmarked(check(v.prefixes, ns))
+	return auth.WithoutExplained(check(v.prefixes, ns))
 }
 
 // CheckCopy refuses to take a value from this cluster to a namespace of target, if a node could then see a protected
@@ -65,7 +65,7 @@ func (v View) Hidden(tree string) dsv.Protected {
 	}
 	return slices.DeleteFunc(v.prefixes.Touching(tree), func(name string) bool {
 		prefix, err := auth.ParsePrefix(name)
-		return err != nil || !v.rights.SomeUnder(auth.List|auth.Watch, prefix)
+		return err != nil || !v.rights.HasAnyUnder(auth.List|auth.Watch, prefix)
 	})
 }
 

@@ -95,7 +95,7 @@ var glued = regexp.MustCompile(`\w(secret\([\w./:@#%-]+)[ |)]`)
 // Warnings lists what is rendered as it is written, but may not be meant so.
 func (t *Template) Warnings() []dsv.Fault {
 	line, at := 1, 0
-	warnings := lists.Pick(glued.FindAllSubmatchIndex(t.text, dotenv.MaxSecret), func(m []int) (dsv.Fault, bool) {
+	warnings := lists.FilterMap(glued.FindAllSubmatchIndex(t.text, dotenv.MaxSecret), func(m []int) (dsv.Fault, bool) {
 		_, filled := slices.BinarySearchFunc(t.refs, m[2], func(r dotenv.Ref, at int) int {
 			from, _ := r.Span()
 			return from - at

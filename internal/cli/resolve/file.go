@@ -39,7 +39,7 @@ func Parse(name string, text []byte, o Options) (*File, error) {
 
 // Keep drops all lines but those of these names, and those that they need. A name without a value is a fault.
 func (e *File) Keep(only []string) error {
-	faults := lists.Pick(only, func(n string) (dsv.Fault, bool) {
+	faults := lists.FilterMap(only, func(n string) (dsv.Fault, bool) {
 		missing := !slices.ContainsFunc(e.Parsed.Assignments(), func(x dotenv.Assignment) bool { return x.Name == n && !x.Alone })
 		return dsv.Fault{Name: n, Code: dsv.CodeInvalid, Detail: "has no value in " + e.Name + ": check how the name is written"}, missing
 	})

@@ -62,8 +62,8 @@ func (s *Scope) findHomes(ctx context.Context, c *client.Client, note output.Not
 		return nil
 	}
 	s.homes = map[dsv.Key]dsv.Namespace{}
-	stored := lists.Set(lists.Pick(refs, func(r dotenv.Ref) (dsv.Key, bool) { return r.Key, r.Kind != dotenv.Secret }))
-	sought := lists.Pick(refs, func(r dotenv.Ref) (dsv.Key, bool) {
+	stored := lists.Set(lists.FilterMap(refs, func(r dotenv.Ref) (dsv.Key, bool) { return r.Key, r.Kind != dotenv.Secret }))
+	sought := lists.FilterMap(refs, func(r dotenv.Ref) (dsv.Key, bool) {
 		getsValue := stored[r.Key] && !s.Unchanged[r.Key] // The last layer is about to have it.
 		return r.Key, r.NS.IsZero() && r.Kind == dotenv.Secret && !getsValue
 	})

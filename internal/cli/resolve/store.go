@@ -75,7 +75,7 @@ func (s *Scope) TellEffects(ctx context.Context, c *client.Client, note output.N
 			note("WARNING: %s:%s %s, and this creates it again", s.NS, w.Key, w.Gone.Phrase(w.MovedTo))
 		}
 	}
-	keys := lists.Pick(writes, func(w Write) (dsv.Key, bool) { return w.Key, w.State != dsv.RefSame })
+	keys := lists.FilterMap(writes, func(w Write) (dsv.Key, bool) { return w.Key, w.State != dsv.RefSame })
 	s.TellOverrides(ctx, c, note, keys)
 }
 

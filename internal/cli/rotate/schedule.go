@@ -25,7 +25,7 @@ func (j *job) mayBegin(ctx context.Context, secret current, published time.Time,
 		return false, failAs(Overdue, "it should have rotated at %s: check that a worker runs, and what it prints", output.When(j.result.Next))
 	case j.Now:
 	case meta.IsAhead(published.UnixMicro(), now.UnixMicro()):
-		return false, request.ClockAhead("the age of the value is not known, unless this machine's clock is behind")
+		return false, request.ClockAheadError("the age of the value is not known, unless this machine's clock is behind")
 	case now.Before(next):
 		j.keepDueDate(ctx, secret, published)
 		return false, nil

@@ -31,7 +31,7 @@ func loader(name string) bool {
 
 // loaderFaults returns a fault for each loader variable of e that allow does not name.
 func loaderFaults(e *resolve.File, allow []string) []dsv.Fault {
-	return lists.Pick(e.Parsed.Assignments(), func(x dotenv.Assignment) (dsv.Fault, bool) {
+	return lists.FilterMap(e.Parsed.Assignments(), func(x dotenv.Assignment) (dsv.Fault, bool) {
 		refused := !x.Alone && loader(x.Name) && !slices.Contains(allow, x.Name) && (e.Only == nil || slices.Contains(e.Only, x.Name))
 		return dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "can make programs run other code, or give away their token: if it is meant, give --allow " + x.Name}, refused
 	})

@@ -183,7 +183,7 @@ func Fill(note output.NoteFunc, e *resolve.File, dir string) (Supply, error) {
 // or from a file like .env.test, which frameworks let the environment override.
 func tellReplaced(note output.NoteFunc, e *resolve.File, variables []dotenv.Variable) {
 	tell := func(where, todo string, get func(string) (string, bool)) {
-		names := lists.Pick(variables, func(v dotenv.Variable) (string, bool) {
+		names := lists.FilterMap(variables, func(v dotenv.Variable) (string, bool) {
 			old, ok := get(v.Name)
 			return v.Name, ok && old != string(v.Value.Reveal())
 		})
@@ -216,5 +216,5 @@ func spoiltByNext(file string, variables []dotenv.Variable) []string {
 	if _, err := os.Stat(filepath.Join(filepath.Dir(file), "node_modules/@next/env")); err != nil || !readByNext.MatchString(filepath.Base(file)) {
 		return nil
 	}
-	return lists.Pick(variables, func(v dotenv.Variable) (string, bool) { return v.Name, nextFills.Match(v.Value.Reveal()) })
+	return lists.FilterMap(variables, func(v dotenv.Variable) (string, bool) { return v.Name, nextFills.Match(v.Value.Reveal()) })
 }

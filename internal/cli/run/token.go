@@ -19,7 +19,7 @@ func (s Supply) WithToken(c *client.Client) []string {
 	if env == nil {
 		env = withoutOurs(os.Environ())
 	}
-	return lists.Pick(env, func(variable string) (string, bool) {
+	return lists.FilterMap(env, func(variable string) (string, bool) {
 		name, value, _ := strings.Cut(variable, "=")
 		isInValue := func(own string) bool {
 			credential := strings.TrimSpace(os.Getenv(own))

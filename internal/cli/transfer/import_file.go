@@ -126,7 +126,7 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 		return dsv.Invalid("", name+" has secret() or enc(), so it is a template: store its values with dsvctl env encrypt")
 	}
 	values := file.PlainValues()
-	except := lists.Pick(file.Assignments(), func(x dotenv.Assignment) (string, bool) { return x.Name, in.except().match(x.Name) })
+	except := lists.FilterMap(file.Assignments(), func(x dotenv.Assignment) (string, bool) { return x.Name, in.except().match(x.Name) })
 	m, faults := file.Mark(nil, in.Literal, except...)
 	if len(faults) > 0 {
 		in.Note(advice)

@@ -77,7 +77,7 @@ func (in *Importer) warnOfLimits(ctx context.Context, c *client.Client, secrets 
 // sampleNames lists the first few secrets for which picked is true. It returns "" if there is none.
 func someOf(all []*migrate.Secret, picked func(*migrate.Secret) bool) string {
 	const shown = 3
-	keys := lists.Pick(all, func(s *migrate.Secret) (string, bool) { return s.Path.String(), picked(s) })
+	keys := lists.FilterMap(all, func(s *migrate.Secret) (string, bool) { return s.Path.String(), picked(s) })
 	if len(keys) > shown {
 		keys = append(keys[:shown], "and "+output.Some(len(keys)-shown, "other"))
 	}

@@ -52,7 +52,7 @@ func (in *Importer) WarnOfLimits(ctx context.Context, c *client.Client) {
 	if in.vault == nil {
 		return
 	}
-	secrets := lists.Pick(slices.Sorted(maps.Keys(in.all)), func(name string) (*migrate.Secret, bool) {
+	secrets := lists.FilterMap(slices.Sorted(maps.Keys(in.all)), func(name string) (*migrate.Secret, bool) {
 		p, err := Under(in.Namespace, name)
 		return &migrate.Secret{Name: name, Path: p}, err == nil
 	})

@@ -261,7 +261,7 @@ func (e environment) againstModel(r *rand.Rand) {
 		before := m.texts()
 		lost := m.rollback(states[i])
 		whole := e.plan(times[i])
-		blocked := lists.Pick(whole.Steps, func(s Step) (string, bool) { return s.Key, s.Action == dsv.StepBlocked })
+		blocked := lists.FilterMap(whole.Steps, func(s Step) (string, bool) { return s.Key, s.Action == dsv.StepBlocked })
 		if err := whole.Run(e.Context()); !slices.Equal(blocked, lost) || (err != nil) != (len(lost) > 0) {
 			e.Fatalf("round %d to %d: %v are blocked, want %v: %v", round, i, blocked, lost, err)
 		}

@@ -14,7 +14,7 @@ import (
 // restartTTLs returns attrs without the expiries that a TTL limit has set at the source, for each secret that has a TTL
 // limit at the target too. The copy of such a secret gets the full TTL.
 func (t Target) restartTTLs(ctx context.Context, attrs map[string]Attributes) (map[string]Attributes, error) {
-	names := lists.Pick(slices.Collect(maps.Keys(attrs)), func(name string) (string, bool) { return name, attrs[name].TTLSeconds > 0 })
+	names := lists.FilterMap(slices.Collect(maps.Keys(attrs)), func(name string) (string, bool) { return name, attrs[name].TTLSeconds > 0 })
 	paths := make([]dsv.Path, len(names))
 	inNamespace := map[dsv.Namespace]bool{}
 	for i, name := range names {

@@ -136,9 +136,9 @@ func (s *Sync) Run(ctx context.Context) error {
 		return err
 	}
 	s.warn()
-	s.check.warn(s.Note, lists.Pick(work, s.arrivalOf))
+	s.check.warn(s.Note, lists.FilterMap(work, s.arrivalOf))
 	faults, err := collectFaults(ctx, s.Note, "checked", work, s.syncSecret)
-	s.Changes = lists.Pick(work, func(p *pair) (SyncChange, bool) { return p.change, p.change.State != "" })
+	s.Changes = lists.FilterMap(work, func(p *pair) (SyncChange, bool) { return p.change, p.change.State != "" })
 	if err != nil {
 		s.Note("the import is not complete. Run the same command again: it goes on from here")
 		return err
@@ -321,7 +321,7 @@ func (s *Sync) checkLocks(ctx context.Context, work []*pair) error {
 	if _, err := collectFaults(ctx, s.Note, "checked", locked, trial.syncSecret); err != nil {
 		return err
 	}
-	return locks.refuse(ctx, lists.Pick(locked, func(p *pair) (dsv.Path, bool) { return p.path, p.change.Destroys() }), "nothing was imported")
+	return locks.refuse(ctx, lists.FilterMap(locked, func(p *pair) (dsv.Path, bool) { return p.path, p.change.Destroys() }), "nothing was imported")
 }
 
 // reportDifferences names the copies that still differ from their originals after a successful run.

@@ -50,11 +50,11 @@ func (u *Undeletion) Plan(ctx context.Context) error {
 	}
 	for _, d := range all {
 		if meta.IsAhead(d.At.UnixMicro(), time.Now().UnixMicro()) {
-			return request.ClockAhead("it is not known when " + d.Path.String() + " was deleted, unless this machine's clock is behind")
+			return request.ClockAheadError("it is not known when " + d.Path.String() + " was deleted, unless this machine's clock is behind")
 		}
 	}
 	if u.Since.IsZero() && len(all) > 0 {
-		all = history.NewestRun(all)
+		all = history.NewestBurst(all)
 		u.Since = all[len(all)-1].At.Time
 	}
 	chosen := map[dsv.Path]dsv.RollbackStep{}

@@ -39,7 +39,7 @@ type Undo struct {
 
 // Writes returns the steps that change something.
 func (u *Undo) Writes() []Step {
-	return lists.Pick(u.Steps, func(s Step) (Step, bool) { return s, s.Op != nil })
+	return lists.FilterMap(u.Steps, func(s Step) (Step, bool) { return s, s.Op != nil })
 }
 
 // Transactions returns the writes as Run sends them.
@@ -67,13 +67,13 @@ func inBatches[T any](items []T, describe func(T) (dsv.Namespace, int)) (batches
 
 // Refusal returns an error that names each blocked step, or nil.
 func (u *Undo) Refusal() error {
-	faults := lists.Pick(u.Steps, func(s Step) (dsv.Fault, bool) {
+	faults := lists.FilterMap(u.Steps, func(s Step) (dsv.Fault, bool) {
 		return *faultOf(s.Path, dsv.Code(s.Reason), "cannot be restored: %s", s.Detail), s.isBlocked()
 	})
 	if len(faults) == 0 {
 		return nil
 	}
-	keys := lists.Pick(u.Steps, func(s Step) (string, bool) { return s.Key, s.isBlocked() })
+	keys := lists.FilterMap(u.Steps, func(s Step) (string, bool) { return s.Key, s.isBlocked() })
 	detail := fmt.Sprintf("nothing was changed, because %s cannot be restored. To roll back the rest, add --except %s",
 		output.Some(len(faults), "secret"), strings.Join(keys, ","))
 	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeUnprocessable, Faults: faults, Detail: detail}

@@ -37,10 +37,10 @@ func State(l people.NodeStatus) string {
 		return "?"
 	case !l.Sealed:
 		return "has its root key"
-	case l.Missing == 0 || !l.Good && l.Problem != "":
+	case l.SharesNeeded == 0 || !l.ShareValid && l.Problem != "":
 		return "sealed"
-	case l.Missing == 1:
+	case l.SharesNeeded == 1:
 		return "sealed, needs 1 more key custodian"
 	}
-	return fmt.Sprintf("sealed, needs %d more key custodians", l.Missing)
+	return fmt.Sprintf("sealed, needs %d more key custodians", l.SharesNeeded)
 }

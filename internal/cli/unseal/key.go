@@ -94,7 +94,7 @@ func (from KeySource) keyFromCommand(ctx context.Context, command string) (*peop
 	defer waiting.Pause(ctx)()
 	ctx, cancel := context.WithTimeout(ctx, keyCommandTimeout)
 	defer cancel()
-	out := keyBuffer{text: make([]byte, 0, people.MaxFile)}
+	out := keyBuffer{text: make([]byte, 0, people.MaxFileSize)}
 	defer func() { clear(out.text) }()
 
 	cmd := run.SystemShell(ctx, command)

@@ -59,7 +59,7 @@ func (s *Service) round(ctx context.Context) (settled bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		s.watcher = k.Forget()
+		s.watcher = k.DropPrivate()
 		s.Note("watching the nodes of %s with the key of %s", k.Cluster.Name, k.Name)
 	}
 	found := s.watcher.Survey(ctx)
@@ -78,10 +78,10 @@ func (s *Service) round(ctx context.Context) (settled bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	found = k.Give(ctx, found)
-	s.watcher = k.Forget()
+	found = k.SubmitShares(ctx, found)
+	s.watcher = k.DropPrivate()
 	for _, l := range found.Nodes {
-		if l.Given && slices.Contains(s.waiting, l.Node) {
+		if l.Submitted && slices.Contains(s.waiting, l.Node) {
 			s.Note("%s: gave it the share of %s", l.Node, k.Name)
 		}
 	}
@@ -112,7 +112,7 @@ func (s *Service) tell(found people.Survey) {
 func waitingNodes(found people.Survey) []dsv.NodeID {
 	var ids []dsv.NodeID
 	for _, l := range found.Nodes {
-		if l.Sealed && l.Need > 0 && !l.Given {
+		if l.Sealed && l.Threshold > 0 && !l.Submitted {
 			ids = append(ids, l.Node)
 		}
 	}

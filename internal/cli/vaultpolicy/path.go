@@ -102,7 +102,7 @@ func hasTemplate(parts []part) bool {
 
 // unmapped returns the templates for which no variable stands.
 func (p *pattern) unmapped() []string {
-	return lists.Pick(p.parts, func(p part) (string, bool) { return p.template, p.template != "" && p.variable == "" })
+	return lists.FilterMap(p.parts, func(p part) (string, bool) { return p.template, p.template != "" && p.variable == "" })
 }
 
 // below returns the parts that remain after the segments of a route, if the pattern can match there.

@@ -80,7 +80,7 @@ func (r *Report) Print(w io.Writer) {
 	printSection(w, "Left out", r.Omitted)
 	printSection(w, "To check", r.Notes)
 	for _, kind := range r.Kinds() {
-		ofKind := lists.Pick(r.Excesses, func(f Finding) (Finding, bool) { return f, f.Kind == kind })
+		ofKind := lists.FilterMap(r.Excesses, func(f Finding) (Finding, bool) { return f, f.Kind == kind })
 		printSection(w, fmt.Sprintf("Extra access %q: %s", kind, Excesses[kind]), ofKind)
 	}
 	printSection(w, "Tokens to create after access apply. In dsv.ID.SECRET, ID is the role_id and SECRET the secret_id", r.Tokens)

@@ -62,7 +62,7 @@ func AwaitConfig(
 	ctx, cancel := context.WithTimeout(ctx, configTimeout)
 	defer cancel()
 	lagged := make([]bool, len(nodes))
-	lists.AtOnce(nodes, func(i int, n *reports.Node) {
+	lists.Parallel(nodes, func(i int, n *reports.Node) {
 		for {
 			n.Report, n.Err = n.Client.Report(ctx)
 			lags := n.Err == nil && n.Epoch < conf.Epoch || errors.Is(n.Err, recovery.ErrOperatorKey)

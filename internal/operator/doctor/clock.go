@@ -53,7 +53,7 @@ func (n *node) checkClocks(ctx context.Context) []Result {
 	others := n.others()
 	skews := make([]time.Duration, len(others))
 	errs := make([]error, len(others))
-	lists.AtOnce(others, func(i int, m config.Member) { skews[i], errs[i] = queryClock(ctx, transport, m.API) })
+	lists.Parallel(others, func(i int, m config.Member) { skews[i], errs[i] = queryClock(ctx, transport, m.API) })
 	worst := -1
 	for i := range others {
 		if errs[i] == nil && (worst < 0 || skews[i].Abs() > skews[worst].Abs()) {

@@ -18,7 +18,7 @@ func Cluster(ctx context.Context, operator config.Config, ssh machine.SSH, hosts
 	reports := make([]Report, 1+len(hosts))
 	var wg sync.WaitGroup
 	wg.Go(func() { reports[0] = examine(ctx, "workstation", workstationProbes(operator)) })
-	lists.AtOnce(hosts, func(i int, host string) { reports[1+i] = remote(ctx, ssh, host) })
+	lists.Parallel(hosts, func(i int, host string) { reports[1+i] = remote(ctx, ssh, host) })
 	wg.Wait()
 	return reports
 }

@@ -84,7 +84,7 @@ type probe func(context.Context) []Result
 func examine(ctx context.Context, name string, probes []probe) Report {
 	report := Report{Machine: name, Version: version.Build(), Began: time.Now()}
 	found := make([][]Result, len(probes))
-	lists.AtOnce(probes, func(i int, p probe) { found[i] = p(ctx) })
+	lists.Parallel(probes, func(i int, p probe) { found[i] = p(ctx) })
 	report.Results = slices.Concat(found...)
 	report.Ended = time.Now()
 	return report

@@ -125,7 +125,7 @@ func TestKafka(t *testing.T) {
 	expect(t, OK, "all 3 partitions", checkKafka(t.Context(), cfg, nil)...)
 	cfg.Log.Partitions++
 	expect(t, Failed, "number of partitions", checkKafka(t.Context(), cfg, nil)...)
-	cfg.PartitionsUnnamed = true
+	cfg.PartitionsUnset = true
 	expect(t, OK, "settings are right", checkKafka(t.Context(), cfg, nil)...)
 	_ = broker.Close()
 	expect(t, Failed, fmt.Sprintf("broker %s refuses", cfg.Log.Brokers[0]), checkKafka(t.Context(), cfg, nil)...)

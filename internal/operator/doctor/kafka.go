@@ -49,7 +49,7 @@ func openLog(ctx context.Context, cfg config.Config, id *identity.Identity) (*co
 		client.Generation = newer[0]
 	}
 	log, err := commitlog.Open(ctx, client)
-	if _, wrong := errors.AsType[*commitlog.SettingsError](err); wrong && cfg.PartitionsUnnamed {
+	if _, wrong := errors.AsType[*commitlog.SettingsError](err); wrong && cfg.PartitionsUnset {
 		client.Partitions = 1 // The cluster may have fewer than the default, which only its records tell.
 		return commitlog.Open(ctx, client)
 	}

@@ -23,7 +23,7 @@ func (n *node) checkName(ctx context.Context) []Result {
 		others = append(others, found...)
 	}
 	interfaces, _ := net.InterfaceAddrs()
-	local := lists.Pick(interfaces, func(a net.Addr) (net.IP, bool) {
+	local := lists.FilterMap(interfaces, func(a net.Addr) (net.IP, bool) {
 		ip, _, err := net.ParseCIDR(a.String())
 		return ip, err == nil
 	})

@@ -64,7 +64,7 @@ func (t target) connect(ctx context.Context) error {
 // checkTargets reports the first fault of each name, and sums up the others.
 func checkTargets(ctx context.Context, targets []target) []Result {
 	errs := make([]error, len(targets))
-	lists.AtOnce(targets, func(i int, t target) { errs[i] = t.reach(ctx) })
+	lists.Parallel(targets, func(i int, t target) { errs[i] = t.reach(ctx) })
 	var results []Result
 	var faulty, off, reached []string
 	for i, t := range targets {

@@ -59,7 +59,7 @@ func (n *node) others() []config.Member {
 			return config.Member(m)
 		})
 	}
-	return lists.Pick(members, func(m config.Member) (config.Member, bool) { return m, m.ID != n.cfg.Node.ID })
+	return lists.FilterMap(members, func(m config.Member) (config.Member, bool) { return m, m.ID != n.cfg.Node.ID })
 }
 
 // keepers returns those that the next start will ask.

@@ -100,9 +100,9 @@ func checkExpiry(path string) Result {
 	day := end.At.UTC().Format(time.DateOnly)
 	switch {
 	case time.Now().After(end.At):
-		return Files.fail("the certificate of %s expired on %s", end.Who, day).advise(advice)
+		return Files.fail("the certificate of %s expired on %s", end.Subject, day).advise(advice)
 	case end.Warning() != "":
-		return Files.warn("the certificate of %s expires on %s", end.Who, day).advise(advice)
+		return Files.warn("the certificate of %s expires on %s", end.Subject, day).advise(advice)
 	}
-	return Files.ok("the certificate of %s is valid until %s", end.Who, day)
+	return Files.ok("the certificate of %s is valid until %s", end.Subject, day)
 }

@@ -96,5 +96,5 @@ func (s *Survey) takeSetting(m *metapb.Setting) {
 
 // byOperator reports whether a key of the operator has signed a setting for the active CONFIG.
 func (s *Survey) byOperator(m *metapb.Setting) bool {
-	return auth.SignedByAny(s.Config.Operators, s.Config.ID(), m)
+	return auth.VerifySettingAny(s.Config.Operators, s.Config.ID(), m)
 }

@@ -123,7 +123,7 @@ func (m *Machine) writePublic(path string, text []byte) error {
 	if err := makePublicFolder(filepath.Dir(path)); err != nil {
 		return err
 	}
-	if err := identity.WriteWhole(path, text, 0o644); err != nil {
+	if err := identity.WriteAtomic(path, text, 0o644); err != nil {
 		return err
 	}
 	m.Say("wrote %s", path)

@@ -389,7 +389,7 @@ func writesGoOn(c meta.Config, old dsv.NodeID, inSync []dsv.NodeID) bool {
 
 // inSyncOf returns the nodes that have reported that they have all their shards.
 func inSyncOf(nodes []*reports.Node) []dsv.NodeID {
-	return lists.Pick(nodes, func(n *reports.Node) (dsv.NodeID, bool) { return n.ID, n.Err == nil && n.InSync })
+	return lists.FilterMap(nodes, func(n *reports.Node) (dsv.NodeID, bool) { return n.ID, n.Err == nil && n.InSync })
 }
 
 // markCompromised remembers the host of a compromised node, unless its successor takes that address. The topology may

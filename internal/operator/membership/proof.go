@@ -51,7 +51,7 @@ func FirstClient(ctx context.Context, d *setup.Directory) (*client.Client, error
 	}
 	members := d.UncompromisedMembers()
 	proven := make([]bool, len(members))
-	lists.AtOnce(members, func(i int, m config.Member) {
+	lists.Parallel(members, func(i int, m config.Member) {
 		key, _, _ := queryPeer(ctx, m.API) // A sealed node proves its key too, and then tells nothing.
 		proven[i] = key != nil && bytes.Equal(key, d.KeyOfMember(m.ID, configs, known))
 	})

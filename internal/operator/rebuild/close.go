@@ -88,7 +88,7 @@ func (b *rebuild) closeLog(ctx context.Context, nodes []*reported, configs []*me
 	}
 	// All nodes get the CONFIG at once. If this run broke off, a single node that has it could keep it for later.
 	errs := make([]error, len(followers))
-	lists.AtOnce(followers, func(i int, n *reported) { errs[i] = n.Client.Close(ctx, configs[len(configs)-1]) })
+	lists.Parallel(followers, func(i int, n *reported) { errs[i] = n.Client.Close(ctx, configs[len(configs)-1]) })
 	for i, n := range followers {
 		if errs[i] != nil {
 			b.printf("%s  has closed only a part of the log, or none: %v", n.ID, errs[i])
@@ -103,7 +103,7 @@ func (b *rebuild) closeLog(ctx context.Context, nodes []*reported, configs []*me
 // stop the writes to those for nothing.
 func (b *rebuild) checkClosable(ctx context.Context, nodes, followers []*reported, conf meta.Config) error {
 	errs := make([]error, len(followers))
-	lists.AtOnce(followers, func(i int, n *reported) { errs[i] = n.MayClose(ctx) })
+	lists.Parallel(followers, func(i int, n *reported) { errs[i] = n.MayClose(ctx) })
 	failed := filter(followers, func(n *reported) bool { return errs[slices.Index(followers, n)] != nil })
 	able := lists.Map(without(b.answered(nodes), failed), func(n *reported) dsv.NodeID { return n.ID })
 	if len(failed) > 0 && conf.MinHolders(able) < conf.Q.K {
@@ -166,7 +166,7 @@ func sameKeys(a, b meta.Config) bool {
 func leaveLog(ctx context.Context, nodes []*reported) error {
 	sameSnapshot := func(now, before meta.LogStart) bool { return now == before || now.Next <= 0 }
 	errs := make([]error, len(nodes))
-	lists.AtOnce(nodes, func(i int, n *reported) {
+	lists.Parallel(nodes, func(i int, n *reported) {
 		var now recovery.Report
 		// This gets a budget of its own, since n may have used up its time for rows.
 		err := new(reported).withinBudget(ctx, func(ctx context.Context) (err error) {

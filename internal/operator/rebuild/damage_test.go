@@ -213,7 +213,7 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 			c.Hear(3)
 		}
 		tok := auth.NewToken()
-		s, err := auth.Issue(tok, auth.Request{Name: "thief", Prefixes: []string{""}, Verbs: auth.Admin.Names()})
+		s, err := auth.Issue(tok, auth.TokenRequest{Name: "thief", Prefixes: []string{""}, Verbs: auth.Admin.Names()})
 		c.Must(err)
 		scope, _ := c.Nodes[0].Rep.Settings.SettingScope()
 		auth.SignAs(auth.Operator, compromised, scope.Config, s)

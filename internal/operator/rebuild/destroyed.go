@@ -95,7 +95,7 @@ func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, con
 		return cmp.Or(cmp.Compare(x.Path.String(), y.Path.String()), cmp.Compare(x.Number, y.Number))
 	})
 
-	r.undone = sortedSet(lists.Pick(moved, func(e meta.DestroyedVersion) (string, bool) {
+	r.undone = sortedSet(lists.FilterMap(moved, func(e meta.DestroyedVersion) (string, bool) {
 		_, destroyed := bySet[e.Set]
 		return fmt.Sprintf("%s, moved to %s", e.Path, e.MovedTo), !destroyed
 	}))

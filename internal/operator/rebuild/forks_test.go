@@ -140,7 +140,7 @@ func TestTwoLiarsMakeNoToken(t *testing.T) {
 		}
 		a.stopAll()
 		tok := auth.NewToken()
-		s, err := auth.Issue(tok, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()})
+		s, err := auth.Issue(tok, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()})
 		a.Must(err)
 		for _, n := range a.Nodes[3:] {
 			a.edit(func(tx store.Txn) error {

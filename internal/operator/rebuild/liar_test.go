@@ -81,7 +81,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 		c.Must(l.begin(ctx, c.LogConfig("tool", dsv.NewIncarnation()), c.Operator))
 		defer l.Close()
 		issue := func(tok auth.Token, v auth.Verb) *metapb.Setting {
-			s, err := auth.Issue(tok, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: v.Names()})
+			s, err := auth.Issue(tok, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: v.Names()})
 			c.Must(err)
 			return s
 		}

@@ -28,7 +28,7 @@ const (
 // requestReports gets a report from each node. If wait is set, it waits for nodes that are starting, or that have not
 // noticed yet that the log has ended.
 func (b *rebuild) requestReports(ctx context.Context, nodes []*reported, wait bool) {
-	lists.AtOnce(nodes, func(_ int, n *reported) {
+	lists.Parallel(nodes, func(_ int, n *reported) {
 		deadline := time.Now().Add(startTimeout)
 		for {
 			n.err = n.withinBudget(ctx, func(ctx context.Context) (err error) {
@@ -123,7 +123,7 @@ func (b *rebuild) checkNodes(ctx context.Context, nodes []*reported, generation 
 	}
 	nodes = without(nodes, silent)
 	lines := make([]string, len(nodes))
-	lists.AtOnce(nodes, func(i int, n *reported) {
+	lists.Parallel(nodes, func(i int, n *reported) {
 		if err := b.checkNode(ctx, n, generation); err != nil {
 			lines[i] = "\n  " + err.Error()
 		}

@@ -134,7 +134,7 @@ func (b *rebuild) revokeChildTokens(restoreID []byte, nodes []*reported, keep []
 // signedRevocations returns the revocations that the new log repeats after its first CONFIG, which is next.
 func (b *rebuild) signedRevocations(next meta.Config, key ed25519.PrivateKey) []*auth.Setting {
 	for _, s := range b.revocations {
-		auth.SignAs(auth.Operator, key, auth.Scope(s, next.Scope()), s)
+		auth.SignAs(auth.Operator, key, auth.SigningScope(s, next.Scope()), s)
 	}
 	return slices.Clip(b.revocations)
 }

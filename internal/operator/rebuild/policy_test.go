@@ -76,7 +76,7 @@ func TestARestoreEndsWhatAnyBackupHasRevoked(t *testing.T) {
 			return put(auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Prefix: prefix, Verbs: []string{"read"}}}}))
 		}
 		token := func() string {
-			return put(auth.Issue(auth.NewToken(), auth.Request{Name: "app", Roles: []string{"widened"}}))
+			return put(auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "app", Roles: []string{"widened"}}))
 		}
 		deleted := role(auth.Item{Name: "deleted"}, "shop")
 		narrowed := role(auth.Item{Name: "narrowed"}, "shop")

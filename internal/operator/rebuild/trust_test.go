@@ -68,7 +68,7 @@ func TestAFalseLogNumberRevivesNoToken(t *testing.T) {
 			a.CutLog(2)
 			a.snap(0)
 			s := auth.Revocation(auth.NewToken().ID)
-			auth.SignAs(auth.Operator, a.Operator, auth.Scope(s, a.Config().Scope()), s)
+			auth.SignAs(auth.Operator, a.Operator, auth.SigningScope(s, a.Config().Scope()), s)
 			a.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}})
 			time.Sleep(time.Second)
 			nodes := a.stopAll()

@@ -57,7 +57,7 @@ func Ask(
 	ctx context.Context, nodes []*Node, epoch uint64,
 	ask func(*recovery.Client, context.Context) (recovery.Report, error),
 ) []*Node {
-	lists.AtOnce(nodes, func(_ int, n *Node) {
+	lists.Parallel(nodes, func(_ int, n *Node) {
 		n.Report, n.Err = ask(&n.Client, ctx)
 		if n.Err == nil && uint64(len(n.Configs)) < epoch {
 			n.Err = errors.New("has not read the newest CONFIG yet")

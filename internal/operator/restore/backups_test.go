@@ -101,7 +101,7 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 func TestRestoreRefusesADirectoryThatHadALog(t *testing.T) {
 	for _, file := range []func(setup.Layout) string{setup.Layout.KnownConfigs, setup.Layout.Token} {
 		dir := t.TempDir()
-		if err := identity.WriteWhole(file(setup.Layout{Dir: dir}), nil, 0o600); err != nil {
+		if err := identity.WriteAtomic(file(setup.Layout{Dir: dir}), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		err := ByHand(Options{Options: setup.Options{Dir: dir}, Backups: []backupset.Backup{{}}}, io.Discard)

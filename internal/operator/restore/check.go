@@ -25,7 +25,7 @@ func (r *Restore) check(ctx context.Context, stage Stage) (map[string]machine.In
 	r.Say("checking the machines")
 	answers := make([]machine.Inspection, len(r.Hosts))
 	errs := make([]error, len(r.Hosts))
-	lists.AtOnce(r.Hosts, func(i int, h Host) { answers[i], errs[i] = r.inspect(ctx, h) })
+	lists.Parallel(r.Hosts, func(i int, h Host) { answers[i], errs[i] = r.inspect(ctx, h) })
 
 	found := map[string]machine.Inspection{}
 	var failures, obstacles string
@@ -62,7 +62,7 @@ func (r *Restore) check(ctx context.Context, stage Stage) (map[string]machine.In
 
 // checkChoices refuses now what the rebuild would refuse only after the custodians have come.
 func (r *Restore) checkChoices() error {
-	nodes := lists.Pick(r.Hosts, func(h Host) (string, bool) { return string(h.Node), h.Node != "" })
+	nodes := lists.FilterMap(r.Hosts, func(h Host) (string, bool) { return string(h.Node), h.Node != "" })
 	for i, id := range r.How.Trust {
 		if !slices.Contains(nodes, id) || slices.Contains(r.How.Trust[:i], id) {
 			return dsv.Invalid("--trust", "must name some of these nodes, each once: "+strings.Join(nodes, ", "))

@@ -25,7 +25,7 @@ type nodeStates map[dsv.NodeID]NodeState
 
 // in returns the nodes that are in a state, in order.
 func (s nodeStates) in(state NodeState) []string {
-	return lists.Pick(slices.Sorted(maps.Keys(s)), func(id dsv.NodeID) (string, bool) { return string(id), s[id] == state })
+	return lists.FilterMap(slices.Sorted(maps.Keys(s)), func(id dsv.NodeID) (string, bool) { return string(id), s[id] == state })
 }
 
 // String says what the nodes wait for.

@@ -211,7 +211,7 @@ func (d *ClusterDirectory) NodeStates(ctx context.Context) (map[dsv.NodeID]NodeS
 // SealedNodes returns the nodes that wait for their root keys, with or without a backup.
 func (d *ClusterDirectory) SealedNodes(ctx context.Context) ([]string, error) {
 	statuses, err := d.sealStatus(ctx, d.Layout().CustodianCluster())
-	return lists.Pick(statuses, func(l people.NodeStatus) (string, bool) { return string(l.Node), l.Sealed }), err
+	return lists.FilterMap(statuses, func(l people.NodeStatus) (string, bool) { return string(l.Node), l.Sealed }), err
 }
 
 // sealStatus asks the nodes of a custodians' cluster file whether they are sealed, which needs no credentials.

@@ -131,7 +131,7 @@ func (r *Restore) install(ctx context.Context) error {
 
 // sendBackups sends each backup that has not arrived yet to its own node, all at once.
 func (r *Restore) sendBackups(ctx context.Context, found map[string]machine.Inspection) error {
-	missing := lists.Pick(r.Hosts, func(h Host) (Host, bool) {
+	missing := lists.FilterMap(r.Hosts, func(h Host) (Host, bool) {
 		arrived := found[h.Name].NodeStarted || found[h.Name].Backup != ""
 		return h, r.backupOf(h) != nil && !arrived
 	})
@@ -139,7 +139,7 @@ func (r *Restore) sendBackups(ctx context.Context, found map[string]machine.Insp
 		r.Say("%s: sending %s", h.Name, r.backupOf(h).File)
 	}
 	failures := make([]string, len(missing))
-	lists.AtOnce(missing, func(i int, h Host) {
+	lists.Parallel(missing, func(i int, h Host) {
 		if err := r.Machines.SendBackup(ctx, h.Name, *r.backupOf(h)); err != nil {
 			failures[i] = fmt.Sprintf("\n  %s: %v", h.Name, err)
 		}
@@ -181,7 +181,7 @@ func (r *Restore) finish(ctx context.Context) error {
 }
 
 func (r *Restore) hosts(wanted func(Host) bool) []string {
-	return lists.Pick(r.Hosts, func(h Host) (string, bool) { return h.Name, wanted(h) })
+	return lists.FilterMap(r.Hosts, func(h Host) (string, bool) { return h.Name, wanted(h) })
 }
 
 // backupOf returns the backup of a host's node, or nil.

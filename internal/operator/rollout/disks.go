@@ -26,7 +26,7 @@ type disks []disk
 // survey asks the machines of all brokers, and changes nothing.
 func (r *Rollout) survey(ctx context.Context) disks {
 	all := make(disks, len(r.Brokers))
-	lists.AtOnce(r.Brokers, func(i int, b Broker) {
+	lists.Parallel(r.Brokers, func(i int, b Broker) {
 		if b.Compromised {
 			all[i] = disk{Broker: b, err: errors.New("the machine was stolen")}
 			return
@@ -38,7 +38,7 @@ func (r *Rollout) survey(ctx context.Context) disks {
 }
 
 func (ds disks) in(states ...machine.Disk) disks {
-	return lists.Pick(ds, func(d disk) (disk, bool) { return d, slices.Contains(states, d.state) })
+	return lists.FilterMap(ds, func(d disk) (disk, bool) { return d, slices.Contains(states, d.state) })
 }
 
 func (ds disks) hosts() []string { return lists.Map(ds, func(d disk) string { return d.Host }) }
@@ -55,7 +55,7 @@ func (ds disks) named(hosts []string) (disks, error) {
 			return nil, dsv.Invalid(host, "has no broker: the brokers are on "+ds.String())
 		}
 	}
-	named := disks(lists.Pick(ds, func(d disk) (disk, bool) { return d, slices.Contains(hosts, d.Host) }))
+	named := disks(lists.FilterMap(ds, func(d disk) (disk, bool) { return d, slices.Contains(hosts, d.Host) }))
 	return named, named.checkUsable()
 }
 

@@ -42,7 +42,7 @@ func (d *Directory) Certificates() ([]Certificate, error) {
 			return failure.Conflict(d.Dir, err.Error())
 		}
 		for _, e := range ends {
-			list = append(list, Certificate{Who: e.Who, Path: path, Expires: dsv.Time{Time: e.At}, State: e.State()})
+			list = append(list, Certificate{Who: e.Subject, Path: path, Expires: dsv.Time{Time: e.At}, State: e.State()})
 		}
 		return nil
 	}

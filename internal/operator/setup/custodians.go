@@ -60,7 +60,7 @@ func (d *Directory) SetCustodians(asked string) error {
 		}
 	}
 	hasLeft := func(p people.Custodian) bool { return !slices.ContainsFunc(g.Custodians, p.SameKey) }
-	if old.Need > 0 && lists.Count(old.Custodians, hasLeft) >= old.Need {
+	if old.Threshold > 0 && lists.Count(old.Custodians, hasLeft) >= old.Threshold {
 		d.Printf("\nWARNING: the keys that count no more are enough to unseal. With shares that they have kept, they open " +
 			"later disks and backups too, until you run dsvctl keys rotate for each node: see docs/operate/keys.md.")
 	}
@@ -85,7 +85,7 @@ func readCustodians(l Layout) (people.Group, error) {
 func (d *Directory) chooseCustodians(asked string, old people.Group) (g people.Group, fresh []*people.Key, err error) {
 	need, who, ok := strings.Cut(asked, "/")
 	needed, err := parse.Int(need, math.MinInt, math.MaxInt)
-	g.Need = int(needed)
+	g.Threshold = int(needed)
 	if !ok || err != nil {
 		return g, nil, dsv.Invalid("--people", fmt.Sprintf("%q must be N/M like 2/3, or N/NAME,NAME,… like 2/alice,bob,carol", asked))
 	}
@@ -106,7 +106,7 @@ func (d *Directory) chooseCustodians(asked string, old people.Group) (g people.G
 		}
 		g.Custodians = append(g.Custodians, p)
 	}
-	return g, fresh, g.Check()
+	return g, fresh, g.Validate()
 }
 
 // custodianNamed finds a public key in a file, among those of old, or in the folder of a first run
@@ -126,10 +126,10 @@ func (d *Directory) custodianNamed(name string, old people.Group) (people.Custod
 		return old.Custodians[i], nil, nil
 	}
 	path := d.Layout().CustodianKey(name)
-	if key, err := people.ReadKey(path); err == nil && old.Need == 0 {
+	if key, err := people.ReadKey(path); err == nil && old.Threshold == 0 {
 		return key.Custodian(), nil, nil
 	}
-	if Exists(path) && old.Need > 0 { // of somebody who was dismissed, perhaps, and has a copy
+	if Exists(path) && old.Threshold > 0 { // of somebody who was dismissed, perhaps, and has a copy
 		return people.Custodian{}, nil, failure.Conflict(path, "is there, but is not the key of a key custodian: move it away, and "+name+" gets a new key. Older backups may need it")
 	}
 	key, err := people.NewKey(name)
@@ -159,13 +159,13 @@ func (d *Directory) writeCustodians(g people.Group, fresh []*people.Key) error {
 	}
 	for _, key := range fresh {
 		key.Cluster = c
-		text := key.Text()
+		text := key.Encode()
 		defer clear(text)
 		if err := d.write(d.Layout().CustodianKey(key.Name), text, 0o600); err != nil {
 			return err
 		}
 	}
-	head := fmt.Sprintf("# Public keys of people. Any %d of them open a node that gets its root key from no keeper.\n", g.Need)
+	head := fmt.Sprintf("# Public keys of people. Any %d of them open a node that gets its root key from no keeper.\n", g.Threshold)
 	return d.WriteYAML(d.Layout().Custodians(), head, g)
 }
 
@@ -175,8 +175,8 @@ func (d *Directory) PrintCustodians() error {
 	if err != nil {
 		return err
 	}
-	if g.Need == len(g.Custodians) && g.Need > 0 {
-		d.Printf("\nWARNING all %d key custodians are needed: if one of them loses the key, a power cut of everything loses every secret. Name one more.", g.Need)
+	if g.Threshold == len(g.Custodians) && g.Threshold > 0 {
+		d.Printf("\nWARNING all %d key custodians are needed: if one of them loses the key, a power cut of everything loses every secret. Name one more.", g.Threshold)
 	}
 	var here []string
 	for _, p := range g.Custodians {
@@ -189,7 +189,7 @@ func (d *Directory) PrintCustodians() error {
 	}
 	if len(here) > 0 {
 		d.Printf("\nAfter a power cut of everything, any %d of these %d key custodians unseal the cluster with dsvctl unseal. "+
-			"Without them every secret is lost then.", g.Need, len(g.Custodians))
+			"Without them every secret is lost then.", g.Threshold, len(g.Custodians))
 		d.Printf("Give each key custodian one file, to be kept like a password and on no machine of the cluster, "+
 			"and delete it here:\n  %s", strings.Join(here, "\n  "))
 	}

@@ -20,7 +20,7 @@ import (
 // key that nobody else ever had. Running init again changes no key.
 func TestCustodians(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := people.MakeFiles("carol"); err != nil {
+	if err := people.GenerateKeyFiles("carol"); err != nil {
 		t.Fatal(err)
 	}
 	l := setup.Layout{Dir: filepath.Join(t.TempDir(), "cluster")}
@@ -45,7 +45,7 @@ func TestCustodians(t *testing.T) {
 		t.Errorf("what carol needs: %+v, %v", c, err)
 	}
 	before, err := people.ReadGroup(filepath.Join(l.Node("n5"), setup.CustodiansFile))
-	if err != nil || before.Need != 2 || len(before.Custodians) != 3 {
+	if err != nil || before.Threshold != 2 || len(before.Custodians) != 3 {
 		t.Fatalf("a node has %+v, %v", before, err)
 	}
 	if again := setuptest.Init(t, o); strings.Contains(again, "made") {
@@ -79,7 +79,7 @@ func TestCustodians(t *testing.T) {
 		t.Errorf("the key of bob, who was dismissed, counts again: %v", err)
 	}
 	var said strings.Builder
-	err = errors.Join(people.MakeFiles("alice"), setCustodians(l.Dir, "2/alice.pub,dana,erin", &said))
+	err = errors.Join(people.GenerateKeyFiles("alice"), setCustodians(l.Dir, "2/alice.pub,dana,erin", &said))
 	if out := said.String(); err != nil || !strings.Contains(out, "alice has a NEW KEY") || strings.Contains(out, "\n  "+l.CustodianKey("alice")) {
 		t.Errorf("a file of public keys replaces the key of alice: %v\n%s", err, out)
 	}

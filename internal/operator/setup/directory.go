@@ -98,7 +98,7 @@ func (d *Directory) write(path string, text []byte, mode fs.FileMode) error {
 		return nil
 	}
 	if err = os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
-		err = identity.WriteWhole(path, text, mode)
+		err = identity.WriteAtomic(path, text, mode)
 	}
 	if err == nil {
 		d.noteMade(path)

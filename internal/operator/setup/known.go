@@ -39,7 +39,7 @@ func (d *Directory) KnownConfigs() (all []*metapb.Config, now meta.Config, err e
 // RememberConfigs stores what KnownConfigs returns.
 func (d *Directory) RememberConfigs(all []*metapb.Config) error {
 	text, _ := json.MarshalIndent(meta.WriteChain(all), "", " ") // it has only bytes
-	return identity.WriteWhole(d.Layout().KnownConfigs(), text, 0o600)
+	return identity.WriteAtomic(d.Layout().KnownConfigs(), text, 0o600)
 }
 
 // UpdateTopology saves what the topology and the custodians' file repeat of the log: the fingerprint and the protected
@@ -112,5 +112,5 @@ func (d *Directory) UsedGeneration() (int, error) {
 
 // SaveUsedGeneration stores what UsedGeneration returns.
 func (d *Directory) SaveUsedGeneration(generation int) error {
-	return identity.WriteWhole(d.Layout().UsedGeneration(), fmt.Appendln(nil, generation), 0o600)
+	return identity.WriteAtomic(d.Layout().UsedGeneration(), fmt.Appendln(nil, generation), 0o600)
 }

@@ -240,7 +240,7 @@ func (m *maker) ensureCustodians() error {
 	if err != nil {
 		return err
 	}
-	if _, err := m.dir.WriteCustodianCluster(); err != nil || m.o.Custodians == "" && old.Need > 0 {
+	if _, err := m.dir.WriteCustodianCluster(); err != nil || m.o.Custodians == "" && old.Threshold > 0 {
 		return err
 	}
 	asked := cmp.Or(m.o.Custodians, DefaultCustodians)
@@ -248,7 +248,7 @@ func (m *maker) ensureCustodians() error {
 	if err != nil {
 		return err
 	}
-	if old.Need == 0 {
+	if old.Threshold == 0 {
 		return m.dir.writeCustodians(g, fresh)
 	}
 	if !reflect.DeepEqual(g, old) {

@@ -35,7 +35,7 @@ func (d *Directory) progress() (progress, error) {
 	b, err := textfile.ReadBytes(path, textfile.MaxSize)
 	switch p := progress(strings.TrimSpace(string(b))); {
 	case errors.Is(err, fs.ErrNotExist) && Exists(d.Layout().AdminToken()):
-		return complete, identity.WriteWhole(path, []byte(complete+"\n"), 0o600)
+		return complete, identity.WriteAtomic(path, []byte(complete+"\n"), 0o600)
 	case errors.Is(err, fs.ErrNotExist):
 		return begun, nil
 	case err != nil:
@@ -52,7 +52,7 @@ func (w *logInit) reached(p progress) error {
 	if w.progressAt == "" || w.before == complete || w.before == p {
 		return nil
 	}
-	return identity.WriteWhole(w.progressAt, []byte(p+"\n"), 0o600)
+	return identity.WriteAtomic(w.progressAt, []byte(p+"\n"), 0o600)
 }
 
 // checkTopics refuses a log that had its first records and now lacks a topic. It must run

@@ -32,8 +32,8 @@ func (d *Directory) NoteRestore(backups map[dsv.NodeID]string, practice bool) er
 	if practice {
 		notes = fmt.Appendln(notes, PracticeNote)
 	}
-	notesErr := identity.WriteWhole(d.Layout().RestoreNotes(), notes, 0o600)
-	progressErr := identity.WriteWhole(d.Layout().progress(), []byte(complete+"\n"), 0o600)
+	notesErr := identity.WriteAtomic(d.Layout().RestoreNotes(), notes, 0o600)
+	progressErr := identity.WriteAtomic(d.Layout().progress(), []byte(complete+"\n"), 0o600)
 	return errors.Join(notesErr, progressErr)
 }
 

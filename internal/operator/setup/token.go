@@ -39,7 +39,7 @@ func (w *logInit) appendTokens(ctx context.Context, l *commitlog.Log, found *log
 		if found.Made[t.ID] {
 			continue
 		}
-		s, err := auth.Issue(t.Token, auth.Request{Name: t.name, Prefixes: []string{""}, Verbs: t.verb.Names()})
+		s, err := auth.Issue(t.Token, auth.TokenRequest{Name: t.name, Prefixes: []string{""}, Verbs: t.verb.Names()})
 		if err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func writeToken(path string, textOf func(auth.Token) dsv.Secret) error {
 	defer text.Wipe()
 	line := append(bytes.Clone(text.Reveal()), '\n')
 	defer clear(line)
-	return identity.WriteWhole(path, line, 0o600)
+	return identity.WriteAtomic(path, line, 0o600)
 }
 
 func readToken(path string) (auth.Token, error) {

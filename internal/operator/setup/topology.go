@@ -95,7 +95,7 @@ func LoadTopology(path string) (Topology, error) {
 	f := &config.Faults{}
 	t := Topology{Log: config.LogConfig{TLS: true}}
 	t.decode(f, text)
-	if !f.Unread {
+	if !f.Unparsed {
 		t.check(f)
 	}
 	config.Resolve(disk.Abs(filepath.Dir(path)), t.Log.Kafka.Files()...)

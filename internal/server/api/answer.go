@@ -127,5 +127,5 @@ func publicError(err error, write bool) *dsv.Error {
 	case write:
 		return errOutcomeUnknown
 	}
-	return request.ErrLate
+	return request.ErrTimeout
 }

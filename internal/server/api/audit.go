@@ -14,9 +14,9 @@ import (
 // client can forge any header.
 func (c *Call) beginTrail() {
 	address, _, _ := net.SplitHostPort(c.R.RemoteAddr)
-	c.trail = c.server.cfg.Audit.Begin(address, c.ID)
+	c.trail = c.server.cfg.Audit.NewRecorder(address, c.ID)
 	if c.Route.Guard == Signed { // A signed request has no session to carry the recorder.
-		c.R = c.R.WithContext(audit.WithTrail(c.R.Context(), c.trail))
+		c.R = c.R.WithContext(audit.WithRecorder(c.R.Context(), c.trail))
 	}
 }
 
@@ -25,7 +25,7 @@ func (c *Call) beginTrail() {
 func (c *Call) describeRefusal(token dsv.Secret, err error) {
 	kind := dsv.KindOf(err)
 	if c.trail != nil && (kind == dsv.KindUnauthenticated || kind == dsv.KindDenied) {
-		c.trail.Describe(audit.Entry{Caller: c.Gateway.Auth.RefusedCaller(token)})
+		c.trail.Annotate(audit.Entry{Caller: c.Gateway.Auth.RefusedCaller(token)})
 	}
 }
 

@@ -112,8 +112,8 @@ func (r bodyReader) pace() {
 		return
 	}
 	conn.Allow(maxUnused)
-	if conn.Moved.Load() > freeBytes {
+	if conn.Transferred.Load() > freeBytes {
 		others := r.call.server.quotas.bodies.Of(r.call.memory.caller) - 1
-		time.Sleep(time.Duration(conn.Moved.Swap(0)*others) * pacePerByte)
+		time.Sleep(time.Duration(conn.Transferred.Swap(0)*others) * pacePerByte)
 	}
 }

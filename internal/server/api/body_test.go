@@ -119,7 +119,7 @@ func TestRevokedBeforeTheBodyEnds(t *testing.T) {
 	}
 	gone := auth.Revocation(text[len("dsv."):][:16])
 	admin.Sign("", gone)
-	if _, err := v.PutSetting(t.Context(), auth.ToSend(gone)); err != nil {
+	if _, err := v.PutSetting(t.Context(), auth.ToAPISetting(gone)); err != nil {
 		t.Fatal(err)
 	}
 	_, _ = send.Write([]byte("}"))

@@ -33,7 +33,7 @@ type Call struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	memory   account
-	trail    *audit.Trail        // nil with the guards Public and Retired
+	trail    *audit.Recorder     // nil with the guards Public and Retired
 	span     *tracing.Span       // nil unless the request is traced
 	direct   *coordinator.Direct // nil unless an end-to-end client has named its token
 	status   int                 // 0 until the response has begun

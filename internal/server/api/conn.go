@@ -53,7 +53,7 @@ func (l *connLimiter) admit(raw net.Conn) net.Conn {
 	}
 	raw = dial.Direct(raw)
 	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
-	l.unauthenticated.Enter(raw, host, maxUnauthenticated)
+	l.unauthenticated.Add(raw, host, maxUnauthenticated)
 	return &clientConn{Metered: limit.Meter(raw, maxUnused), host: host, unauthenticated: &l.unauthenticated}
 }
 
@@ -66,7 +66,7 @@ func (l *connLimiter) stateChanged(tlsConn net.Conn, state http.ConnState) {
 		return
 	}
 	if conn.authenticated.Swap(false) {
-		conn.Moved.Store(0)
+		conn.Transferred.Store(0)
 		return
 	}
 	l.throttle(conn)
@@ -77,8 +77,8 @@ func (l *connLimiter) stateChanged(tlsConn net.Conn, state http.ConnState) {
 // milliseconds, so the first request on a connection never waits. A connection that would pause too long is closed.
 func (l *connLimiter) throttle(conn *clientConn) {
 	const maxPause = maxUnauthenticated // milliseconds
-	extra := max(0, conn.Moved.Load()-freeBytes) / unitBytes
-	conn.Moved.Add(-extra * unitBytes)
+	extra := max(0, conn.Transferred.Load()-freeBytes) / unitBytes
+	conn.Transferred.Add(-extra * unitBytes)
 	paused := min(l.paused.Add(1), maxUnauthenticated)
 	defer l.paused.Add(-1)
 	pause := (1 + extra) * paused
@@ -119,7 +119,7 @@ func (c *clientConn) enter() {
 	c.authenticated.Store(true)
 	c.running++
 	if c.running == 1 {
-		c.unauthenticated.Leave(c.Conn)
+		c.unauthenticated.Remove(c.Conn)
 	}
 }
 
@@ -129,7 +129,7 @@ func (c *clientConn) leave() {
 	defer c.mu.Unlock()
 	c.running--
 	if c.running == 0 && !c.closed {
-		c.unauthenticated.Enter(c.Conn, c.host, maxUnauthenticated)
+		c.unauthenticated.Add(c.Conn, c.host, maxUnauthenticated)
 	}
 }
 
@@ -137,7 +137,7 @@ func (c *clientConn) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
-	c.unauthenticated.Leave(c.Conn)
+	c.unauthenticated.Remove(c.Conn)
 	return c.Conn.Close()
 }
 

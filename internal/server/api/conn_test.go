@@ -17,13 +17,13 @@ func TestConnCountsAsUnauthenticated(t *testing.T) {
 	g := &clientConn{Metered: limit.Meter(conn, 0), unauthenticated: &set}
 	counts := func(want bool, when string) {
 		t.Helper()
-		if got := set.Leave(conn); got != want {
+		if got := set.Remove(conn); got != want {
 			t.Errorf("%s: %v", when, got)
 		} else if got {
-			set.Enter(conn, "", maxUnauthenticated)
+			set.Add(conn, "", maxUnauthenticated)
 		}
 	}
-	set.Enter(conn, "", maxUnauthenticated)
+	set.Add(conn, "", maxUnauthenticated)
 	g.enter()
 	g.enter()
 	counts(false, "two requests")
@@ -38,7 +38,7 @@ func TestConnCountsAsUnauthenticated(t *testing.T) {
 
 	conn, third := net.Pipe()
 	defer third.Close()
-	set.Enter(conn, "", maxUnauthenticated)
+	set.Add(conn, "", maxUnauthenticated)
 	s := New(Config{Log: slog.New(slog.DiscardHandler), Other: map[string]func(*tls.Conn, func()){"x": func(_ *tls.Conn, known func()) {
 		counts(true, "another protocol")
 		known()

@@ -24,12 +24,12 @@ func TestTheLargestTokenArrives(t *testing.T) {
 	for i := range auth.MaxPrefixes {
 		list = append(list, fmt.Sprintf("%064d", i)+strings.Repeat("/"+strings.Repeat("b", 64), 7))
 	}
-	s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: list, Verbs: []string{"read"}})
+	s, err := auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "x", Prefixes: list, Verbs: []string{"read"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Author = "0123456789abcdef"
-	b, _ := json.Marshal(auth.ToSend(s))
+	b, _ := json.Marshal(auth.ToAPISetting(s))
 	if r := apitest.Call(t, apitest.Serve(t, apitest.New(), nil), "POST", "/v1/settings", "", string(b)); strings.Contains(r.Text, "did not arrive") {
 		t.Errorf("%d bytes: %s", len(b), r.Text)
 	}

@@ -35,9 +35,9 @@ func (c *Call) sessionOf(credential string) (*coordinator.Session, error) {
 		return c.sessionOfBearer(credential)
 	}
 	if c.direct == nil {
-		minOffset, err := strconv.ParseInt(cmp.Or(c.Header(direct.HeaderFloor), "-1"), 10, 64)
+		minOffset, err := strconv.ParseInt(cmp.Or(c.Header(direct.HeaderMinOffset), "-1"), 10, 64)
 		if err != nil {
-			return nil, dsv.Invalid(direct.HeaderFloor, "is no offset")
+			return nil, dsv.Invalid(direct.HeaderMinOffset, "is no offset")
 		}
 		c.direct = &coordinator.Direct{Caller: credential, Key: key, MinOffset: minOffset}
 	}

@@ -146,7 +146,7 @@ type Cluster interface {
 
 // EndToEnd serves end-to-end clients.
 type EndToEnd interface {
-	AuthenticateDirect(ctx context.Context, d *coordinator.Direct, trail *audit.Trail) (*coordinator.Session, error)
+	AuthenticateDirect(ctx context.Context, d *coordinator.Direct, trail *audit.Recorder) (*coordinator.Session, error)
 	Configs() ([][]byte, error)
 	Holder(s *coordinator.Session) coordinator.Holder
 	DirectLogin(d *coordinator.Direct, address string) (coordinator.DirectLogin, error)

@@ -42,9 +42,9 @@ func ServeMetrics(l net.Listener, metrics func(AddMetric), log *slog.Logger) (st
 		ConnState: func(conn net.Conn, state http.ConnState) {
 			switch state {
 			case http.StateNew:
-				conns.Admit(conn, maxScrapers)
+				conns.AddByHost(conn, maxScrapers)
 			case http.StateClosed:
-				conns.Leave(conn)
+				conns.Remove(conn)
 			}
 		},
 	}

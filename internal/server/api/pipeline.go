@@ -144,7 +144,7 @@ func (c *Call) Authenticate() (err error) {
 	c.Session.Hold = c.Hold
 	c.Session.Trail = c.trail
 	c.Session.Span = c.span
-	c.trail.Describe(audit.Entry{Caller: audit.CallerOf(c.Session.Caller)})
+	c.trail.Annotate(audit.Entry{Caller: audit.CallerOf(c.Session.Caller)})
 	return nil
 }
 

@@ -81,7 +81,7 @@ func (c *Cache) Settings() *auth.TokenSet { return c.settings.Load() }
 
 // Staleness returns how long ago the cache last knew that it has all commits of its store.
 func (c *Cache) Silence() time.Duration {
-	silence := c.watcher.Silence()
+	silence := c.watcher.Staleness()
 	if since := c.gapSince.Load(); since != nil {
 		return max(silence, time.Since(*since))
 	}

@@ -119,7 +119,7 @@ func TestCommitsDuringAReloadAreNoDrift(t *testing.T) {
 		for i := range 100 {
 			next := n.grant(0)
 			if i%17 == 0 {
-				n.st.feed.Miss()
+				n.st.feed.Invalidate()
 			}
 			n.revoke(last)
 			for range 2 {
@@ -186,7 +186,7 @@ func TestAStoreThatIsAwayIsNotDamaged(t *testing.T) {
 		if _, err := n.Verify(t.Context(), 0); !errors.Is(err, errAway) || !n.Settings().Has(id) || n.Stats().Failures != 1 {
 			t.Errorf("%v, %+v", err, n.Stats())
 		}
-		n.st.feed.Miss()
+		n.st.feed.Invalidate()
 		time.Sleep(MaxSilence)
 		if n.Silence() != MaxSilence {
 			t.Errorf("silent for %v", n.Silence())

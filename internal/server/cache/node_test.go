@@ -156,13 +156,13 @@ func (n *node) record(m *metapb.Record) {
 func (n *node) set(s *auth.Setting, err error) (id string) {
 	n.t.Helper()
 	must(n.t, err)
-	auth.SignAs(auth.Operator, n.operator, auth.Scope(s, n.conf.Scope()), s)
+	auth.SignAs(auth.Operator, n.operator, auth.SigningScope(s, n.conf.Scope()), s)
 	n.record(&metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
 	return s.GetId()
 }
 
 func (n *node) grant(life time.Duration) (id string) {
-	return n.set(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{"a"}, Verbs: []string{"read"}, Life: life}))
+	return n.set(auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "t", Prefixes: []string{"a"}, Verbs: []string{"read"}, TTL: life}))
 }
 
 func (n *node) revoke(id string) { n.set(auth.Revocation(id), nil) }

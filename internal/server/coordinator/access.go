@@ -137,11 +137,11 @@ func (s *Session) decideByRights(a Access) error {
 	case ScopeNamespace:
 		return s.Caller.AllowNamespace(a.Verbs, a.Path.NS)
 	case ScopeNamespaceAny:
-		if s.Caller.SomeIn(a.Verbs, a.Path.NS) {
+		if s.Caller.HasAnyIn(a.Verbs, a.Path.NS) {
 			return nil
 		}
 	case ScopeTree:
-		if s.Caller.SomeUnder(a.Verbs, a.Tree) {
+		if s.Caller.HasAnyUnder(a.Verbs, a.Tree) {
 			return nil
 		}
 	case ScopeWholeTree:

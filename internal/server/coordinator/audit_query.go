@@ -105,7 +105,7 @@ func queryAudit[T any](
 	if err := s.CheckAudit(f); err != nil {
 		return none, err
 	}
-	s.Trail.Describe(audit.Entry{Detail: name})
+	s.Trail.Annotate(audit.Entry{Detail: name})
 	if err := r.freshness.CheckIsolation(); err != nil {
 		return none, err
 	}
@@ -128,7 +128,7 @@ func queryAudit[T any](
 		Version:     versions.find,
 		Moves:       moveFinder{db: r.db, parts: r.parts, tracker: meta.NewTracker(r.parts.Count())},
 	}))
-	s.Trail.Describe(audit.Entry{Detail: queryDetail(r.db, name, f.Caller, answer)})
+	s.Trail.Annotate(audit.Entry{Detail: queryDetail(r.db, name, f.Caller, answer)})
 	return answer, err
 }
 

@@ -44,7 +44,7 @@ func (s *Session) auditAccess(a Access, denial error) {
 		e.Path = knownPart(s.db, s.parts, e.Path)
 	}
 	if denial == nil {
-		s.Trail.Describe(e)
+		s.Trail.Annotate(e)
 		return
 	}
 	if e.Operation == "" {
@@ -133,7 +133,7 @@ func (a *AccessAdmin) auditSetting(ctx context.Context, set *metapb.Setting, err
 		e.Caller = authorOf(a.db, set.Author)
 		e.Detail = control.Summary(set)
 	}
-	audit.TrailOf(ctx).Describe(e)
+	audit.RecorderFrom(ctx).Annotate(e)
 }
 
 // authorizeAndAuditCommand authorizes a command, and annotates the request's audit record with it.
@@ -143,12 +143,12 @@ func (c *Cluster) admitCommand(ctx context.Context, m Command, name string) erro
 	if err == nil {
 		e.Caller = authorOf(c.db, m.Author)
 	}
-	audit.TrailOf(ctx).Describe(e)
+	audit.RecorderFrom(ctx).Annotate(e)
 	return err
 }
 
 func authorOf(db *replica.Database, id string) audit.Caller {
-	author := audit.Author(id)
+	author := audit.AuthorCaller(id)
 	token, _ := replica.Read(db, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, id) })
 	author.Name = token.GetName() // Without it, the id is enough.
 	return author
@@ -177,7 +177,7 @@ func (au *Authenticator) refusedSigner(signer *auth.Signer) audit.Caller {
 	if !au.loginService.IsGenuine(signer, auth.TokenKey(root)) {
 		return audit.Caller{}
 	}
-	caller := audit.Named("token", signer.ID)
+	caller := audit.NamedCaller("token", signer.ID)
 	caller.Name = root.GetName()
 	caller.Refused = true
 	return caller
@@ -203,9 +203,9 @@ func auditLogin(ctx context.Context, method string, l dsv.Login, err error) {
 		reason := dsv.AsError(err).Faults[0]
 		e.Detail += strings.TrimSpace(": " + string(reason.Code) + " " + reason.Name)
 	}
-	audit.TrailOf(ctx).Describe(e)
+	audit.RecorderFrom(ctx).Annotate(e)
 }
 
 func (s *Session) auditRevocation(chain *auth.Chain) {
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditRequest, Detail: "revoke " + chain.Accessor().String() + " of " + chain.CallerID()})
+	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditRequest, Detail: "revoke " + chain.Accessor().String() + " of " + chain.CallerID()})
 }

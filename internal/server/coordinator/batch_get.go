@@ -26,7 +26,7 @@ const maxPadded = 2 * dsv.MaxBatchBytes
 
 // batchGet reads many secrets as of one offset of the log. All must exist.
 func (sec *Secrets) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (dsv.BatchResult, error) {
-	answers, err := sec.Read(ctx, s, ns, request.QuestionsOf(ops), dsv.Strict)
+	answers, err := sec.Read(ctx, s, ns, request.QueriesOf(ops), dsv.Strict)
 	if err != nil {
 		return dsv.BatchResult{}, err
 	}

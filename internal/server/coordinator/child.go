@@ -32,7 +32,7 @@ type ChildSpec struct {
 
 // CreateChildFromSpec is CreateChild for a ChildSpec.
 func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (dsv.Login, error) {
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
+	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
 	if q.Life.TTL < 0 {
 		return dsv.Login{}, dsv.Invalid("ttl", "is negative")
 	}
@@ -53,7 +53,7 @@ func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (ds
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	link.Keeps = keeps
+	link.Narrowing = keeps
 	if lg.parts.Config().Level >= auth.ChildrenLevel {
 		link.Label = auth.CleanLabel(q.Label)
 		link.Label = link.Label[:min(len(link.Label), auth.MaxLabel)]
@@ -82,7 +82,7 @@ func (lg *Logins) childExpiry(s *Session, life auth.Lifetime) (link auth.Link, _
 		if parent := s.Signer.Chain; parent != nil {
 			parentExpiry = parent.HardExpiresMicros()
 		}
-		link.ExpiresMicros, link.Lease = life.OfChild(time.Now(), parentExpiry)
+		link.ExpiresMicros, link.Lease = life.ForChild(time.Now(), parentExpiry)
 	default:
 		link.ExpiresMicros = request.ChildExpiry(life.TTL, parentExpiry)
 	}

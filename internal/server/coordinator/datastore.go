@@ -20,7 +20,7 @@ import (
 
 // ListTokens returns one page of the tokens that are not revoked and match a query, without their text.
 func (a *AccessAdmin) ListTokens(ctx context.Context, s *Session, q dsv.TokenQuery) (dsv.TokenPage, error) {
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Detail: "tokens"})
+	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditList, Detail: "tokens"})
 	if err := a.admit(s, 0); err != nil {
 		return dsv.TokenPage{}, err
 	}

@@ -83,7 +83,7 @@ func newEndToEnd(cfg Config, authn *Authenticator, secrets *Secrets, logins *Log
 
 // AuthenticateDirect is Authenticate for an end-to-end client. If it refuses a genuine token, it names the token in the
 // request's audit record.
-func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *Direct, trail *audit.Trail) (*Session, error) {
+func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *Direct, trail *audit.Recorder) (*Session, error) {
 	if d.Snapshot == nil {
 		d.Config = e.parts.Config().Sum
 	}
@@ -98,7 +98,7 @@ func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *Direct, trail *aud
 	if err == nil && caller.EndToEnd {
 		return &Session{Caller: caller, Signer: signer, Protected: e.parts.Protected(), Direct: d, db: e.db, parts: e.parts}, nil
 	}
-	trail.Describe(audit.Entry{Caller: e.authn.refusedSigner(signer)})
+	trail.Annotate(audit.Entry{Caller: e.authn.refusedSigner(signer)})
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
 		err = Unauthenticated(e.authn.explainSigner(signer))
 	}
@@ -120,11 +120,11 @@ type Holder struct {
 // Holder returns this node's holder side for a session from AuthenticateDirect.
 func (e *EndToEnd) Holder(s *Session) Holder { return Holder{e, s} }
 
-var errTooManyQuestions = request.BatchTooLarge(fmt.Sprintf("ask about more than %d secrets", direct.MaxQuestions))
+var errTooManyQuestions = request.BatchTooLarge(fmt.Sprintf("ask about more than %d secrets", direct.MaxReadQueries))
 
 // Rights returns the caller's verbs on each name.
 func (h Holder) Rights(ctx context.Context, names []direct.Name) ([]auth.Verb, error) {
-	if len(names) > direct.MaxQuestions {
+	if len(names) > direct.MaxReadQueries {
 		return nil, errTooManyQuestions
 	}
 	end, err := h.server.secrets.Turn(ctx, h.s)

@@ -54,7 +54,7 @@ func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
 		return result{}, replica.ErrEpoch
 	}
 	if skipped && head.Offset != countedAt { // A later log record may have set a limit, under which the skipped puts trim versions.
-		return result{}, request.ErrLate
+		return result{}, request.ErrTimeout
 	}
 	d.Snapshot = &head
 	return r.result(dsv.Secret{})
@@ -78,7 +78,7 @@ func (h Holder) Read(ctx context.Context, q direct.Read) (out Holding, _ error) 
 		return out, err
 	}
 	if len(keys) == 1 {
-		h.s.Trail.Describe(audit.Entry{Path: dsv.Path{NS: ns, Key: keys[0]}})
+		h.s.Trail.Annotate(audit.Entry{Path: dsv.Path{NS: ns, Key: keys[0]}})
 	}
 	matches, err := h.look(ctx, q, ns, keys, &out.Progress)
 	if err != nil {
@@ -101,14 +101,14 @@ func (h Holder) Read(ctx context.Context, q direct.Read) (out Holding, _ error) 
 
 func parseRead(q direct.Read) (ns dsv.Namespace, keys []dsv.Key, err error) {
 	switch {
-	case len(q.Questions) == 0, q.Labels && len(q.Questions) > direct.MaxGets:
+	case len(q.Queries) == 0, q.Labels && len(q.Queries) > direct.MaxGets:
 		return ns, nil, direct.ErrMalformed
-	case len(q.Questions) > direct.MaxQuestions:
+	case len(q.Queries) > direct.MaxReadQueries:
 		return ns, nil, errTooManyQuestions
 	case !slices.Contains([]dsv.Consistency{"", dsv.Strict, dsv.Index, dsv.Local}, q.Consistency):
 		return ns, nil, dsv.Invalid("consistency", "must be strict, index or local")
 	}
-	for _, question := range q.Questions {
+	for _, question := range q.Queries {
 		key, err := dsv.ParseKey(question.Key)
 		if err = cmp.Or(err, readOptionsOf(question).Check()); err != nil {
 			return ns, nil, err
@@ -119,7 +119,7 @@ func parseRead(q direct.Read) (ns dsv.Namespace, keys []dsv.Key, err error) {
 	return ns, keys, err
 }
 
-func readOptionsOf(q direct.Question) dsv.ReadOptions {
+func readOptionsOf(q direct.ReadQuery) dsv.ReadOptions {
 	o := dsv.ReadOptions{Version: q.Version}
 	if q.AtMicros != nil {
 		o.At = time.UnixMicro(*q.AtMicros)
@@ -137,7 +137,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 	if err != nil {
 		return nil, err
 	}
-	options := lists.Map(q.Questions, readOptionsOf)
+	options := lists.Map(q.Queries, readOptionsOf)
 	if !fresh {
 		h.server.secrets.moveClock(ctx, slices.MaxFunc(options, func(a, b dsv.ReadOptions) int { return a.At.Compare(b.At) }), p)
 	}
@@ -148,7 +148,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 		for i, key := range keys {
 			path := dsv.Path{NS: ns, Key: key}
 			find := h.server.secrets.version(h.s, path, options[i])
-			if number := q.Questions[i].Number; number != 0 {
+			if number := q.Queries[i].Number; number != 0 {
 				find = h.server.secrets.stored(path, number)
 			}
 			if q.Labels {
@@ -161,7 +161,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 			if err != nil {
 				return match{}, err
 			}
-			if isAttached && q.Questions[i].Shard {
+			if isAttached && q.Queries[i].Shard {
 				attached = append(attached, pair{path, secret})
 			}
 		}
@@ -199,10 +199,10 @@ func (h Holder) item(path dsv.Path, q direct.Read, index int, m match) (direct.I
 	if m.err == nil && m.version.Deleted != nil { // A query by Number must not reveal what a delete hides.
 		m.err = errDeleted
 	}
-	if dsv.KindOf(m.err) == dsv.KindNotFound || m.err != nil && q.Questions[index].Number != 0 {
+	if dsv.KindOf(m.err) == dsv.KindNotFound || m.err != nil && q.Queries[index].Number != 0 {
 		m = match{err: m.err}
 	}
-	item := direct.Item{Found: found(path, m.version, readOptionsOf(q.Questions[index]).At)}
+	item := direct.Item{Found: found(path, m.version, readOptionsOf(q.Queries[index]).At)}
 	if m.err != nil {
 		item.Problem = new(dsv.AsError(m.err).Problem(""))
 		return item, nil
@@ -212,7 +212,7 @@ func (h Holder) item(path dsv.Path, q direct.Read, index int, m match) (direct.I
 	}
 	item.Found.Labels = m.labels
 	item.Found.TTLSeconds = h.server.secrets.limitTTL(m.version)
-	if q.Questions[index].Shard {
+	if q.Queries[index].Shard {
 		item.ShareSet = m.version.ShareSet.Bytes()
 		item.Digests = m.version.Digests
 	}

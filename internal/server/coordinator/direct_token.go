@@ -13,11 +13,11 @@ import (
 
 // Child returns what the client needs to make a child of its token.
 func (h Holder) Child(_ context.Context, q direct.Child) (terms direct.ChildTerms, err error) {
-	h.s.Trail.Describe(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
-	if terms.Keeps, err = h.s.Caller.Narrowing(q.Roles, q.Verbs); err != nil {
+	h.s.Trail.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
+	if terms.Narrowing, err = h.s.Caller.Narrowing(q.Roles, q.Verbs); err != nil {
 		return terms, err
 	}
-	terms.Login = h.s.bearerOf(h.s.Caller.Narrowed(terms.Keeps), h.s.Signer, h.s.Signer.Chain).Describe()
+	terms.Login = h.s.bearerOf(h.s.Caller.Narrowed(terms.Narrowing), h.s.Signer, h.s.Signer.Chain).Describe()
 	terms.Login.TTL = 0 // It depends on this node's clock.
 	terms.Restore, err = replica.Read(h.server.db, control.LastRestore)
 	return terms, err

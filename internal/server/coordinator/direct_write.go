@@ -24,7 +24,7 @@ import (
 
 // Begin returns what a client needs to build PREPARE. It fails if the log does not answer, since that is the last
 // moment at which the client can be told that nothing took effect.
-func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.Begun, _ error) {
+func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.BeginResponse, _ error) {
 	w, err := h.authorizeBegin(q)
 	if err != nil {
 		return out, err
@@ -244,7 +244,7 @@ func (h Holder) auditCommit(p *meta.Prepare, v direct.Verdict) {
 	case meta.TxRejected:
 		err = req.Rejection(v.Status)
 	case meta.TxExpired:
-		err = request.ErrLate
+		err = request.ErrTimeout
 	}
 	h.s.auditWrites(req, request.Results(p.NS, v.Status, p.Tx, v.Position()), err)
 }

@@ -300,7 +300,7 @@ func TestRevocationNamesStoppedSettings(t *testing.T) {
 			return nil
 		})
 		began := time.Now()
-		done, err := c.Nodes[0].Gateway.Access.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting()))
+		done, err := c.Nodes[0].Gateway.Access.PutSetting(ctx, auth.ToAPISetting(c.Signed(auth.Revocation(id)).GetSetting()))
 		if err != nil || !slices.Equal(done.Missing, []dsv.NodeID{"n5"}) {
 			t.Errorf("not applied by %q, %v", done.Missing, err)
 		}

@@ -13,13 +13,13 @@ import (
 // WhoCanAccess returns one page of the bindings and tokens that have a right to a secret, whether it exists or not.
 // Pass next as after to get the next page; it is "" on the last one.
 func (a *AccessAdmin) Who(_ context.Context, s *Session, path dsv.Path, after string) (_ []dsv.Rights, next string, _ error) {
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.db, a.parts, path), Detail: "who has access"})
+	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.db, a.parts, path), Detail: "who has access"})
 	if err := a.admit(s, 4*policyPageSize); err != nil {
 		return nil, "", err
 	}
 	list := []dsv.Rights{}
 	page := new(policyPage)
-	for cursor, rights := range a.parts.Tokens().Who(path, after, time.Now().UnixMicro()) {
+	for cursor, rights := range a.parts.Tokens().WhoCanAccess(path, after, time.Now().UnixMicro()) {
 		rights = a.withProtection(rights, path)
 		if len(rights.Verbs) == 0 {
 			continue
@@ -33,7 +33,7 @@ func (a *AccessAdmin) Who(_ context.Context, s *Session, path dsv.Path, after st
 
 // Explain says what a subject may do with a secret, whether it exists or not. Any caller may ask about itself.
 func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who dsv.Subject) (dsv.Rights, error) {
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.db, a.parts, path), Detail: "rights"})
+	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.db, a.parts, path), Detail: "rights"})
 	if err := a.freshness.CheckIsolation(); err != nil {
 		return dsv.Rights{}, err
 	}
@@ -48,7 +48,7 @@ func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who 
 		return a.withProtection(rights, path), err
 	}
 	rights := auth.Explain(s.Caller, path)
-	narrows := func(l auth.Link) bool { return !l.Keeps.IsZero() }
+	narrows := func(l auth.Link) bool { return !l.Narrowing.IsZero() }
 	if chain := s.Signer.Chain; chain != nil && slices.ContainsFunc(chain.Links, narrows) {
 		rights.Notes = append(rights.Notes, "this child token has only some of its parent's roles or rights")
 	}

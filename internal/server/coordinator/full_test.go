@@ -41,7 +41,7 @@ func TestNodeThatAppliesNothing(t *testing.T) {
 			"list":          func() error { _, err := n.Gateway.Secrets.List(ctx, s, ns, dsv.ListOptions{Limit: 10}); return err },
 			"operation":     func() error { _, err := n.Gateway.Secrets.Operation(ctx, s, id); return err },
 			"create a token": func() error {
-				_, err := n.Gateway.Access.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(c.Admin.ID)).GetSetting()))
+				_, err := n.Gateway.Access.PutSetting(ctx, auth.ToAPISetting(c.Signed(auth.Revocation(c.Admin.ID)).GetSetting()))
 				return err
 			},
 			"batch of gets": func() error {

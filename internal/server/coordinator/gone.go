@@ -61,7 +61,7 @@ func (w whereabouts) notFound(tx store.Txn, path dsv.Path) error {
 
 // explainRejection is explain for any error of a write.
 func (w whereabouts) explainRejection(write *request.Write, err error) error {
-	if path, missing := write.Missing(err); missing {
+	if path, missing := write.MissingSecret(err); missing {
 		_ = w.db.View(func(tx store.Txn) error {
 			err = w.explain(tx, err, path, time.Time{})
 			return nil

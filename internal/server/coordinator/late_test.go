@@ -175,7 +175,7 @@ func TestRevokeAgainWhileTheDiskSyncs(t *testing.T) {
 		on.Store(true)
 		c.RevokeToken(id)
 		time.Sleep(100 * time.Millisecond)
-		done, err := n.Gateway.Access.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting()))
+		done, err := n.Gateway.Access.PutSetting(ctx, auth.ToAPISetting(c.Signed(auth.Revocation(id)).GetSetting()))
 		if err != nil || fmt.Sprint(done.Missing) != "[n5]" || n.Rep.Partitions.Tokens().Has(id) {
 			t.Errorf("missing %v, %v", done.Missing, err)
 		}
@@ -239,7 +239,7 @@ func TestAttackerIsSeen(t *testing.T) {
 func TestRepeatedRevocationsShareTheirQuestions(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		_, id := c.Grant("gone", auth.Read, "app")
-		again := auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting())
+		again := auth.ToAPISetting(c.Signed(auth.Revocation(id)).GetSetting())
 		c.RevokeToken(id)
 		time.Sleep(time.Second)
 		var asked atomic.Int64

@@ -65,7 +65,7 @@ func (sec *Secrets) view(ctx context.Context, queue string, freeScans int, f fun
 			freeScans--
 			switch {
 			case freeScans < 0 && ctx.Err() != nil:
-				err = request.ErrLate
+				err = request.ErrTimeout
 			case freeScans == -1:
 				end, err = sec.turn(ctx, queue)
 			}

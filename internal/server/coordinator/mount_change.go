@@ -156,7 +156,7 @@ func (t *MountTable) setMount(
 		t.awaitMembers(ctx, t.mountPartition(path)) // A repeated request waits too, since the first may have been cut off.
 		return mountOf(row), nil
 	}
-	return dsv.Mount{}, request.ErrLate
+	return dsv.Mount{}, request.ErrTimeout
 }
 
 func (t *MountTable) writeMount(ctx context.Context, s *Session, row *metapb.Mount, m Meta) error {
@@ -176,7 +176,7 @@ func (t *MountTable) awaitMembers(ctx context.Context, p dsv.Partition) {
 	ctx, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
 	applied := dsv.Position{Partition: p, Offset: t.parts.Applied(p)}
-	lists.AtOnce(t.parts.Config().Members, func(_ int, member dsv.NodeID) {
+	lists.Parallel(t.parts.Config().Members, func(_ int, member dsv.NodeID) {
 		for member != t.member.Node && ctx.Err() == nil && t.isBehind(ctx, member, applied) {
 			sleep.For(ctx, pollInterval)
 		}

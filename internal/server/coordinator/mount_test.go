@@ -29,7 +29,7 @@ func wantMount(t *testing.T, n *core.Node, ns, want string, disabled bool) {
 func TestOneOfTwoRacingMountsWins(t *testing.T) {
 	bubble(t, core.Options{Partitions: 4}, func(t *testing.T, c *core.Cluster) {
 		errs := make([]error, 4)
-		lists.AtOnce([]string{"kv/a", "kv/a/b", "kv/same", "kv/same"}, func(i int, mount string) {
+		lists.Parallel([]string{"kv/a", "kv/a/b", "kv/same", "kv/same"}, func(i int, mount string) {
 			c.DelayLog(i, 20*time.Millisecond)
 			errs[i] = enable(c.Nodes[i], c.Nodes[i].Session(), mount)
 		})

@@ -16,7 +16,7 @@ const policyPageSize = 256 << 10
 // ListPolicy returns one page of the bindings, issuers and roles. Pass next as after to get the next page; it is "" on
 // the last one.
 func (a *AccessAdmin) ListPolicy(_ context.Context, s *Session, after string) (_ dsv.Policy, next string, _ error) {
-	s.Trail.Describe(audit.Entry{Operation: dsv.AuditList, Detail: "roles, issuers and bindings"})
+	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditList, Detail: "roles, issuers and bindings"})
 	if err := a.admit(s, 4*policyPageSize); err != nil {
 		return dsv.Policy{}, "", err
 	}

@@ -47,10 +47,10 @@ func TestPolicyNeedsItsLevel(t *testing.T) {
 		conf.Level = 3
 		for _, s := range []*auth.Setting{
 			must(auth.RoleSetting(dsv.Role{PolicyItem: auth.Item{Name: "r"}, Rules: []dsv.Rule{{Verbs: []string{"read"}}}})),
-			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Roles: []string{"r"}})),
-			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"read", "audit"}})),
-			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"import"}})),
-			must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"backup"}})),
+			must(auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "t", Roles: []string{"r"}})),
+			must(auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "t", Prefixes: []string{""}, Verbs: []string{"read", "audit"}})),
+			must(auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "t", Prefixes: []string{""}, Verbs: []string{"import"}})),
+			must(auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "t", Prefixes: []string{""}, Verbs: []string{"backup"}})),
 			auth.Deletion(auth.BindingType, "0123456789abcdef"),
 		} {
 			err := c.Nodes[0].Rep.Database.View(func(tx store.Txn) error { return control.Validate(tx, conf, c.Signed(s).GetSetting(), 1) })

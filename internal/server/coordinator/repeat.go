@@ -14,7 +14,7 @@ import (
 func (sec *Secrets) Answered(s *Session, ns dsv.Namespace, key string) (request.KeyState, error) {
 	first, ok, err := sec.runner.Answered(&request.Write{NS: ns, Caller: s.Caller.ID, IdempotencyKey: request.ScopedKey(s.Signer.Chain, key)})
 	if !ok {
-		return request.KeyOpen, err
+		return request.KeyUndecided, err
 	}
 	st, err := sec.lookupTx(first)
 	return request.KeyStateOf(st), err
@@ -32,7 +32,7 @@ func (sec *Secrets) repeat(
 	stored := func(path dsv.Path, version uint64) (dsv.Secret, error) {
 		return sec.valueToCompare(ctx, s, path, version)
 	}
-	if err := req.Repeats(st, stored); err != nil {
+	if err := req.CheckReplay(st, stored); err != nil {
 		return nil, dsv.Position{}, err
 	}
 	pos := dsv.Position{Partition: first.Partition, Offset: st.DecidedOffset}

@@ -239,7 +239,7 @@ func TestRevokeThroughANodeThatLags(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		c.DelayLog(1, 200*time.Millisecond)
 		token, id := c.Grant("fresh", auth.AllVerbs, "app")
-		revocation := auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting())
+		revocation := auth.ToAPISetting(c.Signed(auth.Revocation(id)).GetSetting())
 		if _, err := c.Nodes[1].Gateway.Access.PutSetting(ctx, revocation); err != nil {
 			t.Error(err)
 		}
@@ -269,18 +269,18 @@ func TestKeysOfCallersAreForgotten(t *testing.T) {
 func TestAnAdminCanBeDismissed(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		issue := func(r auth.Request) string {
+		issue := func(r auth.TokenRequest) string {
 			s, err := auth.Issue(auth.NewToken(), r)
 			c.Must(err)
 			c.Admin.Sign(c.Config().ID(), s)
 			n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}))
 			return s.Id
 		}
-		if n.Rep.Partitions.Tokens().Has(issue(auth.Request{Name: "successor", Verbs: auth.Admin.Names(), Prefixes: []string{""}})) {
+		if n.Rep.Partitions.Tokens().Has(issue(auth.TokenRequest{Name: "successor", Verbs: auth.Admin.Names(), Prefixes: []string{""}})) {
 			t.Error("an administrator has made another one")
 		}
 		for range 250 {
-			issue(auth.Request{Name: "long", Verbs: slices.Repeat([]string{"read"}, 100), Prefixes: []string{""}})
+			issue(auth.TokenRequest{Name: "long", Verbs: slices.Repeat([]string{"read"}, 100), Prefixes: []string{""}})
 		}
 		page, err := n.Gateway.Access.ListTokens(ctx, n.Session(), dsv.TokenQuery{})
 		c.Must(err)
@@ -319,7 +319,7 @@ func TestATokenExpiresWhileItWaits(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, token := c.Nodes[0], auth.NewToken()
 		at := put(t, n, "A", "1").Position
-		made, err := auth.Issue(token, auth.Request{Name: "lister", Prefixes: []string{"app"}, Verbs: []string{"list"}, Life: 2 * time.Second})
+		made, err := auth.Issue(token, auth.TokenRequest{Name: "lister", Prefixes: []string{"app"}, Verbs: []string{"list"}, TTL: 2 * time.Second})
 		c.Must(err)
 		c.Append(commitlog.Control, c.Signed(made))
 		c.Eventually(time.Second, func() error { _, err := n.Gateway.Auth.Authenticate(ctx, token.Text()); return err })

@@ -39,7 +39,7 @@ type Secrets struct {
 	cpu    limit.Queue // one CPU-heavy task per token at a time
 	reads  limit.Queue // bytes in transit from each holder, by token
 	writes limit.Queue // bytes in transit to each holder, by token
-	lines  limit.Lines
+	lines  limit.LogLimiter
 }
 
 func newSecrets(cfg Config, authn *Authenticator) *Secrets {

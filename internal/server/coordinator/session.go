@@ -12,8 +12,8 @@ import (
 // Session is an authenticated caller, for the time of one request.
 type Session struct {
 	Caller *auth.Caller
-	Signer *auth.Signer // proves the caller's identity to the holders
-	Trail  *audit.Trail // makes the gateway's audit records; it may be nil
+	Signer *auth.Signer    // proves the caller's identity to the holders
+	Trail  *audit.Recorder // makes the gateway's audit records; it may be nil
 	// Direct is nil unless the caller is an end-to-end client.
 	Direct *Direct
 	// Span is the span of the request, or nil if it is not traced.

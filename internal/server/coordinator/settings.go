@@ -41,7 +41,7 @@ func (a *AccessAdmin) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	ctx, stop := context.WithTimeout(ctx, propagationTimeout)
 	defer stop()
 	members := append([]dsv.NodeID{}, a.parts.Config().Members...) // sorted
-	lists.AtOnce(members, func(i int, m dsv.NodeID) {
+	lists.Parallel(members, func(i int, m dsv.NodeID) {
 		if m == a.member.Node || a.hasSettings(ctx, m, revision) {
 			members[i] = ""
 		}

@@ -109,10 +109,10 @@ func (sec *Secrets) transact(
 			return nil, pos, err
 		case same.Number == 0:
 		case !req.NeedsLog():
-			return req.LeftOut(same.PublicNumber(), pos), pos, nil
+			return req.UnchangedResult(same.PublicNumber(), pos), pos, nil
 		default:
 			keep := *req
-			keep.Write = req.Keeping(same.Number)
+			keep.Write = req.AsKeep(same.Number)
 			todo = &keep
 		}
 	}
@@ -134,7 +134,7 @@ func (sec *Secrets) transact(
 	case res.Status.State == meta.TxCommitted:
 		return sec.written(req, res.Status, res.Tx, res.Position), res.Position, nil
 	case res.Status.Code == dsv.CodeIdempotencyReuse, len(req.Checks) > 0:
-		return nil, dsv.Position{}, request.ErrReused
+		return nil, dsv.Position{}, request.ErrIdempotencyKeyReused
 	}
 	return sec.repeat(ctx, s, req, res.Status.DuplicateOf)
 }

@@ -85,8 +85,8 @@ func trust(b *testing.B, cl *client.Client, layout setup.Layout, provider *issue
 			PolicyItem: item, Issuer: item.Name, Role: item.Name, Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {benchSubject}},
 		})),
 	} {
-		admin.Sign(auth.Scope(s, scope), s)
-		crypt.Must(cl.PutSetting(b.Context(), auth.ToSend(s)))
+		admin.Sign(auth.SigningScope(s, scope), s)
+		crypt.Must(cl.PutSetting(b.Context(), auth.ToAPISetting(s)))
 	}
 }
 
@@ -97,7 +97,7 @@ func (c *cost) add(b *testing.B, count int, operation func() error) {
 	const callers = 16
 	var begun atomic.Int64
 	start, cpu := time.Now(), processorTime()
-	lists.AtOnce(make([]struct{}, callers), func(int, struct{}) {
+	lists.Parallel(make([]struct{}, callers), func(int, struct{}) {
 		for begun.Add(1) <= int64(count) {
 			if err := operation(); err != nil {
 				b.Error(err)

@@ -18,7 +18,7 @@ func (c *Cluster) endToEndTokenFile() string { return filepath.Join(c.opt.Dir, "
 
 // protect protects prefixes in the running cluster, and makes its end-to-end token.
 func (c *Cluster) protect(ctx context.Context, prefixes dsv.Protected) (err error) {
-	request := auth.Request{Name: "end-to-end", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names(), EndToEnd: true}
+	request := auth.TokenRequest{Name: "end-to-end", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names(), EndToEnd: true}
 	if c.mem != nil { // Its first CONFIG has the prefixes.
 		c.protection = protect.Status{Prefixes: prefixes, Fingerprint: c.topo.Cluster.ID}
 		c.endToEndToken, err = c.makeToken(ctx, request)

@@ -14,7 +14,7 @@ import (
 const tokenTimeout = 2 * time.Minute
 
 // makeToken creates a token that is signed with the admin token, and returns its text.
-func (c *Cluster) makeToken(ctx context.Context, r auth.Request) (dsv.Secret, error) {
+func (c *Cluster) makeToken(ctx context.Context, r auth.TokenRequest) (dsv.Secret, error) {
 	cfg := client.Config{Endpoints: c.Endpoints(), Timeout: tokenTimeout}
 	var adminText dsv.Secret
 	if c.mem != nil {
@@ -38,7 +38,7 @@ func (c *Cluster) makeToken(ctx context.Context, r auth.Request) (dsv.Secret, er
 }
 
 // issue signs a new token with admin, registers it with the cluster, and returns its text.
-func issue(ctx context.Context, cfg client.Config, admin auth.Token, r auth.Request) (dsv.Secret, error) {
+func issue(ctx context.Context, cfg client.Config, admin auth.Token, r auth.TokenRequest) (dsv.Secret, error) {
 	api, err := client.New(cfg)
 	if err != nil {
 		return dsv.Secret{}, err
@@ -54,8 +54,8 @@ func issue(ctx context.Context, cfg client.Config, admin auth.Token, r auth.Requ
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	admin.Sign(auth.Scope(setting, scope), setting)
-	if _, err := api.PutSetting(ctx, auth.ToSend(setting)); err != nil {
+	admin.Sign(auth.SigningScope(setting, scope), setting)
+	if _, err := api.PutSetting(ctx, auth.ToAPISetting(setting)); err != nil {
 		return dsv.Secret{}, err
 	}
 	if r.EndToEnd {

@@ -14,7 +14,7 @@ import (
 
 // Secrets is what Process needs of [gateway.Secrets].
 type Secrets interface {
-	Read(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error)
+	Read(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, asked []request.ReadQuery, how dsv.Consistency) ([]request.ReadResult, error)
 	Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error)
 	Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error)
 	Answered(s *coordinator.Session, ns dsv.Namespace, key string) (request.KeyState, error)
@@ -34,7 +34,7 @@ type caller struct {
 	session *coordinator.Session
 }
 
-func (c caller) Read(ctx context.Context, ns dsv.Namespace, asked []request.Question, how dsv.Consistency) ([]request.Answer, error) {
+func (c caller) Read(ctx context.Context, ns dsv.Namespace, asked []request.ReadQuery, how dsv.Consistency) ([]request.ReadResult, error) {
 	return c.secrets.Read(ctx, c.session, ns, asked, how)
 }
 

@@ -44,7 +44,7 @@ func TestLargeFilesAreRendered(t *testing.T) {
 func TestWorkOnAFileEndsWithTheRequest(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, full := c.Nodes[0], errors.New("the share is used up")
-		for _, want := range []error{shared.ErrLate, full} {
+		for _, want := range []error{shared.ErrTimeout, full} {
 			ctx, hangUp := context.WithCancel(ctx)
 			s, calls := n.Session(), 0
 			s.Hold = func(int) error {

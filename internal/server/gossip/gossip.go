@@ -167,7 +167,7 @@ func hostPort(s string) (string, int, error) {
 // repeat calls f now, and again once in each period, until Close.
 func (g *Gossip) repeat(f func(), period time.Duration) {
 	f()
-	for sleep.Tick(g.ctx, period) {
+	for sleep.UntilTick(g.ctx, period) {
 		f()
 	}
 }

@@ -48,7 +48,7 @@ func (t *transport) admit() {
 	for {
 		select {
 		case conn := <-t.NetTransport.StreamCh():
-			t.crowd.Admit(conn, maxStreams)
+			t.crowd.AddByHost(conn, maxStreams)
 			select {
 			case t.streams <- &stream{Conn: conn, of: t}:
 			case <-t.closing:
@@ -123,6 +123,6 @@ func (s *stream) Read(b []byte) (int, error) {
 }
 
 func (s *stream) Close() error {
-	s.of.crowd.Leave(s.Conn)
+	s.of.crowd.Remove(s.Conn)
 	return s.Conn.Close()
 }

@@ -51,7 +51,7 @@ func (s *Service) admit(policy *auth.Policy, a applicant) (admitted, error) {
 	}
 	keys := make([]*jwt.Key, len(issuers))
 	errs := make([]error, len(issuers))
-	lists.AtOnce(issuers, func(i int, issuer *auth.Issuer) {
+	lists.Parallel(issuers, func(i int, issuer *auth.Issuer) {
 		keys[i], errs[i] = a.signedBy(issuer)
 	})
 	signer := slices.Index(errs, nil)
@@ -68,7 +68,7 @@ func (s *Service) admit(policy *auth.Policy, a applicant) (admitted, error) {
 		for _, binding := range bindingsOf(policy, issuer, bindingName) {
 			v := checkClaims(policy, issuer, binding, t, time.Now())
 			c := candidate{verdict: v, issuer: issuer, binding: binding, key: keys[i]}
-			if bindingName != "" || !binding.MustBeNamed() {
+			if bindingName != "" || !binding.RequiresExplicitLogin() {
 				candidates = append(candidates, c)
 			} else if len(v.faults) == 0 {
 				unnamed = append(unnamed, c)
@@ -106,7 +106,7 @@ func (a applicant) issuers(policy *auth.Policy) ([]*auth.Issuer, error) {
 	if err != nil {
 		return nil, err
 	}
-	fitting := lists.Pick(all, func(i *auth.Issuer) (*auth.Issuer, bool) { return i, checkMode(i, a.jwt, a.endToEnd) == nil })
+	fitting := lists.FilterMap(all, func(i *auth.Issuer) (*auth.Issuer, bool) { return i, checkMode(i, a.jwt, a.endToEnd) == nil })
 	if len(fitting) == 0 {
 		nearest := max(0, slices.IndexFunc(all, func(i *auth.Issuer) bool { return i.EndToEnd == a.endToEnd }))
 		return nil, checkMode(all[nearest], a.jwt, a.endToEnd)
@@ -120,7 +120,7 @@ func issuersFor(named *auth.Issuer, policy *auth.Policy, t *jwt.Token) ([]*auth.
 	if named != nil {
 		return []*auth.Issuer{named}, checkOrigin(named, t)
 	}
-	issuers := lists.Pick(policy.Issuers(), func(i *auth.Issuer) (*auth.Issuer, bool) { return i, checkOrigin(i, t) == nil })
+	issuers := lists.FilterMap(policy.Issuers(), func(i *auth.Issuer) (*auth.Issuer, bool) { return i, checkOrigin(i, t) == nil })
 	if len(issuers) == 0 {
 		return nil, refusal(dsv.ReasonUnknownIssuer,
 			"the cluster has no issuer for a JWT with iss %.200q and sub %.200q: see dsvctl issuer list", t.Text("iss"), t.Text("sub"))
@@ -131,7 +131,7 @@ func issuersFor(named *auth.Issuer, policy *auth.Policy, t *jwt.Token) ([]*auth.
 // bindingsOf returns the named binding of an issuer, or without a name all of them.
 func bindingsOf(policy *auth.Policy, issuer *auth.Issuer, name string) []*auth.Binding {
 	if name == "" {
-		return lists.Pick(policy.Bindings(), func(b *auth.Binding) (*auth.Binding, bool) { return b, b.IssuerID == issuer.ID })
+		return lists.FilterMap(policy.Bindings(), func(b *auth.Binding) (*auth.Binding, bool) { return b, b.IssuerID == issuer.ID })
 	}
 	if b := policy.BindingNamed(issuer.Name, name); b != nil && b.IssuerID == issuer.ID {
 		return []*auth.Binding{b}
@@ -149,11 +149,11 @@ func errNoBinding(issuer *auth.Issuer, name string) error {
 // choose returns the candidates without faults. If there are none, the error has the faults of the closest candidates.
 // unnamed are the bindings that would admit the JWT if the login named them.
 func choose(candidates, unnamed []candidate, t *jwt.Token, level uint32) (admitted, error) {
-	admitting := admitted(lists.Pick(candidates, func(c candidate) (candidate, bool) { return c, len(c.faults) == 0 }))
+	admitting := admitted(lists.FilterMap(candidates, func(c candidate) (candidate, bool) { return c, len(c.faults) == 0 }))
 	if len(admitting) > 0 {
 		paths := lists.Map(admitting, func(c candidate) string { return c.binding.Path() })
 		slices.SortFunc(admitting, func(a, b candidate) int { return cmp.Compare(a.binding.ID, b.binding.ID) })
-		if err := admitting.terms().CheckTogether(level); err != nil {
+		if err := admitting.terms().CheckCombinable(level); err != nil {
 			return admitting[:1], refusal(dsv.ReasonAmbiguous, "%d bindings admit the JWT, and cannot add up: %v. Name one of them: %.1000s",
 				len(paths), err, strings.Join(paths, ", "))
 		}
@@ -197,7 +197,7 @@ func (a admitted) terms() auth.Terms {
 // pass returns the pass that the bindings give at a revision of the settings.
 func (a admitted) pass(settings uint64, key [ed25519.PublicKeySize]byte) *auth.Pass {
 	first := a[0]
-	expiry, lease := a.terms().Lifetime().OfPass(time.Now())
+	expiry, lease := a.terms().Lifetime().ForPass(time.Now())
 	return &auth.Pass{
 		BindingID:       first.binding.ID,
 		RoleID:          first.binding.Roles[0].ID,
@@ -207,11 +207,11 @@ func (a admitted) pass(settings uint64, key [ed25519.PublicKeySize]byte) *auth.P
 		Others: lists.Map(a[1:], func(c candidate) auth.Admission {
 			return auth.Admission{BindingID: c.binding.ID, Revision: c.binding.Revision, Values: c.values}
 		}),
-		Settings:      settings,
-		Name:          first.name,
-		Key:           key,
-		ExpiresMicros: expiry,
-		Lease:         lease,
+		SettingsRevision: settings,
+		Name:             first.name,
+		Key:              key,
+		ExpiresMicros:    expiry,
+		Lease:            lease,
 	}
 }
 
@@ -236,7 +236,7 @@ func describePass(settings *auth.TokenSet, terms auth.Terms, pass *auth.Pass, t 
 	return dsv.Login{
 		Caller:     caller.ID,
 		Name:       caller.Name,
-		Role:       auth.Only(caller.RoleNames()),
+		Role:       auth.SoleElement(caller.RoleNames()),
 		Roles:      caller.RoleNames(),
 		Issuer:     terms.Issuer.Name,
 		IssuerKind: terms.Issuer.Kind,

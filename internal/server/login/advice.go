@@ -14,7 +14,7 @@ func adviceFor(binding *auth.Binding, e *auth.ClaimError, t *jwt.Token) string {
 	missing := len(e.Got) == 0
 	pointer := "/" + strings.ReplaceAll(e.Claim, ".", "/")
 	mindsCase := func(c auth.Condition) bool {
-		return c.Claim == e.Claim && slices.ContainsFunc(e.Got, c.MindsDomainCase)
+		return c.Claim == e.Claim && slices.ContainsFunc(e.Got, c.DomainCaseMatters)
 	}
 	switch {
 	case e.Claim == "aud":

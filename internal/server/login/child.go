@@ -31,7 +31,7 @@ func (s *Service) withoutDeadEndorsements(chain auth.Chain) *auth.Chain {
 	pass := chain.Pass.Bytes()
 	chain.Endorsements = slices.DeleteFunc(slices.Clone(chain.Endorsements), func(e auth.Endorsement) bool {
 		for _, store := range stores {
-			if e.By(store, s.member.ClusterID, pass) {
+			if e.SignedPassBy(store, s.member.ClusterID, pass) {
 				return false
 			}
 		}

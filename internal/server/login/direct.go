@@ -44,7 +44,7 @@ func (d Direct) Keys(ctx context.Context, q direct.Login) ([][]byte, error) {
 	}
 	keys := make([][]*jwt.Key, len(issuers))
 	errs := make([]error, len(issuers))
-	lists.AtOnce(issuers, func(i int, issuer *auth.Issuer) {
+	lists.Parallel(issuers, func(i int, issuer *auth.Issuer) {
 		keys[i], errs[i] = d.s.keys.fitting(ctx, issuer, a.jwt, q.Refetch)
 	})
 	if !slices.Contains(errs, nil) {
@@ -91,7 +91,7 @@ func (d Direct) Endorse(ctx context.Context, q direct.Login) (signature []byte, 
 	if !bytes.Equal(pass.Key[:], d.key) {
 		return nil, l, refusal(dsv.ReasonSignature, "the login token has another key than this connection")
 	}
-	if err := d.s.parts.AwaitSettings(ctx, pass.Settings); err != nil {
+	if err := d.s.parts.AwaitSettings(ctx, pass.SettingsRevision); err != nil {
 		return nil, l, err
 	}
 	settings := d.s.parts.Tokens()

@@ -21,7 +21,7 @@ func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endor
 	if err != nil {
 		return nil, err
 	}
-	if err := s.parts.AwaitSettings(ctx, pass.Settings); err != nil {
+	if err := s.parts.AwaitSettings(ctx, pass.SettingsRevision); err != nil {
 		return nil, err
 	}
 	settings := s.parts.Tokens()
@@ -63,7 +63,7 @@ func (s *Service) termsOf(settings *auth.TokenSet, pass *auth.Pass) (auth.Terms,
 	if !ok {
 		return terms, errTermsChanged
 	}
-	if err := terms.CheckTogether(s.parts.Config().Level); err != nil {
+	if err := terms.CheckCombinable(s.parts.Config().Level); err != nil {
 		return terms, refusal(dsv.ReasonAmbiguous, "the bindings of the login token cannot add up: %v", err)
 	}
 	return terms, nil
@@ -91,7 +91,7 @@ func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.To
 		clocks = "this machine and the nodes"
 	}
 	switch {
-	case pass.ExpiresMicros > latest.Add(life.TTL).UnixMicro(), !life.Admits(pass.Lease, latest):
+	case pass.ExpiresMicros > latest.Add(life.TTL).UnixMicro(), !life.AllowsLease(pass.Lease, latest):
 		return refusal(dsv.ReasonNotYetValid, "the login token lasts longer than its binding allows: compare the clocks of %s", clocks)
 	case pass.ExpiresMicros <= now.UnixMicro():
 		return refusal(dsv.ReasonExpired, "the login token has ended already: compare the clocks of %s", clocks)

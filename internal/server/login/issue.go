@@ -88,7 +88,7 @@ func (s *Service) collectEndorsements(
 			return auth.Endorsement{}, err
 		}
 		e := auth.NewEndorsement(stores[member], answer.GetSignature())
-		if !e.Signs(stores[member], label, s.member.ClusterID, message) {
+		if !e.SignedBy(stores[member], label, s.member.ClusterID, message) {
 			return auth.Endorsement{}, unavailable("its signature is not one of its active store")
 		}
 		return e, nil

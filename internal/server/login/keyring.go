@@ -113,7 +113,7 @@ func (r *keyring) find(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, s
 		}
 	}
 	switch {
-	case keyIn(set, func(k *jwt.Key) bool { return k.Fits(t) }) != nil:
+	case keyIn(set, func(k *jwt.Key) bool { return k.MatchesHeader(t) }) != nil:
 		return nil, refusal(dsv.ReasonSignature, "the JWT's signature is not one of the issuer %s", issuer.Name)
 	case err != nil && issuer.Keys != "":
 		return nil, refusal(dsv.ReasonKey, "the keys of the issuer %s cannot be used: %v", issuer.Name, err)
@@ -127,18 +127,18 @@ func (r *keyring) find(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, s
 
 // byFingerprint is find for the key under which somebody has made a proof.
 func (r *keyring) byFingerprint(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, fingerprint []byte) (*jwt.Key, error) {
-	return r.find(ctx, issuer, t, func(k *jwt.Key) bool { return k.Fits(t) && bytes.Equal(k.Fingerprint[:], fingerprint) })
+	return r.find(ctx, issuer, t, func(k *jwt.Key) bool { return k.MatchesHeader(t) && bytes.Equal(k.Fingerprint[:], fingerprint) })
 }
 
 // matchingKeys is like find, but returns all keys that match the JWT's header. With refetch it fetches the keys again
 // even if some match.
 func (r *keyring) fitting(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, refetch bool) ([]*jwt.Key, error) {
-	_, err := r.find(ctx, issuer, t, func(k *jwt.Key) bool { return !refetch && k.Fits(t) })
+	_, err := r.find(ctx, issuer, t, func(k *jwt.Key) bool { return !refetch && k.MatchesHeader(t) })
 	set, _ := r.current(r.source(issuer))
-	if keyIn(set, func(k *jwt.Key) bool { return k.Fits(t) }) == nil {
+	if keyIn(set, func(k *jwt.Key) bool { return k.MatchesHeader(t) }) == nil {
 		return nil, err
 	}
-	return lists.Pick(set.Keys, func(k *jwt.Key) (*jwt.Key, bool) { return k, k.Fits(t) }), nil
+	return lists.FilterMap(set.Keys, func(k *jwt.Key) (*jwt.Key, bool) { return k, k.MatchesHeader(t) }), nil
 }
 
 func keyIn(set *jwt.KeySet, wanted func(*jwt.Key) bool) *jwt.Key {

@@ -38,7 +38,7 @@ func TestALogoutEndsOneCallersLogins(t *testing.T) {
 		// Neither the gateway nor a member takes the old JWT, whichever revision the pass claims.
 		w.wantReason("the old JWT", w.try(old), dsv.ReasonLoggedOut)
 		pass := *w.signer(first.Token).Chain.Pass
-		pass.Settings = w.Nodes[0].Rep.Partitions.Tokens().Revision()
+		pass.SettingsRevision = w.Nodes[0].Rep.Partitions.Tokens().Revision()
 		w.wantReason("a postdated pass", w.endorse(pass, old), dsv.ReasonLoggedOut)
 		undated := person("bea@example.com", "a").With(issuer.Claims{"iat": nil})
 		w.wantReason("no iat", w.try(w.issuer.Sign(undated)), dsv.ReasonLoggedOut)

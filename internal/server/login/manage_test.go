@@ -14,7 +14,7 @@ import (
 )
 
 func prefixAdmin(token auth.Token) (*auth.Setting, error) {
-	return auth.Issue(token, auth.Request{Name: "lead", Prefixes: []string{"shop"}, Verbs: auth.Manage.Names()})
+	return auth.Issue(token, auth.TokenRequest{Name: "lead", Prefixes: []string{"shop"}, Verbs: auth.Manage.Names()})
 }
 
 func teamRole(name string) (*auth.Setting, error) {
@@ -23,8 +23,8 @@ func teamRole(name string) (*auth.Setting, error) {
 
 // put signs a setting with a token, and sends it to the first node.
 func (w *world) put(by auth.Token, s *auth.Setting) error {
-	by.Sign(auth.Scope(s, w.Config().Scope()), s)
-	_, err := w.Nodes[0].Gateway.Access.PutSetting(w.t.Context(), auth.ToSend(s))
+	by.Sign(auth.SigningScope(s, w.Config().Scope()), s)
+	_, err := w.Nodes[0].Gateway.Access.PutSetting(w.t.Context(), auth.ToAPISetting(s))
 	return err
 }
 
@@ -94,7 +94,7 @@ func TestPrefixAdminsAndNarrowChildrenNeedTheirLevel(t *testing.T) {
 		node := w.Nodes[0]
 		child := w.child(w.Token, 0)
 		_, narrowErr := node.Gateway.Logins.CreateChild(t.Context(), node.As(w.Token), dsv.ChildRequest{Verbs: []string{"read"}})
-		_, appointErr := node.Gateway.Access.PutSetting(t.Context(), auth.ToSend(w.Signed(crypt.Must(prefixAdmin(auth.NewToken()))).GetSetting()))
+		_, appointErr := node.Gateway.Access.PutSetting(t.Context(), auth.ToAPISetting(w.Signed(crypt.Must(prefixAdmin(auth.NewToken()))).GetSetting()))
 		for what, err := range map[string]error{
 			"a prefix admin":           appointErr,
 			"a role of a prefix":       w.put(w.Admin, crypt.Must(teamRole("shop:read"))),

@@ -27,7 +27,7 @@ func (w *world) narrow(parent dsv.Secret, q dsv.ChildRequest) (dsv.Login, error)
 
 // signedChild makes a child without a node, and so without its checks.
 func (w *world) signedChild(parent dsv.Secret, keeps auth.Narrowing) dsv.Secret {
-	chain, childSecret, err := w.signer(parent).Child("", auth.Link{ExpiresMicros: time.Now().Add(time.Minute).UnixMicro(), Keeps: keeps})
+	chain, childSecret, err := w.signer(parent).Child("", auth.Link{ExpiresMicros: time.Now().Add(time.Minute).UnixMicro(), Narrowing: keeps})
 	w.Must(err)
 	return chain.Text(childSecret, 3)
 }
@@ -119,7 +119,7 @@ func TestEveryHolderAppliesEveryLink(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
 		w.set(auth.RoleSetting(dsv.Role{PolicyItem: named("other"), Rules: []dsv.Rule{{Prefix: "other", Verbs: []string{"read"}}}}))
 		parent := auth.NewToken()
-		w.set(auth.Issue(parent, auth.Request{Name: "both", Roles: []string{"deploy", "other"}}))
+		w.set(auth.Issue(parent, auth.TokenRequest{Name: "both", Roles: []string{"deploy", "other"}}))
 		denied := func(token dsv.Secret) {
 			t.Helper()
 			for i, n := range w.Nodes {
@@ -140,7 +140,7 @@ func TestEveryHolderAppliesEveryLink(t *testing.T) {
 			for _, keeps := range []auth.Narrowing{{}, wide} {
 				widened := w.signer(child)
 				link := widened.Chain.Links[0]
-				link.Keeps = keeps
+				link.Narrowing = keeps
 				widened.Chain = auth.NewChain(auth.Chain{Static: parent.ID, Links: []auth.Link{link}})
 				w.wantKind(w.askHolder(2, widened), dsv.KindUnauthenticated)
 			}

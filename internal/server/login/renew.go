@@ -59,7 +59,7 @@ func (s *Service) withEndorsements(ctx context.Context, chain *auth.Chain, r aut
 		}
 		return s.peers.EndorseRenewal(ctx, member, request)
 	}
-	r.Endorsements, err = s.collectEndorsements(ctx, "confirm the renewal", proof.Renewal, r.Signed(chain), ask)
+	r.Endorsements, err = s.collectEndorsements(ctx, "confirm the renewal", proof.Renewal, r.SignedBytes(chain), ask)
 	return r, err
 }
 
@@ -83,14 +83,14 @@ func (s *Service) EndorseRenewal(ctx context.Context, _ dsv.NodeID, q *wire.Rene
 	if err := cmp.Or(s.checkRequest(chain, r), s.notes.roomToRenew(chain, r.Generation)); err != nil {
 		return nil, err
 	}
-	return &wire.Endorsement{Signature: s.identity.EndorseRenewal(r.Signed(chain))}, nil
+	return &wire.Endorsement{Signature: s.identity.EndorseRenewal(r.SignedBytes(chain))}, nil
 }
 
 // checkRenewalRequest returns nil if the token itself has signed its renewal, and the new expiry is no later than one
 // renewal made now could reach.
 func (s *Service) checkRequest(chain *auth.Chain, r auth.Renewal) error {
 	switch {
-	case !r.ByToken(s.member.ClusterID, chain):
+	case !r.SignedByToken(s.member.ClusterID, chain):
 		return errInvalidToken
 	case r.ExpiresMicros > chain.At(r.Generation).Lease.LatestExpiry(time.Now().Add(jwt.Leeway)):
 		return unavailable("the renewal reaches further than its token allows: compare the clocks of the nodes")

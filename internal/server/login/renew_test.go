@@ -116,7 +116,7 @@ func TestAChildEndsWhenItsParentLapses(t *testing.T) {
 		w.ended(child, dsv.KindUnavailable)
 
 		limited := w.signer(w.child(w.Token, step).Token)
-		end, lease := periodic.OfChild(time.Now().Add(-time.Second), 0)
+		end, lease := periodic.ForChild(time.Now().Add(-time.Second), 0)
 		chain, text, err := limited.Child("", auth.Link{ExpiresMicros: end, Lease: lease})
 		w.Must(err)
 		w.ended(chain.Text(text, 3), dsv.KindUnauthenticated)
@@ -284,7 +284,7 @@ func TestNothingLastsLongerBelowLevel6(t *testing.T) {
 		w.renew(w.childFor(w.Token, auth.Lifetime{TTL: step, Max: time.Hour}), time.Hour, step)
 		_, err := w.Nodes[0].Gateway.Logins.CreateChildFor(t.Context(), w.Nodes[0].Session(), coordinator.ChildSpec{Life: periodic})
 		w.wantKind(err, dsv.KindInvalid)
-		end, lease := periodic.OfChild(time.Now(), 0)
+		end, lease := periodic.ForChild(time.Now(), 0)
 		chain, text, err := w.signer(w.Token).Child("", auth.Link{ExpiresMicros: end, Lease: lease})
 		w.Must(err)
 		w.wantKind(w.read(w.Nodes[0], chain.Text(text, 3)), dsv.KindUnavailable)

@@ -89,7 +89,7 @@ func TestRolesAndBindingsAddUp(t *testing.T) {
 		w.set(auth.BindingSetting(short))
 		w.set(auth.BindingSetting(group("dev", "deploy")))
 		static := auth.NewToken()
-		w.set(auth.Issue(static, auth.Request{Name: "both", Roles: []string{"deploy", "billing"}}))
+		w.set(auth.Issue(static, auth.TokenRequest{Name: "both", Roles: []string{"deploy", "billing"}}))
 
 		both := w.loginAs(person("bea", "dev", "finance"))
 		w.works(both.Token)
@@ -233,7 +233,7 @@ func TestLevel5HasNoneOfIt(t *testing.T) {
 		filled := group("filled", "deploy")
 		filled.Variables = map[string]string{"team": "team"}
 		for _, s := range []*auth.Setting{
-			crypt.Must(auth.Issue(auth.NewToken(), auth.Request{Name: "t", Roles: []string{"deploy", "wiki"}})),
+			crypt.Must(auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "t", Roles: []string{"deploy", "wiki"}})),
 			crypt.Must(auth.BindingSetting(group("two", "deploy", "wiki"))),
 			crypt.Must(auth.BindingSetting(filled)),
 			crypt.Must(auth.LogoutSetting(auth.LogoutTarget{Issuer: "ci", Name: "bea"}, 0)),

@@ -68,7 +68,7 @@ func (s *Service) authenticateAlone(ctx context.Context, chain *auth.Chain) (*au
 		return nil, err
 	}
 	if chain.Pass != nil {
-		if err := s.parts.AwaitSettings(ctx, chain.Pass.Settings); err != nil {
+		if err := s.parts.AwaitSettings(ctx, chain.Pass.SettingsRevision); err != nil {
 			return nil, err
 		}
 	}
@@ -207,7 +207,7 @@ func (s *Service) signersOf(chain *auth.Chain, active activeStore, renewals ...a
 	}
 	pass := chain.Pass.Bytes()
 	return s.signersBy(active, func(store dsv.StoreID) bool {
-		onPass := func(e auth.Endorsement) bool { return e.By(store, s.member.ClusterID, pass) }
+		onPass := func(e auth.Endorsement) bool { return e.SignedPassBy(store, s.member.ClusterID, pass) }
 		onRenewal := func(r auth.Renewal) bool { return r.Generation == 0 && r.EndorsedBy(store, s.member.ClusterID, chain) }
 		return slices.ContainsFunc(chain.Endorsements, onPass) || slices.ContainsFunc(renewals, onRenewal)
 	})

@@ -45,7 +45,7 @@ func (n *Node) openAudit(ctx context.Context, root *keeper.Root, st store.Store)
 	_ = store.View(ctx, st, func(tx store.Txn) error { // A store that cannot be read fails the next step.
 		offset, _, err := control.ReadOffset(tx)
 		if offset >= 0 && err == nil {
-			n.audit.UsedStore()
+			n.audit.MarkStoreUsed()
 		}
 		return err
 	})
@@ -70,7 +70,7 @@ func (d *dataDir) hasRoomForAudit() bool {
 }
 
 func (n *Node) auditUnseal(custodian string) {
-	n.audit.RecordSealed(audit.Entry{Operation: dsv.AuditUnseal, Caller: audit.Named("custodian", custodian)})
+	n.audit.RecordSealed(audit.Entry{Operation: dsv.AuditUnseal, Caller: audit.NamedCaller("custodian", custodian)})
 }
 
 // auditDropping returns the finding about audit records that were deleted before audit.keep had passed, or nil. Its

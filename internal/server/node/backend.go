@@ -73,7 +73,7 @@ func (b *backend) open(ctx context.Context, root *keeper.Root, o *opened) (err e
 	if b.connect == nil {
 		o.store, err = b.dir.openStore(ctx, root)
 		if err == nil && !b.dir.memory && exists(b.dir.noteFile()) {
-			err = sealed.RemoveNote(b.dir.noteFile())
+			err = sealed.RemoveCleanMark(b.dir.noteFile())
 		}
 		return err
 	}
@@ -81,9 +81,9 @@ func (b *backend) open(ctx context.Context, root *keeper.Root, o *opened) (err e
 		Owner:         b.owner,
 		EncryptionKey: root.Derive("sealed store"),
 		Rotating:      exists(b.dir.retiredDir()),
-		Note:          b.dir.noteFile(),
+		CleanMark:     b.dir.noteFile(),
 		Repairable:    state.ShardRows,
-		Room:          b.dir.hasRoom,
+		HasRoom:       b.dir.hasRoom,
 		Logger:        b.log,
 	}
 	defer opt.EncryptionKey.Wipe()
@@ -95,7 +95,7 @@ func (b *backend) open(ctx context.Context, root *keeper.Root, o *opened) (err e
 		return err
 	}
 	o.store = o.database
-	if !o.store.Whole() {
+	if !o.store.Intact() {
 		b.log.Warn("no note of a clean stop fits the database, so this node takes a new store id and checks its shards")
 	}
 	o.savedFiles, err = b.saveFiles(ctx, o.database, nil)
@@ -133,7 +133,7 @@ func (b *backend) withDatabase(ctx context.Context, use func(driver.DB) error) e
 func needsOperator(err error) bool {
 	unreadable := errors.Is(err, store.ErrVersion) || errors.Is(err, store.ErrCorrupt)
 	foreign := errors.Is(err, sealed.ErrOtherOwner) || errors.Is(err, sealed.ErrOtherKey)
-	return unreadable || foreign || errors.Is(err, driver.ErrUnfit)
+	return unreadable || foreign || errors.Is(err, driver.ErrMisconfigured)
 }
 
 // dropOldStores waits until the replica has all its shards. Then it deletes the stores of other drivers in the data

@@ -84,7 +84,7 @@ func (b *backend) restoreFiles(ctx context.Context) (restored bool, err error) {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			return false, err
 		}
-		if err := identity.WriteWhole(path, files[name], 0o600); err != nil {
+		if err := identity.WriteAtomic(path, files[name], 0o600); err != nil {
 			return false, err
 		}
 		b.log.Info("a file of the data directory is restored from the database", "file", path)

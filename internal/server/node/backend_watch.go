@@ -42,7 +42,7 @@ func (n *Node) watchDatabase(ctx context.Context, o *opened) {
 	}
 }
 
-func (o *opened) databaseAway() bool { return o.database != nil && o.database.Away() != nil }
+func (o *opened) databaseAway() bool { return o.database != nil && o.database.Unreachable() != nil }
 
 // detectDatabaseUnreachable returns a finding while the database does not respond. The finding omits the driver's
 // error, which is only logged, because callers get the finding before they authenticate.
@@ -68,7 +68,7 @@ func (n *Node) describeStore(info *wire.Info) {
 // needsStoreReopen reports whether a node that has failed with err can recover by restarting: its database was rolled
 // back, or was unreachable at a step that cannot wait.
 func reopensStore(err error) bool {
-	return errors.Is(err, sealed.ErrRolledBack) || errors.Is(err, store.ErrAway)
+	return errors.Is(err, sealed.ErrRolledBack) || errors.Is(err, store.ErrUnreachable)
 }
 
 // awaitKeepers delays a restart until the node can get its root key back.
@@ -90,9 +90,9 @@ func withDatabaseAdvice(err error) error {
 		return health.DatabaseRolledBack.Newf("%w. This node starts again, and checks its shards", err)
 	case errors.Is(err, sealed.ErrFenced):
 		return health.StoreFenced.Newf("%w. Run only one process as this node", err)
-	case errors.Is(err, store.ErrAway):
+	case errors.Is(err, store.ErrUnreachable):
 		return health.DatabaseAway.Newf("%w. This node starts again, and waits for it", err)
-	case errors.Is(err, driver.ErrUnfit), errors.Is(err, sealed.ErrOtherOwner):
+	case errors.Is(err, driver.ErrMisconfigured), errors.Is(err, sealed.ErrOtherOwner):
 		return fmt.Errorf("%w. See docs/install/stores.md", err)
 	case errors.Is(err, sealed.ErrOtherKey):
 		return fmt.Errorf("%w than that of node.data_dir. They are unchanged: keep them, "+

@@ -197,7 +197,7 @@ func (n *Node) saveBackupLedger(ctx context.Context, file string) {
 		}
 		text, err := n.backups.text()
 		if err = errors.Join(err, n.dir.sameDisk()); err == nil {
-			err = identity.WriteWhole(file, text, 0o600)
+			err = identity.WriteAtomic(file, text, 0o600)
 		}
 		if last.set(err) {
 			n.log.Warn("the times of the backups will not outlast a restart", "file", file, "err", err)

@@ -27,7 +27,7 @@ func Bootstrap(ctx context.Context, cfg config.Config, world World) error {
 	if err != nil {
 		return err
 	}
-	if opt.New() {
+	if opt.NeedsNewKey() {
 		root, _, err := keepers.Obtain(ctx, opt)
 		if err != nil {
 			return err
@@ -61,8 +61,8 @@ var (
 )
 
 // BootstrapLimits reads how long a node without a root key tries to reach each keeper. The error lists every fault.
-func BootstrapLimits(env config.Env) (keeper.Limits, error) {
-	limits := keeper.DefaultLimits
+func BootstrapLimits(env config.Env) (keeper.BootstrapLimits, error) {
+	limits := keeper.DefaultBootstrapLimits
 	faults := &config.Faults{}
 	var err error
 	if name, value, ok := lookupFirst(env, timeoutVariables); ok {

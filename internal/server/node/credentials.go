@@ -52,8 +52,8 @@ func loadCredentials(cfg config.Config, world World) (*credentials, commitlog.Co
 	c.memberKey, memberErr = keyOrFile(world.MemberKey, cfg.Keys.Member)
 
 	var foreignErr error
-	if c.id != nil && cfg.Foreign(c.id.ID()) != "" {
-		foreignErr = dsv.Invalid("identity.cert", cfg.Foreign(c.id.ID()))
+	if c.id != nil && cfg.IdentityMismatch(c.id.ID()) != "" {
+		foreignErr = dsv.Invalid("identity.cert", cfg.IdentityMismatch(c.id.ID()))
 	}
 	kafka, kafkaID, kafkaErr := cfg.LogClient(c.id)
 	database, databaseID, databaseErr := cfg.StoreClient()
@@ -82,7 +82,7 @@ func (c *credentials) apiTLS(cfg config.Config) *tls.Config {
 	forClients := c.apiID.HTTPServerTLS()
 	forOldClients := allowTLS12(forClients)
 	forOperators := c.id.HTTPServerTLS()
-	if cfg.Foreign(c.apiID.ID()) == "" {
+	if cfg.IdentityMismatch(c.apiID.ID()) == "" {
 		forOperators = c.apiID.HTTPServerTLS()
 	}
 	forOperators.NextProtos = []string{people.Protocol, recovery.Protocol}

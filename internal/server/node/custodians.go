@@ -77,17 +77,17 @@ func (c *custodians) importShares(opt *keeper.ObtainOptions) error {
 	if bytes.Equal(have, header.Shares) {
 		return nil // A second import would make the gate forget the shares submitted since the first.
 	}
-	if err := identity.WriteWhole(c.dir.sharesFile(), header.Shares, 0o600); err != nil {
+	if err := identity.WriteAtomic(c.dir.sharesFile(), header.Shares, 0o600); err != nil {
 		return err
 	}
 	opt.Known, err = people.RootCheck(c.dir.sharesFile())
-	c.gate.Wait(opt.Known)
+	c.gate.StartAccepting(opt.Known)
 	return err
 }
 
 // exportShares returns the shares for a backup. It fails if no group of custodians could decrypt the backup with them.
 func (c *custodians) exportShares() ([]byte, error) {
-	shares, err := people.ReadFile(c.dir.sharesFile())
+	shares, err := people.ReadShareFile(c.dir.sharesFile())
 	if errors.Is(c.dir.sameDisk(), errOtherDisk) {
 		return nil, errOtherDisk
 	}
@@ -137,10 +137,10 @@ func (c *custodians) renew(root *keeper.Root) error {
 	if err := c.dir.create(); err != nil {
 		return err
 	}
-	written, err := people.Renew(c.dir.sharesFile(), c.cluster, c.node, root, group, c.dir.sameDisk)
+	written, err := people.WriteShares(c.dir.sharesFile(), c.cluster, c.node, root, group, c.dir.sameDisk)
 	if written && err == nil {
 		c.log.Info("people have shares of the root key",
-			"needed", group.Need, "people", len(group.Custodians), "file", c.dir.sharesFile())
+			"needed", group.Threshold, "people", len(group.Custodians), "file", c.dir.sharesFile())
 	}
 	return err
 }

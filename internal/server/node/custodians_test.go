@@ -23,7 +23,7 @@ import (
 
 // withCustodians returns a configuration with two custodians.
 func withCustodians(t *testing.T) config.Config {
-	group := people.Group{Need: 2}
+	group := people.Group{Threshold: 2}
 	for _, name := range []string{"a", "b"} {
 		k, err := people.NewKey(name)
 		if err != nil {

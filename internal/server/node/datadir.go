@@ -86,7 +86,7 @@ func (d *dataDir) obtainOptions() (keeper.ObtainOptions, error) {
 		opt.Known, err = people.RootCheck(d.sharesFile())
 		return opt, err
 	}
-	if !opt.New() {
+	if !opt.NeedsNewKey() {
 		return opt, nil
 	}
 	opt.Retired, err = d.retiredKey()

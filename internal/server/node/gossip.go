@@ -93,7 +93,7 @@ func (n *Node) filled() []dsv.NodeID {
 
 // aliveMembers returns the other members that gossip sees alive, and for which match is true.
 func (n *Node) aliveMembers(match func(gossip.Member) bool) []dsv.NodeID {
-	return lists.Pick(n.members.all(), func(m config.Member) (dsv.NodeID, bool) {
+	return lists.FilterMap(n.members.all(), func(m config.Member) (dsv.NodeID, bool) {
 		g := n.gossip.Member(m.ID)
 		return m.ID, g.Status == gossip.Alive && match(g)
 	})

@@ -117,7 +117,7 @@ func (n *Node) fewestHolders(rep *replica.Replica) int {
 // details of a faulty file are only logged, because they may quote the file.
 func (n *Node) startObstacle() *health.Finding {
 	var refused []string
-	if slices.ContainsFunc(n.creds.ids, (*identity.Identity).Refuses) {
+	if slices.ContainsFunc(n.creds.ids, (*identity.Identity).RejectsFiles) {
 		refused = append(refused, "its certificate files, or a certificate from SPIFFE")
 	}
 	if n.custodians.renewal.failed() {
@@ -153,7 +153,7 @@ func (n *Node) findings() []*health.Finding {
 	for _, expiry := range n.certificateExpiries() {
 		if warning := expiry.Warning(); warning != "" {
 			plural := "the certificates of %s are valid only until " + expiry.At.UTC().Format(time.DateOnly)
-			found = append(found, health.CertificateExpires.Because(errors.New(warning)).About(expiry.Who, plural))
+			found = append(found, health.CertificateExpires.Because(errors.New(warning)).About(expiry.Subject, plural))
 		}
 	}
 	if f := n.startObstacle(); f != nil {

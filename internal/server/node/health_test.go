@@ -47,7 +47,7 @@ func TestARevocationBesideFullDisks(t *testing.T) {
 				t.Error("full disks alone end the reads")
 			}
 
-			_, err := roomy.Gateway.Access.PutSetting(t.Context(), auth.ToSend(c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()))
+			_, err := roomy.Gateway.Access.PutSetting(t.Context(), auth.ToAPISetting(c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()))
 			c.Must(err)
 			c.Hear(1)
 			wantFromFull(dsv.CodeDiskFull)

@@ -58,7 +58,7 @@ func New(cfg config.Config, world World) (*Node, error) {
 		return nil, err
 	}
 	n.custodians = newCustodians(cfg, n.dir, n.key.keepers, n.log)
-	n.custodians.gate.Taken = n.auditUnseal
+	n.custodians.gate.OnShare = n.auditUnseal
 	n.custodians.gate.Roster = n.roster
 	n.audit = n.newAudit()
 	n.peers.Audit = n.audit

@@ -75,7 +75,7 @@ func (n *Node) Start(ctx context.Context) error {
 	opt, err := n.dir.obtainOptions()
 	if err == nil {
 		// Custodians may connect as soon as a port is open, so the gate must know first which root key to expect.
-		n.custodians.gate.Wait(opt.Known)
+		n.custodians.gate.StartAccepting(opt.Known)
 		_ = n.custodians.importShares(&opt) // unseal tries again, and returns the error.
 		err = n.listen(ctx)
 	}

@@ -22,7 +22,7 @@ type partitionCount struct {
 
 func newPartitionCount(cfg config.Config) *partitionCount {
 	c := &partitionCount{assumed: cfg.Log.Partitions}
-	if !cfg.PartitionsUnnamed {
+	if !cfg.PartitionsUnset {
 		c.known.Store(int64(cfg.Log.Partitions))
 	}
 	return c
@@ -32,7 +32,7 @@ func (c *partitionCount) get() int { return cmp.Or(int(c.known.Load()), c.assume
 
 // forConfig returns the number that the node would use with the given configuration.
 func (c *partitionCount) in(file config.Config) int {
-	if file.PartitionsUnnamed {
+	if file.PartitionsUnset {
 		return c.get()
 	}
 	return file.Log.Partitions

@@ -8,7 +8,7 @@ import (
 
 func TestAFileMayComeToNameTheLearnedPartitions(t *testing.T) {
 	started := config.Default()
-	started.PartitionsUnnamed = true
+	started.PartitionsUnset = true
 	w := &fileWatcher{partitions: newPartitionCount(started)}
 	w.partitions.known.Store(1)
 	for named, want := range map[int]bool{1: true, 12: false} {

@@ -49,7 +49,7 @@ func (p *peerMonitor) poll(ctx context.Context, rep *replica.Replica) {
 	var mu sync.Mutex
 	infos := map[dsv.NodeID]*wire.Info{}
 	// The members are queried in parallel, so that one that hangs does not delay the others.
-	lists.AtOnce(p.members.all(), func(_ int, m config.Member) {
+	lists.Parallel(p.members.all(), func(_ int, m config.Member) {
 		if m.ID == p.members.self {
 			return
 		}

@@ -45,7 +45,7 @@ func (m processMetrics) report(add api.AddMetric, started time.Time) {
 		return
 	}
 	add(prefix+"certificate_refused", "1 if this process cannot use its new certificate, and keeps the old one.",
-		oneIf(m.id.Refuses()), nil)
+		oneIf(m.id.RejectsFiles()), nil)
 	if expiries := m.id.Expiries(); len(expiries) > 0 {
 		add(prefix+"certificate_end_timestamp_seconds", "When the certificate of this process ends, in Unix time.",
 			float64(expiries[0].At.Unix()), nil)
@@ -61,7 +61,7 @@ func keeperMetrics(k *keeper.Server, id *identity.Identity) processMetrics {
 		add("dsv_keeper_requests_total", "Requests of nodes.", float64(stats.Requests), nil)
 		add("dsv_keeper_requests_refused_total", "Requests that were answered with an error.", float64(stats.Refused), nil)
 		add("dsv_keeper_shares_stored_total", "Shares that this keeper has taken.", float64(stats.Stored), nil)
-		add("dsv_keeper_shares_given_total", "Shares that this keeper has handed out.", float64(stats.Given), nil)
+		add("dsv_keeper_shares_given_total", "Shares that this keeper has handed out.", float64(stats.Served), nil)
 	}
 	return processMetrics{role: identity.RoleKeeper, id: id, own: own}
 }

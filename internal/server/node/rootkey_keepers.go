@@ -50,7 +50,7 @@ func (k *rootKey) writeKeepers(set dsv.KeeperSet) error {
 		return nil
 	}
 	text := append([]byte(keepersHead), crypt.Must(yaml.Marshal(set))...)
-	return identity.WriteWhole(k.dir.keepersFile(), text, 0o600)
+	return identity.WriteAtomic(k.dir.keepersFile(), text, 0o600)
 }
 
 // reshare splits the key again for another set of keepers, and stores that set for the next start.
@@ -77,7 +77,7 @@ func (k *rootKey) setFileKeepers(set dsv.KeeperSet) { k.fileKeepers.Store(&set) 
 
 // fileDiffers reports whether the configuration file names other keepers, or another threshold, than the active ones.
 func (k *rootKey) fileDiffers() bool {
-	active, file := k.keepers.Set(), k.fileKeepers.Load()
+	active, file := k.keepers.ActiveSet(), k.fileKeepers.Load()
 	if active.Threshold != file.Threshold || len(active.Keepers) != len(file.Keepers) {
 		return true
 	}
@@ -86,7 +86,7 @@ func (k *rootKey) fileDiffers() bool {
 
 // keepersText returns the active keepers in the form of dsv.MemberStatus.Keepers.
 func (k *rootKey) keepersText() string {
-	active := k.keepers.Set()
+	active := k.keepers.ActiveSet()
 	list := lists.Map(active.Keepers, func(a dsv.KeeperAddress) string { return string(a.Keeper) + "=" + a.Addr })
 	return fmt.Sprintf("%d of %s", active.Threshold, strings.Join(list, ","))
 }

@@ -18,7 +18,7 @@ func tuneRuntime(ctx context.Context, filling func() bool) {
 	defer runtime.GOMAXPROCS(procs)
 	percent := 0
 	var idle idleHeap
-	for sleep.Tick(ctx, time.Second) {
+	for sleep.UntilTick(ctx, time.Second) {
 		heap := readHeapUse()
 		want := gcPercent(heap.live)
 		if want != percent && os.Getenv("GOGC") == "" {

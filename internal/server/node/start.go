@@ -61,7 +61,7 @@ func (n *Node) sealFinding() *health.Finding {
 		return nil
 	}
 	if reason := n.key.keepers.Reason(); reason != "" {
-		return rootKeyMissing(reason, n.custodians.gate.Missing())
+		return rootKeyMissing(reason, n.custodians.gate.SharesNeeded())
 	}
 	if f, ok := errors.AsType[*health.Finding](cause); ok {
 		if !isStartStep(f.Kind) {

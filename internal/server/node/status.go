@@ -84,7 +84,7 @@ func (p probe) MissingKeepers() int         { return p.n.key.missingKeepers() }
 func (p probe) LastAnswer(id dsv.NodeID) *wire.Info { return p.n.monitor.lastAnswer(id) }
 
 func (p probe) Placement() (placement.Zones, dsv.KeeperSet) {
-	return p.n.files.zones(), p.n.key.keepers.Set()
+	return p.n.files.zones(), p.n.key.keepers.ActiveSet()
 }
 
 func (p probe) Start(id dsv.NodeID) status.Start {
@@ -103,7 +103,7 @@ func (p probe) Copy(id dsv.NodeID) divergence.Copy {
 func (p probe) Certificates() []dsv.Certificate {
 	var all []dsv.Certificate
 	for _, expiry := range p.n.certificateExpiries() {
-		all = append(all, dsv.Certificate{Subject: expiry.Who, Expires: dsv.Time{Time: expiry.At}})
+		all = append(all, dsv.Certificate{Subject: expiry.Subject, Expires: dsv.Time{Time: expiry.At}})
 	}
 	return all
 }

@@ -51,7 +51,7 @@ func (n *Node) collectRootKey(ctx context.Context, opt keeper.ObtainOptions) (*k
 	}
 	n.seal.set("collecting the root key from the keepers")
 	root, fresh, err := n.key.collect(ctx, opt)
-	n.custodians.gate.Done()
+	n.custodians.gate.StopAccepting()
 	if err != nil {
 		return nil, err
 	}
@@ -153,9 +153,9 @@ func (n *Node) openReplica(ctx context.Context, o *opened) error {
 		Log:         o.log,
 		RowKey:      o.rowKey,
 		MemberKey:   n.creds.memberKey,
-		Clean:       o.store.Whole(),
-		Checked:     o.store.Checked,
-		Home:        o.store.Home(),
+		Clean:       o.store.Intact(),
+		Checked:     o.store.MarkChecked,
+		Home:        o.store.LocationID(),
 		Incarnation: n.inc,
 		StagedBytes: int64(n.cfg.Limits.StagedBytes),
 		KeepLog:     n.cfg.Log.Keep,
@@ -163,7 +163,7 @@ func (n *Node) openReplica(ctx context.Context, o *opened) error {
 		ReloadMax:   n.cfg.Cache.ReloadMax,
 		Logger:      n.log,
 		Room:        n.dir.hasRoom,
-		Hangs:       o.store.Hangs,
+		Hangs:       o.store.Stalled,
 		Filled:      n.filled,
 		Changed:     n.members.setConfig,
 	}
@@ -294,7 +294,7 @@ func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}
 		}
 		logDown := o.log.Down() || o.rep.Health.Has(health.LogClosed)
 		progressing := !o.rep.Health.Has(health.StopsApplying) && (!logDown || o.rep.Partitions.ReadingBacklog())
-		if progressing || o.store.Hangs() || o.databaseAway() { // A stalled disk may recover in a moment.
+		if progressing || o.store.Stalled() || o.databaseAway() { // A stalled disk may recover in a moment.
 			continue
 		}
 

@@ -54,7 +54,7 @@ type World struct {
 	// KeeperPollInterval is how often the keepers are polled; 0 is the keeper package's default.
 	KeeperPollInterval time.Duration
 	// Bootstrap limits the first start; zero is the keeper package's default.
-	Bootstrap keeper.Limits
+	Bootstrap keeper.BootstrapLimits
 
 	journal *health.Journal // outlives the restarts of Serve, so that the end of a finding is logged across a restart
 }

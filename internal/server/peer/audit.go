@@ -56,7 +56,7 @@ func (p *Peers) fetch(
 func (p *Peers) auditRepair(to dsv.NodeID, parts []*replica.RepairPart) {
 	n := lists.Count(parts, func(part *replica.RepairPart) bool { return len(part.GetPart()) > 0 })
 	if n > 0 {
-		_ = p.Audit.Record(audit.Entry{Operation: dsv.AuditRepair, Caller: audit.Named("node", string(to)), Count: uint64(n)})
+		_ = p.Audit.Record(audit.Entry{Operation: dsv.AuditRepair, Caller: audit.NamedCaller("node", string(to)), Count: uint64(n)})
 	}
 }
 
@@ -80,7 +80,7 @@ func (c auditCluster) Members() []dsv.NodeID { return c.peers.local.Load().Parti
 
 func (c auditCluster) Removed() []dsv.NodeID { return c.peers.local.Load().Partitions.Config().Removed }
 
-func (c auditCluster) Original(node dsv.NodeID) (original, known bool) {
+func (c auditCluster) HasOriginalStore(node dsv.NodeID) (original, known bool) {
 	local := c.peers.local.Load()
 	for p := range dsv.Partition(local.Partitions.Count()) {
 		s := local.Partitions.StoreOf(p, node)
@@ -99,7 +99,7 @@ func (c auditCluster) KeyOf(node dsv.NodeID) []byte {
 	return c.peers.local.Load().Partitions.Config().KeyOf(node)
 }
 
-func (c auditCluster) Ask(ctx context.Context, to dsv.NodeID, q *auditpb.Request) (_ *auditpb.Response, err error) {
+func (c auditCluster) Query(ctx context.Context, to dsv.NodeID, q *auditpb.Request) (_ *auditpb.Response, err error) {
 	p := c.peers
 	if to == p.self {
 		return p.answerAudit(ctx, c.scope, q)
@@ -123,7 +123,7 @@ func (c auditCluster) Ask(ctx context.Context, to dsv.NodeID, q *auditpb.Request
 }
 
 func (p *Peers) answerAudit(ctx context.Context, scope audit.Scope, q *auditpb.Request) (*auditpb.Response, error) {
-	return p.Audit.Answer(ctx, p.AuditCluster(Proof{}, audit.Scope{}), scope, q)
+	return p.Audit.Serve(ctx, p.AuditCluster(Proof{}, audit.Scope{}), scope, q)
 }
 
 // maxConcurrentAudits bounds the concurrent queries of one member to this node's audit log.

@@ -44,7 +44,7 @@ func (p *Pool) handshake(ctx context.Context, raw net.Conn, side func(net.Conn, 
 			l.outbox = &outbox{Conn: below, socket: socket}
 			below = l.outbox
 		}
-		metered := limit.Meter(below, limit.Handshake)
+		metered := limit.Meter(below, limit.HandshakeBytes)
 		tc := side(metered, config)
 		if err := tc.HandshakeContext(ctx); err != nil {
 			return l, err

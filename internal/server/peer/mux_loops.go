@@ -28,7 +28,7 @@ func (m *mux) keepalive() {
 		} else if m.age()-max(m.pingAt.Load(), m.progress.Load()) >= int64(pongTimeout) {
 			m.fail(errHung)
 		}
-		if !sleep.Tick(m.ctx, pingInterval) {
+		if !sleep.UntilTick(m.ctx, pingInterval) {
 			return
 		}
 	}
@@ -211,7 +211,7 @@ func (m *mux) serveNow(id uint64, req []byte) bool {
 	if kind != kindFetch || delaysOthers || m.crowded() {
 		return false
 	}
-	resp, err := m.handle(sleep.Never, kind, body)
+	resp, err := m.handle(sleep.Canceled, kind, body)
 	if err != nil {
 		return false
 	}

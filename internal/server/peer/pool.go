@@ -69,7 +69,7 @@ type Pool struct {
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup // everything the pool started
 	handshakes limit.Conns    // connections not authenticated yet
-	refusals   limit.Lines
+	refusals   limit.LogLimiter
 
 	remotes atomic.Pointer[map[dsv.NodeID]*remote] // replaced as a whole at each change
 

@@ -34,12 +34,12 @@ func (p *Pool) acceptLoop() {
 
 // startHandshake runs the handshake of an accepted connection in the background. At most maxHandshakes run at once.
 func (p *Pool) admit(raw net.Conn) {
-	p.handshakes.Admit(raw, maxHandshakes)
+	p.handshakes.AddByHost(raw, maxHandshakes)
 	p.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
 		m, err := establish(ctx, raw, p.receive)
 		cancel()
-		p.handshakes.Leave(raw)
+		p.handshakes.Remove(raw)
 		if err != nil {
 			p.logRefusal(raw.RemoteAddr().String(), err)
 			return

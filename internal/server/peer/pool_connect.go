@@ -34,7 +34,7 @@ type remote struct {
 	// These limits outlive a connection, as its handlers do. Otherwise a peer could reset them by reconnecting.
 	handling atomic.Int32
 	held     atomic.Int64 // of the requests in flight, and of responses that are not queued yet
-	lines    limit.Lines
+	lines    limit.LogLimiter
 
 	mu     sync.Mutex  // for setting cur
 	newest *wire.Hello // the newest hello that was admitted

@@ -217,7 +217,7 @@ func (p *Peers) authenticate(
 func (p *Peers) judge(local *Local, proof *wire.Proof, in dsv.Partition) (*auth.Caller, error) {
 	if len(proof.GetChain()) == 0 {
 		stores := local.Identity.OwnStores(in)
-		return local.Partitions.Tokens().Judge(local.Member.ClusterID, proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), stores...)
+		return local.Partitions.Tokens().AuthenticateStatement(local.Member.ClusterID, proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), stores...)
 	}
 	if p.Logins == nil {
 		return nil, errSealed

@@ -122,7 +122,7 @@ func (p *Peers) readGroup(
 			return nil, errMessage
 		}
 		prepare, err := local.Shards.ReadPrepare(m.Prepare)
-		if err == nil && prepare.Groupable() && p.authorizePrepare(sleep.Never, local, prepare, m.Proof) == nil {
+		if err == nil && prepare.Groupable() && p.authorizePrepare(sleep.Canceled, local, prepare, m.Proof) == nil {
 			requests[i] = replica.PrepareRequest{Prepare: prepare, From: from, Shards: m.Shards}
 		}
 	}

@@ -163,7 +163,7 @@ func TestPutSettingOutcome(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put := func(ctx context.Context) error {
-			s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"read"}})
+			s, err := auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "t", Prefixes: []string{""}, Verbs: []string{"read"}})
 			c.Must(err)
 			_, _, err = n.Rep.Settings.PutSetting(ctx, c.Signed(s).GetSetting())
 			return err

@@ -27,7 +27,7 @@ type muteStore struct {
 }
 
 func (s *muteStore) Watch(ctx context.Context, prefixes ...[]byte) (*store.Watcher, error) {
-	feed := &store.Feed{Silence: func() time.Duration { return time.Duration(s.silence.Load()) }}
+	feed := &store.Feed{Staleness: func() time.Duration { return time.Duration(s.silence.Load()) }}
 	return feed.Watch(ctx, prefixes...)
 }
 

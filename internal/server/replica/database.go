@@ -71,7 +71,7 @@ func (db *Database) clientError(err error) error {
 	case errors.Is(err, store.ErrFailed):
 		db.onFailure(err)
 		return errStoppedBy(err)
-	case errors.Is(err, store.ErrAway):
+	case errors.Is(err, store.ErrUnreachable):
 		refusal := retryLater("the database of a node does not answer; use another node")
 		refusal.Err = err
 		return refusal

@@ -85,7 +85,7 @@ func TestADiskFailsAfterASetting(t *testing.T) {
 		n.Start()
 		n.Ready()
 		before.Store(n.Rep.Partitions.Tokens().Revision())
-		_, err := n.Gateway.Access.PutSetting(t.Context(), auth.ToSend(c.Signed(auth.Revocation(auth.NewToken().ID)).GetSetting()))
+		_, err := n.Gateway.Access.PutSetting(t.Context(), auth.ToAPISetting(c.Signed(auth.Revocation(auth.NewToken().ID)).GetSetting()))
 		if dsv.KindOf(err) != dsv.KindUnknownOutcome {
 			t.Error(err)
 		}

@@ -66,7 +66,7 @@ func (f *Freshness) Fresh(spare bool) bool {
 	ends := f.env.log.Ends(ctx)
 	fresh := make([]bool, len(f.parts.all))
 	// All partitions are tested at once, because there may be a thousand, and Kafka may be far away.
-	lists.AtOnce(f.parts.all, func(i int, p *part) {
+	lists.Parallel(f.parts.all, func(i int, p *part) {
 		switch {
 		case spare && f.parts.Ended(p.id):
 			fresh[i] = true

@@ -196,7 +196,7 @@ func (r *reader) transaction(kind metapb.OpKind) (p *metapb.Prepare, c *metapb.C
 var founder = auth.NewToken()
 
 func (r *reader) tokenSetting() *metapb.Setting {
-	s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "n", Verbs: auth.AllVerbs.Names(), Prefixes: []string{""}, Life: time.Hour})
+	s, err := auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "n", Verbs: auth.AllVerbs.Names(), Prefixes: []string{""}, TTL: time.Hour})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -205,7 +205,7 @@ func (r *reader) tokenSetting() *metapb.Setting {
 }
 
 func (r *reader) founding() *metapb.Record {
-	s, err := auth.Issue(founder, auth.Request{Name: "n", Verbs: auth.Admin.Names(), Prefixes: []string{""}})
+	s, err := auth.Issue(founder, auth.TokenRequest{Name: "n", Verbs: auth.Admin.Names(), Prefixes: []string{""}})
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -94,7 +94,7 @@ func (c *LogClock) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
 	if err != nil || key.IsZero() {
 		return err
 	}
-	return request.ClockAhead("this write would go by a wrong expiry of " + key.String())
+	return request.ClockAheadError("this write would go by a wrong expiry of " + key.String())
 }
 
 // CheckReadTime refuses a read at an instant, if a change of the secret may be dated to the wrong side of it.
@@ -103,7 +103,7 @@ func (c *LogClock) CheckReadTime(tx store.Txn, path dsv.Path, at time.Time) erro
 	if err != nil || !misdated {
 		return err
 	}
-	return request.ClockAhead("it is not known which version " + path.Key.String() + " had at that time")
+	return request.ClockAheadError("it is not known which version " + path.Key.String() + " had at that time")
 }
 
 // CheckHistoryTime refuses a query for what has changed in a partition since some time, while its time is ahead.
@@ -112,7 +112,7 @@ func (c *LogClock) CheckHistoryTime(tx store.Txn, p dsv.Partition) error {
 	if err != nil || !meta.IsAhead(head.T, c.agreedNow()) {
 		return err
 	}
-	return request.ClockAhead("it is not known what has changed since that time")
+	return request.ClockAheadError("it is not known what has changed since that time")
 }
 
 // checkSettingTime refuses a token that would get a wrong expiry. The control topic has no T, so only the present
@@ -125,7 +125,7 @@ func (c *LogClock) checkSettingTime(ctx context.Context, s *metapb.Setting) erro
 	if !meta.IsAhead(c.parts.Head(commitlog.Control).AppendTime, c.agreedNow()) {
 		return nil
 	}
-	return request.ClockAhead("this token would expire too late")
+	return request.ClockAheadError("this token would expire too late")
 }
 
 // explainVoidSetting returns an error if a setting had no effect only because its author had expired by the broker's
@@ -142,6 +142,6 @@ func (c *LogClock) explainVoidSetting(s *metapb.Setting) error {
 	if err != nil || !byClock {
 		return err
 	}
-	return request.ClockAhead("the admin token counts as expired, and nothing took effect. " +
+	return request.ClockAheadError("the admin token counts as expired, and nothing took effect. " +
 		"To make this change now, give --admin-token-file operator-1.key")
 }

@@ -222,7 +222,7 @@ func (ps *Partitions) votersOf(p dsv.Partition) []dsv.NodeID {
 	if int(p) < len(byPartition) {
 		byPartition = byPartition[p : p+1]
 	}
-	return lists.Pick(conf.Members, func(m dsv.NodeID) (dsv.NodeID, bool) {
+	return lists.FilterMap(conf.Members, func(m dsv.NodeID) (dsv.NodeID, bool) {
 		holds := func(holders []dsv.NodeID) bool { return slices.Contains(holders, m) }
 		return m, m != ps.env.node && slices.ContainsFunc(byPartition, holds)
 	})

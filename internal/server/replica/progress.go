@@ -53,7 +53,7 @@ func (g *ProgressGossip) hear(p dsv.Partition, from dsv.NodeID, at *wire.Progres
 		by = map[dsv.NodeID]*wire.Progress{}
 	}
 	by[from] = at
-	told := lists.Pick(voters, func(node dsv.NodeID) (*wire.Progress, bool) { return by[node], by[node] != nil })
+	told := lists.FilterMap(voters, func(node dsv.NodeID) (*wire.Progress, bool) { return by[node], by[node] != nil })
 	g.heard[p] = heardProgress{
 		by:      by,
 		ahead:   nthLargest(lists.Map(told, (*wire.Progress).GetOffset), g.parts.env.quorum.K),

@@ -82,7 +82,7 @@ type pull struct {
 func (pl *puller) run(ctx context.Context, peers Peers) {
 	sleep.For(ctx, firstPullAfter)
 	starving := make([]goal, len(pl.parts.all))
-	for sleep.Tick(ctx, pullEvery) {
+	for sleep.UntilTick(ctx, pullEvery) {
 		for i, p := range pl.parts.all {
 			if pl.needsPull(p, &starving[i]) {
 				pl.start(ctx, p, peers)

@@ -19,7 +19,7 @@ import (
 )
 
 // record is one that makes a token, which the admin has signed.
-func record(c *core.Cluster, tok auth.Token, r auth.Request) *metapb.Record {
+func record(c *core.Cluster, tok auth.Token, r auth.TokenRequest) *metapb.Record {
 	s, err := auth.Issue(tok, r)
 	c.Must(err)
 	return c.Signed(s)
@@ -32,7 +32,7 @@ func TestCopiesOfOldTokenRecords(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		tok := auth.NewToken()
-		made := record(c, tok, auth.Request{Name: "dismissed", Verbs: auth.AllVerbs.Names(), Prefixes: []string{""}})
+		made := record(c, tok, auth.TokenRequest{Name: "dismissed", Verbs: auth.AllVerbs.Names(), Prefixes: []string{""}})
 		c.Append(commitlog.Control, made)
 		c.RevokeToken(tok.ID)
 		c.Append(commitlog.Control, made)
@@ -69,12 +69,12 @@ func TestSettingsNeedAnAdmin(t *testing.T) {
 		n := c.Nodes[0]
 		reader, _ := c.Grant("reader", auth.Read, "app")
 		second, dismissed := auth.NewToken(), auth.NewToken()
-		admin := auth.Request{Name: "administrator", Verbs: auth.Admin.Names(), Prefixes: []string{""}}
+		admin := auth.TokenRequest{Name: "administrator", Verbs: auth.Admin.Names(), Prefixes: []string{""}}
 		c.Append(commitlog.Control, record(c, second, admin))
 		c.Append(commitlog.Control, record(c, dismissed, admin))
 		ended := auth.NewToken()
 		short := admin
-		short.Life = time.Second
+		short.TTL = time.Second
 		c.Append(commitlog.Control, record(c, ended, short))
 		c.RevokeToken(dismissed.ID)
 		time.Sleep(2 * time.Second)
@@ -95,7 +95,7 @@ func TestSettingsNeedAnAdmin(t *testing.T) {
 			"another id":              func(s *metapb.Setting) { second.Sign(c.Config().ClusterID, s); s.Id = outsider.ID },
 			"more rights than signed": func(s *metapb.Setting) { second.Sign(c.Config().ClusterID, s); s.Value = widened(c, s.Value) },
 		} {
-			s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "forged", Verbs: []string{"read"}, Prefixes: []string{"app"}})
+			s, err := auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "forged", Verbs: []string{"read"}, Prefixes: []string{"app"}})
 			c.Must(err)
 			forge(s)
 			at := c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}})
@@ -104,7 +104,7 @@ func TestSettingsNeedAnAdmin(t *testing.T) {
 				t.Errorf("signed by %s: it counts", name)
 			}
 		}
-		s, err := auth.Issue(outsider, auth.Request{Name: "good", Verbs: []string{"read"}, Prefixes: []string{"app"}})
+		s, err := auth.Issue(outsider, auth.TokenRequest{Name: "good", Verbs: []string{"read"}, Prefixes: []string{"app"}})
 		c.Must(err)
 		second.Sign(c.Config().ClusterID, s)
 		at := c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}})
@@ -128,7 +128,7 @@ func TestUnauthenticatedClientsLearnOfNoToken(t *testing.T) {
 			t.Fatal("the tokens are not as the log has them")
 		}
 		for _, id := range []string{there, gone, outsider.ID} {
-			made, err := auth.Issue(auth.Token{ID: id, Secret: outsider.Secret}, auth.Request{Name: "x", Verbs: []string{"read"}, Prefixes: []string{"app"}})
+			made, err := auth.Issue(auth.Token{ID: id, Secret: outsider.Secret}, auth.TokenRequest{Name: "x", Verbs: []string{"read"}, Prefixes: []string{"app"}})
 			c.Must(err)
 			for _, s := range []*metapb.Setting{made, auth.Revocation(id)} {
 				outsider.Sign(c.Config().ClusterID, s)
@@ -151,7 +151,7 @@ func TestOperatorStandsAboveTokens(t *testing.T) {
 		}
 		put := func(key ed25519.PrivateKey) bool {
 			tok := auth.NewToken()
-			s, err := auth.Issue(tok, auth.Request{Name: "new", Verbs: auth.Admin.Names(), Prefixes: []string{""}})
+			s, err := auth.Issue(tok, auth.TokenRequest{Name: "new", Verbs: auth.Admin.Names(), Prefixes: []string{""}})
 			c.Must(err)
 			auth.SignAs(auth.Operator, key, n.Rep.Partitions.Config().ID(), s)
 			n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}))
@@ -223,7 +223,7 @@ func TestATokenIsSignedForOneConfig(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, tok := c.Nodes[0], auth.NewToken()
 		_, there := c.Grant("there", auth.Read, "app")
-		s, err := auth.Issue(tok, auth.Request{Name: "old", Verbs: []string{"read"}, Prefixes: []string{"app"}})
+		s, err := auth.Issue(tok, auth.TokenRequest{Name: "old", Verbs: []string{"read"}, Prefixes: []string{"app"}})
 		c.Must(err)
 		kept, revocation := c.Signed(s), c.Signed(auth.Revocation(there))
 		c.Enforce(c.Config(), commitlog.Control, 0)

@@ -22,7 +22,7 @@ func (s *Shards) PrepareGroup(ctx context.Context, requests []PrepareRequest) ([
 		if q.Prepare == nil || slices.ContainsFunc(checked, func(other *checkedPrepare) bool { return other.Tx == q.Tx }) {
 			continue
 		}
-		if st, err := s.check(sleep.Never, q, checked); err == nil {
+		if st, err := s.check(sleep.Canceled, q, checked); err == nil {
 			s.prepares.remember(q.Prepare)
 			batch[i] = st
 			checked = append(checked, st)
@@ -35,7 +35,7 @@ func (s *Shards) PrepareGroup(ctx context.Context, requests []PrepareRequest) ([
 		return nil, err
 	}
 	durable := slices.DeleteFunc(checked, func(st *checkedPrepare) bool {
-		return st.skipped != nil || s.holders.await(sleep.Never, st.Tx.Partition) != nil // As in Prepare, after the write.
+		return st.skipped != nil || s.holders.await(sleep.Canceled, st.Tx.Partition) != nil // As in Prepare, after the write.
 	})
 	if len(durable) > 1 && hook.FailPoint(hook.GroupBeforeSignature) {
 		return nil, hook.ErrDropped

@@ -82,7 +82,7 @@ func (u *upkeep) standsBehind(p *part) bool {
 // and appends a CONFIG to the partitions that an interrupted dsvctl has not reached.
 func (u *upkeep) membersLoop(ctx context.Context) {
 	late := make([]int, len(u.parts.data)) // for how many rounds each partition has had an older CONFIG than the control topic
-	for sleep.Tick(ctx, membersEvery) {
+	for sleep.UntilTick(ctx, membersEvery) {
 		for _, p := range u.parts.data {
 			err := u.scrubber.scrubNewRank(ctx, p)
 			newest, own := u.parts.ConfigOf(u.parts.control.id), u.parts.ConfigOf(p.id)

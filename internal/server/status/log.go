@@ -18,7 +18,7 @@ import (
 func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats, self *dsv.MemberStatus) {
 	log := r.Log
 	ends := r.askEnds(ctx)
-	latest := r.Partitions.Tokens().LatestDate()
+	latest := r.Partitions.Tokens().LatestChangeMicros()
 	for _, p := range partitions {
 		latest = max(latest, p.Head.T)
 		r.addPartition(p, ends, self)

@@ -120,7 +120,7 @@ func (r *report) infos(ctx context.Context, members []dsv.MemberStatus) ([]*wire
 	}
 	ctx, cancel := context.WithTimeout(ctx, infoTimeout)
 	defer cancel()
-	lists.AtOnce(members, func(i int, m dsv.MemberStatus) { infos[i], errs[i] = r.Peers.Info(ctx, m.Node) })
+	lists.Parallel(members, func(i int, m dsv.MemberStatus) { infos[i], errs[i] = r.Peers.Info(ctx, m.Node) })
 	return infos, errs
 }
 

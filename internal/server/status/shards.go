@@ -52,7 +52,7 @@ func (r *report) adviceOnRepair(m dsv.MemberStatus, usual string) string {
 // unreadable returns the finding about shards that cannot be repaired, or nil. A version that nobody can read lacks two
 // shards or more, so the report of a single other node does not make the cluster unavailable.
 func (r *report) unreadable() *health.Finding {
-	lacking := lists.Pick(r.st.Members, func(m dsv.MemberStatus) (dsv.MemberStatus, bool) { return m, m.Unreadable > 0 })
+	lacking := lists.FilterMap(r.st.Members, func(m dsv.MemberStatus) (dsv.MemberStatus, bool) { return m, m.Unreadable > 0 })
 	if len(lacking) == 0 {
 		return nil
 	}
@@ -87,7 +87,7 @@ func NameUnreadable(st *dsv.Status, versions []meta.Version, mayName func(dsv.Pa
 	if i < 0 || st.Members[0].Unreadable <= 0 {
 		return
 	}
-	names := lists.Pick(versions, func(v meta.Version) (string, bool) {
+	names := lists.FilterMap(versions, func(v meta.Version) (string, bool) {
 		name := fmt.Sprintf("%s version %d", v.Path, v.PublicNumber())
 		if st.Protected.Covers(v.Path.NS.String()) { // There the author has made the shards, and may have spoiled them.
 			name += " by " + v.Author

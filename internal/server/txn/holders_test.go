@@ -64,7 +64,7 @@ func TestKeep(t *testing.T) {
 		req := func() *txn.Request {
 			r := request(c, "WARM", "v")
 			r.IdempotencyKey = "once"
-			r.Ops = []shared.Op{{Kind: metapb.OpKind_KEEP, Asked: metapb.OpKind_PUT, Key: r.Ops[0].Key, Version: 1}}
+			r.Ops = []shared.Op{{Kind: metapb.OpKind_KEEP, RequestedKind: metapb.OpKind_PUT, Key: r.Ops[0].Key, Version: 1}}
 			return r
 		}
 		res, err := run(c.Nodes[0], 4*time.Second, req())

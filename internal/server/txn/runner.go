@@ -147,7 +147,7 @@ func (r *Runner) Admit(req *Request) error {
 	if err := r.health.CanWrite(p); err != nil {
 		return err
 	}
-	silent := lists.Pick(holders, func(h dsv.NodeID) (string, bool) { return string(h), !r.peers.Reachable(h) })
+	silent := lists.FilterMap(holders, func(h dsv.NodeID) (string, bool) { return string(h), !r.peers.Reachable(h) })
 	if up := len(holders) - len(silent); up < need {
 		return quorumError(up, need, silent, nil)
 	}

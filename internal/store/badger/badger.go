@@ -26,15 +26,15 @@ type Store struct {
 	db        *badgerdb.DB
 	opt       Options
 	key       []byte // Badger reads the encryption key until it is closed.
-	floor     floor
+	space     spaceGuard
 	snapshots snapshots
 	cache     *rowcache.Cache
 	feed      store.Feed
 	writer    chan struct{} // holds an element while a writable transaction is open
 
 	open    sync.RWMutex    // read-locked by each operation of a transaction
-	life    context.Context // cancelled by Close, while it holds open
-	end     context.CancelFunc
+	ctx     context.Context // cancelled by Close, while it holds open
+	cancel  context.CancelFunc
 	ballast sync.WaitGroup
 
 	wal         *wal
@@ -50,17 +50,17 @@ type Store struct {
 	knownBadBlocks atomic.Uint64         // count of badBlocks when the tables were last found intact
 	overdue        atomic.Int32          // disk operations that have taken longer than stallTimeout so far
 
-	unlock func() error
-	whole  atomic.Bool
-	unpin  func() // releases the path from pin
-	home   string
+	unlock     func() error
+	intact     atomic.Bool
+	unpin      func() // releases the path from pin
+	locationID string
 }
 
 // Open verifies all tables of the store in opt.Dir and opens it, or creates a store if there is none.
 // ErrCorrupt means that the directory must be rebuilt from elsewhere. ErrVersion means that the directory is intact,
 // but has another format. Neither case deletes a row.
 func Open(opt Options) (*Store, error) {
-	opt, err := opt.complete()
+	opt, err := opt.withDefaults()
 	if err != nil {
 		return nil, fmt.Errorf("store: options: %w", err)
 	}
@@ -91,10 +91,10 @@ func Open(opt Options) (*Store, error) {
 	}
 	s.unlock = unlock
 	s.unpin = unpin
-	s.floor.configuredDir = configuredDir
-	s.floor.lock, err = os.Stat(lock)
+	s.space.configuredDir = configuredDir
+	s.space.lock, err = os.Stat(lock)
 	if err == nil {
-		s.home, err = home(lock)
+		s.locationID, err = locationID(lock)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
@@ -134,7 +134,7 @@ func openLocked(opt Options) (s *Store, err error) {
 
 	// The clean mark must be gone before Badger can begin a table, or verify would take that table for damage. So a
 	// start that fails from here on counts as a crash.
-	closedAt, clean, err := takeMark(opt.Dir)
+	closedAt, clean, err := consumeCleanMark(opt.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -150,9 +150,9 @@ func openLocked(opt Options) (s *Store, err error) {
 	s.key = key
 	s.wal = w
 	closedCleanly := clean && closedAt == s.durable
-	s.whole.Store(closedCleanly || !existed)
+	s.intact.Store(closedCleanly || !existed)
 	if full {
-		s.floor.credit = startCredit
+		s.space.credit = startCredit
 	}
 	s.ballast.Go(s.keepBallast)
 	return s, nil
@@ -166,7 +166,7 @@ func OpenMemory() *Store {
 	s.wal = &wal{}
 	s.unlock = func() error { return nil }
 	s.unpin = func() {}
-	s.whole.Store(true)
+	s.intact.Store(true)
 	return s
 }
 
@@ -175,27 +175,27 @@ func newStore(db *badgerdb.DB, opt Options) *Store {
 	s := &Store{
 		db:        db,
 		opt:       opt,
-		floor:     floor{opt: opt},
+		space:     spaceGuard{opt: opt},
 		cache:     rowcache.New(newest),
 		durable:   newest,
 		snapshots: snapshots{newest: newest, open: map[uint64]int{}},
 		writer:    make(chan struct{}, 1),
 	}
-	s.life, s.end = context.WithCancel(context.Background())
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.syncEnded = sync.NewCond(&s.syncMu)
 	s.knownBadBlocks.Store(badBlocks(db))
 	return s
 }
 
 // Intact implements store.Backend. The package comment lists how rows can go missing.
-func (s *Store) Whole() bool { return s.whole.Load() }
+func (s *Store) Intact() bool { return s.intact.Load() }
 
 // LocationID implements store.Backend. Two copies of a directory, or one volume on two machines, have different ids, as
 // far as the system can tell them apart.
-func (s *Store) Home() string { return s.home }
+func (s *Store) LocationID() string { return s.locationID }
 
 // MarkChecked implements store.Backend.
-func (s *Store) Checked() { s.whole.Store(true) }
+func (s *Store) MarkChecked() { s.intact.Store(true) }
 
 // Begin implements store.Store.
 func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
@@ -203,7 +203,7 @@ func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
 	if writable {
 		select {
 		case s.writer <- struct{}{}:
-		case <-s.life.Done():
+		case <-s.ctx.Done():
 			return nil, store.ErrClosed
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -216,12 +216,12 @@ func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
 		return nil, *err
 	}
 
-	t := &txn{s: s, mode: mode, at: s.snapshots.begin()}
+	t := &txn{s: s, mode: mode, revision: s.snapshots.begin()}
 	if writable {
-		t.badger = s.db.NewTransactionAt(t.at, true)
-		t.wrote = map[string][]byte{}
-		t.stopWatch = s.watch()
-		t.expiry = time.AfterFunc(writeTimeout, func() { _ = t.drop(store.ErrExpired) })
+		t.badger = s.db.NewTransactionAt(t.revision, true)
+		t.writes = map[string][]byte{}
+		t.stopWatch = s.watchForStall()
+		t.expiry = time.AfterFunc(writeTimeout, func() { _ = t.abort(store.ErrExpired) })
 	}
 	return t, nil
 }
@@ -234,8 +234,8 @@ func (s *Store) Watch(ctx context.Context, prefixes ...[]byte) (*store.Watcher, 
 // Close implements store.Store. If it succeeds, Intact has the same value after the next Open.
 func (s *Store) Close() error {
 	s.open.Lock()
-	closed := s.life.Err() != nil
-	s.end()
+	closed := s.ctx.Err() != nil
+	s.cancel()
 	s.open.Unlock()
 	if closed {
 		return nil
@@ -255,7 +255,7 @@ func (s *Store) Close() error {
 		last = s.db.MaxVersion()
 	}
 
-	errFull := s.floor.check(2*s.opt.memTable, min(s.opt.FreeFloor, 1))
+	errFull := s.space.check(2*s.opt.memTable, min(s.opt.FreeFloor, 1))
 	if errFull != nil && !hook.CloseOnFullDisk() {
 		// Closing Badger writes a table, which could kill the process on a full disk. So Badger is left running.
 		// It keeps its key, or it would encrypt its next data key with zeros. It keeps the pinned path too,
@@ -269,8 +269,8 @@ func (s *Store) Close() error {
 	err = errors.Join(err, s.wal.close())
 
 	onDisk := s.opt.Dir != ""
-	if err == nil && onDisk && s.whole.Load() {
-		err = writeMark(s.opt.Dir, last)
+	if err == nil && onDisk && s.intact.Load() {
+		err = writeCleanMark(s.opt.Dir, last)
 	}
 	return errors.Join(err, s.unlock())
 }

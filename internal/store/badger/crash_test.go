@@ -82,7 +82,7 @@ func TestC16KillAfterAck(t *testing.T) {
 		}
 		_ = cmd.Wait()
 		s := openTest(t, dir, Options{memTable: 1 << 20})
-		same(t, "whole", s.Whole(), false)
+		same(t, "whole", s.Intact(), false)
 		checkAfterKill(t, s, acked)
 		must(t, s.Close())
 	}

@@ -96,7 +96,7 @@ func TestTableBegun(t *testing.T) {
 	for _, size := range []int64{0, 3, 100, 1 << 20} {
 		begun := filepath.Join(dir, "000099.sst")
 		must(t, os.WriteFile(begun, []byte("abc"), 0o600))
-		must(t, errors.Join(os.Truncate(begun, size), os.RemoveAll(filepath.Join(dir, markName))))
+		must(t, errors.Join(os.Truncate(begun, size), os.RemoveAll(filepath.Join(dir, cleanMarkName))))
 		s = openTest(t, dir, Options{memTable: 1 << 20})
 		same(t, "a", get(t, s, "a"), "1")
 		must(t, s.Close())
@@ -205,7 +205,7 @@ func TestDamagedLogHead(t *testing.T) {
 			wantErr(t, err, store.ErrCorrupt)
 			continue
 		}
-		if s.Whole() {
+		if s.Intact() {
 			t.Errorf("byte %d: it passes for whole", at)
 		}
 		tx := begin(t, s, store.ReadOnly)

@@ -18,7 +18,7 @@ import (
 // spaceGuard refuses writes while free space is below the floor: Badger writes through memory maps of sparse files, so
 // a full disk would kill the process. It also refuses writes once the store is Gone, because no restart would find
 // them.
-type floor struct {
+type spaceGuard struct {
 	opt           Options
 	lock          fs.FileInfo // the store's lock file, or nil in memory
 	configuredDir string      // the directory as the operator named it, whereas opt.Dir is pinned
@@ -38,7 +38,7 @@ const measureInterval = 100 * time.Millisecond
 
 // check returns ErrDiskFull if writing size bytes would leave less than low bytes free, and ErrGone if the
 // store's files are gone. A low of 0 sets no limit.
-func (f *floor) check(size, low int64) (err error) {
+func (f *spaceGuard) check(size, low int64) (err error) {
 	if f.lock == nil && low == 0 {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (s *Store) keepBallast() {
 		if err != nil {
 			s.opt.Logger.Warn("the ballast could not be written; this node tries again", "err", err)
 		}
-		if exists || !sleep.For(s.life, ballastRetryInterval) {
+		if exists || !sleep.For(s.ctx, ballastRetryInterval) {
 			return
 		}
 	}
@@ -148,7 +148,7 @@ func writeBallast(opt Options) (exists bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	_, err = io.CopyN(f, newNoise(), opt.Ballast)
+	_, err = io.CopyN(f, newRandomStream(), opt.Ballast)
 	err = errors.Join(err, f.Sync(), f.Close())
 	if err != nil {
 		return false, errors.Join(err, os.Remove(path))

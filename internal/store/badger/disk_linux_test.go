@@ -101,7 +101,7 @@ func TestATableIsWrittenWhereTheStoreWasOpened(t *testing.T) {
 	put(t, s, "k", "under the mount")
 	must(t, errors.Join(os.Rename(dir, dir+".hidden"), os.Rename(mounted, dir)))
 	_ = s.db.Close() // it writes the table, and deletes the log
-	s.end()          // the process dies
+	s.cancel()       // the process dies
 	s.ballast.Wait()
 	must(t, errors.Join(s.wal.close(), s.unlock()))
 	for path, want := range map[string]string{dir: "on the disk", dir + ".hidden": "under the mount"} {

@@ -24,13 +24,13 @@ import (
 
 func TestCleanMark(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new", "dir")
-	mark := filepath.Join(dir, markName)
+	mark := filepath.Join(dir, cleanMarkName)
 	s := openTest(t, dir, Options{})
-	same(t, "new: whole", s.Whole(), true)
+	same(t, "new: whole", s.Intact(), true)
 	put(t, s, "k", "v")
 	must(t, s.Close())
 	s = openTest(t, dir, Options{})
-	same(t, "after Close: whole", s.Whole(), true)
+	same(t, "after Close: whole", s.Intact(), true)
 	if _, err := os.Stat(mark); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("mark while open: %v", err)
 	}
@@ -38,21 +38,21 @@ func TestCleanMark(t *testing.T) {
 	copied := copyDir(t, dir) // as a crash leaves it
 	must(t, s.Close())
 	s = openTest(t, copied, Options{})
-	same(t, "after crash: whole", s.Whole(), false)
+	same(t, "after crash: whole", s.Intact(), false)
 	same(t, "after crash", get(t, s, "k"), "v2")
 	must(t, s.Close())
 	s = openTest(t, copied, Options{})
-	same(t, "after crash, closed unchecked: whole", s.Whole(), false)
-	s.Checked()
+	same(t, "after crash, closed unchecked: whole", s.Intact(), false)
+	s.MarkChecked()
 	must(t, s.Close())
 	s = openTest(t, copied, Options{})
-	same(t, "after crash, closed when checked: whole", s.Whole(), true)
+	same(t, "after crash, closed when checked: whole", s.Intact(), true)
 	must(t, s.Close())
 
 	// A mark that belongs to another state of the store is none.
-	must(t, os.WriteFile(mark, []byte(fmt.Sprintf(markForm, 511, "")), 0o600))
+	must(t, os.WriteFile(mark, []byte(fmt.Sprintf(cleanMarkFormat, 511, "")), 0o600))
 	s = openTest(t, dir, Options{})
-	same(t, "foreign mark", s.Whole(), false)
+	same(t, "foreign mark", s.Intact(), false)
 	must(t, s.Close())
 }
 
@@ -62,23 +62,23 @@ func TestCopyOfACleanStoreIsInDoubt(t *testing.T) {
 	s := openTest(t, dir, Options{})
 	put(t, s, "k", "v")
 	must(t, s.Close())
-	f, err := os.Open(filepath.Join(dir, markName))
+	f, err := os.Open(filepath.Join(dir, cleanMarkName))
 	must(t, err)
 	defer f.Close()
-	if disk.Born(f) == "" {
+	if disk.FileID(f) == "" {
 		need.Missing(t, "a file system that tells when a file was made")
 	}
-	copied, home := copyDir(t, dir), s.Home()
+	copied, home := copyDir(t, dir), s.LocationID()
 	s = openTest(t, copied, Options{})
-	same(t, "a copy: whole", s.Whole(), false)
-	same(t, "a copy: where the other one is", s.Home() == home, false)
+	same(t, "a copy: whole", s.Intact(), false)
+	same(t, "a copy: where the other one is", s.LocationID() == home, false)
 	same(t, "a copy", get(t, s, "k"), "v")
 	must(t, s.Close())
 	moved := filepath.Join(t.TempDir(), "moved")
 	must(t, os.Rename(dir, moved))
 	s = openTest(t, moved, Options{})
-	same(t, "moved: whole", s.Whole(), true)
-	same(t, "moved: where it was", s.Home(), home)
+	same(t, "moved: whole", s.Intact(), true)
+	same(t, "moved: where it was", s.LocationID(), home)
 	must(t, s.Close())
 }
 
@@ -142,7 +142,7 @@ func TestOpenErrors(t *testing.T) {
 	other := dsv.SecretOf(make([]byte, 32))
 	wantErr(t, open(other), store.ErrWrongKey)
 	s = openTest(t, dir, Options{})
-	same(t, "a wrong key does not make it unclean", s.Whole(), true)
+	same(t, "a wrong key does not make it unclean", s.Intact(), true)
 	must(t, s.Close())
 
 	for _, name := range []string{"MANIFEST", "KEYREGISTRY"} {

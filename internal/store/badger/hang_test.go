@@ -23,13 +23,13 @@ func TestASyncThatHangs(t *testing.T) {
 		takes.Store(int64(5 * time.Second))
 		go put(t, s, "k", "v")
 		for i, want := range []bool{false, true, false} {
-			if time.Sleep(2 * time.Second); s.Hangs() != want {
+			if time.Sleep(2 * time.Second); s.Stalled() != want {
 				t.Errorf("after %d seconds it hangs: %v", 2*i+2, !want)
 			}
 		}
 		takes.Store(0)
 		tx := begin(t, s, store.ReadWrite) // it may hang in a read
-		if time.Sleep(4 * time.Second); !s.Hangs() || tx.Abort() != nil || s.Hangs() {
+		if time.Sleep(4 * time.Second); !s.Stalled() || tx.Abort() != nil || s.Stalled() {
 			t.Error("a transaction that keeps all others from writing does not count, or still does")
 		}
 	})

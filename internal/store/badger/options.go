@@ -38,7 +38,7 @@ type Options struct {
 }
 
 // withDefaults validates the options and returns them with the defaults set.
-func (o Options) complete() (Options, error) {
+func (o Options) withDefaults() (Options, error) {
 	if o.EncryptionKey.Len() != 32 {
 		return o, fmt.Errorf("the encryption key has %d bytes, not 32", o.EncryptionKey.Len())
 	}

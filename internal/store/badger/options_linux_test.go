@@ -50,7 +50,7 @@ func keysOfSecret(n int) [][]byte {
 
 // add writes secrets in one transaction. Their bytes are random, as digests and shards are.
 func (r *secretRows) add(count, shardSize int) {
-	noise := newNoise()
+	noise := newRandomStream()
 	tx, err := r.s.Begin(r.b.Context(), store.ReadWrite)
 	r.must(err)
 	for range count {

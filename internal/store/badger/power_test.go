@@ -187,7 +187,7 @@ func checkCut(t *testing.T, dir string, durable, newest int) int {
 	t.Helper()
 	s := openTest(t, dir, Options{memTable: 1 << 20})
 	defer s.Close()
-	same(t, "whole", s.Whole(), false)
+	same(t, "whole", s.Intact(), false)
 	tx := begin(t, s, store.ReadOnly)
 	defer tx.Abort()
 	_, _, err := tx.Scan(nil, store.Page{}) // every value is whole
@@ -284,7 +284,7 @@ func TestSyncFails(t *testing.T) {
 				}
 				wantErr(t, s.Close(), store.ErrFailed)
 				s = openTest(t, dir, Options{})
-				same(t, "whole", s.Whole(), false)
+				same(t, "whole", s.Intact(), false)
 				must(t, s.Close())
 			})
 		})

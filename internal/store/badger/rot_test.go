@@ -125,10 +125,10 @@ func readDamaged(t *testing.T, dir string, at int64, read func(store.Txn) error)
 // healing is a wrong checksum that is right again as soon as Badger has seen it.
 type healing struct {
 	error
-	heal func()
+	restore func()
 }
 
-func (h healing) Error() string { h.heal(); return h.error.Error() }
+func (h healing) Error() string { h.restore(); return h.error.Error() }
 
 // A block has a wrong checksum once. The check of the tables finds nothing then, and the read must not give the older row.
 func TestAMisreadIsRepeated(t *testing.T) {

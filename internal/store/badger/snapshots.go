@@ -44,7 +44,7 @@ func (s *snapshots) last() uint64 {
 }
 
 // publish makes a commit visible to the transactions that begin from now on.
-func (s *snapshots) show(at uint64, db *badgerdb.DB) {
+func (s *snapshots) publish(at uint64, db *badgerdb.DB) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.newest = at

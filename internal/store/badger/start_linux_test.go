@@ -25,10 +25,10 @@ func TestAFailedListingIsAnError(t *testing.T) {
 	_, err = verify(badgerdb.DefaultOptions(dir + "/gone"))
 	wantErr(t, err, syscall.ENOENT)
 
-	w, mend := &wal{dir: dir}, limit(t, syscall.RLIMIT_NOFILE, 3)
+	w, restore := &wal{dir: dir}, limit(t, syscall.RLIMIT_NOFILE, 3)
 	_, err = makeRoom(Options{Dir: dir, FreeFloor: 1, free: func(string) (int64, error) { return 1 << 30, nil }})
 	all := []error{err, w.dropEmpty(), w.syncAll(), w.openNewest()}
-	mend()
+	restore()
 	for _, err := range all {
 		wantErr(t, err, syscall.EMFILE)
 	}

@@ -32,7 +32,7 @@ func (s *Store) sync(at uint64) error {
 		time.Sleep(time.Until(s.nextSync))
 		began := time.Now()
 		newest := s.snapshots.last()
-		stopWatch := s.watch()
+		stopWatch := s.watchForStall()
 		err := s.wal.sync()
 		stopWatch()
 
@@ -54,14 +54,14 @@ func (s *Store) sync(at uint64) error {
 
 // stallTimeout is how long a disk operation may take before the disk counts as stalled. The timeout of a request is one
 // second longer.
-const hangsAfter = 3 * time.Second
+const stallTimeout = 3 * time.Second
 
 // Stalled reports whether a sync or a writable transaction has been in progress for three seconds.
-func (s *Store) Hangs() bool { return s.overdue.Load() > 0 }
+func (s *Store) Stalled() bool { return s.overdue.Load() > 0 }
 
 // watchForStall makes Stalled true after stallTimeout, until stop is called. The caller must call stop exactly once.
-func (s *Store) watch() (stop func()) {
-	timer := time.AfterFunc(hangsAfter, func() {
+func (s *Store) watchForStall() (stop func()) {
+	timer := time.AfterFunc(stallTimeout, func() {
 		s.overdue.Add(1)
 		s.opt.Logger.Error("the disk hangs, or the machine is overloaded, so this node takes no writes for now. " +
 			"See docs/runbooks/disk-damaged.md")

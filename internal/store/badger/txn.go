@@ -18,9 +18,9 @@ const writeTimeout = 30 * time.Second
 
 // txn implements store.Txn on a transaction of Badger.
 type txn struct {
-	s    *Store
-	mode store.Mode
-	at   uint64 // the newest commit that it sees
+	s        *Store
+	mode     store.Mode
+	revision uint64 // the newest commit that it sees
 
 	// Only a writable transaction has these two.
 	expiry    *time.Timer
@@ -29,7 +29,7 @@ type txn struct {
 	mu     sync.Mutex // needed because expiry ends the transaction from another goroutine
 	badger *badgerdb.Txn
 	ended  error             // why the transaction can no longer be used
-	wrote  map[string][]byte // a nil value marks a deleted key
+	writes map[string][]byte // a nil value marks a deleted key
 	puts   bool              // whether any write is not a deletion
 	size   int64             // bytes of keys and values written
 }
@@ -43,7 +43,7 @@ func (t *txn) enter(writes bool) error {
 	switch {
 	case err != nil:
 		// The transaction has ended before.
-	case t.s.life.Err() != nil:
+	case t.s.ctx.Err() != nil:
 		err = store.ErrClosed
 		t.end(err)
 	case writes && t.mode == store.ReadOnly:
@@ -66,7 +66,7 @@ func (t *txn) end(reason error) {
 	if t.badger != nil {
 		t.badger.Discard()
 	}
-	t.s.snapshots.end(t.at)
+	t.s.snapshots.end(t.revision)
 	if t.mode != store.ReadOnly {
 		t.expiry.Stop()
 		t.stopWatch()
@@ -74,12 +74,12 @@ func (t *txn) end(reason error) {
 	}
 }
 
-func (t *txn) Revision() uint64 { return t.at }
+func (t *txn) Revision() uint64 { return t.revision }
 
-func (t *txn) Abort() error { return t.drop(store.ErrEnded) }
+func (t *txn) Abort() error { return t.abort(store.ErrEnded) }
 
 // abort ends the transaction without a commit. It returns ErrEnded if the transaction has ended before.
-func (t *txn) drop(reason error) error {
+func (t *txn) abort(reason error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ended != nil {
@@ -102,9 +102,9 @@ func (t *txn) get(key []byte) ([]byte, error) {
 	if err := store.CheckKey(key, store.MaxKey); err != nil {
 		return nil, err
 	}
-	value, known := t.wrote[string(key)]
+	value, known := t.writes[string(key)]
 	if !known {
-		value, known = t.s.cache.Get(key, t.at)
+		value, known = t.s.cache.Get(key, t.revision)
 	}
 	if !known {
 		var err error
@@ -112,7 +112,7 @@ func (t *txn) get(key []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		t.s.cache.Add(key, value, t.at)
+		t.s.cache.Add(key, value, t.revision)
 	}
 	if value == nil {
 		return nil, store.ErrNotFound
@@ -123,7 +123,7 @@ func (t *txn) get(key []byte) ([]byte, error) {
 // reader returns Badger's transaction. A read-only one is begun lazily, since the cache answers most reads.
 func (t *txn) reader() *badgerdb.Txn {
 	if t.badger == nil {
-		t.badger = t.s.db.NewTransactionAt(t.at, false)
+		t.badger = t.s.db.NewTransactionAt(t.revision, false)
 	}
 	return t.badger
 }
@@ -167,7 +167,7 @@ func (t *txn) write(key, value []byte) (err error) {
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
-	t.wrote[string(key)] = value
+	t.writes[string(key)] = value
 	t.puts = t.puts || value != nil
 	t.size += int64(len(key) + len(value))
 	return nil
@@ -244,7 +244,7 @@ func (t *txn) Commit() error {
 	if err != nil {
 		return err
 	}
-	if hook.FailPoint(hook.BeforeSync, t.wrote) {
+	if hook.FailPoint(hook.BeforeSync, t.writes) {
 		return t.s.fail(hook.ErrDropped)
 	}
 	return t.s.sync(at)
@@ -266,22 +266,22 @@ func (t *txn) commit() (uint64, error) {
 	}
 	defer t.leave()
 	defer t.end(store.ErrEnded)
-	if len(t.wrote) == 0 {
-		return t.at, nil
+	if len(t.writes) == 0 {
+		return t.revision, nil
 	}
 	low := t.s.opt.FreeFloor
 	// Deletions free space only after a compaction, so they may use the reserve too.
 	if t.mode == store.ReadWriteReserve || !t.puts {
 		low /= 2
 	}
-	if err := t.s.floor.check(t.size, low); err != nil {
+	if err := t.s.space.check(t.size, low); err != nil {
 		return 0, err
 	}
-	if hook.FailPoint(hook.StoreCommit, t.wrote) {
+	if hook.FailPoint(hook.StoreCommit, t.writes) {
 		return 0, t.s.fail(hook.ErrDropped)
 	}
-	at := t.at + 1
-	err := t.s.wal.beforeCommit(int64(len(t.wrote)), t.size)
+	at := t.revision + 1
+	err := t.s.wal.beforeCommit(int64(len(t.writes)), t.size)
 	if err == nil {
 		err = t.badger.CommitAt(at, nil)
 	}
@@ -289,14 +289,14 @@ func (t *txn) commit() (uint64, error) {
 		return 0, store.ErrTxnTooBig
 	}
 	if err == nil {
-		err = t.s.wal.afterCommit(int64(len(t.wrote)), t.size)
+		err = t.s.wal.afterCommit(int64(len(t.writes)), t.size)
 	}
 	if err != nil {
 		return 0, t.s.fail(err)
 	}
-	t.s.cache.Commit(t.wrote, at)
-	t.s.snapshots.show(at, t.s.db)
+	t.s.cache.Commit(t.writes, at)
+	t.s.snapshots.publish(at, t.s.db)
 	hook.StoreCommitted()
-	t.s.feed.Publish(at, t.wrote)
+	t.s.feed.Publish(at, t.writes)
 	return at, nil
 }

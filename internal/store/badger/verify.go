@@ -64,7 +64,7 @@ func verify(opt badgerdb.Options) (exists bool, err error) {
 	}
 	defer indexes.Close()
 
-	_, errMark := os.Stat(filepath.Join(opt.Dir, markName))
+	_, errMark := os.Stat(filepath.Join(opt.Dir, cleanMarkName))
 	closedCleanly := errMark == nil
 	newest := slices.Max(slices.AppendSeq([]uint64{0}, maps.Keys(manifest.Tables)))
 	for _, path := range files {
@@ -129,7 +129,7 @@ func verifyFile(path string, isTable bool, keyID uint64, keys *badgerdb.KeyRegis
 func (s *Store) read(do func() error) error {
 	for {
 		known := s.knownBadBlocks.Load()
-		err := mayPanic(do)
+		err := catchPanic(do)
 		if err != nil && !errors.Is(err, badgerdb.ErrKeyNotFound) {
 			return cmp.Or(s.verifyTables(), fmt.Errorf("%w: %w", store.ErrCorrupt, err))
 		}
@@ -145,15 +145,15 @@ func (s *Store) read(do func() error) error {
 // verifyTables verifies all blocks of the open store, and stops the store if one is damaged.
 func (s *Store) verifyTables() error {
 	seen := badBlocks(s.db)
-	if mayPanic(s.db.VerifyChecksum) != nil {
+	if catchPanic(s.db.VerifyChecksum) != nil {
 		return s.fail(fmt.Errorf("%w: a block of a table does not match its checksum", store.ErrCorrupt))
 	}
 	s.knownBadBlocks.Store(seen)
 	return nil
 }
 
-// mayPanic calls f, and returns a panic as ErrCorrupt.
-func mayPanic(f func() error) (err error) {
+// catchPanic calls f, and returns a panic as ErrCorrupt.
+func catchPanic(f func() error) (err error) {
 	defer recoverAsCorrupt(&err)
 	return f()
 }

@@ -40,7 +40,7 @@ type wal struct {
 // It does not use filepath.Glob, which would hide an error of the listing.
 func dataFiles(dir string, extensions ...string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
-	paths := lists.Pick(entries, func(entry fs.DirEntry) (string, bool) {
+	paths := lists.FilterMap(entries, func(entry fs.DirEntry) (string, bool) {
 		name := entry.Name()
 		numbered := '0' <= name[0] && name[0] <= '9'
 		return filepath.Join(dir, name), numbered && slices.Contains(extensions, filepath.Ext(name))

@@ -18,7 +18,7 @@ var (
 	// ErrConflict means that Commit found a head other than the expected one.
 	ErrConflict = errors.New("store: the head row has changed")
 	// ErrMisconfigured means that a setting of the server makes it unusable for DSV. The error names the setting.
-	ErrUnfit = errors.New("store: the database server is not set up for DSV")
+	ErrMisconfigured = errors.New("store: the database server is not set up for DSV")
 )
 
 // HeadKey is the key of the head, the row that every transaction checks and every commit replaces.
@@ -58,7 +58,7 @@ func (c Config) ReadPassword() (string, error) {
 	return string(password.Reveal()), err
 }
 
-// Open connects to a database, and creates the namespace if it is missing. It returns ErrUnfit if the server would
+// Open connects to a database, and creates the namespace if it is missing. It returns ErrMisconfigured if the server would
 // refuse the largest commit, or would acknowledge commits that are not durable. ctx limits only the call.
 type Open func(ctx context.Context, cfg Config) (DB, error)
 

@@ -18,7 +18,7 @@ func testSecondProcessFences(t *testing.T, at *site) {
 	second := at.open(t)
 	wantErr(t, late.Commit(), sealed.ErrFenced)
 	must(t, has(second, "k", "first"))
-	if second.Whole() || second.Home() == first.Home() {
+	if second.Intact() || second.LocationID() == first.LocationID() {
 		t.Error("the second process takes itself for the first")
 	}
 	at.open(t)
@@ -39,22 +39,22 @@ func testNote(t *testing.T, at *site) {
 	session := func(after string, whole, check bool) {
 		t.Helper()
 		st := at.open(t)
-		if st.Whole() != whole {
+		if st.Intact() != whole {
 			t.Fatalf("after %s, Whole is %v", after, !whole)
 		}
 		must(t, put(st, "k", after))
 		if check {
-			st.Checked()
+			st.MarkChecked()
 		}
 		must(t, st.Close())
 	}
 	session("nothing", true, false)
 	session("a clean close", true, false)
-	must(t, os.Rename(at.opt.Note, at.opt.Note+".old"))
+	must(t, os.Rename(at.opt.CleanMark, at.opt.CleanMark+".old"))
 	session("the loss of the note", false, false)
 	session("a close without a check", false, true)
 	session("a check", true, false)
-	must(t, os.Rename(at.opt.Note+".old", at.opt.Note))
+	must(t, os.Rename(at.opt.CleanMark+".old", at.opt.CleanMark))
 	session("the return of an old note", false, false)
 }
 
@@ -78,7 +78,7 @@ func testRestored(t *testing.T, at *site) {
 	for _, site := range []*site{at, elsewhere} {
 		st := site.open(t)
 		must(t, has(st, "k", "old"))
-		if st.Whole() {
+		if st.Intact() {
 			t.Error("a store that has lost a commit is whole")
 		}
 	}

@@ -75,7 +75,7 @@ func TestRefusedCommitTakesItsFollowersAlong(t *testing.T) {
 		must(t, open.Put([]byte("copied"), value))
 		wantErr(t, has(st, "sent", "v"), store.ErrNotFound)
 		time.Sleep(4 * time.Second)
-		if !st.Hangs() {
+		if !st.Stalled() {
 			t.Error("a commit waits, and the store does not say so")
 		}
 

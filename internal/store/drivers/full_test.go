@@ -43,7 +43,7 @@ func testFull(t *testing.T, name string) {
 	for full := false; !full; {
 		outcome, away := putUnlessAway(st, fmt.Sprint(stored), value)
 		if away {
-			t.Log("the server has ended:", st.Away())
+			t.Log("the server has ended:", st.Unreachable())
 			makeRoom()
 		}
 		err := <-outcome
@@ -68,7 +68,7 @@ func testFull(t *testing.T, name string) {
 func putUnlessAway(st *sealed.Store, key, value string) (outcome chan error, away bool) {
 	outcome = make(chan error, 1)
 	go func() { outcome <- put(st, key, value) }()
-	for len(outcome) == 0 && st.Away() == nil {
+	for len(outcome) == 0 && st.Unreachable() == nil {
 		time.Sleep(time.Millisecond)
 	}
 	return outcome, len(outcome) == 0

@@ -44,7 +44,7 @@ func underLoad(t *testing.T, st *sealed.Store, fault func()) {
 			if acknowledged.Load() < until {
 				return errors.New("the writers do not go on")
 			}
-			return st.Away()
+			return st.Unreachable()
 		})
 	}
 	progress()
@@ -63,7 +63,7 @@ func testKilled(t *testing.T, at *site) {
 	for range long.Choose(1, 5) {
 		underLoad(t, newSite(t, at.server).open(t), func() {
 			at.server.Kill()
-			wantErr(t, has(st, "k", ""), store.ErrAway)
+			wantErr(t, has(st, "k", ""), store.ErrUnreachable)
 			must(t, at.server.Resume(t.Context()))
 		})
 	}
@@ -90,9 +90,9 @@ func testCutOff(t *testing.T, at *site) {
 	must(t, err)
 	underLoad(t, st, func() {
 		network.cut()
-		await(t, store.ErrAway, st.Away)
-		wantErr(t, has(st, "a", ""), store.ErrAway)
-		if silence := w.Silence(); silence < 3*time.Second {
+		await(t, store.ErrUnreachable, st.Unreachable)
+		wantErr(t, has(st, "a", ""), store.ErrUnreachable)
+		if silence := w.Staleness(); silence < 3*time.Second {
 			t.Errorf("the watcher has heard of the database %v ago", silence)
 		}
 		network.mend(long.Enabled())

@@ -67,7 +67,7 @@ func testPinLimit(t *testing.T, server string) {
 
 	must(t, put(st, "k", "newest"))
 	err = has(st, "k", "newest")
-	wantErr(t, err, store.ErrAway)
+	wantErr(t, err, store.ErrUnreachable)
 	if !strings.Contains(err.Error(), "slow readers") {
 		t.Errorf("the error does not name the cause: %v", err)
 	}

@@ -103,7 +103,7 @@ func testUnfitSettings(t *testing.T, at *site) {
 	for _, flag := range long.Choose(flags[:1], flags) {
 		at.restartServer(t, flag)
 		_, err := at.tryConnect(t)
-		wantErr(t, err, driver.ErrUnfit)
+		wantErr(t, err, driver.ErrMisconfigured)
 		if name, _, _ := strings.Cut(flag[2:], "="); !strings.Contains(err.Error(), name) {
 			t.Errorf("%q does not name %s", err, name)
 		}

@@ -86,7 +86,7 @@ func newSite(t *testing.T, server *servers.Server) *site {
 	longest := ("t" + strings.ToLower(rand.Text()+rand.Text()+rand.Text()))[:63]
 	client, err := server.Client(longest)
 	must(t, err)
-	opt := sealed.Options{Owner: "n1", EncryptionKey: identity.NewKey(), Note: filepath.Join(t.TempDir(), "note")}
+	opt := sealed.Options{Owner: "n1", EncryptionKey: identity.NewKey(), CleanMark: filepath.Join(t.TempDir(), "note")}
 	return &site{server: server, client: client, opt: opt}
 }
 

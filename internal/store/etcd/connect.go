@@ -50,8 +50,8 @@ func connect(cfg driver.Config, secure *hostTLS, addresses ...string) (*clientv3
 // hostTLS gives each member a TLS configuration for its own host name.
 type hostTLS struct {
 	credentials.TransportCredentials
-	config  func(host string) *tls.Config
-	refusal atomic.Pointer[error] // of the last failed handshake, which the client reports as a timeout
+	config    func(host string) *tls.Config
+	lastError atomic.Pointer[error] // of the last failed handshake, which the client reports as a timeout
 }
 
 func newHostTLS(cfg driver.Config) *hostTLS {
@@ -60,7 +60,7 @@ func newHostTLS(cfg driver.Config) *hostTLS {
 
 // explain adds the last failed handshake to an error of the client.
 func (h *hostTLS) explain(err error) error {
-	if refusal := h.refusal.Load(); err != nil && refusal != nil {
+	if refusal := h.lastError.Load(); err != nil && refusal != nil {
 		return errors.Join(*refusal, err)
 	}
 	return err
@@ -77,7 +77,7 @@ func (h *hostTLS) ClientHandshake(
 	}
 	conn, info, err := credentials.NewTLS(h.config(host)).ClientHandshake(ctx, authority, raw)
 	if err != nil {
-		h.refusal.Store(&err)
+		h.lastError.Store(&err)
 	}
 	return conn, info, err
 }

@@ -31,7 +31,7 @@ const (
 func checkMembers(ctx context.Context, cfg driver.Config, key string) (cluster string, err error) {
 	clusters := make([]string, len(cfg.Addresses))
 	errs := make([]error, len(cfg.Addresses))
-	lists.AtOnce(cfg.Addresses, func(i int, address string) {
+	lists.Parallel(cfg.Addresses, func(i int, address string) {
 		var err error
 		clusters[i], err = checkMember(ctx, cfg, address, key)
 		if err != nil {
@@ -41,10 +41,10 @@ func checkMembers(ctx context.Context, cfg driver.Config, key string) (cluster s
 	err = errors.Join(errs...)
 	clusters = slices.Compact(slices.DeleteFunc(clusters, func(id string) bool { return id == "" }))
 	switch {
-	case len(clusters) == 0 || errors.Is(err, driver.ErrUnfit):
+	case len(clusters) == 0 || errors.Is(err, driver.ErrMisconfigured):
 		return "", err
 	case len(clusters) > 1:
-		return "", fmt.Errorf("%w: store.addresses names members of different etcd clusters", driver.ErrUnfit)
+		return "", fmt.Errorf("%w: store.addresses names members of different etcd clusters", driver.ErrMisconfigured)
 	}
 	return clusters[0], nil
 }
@@ -74,7 +74,7 @@ func checkMember(ctx context.Context, cfg driver.Config, address, key string) (c
 	if status.Code(err) == codes.ResourceExhausted || errors.Is(err, rpctypes.ErrTooManyOps) {
 		return "", fmt.Errorf("%w: it refuses the largest commit (%w). "+
 			"Start every member with --max-txn-ops=%d and --max-request-bytes=%d",
-			driver.ErrUnfit, err, minTxnOps, minRequestBytes)
+			driver.ErrMisconfigured, err, minTxnOps, minRequestBytes)
 	}
 	if err != nil && !errors.Is(err, rpctypes.ErrEmptyKey) {
 		return "", err

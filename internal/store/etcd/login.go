@@ -22,10 +22,10 @@ type login struct {
 	// token is nil until the next login, and empty while etcd has authentication turned off.
 	token atomic.Pointer[string]
 	// lock is held during a login, since each costs etcd a bcrypt hash and a commit.
-	turn chan struct{}
+	lock chan struct{}
 }
 
-func newLogin(cfg driver.Config) *login { return &login{cfg: cfg, turn: make(chan struct{}, 1)} }
+func newLogin(cfg driver.Config) *login { return &login{cfg: cfg, lock: make(chan struct{}, 1)} }
 
 func (l *login) dialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(l.unary), grpc.WithChainStreamInterceptor(l.stream)}
@@ -72,8 +72,8 @@ func (l *login) current(ctx context.Context, conn *grpc.ClientConn) (*string, er
 		return token, nil
 	}
 	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
+	case l.lock <- struct{}{}:
+		defer func() { <-l.lock }()
 	case <-ctx.Done():
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}

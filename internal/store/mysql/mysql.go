@@ -44,7 +44,7 @@ type database struct {
 // Open implements driver.Open.
 func Open(ctx context.Context, cfg driver.Config) (driver.DB, error) {
 	reader, readerErr := newConnector(cfg, "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
-	writer, writerErr := newConnector(cfg, fmt.Sprintf(setUpWriter, sqltable.AbandonedAfter.Seconds()))
+	writer, writerErr := newConnector(cfg, fmt.Sprintf(setUpWriter, sqltable.IdleWriterTimeout.Seconds()))
 	if err := errors.Join(readerErr, writerErr); err != nil {
 		return nil, err
 	}
@@ -71,10 +71,10 @@ func (db *database) checkSettings(ctx context.Context, pool *sql.DB) error {
 	case err != nil:
 		return err
 	case packet < minPacket:
-		return fmt.Errorf("%w: max_allowed_packet is %d. Set it to at least %d", driver.ErrUnfit, packet, minPacket)
+		return fmt.Errorf("%w: max_allowed_packet is %d. Set it to at least %d", driver.ErrMisconfigured, packet, minPacket)
 	case flush == 0 || flush == 2:
 		return fmt.Errorf("%w: innodb_flush_log_at_trx_commit is %d, so it can lose commits. Set it to 1",
-			driver.ErrUnfit, flush)
+			driver.ErrMisconfigured, flush)
 	}
 	return nil
 }

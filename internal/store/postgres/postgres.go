@@ -71,7 +71,7 @@ func Open(ctx context.Context, cfg driver.Config) (driver.DB, error) {
 	reader.RuntimeParams["default_transaction_isolation"] = "read committed"
 	writer := reader.Copy()
 	writer.RuntimeParams["dsv.writer"] = "on"
-	writer.RuntimeParams["idle_in_transaction_session_timeout"] = fmt.Sprint(sqltable.AbandonedAfter.Milliseconds())
+	writer.RuntimeParams["idle_in_transaction_session_timeout"] = fmt.Sprint(sqltable.IdleWriterTimeout.Milliseconds())
 	login := stdlib.OptionBeforeConnect(func(_ context.Context, c *pgx.ConnConfig) (err error) {
 		c.Password, err = cfg.ReadPassword()
 		return err
@@ -101,7 +101,7 @@ func (db *database) checkSettings(ctx context.Context) error {
 			return err
 		}
 		if value == "off" {
-			return fmt.Errorf("%w: %s is off, so it can lose commits. Set it to on", driver.ErrUnfit, name)
+			return fmt.Errorf("%w: %s is off, so it can lose commits. Set it to on", driver.ErrMisconfigured, name)
 		}
 	}
 	return nil

@@ -16,20 +16,20 @@ const (
 // ring appends rows to its newest chunk, and makes room by dropping the oldest. It has no pointer for each row, so the
 // garbage collector need not visit them. Of two keys with the same hash it keeps the later one.
 type ring struct {
-	index map[uint32]place // of the current rows, by the hash of the key
+	index map[uint32]location // of the current rows, by the hash of the key
 	slots [maxChunks]*chunk
 	order []byte // the slots that have a chunk, the oldest first
 	rows  int    // in all chunks, current or not
 }
 
 // location is a row's slot times chunkBytes, plus its start in that chunk.
-type place uint32
+type location uint32
 
-func (p place) slot() byte { return byte(p / chunkBytes) }
-func (p place) start() int { return int(p % chunkBytes) }
+func (p location) slot() byte { return byte(p / chunkBytes) }
+func (p location) start() int { return int(p % chunkBytes) }
 
 func newRing() ring {
-	r := ring{index: map[uint32]place{}, order: []byte{0}}
+	r := ring{index: map[uint32]location{}, order: []byte{0}}
 	r.slots[0] = new(chunk) // The first one grows as needed, since many stores stay nearly empty.
 	return r
 }
@@ -60,7 +60,7 @@ func (r *ring) put(hash uint32, key []byte, row cached) {
 		r.beginChunk()
 	}
 	start := r.slots[r.newest()].add(hash, key, row)
-	r.index[hash] = place(r.newest())*chunkBytes + place(start)
+	r.index[hash] = location(r.newest())*chunkBytes + location(start)
 	r.rows++
 }
 

@@ -12,10 +12,10 @@ import (
 type Cache struct {
 	seed maphash.Seed
 
-	mu     sync.Mutex
-	newest uint64 // number of the newest commit
-	rows   ring
-	sweeps bool // a sweep is planned
+	mu           sync.Mutex
+	newest       uint64 // number of the newest commit
+	rows         ring
+	sweepPlanned bool // a sweep is planned
 }
 
 // cached is the value of a key in every commit from since to the newest.
@@ -55,11 +55,11 @@ func (c *Cache) Add(key, value []byte, at uint64) {
 }
 
 // Commit caches what a commit wrote. It must be called before any transaction sees the commit.
-func (c *Cache) Commit(wrote map[string][]byte, at uint64) {
+func (c *Cache) Commit(writes map[string][]byte, at uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.newest = at
-	for key, value := range wrote {
+	for key, value := range writes {
 		hash := uint32(maphash.String(c.seed, key))
 		// A deleted key is seldom read again, so it is not cached.
 		if value == nil || len(value) > MaxValue {
@@ -71,15 +71,15 @@ func (c *Cache) Commit(wrote map[string][]byte, at uint64) {
 	c.planSweep()
 }
 
-// sweepEvery is the period after which the cache gives back the memory of rows that nobody reads. It is long
+// sweepInterval is the period after which the cache gives back the memory of rows that nobody reads. It is long
 // enough for clients that poll every few minutes.
-const sweepEvery = 10 * time.Minute
+const sweepInterval = 10 * time.Minute
 
 // planSweep sets a timer only while there is memory to give back, so a cache needs no Close. The caller holds c.mu.
 func (c *Cache) planSweep() {
-	if !c.sweeps && len(c.rows.order) > 1 {
-		c.sweeps = true
-		time.AfterFunc(sweepEvery, c.sweep)
+	if !c.sweepPlanned && len(c.rows.order) > 1 {
+		c.sweepPlanned = true
+		time.AfterFunc(sweepInterval, c.sweep)
 	}
 }
 
@@ -93,6 +93,6 @@ func (c *Cache) sweep() {
 		return
 	}
 	c.rows.endSweep()
-	c.sweeps = false
+	c.sweepPlanned = false
 	c.planSweep()
 }

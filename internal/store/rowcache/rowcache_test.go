@@ -93,11 +93,11 @@ func TestIdleChunksAreGivenBack(t *testing.T) {
 		c := New(0)
 		fill(&c.rows, 6)
 		c.Commit(nil, 1)
-		time.Sleep(sweepEvery / 2)
+		time.Sleep(sweepInterval / 2)
 		for period, want := range []int{6, 6, 2, 2, 1} {
 			c.mu.Lock()
-			if len(c.rows.order) != want || len(c.rows.index) != want*perChunk || c.sweeps != (want > 1) {
-				t.Errorf("period %d has %d rows in %d chunks, and sweeps is %v", period, len(c.rows.index), len(c.rows.order), c.sweeps)
+			if len(c.rows.order) != want || len(c.rows.index) != want*perChunk || c.sweepPlanned != (want > 1) {
+				t.Errorf("period %d has %d rows in %d chunks, and sweeps is %v", period, len(c.rows.index), len(c.rows.order), c.sweepPlanned)
 			}
 			for i := range uint32(perChunk / 2) {
 				has(&c.rows, 0) // One row does not keep its chunk, however often it is read.
@@ -106,7 +106,7 @@ func TestIdleChunksAreGivenBack(t *testing.T) {
 				}
 			}
 			c.mu.Unlock()
-			time.Sleep(sweepEvery)
+			time.Sleep(sweepInterval)
 		}
 	})
 }

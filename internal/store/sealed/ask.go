@@ -16,7 +16,7 @@ const (
 	maxSnapshots = 16
 	// snapshotSlotTime is how long a snapshot counts toward maxSnapshots, so that backups and checkpoints do not shut
 	// requests out.
-	youngFor = 250 * time.Millisecond
+	snapshotSlotTime = 250 * time.Millisecond
 )
 
 // request reads from a snapshot.
@@ -40,7 +40,7 @@ func (t *txn) retry(attempt func() error) error {
 	if err == nil {
 		return nil
 	}
-	if t.mode != store.ReadOnly && errors.Is(err, store.ErrAway) {
+	if t.mode != store.ReadOnly && errors.Is(err, store.ErrUnreachable) {
 		err = fmt.Errorf("%w: %w", store.ErrExpired, err)
 	}
 	t.end(err)
@@ -62,11 +62,11 @@ func (t *txn) needsPin() bool {
 
 // readNewest reads a key of the database and the head in one request, or only the head if the key is nil. It reports
 // whether the value is valid at the transaction's revision.
-func (t *txn) askNewest(key []byte) (value []byte, holds bool, err error) {
-	var got reading
+func (t *txn) readNewest(key []byte) (value []byte, valid bool, err error) {
+	var got readResult
 	err = t.retry(func() (err error) {
 		if t.mode == store.ReadOnly {
-			got, err = t.s.gets.ask(key)
+			got, err = t.s.gets.do(key)
 		} else {
 			got, err = t.s.get([][]byte{key}) // Waiting for a batch would hold up all other writers too.
 		}
@@ -81,14 +81,14 @@ func (t *txn) askNewest(key []byte) (value []byte, holds bool, err error) {
 // checkHead makes sure that the transaction has checked the head, also if it has read nothing from the database.
 func (t *txn) checkHead() (err error) {
 	if !t.checked {
-		_, _, err = t.askNewest(nil)
+		_, _, err = t.readNewest(nil)
 	}
 	return err
 }
 
 // runOnSnapshot runs a request on the transaction's own snapshot, so that a long one delays nobody else. If the
 // database has moved past a reader's revision, it uses the reader's pin.
-func (t *txn) ask(r request) error {
+func (t *txn) runOnSnapshot(r request) error {
 	return t.retry(func() error {
 		if t.snapshot == nil && !t.needsPin() {
 			if err := t.openSnapshot(); err != nil {
@@ -97,13 +97,13 @@ func (t *txn) ask(r request) error {
 		}
 		switch {
 		case t.snapshot != nil:
-			err := r.run(t.s.life, t.snapshot)
+			err := r.run(t.s.ctx, t.snapshot)
 			if err != nil {
 				t.closeSnapshot()
 			}
 			return err
 		case t.pin != nil:
-			return t.pin.ask(t.s.life, r)
+			return t.pin.run(t.s.ctx, r)
 		}
 		return errSnapshotLost
 	})
@@ -117,7 +117,7 @@ func (t *txn) openSnapshot() error {
 			return err
 		}
 		t.release = sync.OnceFunc(func() { <-t.s.snapshots })
-		t.timer = time.AfterFunc(youngFor, t.release)
+		t.timer = time.AfterFunc(snapshotSlotTime, t.release)
 	}
 	snapshot, found, err := t.s.snapshot()
 	if err != nil {

@@ -33,21 +33,21 @@ func (s *Store) begin(ctx context.Context, mode store.Mode) (*txn, error) {
 	if err := admit(ctx, t); err != nil {
 		return nil, err
 	}
-	t.detach = context.AfterFunc(s.life, func() { _ = t.drop(s.Err()) })
+	t.detach = context.AfterFunc(s.ctx, func() { _ = t.abort(s.Err()) })
 	return t, nil
 }
 
 // acquire waits for a slot in a semaphore. A free slot is taken even if ctx is done.
-func (s *Store) acquire(ctx context.Context, places chan<- struct{}) error {
+func (s *Store) acquire(ctx context.Context, slots chan<- struct{}) error {
 	select {
-	case places <- struct{}{}:
+	case slots <- struct{}{}:
 		return s.Err()
 	default:
 	}
 	select {
-	case places <- struct{}{}:
+	case slots <- struct{}{}:
 		return s.Err()
-	case <-s.life.Done():
+	case <-s.ctx.Done():
 		return s.Err()
 	case <-ctx.Done():
 		return ctx.Err()
@@ -56,13 +56,13 @@ func (s *Store) acquire(ctx context.Context, places chan<- struct{}) error {
 
 // admitReader pins the revision of t. If that is pinned already, the check of the head is left to the first read.
 func (s *Store) admitReader(_ context.Context, t *txn) error {
-	if err := cmp.Or(s.Err(), s.Away()); err != nil {
+	if err := cmp.Or(s.Err(), s.Unreachable()); err != nil {
 		return err
 	}
 	err := s.retry(unreachableAfter, func() (err error) {
 		t.pin = s.pinned.join(s.head.Load().Commit)
 		if t.pin == nil {
-			t.pin, err = s.pins.ask(struct{}{})
+			t.pin, err = s.pins.do(struct{}{})
 			t.checked = err == nil
 		}
 		return err
@@ -76,10 +76,10 @@ func (s *Store) admitReader(_ context.Context, t *txn) error {
 
 // admitWriter waits until the database is reachable and no other writable transaction is open.
 func (s *Store) admitWriter(ctx context.Context, t *txn) error {
-	for away := s.Away(); away != nil; away = s.Away() {
+	for unreachable := s.Unreachable(); unreachable != nil; unreachable = s.Unreachable() {
 		waits := s.Err() == nil && s.retryCtx.Err() == nil && sleep.For(ctx, retryInterval)
 		if !waits {
-			return cmp.Or(s.Err(), away)
+			return cmp.Or(s.Err(), unreachable)
 		}
 	}
 	if err := s.acquire(ctx, s.writer); err != nil {
@@ -87,8 +87,8 @@ func (s *Store) admitWriter(ctx context.Context, t *txn) error {
 	}
 	t.release = func() { <-s.writer }
 	t.queued, t.revision = s.queue.state()
-	t.wrote = map[string][]byte{}
+	t.writes = map[string][]byte{}
 	t.existed = map[string]bool{}
-	t.timer = time.AfterFunc(idleTimeout, func() { _ = t.drop(store.ErrExpired) })
+	t.timer = time.AfterFunc(idleTimeout, func() { _ = t.abort(store.ErrExpired) })
 	return nil
 }

@@ -25,8 +25,8 @@ const (
 )
 
 // Unreachable returns store.ErrUnreachable with its cause while the database does not answer, and otherwise nil.
-func (s *Store) Away() error {
-	if err := s.away.Load(); err != nil {
+func (s *Store) Unreachable() error {
+	if err := s.unreachable.Load(); err != nil {
 		return *err
 	}
 	return nil
@@ -34,14 +34,14 @@ func (s *Store) Away() error {
 
 // errUnreachable returns store.ErrUnreachable with the text of its cause. It does not wrap the cause, or callers would
 // mistake a timeout in it for the end of their own context.
-func errAway(cause error) error { return fmt.Errorf("%w: %v", store.ErrAway, cause) }
+func errUnreachable(cause error) error { return fmt.Errorf("%w: %v", store.ErrUnreachable, cause) }
 
 // snapshot makes one attempt to get a snapshot. If its head is not valid, the store fails.
 func (s *Store) snapshot() (driver.Snapshot, *head, error) {
-	ctx, cancel := context.WithTimeout(s.life, unreachableAfter)
+	ctx, cancel := context.WithTimeout(s.ctx, unreachableAfter)
 	defer cancel()
 	acknowledged := s.head.Load()
-	asked := time.Now()
+	sentAt := time.Now()
 	snapshot, err := s.db.Snapshot(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -51,29 +51,29 @@ func (s *Store) snapshot() (driver.Snapshot, *head, error) {
 		snapshot.Close()
 		return nil, nil, s.fail(err)
 	}
-	s.heard.Store(&asked)
+	s.lastContact.Store(&sentAt)
 	return snapshot, found, nil
 }
 
 // readResult has the head and some rows, from one state of the database.
-type reading struct {
+type readResult struct {
 	head   *head
 	values map[string][]byte // nil for a row that does not exist
 }
 
 // get makes one attempt to read the head and some keys, which may repeat or be nil. If the head is not valid, the store fails.
-func (s *Store) get(keys [][]byte) (reading, error) {
-	ctx, cancel := context.WithTimeout(s.life, unreachableAfter)
+func (s *Store) get(keys [][]byte) (readResult, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, unreachableAfter)
 	defer cancel()
 	keys = append([][]byte{[]byte(driver.HeadKey)}, keys...)
 	// No row has a key that is too long, and such keys must not make the request fail for the others.
 	keys = slices.DeleteFunc(keys, func(key []byte) bool { return key == nil || len(key) > driver.MaxKey })
 	slices.SortFunc(keys, bytes.Compare)
 	acknowledged := s.head.Load()
-	asked := time.Now()
+	sentAt := time.Now()
 	rows, err := s.db.Get(ctx, slices.CompactFunc(keys, bytes.Equal))
 	if err != nil {
-		return reading{}, err
+		return readResult{}, err
 	}
 	values := make(map[string][]byte, len(rows))
 	for _, row := range rows {
@@ -84,10 +84,10 @@ func (s *Store) get(keys [][]byte) (reading, error) {
 	}
 	found, err := acknowledged.check(values[driver.HeadKey])
 	if err != nil {
-		return reading{}, s.fail(err)
+		return readResult{}, s.fail(err)
 	}
-	s.heard.Store(&asked)
-	return reading{head: found, values: values}, nil
+	s.lastContact.Store(&sentAt)
+	return readResult{head: found, values: values}, nil
 }
 
 // readHead is get for a caller that needs only the head.
@@ -108,15 +108,15 @@ func (s *Store) retry(timeout time.Duration, attempt func() error) error {
 		case s.Err() != nil:
 			return s.Err()
 		case time.Since(began) >= timeout, s.retryCtx.Err() != nil, errors.Is(err, errSnapshotLost):
-			return errAway(err)
+			return errUnreachable(err)
 		}
-		sleep.For(s.life, retryInterval)
+		sleep.For(s.ctx, retryInterval)
 	}
 }
 
 // poll checks the head also while there are no transactions, and decides whether the database is unreachable.
 func (s *Store) poll() {
-	for sleep.For(s.life, pollInterval) {
+	for sleep.For(s.ctx, pollInterval) {
 		err := s.retry(unreachableAfter, func() error {
 			_, err := s.readHead()
 			return err
@@ -125,30 +125,30 @@ func (s *Store) poll() {
 		case s.Err() != nil:
 			return
 		case err == nil:
-			if s.away.Swap(nil) != nil {
+			if s.unreachable.Swap(nil) != nil {
 				s.opt.Logger.Info("the database answers again")
 			}
-		case s.feed.Silence() < unreachableAfter:
+		case s.feed.Staleness() < unreachableAfter:
 			// Other requests have succeeded, so only one connection or one member is at fault.
-		case s.away.Swap(&err) == nil:
+		case s.unreachable.Swap(&err) == nil:
 			s.opt.Logger.Error("this node waits for its database. See docs/runbooks/database-away.md", "err", err)
 		}
 	}
 }
 
-// watchOthers tells the watchers when the database reports a foreign write, or could not report one for a while.
-func (s *Store) watchOthers() {
+// watchForeignWrites tells the watchers when the database reports a foreign write, or could not report one for a while.
+func (s *Store) watchForeignWrites() {
 	started := false
 	for {
-		err := s.db.Watch(s.life, func() {
+		err := s.db.Watch(s.ctx, func() {
 			s.gone.Store(false)
 			if started {
-				s.feed.Miss()
+				s.feed.Invalidate()
 			}
 			started = true
 		})
 		s.gone.Store(errors.Is(err, store.ErrGone))
-		if errors.Is(err, errors.ErrUnsupported) || !sleep.For(s.life, pollInterval) {
+		if errors.Is(err, errors.ErrUnsupported) || !sleep.For(s.ctx, pollInterval) {
 			return
 		}
 	}

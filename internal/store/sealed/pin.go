@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// pinFor is the longest time for which new readers join a pin. An open snapshot keeps a database from cleaning up.
-	pinFor = 500 * time.Millisecond
+	// maxPinAge is the longest time for which new readers join a pin. An open snapshot keeps a database from cleaning up.
+	maxPinAge = 500 * time.Millisecond
 	// maxPins bounds the open pins. Each takes a connection, so slow readers beside a stream of commits could
 	// otherwise use up those of the server. It leaves room for requests while 32 partitions each have a checkpoint.
 	maxPins = 64
@@ -29,17 +29,17 @@ var (
 // pin is a snapshot that the readers of one revision share. They read from it only after the database has moved on.
 type pin struct {
 	revision uint64
-	holders  atomic.Int64
-	places   <-chan struct{} // the pin takes one of these slots until it is closed
+	refs     atomic.Int64
+	slots    <-chan struct{} // the pin takes one of these slots until it is closed
 
 	mu       sync.Mutex
 	snapshot driver.Snapshot // nil once it is closed
 }
 
 // retain adds a reference, and reports false if the last one was already released.
-func (p *pin) hold() bool {
-	for n := p.holders.Load(); n > 0; n = p.holders.Load() {
-		if p.holders.CompareAndSwap(n, n+1) {
+func (p *pin) retain() bool {
+	for n := p.refs.Load(); n > 0; n = p.refs.Load() {
+		if p.refs.CompareAndSwap(n, n+1) {
 			return true
 		}
 	}
@@ -48,7 +48,7 @@ func (p *pin) hold() bool {
 
 // release removes a reference. Releasing the last one closes the snapshot.
 func (p *pin) release() {
-	if p.holders.Add(-1) == 0 && p.snapshot != nil {
+	if p.refs.Add(-1) == 0 && p.snapshot != nil {
 		p.close()
 	}
 }
@@ -56,11 +56,11 @@ func (p *pin) release() {
 func (p *pin) close() {
 	p.snapshot.Close()
 	p.snapshot = nil
-	<-p.places
+	<-p.slots
 }
 
 // run runs a request on the snapshot. After an error the snapshot is lost for all who share the pin.
-func (p *pin) ask(ctx context.Context, r request) error {
+func (p *pin) run(ctx context.Context, r request) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.snapshot == nil {
@@ -85,7 +85,7 @@ type newestPin struct {
 func (n *newestPin) join(revision uint64) *pin {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.pin == nil || n.pin.revision < revision || !n.pin.hold() {
+	if n.pin == nil || n.pin.revision < revision || !n.pin.retain() {
 		return nil
 	}
 	return n.pin
@@ -104,7 +104,7 @@ func (n *newestPin) set(p *pin, hold bool) {
 		n.revision = p.revision
 	}
 	n.pin = p
-	n.held = hold && p.hold()
+	n.held = hold && p.retain()
 	n.mu.Unlock()
 	if wasHeld {
 		old.release()
@@ -123,16 +123,16 @@ func (n *newestPin) dropBefore(revision uint64) {
 
 // openPin makes one attempt to pin the newest revision for some readers, each of whom must release it.
 func (s *Store) openPin(readers []struct{}) (*pin, error) {
-	if err := s.acquirePinPlace(); err != nil {
+	if err := s.acquirePinSlot(); err != nil {
 		return nil, err
 	}
 	snapshot, found, err := s.snapshot()
 	if err != nil {
-		<-s.pinPlaces
+		<-s.pinSlots
 		return nil, err
 	}
-	p := &pin{revision: found.Commit, places: s.pinPlaces, snapshot: snapshot}
-	p.holders.Store(int64(len(readers)))
+	p := &pin{revision: found.Commit, slots: s.pinSlots, snapshot: snapshot}
+	p.refs.Store(int64(len(readers)))
 	// Only a server's snapshot is expensive enough to keep open. SQLite could never truncate its log if one was always open.
 	s.pinned.set(p, s.Server() != "")
 	if s.Err() != nil {
@@ -141,14 +141,14 @@ func (s *Store) openPin(readers []struct{}) (*pin, error) {
 	return p, nil
 }
 
-// acquirePinPlace waits only a moment, because the readers may be able to join another pin at their next attempt.
-func (s *Store) acquirePinPlace() error {
-	if len(s.pinPlaces) == maxPins {
+// acquirePinSlot waits only a moment, because the readers may be able to join another pin at their next attempt.
+func (s *Store) acquirePinSlot() error {
+	if len(s.pinSlots) == maxPins {
 		s.pinned.dropBefore(s.head.Load().Commit)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), retryInterval)
 	defer cancel()
-	if s.acquire(ctx, s.pinPlaces) != nil {
+	if s.acquire(ctx, s.pinSlots) != nil {
 		return cmp.Or(s.Err(), errTooManyPins)
 	}
 	return nil
@@ -156,7 +156,7 @@ func (s *Store) acquirePinPlace() error {
 
 // expirePins enforces maxPinAge until the store ends.
 func (s *Store) expirePins() {
-	for sleep.For(s.life, pinFor) {
+	for sleep.For(s.ctx, maxPinAge) {
 		s.pinned.set(nil, false)
 	}
 	s.pinned.set(nil, false)

@@ -12,7 +12,7 @@ import (
 // commit is the writes of one transaction on their way to the database.
 type commit struct {
 	revision uint64
-	wrote    map[string][]byte // as transactions and watchers see them; a nil value marks a deletion
+	writes   map[string][]byte // as transactions and watchers see them; a nil value marks a deletion
 	rows     []store.Row       // as the database gets them
 	queuedAt time.Time
 

@@ -12,12 +12,12 @@ import (
 )
 
 // pending returns the value of a key if the transaction or a queued commit has set or deleted it.
-func (t *txn) unwritten(key []byte) (value []byte, ok bool) {
-	if value, ok := t.wrote[string(key)]; ok {
+func (t *txn) pending(key []byte) (value []byte, ok bool) {
+	if value, ok := t.writes[string(key)]; ok {
 		return value, true
 	}
 	for _, c := range slices.Backward(t.queued) {
-		if value, ok := c.wrote[string(key)]; ok {
+		if value, ok := c.writes[string(key)]; ok {
 			return value, true
 		}
 	}
@@ -25,16 +25,16 @@ func (t *txn) unwritten(key []byte) (value []byte, ok bool) {
 }
 
 // lookup is like pending, but also looks in the row cache.
-func (t *txn) known(key []byte) (value []byte, ok bool) {
-	if value, ok := t.unwritten(key); ok || !t.usesRecent() {
+func (t *txn) lookup(key []byte) (value []byte, ok bool) {
+	if value, ok := t.pending(key); ok || !t.usesCache() {
 		return value, ok
 	}
-	return t.s.recent.Get(key, t.revision)
+	return t.s.cache.Get(key, t.revision)
 }
 
 // usesCache reports whether the row cache may answer a read. A reader must have checked the head, and must not be ahead
 // of the cache. A reader that has scanned reads only the database, so that a verification sees what is really there.
-func (t *txn) usesRecent() bool {
+func (t *txn) usesCache() bool {
 	switch {
 	case t.s.opt.Uncached:
 		return false
@@ -45,13 +45,13 @@ func (t *txn) usesRecent() bool {
 }
 
 // addToCache adds a value that was read from the database to the row cache.
-func (t *txn) remember(key, value []byte) {
+func (t *txn) addToCache(key, value []byte) {
 	at := t.revision
 	if t.mode != store.ReadOnly {
 		at = t.s.head.Load().Commit // No queued commit has the key, so the value stays valid however many of them are written.
 	}
 	if len(value) <= rowcache.MaxValue && !t.s.opt.Uncached {
-		t.s.recent.Add(key, bytes.Clone(value), at)
+		t.s.cache.Add(key, bytes.Clone(value), at)
 	}
 }
 
@@ -60,10 +60,10 @@ func (t *txn) load(key []byte) (row store.Row, err error) {
 	row.Key = t.s.sealer.key(key)
 	loaded := false
 	if t.snapshot == nil && !t.needsPin() {
-		row.Value, loaded, err = t.askNewest(row.Key)
+		row.Value, loaded, err = t.readNewest(row.Key)
 	}
 	if err == nil && !loaded {
-		err = t.ask(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
+		err = t.runOnSnapshot(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
 			row.Value, err = snapshot.Get(ctx, row.Key)
 			return err
 		})
@@ -79,7 +79,7 @@ func (t *txn) noteExistence(key []byte, exists bool) {
 }
 
 func (t *txn) exists(key []byte) (bool, error) {
-	if value, ok := t.known(key); ok {
+	if value, ok := t.lookup(key); ok {
 		return value != nil, nil
 	}
 	if exists, ok := t.existed[string(key)]; ok {
@@ -97,7 +97,7 @@ func (t *txn) Get(key []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer t.leave()
-	if value, ok := t.known(key); ok {
+	if value, ok := t.lookup(key); ok {
 		if value == nil {
 			return nil, store.ErrNotFound
 		}
@@ -108,12 +108,12 @@ func (t *txn) Get(key []byte) ([]byte, error) {
 		return nil, err
 	}
 	if row.Value == nil {
-		t.remember(key, nil)
+		t.addToCache(key, nil)
 		return nil, store.ErrNotFound
 	}
 	row, err = t.s.sealer.open(row)
 	if err == nil {
-		t.remember(key, row.Value)
+		t.addToCache(key, row.Value)
 	}
 	return row.Value, err
 }

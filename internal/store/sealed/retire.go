@@ -63,7 +63,7 @@ func (t *txn) deletions(from, to []byte) (rows []store.Row, err error) {
 		return nil, err
 	}
 	defer t.leave()
-	err = t.ask(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
+	err = t.runOnSnapshot(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
 		rows, err = snapshot.Scan(ctx, from, to, store.PageRows)
 		return err
 	})

@@ -14,43 +14,43 @@ const overtakeAfter = 50 * time.Millisecond
 // batcher lets concurrent callers share requests to the database. A lone caller's request is sent at once, and callers
 // who arrive meanwhile share the next. So each caller gets the response to a request that was sent after its call
 // began.
-type rounds[Q, A any] struct {
-	send func(questions []Q) (A, error)
+type batcher[Q, A any] struct {
+	send func(requests []Q) (A, error)
 
 	mu   sync.Mutex
-	last *round[Q, A]
+	last *batch[Q, A]
 }
 
 // batch is one shared request, which its first caller sends.
-type round[Q, A any] struct {
-	questions []Q
-	closed    bool // takes no further requests
+type batch[Q, A any] struct {
+	requests []Q
+	closed   bool // takes no further requests
 
-	done   chan struct{}
-	answer A
-	err    error
+	done     chan struct{}
+	response A
+	err      error
 }
 
 // do adds a request to a batch, and returns the response to that whole batch.
-func (rs *rounds[Q, A]) ask(question Q) (A, error) {
+func (rs *batcher[Q, A]) do(req Q) (A, error) {
 	rs.mu.Lock()
 	previous := rs.last
 	if previous == nil || previous.closed {
-		rs.last = &round[Q, A]{done: make(chan struct{})}
+		rs.last = &batch[Q, A]{done: make(chan struct{})}
 	}
 	r := rs.last
-	r.questions = append(r.questions, question)
-	r.closed = len(r.questions) == driver.MaxGets
+	r.requests = append(r.requests, req)
+	r.closed = len(r.requests) == driver.MaxGets
 	rs.mu.Unlock()
 
 	if r != previous {
-		rs.lead(r, previous)
+		rs.run(r, previous)
 	}
 	<-r.done
-	return r.answer, r.err
+	return r.response, r.err
 }
 
-func (rs *rounds[Q, A]) lead(r, previous *round[Q, A]) {
+func (rs *batcher[Q, A]) run(r, previous *batch[Q, A]) {
 	defer close(r.done)
 	if previous != nil {
 		select {
@@ -62,5 +62,5 @@ func (rs *rounds[Q, A]) lead(r, previous *round[Q, A]) {
 	rs.mu.Lock()
 	r.closed = true
 	rs.mu.Unlock()
-	r.answer, r.err = rs.send(r.questions)
+	r.response, r.err = rs.send(r.requests)
 }

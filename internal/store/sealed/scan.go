@@ -21,19 +21,19 @@ const (
 
 // pendingRows returns the writes of the transaction and of the queued commits to keys with a prefix, from a key on and
 // in key order.
-func (t *txn) unwrittenRows(prefix, from string) []store.Row {
+func (t *txn) pendingRows(prefix, from string) []store.Row {
 	newest := map[string][]byte{}
-	collect := func(wrote map[string][]byte) {
-		for key, value := range wrote {
+	collect := func(writes map[string][]byte) {
+		for key, value := range writes {
 			if strings.HasPrefix(key, prefix) && key >= from {
 				newest[key] = value
 			}
 		}
 	}
 	for _, c := range t.queued {
-		collect(c.wrote)
+		collect(c.writes)
 	}
-	collect(t.wrote)
+	collect(t.writes)
 	var rows []store.Row
 	for key, value := range newest {
 		rows = append(rows, store.Row{Key: []byte(key), Value: value})
@@ -44,11 +44,11 @@ func (t *txn) unwrittenRows(prefix, from string) []store.Row {
 
 // cursor merges the rows of a snapshot with the pending ones.
 type cursor struct {
-	t         *txn
-	page      store.Page
-	from, to  []byte      // the range of the database that is not fetched yet
-	fetched   []store.Row // sealed
-	unwritten []store.Row
+	t        *txn
+	page     store.Page
+	from, to []byte      // the range of the database that is not fetched yet
+	fetched  []store.Row // sealed
+	pending  []store.Row
 }
 
 // fetch reads further rows from the snapshot, if all fetched rows are used and more can follow.
@@ -75,7 +75,7 @@ func (c *cursor) limit() int {
 	rows := cmp.Or(max(c.page.Bytes, 0), fetchBytes)/c.t.rowSize + 2
 	if c.page.Limit > 0 && c.page.Limit < rows {
 		// Each pending row may hide one, and one more shows whether the page is the last.
-		rows = c.page.Limit + len(c.unwritten) + 1
+		rows = c.page.Limit + len(c.pending) + 1
 	}
 	if w := c.t.window; bytes.Equal(c.from, w.next) {
 		rows = max(rows, 2*len(w.rows))
@@ -97,7 +97,7 @@ type window struct {
 func (t *txn) fillWindow(from, to []byte, limit int) error {
 	t.scans = true
 	w := window{from: from, to: to, next: to}
-	err := t.ask(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
+	err := t.runOnSnapshot(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
 		w.rows, err = snapshot.Scan(ctx, from, to, limit)
 		return err
 	})
@@ -124,14 +124,14 @@ func (c *cursor) next() (store.Row, error) {
 		}
 		var order int // compares the first fetched row with the first pending one
 		switch {
-		case len(c.fetched) == 0 && len(c.unwritten) == 0:
+		case len(c.fetched) == 0 && len(c.pending) == 0:
 			return store.Row{}, nil
 		case len(c.fetched) == 0:
 			order = 1
-		case len(c.unwritten) == 0:
+		case len(c.pending) == 0:
 			order = -1
 		default:
-			order = bytes.Compare(c.fetched[0].Key, c.t.s.sealer.key(c.unwritten[0].Key))
+			order = bytes.Compare(c.fetched[0].Key, c.t.s.sealer.key(c.pending[0].Key))
 		}
 		if order < 0 {
 			row, err := c.t.s.sealer.open(c.fetched[0])
@@ -142,8 +142,8 @@ func (c *cursor) next() (store.Row, error) {
 		if order == 0 {
 			c.fetched = c.fetched[1:]
 		}
-		row := c.unwritten[0]
-		c.unwritten = c.unwritten[1:]
+		row := c.pending[0]
+		c.pending = c.pending[1:]
 		if row.Value != nil {
 			return store.Row{Key: row.Key, Value: bytes.Clone(row.Value)}, nil
 		}
@@ -157,11 +157,11 @@ func (t *txn) Scan(prefix []byte, page store.Page) (rows []store.Row, more bool,
 	defer t.leave()
 	from := page.Start(prefix)
 	c := cursor{
-		t:         t,
-		page:      page,
-		from:      t.s.sealer.key(from),
-		to:        prefixEnd(t.s.sealer.key(prefix)),
-		unwritten: t.unwrittenRows(string(prefix), string(from)),
+		t:       t,
+		page:    page,
+		from:    t.s.sealer.key(from),
+		to:      prefixEnd(t.s.sealer.key(prefix)),
+		pending: t.pendingRows(string(prefix), string(from)),
 	}
 	size := 0
 	for {
@@ -185,14 +185,14 @@ func (t *txn) Count(prefix []byte) (n int, err error) {
 	}
 	defer t.leave()
 	from := t.s.sealer.key(prefix)
-	unwritten := t.unwrittenRows(string(prefix), "")
+	pending := t.pendingRows(string(prefix), "")
 	// This is one request, since a second snapshot could have more of the queued rows than the first.
-	err = t.ask(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
+	err = t.runOnSnapshot(func(ctx context.Context, snapshot driver.Snapshot) (err error) {
 		n, err = snapshot.Count(ctx, from, prefixEnd(from))
 		if err != nil {
 			return err
 		}
-		for _, row := range unwritten {
+		for _, row := range pending {
 			hidden, err := snapshot.Get(ctx, t.s.sealer.key(row.Key))
 			if err != nil {
 				return err

@@ -25,12 +25,12 @@ type Options struct {
 	// Rotating lets an empty store begin beside the rows of another key. Otherwise Open returns ErrOtherKey.
 	Rotating bool
 	// CleanMark is the path of the local file that marks a clean close.
-	Note string
+	CleanMark string
 	// Repairable, if set, is the prefix of rows that the caller checks and repairs itself. Such a row reads as empty
 	// if it fails its seal. Any other gives store.ErrCorrupt.
 	Repairable string
 	// HasRoom, if set, reports whether there is room for new work. Without room, store.ReadWrite can only delete.
-	Room func() bool
+	HasRoom func() bool
 	// Uncached makes every read ask the database, so that a benchmark can measure that.
 	Uncached bool
 	// Logger gets warnings and errors. If it is nil, they are dropped.
@@ -44,25 +44,25 @@ type Store struct {
 	sealer sealer
 	feed   store.Feed
 	queue  queue
-	recent *rowcache.Cache // has every commit up to head
+	cache  *rowcache.Cache // has every commit up to head
 	writer chan struct{}   // holds an element while a writable transaction is open
 
 	// Read-only transactions share these.
-	gets      rounds[[]byte, reading]
-	pins      rounds[struct{}, *pin]
+	gets      batcher[[]byte, readResult]
+	pins      batcher[struct{}, *pin]
 	pinned    newestPin
-	pinPlaces chan struct{} // holds an element for each open pin
+	pinSlots  chan struct{} // holds an element for each open pin
 	snapshots chan struct{} // holds an element for each recently opened snapshot of a single reader
 
-	head  atomic.Pointer[head]      // the newest that the database has acknowledged
-	heard atomic.Pointer[time.Time] // when the database last returned a valid head
-	away  atomic.Pointer[error]     // why the last poll failed
-	gone  atomic.Bool
-	whole atomic.Bool
+	head        atomic.Pointer[head]      // the newest that the database has acknowledged
+	lastContact atomic.Pointer[time.Time] // when the database last returned a valid head
+	unreachable atomic.Pointer[error]     // why the last poll failed
+	gone        atomic.Bool
+	intact      atomic.Bool
 
 	retryCtx  context.Context // once it is done, nothing is retried
-	life      context.Context // ends with store.ErrClosed, or with the cause of a failure
-	end       context.CancelCauseFunc
+	ctx       context.Context // ends with store.ErrClosed, or with the cause of a failure
+	cancel    context.CancelCauseFunc
 	tasks     sync.WaitGroup
 	closeOnce sync.Once
 }
@@ -80,7 +80,7 @@ func Open(ctx context.Context, db driver.DB, opt Options) (*Store, error) {
 		opt:       opt,
 		sealer:    newSealer(opt.EncryptionKey, opt.Repairable),
 		writer:    make(chan struct{}, 1),
-		pinPlaces: make(chan struct{}, maxPins),
+		pinSlots:  make(chan struct{}, maxPins),
 		snapshots: make(chan struct{}, maxSnapshots),
 		retryCtx:  ctx,
 	}
@@ -94,18 +94,18 @@ func Open(ctx context.Context, db driver.DB, opt Options) (*Store, error) {
 		return nil, errors.Join(err, db.Close())
 	}
 
-	s.life, s.end = context.WithCancelCause(context.Background())
+	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	s.queue.wake = make(chan struct{}, 1)
 	s.queue.written = s.head.Load().Commit
-	s.recent = rowcache.New(s.queue.written)
-	s.heard.Store(new(time.Now()))
-	s.feed.Silence = func() time.Duration { return time.Since(*s.heard.Load()) }
+	s.cache = rowcache.New(s.queue.written)
+	s.lastContact.Store(new(time.Now()))
+	s.feed.Staleness = func() time.Duration { return time.Since(*s.lastContact.Load()) }
 	s.gets.send = s.get
 	s.pins.send = s.openPin
 	s.tasks.Go(s.expirePins)
 	s.tasks.Go(s.writeQueue)
 	s.tasks.Go(s.poll)
-	s.tasks.Go(s.watchOthers)
+	s.tasks.Go(s.watchForeignWrites)
 	return s, nil
 }
 
@@ -129,21 +129,23 @@ func (s *Store) claim(ctx context.Context) error {
 		return err
 	}
 	s.head.Store(own)
-	s.whole.Store(empty || s.noteFits(found))
-	return RemoveNote(s.opt.Note)
+	s.intact.Store(empty || s.cleanMarkMatches(found))
+	return RemoveCleanMark(s.opt.CleanMark)
 }
 
 // Intact implements store.Backend.
-func (s *Store) Whole() bool { return s.whole.Load() }
+func (s *Store) Intact() bool { return s.intact.Load() }
 
 // MarkChecked implements store.Backend.
-func (s *Store) Checked() { s.whole.Store(true) }
+func (s *Store) MarkChecked() { s.intact.Store(true) }
 
 // LocationID implements store.Backend. It differs after each Open, since a database cannot be distinguished from a copy of it.
-func (s *Store) Home() string { return s.head.Load().Process }
+func (s *Store) LocationID() string { return s.head.Load().Process }
 
 // Stalled implements store.Backend.
-func (s *Store) Hangs() bool { return s.Away() == nil && s.queue.longestWait() >= unreachableAfter }
+func (s *Store) Stalled() bool {
+	return s.Unreachable() == nil && s.queue.longestWait() >= unreachableAfter
+}
 
 // Gone implements store.Backend.
 func (s *Store) Gone() bool { return s.gone.Load() }
@@ -157,17 +159,17 @@ func (s *Store) Watch(ctx context.Context, prefixes ...[]byte) (*store.Watcher, 
 }
 
 // Done is closed when the store has failed or is closed.
-func (s *Store) Done() <-chan struct{} { return s.life.Done() }
+func (s *Store) Done() <-chan struct{} { return s.ctx.Done() }
 
 // Err returns why Done was closed, and nil before.
-func (s *Store) Err() error { return context.Cause(s.life) }
+func (s *Store) Err() error { return context.Cause(s.ctx) }
 
 // failure wraps cause as a store.ErrFailed, but leaves out that error's text, which is about a disk.
 func failure(cause error) error { return fmt.Errorf("%w%.0w", cause, store.ErrFailed) }
 
 // fail ends the store, and returns the first cause that was given.
 func (s *Store) fail(cause error) error {
-	s.end(failure(cause))
+	s.cancel(failure(cause))
 	s.feed.End(s.Err())
 	return s.Err()
 }
@@ -175,13 +177,13 @@ func (s *Store) fail(cause error) error {
 // Close implements store.Store. It does not need the database. A commit that is under way gets store.ErrFailed.
 func (s *Store) Close() (err error) {
 	s.closeOnce.Do(func() {
-		s.end(store.ErrClosed)
+		s.cancel(store.ErrClosed)
 		s.feed.End(s.Err())
 		s.tasks.Wait()
 		_ = s.db.Close() // All commits are durable, and a connection that had broken is no fault of the store.
-		intact := s.Whole() && !s.Gone() && !errors.Is(s.Err(), store.ErrFailed)
+		intact := s.Intact() && !s.Gone() && !errors.Is(s.Err(), store.ErrFailed)
 		if intact {
-			err = s.writeNote(s.head.Load())
+			err = s.writeCleanMark(s.head.Load())
 		}
 	})
 	return err

@@ -31,7 +31,7 @@ type txn struct {
 
 	// Only a writable transaction has these.
 	queued  []*commit
-	wrote   map[string][]byte // a nil value marks a deletion
+	writes  map[string][]byte // a nil value marks a deletion
 	existed map[string]bool   // which keys earlier reads have found in the database; it saves Delete a round trip
 	size    int               // of wrote, once it is sealed
 	puts    bool
@@ -77,9 +77,9 @@ func (t *txn) end(reason error) {
 
 func (t *txn) Revision() uint64 { return t.revision }
 
-func (t *txn) Abort() error { return t.drop(store.ErrEnded) }
+func (t *txn) Abort() error { return t.abort(store.ErrEnded) }
 
-func (t *txn) drop(reason error) error {
+func (t *txn) abort(reason error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.ended != nil {
@@ -102,9 +102,9 @@ func (t *txn) Put(key, value []byte) error {
 
 // write sets a key, or deletes it if the value is nil. It keeps the value.
 func (t *txn) write(key, value []byte) error {
-	earlier, again := t.wrote[string(key)]
+	earlier, again := t.writes[string(key)]
 	size := t.size + len(value) - len(earlier)
-	rows := len(t.wrote)
+	rows := len(t.writes)
 	if !again {
 		size += len(key) + t.s.sealer.overhead()
 		rows++
@@ -112,7 +112,7 @@ func (t *txn) write(key, value []byte) error {
 	if rows > driver.MaxRows || size > driver.MaxBytes {
 		return store.ErrTxnTooBig
 	}
-	t.wrote[string(key)] = value
+	t.writes[string(key)] = value
 	t.size = size
 	t.puts = t.puts || value != nil
 	return nil
@@ -161,10 +161,10 @@ func (t *txn) enqueue(rows []store.Row) (*commit, error) {
 	}
 	defer t.leave()
 	defer t.end(store.ErrEnded)
-	for key, value := range t.wrote {
+	for key, value := range t.writes {
 		rows = append(rows, t.s.sealer.seal([]byte(key), value))
 	}
-	needsRoom := t.mode == store.ReadWrite && t.puts && t.s.opt.Room != nil
+	needsRoom := t.mode == store.ReadWrite && t.puts && t.s.opt.HasRoom != nil
 	switch {
 	case len(rows) == 0 && len(t.queued) == 0:
 		return nil, t.checkHead()
@@ -172,9 +172,9 @@ func (t *txn) enqueue(rows []store.Row) (*commit, error) {
 		return t.queued[len(t.queued)-1], nil
 	case t.s.Gone():
 		return nil, store.ErrGone
-	case needsRoom && !t.s.opt.Room():
+	case needsRoom && !t.s.opt.HasRoom():
 		return nil, store.ErrDiskFull
 	}
-	c := &commit{revision: t.revision + 1, wrote: t.wrote, rows: rows}
+	c := &commit{revision: t.revision + 1, writes: t.writes, rows: rows}
 	return c, t.s.queue.add(c, t.queued)
 }

@@ -25,7 +25,7 @@ func (s *Store) writeQueue() {
 		if len(batch) == 0 {
 			select {
 			case <-s.queue.wake:
-			case <-s.life.Done():
+			case <-s.ctx.Done():
 			}
 			continue
 		}
@@ -33,11 +33,11 @@ func (s *Store) writeQueue() {
 		switch {
 		case err == nil:
 			for _, c := range batch {
-				s.recent.Commit(c.wrote, c.revision)
+				s.cache.Commit(c.writes, c.revision)
 			}
 			s.head.Store(written)
 			for _, c := range batch {
-				s.feed.Publish(c.revision, c.wrote)
+				s.feed.Publish(c.revision, c.writes)
 			}
 			s.queue.acknowledge(len(batch))
 		case errors.Is(err, store.ErrDiskFull):
@@ -69,25 +69,25 @@ func (s *Store) write(revision uint64, rows []store.Row) (*head, error) {
 	var full error
 	var warned time.Time
 	err := s.retry(forever, func() error {
-		ctx, cancel := context.WithTimeout(s.life, commitTimeout)
+		ctx, cancel := context.WithTimeout(s.ctx, commitTimeout)
 		defer cancel()
-		refusal := s.db.Commit(ctx, old.raw, next.raw, rows)
-		if refusal == nil {
+		commitErr := s.db.Commit(ctx, old.raw, next.raw, rows)
+		if commitErr == nil {
 			return nil
 		}
 		written, err := s.outcome(old, next)
 		switch {
 		case written || err != nil:
 			return err
-		case errors.Is(refusal, store.ErrDiskFull):
-			full = refusal
+		case errors.Is(commitErr, store.ErrDiskFull):
+			full = commitErr
 			return nil
 		case time.Since(warned) >= warnInterval:
 			warned = time.Now()
 			s.opt.Logger.Warn("the database has not taken a commit, which is sent again. "+
-				"See docs/runbooks/database-away.md", "err", refusal)
+				"See docs/runbooks/database-away.md", "err", commitErr)
 		}
-		return refusal
+		return commitErr
 	})
 	return next, errors.Join(err, full)
 }

@@ -26,7 +26,7 @@ type Dialect struct {
 const (
 	// IdleWriterTimeout is when a server should end an idle session of the pool for writes. A client that was cut off
 	// in a commit locks the head until then.
-	AbandonedAfter = 20 * time.Second
+	IdleWriterTimeout = 20 * time.Second
 
 	idleReaders     = 18
 	rollbackTimeout = 3 * time.Second
@@ -47,7 +47,7 @@ type Table struct {
 func New(name string, dialect Dialect, reads, writes *sql.DB) *Table {
 	reads.SetMaxIdleConns(idleReaders)
 	reads.SetConnMaxIdleTime(time.Minute)
-	writes.SetConnMaxIdleTime(AbandonedAfter / 4)
+	writes.SetConnMaxIdleTime(IdleWriterTimeout / 4)
 	t := &Table{name: name, dialect: dialect, reads: reads, writes: writes}
 	t.get = t.statement("SELECT v FROM %s WHERE k = ?")
 	t.scan = t.statement("SELECT k, v FROM %s WHERE k >= ? AND k < ? ORDER BY k LIMIT ?")

@@ -101,8 +101,8 @@ func readAll(t testing.TB, tx store.Txn) map[string]string {
 	return rows
 }
 
-// writeAtOnce starts eight writers that each commit f so many times, and returns a function that waits for them.
-func writeAtOnce(t *testing.T, s store.Store, times int, f func(store.Txn) error) (wait func()) {
+// writeConcurrently starts eight writers that each commit f so many times, and returns a function that waits for them.
+func writeConcurrently(t *testing.T, s store.Store, times int, f func(store.Txn) error) (wait func()) {
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {

@@ -21,7 +21,7 @@ func (b Backend) testLifeOfATransaction(t *testing.T) {
 		Same(t, "others before the end", Get(t, s, "k"), "old")
 		Must(t, end(tx))
 		Same(t, "others after "+name, Get(t, s, "k"), map[bool]string{true: "old", false: "new"}[name == "Abort"])
-		for method, err := range used(tx) {
+		for method, err := range callAllMethods(tx) {
 			if !errors.Is(err, store.ErrEnded) {
 				t.Errorf("%s after %s: %v", method, name, err)
 			}
@@ -46,7 +46,7 @@ func (b Backend) testLifeOfATransaction(t *testing.T) {
 	}
 }
 
-func used(tx store.Txn) map[string]error {
+func callAllMethods(tx store.Txn) map[string]error {
 	errs := map[string]error{}
 	_, errs["Get"] = tx.Get([]byte("k"))
 	errs["Put"] = tx.Put([]byte("k"), nil)
@@ -113,7 +113,7 @@ func (b Backend) testWaitingForTheTurn(t *testing.T) {
 // Each writer adds a row of its own while there are fewer than three, and otherwise removes the oldest.
 func (b Backend) testNoWriteSkewOrPhantom(t *testing.T) {
 	s := b.open(t)
-	writeAtOnce(t, s, 10, func(tx store.Txn) error {
+	writeConcurrently(t, s, 10, func(tx store.Txn) error {
 		n, countErr := tx.Count(nil)
 		rows, _, scanErr := tx.Scan(nil, store.Page{})
 		if err := errors.Join(countErr, scanErr); err != nil {

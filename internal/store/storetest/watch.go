@@ -47,7 +47,7 @@ func (b Backend) testWatchKeepsACopy(t *testing.T) {
 	s := b.open(t)
 	began, err := s.Watch(t.Context())
 	Must(t, err)
-	wait := writeAtOnce(t, s, 20, func(tx store.Txn) error {
+	wait := writeConcurrently(t, s, 20, func(tx store.Txn) error {
 		n := tx.Revision()
 		_, err := tx.Delete(fmt.Append(nil, n%7))
 		return errors.Join(err, tx.Put(fmt.Append(nil, n%11), fmt.Append(nil, n)))

@@ -40,11 +40,11 @@ func TestConcurrentGetsShareRequestsAndNotTheirFates(t *testing.T) {
 		}
 	}
 	paths := slices.Repeat([]dsv.Path{in(ns, "A"), in(ns, "B"), in(ns, "MISSING")}, direct.MaxGets)
-	lists.AtOnce(paths, get)
+	lists.Parallel(paths, get)
 	if alone := int64(3 * len(paths)); requests.Load() >= alone {
 		t.Errorf("%d requests, and %d would do without sharing", requests.Load(), alone)
 	}
-	lists.AtOnce(slices.Insert(paths[:8], 4, dsv.Path{NS: ns}), get)
+	lists.Parallel(slices.Insert(paths[:8], 4, dsv.Path{NS: ns}), get)
 }
 
 func TestASharedGetSeesEachAcknowledgedWrite(t *testing.T) {

@@ -142,7 +142,7 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 
 func TestReadersAndWritersOfOneSecret(t *testing.T) {
 	c, p := endToEnd(t), in(fresh("safe"), "K")
-	lists.AtOnce(make([]int, 4), func(int, int) {
+	lists.Parallel(make([]int, 4), func(int, int) {
 		for range 10 {
 			value := text(rand.Text())
 			w := must(c.Put(t.Context(), p, value, nil))

@@ -21,7 +21,7 @@ func TestOneClientUntilItsFingerprintIsTooOld(t *testing.T) {
 	site := must(cluster.Start(ctx, cluster.Options{Dir: t.TempDir(), Bin: must(programs.Dir())}))
 	defer site.Close()
 	fingerprint := must(site.Protect(ctx, "first"))
-	token := must(site.Issue(ctx, must(site.Client()), auth.Request{Name: "e2e", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names(), EndToEnd: true}))
+	token := must(site.Issue(ctx, must(site.Client()), auth.TokenRequest{Name: "e2e", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names(), EndToEnd: true}))
 	connect := func(fingerprint string) *client.Client {
 		return pinned(t, client.Config{Endpoints: site.Endpoints(), Token: token.EndToEndText(), Fingerprint: fingerprint}, e2e.Transport{})
 	}

@@ -32,7 +32,7 @@ var accessLines = []line{
 		write: func(c *cell) {
 			c.put("K", "one")
 			r := c.reads()
-			r.Life = 24 * time.Hour
+			r.TTL = 24 * time.Hour
 			c.tokens["token"] = c.issue(r).Text()
 		},
 		read: func(r *reader) {
@@ -96,7 +96,7 @@ var accessLines = []line{
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.role()
-			c.tokens["token"] = c.issue(auth.Request{Name: c.name, Roles: []string{c.name}}).Text()
+			c.tokens["token"] = c.issue(auth.TokenRequest{Name: c.name, Roles: []string{c.name}}).Text()
 		},
 		read: func(r *reader) {
 			r.try("token")
@@ -113,7 +113,7 @@ var accessLines = []line{
 			for name, pattern := range map[string]string{"key": c.name + ":K", "wildcard": c.name + ":K2*", "exception": c.name + " except *:K"} {
 				role := dsv.Role{PolicyItem: dsv.PolicyItem{Name: c.name + name}, Rules: []dsv.Rule{{Prefix: pattern, Verbs: []string{"read"}}}}
 				c.set(auth.RoleSetting(role))
-				c.tokens[name] = c.issue(auth.Request{Name: role.Name, Roles: []string{role.Name}}).Text()
+				c.tokens[name] = c.issue(auth.TokenRequest{Name: role.Name, Roles: []string{role.Name}}).Text()
 			}
 		},
 		read: func(r *reader) {
@@ -155,7 +155,7 @@ var accessLines = []line{
 			c.put("K", "one")
 			role, from, binding := c.binding()
 			c.login("pass")
-			c.tokens["token"] = c.issue(auth.Request{Name: c.name, Roles: []string{c.name}}).Text()
+			c.tokens["token"] = c.issue(auth.TokenRequest{Name: c.name, Roles: []string{c.name}}).Text()
 			c.set(auth.Deletion(auth.BindingType, binding), nil)
 			c.set(auth.Deletion(auth.IssuerType, from), nil)
 			c.set(auth.Deletion(auth.RoleType, role), nil)
@@ -198,7 +198,7 @@ var accessLines = []line{
 			c.role()
 			other := dsv.Role{PolicyItem: dsv.PolicyItem{Name: c.name + "-2"}, Rules: []dsv.Rule{{Prefix: c.name, Verbs: []string{"list"}}}}
 			c.set(auth.RoleSetting(other))
-			c.tokens["token"] = c.issue(auth.Request{Name: c.name, Roles: []string{c.name, other.Name}}).Text()
+			c.tokens["token"] = c.issue(auth.TokenRequest{Name: c.name, Roles: []string{c.name, other.Name}}).Text()
 		},
 		read:  func(r *reader) { r.try("token") },
 		shows: []string{"token: reads one", `"verbs":["list"]`},

@@ -66,8 +66,8 @@ func (c *cell) set(s *auth.Setting, err error) string {
 }
 
 // reads asks for a token that may read the cell's namespace.
-func (c *cell) reads() auth.Request {
-	return auth.Request{Name: c.name, Prefixes: []string{c.name}, Verbs: []string{"read"}}
+func (c *cell) reads() auth.TokenRequest {
+	return auth.TokenRequest{Name: c.name, Prefixes: []string{c.name}, Verbs: []string{"read"}}
 }
 
 // answers returns what the line reads, if all nodes answer alike.

@@ -16,11 +16,11 @@ var delegationLines = []line{
 			operator, err := setup.OperatorKey(c.operatorKey)
 			c.ok(nil, err)
 			lead, member := auth.NewToken(), auth.NewToken()
-			appoint, err := auth.Issue(lead, auth.Request{Name: c.name, Prefixes: []string{c.name}, Verbs: auth.Manage.Names()})
+			appoint, err := auth.Issue(lead, auth.TokenRequest{Name: c.name, Prefixes: []string{c.name}, Verbs: auth.Manage.Names()})
 			c.ok(nil, err)
 			c.ok(nil, c.signAndSend(c.api(), appoint, func(scope string, s *auth.Setting) { auth.SignAs(auth.Operator, operator, scope, s) }))
 			c.ok(nil, c.createRole(c.api(), lead, c.name+":read"))
-			grant, err := auth.Issue(member, auth.Request{Name: c.name, Roles: []string{c.name + ":read"}})
+			grant, err := auth.Issue(member, auth.TokenRequest{Name: c.name, Roles: []string{c.name + ":read"}})
 			c.ok(nil, err)
 			c.ok(nil, c.signAndSend(c.api(), grant, lead.Sign))
 			c.kept = append(c.kept, lead.ID, member.ID)
@@ -88,7 +88,7 @@ func (c *cell) signAndSend(api *client.Client, s *auth.Setting, sign func(scope 
 	if err != nil {
 		return err
 	}
-	sign(auth.Scope(s, scope), s)
-	_, err = api.PutSetting(c.ctx, auth.ToSend(s))
+	sign(auth.SigningScope(s, scope), s)
+	_, err = api.PutSetting(c.ctx, auth.ToAPISetting(s))
 	return err
 }

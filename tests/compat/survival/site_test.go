@@ -54,7 +54,7 @@ func newSite(t *testing.T, ofRelease bool) *site {
 	first, err := s.Client()
 	s.must(err)
 	s.all.Store(first)
-	s.token = s.issue(auth.Request{Name: "survival", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()}).Text()
+	s.token = s.issue(auth.TokenRequest{Name: "survival", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()}).Text()
 	first.Close()
 	s.connect()
 	s.awaitStatus(healthy)
@@ -119,7 +119,7 @@ func (s *site) clientOf(token dsv.Secret, endpoints ...string) *client.Client {
 }
 
 // issue makes a token that every restore keeps.
-func (s *site) issue(r auth.Request) auth.Token {
+func (s *site) issue(r auth.TokenRequest) auth.Token {
 	s.t.Helper()
 	token, err := s.Issue(s.ctx, s.api(), r)
 	s.must(err)

@@ -14,7 +14,7 @@ func (w *world) useEndToEnd(bin, prefix, fingerprint string) {
 	if out, err := w.operate(bin, "protect", "--yes", prefix); err != nil {
 		w.t.Fatalf("%v\n%s", err, out)
 	}
-	rights := auth.Request{Name: prefix, Prefixes: []string{prefix}, Verbs: auth.AllVerbs.Names(), EndToEnd: true}
+	rights := auth.TokenRequest{Name: prefix, Prefixes: []string{prefix}, Verbs: auth.AllVerbs.Names(), EndToEnd: true}
 	token, err := w.Issue(ctx, w.all, rights)
 	if err != nil {
 		w.t.Fatal(err)

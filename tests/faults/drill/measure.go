@@ -54,7 +54,7 @@ func (d *drill) flood() {
 	d.Step("secrets are stored", d.store(enough))
 	var least auth.Token
 	d.Step("a token may read one namespace", func(ctx context.Context) (err error) {
-		least, err = d.c.Issue(ctx, d.nodes[0], auth.Request{Name: "least", Prefixes: []string{"other"}, Verbs: []string{"read"}})
+		least, err = d.c.Issue(ctx, d.nodes[0], auth.TokenRequest{Name: "least", Prefixes: []string{"other"}, Verbs: []string{"read"}})
 		return err
 	})
 	addr := func(port string) string {

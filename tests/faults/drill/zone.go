@@ -227,7 +227,7 @@ func (z *zoneDrill) kill(_ context.Context, zone int) error {
 		kills = append(kills, p.Kill)
 	}
 	errs := make([]error, len(kills))
-	lists.AtOnce(kills, func(i int, kill func() error) { errs[i] = kill() })
+	lists.Parallel(kills, func(i int, kill func() error) { errs[i] = kill() })
 	return errors.Join(errs...)
 }
 

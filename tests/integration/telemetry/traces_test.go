@@ -148,7 +148,7 @@ func TestTraces(t *testing.T) {
 	first := 100
 	eventually(t, func() error {
 		errs := make([]error, 16)
-		lists.AtOnce(errs, func(i int, _ error) {
+		lists.Parallel(errs, func(i int, _ error) {
 			_, errs[i] = w.call(201, "POST", fmt.Sprint(secret, first+i), value, inTrace(first+i)...)
 		})
 		must(t, errors.Join(errs...))

@@ -23,7 +23,7 @@ func compareKV(t *testing.T, s site, bao server) {
 	client, err := s.cluster.Client()
 	check(t, err)
 	defer client.Close()
-	request := auth.Request{Name: "reader", Prefixes: []string{"secret/app"}, Verbs: []string{"read"}}
+	request := auth.TokenRequest{Name: "reader", Prefixes: []string{"secret/app"}, Verbs: []string{"read"}}
 	reader, err := s.cluster.Issue(t.Context(), client, request)
 	check(t, err)
 

@@ -52,7 +52,7 @@ func TestElectionAfterAPowerCutKeepsEveryRecord(t *testing.T) {
 	c.must(errors.Join(c.kafka.Kill(current), c.kafka.Kill(absent)))
 
 	failures := make([]error, 2)
-	lists.AtOnce([]int{behind, current}, func(i, broker int) { failures[i] = c.kafka.Restart(c.ctx, broker) })
+	lists.Parallel([]int{behind, current}, func(i, broker int) { failures[i] = c.kafka.Restart(c.ctx, broker) })
 	c.must(errors.Join(failures...))
 	c.await("no partition has a leader", func() bool { return c.allPartitions(func(p kadm.PartitionDetail) bool { return p.Leader < 0 }) })
 

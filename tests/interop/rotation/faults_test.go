@@ -105,7 +105,7 @@ func (f *faultRun) rotateTo(version uint64) {
 func (f *faultRun) passes(flags ...[]string) {
 	f.t.Helper()
 	errs := make([]error, len(flags))
-	lists.AtOnce(flags, func(i int, flags []string) {
+	lists.Parallel(flags, func(i int, flags []string) {
 		errs[i] = f.dsvctl(f.token, append([]string{"rotate", f.file}, flags...)...).run()
 	})
 	if err := errors.Join(errs...); err != nil { // As a timer would, since the cluster may refuse a write just now.

@@ -140,7 +140,7 @@ func (w *worker) together(count int) {
 	}
 	reports := make([]rotate.Report, count)
 	errs := make([]error, count)
-	lists.AtOnce(clients, func(i int, c *client.Client) {
+	lists.Parallel(clients, func(i int, c *client.Client) {
 		reports[i], errs[i] = rotate.Run(w.ctx, c, []rotate.Entry{w.entry}, forced)
 	})
 	for i := range reports {

@@ -122,7 +122,7 @@ func (s *site) path(ns, key string) dsv.Path {
 }
 
 func (s *site) issue(name string, verbs []string, prefixes ...string) dsv.Secret {
-	token, err := s.Issue(s.ctx, s.owner, auth.Request{Name: name, Prefixes: prefixes, Verbs: verbs})
+	token, err := s.Issue(s.ctx, s.owner, auth.TokenRequest{Name: name, Prefixes: prefixes, Verbs: verbs})
 	s.must(err)
 	return token.Text()
 }

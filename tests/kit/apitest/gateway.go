@@ -55,7 +55,7 @@ func New() *Gateway {
 // Token makes a token for verbs under prefixes and returns its text.
 func (c *Gateway) Token(verbs auth.Verb, prefixes ...string) string {
 	t := auth.NewToken()
-	q, err := auth.Issue(t, auth.Request{Name: "test", Verbs: verbs.Names(), Prefixes: prefixes})
+	q, err := auth.Issue(t, auth.TokenRequest{Name: "test", Verbs: verbs.Names(), Prefixes: prefixes})
 	if err != nil {
 		panic(err)
 	}
@@ -316,7 +316,7 @@ func (c *Gateway) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingAppli
 	defer c.mu.Unlock()
 	q := &metapb.Setting{Type: s.Type, Id: s.ID, Revision: s.Revision, Value: s.Value, Author: s.Author, Signature: s.Signature}
 	if err == nil {
-		err = c.tokenSet().VerifyAdmin(s.Author, Epoch.UnixMicro(), func(key []byte) bool { return auth.Signed(key, c.state.Cluster, q) })
+		err = c.tokenSet().VerifyAdmin(s.Author, Epoch.UnixMicro(), func(key []byte) bool { return auth.VerifySetting(key, c.state.Cluster, q) })
 	}
 	if err == nil && s.Revision == 2 && c.tokens[s.ID] == nil {
 		err = errNotFound

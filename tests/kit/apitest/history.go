@@ -25,7 +25,7 @@ func (c *Gateway) NamespaceHistory(_ context.Context, s *coordinator.Session, ns
 func (c *Gateway) PlanRollback(_ context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error) {
 	err := c.enter("rollback")
 	defer c.mu.Unlock()
-	steps := append([]dsv.RollbackStep{}, lists.Pick(c.secretsIn(s, ns), history.Rollback{At: o.At, Now: time.Now()}.Step)...)
+	steps := append([]dsv.RollbackStep{}, lists.FilterMap(c.secretsIn(s, ns), history.Rollback{At: o.At, Now: time.Now()}.Step)...)
 	return dsv.RollbackPlan{Namespace: ns.String(), At: dsv.Time{Time: o.At}, Steps: steps, Position: c.position()}, err
 }
 

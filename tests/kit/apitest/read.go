@@ -174,7 +174,7 @@ func (c *Gateway) Changes(_ context.Context, _ *coordinator.Session, ns dsv.Name
 }
 
 func (c *Gateway) Answered(*coordinator.Session, dsv.Namespace, string) (request.KeyState, error) {
-	return request.KeyOpen, nil
+	return request.KeyUndecided, nil
 }
 
 func (c *Gateway) Turn(context.Context, *coordinator.Session) (func(), error) {

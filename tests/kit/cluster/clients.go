@@ -27,7 +27,7 @@ func (c *Cluster) Endpoints() (out []string) {
 }
 
 // Issue makes a token through a client.
-func (c *Cluster) Issue(ctx context.Context, cl *client.Client, r auth.Request) (auth.Token, error) {
+func (c *Cluster) Issue(ctx context.Context, cl *client.Client, r auth.TokenRequest) (auth.Token, error) {
 	t := auth.NewToken()
 	s, err := auth.Issue(t, r)
 	if err != nil {
@@ -50,8 +50,8 @@ func (c *Cluster) Administer(ctx context.Context, cl *client.Client, s *metapb.S
 	if err != nil {
 		return err
 	}
-	admin.Sign(auth.Scope(s, scope), s)
-	_, err = cl.PutSetting(ctx, auth.ToSend(s))
+	admin.Sign(auth.SigningScope(s, scope), s)
+	_, err = cl.PutSetting(ctx, auth.ToAPISetting(s))
 	return err
 }
 

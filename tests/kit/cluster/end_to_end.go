@@ -16,7 +16,7 @@ func (c *Cluster) EndToEnd(ctx context.Context) (client.Config, error) {
 		return client.Config{}, err
 	}
 	defer gateway.Close()
-	request := auth.Request{Name: rand.Text(), Prefixes: []string{""}, Verbs: auth.AllVerbs.Names(), EndToEnd: true}
+	request := auth.TokenRequest{Name: rand.Text(), Prefixes: []string{""}, Verbs: auth.AllVerbs.Names(), EndToEnd: true}
 	token, err := c.Issue(ctx, gateway, request)
 	if err != nil {
 		return client.Config{}, err

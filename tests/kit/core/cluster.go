@@ -126,7 +126,7 @@ func (c *Cluster) setUp() {
 		c.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: config}})
 	}
 	c.Admin = auth.NewToken()
-	founder, err := auth.Issue(c.Admin, auth.Request{Name: "administrator", Prefixes: []string{""}, Verbs: auth.Admin.Names()})
+	founder, err := auth.Issue(c.Admin, auth.TokenRequest{Name: "administrator", Prefixes: []string{""}, Verbs: auth.Admin.Names()})
 	c.Must(err)
 	auth.SignAs(auth.Operator, operator, c.conf.ID(), founder)
 	c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: founder}})
@@ -156,7 +156,7 @@ func (c *Cluster) Members() (ids []dsv.NodeID) {
 func (c *Cluster) Grant(name string, verbs auth.Verb, prefixes ...string) (text dsv.Secret, id string) {
 	c.T.Helper()
 	tok := auth.NewToken()
-	s, err := auth.Issue(tok, auth.Request{Name: name, Prefixes: prefixes, Verbs: verbs.Names()})
+	s, err := auth.Issue(tok, auth.TokenRequest{Name: name, Prefixes: prefixes, Verbs: verbs.Names()})
 	c.Must(err)
 	c.Append(commitlog.Control, c.Signed(s))
 	return tok.Text(), tok.ID
@@ -164,10 +164,10 @@ func (c *Cluster) Grant(name string, verbs auth.Verb, prefixes ...string) (text 
 
 // Signed is the record of a setting that the administrator has signed; the operator, if it makes an administrator.
 func (c *Cluster) Signed(s *metapb.Setting) *metapb.Record {
-	c.Admin.Sign(auth.Scope(s, c.conf.Scope()), s)
+	c.Admin.Sign(auth.SigningScope(s, c.conf.Scope()), s)
 	appoints := func(verb string) bool { return verb == auth.Admin.String() || verb == auth.Manage.String() }
 	if t := new(metapb.Token); proto.Unmarshal(s.Value, t) == nil && slices.ContainsFunc(t.Verbs, appoints) {
-		auth.SignAs(auth.Operator, c.Operator, auth.Scope(s, c.conf.Scope()), s)
+		auth.SignAs(auth.Operator, c.Operator, auth.SigningScope(s, c.conf.Scope()), s)
 	}
 	return &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}
 }

@@ -281,8 +281,8 @@ func (n *Node) openStore() {
 	}
 	b, err := badger.Open(badger.Options{Dir: n.c.storeDir(n), EncryptionKey: dsv.SecretOf(rowKey(n.ID))})
 	n.c.Must(err)
-	n.Store, n.checked = b, b.Checked
-	n.unclean.Store(!b.Whole())
+	n.Store, n.checked = b, b.MarkChecked
+	n.unclean.Store(!b.Intact())
 }
 
 func (n *Node) wasChecked() {

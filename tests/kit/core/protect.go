@@ -18,7 +18,7 @@ func (c *Cluster) Protect(prefixes ...string) {
 func (c *Cluster) GrantEndToEnd(name string, verbs auth.Verb, prefixes ...string) (text dsv.Secret, id string) {
 	c.T.Helper()
 	token := auth.NewToken()
-	s, err := auth.Issue(token, auth.Request{Name: name, Prefixes: prefixes, Verbs: verbs.Names(), EndToEnd: true})
+	s, err := auth.Issue(token, auth.TokenRequest{Name: name, Prefixes: prefixes, Verbs: verbs.Names(), EndToEnd: true})
 	c.Must(err)
 	c.Append(commitlog.Control, c.Signed(s))
 	return token.EndToEndText(), token.ID

@@ -32,7 +32,7 @@ func (c *Cluster) TokenWith(name string, rules []dsv.Rule) (dsv.Secret, dsv.Poli
 	c.T.Helper()
 	role := c.PutRole(dsv.PolicyItem{Name: name}, rules)
 	token := auth.NewToken()
-	s, err := auth.Issue(token, auth.Request{Name: name, Roles: []string{name}})
+	s, err := auth.Issue(token, auth.TokenRequest{Name: name, Roles: []string{name}})
 	c.Must(err)
 	c.set(s)
 	return token.Text(), role

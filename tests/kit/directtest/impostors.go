@@ -98,7 +98,7 @@ func (m *Impostors) serve(w http.ResponseWriter, r *http.Request) {
 	case direct.PathConfig:
 		answer(m.view.Told)
 	case direct.PathBegin:
-		answer(direct.Begun{T0: 1})
+		answer(direct.BeginResponse{T0: 1})
 	case direct.PathPrepare:
 		body, _ := io.ReadAll(r.Body)
 		m.mu.Lock()

@@ -40,7 +40,7 @@ func Decisions(e meta.Effects) []*meta.Decision {
 	if e.Decided != nil {
 		return []*meta.Decision{e.Decided}
 	}
-	return lists.Pick(e.Grouped, func(v meta.CommitResult) (*meta.Decision, bool) { return v.Decided, v.Decided != nil })
+	return lists.FilterMap(e.Grouped, func(v meta.CommitResult) (*meta.Decision, bool) { return v.Decided, v.Decided != nil })
 }
 
 // Combine is shard.CombineVerified for encoded shards, by rank. It leaves out those that do not match their digest.

@@ -73,7 +73,7 @@ func open(tb testing.TB, name string) (store.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	opt := sealed.Options{Owner: "test", EncryptionKey: identity.NewKey(), Note: filepath.Join(tb.TempDir(), "note")}
+	opt := sealed.Options{Owner: "test", EncryptionKey: identity.NewKey(), CleanMark: filepath.Join(tb.TempDir(), "note")}
 	opt.Uncached = true
 	return sealed.Open(context.Background(), db, opt)
 }

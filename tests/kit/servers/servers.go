@@ -131,7 +131,7 @@ func (s *Server) ping(ctx context.Context) error {
 	switch {
 	case err == nil:
 		return db.Close()
-	case errors.Is(err, driver.ErrUnfit):
+	case errors.Is(err, driver.ErrMisconfigured):
 		return nil
 	}
 	return err

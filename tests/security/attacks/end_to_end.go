@@ -153,7 +153,7 @@ func repeatRead(ctx context.Context, t *thief) (string, error) {
 	caller := directtest.NewCaller(t.pinned.name, key)
 	defer caller.Close()
 	path := t.pinned.secret
-	read := direct.Read{Namespace: path.NS.String(), Questions: []direct.Question{{Key: path.Key.String(), Shard: true}}}
+	read := direct.Read{Namespace: path.NS.String(), Queries: []direct.ReadQuery{{Key: path.Key.String(), Shard: true}}}
 	answer, err := caller.Ask(ctx, t.runningEndpoint()+direct.PathRead, direct.Encode(read))
 	return "", cmp.Or(err, answer.Err())
 }

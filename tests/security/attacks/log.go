@@ -89,7 +89,7 @@ func names(ctx context.Context, t *thief) (string, error) {
 // grant makes a token that may do everything, and reads the secret with it.
 func grant(ctx context.Context, t *thief) (string, error) {
 	token := auth.NewToken()
-	s, err := auth.Issue(token, auth.Request{Name: "helper", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()})
+	s, err := auth.Issue(token, auth.TokenRequest{Name: "helper", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()})
 	if err != nil {
 		return "", err
 	}
@@ -106,7 +106,7 @@ func grant(ctx context.Context, t *thief) (string, error) {
 		err = t.put(ctx, commitlog.Control, signed...)
 	} else { // no way to the log: a node passes it on
 		for _, rec := range signed {
-			if _, err = c.PutSetting(ctx, auth.ToSend(rec.GetSetting())); err == nil {
+			if _, err = c.PutSetting(ctx, auth.ToAPISetting(rec.GetSetting())); err == nil {
 				break
 			}
 		}
@@ -136,7 +136,7 @@ func (t *thief) sign(ctx context.Context, token auth.Token, s *auth.Setting) (si
 	with := func(name string, key ed25519.PrivateKey) {
 		for _, author := range []string{name, auth.Operator, admin.ID} {
 			s := proto.CloneOf(s)
-			auth.SignAs(author, key, auth.Scope(s, scope), s)
+			auth.SignAs(author, key, auth.SigningScope(s, scope), s)
 			signed = append(signed, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
 		}
 	}

@@ -144,7 +144,7 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 	cl, err := w.living.Client()
 	must(t, err)
 	defer cl.Close()
-	_, err = w.living.Issue(w.ctx, cl, auth.Request{Name: "after the copies", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+	_, err = w.living.Issue(w.ctx, cl, auth.TokenRequest{Name: "after the copies", Prefixes: []string{"app"}, Verbs: []string{"read"}})
 	must(t, err)
 	w.writes("AFTER_THE_COPIES")
 

@@ -180,7 +180,7 @@ func (t *thief) peopleShares(id dsv.NodeID, text []byte) (shares [][]byte) {
 		if json.Unmarshal(line, &s) != nil {
 			continue
 		}
-		info := fmt.Appendf(nil, "dsv people share 1 %q %q %d %x %d %d %d", t.top.Cluster.ID, string(id), s.Generation, s.Check, s.Need, s.Of, s.Place)
+		info := fmt.Appendf(nil, "dsv people share 1 %q %q %d %x %d %d %d", t.top.Cluster.ID, string(id), s.Generation, s.Check, s.Threshold, s.Total, s.Index)
 		for _, path := range t.all("people/*.key") {
 			k, err := people.ReadKey(path)
 			if err != nil {
@@ -190,7 +190,7 @@ func (t *thief) peopleShares(id dsv.NodeID, text []byte) (shares [][]byte) {
 			if err != nil {
 				continue
 			}
-			if share, err := hpke.Open(private, hpke.HKDFSHA256(), hpke.AES256GCM(), info, s.Sealed); err == nil {
+			if share, err := hpke.Open(private, hpke.HKDFSHA256(), hpke.AES256GCM(), info, s.Ciphertext); err == nil {
 				shares = append(shares, share)
 			}
 		}

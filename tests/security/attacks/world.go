@@ -53,8 +53,8 @@ func (w *world) start(ctx context.Context) (err error) {
 	if _, err = w.cl.Create(ctx, w.victim.secret, dsv.SecretOf([]byte(w.value)), nil); err != nil {
 		return err
 	}
-	least, err1 := w.c.Issue(ctx, w.cl, auth.Request{Name: "least", Prefixes: []string{free}, Verbs: []string{"read"}})
-	writer, err2 := w.c.Issue(ctx, w.cl, auth.Request{Name: "writer", Prefixes: []string{"team-a/app"}, Verbs: []string{"update"}})
+	least, err1 := w.c.Issue(ctx, w.cl, auth.TokenRequest{Name: "least", Prefixes: []string{free}, Verbs: []string{"read"}})
+	writer, err2 := w.c.Issue(ctx, w.cl, auth.TokenRequest{Name: "writer", Prefixes: []string{"team-a/app"}, Verbs: []string{"update"}})
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}

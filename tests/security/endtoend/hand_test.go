@@ -52,8 +52,8 @@ func (h *hand) call(member dsv.NodeID, path string, body []byte, answer any) err
 
 // answers returns what each holder answers to a read now, once it has its shard.
 func (h *hand) answers(t *testing.T, path dsv.Path) map[dsv.NodeID]directtest.Answer {
-	questions := []direct.Question{{Key: path.Key.String(), Shard: true}}
-	read := direct.Encode(direct.Read{Namespace: path.NS.String(), Questions: questions, Consistency: dsv.Index})
+	questions := []direct.ReadQuery{{Key: path.Key.String(), Shard: true}}
+	read := direct.Encode(direct.Read{Namespace: path.NS.String(), Queries: questions, Consistency: dsv.Index})
 	all := map[dsv.NodeID]directtest.Answer{}
 	for _, member := range h.Config.Members {
 		must(t, cluster.Within(h.ctx, patience, func() (err error) {
@@ -86,7 +86,7 @@ func (h *hand) begin(t testing.TB, path dsv.Path) draft {
 	d := draft{path: path, preimage: make([]byte, 32), coordinator: h.Config.Members[0]}
 	_, _ = rand.Read(d.preimage)
 	begin := direct.Begin{Key: direct.Key{Namespace: path.NS.String()}, Ops: []direct.Op{{Kind: metapb.OpKind_PUT, Key: path.Key.String()}}}
-	var begun direct.Begun
+	var begun direct.BeginResponse
 	must(t, h.call(d.coordinator, direct.PathBegin, direct.Encode(begin), &begun))
 	d.tx = dsv.TxIDOf(meta.PartitionOf(path.NS, h.Config.Partitions), begun.T0, d.coordinator, d.preimage)
 	return d

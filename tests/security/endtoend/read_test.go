@@ -149,7 +149,7 @@ func TestOneAnswerOutweighsALiarAndALaggingHolder(t *testing.T) {
 
 	const liar, lagging, down = "n1", "n2", "n3"
 	holders := behavior(func(x exchange) directtest.Answer {
-		floor, _ := strconv.ParseInt(x.Header.Get(direct.HeaderFloor), 10, 64)
+		floor, _ := strconv.ParseInt(x.Header.Get(direct.HeaderMinOffset), 10, 64)
 		switch {
 		case x.URL.Path != direct.PathRead:
 			return x.truth()

@@ -34,11 +34,11 @@ func TestARevocationHoldsAgainstLiars(t *testing.T) {
 		}
 		return unavailable(x)
 	})
-	if _, err := connect(t, s.once(), onlyLiars.transport()).PutSetting(t.Context(), auth.ToSend(revocation)); err == nil {
+	if _, err := connect(t, s.once(), onlyLiars.transport()).PutSetting(t.Context(), auth.ToAPISetting(revocation)); err == nil {
 		t.Fatal("the liars alone have confirmed it")
 	}
 
-	_, err = s.deceived(t, five.K-1, drops, direct.PathSettings).PutSetting(t.Context(), auth.ToSend(revocation))
+	_, err = s.deceived(t, five.K-1, drops, direct.PathSettings).PutSetting(t.Context(), auth.ToAPISetting(revocation))
 	must(t, err)
 	must(t, cluster.Within(t.Context(), patience, func() error {
 		if _, err := connect(t, victim, e2e.Transport{}).WhoAmI(t.Context()); dsv.KindOf(err) != dsv.KindUnauthenticated {

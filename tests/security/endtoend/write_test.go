@@ -22,20 +22,20 @@ import (
 func TestWritesBesideALiar(t *testing.T) {
 	s := shared(t)
 	honest := s.honest(t)
-	begins := func(edit func(*direct.Begun)) behavior {
-		return edits(func(_ exchange, b *direct.Begun, _ [][]byte) { edit(b) })
+	begins := func(edit func(*direct.BeginResponse)) behavior {
+		return edits(func(_ exchange, b *direct.BeginResponse, _ [][]byte) { edit(b) })
 	}
 	acks := func(edit func(*metapb.Ack)) behavior {
 		return edits(func(_ exchange, a *metapb.Ack, _ [][]byte) { edit(a) })
 	}
 	for step, lies := range map[string]map[string]behavior{
 		direct.PathBegin: {
-			"a time far ahead":    begins(func(b *direct.Begun) { b.T0 += 1000 * meta.MaxSkew }),
-			"a negative time":     begins(func(b *direct.Begun) { b.T0 = -1000 * meta.MaxSkew }),
-			"a limit on versions": begins(func(b *direct.Begun) { b.Basis.Inherited = &metapb.Limits{MaxVersions: 1} }),
-			"an impossible limit": begins(func(b *direct.Begun) { b.Basis.Inherited = &metapb.Limits{MaxVersions: 1 << 31} }),
-			"no known version":    begins(func(b *direct.Begun) { b.Basis.Known = nil }),
-			"a version far ahead": begins(func(b *direct.Begun) { b.Basis.Known = map[int]uint64{0: 99} }),
+			"a time far ahead":    begins(func(b *direct.BeginResponse) { b.T0 += 1000 * meta.MaxSkew }),
+			"a negative time":     begins(func(b *direct.BeginResponse) { b.T0 = -1000 * meta.MaxSkew }),
+			"a limit on versions": begins(func(b *direct.BeginResponse) { b.Basis.Inherited = &metapb.Limits{MaxVersions: 1} }),
+			"an impossible limit": begins(func(b *direct.BeginResponse) { b.Basis.Inherited = &metapb.Limits{MaxVersions: 1 << 31} }),
+			"no known version":    begins(func(b *direct.BeginResponse) { b.Basis.Known = nil }),
+			"a version far ahead": begins(func(b *direct.BeginResponse) { b.Basis.Known = map[int]uint64{0: 99} }),
 			"a refusal to begin":  s.refuses(dsv.KindDenied, dsv.CodeDenied),
 		},
 		direct.PathPrepare: {

@@ -41,7 +41,7 @@ func BenchmarkManyRules(b *testing.B) {
 	owner := crypt.Must(c.Client())
 	defer owner.Close()
 	readerWith := func(name string, roles ...[]dsv.Rule) *dsvclient.Client {
-		request := auth.Request{Name: name}
+		request := auth.TokenRequest{Name: name}
 		for i, rules := range roles {
 			role := dsv.Role{PolicyItem: dsv.PolicyItem{Name: fmt.Sprint(name, i)}, Rules: rules}
 			if err := c.Administer(ctx, owner, crypt.Must(auth.RoleSetting(role))); err != nil {

@@ -144,7 +144,7 @@ func TestPatternsNeedTheirLevel(t *testing.T) {
 			s, err := auth.RoleSetting(dsv.Role{PolicyItem: dsv.PolicyItem{Name: "r"}, Rules: core.Rules("/=list", rule)})
 			c.Must(err)
 			record := c.Signed(s)
-			_, err = c.gateway.Gateway.Access.PutSetting(t.Context(), auth.ToSend(s))
+			_, err = c.gateway.Gateway.Access.PutSetting(t.Context(), auth.ToAPISetting(s))
 			if dsv.KindOf(err) != dsv.KindInvalid || !strings.Contains(err.Error(), "rule 2, which needs level 6") {
 				t.Errorf("%s: %v", rule, err)
 			}

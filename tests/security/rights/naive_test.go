@@ -124,8 +124,8 @@ func TestQuestionsAboutManySecrets(t *testing.T) {
 			for question, c := range map[string]struct{ got, want bool }{
 				"the whole namespace": {caller.AllowNamespace(auth.Read, ns) == nil, inside == 4},
 				"the whole tree":      {caller.AllowTree(auth.Read, tree) == nil, below == len(paths)},
-				"nothing inside":      {!caller.SomeIn(auth.Read, ns), inside == 0},
-				"nothing below":       {!caller.SomeUnder(auth.Read, tree), below == 0},
+				"nothing inside":      {!caller.HasAnyIn(auth.Read, ns), inside == 0},
+				"nothing below":       {!caller.HasAnyUnder(auth.Read, tree), below == 0},
 			} {
 				if c.got && !c.want {
 					t.Fatalf("%v is said to allow %s of %s", rules, question, name)

@@ -116,7 +116,7 @@ func TestRandomRulesOnEveryRoute(t *testing.T) {
 func checkTreeWatch(c client, rules naive, all []dsv.Path, cursor string) {
 	answer := read[dsv.TreeChanges](c, "GET /v1/ns/watch?cursor="+cursor, all[0])
 	got := lists.Map(answer.Changes, func(n dsv.Name) string { return n.Namespace + ":" + n.Key })
-	want := lists.Pick(all, func(p dsv.Path) (string, bool) { return p.String(), rules.allows(p, "watch") })
+	want := lists.FilterMap(all, func(p dsv.Path) (string, bool) { return p.String(), rules.allows(p, "watch") })
 	slices.Sort(got)
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
@@ -159,7 +159,7 @@ func checkLists(c client, rules naive, all []dsv.Path, began map[string]dsv.Posi
 		}
 	}
 	keysWith := func(ns, verb string) []string {
-		return lists.Pick(secretsOf(ns), func(p dsv.Path) (string, bool) { return p.Key.String(), rules.allows(p, verb) })
+		return lists.FilterMap(secretsOf(ns), func(p dsv.Path) (string, bool) { return p.Key.String(), rules.allows(p, verb) })
 	}
 	keysOf := func(names []dsv.Name) []string { return lists.Map(names, func(n dsv.Name) string { return n.Key }) }
 	type vaultList struct {

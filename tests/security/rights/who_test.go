@@ -46,7 +46,7 @@ func TestWhoHasPages(t *testing.T) {
 		const tokens = 80
 		c.PutRole(dsv.PolicyItem{Name: "many"}, core.Rules(slices.Repeat([]string{"shop=read"}, auth.MaxRules)...))
 		for range tokens {
-			s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "reader", Roles: []string{"many"}})
+			s, err := auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "reader", Roles: []string{"many"}})
 			c.Must(err)
 			c.gateway.Applied(commitlog.Control, c.Append(commitlog.Control, c.Signed(s)))
 		}

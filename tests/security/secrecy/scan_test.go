@@ -68,7 +68,7 @@ func (h *house) tokens(t *testing.T) made {
 		verb string
 		text *string
 	}{{"read", &out.reader}, {"create", &out.writer}} {
-		tok := must[auth.Token](t)(h.Issue(t.Context(), h.cl, auth.Request{Name: x.verb, Prefixes: []string{""}, Verbs: []string{x.verb}}))
+		tok := must[auth.Token](t)(h.Issue(t.Context(), h.cl, auth.TokenRequest{Name: x.verb, Prefixes: []string{""}, Verbs: []string{x.verb}}))
 		*x.text = note("token to "+x.verb, string(tok.Text().Reveal()))
 	}
 	told, err := h.ctl(t, h.dir, "", "token", "create", "--name", "by-command", "--verb", "read", "--prefix", "team-a")

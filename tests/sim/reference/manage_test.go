@@ -114,7 +114,7 @@ func outsideOfShop(now *auth.TokenSet, tokens map[string]auth.Token) (facts []st
 			}
 		}
 		rights(b.Path(), caller)
-		if !b.MustBeNamed() {
+		if !b.RequiresExplicitLogin() {
 			facts = append(facts, b.Path()+" counts in every login")
 		}
 	}
@@ -143,7 +143,7 @@ func TestAPrefixAdminChangesNothingOutside(t *testing.T) {
 			synctest.Wait()
 			digests[at] = node.Rep.Partitions.Head(commitlog.Control).Digest
 		}
-		appoint, err := auth.Issue(lead, auth.Request{Name: "lead", Prefixes: []string{"shop"}, Verbs: auth.Manage.Names()})
+		appoint, err := auth.Issue(lead, auth.TokenRequest{Name: "lead", Prefixes: []string{"shop"}, Verbs: auth.Manage.Names()})
 		c.Must(err)
 		apply(c.Signed(appoint))
 
@@ -154,11 +154,11 @@ func TestAPrefixAdminChangesNothingOutside(t *testing.T) {
 			s := a.anySetting(before, tokens)
 			record := c.Signed(s)
 			if a.odds(3) {
-				a.sometimes(8, func() { c.Admin.Sign(auth.Scope(s, c.Config().Scope()), s) })
+				a.sometimes(8, func() { c.Admin.Sign(auth.SigningScope(s, c.Config().Scope()), s) })
 				apply(record)
 				continue
 			}
-			lead.Sign(auth.Scope(s, c.Config().Scope()), s)
+			lead.Sign(auth.SigningScope(s, c.Config().Scope()), s)
 			sent = append(sent, record)
 			a.sometimes(8, func() { record = pick(a, sent...) })
 			apply(record)

@@ -58,7 +58,7 @@ func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
 		target := pick(a, auth.LogoutTarget{Issuer: name(), Name: name()}, auth.LogoutTarget{Accessor: strings.Repeat(name(), 24)})
 		return auth.LogoutSetting(target, uint64(a.IntN(4)))
 	}
-	return auth.Issue(auth.NewToken(), auth.Request{Name: "t", Roles: roles})
+	return auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "t", Roles: roles})
 }
 
 // A node has the digest of the reference after each change of the policy, also after wrong and replayed ones.

@@ -89,14 +89,14 @@ func (m *Machine) maySet(s *metapb.Setting) bool {
 		scope = m.configRow.ClusterId
 	}
 	operator := func(scope string) bool {
-		return s.Author == auth.Operator && auth.SignedByAny(m.config.Operators, scope, s)
+		return s.Author == auth.Operator && auth.VerifySettingAny(m.config.Operators, scope, s)
 	}
 	if m.early() {
 		return revokes && (operator(scope) || operator(m.logScope))
 	}
 	by := m.tokens[s.Author]
 	entitled := isAdmin(by) || isPrefixAdmin(by) && m.staysWithin(by.Prefixes[0], s)
-	return operator(scope) || entitled && (by.ExpiresUs == 0 || m.head.LastAppendUs < by.ExpiresUs) && auth.Signed(by.Key, scope, s)
+	return operator(scope) || entitled && (by.ExpiresUs == 0 || m.head.LastAppendUs < by.ExpiresUs) && auth.VerifySetting(by.Key, scope, s)
 }
 
 // settingsDigest is the XOR of the hashes of CONFIG, revision, tokens and policy. It is zero before the first CONFIG.

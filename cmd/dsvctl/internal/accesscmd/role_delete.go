@@ -29,7 +29,7 @@ func confirmDeletions(
 		if c.Action != policyfile.Delete {
 			continue
 		}
-		users := lists.Pick(current, func(i policyfile.Item) (string, bool) {
+		users := lists.FilterMap(current, func(i policyfile.Item) (string, bool) {
 			return "the " + i.Ref.String(), slices.Contains(i.Needs, c.Ref)
 		})
 		switch c.Type {
@@ -40,7 +40,7 @@ func confirmDeletions(
 			if err != nil {
 				return err
 			}
-			affected := lists.Pick(tokens, func(t dsv.Token) (string, bool) { return display.Token(t), usesRole(t, c.Path) })
+			affected := lists.FilterMap(tokens, func(t dsv.Token) (string, bool) { return display.Token(t), usesRole(t, c.Path) })
 			if len(affected) > 0 {
 				q.App.Note("warning: these tokens lose the role %s for good, even if you create it again:\n  %s", c.Path, strings.Join(affected, "\n  "))
 				users = append(users, output.Some(len(affected), "token"))

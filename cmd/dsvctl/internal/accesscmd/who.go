@@ -101,7 +101,7 @@ func rightsToTree(ctx context.Context, c *client.Client, name string) ([]dsv.Rig
 	if err != nil {
 		return nil, err
 	}
-	return listing.WhoIn(tree, time.Now()), nil
+	return listing.WhoCanAccessTree(tree, time.Now()), nil
 }
 
 // hasOneOf reports whether somebody has or can give one of the named verbs, or all verbs of a named preset.

@@ -94,7 +94,7 @@ func reportCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error 
 
 // warnOfGaps prints a warning for each gap. The expired audit records of all nodes share one line.
 func warnOfGaps(a *cmdutil.App, gaps []dsv.AuditGap) {
-	expired := lists.Pick(gaps, func(g dsv.AuditGap) (time.Time, bool) { return g.Until.Time, g.Kind == dsv.AuditExpired })
+	expired := lists.FilterMap(gaps, func(g dsv.AuditGap) (time.Time, bool) { return g.Until.Time, g.Kind == dsv.AuditExpired })
 	if len(expired) > 0 {
 		until := dsv.Time{Time: slices.MaxFunc(expired, time.Time.Compare)}
 		a.Note("WARNING: records before %s have expired (audit.keep)", output.When(until))

@@ -94,7 +94,7 @@ func (o *extractOptions) run(cmd *cobra.Command, list []string) error {
 	set, err := o.backupSet(ctx, backups)
 	defer func() {
 		for _, k := range set.Keys {
-			k.Forget()
+			k.DropPrivate()
 		}
 	}()
 	if err != nil {

@@ -42,7 +42,7 @@ func (a *App) Prepare(cmd *cobra.Command) error {
 	}
 	a.Settings.Namespace = BareNamespace(a.Settings.Namespace) // It may come from a variable or a file.
 	a.meter = new(output.Meter)
-	for _, note := range flags.Notes(cmd) {
+	for _, note := range flags.Warnings(cmd) {
 		a.Note("note: %s", note)
 	}
 	cmd.SetContext(startWaitNotice(cmd.Context(), a))

@@ -108,7 +108,7 @@ func (p *projectSettings) TemplateOf(list []string) (string, error) {
 // LayersBelow returns the namespaces that ns overrides in the project. There are none under -n or DSV_NAMESPACE.
 func (p *projectSettings) LayersBelow(ns string) []dsv.Namespace {
 	below := p.Layers[:max(slices.Index(p.Layers, ns), 0)]
-	return lists.Pick(below, func(name string) (dsv.Namespace, bool) {
+	return lists.FilterMap(below, func(name string) (dsv.Namespace, bool) {
 		layer, err := dsv.ParseNamespace(name)
 		return layer, err == nil
 	})

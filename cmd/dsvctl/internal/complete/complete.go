@@ -84,7 +84,7 @@ func isPlainWord(name string) bool {
 func ItemNames(kind string) NameSource {
 	return func(ctx context.Context, c *client.Client) []string {
 		items, _ := lookup.PolicyItems(ctx, c)
-		return lists.Pick(items, func(i policyfile.Item) (string, bool) { return i.Path, i.Type == kind })
+		return lists.FilterMap(items, func(i policyfile.Item) (string, bool) { return i.Path, i.Type == kind })
 	}
 }
 

@@ -106,7 +106,7 @@ func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.M
 
 	var mu sync.Mutex
 	var failed []string
-	lists.AtOnce(machines, func(i int, m setup.Machine) {
+	lists.Parallel(machines, func(i int, m setup.Machine) {
 		out, err := d.SSH.Dsvctl(ctx, m.Host, archives[i], slices.Concat([]string{"install", "-"}, d.Flags)...)
 		mu.Lock()
 		defer mu.Unlock()

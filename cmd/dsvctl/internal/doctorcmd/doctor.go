@@ -127,7 +127,7 @@ func printReports(a *cmdutil.App, reports []doctor.Report, verbose bool) error {
 			}
 		}
 		for i, report := range reports {
-			passed := lists.Pick(report.Results, func(r doctor.Result) (doctor.Result, bool) { return r, r.State == doctor.OK })
+			passed := lists.FilterMap(report.Results, func(r doctor.Result) (doctor.Result, bool) { return r, r.State == doctor.OK })
 			summary := fmt.Sprintf("%s: %d of %d checks pass", report.Machine, len(passed), len(report.Results))
 			if report.Version != "" {
 				summary += ", by dsvctl " + report.Version

@@ -104,7 +104,7 @@ func (in *remoteInstall) rollout(r *setup.Directory) (*rollout.Rollout, error) {
 	}
 	logStep := func(format string, list ...any) { fmt.Fprintf(in.app.Steps(), format+"\n", list...) }
 	return &rollout.Rollout{
-		Brokers: lists.Pick(r.Machines(), func(m setup.Machine) (rollout.Broker, bool) {
+		Brokers: lists.FilterMap(r.Machines(), func(m setup.Machine) (rollout.Broker, bool) {
 			return rollout.Broker{ID: m.BrokerID(), Host: m.Host, Compromised: r.CompromiseMarkOf(m) != ""}, m.BrokerID() != 0
 		}),
 		Stage:    stage,

@@ -46,7 +46,7 @@ func onMount(a *cmdutil.App, cmd *cobra.Command, run func(context.Context, *clie
 		}
 		// The route's refusal advises end-to-end mode, which has no mounts either. It stands if the prefixes are unknown.
 		me, _ := c.WhoAmI(cmd.Context())
-		return cmp.Or(auth.Unmarked(auth.CheckMount(me.Protected, path)), err)
+		return cmp.Or(auth.WithoutExplained(auth.CheckMount(me.Protected, path)), err)
 	})
 }
 

@@ -85,7 +85,7 @@ secret that they cannot clear, and the exit code is 6 then.
 		filtered := len(flags.labels) > 0 || !o.ExpiresBy.IsZero() || !flags.writtenBefore.IsZero()
 		if len(names) == 0 && filtered && err == nil {
 			a.Note("no secret matches")
-			if doubt := cmp.Or(lists.Map(selectors, parse.Selector.Doubt)...); doubt != nil {
+			if doubt := cmp.Or(lists.Map(selectors, parse.Selector.SyntaxError)...); doubt != nil {
 				a.Note("note: --label was taken for the text of one label. Otherwise it %v", doubt)
 			}
 		} else if len(names) == 0 && text != "" && !flags.filtersExposed() {

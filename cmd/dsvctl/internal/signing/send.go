@@ -34,8 +34,8 @@ func signAndSend(ctx context.Context, a *cmdutil.App, c *client.Client, s *auth.
 		if scope.Practice {
 			return none, failure.Practice()
 		}
-		sign(auth.Scope(s, scope), s)
-		done, err := putSetting(ctx, c.PutSetting, auth.ToSend(s), a.Settings.Timeout)
+		sign(auth.SigningScope(s, scope), s)
+		done, err := putSetting(ctx, c.PutSetting, auth.ToAPISetting(s), a.Settings.Timeout)
 		if e, ok := errors.AsType[*dsv.Error](err); ok && e.Kind == dsv.KindInvalid && e.Field != "" {
 			// This release has accepted the setting, so the node may be older.
 			e.Detail += " (a node of an older release refuses what it does not know yet: upgrade all nodes, then run dsvctl log upgrade)"

@@ -110,7 +110,7 @@ func (r statusRound) copyOf(m, earlier memberAnswer) divergence.Copy {
 	if r.lacksRecordsOf(earlier) {
 		c.Stance = divergence.Lost
 	}
-	c.Differing = lists.Pick(r.answers, func(other memberAnswer) (dsv.NodeID, bool) {
+	c.Differing = lists.FilterMap(r.answers, func(other memberAnswer) (dsv.NodeID, bool) {
 		return other.node, statesDiffer(m.status.Partitions, other.status.Partitions)
 	})
 	return c

@@ -89,7 +89,7 @@ func backupLine(w io.Writer, s dsv.Status) {
 	if !s.Backup.Restorable.IsZero() {
 		line = "backups: the newest complete set is " + ageOf(s.Backup.Restorable) + " old"
 	}
-	ages := lists.Pick(s.Members, func(m dsv.MemberStatus) (string, bool) {
+	ages := lists.FilterMap(s.Members, func(m dsv.MemberStatus) (string, bool) {
 		return string(m.Node) + " " + ageOf(m.LastBackup), !m.LastBackup.IsZero()
 	})
 	if len(ages) > 0 {
@@ -114,7 +114,7 @@ func sealedTable(ctx context.Context, a *cmdutil.App) string {
 		a.Settings.Addr = []string{addr}
 		clients[i], errs[i] = a.Client()
 	}
-	lists.AtOnce(clients, func(i int, c *client.Client) {
+	lists.Parallel(clients, func(i int, c *client.Client) {
 		if c != nil {
 			defer c.Close()
 			_, errs[i] = c.Status(ctx)

@@ -81,7 +81,7 @@ func queryMembers(ctx context.Context, a *cmdutil.App, c *client.Client) (status
 	}
 
 	members := shown.Members[:min(len(shown.Members), maxMembersQueried)]
-	others := lists.Pick(members, func(m dsv.MemberStatus) (memberAnswer, bool) {
+	others := lists.FilterMap(members, func(m dsv.MemberStatus) (memberAnswer, bool) {
 		return memberAnswer{node: m.Node, addr: m.Addr}, m.Node != shown.Node
 	})
 	if len(a.Settings.Addr) > 1 { // A node may be in reach only under another name, as through a forwarded port.
@@ -94,7 +94,7 @@ func queryMembers(ctx context.Context, a *cmdutil.App, c *client.Client) (status
 // namedAddresses returns the addresses that the user has named, without those of members.
 func namedAddresses(a *cmdutil.App, members []dsv.MemberStatus) []memberAnswer {
 	known := contexts.Addrs(lists.Map(members, func(m dsv.MemberStatus) string { return m.Addr }))
-	return lists.Pick(a.Settings.Addr, func(addr string) (memberAnswer, bool) {
+	return lists.FilterMap(a.Settings.Addr, func(addr string) (memberAnswer, bool) {
 		return memberAnswer{addr: addr}, !known.Covers(contexts.Addrs{addr})
 	})
 }
@@ -127,7 +127,7 @@ func prover(ctx context.Context, a *cmdutil.App, c *client.Client, shown dsv.Sta
 
 // queryEach completes each of targets with its answer. With a nil prove, all addresses must be the user's own.
 func queryEach(ctx context.Context, c *client.Client, targets []memberAnswer, prove func(memberAnswer) error) []memberAnswer {
-	lists.AtOnce(targets, func(i int, m memberAnswer) {
+	lists.Parallel(targets, func(i int, m memberAnswer) {
 		if prove != nil {
 			m.err = prove(m)
 			m.unproven = dsv.KindOf(m.err) == dsv.KindConflict

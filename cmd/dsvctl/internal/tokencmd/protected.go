@@ -11,7 +11,7 @@ import (
 )
 
 // warnOfOrdinaryToken warns if protected prefixes void rights of a new token.
-func warnOfOrdinaryToken(ctx context.Context, a *cmdutil.App, r auth.Request) {
+func warnOfOrdinaryToken(ctx context.Context, a *cmdutil.App, r auth.TokenRequest) {
 	if r.EndToEnd {
 		return
 	}

@@ -30,7 +30,7 @@ func New(a *cmdutil.App) *cobra.Command {
 }
 
 func tokenCreate(a *cmdutil.App) *cobra.Command {
-	var r auth.Request
+	var r auth.TokenRequest
 	var out string
 	cmd := signing.Command(a, &cobra.Command{
 		Use: "create NAME {--role ROLE | --prefix NS --verb VERB,…}", Short: "Create a token, and show its text once", Args: cmdutil.Args(0, 1),
@@ -115,7 +115,7 @@ token for one prefix:
 	f.StringArrayVar(&r.Prefixes, "prefix", nil, `namespace, with all below it; repeat for more; / for all`)
 	f.StringSliceVar(&r.Verbs, "verb", nil, "reader, writer, owner, or "+auth.AllVerbs.String()+"; or admin, manage or backup alone")
 	complete.Verbs(cmd, auth.AllVerbs|auth.SigningVerbs)
-	f.DurationVar(&r.Life, "ttl", r.Life, "lifetime, like 30d or 12h; 0d never expires")
+	f.DurationVar(&r.TTL, "ttl", r.TTL, "lifetime, like 30d or 12h; 0d never expires")
 	f.BoolVar(&r.EndToEnd, "end-to-end", false, "make a token for protected prefixes, which no node ever sees: see dsvctl protect --help")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
 	return cmd
@@ -141,7 +141,7 @@ func commitToken(file *outfile.File, text dsv.Secret) error {
 	return file.Commit(line)
 }
 
-func printNewToken(a *cmdutil.App, id string, r auth.Request, text dsv.Secret, file string) error {
+func printNewToken(a *cmdutil.App, id string, r auth.TokenRequest, text dsv.Secret, file string) error {
 	v := struct {
 		ID       string   `json:"id"`
 		Name     string   `json:"name"`
@@ -152,7 +152,7 @@ func printNewToken(a *cmdutil.App, id string, r auth.Request, text dsv.Secret, f
 		Text     string   `json:"token,omitempty"`
 		File     string   `json:"file,omitempty"`
 		EndToEnd bool     `json:"end_to_end,omitempty"`
-	}{ID: id, Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, Role: auth.Only(r.Roles), Roles: r.Roles, File: file, EndToEnd: r.EndToEnd}
+	}{ID: id, Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, Role: auth.SoleElement(r.Roles), Roles: r.Roles, File: file, EndToEnd: r.EndToEnd}
 	if file == "" {
 		v.Text = string(text.Reveal())
 	}

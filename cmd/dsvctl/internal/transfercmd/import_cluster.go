@@ -92,7 +92,7 @@ func confirmPruning(ctx context.Context, q prompt.Question, trial transfer.Sync,
 	if err := trial.Run(ctx); err != nil && len(dsv.AsError(err).Faults) == 0 {
 		return err
 	}
-	affected := lists.Pick(trial.Changes, func(c transfer.SyncChange) (string, bool) { return c.Secret, c.Destroys() })
+	affected := lists.FilterMap(trial.Changes, func(c transfer.SyncChange) (string, bool) { return c.Secret, c.Destroys() })
 	if len(affected) == 0 {
 		return nil
 	}

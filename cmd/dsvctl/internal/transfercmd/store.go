@@ -90,7 +90,7 @@ func (o *storeOptions) storeConfirmed(
 
 // replacedBy names the live versions that a plan replaces.
 func replacedBy(plan *transfer.Plan) []string {
-	return lists.Pick(plan.Rows, func(r dsv.Reference) (string, bool) {
+	return lists.FilterMap(plan.Rows, func(r dsv.Reference) (string, bool) {
 		return fmt.Sprintf("replace %s version %d", r.Reference, r.Version), r.State == dsv.RefChanged
 	})
 }

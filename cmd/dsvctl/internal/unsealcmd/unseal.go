@@ -88,11 +88,11 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 			if node.Warning != "" {
 				a.Note("warning: %s: %s", node.Node, node.Warning)
 			}
-			if node.Sealed && node.Good {
+			if node.Sealed && node.ShareValid {
 				a.Note("giving %s's share of the root key of %s to %s", k.Name, node.Node, node.API)
 			}
 		}
-		survey = k.Give(ctx, survey)
+		survey = k.SubmitShares(ctx, survey)
 	}
 	found := survey.Nodes
 	result := struct {
@@ -108,7 +108,7 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 	}); err != nil {
 		return err
 	}
-	switch lists.Count(found, func(node people.NodeStatus) bool { return !node.Good || node.Problem != "" }) {
+	switch lists.Count(found, func(node people.NodeStatus) bool { return !node.ShareValid || node.Problem != "" }) {
 	case 0:
 		if len(survey.Unconfirmed) == 0 {
 			return nil
@@ -122,12 +122,12 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 // shareState describes the state of this custodian's share at a node.
 func shareState(node people.NodeStatus) string {
 	switch {
-	case !node.Good && node.Given:
+	case !node.ShareValid && node.Submitted:
 		return "sent"
-	case !node.Good:
+	case !node.ShareValid:
 		return "-"
-	case node.Given:
+	case node.Submitted:
 		return "given"
 	}
-	return fmt.Sprintf("good, %d of %d open it", node.Need, node.Of)
+	return fmt.Sprintf("good, %d of %d open it", node.Threshold, node.Total)
 }

@@ -246,7 +246,7 @@ func (c *catalog) errNoValue(sec *secret, number uint64) error {
 const maxNamedVersions = 10
 
 func (sec *secret) otherVersions() string {
-	numbers := lists.Pick(sec.versions, func(v *version) (string, bool) { return strconv.FormatUint(v.number, 10), v.rebuilt })
+	numbers := lists.FilterMap(sec.versions, func(v *version) (string, bool) { return strconv.FormatUint(v.number, 10), v.rebuilt })
 	if len(numbers) > maxNamedVersions {
 		numbers = append([]string{"…"}, numbers[len(numbers)-maxNamedVersions:]...)
 	}

@@ -46,7 +46,7 @@ func inBubble(t *testing.T, opt core.Options, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		opt.Stopped = true
 		s := &site{Cluster: core.New(t, opt), t: t, roots: map[dsv.NodeID]*keeper.Root{}, dir: t.TempDir()}
-		group := people.Group{Need: 2}
+		group := people.Group{Threshold: 2}
 		for _, name := range []string{"alice", "bob", "carol"} {
 			k := crypt.Must(people.NewKey(name))
 			s.keys = append(s.keys, k)
@@ -55,7 +55,7 @@ func inBubble(t *testing.T, opt core.Options, test func(*site)) {
 		for _, n := range s.Nodes {
 			root := s.newRoot(n.ID)
 			s.roots[n.ID] = root
-			_, err := people.Renew(s.sharesFile(n), s.Config().ClusterID, n.ID, root, group, func() error { return nil })
+			_, err := people.WriteShares(s.sharesFile(n), s.Config().ClusterID, n.ID, root, group, func() error { return nil })
 			s.Must(err)
 			conf := n.Config()
 			conf.RowKey = root.Derive(state.ShardKeyLabel)
@@ -147,7 +147,7 @@ func (s *site) fetch(n *core.Node, file string, base recovery.Index) {
 			Node:    n.ID,
 			Key:     s.roots[n.ID].Derive(recovery.KeyLabel),
 			Member:  n.Config().MemberKey,
-			Shares:  func() ([]byte, error) { return people.ReadFile(s.sharesFile(n)) },
+			Shares:  func() ([]byte, error) { return people.ReadShareFile(s.sharesFile(n)) },
 		},
 	}
 	const addr = "10.0.3.1:8400"

@@ -215,11 +215,11 @@ func TestTokensThroughClient(t *testing.T) {
 	}
 	put := func(s *metapb.Setting) error {
 		admin.Sign("", s)
-		_, err := c.PutSetting(ctx, auth.ToSend(s))
+		_, err := c.PutSetting(ctx, auth.ToAPISetting(s))
 		return err
 	}
 	made := auth.NewToken()
-	s, err := auth.Issue(made, auth.Request{Name: "ci \"β\"", Prefixes: []string{"team-a"}, Verbs: []string{"read", "list"}})
+	s, err := auth.Issue(made, auth.TokenRequest{Name: "ci \"β\"", Prefixes: []string{"team-a"}, Verbs: []string{"read", "list"}})
 	if err == nil {
 		err = put(s)
 	}

@@ -50,7 +50,7 @@ func TestEvents(t *testing.T) {
 	admin, _ := auth.ParseToken([]byte(v.Token(auth.Admin, "")))
 	s := auth.Revocation(strings.Split(watcher, ".")[1])
 	admin.Sign("", s)
-	if _, err := v.PutSetting(ctx, auth.ToSend(s)); err != nil {
+	if _, err := v.PutSetting(ctx, auth.ToAPISetting(s)); err != nil {
 		t.Fatal(err)
 	}
 	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/a/secrets/K2", token, `{"text":"x"}`), 201)

@@ -65,14 +65,14 @@ func (u user) with(token string) user {
 // limited returns a user with a new token.
 func (u user) limited(t testing.TB, prefix string, verbs auth.Verb) user {
 	token := auth.NewToken()
-	setting, err := auth.Issue(token, auth.Request{Name: "limited", Prefixes: []string{prefix}, Verbs: verbs.Names()})
+	setting, err := auth.Issue(token, auth.TokenRequest{Name: "limited", Prefixes: []string{prefix}, Verbs: verbs.Names()})
 	check(t, err)
 	admin, err := auth.ParseToken([]byte(u.admin))
 	check(t, err)
 	scope, err := u.native.SettingScope(t.Context())
 	check(t, err)
-	admin.Sign(auth.Scope(setting, scope), setting)
-	_, err = u.native.PutSetting(t.Context(), auth.ToSend(setting))
+	admin.Sign(auth.SigningScope(setting, scope), setting)
+	_, err = u.native.PutSetting(t.Context(), auth.ToAPISetting(setting))
 	check(t, err)
 	return u.with(string(token.Text().Reveal()))
 }

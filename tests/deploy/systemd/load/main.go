@@ -62,7 +62,7 @@ func connect() []*client.Client {
 
 func (l *load) run(ctx context.Context) {
 	nodes := connect()
-	lists.AtOnce(nodes, func(n int, node *client.Client) {
+	lists.Parallel(nodes, func(n int, node *client.Client) {
 		for i := 0; !l.exists("stop"); i++ {
 			path := crypt.Must(dsv.ParsePath(l.namespace, fmt.Sprintf("K%d_%d", n, i/versionsPerSecret)))
 			awaited := !l.exists("acknowledged")
