@@ -22,7 +22,7 @@ func serveCommand(h hangups) *cobra.Command {
 			"opened its store and joined the log. On its first start it makes that key, as `dsvnode bootstrap` does.\n" +
 			"Variables DSV_* override the file (docs/reference/configuration.md).",
 		Args: cobra.NoArgs,
-	}, func(cmd *cobra.Command, file string, cfg config.Config, world node.World) error {
+	}, func(cmd *cobra.Command, file string, cfg config.Config, world node.Environment) error {
 		if check {
 			for _, warning := range cfg.Warnings {
 				fmt.Fprintln(cmd.ErrOrStderr(), "dsvnode: warning:", warning)
@@ -48,14 +48,14 @@ func bootstrapCommand() *cobra.Command {
 			"Exit code 2 means that it did not reach every keeper. DSV_BOOTSTRAP_KEEPER_TIMEOUT (30s for each keeper) and\n" +
 			"DSV_BOOTSTRAP_KEEPER_MAX_RETRIES (5 attempts within it) set how long it tries.",
 		Args: cobra.NoArgs,
-	}, func(cmd *cobra.Command, _ string, cfg config.Config, world node.World) error {
+	}, func(cmd *cobra.Command, _ string, cfg config.Config, world node.Environment) error {
 		return node.Bootstrap(cmd.Context(), cfg, world)
 	})
 }
 
 // withNodeConfig adds the flag --config to c, and makes run its body. run gets the node's configuration, loaded from
 // that file and the environment.
-func onNode(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg config.Config, world node.World) error) *cobra.Command {
+func onNode(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg config.Config, world node.Environment) error) *cobra.Command {
 	file := c.Flags().String("config", "", "configuration file of the node (YAML)")
 	_ = c.MarkFlagRequired("config")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -64,7 +64,7 @@ func onNode(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg conf
 		if err := errors.Join(err1, err2); err != nil {
 			return err
 		}
-		return run(cmd, *file, cfg, node.World{Bootstrap: limits, Drivers: drivers.All()})
+		return run(cmd, *file, cfg, node.Environment{Bootstrap: limits, Drivers: drivers.All()})
 	}
 	return c
 }

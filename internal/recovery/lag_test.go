@@ -31,7 +31,7 @@ func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
 				c.CutLog(0)
 			}
 			last := c.Tick(0)
-			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Freshness.Current, IsFresh: n.Rep.Freshness.Fresh}, Host: core.Follows(true),
+			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Freshness.Current, IsFresh: n.Rep.Freshness.ProbeFresh}, Host: core.Follows(true),
 				ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))
@@ -60,7 +60,7 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 		c.Heal(0, 1)
 		c.Heal(0, 2)
 		c.Hear(60)
-		s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Freshness.Current, IsFresh: n.Rep.Freshness.Fresh}, Host: core.Follows(true),
+		s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Freshness.Current, IsFresh: n.Rep.Freshness.ProbeFresh}, Host: core.Follows(true),
 			ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 		var b bytes.Buffer
 		c.Must(s.SendBackup(&b))

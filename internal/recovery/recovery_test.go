@@ -213,7 +213,7 @@ func TestLogRebuiltTwice(t *testing.T) {
 		c.Must(err)
 		_, err = tx.Delete(rows[0].Key)
 		c.Must(errors.Join(err, tx.Commit()))
-		if err := a.Open(a.Config()); !errors.Is(err, replica.ErrSettings) {
+		if err := a.Open(a.Config()); !errors.Is(err, replica.ErrSettingsDamaged) {
 			t.Fatalf("it starts with damaged settings, or says %v", err)
 		}
 		follow(c, a)

@@ -52,6 +52,6 @@ func BenchmarkObserveHealthy(b *testing.B) {
 	states := map[int]state.ShardState{0: state.ShardGood, 1: state.ShardGood, 2: state.ShardGood}
 	b.ReportAllocs()
 	for b.Loop() {
-		c.Nodes[0].Repair.Observe(ctx, repair.Reading{Version: &v, States: states})
+		c.Nodes[0].Repair.Observe(ctx, repair.ReadResult{Version: &v, States: states})
 	}
 }

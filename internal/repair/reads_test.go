@@ -76,7 +76,7 @@ func readEndToEnd(c *core.Cluster) reader {
 	c.Must(err)
 	signer := c.Signer(token.Text())
 	return func(n *core.Node, keys []string, version uint64) error {
-		caller := &coordinator.Direct{Caller: signer.Name(), Key: signer.Key().Public().(ed25519.PublicKey)}
+		caller := &coordinator.DirectRequest{Caller: signer.Name(), Key: signer.Key().Public().(ed25519.PublicKey)}
 		s, err := n.Gateway.EndToEnd.AuthenticateDirect(ctx, caller, nil)
 		if err != nil {
 			return err

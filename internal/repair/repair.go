@@ -44,16 +44,16 @@ type Repairer struct {
 	shards    *replica.Shards
 	inspector *replica.Inspector
 
-	tasks   *replica.Tasks
-	started time.Time
-	first   chan struct{} // a semaphore that limits the repairs for reads to maxReadRepairs
+	tasks     *replica.Tasks
+	started   time.Time
+	readSlots chan struct{} // a semaphore that limits the repairs for reads to maxReadRepairs
 
 	requests requests           // what this node's reads ask of the holders
-	asked    singleflight.Group // by version, because several nodes may ask for the same shard at once
+	inFlight singleflight.Group // by version, because several nodes may ask for the same shard at once
 
-	doubted sync.Map // helpers to try last: their last response was absent, slow or wrong
+	deprioritized sync.Map // helpers to try last: their last response was absent, slow or wrong
 
-	slow atomic.Int32 // how many times the size of a request is halved; see adaptToLatency
+	sizeShift atomic.Int32 // how many times the size of a request is halved; see adaptToLatency
 
 	Done, Failed atomic.Int64                       // repairs of this node's shards since its start
 	unreadable   []atomic.Pointer[unreadableShards] // shards that no helpers could repair, by partition, as of its last scan
@@ -62,8 +62,8 @@ type Repairer struct {
 const (
 	defaultReadWait     = 50 * time.Millisecond // the default of Config.Deadline
 	repairTimeout       = 10 * time.Second      // bounds the work for one page of shards
-	maxFirst            = 8
-	onItsWay            = 2 * time.Second  // how long after its COMMIT a missing shard may still arrive
+	maxReadRepairs      = 8
+	lateShardGrace      = 2 * time.Second  // how long after its COMMIT a missing shard may still arrive
 	unrepairableBackoff = 24 * time.Hour   // the wait after no choice of helpers could repair a shard
 	noStoreBackoff      = 10 * time.Minute // the same while a holder has no store: it may come back with a new key
 )
@@ -79,10 +79,10 @@ func New(cfg Config) *Repairer {
 		shards:    cfg.Shards,
 		inspector: cfg.Inspector,
 
-		cfg:     cfg,
-		tasks:   replica.NewTasks(),
-		started: time.Now().Truncate(time.Microsecond),
-		first:   make(chan struct{}, maxFirst),
+		cfg:       cfg,
+		tasks:     replica.NewTasks(),
+		started:   time.Now().Truncate(time.Microsecond),
+		readSlots: make(chan struct{}, maxReadRepairs),
 	}
 	r.unreadable = make([]atomic.Pointer[unreadableShards], r.parts.Count())
 	r.requests = requests{tasks: r.tasks, send: cfg.Peers.RequestRepair, queues: map[dsv.NodeID]*queue{}}
@@ -99,15 +99,15 @@ func (r *Repairer) Close() { r.tasks.Close() }
 // repairForRead repairs this node's shard of one version on behalf of a read, if that shard is missing.
 func (r *Repairer) repairForRead(ctx context.Context, ref state.ShardRef) error {
 	select {
-	case r.first <- struct{}{}:
-		defer func() { <-r.first }()
+	case r.readSlots <- struct{}{}:
+		defer func() { <-r.readSlots }()
 	case <-time.After(defaultReadWait): // The read has ended, and requests that wait here would clog the connection.
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node is busy with other lost shards")
 	}
 	if err := r.health.Refusal(health.StopsApplying, health.DiskLow); err != nil {
 		return err
 	}
-	_, err, _ := r.asked.Do(fmt.Sprint(ref.Path, ":", ref.Version), func() (any, error) { return nil, r.repairIfDue(ctx, ref) })
+	_, err, _ := r.inFlight.Do(fmt.Sprint(ref.Path, ":", ref.Version), func() (any, error) { return nil, r.repairIfDue(ctx, ref) })
 	return err
 }
 

@@ -86,7 +86,7 @@ func TestRequestsToAHolderAreBounded(t *testing.T) {
 		v, _ := c.Newest(0, path("K"))
 		for i := range 2 * queued {
 			v.Path = path(fmt.Sprint("K", i))
-			c.Nodes[0].Repair.Observe(ctx, repair.Reading{Version: &v})
+			c.Nodes[0].Repair.Observe(ctx, repair.ReadResult{Version: &v})
 		}
 		time.Sleep(delay / 2)
 		if n := requests.Load(); n != inFlight {

@@ -23,8 +23,8 @@ const (
 
 // request asks a holder to repair its shard of a version, if that shard is missing.
 type request struct {
-	ref    state.ShardRef
-	answer chan<- error // receives the outcome; must have buffer space for it
+	ref  state.ShardRef
+	done chan<- error // receives the outcome; must have buffer space for it
 }
 
 // requests sends the repair requests of reads. Each holder has a queue of its own, so a slow one delays no other.
@@ -75,7 +75,7 @@ func (r *requests) drain(holder dsv.NodeID, q *queue) {
 		if err != nil {
 			q.notBefore.Add(req.ref, time.Now().Add(retryAfter))
 		}
-		req.answer <- err
+		req.done <- err
 	}
 }
 

@@ -22,7 +22,7 @@ const (
 	// fillStallTimeout is how long a new store that has most of its shards may make no progress before it counts as
 	// filled. A holder that restarts is back by then. A dead holder, or a damaged partition, must not keep this node
 	// from its work for ever.
-	fillFor = 5 * time.Minute
+	fillStallTimeout = 5 * time.Minute
 )
 
 // loop repairs the missing shards that are due, and ends the filling of a new store.
@@ -38,7 +38,7 @@ func (r *Repairer) loop() {
 			if stats.Missing < fewest {
 				fewest, fewestSince = stats.Missing, time.Now()
 			}
-			stagnant := stats.Missing <= stats.Shards && time.Since(fewestSince) > fillFor
+			stagnant := stats.Missing <= stats.Shards && time.Since(fewestSince) > fillStallTimeout
 			if found == 0 || stagnant {
 				r.endFilling()
 			}
@@ -69,15 +69,15 @@ func (r *Repairer) endFilling() {
 
 // concurrentPages is how many pages are repaired at a time, so that the helpers read the next while this node stores
 // one. They are of different partitions, if there are several.
-const pagesAtOnce = 2
+const concurrentPages = 2
 
 // scanAll scans all partitions. It returns how many due shards it found, and how many it repaired.
 func (r *Repairer) scanAll() (found, repaired int) {
 	var f, m atomic.Int64
-	r.shards.Survey(func() (first replica.FirstDue) {
+	r.shards.RescanDue(func() (first replica.FirstDue) {
 		byPartition := make([]replica.FirstDue, r.parts.Count())
 		var group errgroup.Group
-		group.SetLimit(pagesAtOnce)
+		group.SetLimit(concurrentPages)
 		for p := range dsv.Partition(r.parts.Count()) {
 			group.Go(func() error {
 				byPartition[p] = r.scan(p, &f, &m)
@@ -99,7 +99,7 @@ func (r *Repairer) scan(p dsv.Partition, found, repaired *atomic.Int64) (first r
 	var after []byte
 	unreadable := new(unreadableShards)
 	var pages errgroup.Group
-	pages.SetLimit(max(1, pagesAtOnce/r.parts.Count()))
+	pages.SetLimit(max(1, concurrentPages/r.parts.Count()))
 	for {
 		page, next, err := r.shards.Missing(p, after, pageSize)
 		if err != nil {
@@ -116,7 +116,7 @@ func (r *Repairer) scan(p dsv.Partition, found, repaired *atomic.Int64) (first r
 			switch {
 			case r.postponed(m, wait):
 				unreadable.add(m.ShardRef)
-			case wait <= 0 || wait > onItsWay:
+			case wait <= 0 || wait > lateShardGrace:
 				due = append(due, m)
 			}
 		}

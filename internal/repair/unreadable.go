@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// maxNamed is how many unreadable versions of a partition are remembered by name.
-const maxNamed = 100
+// maxListed is how many unreadable versions of a partition are remembered by name.
+const maxListed = 100
 
 // unreadableShards are the shards of one partition that a scan could not repair.
 type unreadableShards struct {
@@ -23,7 +23,7 @@ func (l *unreadableShards) add(shards ...state.ShardRef) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.count += int64(len(shards))
-	l.first = append(l.first, shards[:min(len(shards), maxNamed-len(l.first))]...)
+	l.first = append(l.first, shards[:min(len(shards), maxListed-len(l.first))]...)
 }
 
 // Unreadable counts the shards that could not be repaired even with all reachable holders. Nobody can read these
@@ -37,7 +37,7 @@ func (r *Repairer) Unreadable() (n int64) {
 	return n
 }
 
-// UnreadableVersions returns the versions that Unreadable counts, but at most maxNamed of each partition. It leaves
+// UnreadableVersions returns the versions that Unreadable counts, but at most maxListed of each partition. It leaves
 // out those that were destroyed since the last scan.
 func (r *Repairer) UnreadableVersions() (versions []meta.Version) {
 	for p := range r.unreadable {

@@ -171,7 +171,7 @@ func (r *renewalRun) add() {
 		return
 	}
 	l := new(leased)
-	spec := coordinator.ChildSpec{Life: auth.Lifetime{TTL: renewalPeriod, Periodic: true}}
+	spec := coordinator.ChildSpec{Lifetime: auth.Lifetime{TTL: renewalPeriod, Periodic: true}}
 	var made dsv.Login
 	var err error
 	switch kind := r.rnd.IntN(3); {
@@ -182,10 +182,10 @@ func (r *renewalRun) add() {
 	case kind == 1 && len(r.tokens) > 0:
 		l.parent = r.tokens[len(r.tokens)-1]
 		if s, err = c.Auth.Authenticate(r.ctx, l.parent.text); err == nil {
-			made, err = c.Logins.CreateChildFor(r.ctx, s, spec)
+			made, err = c.Logins.CreateChildFromSpec(r.ctx, s, spec)
 		}
 	default:
-		made, err = c.Logins.CreateChildFor(r.ctx, s, spec)
+		made, err = c.Logins.CreateChildFromSpec(r.ctx, s, spec)
 	}
 	if err == nil {
 		l.text = made.Token

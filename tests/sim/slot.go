@@ -125,7 +125,7 @@ func (w *world) tryBoot(s *slot, newLog bool) error {
 		}
 		return c, nil
 	}
-	n, err := node.New(cfg, node.World{
+	n, err := node.New(cfg, node.Environment{
 		Logger: w.log, Listen: w.net.Listen, Dial: dial, Gossip: transport, Insecure: !w.tls, KeeperPollInterval: 5 * time.Second, NewLog: newLog, Config: file,
 	})
 	w.must(err)

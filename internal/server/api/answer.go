@@ -17,7 +17,7 @@ import (
 // Send writes a response with a body. It always returns nil, so that a handler can return its result: if the connection
 // is broken, there is nobody to report an error to.
 func (c *Call) Send(status int, contentType string, body []byte) error {
-	h := c.begin(status)
+	h := c.beginResponse(status)
 	h.Set("Content-Type", contentType)
 	h["Content-Length"] = []string{strconv.Itoa(len(body))}
 	c.W.WriteHeader(status)
@@ -27,7 +27,7 @@ func (c *Call) Send(status int, contentType string, body []byte) error {
 
 // SendEmpty is Send without a body.
 func (c *Call) SendEmpty(status int) error {
-	c.begin(status)
+	c.beginResponse(status)
 	c.W.WriteHeader(status)
 	return nil
 }
@@ -35,7 +35,7 @@ func (c *Call) SendEmpty(status int) error {
 // BeginChunk prepares W for the next part of a streamed response with status 200, and gives the client the full time to
 // read that part. An error that the handler returns afterwards only ends the stream.
 func (c *Call) BeginChunk(contentType string) {
-	h := c.begin(http.StatusOK)
+	h := c.beginResponse(http.StatusOK)
 	h.Set("Content-Type", contentType)
 	h.Set("X-Accel-Buffering", "no") // Otherwise nginx holds the stream back until its buffer is full.
 	_ = http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(writeTimeout))
@@ -52,8 +52,8 @@ func (c *Call) EndChunk() (more bool) {
 	return true
 }
 
-// begin records the status, and sets the headers that every response has.
-func (c *Call) begin(status int) http.Header {
+// beginResponse records the status, and sets the headers that every response has.
+func (c *Call) beginResponse(status int) http.Header {
 	c.status = status
 	h := c.W.Header()
 	h.Set("Cache-Control", "no-store")
@@ -61,7 +61,7 @@ func (c *Call) begin(status int) http.Header {
 		h.Set("Dsv-Code", "ok") // This header lets clients distinguish a node's response from a proxy's login page.
 	}
 	h["X-Request-Id"] = []string{c.ID}
-	c.stamp(h)
+	c.setDirectHeaders(h)
 	return h
 }
 

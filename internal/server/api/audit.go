@@ -12,26 +12,26 @@ import (
 
 // beginAudit creates the audit recorder of a request. It takes the client's address from the connection, because a
 // client can forge any header.
-func (c *Call) beginTrail() {
+func (c *Call) beginAudit() {
 	address, _, _ := net.SplitHostPort(c.R.RemoteAddr)
-	c.trail = c.server.cfg.Audit.NewRecorder(address, c.ID)
+	c.recorder = c.server.cfg.Audit.NewRecorder(address, c.ID)
 	if c.Route.Guard == Signed { // A signed request has no session to carry the recorder.
-		c.R = c.R.WithContext(audit.WithRecorder(c.R.Context(), c.trail))
+		c.R = c.R.WithContext(audit.WithRecorder(c.R.Context(), c.recorder))
 	}
 }
 
 // auditRefusedCaller names, in the audit record, the caller of a token that has expired, was revoked, or must not be
 // sent.
-func (c *Call) describeRefusal(token dsv.Secret, err error) {
+func (c *Call) auditRefusedCaller(token dsv.Secret, err error) {
 	kind := dsv.KindOf(err)
-	if c.trail != nil && (kind == dsv.KindUnauthenticated || kind == dsv.KindDenied) {
-		c.trail.Annotate(audit.Entry{Caller: c.Gateway.Auth.RefusedCaller(token)})
+	if c.recorder != nil && (kind == dsv.KindUnauthenticated || kind == dsv.KindDenied) {
+		c.recorder.Annotate(audit.Entry{Caller: c.Gateway.Auth.RefusedCaller(token)})
 	}
 }
 
 // finishAudit passes the outcome to the request's recorder. That writes an audit record, unless the request is routine
 // or the gateway's own audit records already cover it.
-func (c *Call) finishTrail() {
+func (c *Call) finishAudit() {
 	var outcome dsv.Code
 	if c.status >= http.StatusBadRequest {
 		outcome = dsv.Code(c.W.Header().Get("Dsv-Code"))
@@ -39,11 +39,11 @@ func (c *Call) finishTrail() {
 	if outcome == dsv.AuditOK { // The handler has sent an error status without calling SetCode.
 		outcome = dsv.AuditFailed
 	}
-	c.trail.Finish(audit.Route{Method: c.Route.Method, Pattern: c.Route.Pattern, Write: c.Route.Write}, outcome)
+	c.recorder.Finish(audit.Route{Method: c.Route.Method, Pattern: c.Route.Pattern, Write: c.Route.Write}, outcome)
 }
 
 // ExtendDeadline replaces the request's deadline with one that is timeout from now, and returns the new context.
-func (c *Call) Extend(timeout time.Duration) context.Context {
+func (c *Call) ExtendDeadline(timeout time.Duration) context.Context {
 	c.cancel()
 	c.ctx, c.cancel = context.WithTimeout(c.R.Context(), timeout)
 	_ = http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(timeout + writeTimeout))

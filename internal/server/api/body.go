@@ -14,7 +14,7 @@ const (
 	// maxUnchargedBody is the size up to which the body of a signed request is not charged to the memory quota. Signed
 	// requests share one quota with all unauthenticated clients, who must not be able to block a revocation by using it
 	// up.
-	freeBody = 1 << 10
+	maxUnchargedBody = 1 << 10
 
 	// pacePerByte limits the concurrent bodies of one caller to 16 MB a second in total. A single body is not slowed.
 	pacePerByte = 60 * time.Nanosecond
@@ -46,12 +46,12 @@ func (c *Call) ReadBody(limit int, field string) (dsv.Secret, error) {
 		c.discardBody()
 		return dsv.Secret{}, TooLarge(field, limit, "bytes")
 	}
-	most := limit + 1
+	maxLength := limit + 1
 	if c.R.ContentLength >= 0 {
-		most = int(c.R.ContentLength)
+		maxLength = int(c.R.ContentLength)
 	}
-	free := c.Route.Guard == Signed && c.R.ContentLength >= 0 && c.R.ContentLength <= freeBody
-	body, err := dsv.ReadSecret(bodyReader{call: c, charged: !free}, most)
+	uncharged := c.Route.Guard == Signed && c.R.ContentLength >= 0 && c.R.ContentLength <= maxUnchargedBody
+	body, err := dsv.ReadSecret(bodyReader{call: c, charged: !uncharged}, maxLength)
 	switch {
 	case dsv.KindOf(err) == dsv.KindTooMany:
 		return dsv.Secret{}, err
@@ -101,7 +101,7 @@ func (r bodyReader) Read(b []byte) (int, error) {
 	if !r.charged {
 		return n, err
 	}
-	return n, cmp.Or(r.call.Hold(n), err)
+	return n, cmp.Or(r.call.ChargeMemory(n), err)
 }
 
 // pace renews the read allowance of an authenticated connection, and sleeps if the caller is sending other bodies at
@@ -111,7 +111,7 @@ func (r bodyReader) pace() {
 	if !ok || !conn.authenticated.Load() {
 		return
 	}
-	conn.Allow(maxUnused)
+	conn.Allow(readAllowance)
 	if conn.Transferred.Load() > freeBytes {
 		others := r.call.server.quotas.bodies.Of(r.call.memory.caller) - 1
 		time.Sleep(time.Duration(conn.Transferred.Swap(0)*others) * pacePerByte)

@@ -19,18 +19,18 @@ import (
 )
 
 // stalledBody is a body that delivers nothing until end is closed.
-type silent struct {
+type stalledBody struct {
 	read func()
 	end  chan struct{}
 }
 
-func (s silent) Read([]byte) (int, error) {
+func (s stalledBody) Read([]byte) (int, error) {
 	s.read()
 	<-s.end
 	return 0, io.ErrUnexpectedEOF
 }
 
-func (silent) Close() error { return nil }
+func (stalledBody) Close() error { return nil }
 
 // A caller with the least token sends the headers of many requests, each with
 // the largest Content-Length that is allowed, and no body. The node must not
@@ -50,7 +50,7 @@ func TestAnnouncedBodiesTakeNoMemory(t *testing.T) {
 		all.Go(func() {
 			r := httptest.NewRequest("POST", "/v1/ns/app/batch", nil)
 			r.Header = http.Header{"Authorization": {token}, "Content-Type": {"application/json"}}
-			r.Body, r.ContentLength = silent{reading.Done, end}, announced
+			r.Body, r.ContentLength = stalledBody{reading.Done, end}, announced
 			w := httptest.NewRecorder()
 			switch h.ServeHTTP(w, r); w.Code {
 			case http.StatusBadRequest:
@@ -89,7 +89,7 @@ func TestSlowUnauthenticatedClientsDoNotStopAdministration(t *testing.T) {
 	for range apitest.MaxInFlight {
 		reading.Add(1)
 		begun := sync.OnceFunc(reading.Done)
-		all.Go(func() { send(silent{begun, end}); begun() })
+		all.Go(func() { send(stalledBody{begun, end}); begun() })
 	}
 	reading.Wait()
 	if got := send(strings.NewReader(`{"type":"token","id":"0123456789abcdef","revision":2,"author":"0123456789abcdef","signature":"AAAA"}`)); got != http.StatusForbidden {

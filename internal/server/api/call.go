@@ -32,11 +32,11 @@ type Call struct {
 	protocol Protocol
 	ctx      context.Context
 	cancel   context.CancelFunc
-	memory   account
-	trail    *audit.Recorder     // nil with the guards Public and Retired
-	span     *tracing.Span       // nil unless the request is traced
-	direct   *coordinator.Direct // nil unless an end-to-end client has named its token
-	status   int                 // 0 until the response has begun
+	memory   memoryAccount
+	recorder *audit.Recorder            // nil with the guards Public and Retired
+	span     *tracing.Span              // nil unless the request is traced
+	direct   *coordinator.DirectRequest // nil unless an end-to-end client has named its token
+	status   int                        // 0 until the response has begun
 }
 
 // Context returns the context for calls to the gateway. ReadBody and EndChunk replace it with one that has a new
@@ -63,22 +63,22 @@ func (c *Call) Header(name string) string { return strings.Join(c.R.Header[name]
 func (c *Call) SetCode(code dsv.Code) { c.W.Header()["Dsv-Code"] = []string{string(code)} }
 
 // IsFirstOnConnection reports whether the request is the first on its connection.
-func (c *Call) OpensConnection() bool {
+func (c *Call) IsFirstOnConnection() bool {
 	conn, ok := connOf(c.R)
-	return ok && conn.arriving.Load()
+	return ok && conn.inFirstRequest.Load()
 }
 
 // SetConnectionValue stores a small value for later requests on the same connection. Those may come from other callers.
-func (c *Call) SetConnectionNote(note any) {
+func (c *Call) SetConnectionValue(value any) {
 	if conn, ok := connOf(c.R); ok {
-		conn.note.Store(&note)
+		conn.value.Store(&value)
 	}
 }
 
 // ConnectionValue returns the value that SetConnectionValue has stored, or nil.
-func (c *Call) ConnectionNote() any {
-	if conn, ok := connOf(c.R); ok && conn.note.Load() != nil {
-		return *conn.note.Load()
+func (c *Call) ConnectionValue() any {
+	if conn, ok := connOf(c.R); ok && conn.value.Load() != nil {
+		return *conn.value.Load()
 	}
 	return nil
 }

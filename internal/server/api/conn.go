@@ -23,7 +23,7 @@ const (
 	// readAllowance is how many bytes a connection may receive before they must amount to the headers of a request, or
 	// to the next part of its body. It fits the longest headers plus one TLS record, or the whole body of the largest
 	// signed request.
-	maxUnused = 48 << 10
+	readAllowance = 48 << 10
 
 	// maxUnsent bounds the response bytes that wait in the kernel for a client that reads nothing.
 	maxUnsent = 64 << 10
@@ -44,7 +44,7 @@ type connLimiter struct {
 }
 
 // wrap wraps a new connection in a clientConn, and counts it as unauthenticated.
-func (l *connLimiter) admit(raw net.Conn) net.Conn {
+func (l *connLimiter) wrap(raw net.Conn) net.Conn {
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		sys, _ := tcp.SyscallConn() // It fails only for a nil connection.
 		_ = sys.Control(func(fd uintptr) {
@@ -54,14 +54,14 @@ func (l *connLimiter) admit(raw net.Conn) net.Conn {
 	raw = dial.Direct(raw)
 	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
 	l.unauthenticated.Add(raw, host, maxUnauthenticated)
-	return &clientConn{Metered: limit.Meter(raw, maxUnused), host: host, unauthenticated: &l.unauthenticated}
+	return &clientConn{Metered: limit.Meter(raw, readAllowance), host: host, unauthenticated: &l.unauthenticated}
 }
 
 // stateChanged renews a connection's read allowance whenever a request begins or ends, and throttles it after an
 // unauthenticated request. net/http calls it on the connection's own goroutine when a request has ended.
 func (l *connLimiter) stateChanged(tlsConn net.Conn, state http.ConnState) {
-	conn := connUnder(tlsConn)
-	conn.Allow(maxUnused)
+	conn := clientConnOf(tlsConn)
+	conn.Allow(readAllowance)
 	if state != http.StateIdle {
 		return
 	}
@@ -104,8 +104,8 @@ type clientConn struct {
 	host            string
 	unauthenticated *limit.Conns
 	authenticated   atomic.Bool // the current request has had a valid token
-	arriving        atomic.Bool // the first request has not ended
-	note            atomic.Pointer[any]
+	inFirstRequest  atomic.Bool // the first request has not ended
+	value           atomic.Pointer[any]
 
 	mu      sync.Mutex
 	running int // authenticated requests
@@ -113,7 +113,7 @@ type clientConn struct {
 }
 
 // beginAuthenticated marks the start of an authenticated request.
-func (c *clientConn) enter() {
+func (c *clientConn) beginAuthenticated() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.authenticated.Store(true)
@@ -124,7 +124,7 @@ func (c *clientConn) enter() {
 }
 
 // endAuthenticated marks the end of an authenticated request.
-func (c *clientConn) leave() {
+func (c *clientConn) endAuthenticated() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.running--
@@ -142,12 +142,12 @@ func (c *clientConn) Close() error {
 }
 
 // clientConnOf returns the clientConn below a TLS connection of Server.Serve.
-func connUnder(tlsConn net.Conn) *clientConn { return tlsConn.(*tls.Conn).NetConn().(*clientConn) }
+func clientConnOf(tlsConn net.Conn) *clientConn { return tlsConn.(*tls.Conn).NetConn().(*clientConn) }
 
 type connKey struct{}
 
 func withConn(ctx context.Context, tlsConn net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, connUnder(tlsConn))
+	return context.WithValue(ctx, connKey{}, clientConnOf(tlsConn))
 }
 
 // connOf returns the connection of a request, and false if the request did not come through Server.Serve.

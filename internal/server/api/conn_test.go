@@ -24,24 +24,24 @@ func TestConnCountsAsUnauthenticated(t *testing.T) {
 		}
 	}
 	set.Add(conn, "", maxUnauthenticated)
-	g.enter()
-	g.enter()
+	g.beginAuthenticated()
+	g.beginAuthenticated()
 	counts(false, "two requests")
-	g.leave()
+	g.endAuthenticated()
 	counts(false, "one request")
-	g.leave()
+	g.endAuthenticated()
 	counts(true, "no request")
-	g.enter()
+	g.beginAuthenticated()
 	_ = g.Close()
-	g.leave()
+	g.endAuthenticated()
 	counts(false, "closed")
 
 	conn, third := net.Pipe()
 	defer third.Close()
 	set.Add(conn, "", maxUnauthenticated)
-	s := New(Config{Log: slog.New(slog.DiscardHandler), Other: map[string]func(*tls.Conn, func()){"x": func(_ *tls.Conn, known func()) {
+	s := New(Config{Log: slog.New(slog.DiscardHandler), OtherProtocols: map[string]func(*tls.Conn, func()){"x": func(_ *tls.Conn, markAuthenticated func()) {
 		counts(true, "another protocol")
-		known()
+		markAuthenticated()
 		counts(false, "another protocol, and known")
 	}}})
 	s.http.TLSNextProto["x"](nil, tls.Server(&clientConn{Metered: limit.Meter(conn, 0), unauthenticated: &set}, nil), nil)

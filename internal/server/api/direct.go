@@ -18,10 +18,10 @@ func (s *Server) withDirect(ordinary http.Handler) http.Handler {
 	if s.cfg.Direct == nil {
 		return ordinary
 	}
-	holder := newRouter([]Protocol{s.cfg.Direct}, s.serve)
+	directRouter := newRouter([]Protocol{s.cfg.Direct}, s.serve)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if direct.PeerKey(r.TLS) != nil {
-			holder.ServeHTTP(w, r)
+			directRouter.ServeHTTP(w, r)
 		} else {
 			ordinary.ServeHTTP(w, r)
 		}
@@ -39,24 +39,24 @@ func (c *Call) sessionOf(credential string) (*coordinator.Session, error) {
 		if err != nil {
 			return nil, dsv.Invalid(direct.HeaderMinOffset, "is no offset")
 		}
-		c.direct = &coordinator.Direct{Caller: credential, Key: key, MinOffset: minOffset}
+		c.direct = &coordinator.DirectRequest{Caller: credential, Key: key, MinOffset: minOffset}
 	}
-	return c.Gateway.EndToEnd.AuthenticateDirect(c.ctx, c.direct, c.trail)
+	return c.Gateway.EndToEnd.AuthenticateDirect(c.ctx, c.direct, c.recorder)
 }
 
 // DirectLogin returns the part of the gateway that serves the steps of an end-to-end login on this connection.
 func (c *Call) DirectLogin() (coordinator.DirectLogin, error) {
-	c.direct = &coordinator.Direct{Key: direct.PeerKey(c.R.TLS)}
+	c.direct = &coordinator.DirectRequest{Key: direct.PeerKey(c.R.TLS)}
 	address, _, _ := net.SplitHostPort(c.R.RemoteAddr)
 	return c.Gateway.EndToEnd.DirectLogin(c.direct, address)
 }
 
 // setDirectHeaders tells an end-to-end client which CONFIG and which log offset the response reflects.
-func (c *Call) stamp(h http.Header) {
+func (c *Call) setDirectHeaders(h http.Header) {
 	if c.direct == nil {
 		return
 	}
-	h[direct.HeaderConfig] = []string{hex.EncodeToString(c.direct.Config[:])}
+	h[direct.HeaderConfig] = []string{hex.EncodeToString(c.direct.ConfigSum[:])}
 	if head := c.direct.Snapshot; head != nil {
 		h[direct.HeaderHoldersChanged] = []string{strconv.FormatInt(head.HoldersChangedAt, 10)}
 		h[direct.HeaderApplied] = []string{strconv.FormatInt(head.Offset, 10)}

@@ -92,7 +92,7 @@ type MountTable interface {
 	AppliedMount(ns dsv.Namespace) (dsv.Mount, error)
 	MountOf(ctx context.Context, s *coordinator.Session, ns dsv.Namespace) (dsv.Mount, error)
 	Mounts(ctx context.Context, s *coordinator.Session, below string, how dsv.Consistency) ([]dsv.Mount, error)
-	Unmounted(ctx context.Context, s *coordinator.Session, root dsv.Namespace) (string, error)
+	FindUnmounted(ctx context.Context, s *coordinator.Session, root dsv.Namespace) (string, error)
 	EnableMount(ctx context.Context, s *coordinator.Session, path dsv.Namespace, change dsv.MountChange,
 		m coordinator.Meta) (dsv.Mount, error)
 	TuneMount(ctx context.Context, s *coordinator.Session, path dsv.Namespace, change dsv.MountChange,
@@ -104,7 +104,7 @@ type MountTable interface {
 // the body.
 type Logins interface {
 	CreateChild(ctx context.Context, s *coordinator.Session, q dsv.ChildRequest) (dsv.Login, error)
-	CreateChildFor(ctx context.Context, s *coordinator.Session, q coordinator.ChildSpec) (dsv.Login, error)
+	CreateChildFromSpec(ctx context.Context, s *coordinator.Session, q coordinator.ChildSpec) (dsv.Login, error)
 	LookupToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) (coordinator.Bearer, error)
 	RevokeToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) error
 	Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error)
@@ -116,7 +116,7 @@ type Logins interface {
 // AccessAdmin lists, explains and changes tokens, roles, issuers and bindings.
 type AccessAdmin interface {
 	ListPolicy(ctx context.Context, s *coordinator.Session, after string) (page dsv.Policy, next string, err error)
-	Who(ctx context.Context, s *coordinator.Session, p dsv.Path, after string) (page []dsv.Rights, next string, err error)
+	WhoCanAccess(ctx context.Context, s *coordinator.Session, p dsv.Path, after string) (page []dsv.Rights, next string, err error)
 	Explain(ctx context.Context, s *coordinator.Session, p dsv.Path, who dsv.Subject) (dsv.Rights, error)
 	SettingScope() (dsv.SettingScope, error)
 	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
@@ -146,8 +146,8 @@ type Cluster interface {
 
 // EndToEnd serves end-to-end clients.
 type EndToEnd interface {
-	AuthenticateDirect(ctx context.Context, d *coordinator.Direct, trail *audit.Recorder) (*coordinator.Session, error)
+	AuthenticateDirect(ctx context.Context, d *coordinator.DirectRequest, recorder *audit.Recorder) (*coordinator.Session, error)
 	Configs() ([][]byte, error)
 	Holder(s *coordinator.Session) coordinator.Holder
-	DirectLogin(d *coordinator.Direct, address string) (coordinator.DirectLogin, error)
+	DirectLogin(d *coordinator.DirectRequest, address string) (coordinator.DirectLogin, error)
 }

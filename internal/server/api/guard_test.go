@@ -199,7 +199,7 @@ func TestPutNeedsTheVerbsOfWhatItMayDo(t *testing.T) {
 	}
 }
 
-func TestBatchOperationsAreJudgedOneByOne(t *testing.T) {
+func TestBatchOperationsAreAuthorizedOneByOne(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)
 	token := v.Token(auth.Create, "a")

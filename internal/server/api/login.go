@@ -1,7 +1,7 @@
 package api
 
 // MarkLoggedIn marks the request as a successful login, so that its connection is not throttled as unauthenticated.
-func (c *Call) LoggedIn() {
+func (c *Call) MarkLoggedIn() {
 	if conn, ok := connOf(c.R); ok {
 		conn.authenticated.Store(true)
 	}

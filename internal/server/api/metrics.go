@@ -39,7 +39,7 @@ func Metrics(c *Call) error {
 	}
 	add("dsv_http_in_flight", "Requests being answered.", float64(s.quotas.inFlight.Used()), nil)
 	s.cfg.Metrics(add)
-	c.begin(http.StatusOK)
+	c.beginResponse(http.StatusOK)
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(c.W, c.R)
 	return nil
 }

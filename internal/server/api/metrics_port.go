@@ -29,7 +29,7 @@ func ServeMetrics(l net.Listener, metrics func(AddMetric), log *slog.Logger) (st
 		options := promhttp.HandlerOpts{DisableCompression: true} // A compressor takes a megabyte.
 		promhttp.HandlerFor(prometheus.Gatherers{runtime, own}, options).ServeHTTP(w, r)
 	})
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(alive) })
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(livezBody) })
 
 	var conns limit.Conns
 	server := &http.Server{

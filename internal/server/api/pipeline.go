@@ -38,7 +38,7 @@ func (s *Server) serve(e *endpoint, w http.ResponseWriter, r *http.Request) {
 // finishRequest writes the audit record, span, metric and debug log line of a request. It runs for every request that
 // has a route, whatever the outcome.
 func (s *Server) finishRequest(c *Call, took time.Duration) {
-	c.finishTrail()
+	c.finishAudit()
 	c.endSpan()
 	route := c.Route
 	s.duration.WithLabelValues(route.Pattern, route.Method, strconv.Itoa(c.status)).Observe(took.Seconds())
@@ -57,7 +57,7 @@ func (c *Call) run() (err error) {
 	if err := c.CheckSeal(); err != nil {
 		return err
 	}
-	c.beginTrail()
+	c.beginAudit()
 	c.renewDeadline()
 	defer func() { c.cancel() }()
 	c.memory.quotas = &c.server.quotas
@@ -81,15 +81,15 @@ func (c *Call) run() (err error) {
 		}
 		defer requests.Release(caller, 1)
 		if conn, ok := connOf(c.R); ok {
-			conn.enter()
-			defer conn.leave()
+			conn.beginAuthenticated()
+			defer conn.endAuthenticated()
 		}
 		if err := c.resolve(); err != nil {
 			return err
 		}
 	}
 
-	c.Path, err = c.protocol.Names(c)
+	c.Path, err = c.protocol.ParsePath(c)
 	if err != nil {
 		return err
 	}
@@ -141,10 +141,10 @@ func (c *Call) Authenticate() (err error) {
 	if c.Session, err = c.sessionOf(token); err != nil {
 		return err
 	}
-	c.Session.Hold = c.Hold
-	c.Session.Trail = c.trail
+	c.Session.ChargeMemory = c.ChargeMemory
+	c.Session.Recorder = c.recorder
 	c.Session.Span = c.span
-	c.trail.Annotate(audit.Entry{Caller: audit.CallerOf(c.Session.Caller)})
+	c.recorder.Annotate(audit.Entry{Caller: audit.CallerOf(c.Session.Caller)})
 	return nil
 }
 
@@ -155,7 +155,7 @@ func (c *Call) sessionOfBearer(token string) (*coordinator.Session, error) {
 	if err == nil {
 		return session, nil
 	}
-	c.describeRefusal(secret, err)
+	c.auditRefusedCaller(secret, err)
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
 		return nil, coordinator.Unauthenticated(c.Gateway.Auth.ExplainRefusal(secret))
 	}

@@ -22,10 +22,10 @@ type Check struct {
 	Reason string
 }
 
-var alive = []byte("ok\n")
+var livezBody = []byte("ok\n")
 
 // Livez is the handler of the liveness probe. It succeeds whenever the process responds, even on a sealed node.
-func Livez(c *Call) error { return c.Send(http.StatusOK, mediaText, alive) }
+func Livez(c *Call) error { return c.Send(http.StatusOK, mediaText, livezBody) }
 
 // Readyz is the handler of the readiness probe. It lists the checks if one fails, or with ?verbose.
 func Readyz(c *Call) error {
@@ -92,8 +92,8 @@ func (c *Call) Checks(need string) []Check {
 // End-to-end clients choose their nodes themselves.
 func (c *Call) shouldReconnect(e *dsv.Error) bool {
 	endToEnd := direct.PeerKey(c.R.TLS) != nil
-	unable := e.Kind == dsv.KindUnavailable || e.Kind == dsv.KindDiskFull
-	if !unable || endToEnd {
+	cannotServe := e.Kind == dsv.KindUnavailable || e.Kind == dsv.KindDiskFull
+	if !cannotServe || endToEnd {
 		return false
 	}
 	return slices.ContainsFunc(c.Checks("write"), func(check Check) bool { return !check.OK })

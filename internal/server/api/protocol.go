@@ -20,7 +20,7 @@ type Protocol interface {
 
 	// ParsePath returns the namespace and the key that a request names. The guard Namespace needs the first, and the
 	// guard Secret both. ParsePath is called after authentication, and must not read the body.
-	Names(c *Call) (dsv.Path, error)
+	ParsePath(c *Call) (dsv.Path, error)
 
 	// WriteError answers with e, through [Call.Send]. e is safe to show to the caller. For a request that matches no
 	// route, c.Route is nil.

@@ -33,7 +33,7 @@ func (plain) Token(h http.Header) (string, bool) {
 	return h.Get("X-Plain-Token"), len(h["X-Plain-Token"]) == 1
 }
 
-func (plain) Names(c *api.Call) (dsv.Path, error) {
+func (plain) ParsePath(c *api.Call) (dsv.Path, error) {
 	if c.Route.Guard != api.Secret {
 		return dsv.Path{}, nil
 	}
@@ -121,7 +121,7 @@ func TestProtocolsShareACallersQuota(t *testing.T) {
 	inside, end, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		r := httptest.NewRequest("POST", "/v1/a/plain/K", silent{func() { close(inside) }, end})
+		r := httptest.NewRequest("POST", "/v1/a/plain/K", stalledBody{func() { close(inside) }, end})
 		r.Header.Set("X-Plain-Token", token)
 		n.Server.Handler().ServeHTTP(httptest.NewRecorder(), r)
 	}()

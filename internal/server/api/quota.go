@@ -42,25 +42,25 @@ func (q *quotas) requests(route *Route) (*limit.Quota, int64) {
 }
 
 // memoryAccount is the memory that one request has charged to its caller's quota.
-type account struct {
-	quotas *quotas
-	caller string
-	held   int64
+type memoryAccount struct {
+	quotas  *quotas
+	caller  string
+	charged int64
 }
 
-func (a *account) hold(bytes int64) error {
+func (a *memoryAccount) charge(bytes int64) error {
 	if !a.quotas.memory.Take(a.caller, bytes, a.quotas.maxMemory) {
 		return errTooMuchMemory
 	}
-	a.held += bytes
+	a.charged += bytes
 	return nil
 }
 
-func (a *account) release() {
-	a.quotas.memory.Release(a.caller, a.held)
-	a.held = 0
+func (a *memoryAccount) release() {
+	a.quotas.memory.Release(a.caller, a.charged)
+	a.charged = 0
 }
 
 // ChargeMemory charges bytes of memory to the caller until the request or the chunk ends. It fails with KindTooMany if
 // the caller's quota has no room. Public routes have no quota, and must not call it.
-func (c *Call) Hold(bytes int) error { return c.memory.hold(int64(bytes)) }
+func (c *Call) ChargeMemory(bytes int) error { return c.memory.charge(int64(bytes)) }

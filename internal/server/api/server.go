@@ -54,7 +54,7 @@ type Config struct {
 	// OtherProtocols has the handlers of protocols other than HTTP, by their ALPN names, which the TLS configuration of
 	// Serve must offer. A handler owns its connection, which counts as unauthenticated until the handler calls
 	// markAuthenticated.
-	Other map[string]func(c *tls.Conn, known func())
+	OtherProtocols map[string]func(c *tls.Conn, markAuthenticated func())
 
 	MaxValue       int           // bytes
 	MaxInFlight    int           // requests at a time, divided among callers by a limit.Quota
@@ -63,14 +63,14 @@ type Config struct {
 
 // Server serves the API. While the node is sealed, it answers 503 on all routes that need a gateway.
 type Server struct {
-	cfg      Config
-	http     *http.Server
-	router   *router
-	conns    connLimiter
-	arrivals arrivals
-	quotas   quotas
-	duration *prometheus.HistogramVec // of requests
-	draining atomic.Bool
+	cfg           Config
+	http          *http.Server
+	router        *router
+	conns         connLimiter
+	firstRequests firstRequests
+	quotas        quotas
+	duration      *prometheus.HistogramVec // of requests
+	draining      atomic.Bool
 }
 
 // New returns a Server that does not listen yet. It panics if two routes have the same method and pattern.
@@ -95,11 +95,11 @@ func New(cfg Config) *Server {
 		// limits on unauthenticated clients count connections.
 		TLSNextProto: map[string]func(*http.Server, *tls.Conn, http.Handler){},
 	}
-	for name, serve := range cfg.Other {
+	for name, serve := range cfg.OtherProtocols {
 		s.http.TLSNextProto[name] = func(_ *http.Server, c *tls.Conn, _ http.Handler) {
-			conn := connUnder(c)
+			conn := clientConnOf(c)
 			serve(c, func() {
-				conn.enter()
+				conn.beginAuthenticated()
 				conn.Allow(math.MaxInt64)
 			})
 		}
@@ -108,7 +108,7 @@ func New(cfg Config) *Server {
 }
 
 func (s *Server) connStateChanged(conn net.Conn, state http.ConnState) {
-	s.arrivals.stateChanged(conn, state)
+	s.firstRequests.stateChanged(conn, state)
 	s.conns.stateChanged(conn, state)
 }
 
@@ -118,10 +118,10 @@ func (s *Server) Handler() http.Handler { return s.router }
 // Serve answers on l until Shutdown, and then returns nil. It closes l.
 func (s *Server) Serve(l net.Listener, conf *tls.Config) error {
 	s.http.TLSConfig = conf.Clone()
-	s.arrivals.listener.Store(&l)
-	defer s.arrivals.listener.Store(nil)
-	err := s.http.ServeTLS(limit.Listener{Listener: l, Wrap: s.conns.admit}, "", "")
-	if errors.Is(err, http.ErrServerClosed) || s.arrivals.stopped.Load() {
+	s.firstRequests.listener.Store(&l)
+	defer s.firstRequests.listener.Store(nil)
+	err := s.http.ServeTLS(limit.Listener{Listener: l, Wrap: s.conns.wrap}, "", "")
+	if errors.Is(err, http.ErrServerClosed) || s.firstRequests.stopped.Load() {
 		return nil
 	}
 	return err
@@ -135,7 +135,7 @@ func (s *Server) Drain() { s.draining.Store(true) }
 // no error, as a backup may take hours. Shutdown may be called more than once.
 func (s *Server) Shutdown(ctx context.Context) {
 	if s.draining.Load() {
-		s.arrivals.finish(ctx)
+		s.firstRequests.closeAndWait(ctx)
 	}
 	if s.http.Shutdown(ctx) != nil {
 		s.cfg.Log.Warn("this node stops, and cuts off the requests and backups that have not ended")

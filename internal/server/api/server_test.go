@@ -75,7 +75,7 @@ func TestInFlightIsBounded(t *testing.T) {
 	token := v.Token(auth.AllVerbs, "")
 	inside, end, first := make(chan struct{}), make(chan struct{}), make(chan refusal)
 	go func() {
-		r := httptest.NewRequest("POST", "/v1/ns/a/batch", silent{func() { close(inside) }, end})
+		r := httptest.NewRequest("POST", "/v1/ns/a/batch", stalledBody{func() { close(inside) }, end})
 		r.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
 		w := httptest.NewRecorder()
 		n.Server.Handler().ServeHTTP(w, r)

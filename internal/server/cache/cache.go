@@ -15,7 +15,7 @@ import (
 )
 
 // MaxStaleness is how long a cache may be used after it last knew that it had all commits of its store.
-const MaxSilence = 10 * time.Second
+const MaxStaleness = 10 * time.Second
 
 // retryInterval is the time between attempts to catch up with a store that does not answer.
 const retryInterval = time.Second
@@ -41,7 +41,7 @@ type Cache struct {
 	// it may wait for the store, and others must be able to give up.
 	lock chan struct{}
 	// expiredUpTo is the time, in microseconds, up to which expired tokens may have been dropped.
-	horizon int64
+	expiredUpTo int64
 	// touched has the settings that have changed since the running comparison began. It is nil if none runs, or if
 	// missed commits have invalidated the comparison.
 	touched map[key]bool
@@ -62,11 +62,11 @@ func Open(ctx context.Context, cfg Config) (*Cache, error) {
 		return nil, err
 	}
 	c := &Cache{
-		cfg:     cfg,
-		watcher: watcher,
-		reloads: newReloads(cfg.MinInterval, cfg.MaxInterval),
-		lock:    make(chan struct{}, 1),
-		horizon: time.Now().UnixMicro(),
+		cfg:         cfg,
+		watcher:     watcher,
+		reloads:     newReloads(cfg.MinInterval, cfg.MaxInterval),
+		lock:        make(chan struct{}, 1),
+		expiredUpTo: time.Now().UnixMicro(),
 	}
 	c.settings.Store(new(auth.TokenSet))
 	if err := c.load(ctx); err != nil {
@@ -80,12 +80,12 @@ func Open(ctx context.Context, cfg Config) (*Cache, error) {
 func (c *Cache) Settings() *auth.TokenSet { return c.settings.Load() }
 
 // Staleness returns how long ago the cache last knew that it has all commits of its store.
-func (c *Cache) Silence() time.Duration {
-	silence := c.watcher.Staleness()
+func (c *Cache) Staleness() time.Duration {
+	staleness := c.watcher.Staleness()
 	if since := c.gapSince.Load(); since != nil {
-		return max(silence, time.Since(*since))
+		return max(staleness, time.Since(*since))
 	}
-	return silence
+	return staleness
 }
 
 // Indexed reports whether the index rows of the settings are known to be complete.
@@ -116,17 +116,17 @@ func (c *Cache) locked(ctx context.Context, f func() error) error {
 func (c *Cache) catchUp(ctx context.Context) error {
 	events, err := c.watcher.Take()
 	if err != nil {
-		c.noteGap()
+		c.markGap()
 		if !errors.Is(err, store.ErrMissed) {
 			return err
 		}
 	}
 	for _, event := range events {
-		c.take(event)
+		c.applyEvent(event)
 	}
 	for c.gapSince.Load() != nil {
 		err := c.load(ctx)
-		if err == nil || isFinal(err) {
+		if err == nil || isFatal(err) {
 			return err
 		}
 		if !sleep.For(ctx, retryInterval) {
@@ -137,13 +137,13 @@ func (c *Cache) catchUp(ctx context.Context) error {
 }
 
 // isFatal reports whether an error means that the store cannot be used again.
-func isFinal(err error) bool {
+func isFatal(err error) bool {
 	return errors.Is(err, control.ErrDigest) || errors.Is(err, store.ErrFailed) || errors.Is(err, store.ErrClosed)
 }
 
 // applyEvent applies a commit of the state machine. Any other commit triggers a reload, which checks it against the
 // digest.
-func (c *Cache) take(event store.Event) {
+func (c *Cache) applyEvent(event store.Event) {
 	revision, changes, ok := control.ReadEvent(event)
 	switch {
 	case c.gapSince.Load() != nil: // Applying it would advance the revision past missing commits.
@@ -166,7 +166,7 @@ func (c *Cache) apply(revision uint64, changes []auth.Change) {
 	}
 }
 
-func (c *Cache) noteGap() {
+func (c *Cache) markGap() {
 	now := time.Now()
 	c.gapSince.CompareAndSwap(nil, &now)
 	c.touched = nil
@@ -175,7 +175,7 @@ func (c *Cache) noteGap() {
 // load reads all settings from the store. The cache knows that it lacks some, so differences are no drift.
 func (c *Cache) load(ctx context.Context) error {
 	return store.View(ctx, c.cfg.Store, func(tx store.Txn) error {
-		found, err := compare(ctx, tx, c.Settings(), c.horizon)
+		found, err := compare(ctx, tx, c.Settings(), c.expiredUpTo)
 		if err != nil {
 			return err
 		}
@@ -188,10 +188,10 @@ func (c *Cache) load(ctx context.Context) error {
 // dropExpired removes the tokens that have expired at now. If the clock was set back, it fetches those that are valid
 // again. The caller holds the lock.
 func (c *Cache) dropExpired(ctx context.Context, now time.Time) error {
-	if now.UnixMicro() < c.horizon {
-		c.noteGap()
+	if now.UnixMicro() < c.expiredUpTo {
+		c.markGap()
 	}
-	c.horizon = now.UnixMicro()
-	c.apply(c.Settings().Revision(), c.Settings().Expired(c.horizon))
+	c.expiredUpTo = now.UnixMicro()
+	c.apply(c.Settings().Revision(), c.Settings().Expired(c.expiredUpTo))
 	return c.catchUp(ctx)
 }

@@ -179,7 +179,7 @@ func TestIntervalDoublesUntilADifference(t *testing.T) {
 	})
 }
 
-func TestAStoreThatIsAwayIsNotDamaged(t *testing.T) {
+func TestAnUnreachableStoreIsNotDamaged(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		id := n.grant(0)
 		n.st.away.Store(true)
@@ -187,14 +187,14 @@ func TestAStoreThatIsAwayIsNotDamaged(t *testing.T) {
 			t.Errorf("%v, %+v", err, n.Stats())
 		}
 		n.st.feed.Invalidate()
-		time.Sleep(MaxSilence)
-		if n.Silence() != MaxSilence {
-			t.Errorf("silent for %v", n.Silence())
+		time.Sleep(MaxStaleness)
+		if n.Staleness() != MaxStaleness {
+			t.Errorf("silent for %v", n.Staleness())
 		}
 		time.AfterFunc(time.Second, func() { n.st.away.Store(false) })
 		n.revoke(id)
-		if n.Silence() != 0 || n.Settings().Has(id) {
-			t.Errorf("silent for %v, with %v", n.Silence(), inspect.TokenIDs(n.Settings()))
+		if n.Staleness() != 0 || n.Settings().Has(id) {
+			t.Errorf("silent for %v, with %v", n.Staleness(), inspect.TokenIDs(n.Settings()))
 		}
 		n.wantNoDrift()
 	})

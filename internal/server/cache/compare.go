@@ -32,7 +32,7 @@ func (c comparison) changes() []auth.Change {
 
 // compare reads all settings, a page at a time, and keeps only those that differ from cached. Tokens that had expired
 // by expiredUpTo may be absent from cached. With control.ErrDigest it also returns the differences, for the operator.
-func compare(ctx context.Context, tx store.Txn, cached *auth.TokenSet, horizon int64) (comparison, error) {
+func compare(ctx context.Context, tx store.Txn, cached *auth.TokenSet, expiredUpTo int64) (comparison, error) {
 	c := comparison{cached: cached.Revision()}
 	seen := make(map[key]bool, cached.Len())
 	var err error
@@ -45,7 +45,7 @@ func compare(ctx context.Context, tx store.Txn, cached *auth.TokenSet, horizon i
 		switch {
 		case found && !equal:
 			c.differences = append(c.differences, difference{stored, dsv.DriftChanged})
-		case !found && !stored.Expired(horizon):
+		case !found && !stored.Expired(expiredUpTo):
 			c.differences = append(c.differences, difference{stored, dsv.DriftMissing})
 		}
 	})

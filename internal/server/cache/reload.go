@@ -30,7 +30,7 @@ func (c *Cache) reload(ctx context.Context) (dsv.StoreReport, error) {
 	}
 	for _, d := range found.differences {
 		drift := dsv.Drift{Kind: d.kind, Type: d.Type, ID: d.ID}
-		c.note(&report, drift, message, "cache_revision", found.cached, "store_revision", found.stored)
+		c.reportDrift(&report, drift, message, "cache_revision", found.cached, "store_revision", found.stored)
 	}
 	if err == nil {
 		err = c.repairIndexes(ctx, &report)
@@ -39,7 +39,7 @@ func (c *Cache) reload(ctx context.Context) (dsv.StoreReport, error) {
 }
 
 // reportDrift counts, lists and logs one difference.
-func (c *Cache) note(report *dsv.StoreReport, d dsv.Drift, message string, attributes ...any) {
+func (c *Cache) reportDrift(report *dsv.StoreReport, d dsv.Drift, message string, attributes ...any) {
 	c.reloads.countDrift(d)
 	report.Differences++
 	if len(report.Drift) < maxListed {
@@ -53,9 +53,9 @@ func (c *Cache) note(report *dsv.StoreReport, d dsv.Drift, message string, attri
 // that comes with differences is control.ErrDigest.
 func (c *Cache) repairCache(ctx context.Context) (comparison, error) {
 	var (
-		tx      store.Txn
-		cached  *auth.TokenSet
-		horizon int64
+		tx          store.Txn
+		cached      *auth.TokenSet
+		expiredUpTo int64
 	)
 	err := c.locked(ctx, func() (err error) {
 		if err := c.catchUp(ctx); err != nil {
@@ -65,14 +65,14 @@ func (c *Cache) repairCache(ctx context.Context) (comparison, error) {
 		if err != nil {
 			return err
 		}
-		cached, horizon = c.Settings(), c.horizon
+		cached, expiredUpTo = c.Settings(), c.expiredUpTo
 		c.touched = map[key]bool{}
 		return nil
 	})
 	if err != nil {
 		return comparison{}, err
 	}
-	found, readErr := compare(ctx, tx, cached, horizon)
+	found, readErr := compare(ctx, tx, cached, expiredUpTo)
 	_ = tx.Abort()
 
 	err = c.locked(ctx, func() error {
@@ -103,7 +103,7 @@ func (c *Cache) repairIndexes(ctx context.Context, report *dsv.StoreReport) erro
 		if wereComplete {
 			for _, id := range ids {
 				drift := dsv.Drift{Kind: dsv.DriftIndex, Type: index.Name(), ID: id}
-				c.note(report, drift, "the index rows of a setting were wrong", "mended", err == nil)
+				c.reportDrift(report, drift, "the index rows of a setting were wrong", "mended", err == nil)
 			}
 		}
 		if err != nil {

@@ -46,7 +46,7 @@ func (c *Cache) reloadLoop(ctx context.Context) error {
 		began := time.Now()
 		report, err := c.reload(ctx)
 		c.reloads.finish(report, err)
-		if isFinal(err) {
+		if isFatal(err) {
 			return err
 		}
 		if err != nil && ctx.Err() == nil {

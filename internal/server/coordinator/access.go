@@ -73,7 +73,7 @@ func onMetadata(verbs auth.Verb, path dsv.Path) Access {
 }
 
 // target returns the secret or the namespace that an access names.
-func (a Access) place() dsv.Path {
+func (a Access) target() dsv.Path {
 	if a.Path.NS.IsZero() {
 		return dsv.Path{NS: a.Tree.Namespace()}
 	}
@@ -86,18 +86,18 @@ func (a Access) place() dsv.Path {
 func (s *Session) Authorize(a Access) error {
 	err := s.decide(a)
 	s.auditAccess(a, err)
-	return s.explain(a, err)
+	return s.explainDenial(a, err)
 }
 
 // explainDenial replaces a plain denial by one that names the caller, the verbs and the namespace.
-func (s *Session) explain(a Access, err error) error {
+func (s *Session) explainDenial(a Access, err error) error {
 	switch {
 	case dsv.CodeOf(err) != dsv.CodeDenied:
 		return err
 	case a.Scope == ScopeWholeTree:
 		return s.Caller.TreeDenial(a.Verbs, a.Tree)
 	}
-	return s.Caller.Denial(a.Verbs, a.place())
+	return s.Caller.Denial(a.Verbs, a.target())
 }
 
 // Can reports whether Authorize would allow the access. Use it where the answer only selects how a request
@@ -127,7 +127,7 @@ func (s *Session) decideByProtection(a Access) error {
 	case a.Scope == ScopeWholeTree:
 		return auth.CheckMount(s.Protected, a.Tree.Namespace())
 	}
-	return auth.CheckOrdinary(s.Protected, a.place().NS)
+	return auth.CheckOrdinary(s.Protected, a.target().NS)
 }
 
 func (s *Session) decideByRights(a Access) error {
@@ -154,7 +154,7 @@ func (s *Session) decideByRights(a Access) error {
 
 // AuthorizeListing authorizes a listing of the namespaces at and below a given one ("" for all). It returns the
 // prefixes under which the listing can find something.
-func (s *Session) Listable(below string) ([]auth.Prefix, error) {
+func (s *Session) AuthorizeListing(below string) ([]auth.Prefix, error) {
 	tree, err := auth.ParsePrefix(below)
 	if err != nil {
 		return nil, err
@@ -162,31 +162,31 @@ func (s *Session) Listable(below string) ([]auth.Prefix, error) {
 	if err := s.Authorize(Access{Scope: ScopeTree, Verbs: auth.List, Tree: tree}); err != nil {
 		return nil, err
 	}
-	return s.Reach(auth.List, tree), nil
+	return s.RuleRoots(auth.List, tree), nil
 }
 
 // RuleRoots returns the prefixes within tree at which the caller's rules with one of the verbs begin. It only narrows a
 // search, and authorizes nothing.
-func (s *Session) Reach(verbs auth.Verb, tree auth.Prefix) []auth.Prefix {
+func (s *Session) RuleRoots(verbs auth.Verb, tree auth.Prefix) []auth.Prefix {
 	return s.Caller.Roots(verbs, tree)
 }
 
 // authorizeKeys is Authorize for several secrets of one namespace.
 func (s *Session) authorizeKeys(verbs auth.Verb, ns dsv.Namespace, keys []dsv.Key) error {
-	if i := slices.IndexFunc(keys, s.hides(verbs, ns)); i >= 0 {
+	if i := slices.IndexFunc(keys, s.keyHider(verbs, ns)); i >= 0 {
 		return s.Authorize(OnSecret(verbs, dsv.Path{NS: ns, Key: keys[i]}))
 	}
 	return s.Authorize(AnyOnNamespace(verbs, ns))
 }
 
 // keyHider returns a function that reports whether the caller lacks a verb on a key of a namespace.
-func (s *Session) hides(verb auth.Verb, ns dsv.Namespace) func(dsv.Key) bool {
+func (s *Session) keyHider(verb auth.Verb, ns dsv.Namespace) func(dsv.Key) bool {
 	return func(key dsv.Key) bool { return !s.Can(OnSecret(verb, dsv.Path{NS: ns, Key: key})) }
 }
 
 // mayNameUnreadable reports whether a status may name an unreadable version of a secret to this caller. Only ordinary
 // callers get a status, and under a protected prefix audit is the only verb that shows them names.
-func (s *Session) mayLearnOfLoss(path dsv.Path) bool {
+func (s *Session) mayNameUnreadable(path dsv.Path) bool {
 	if s.Protected.Covers(path.NS.String()) {
 		return s.Can(OnSecret(auth.Audit, path))
 	}
@@ -207,13 +207,13 @@ func (au *Authenticator) reauthorize(ctx context.Context, s *Session, a Access) 
 	if caller.Revision == s.Caller.Revision && slices.Equal(protected, s.Protected) {
 		return s, nil
 	}
-	now := *s
-	now.Caller = caller
-	now.Protected = protected
-	if now.Can(a) {
-		return &now, nil
+	current := *s
+	current.Caller = caller
+	current.Protected = protected
+	if current.Can(a) {
+		return &current, nil
 	}
-	return nil, now.Authorize(a)
+	return nil, current.Authorize(a)
 }
 
 // Command is an admin's request to one node. It is signed for that node's store and for one
@@ -222,7 +222,7 @@ type Command struct {
 	Author     string // the id of the admin token
 	Signature  []byte
 	Connection []byte // 32 bytes of keying material, exported from the TLS connection
-	Text       []byte // what is to be done
+	Payload    []byte // what is to be done
 }
 
 // authorizeCommand is Authorize for a Command, which has a signature instead of a session.
@@ -230,6 +230,6 @@ type Command struct {
 func (c *Cluster) authorizeCommand(m Command) error {
 	store := c.identity.ID()
 	return c.settings.VerifyAdmin(m.Author, func(key []byte) bool {
-		return proof.Verify(key, m.Signature, proof.Command, c.member.ClusterID, store[:], m.Connection, m.Text)
+		return proof.Verify(key, m.Signature, proof.Command, c.member.ClusterID, store[:], m.Connection, m.Payload)
 	})
 }

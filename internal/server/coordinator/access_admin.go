@@ -21,7 +21,7 @@ type AccessAdmin struct {
 
 	peers   *peer.Peers
 	timeout time.Duration      // of one request
-	polling singleflight.Group // by member: see awaitSettings
+	polls   singleflight.Group // by member: see awaitSettings
 }
 
 func newAccessAdmin(cfg Config) *AccessAdmin {
@@ -40,7 +40,7 @@ func newAccessAdmin(cfg Config) *AccessAdmin {
 
 // authorizeAndReserve checks that a caller may see everybody's access and that this node is not isolated, and reserves
 // memory for the response.
-func (a *AccessAdmin) admit(s *Session, bytes int) error {
+func (a *AccessAdmin) authorizeAndReserve(s *Session, bytes int) error {
 	if err := s.Authorize(OnCluster()); err != nil {
 		return err
 	}

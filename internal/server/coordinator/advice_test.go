@@ -24,7 +24,7 @@ import (
 type probe struct {
 	self           dsv.MemberStatus
 	others         []dsv.MemberStatus
-	start          status.Start
+	start          status.StartState
 	copies         map[dsv.NodeID]divergence.Copy
 	missingKeepers int
 }
@@ -32,12 +32,12 @@ type probe struct {
 func (p *probe) Self() dsv.MemberStatus                         { return p.self }
 func (p *probe) Members() []dsv.MemberStatus                    { return slices.Clone(p.others) }
 func (p *probe) Copy(id dsv.NodeID) divergence.Copy             { return p.copies[id] }
-func (p *probe) Start(dsv.NodeID) status.Start                  { return p.start }
+func (p *probe) StartState(dsv.NodeID) status.StartState        { return p.start }
 func (p *probe) MissingKeepers() int                            { return p.missingKeepers }
 func (*probe) Keepers() []dsv.KeeperStatus                      { return nil }
 func (*probe) Findings() []*health.Finding                      { return nil }
 func (*probe) Certificates() []dsv.Certificate                  { return nil }
-func (*probe) LastAnswer(dsv.NodeID) *wire.Info                 { return nil }
+func (*probe) LastInfo(dsv.NodeID) *wire.Info                   { return nil }
 func (*probe) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return status.Backups{} }
 
 func (*probe) Placement() (placement.Zones, dsv.KeeperSet) { return nil, dsv.KeeperSet{} }
@@ -97,14 +97,16 @@ func TestAdviceOnASealedMember(t *testing.T) {
 		c.Nodes[4].Stop()
 		o := observe(c, 0)
 		o.others[3].Sealed = true
-		waiting := func(kind *health.Kind) status.Start { return status.Start{Level: meta.Level, Waiting: kind.ID()} }
-		for start, phrases := range map[status.Start][]string{
-			{}:                             {"n5 is sealed, or still starting", "| Wait"},
-			waiting(health.Starting):       {"n5 is sealed, or still starting", "| Wait"},
-			waiting(health.DatabaseAway):   {"log in there", "password", "database-away.md", "!Wait"},
-			waiting(health.VersionTooOld):  {"too old", "Install the version", "upgrade.md", "!Wait"},
-			waiting(health.RootKeyMissing): {"waits for its root key", "Start the keepers", "!Wait"},
-			waiting(health.LogLost):        {"cannot finish its start", "!log rebuild", "!Wait"},
+		waiting := func(kind *health.Kind) status.StartState {
+			return status.StartState{Level: meta.Level, Waiting: kind.ID()}
+		}
+		for start, phrases := range map[status.StartState][]string{
+			{}:                                  {"n5 is sealed, or still starting", "| Wait"},
+			waiting(health.Starting):            {"n5 is sealed, or still starting", "| Wait"},
+			waiting(health.DatabaseUnreachable): {"log in there", "password", "database-away.md", "!Wait"},
+			waiting(health.VersionTooOld):       {"too old", "Install the version", "upgrade.md", "!Wait"},
+			waiting(health.RootKeyMissing):      {"waits for its root key", "Start the keepers", "!Wait"},
+			waiting(health.LogLost):             {"cannot finish its start", "!log rebuild", "!Wait"},
 
 			{Level: meta.Level - 1, Waiting: health.Starting.ID()}: {"too old", "!Wait"},
 			{Level: meta.Level, Waiting: "destroy it"}:             {"cannot finish its start", "!destroy"},
@@ -113,7 +115,7 @@ func TestAdviceOnASealedMember(t *testing.T) {
 			expect(t, o.findings(c.Token), append(phrases, "[member-sealed]")...)
 		}
 
-		o.start = status.Start{}
+		o.start = status.StartState{}
 		o.others[3].Software = "an earlier dsv"
 		expect(t, o.findings(c.Token), "too old", "!Wait")
 	})

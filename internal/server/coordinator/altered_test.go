@@ -89,7 +89,7 @@ func TestStatusOfABacklog(t *testing.T) {
 }
 
 // Two nodes cannot read that the tokens have changed, so they give no shards. With a third one off, nothing can be read.
-func TestStatusOfNodesThatJudgeNobody(t *testing.T) {
+func TestStatusOfNodesThatAuthorizeNobody(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		time.Sleep(time.Second)

@@ -12,8 +12,8 @@ import (
 // attachmentGuard decides whether a caller may read a rotation record. Such a record contains the passwords of the
 // secret that it is attached to, so the caller must be allowed to read that secret too. Holders check this again.
 type attachmentGuard struct {
-	shards *replica.Shards
-	by     *Session
+	shards  *replica.Shards
+	session *Session
 }
 
 // secretOf returns the secret that a match is attached to, and false if it has no value or is not attached.
@@ -30,16 +30,16 @@ func (g attachmentGuard) authorize(tx store.Txn, m match) error {
 	if !isAttached {
 		return err
 	}
-	return g.authorizePair(m.version.Path, secret)
+	return g.authorizeAttached(m.version.Path, secret)
 }
 
-func (g attachmentGuard) authorizePair(record, secret dsv.Path) error {
+func (g attachmentGuard) authorizeAttached(record, secret dsv.Path) error {
 	access := OnSecret(auth.Read, secret)
-	denial := dsv.AsError(g.by.explain(access, g.by.decide(access)))
+	denial := dsv.AsError(g.session.explainDenial(access, g.session.decide(access)))
 	if denial == nil {
 		return nil
 	}
-	g.by.auditAccess(OnSecret(auth.Read, record), denial)
+	g.session.auditAccess(OnSecret(auth.Read, record), denial)
 	detail := fmt.Sprintf("%s has the passwords of %s, and %s", record, secret, denial.Detail)
 	return &dsv.Error{Kind: denial.Kind, Code: denial.Code, Detail: detail, Err: auth.ErrExplained}
 }

@@ -39,7 +39,7 @@ func TestAnAttachedRecordTakesTheRightToItsSecret(t *testing.T) {
 		outsider := n.As(attachRotationRecord(c))
 		wantReads := func(s *coordinator.Session, want dsv.Code) {
 			t.Helper()
-			both := []coordinator.Question{{Key: attachedRotationRecord.Key, Value: true}, {Key: attachedRotationRecord.Key, Version: 1, Value: true}}
+			both := []coordinator.ReadQuery{{Key: attachedRotationRecord.Key, Value: true}, {Key: attachedRotationRecord.Key, Version: 1, Value: true}}
 			for what, err := range map[string]error{
 				"get":     errOf(n.Gateway.Secrets.Get(ctx, s, attachedRotationRecord, dsv.ReadOptions{})),
 				"version": errOf(n.Gateway.Secrets.Get(ctx, s, attachedRotationRecord, dsv.ReadOptions{Version: 1, Consistency: dsv.Local})),
@@ -106,7 +106,7 @@ func TestHoldersCheckAnAttachmentThemselves(t *testing.T) {
 				g.More(4)
 				got := 0
 				for r, ok := g.Next(ctx, time.Second); ok; r, ok = g.Next(ctx, time.Second) {
-					got += min(len(r.Answer.Shard)+len(r.Answer.Batch), 1)
+					got += min(len(r.Response.Shard)+len(r.Response.Batch), 1)
 				}
 				g.Close()
 				if got != want {

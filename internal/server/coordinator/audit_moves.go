@@ -22,8 +22,8 @@ type moveFinder struct {
 // destination, so that a leaked value is never wrongly reported as destroyed.
 func (f moveFinder) Follow(path dsv.Path, set dsv.ShareSet) (now auditquery.MovedVersion, moved bool) {
 	err := f.db.View(func(tx store.Txn) error {
-		left, err := f.tracker.OutgoingMoves(tx, path)
-		n, found := left.Numbers[set]
+		outgoing, err := f.tracker.OutgoingMoves(tx, path)
+		n, found := outgoing.Numbers[set]
 		if err != nil || !found {
 			return err
 		}

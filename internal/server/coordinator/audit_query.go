@@ -20,7 +20,7 @@ import (
 const AuditTimeout = auditquery.Timeout
 
 // maxConcurrentAudits bounds the concurrent queries of one account.
-const auditsAtOnce = 2
+const maxConcurrentAudits = 2
 
 // AuditReader answers queries of the audit log from the audit records of all members.
 type AuditReader struct {
@@ -29,9 +29,9 @@ type AuditReader struct {
 	parts     *replica.Partitions
 	freshness *replica.Freshness
 
-	peers   *peer.Peers
-	keep    time.Duration // as Config.AuditRetention
-	queries limit.Queue   // by account
+	peers     *peer.Peers
+	retention time.Duration // as Config.AuditRetention
+	queries   limit.Queue   // by account
 }
 
 func newAuditReader(cfg Config) *AuditReader {
@@ -41,8 +41,8 @@ func newAuditReader(cfg Config) *AuditReader {
 		parts:     cfg.Partitions,
 		freshness: cfg.Freshness,
 
-		peers: cfg.Peers,
-		keep:  cfg.AuditKeep,
+		peers:     cfg.Peers,
+		retention: cfg.AuditRetention,
 	}
 }
 
@@ -105,11 +105,11 @@ func queryAudit[T any](
 	if err := s.CheckAudit(f); err != nil {
 		return none, err
 	}
-	s.Trail.Annotate(audit.Entry{Detail: name})
+	s.Recorder.Annotate(audit.Entry{Detail: name})
 	if err := r.freshness.CheckIsolation(); err != nil {
 		return none, err
 	}
-	release, err := r.queries.Acquire(ctx, s.Caller.Account, 1, auditsAtOnce)
+	release, err := r.queries.Acquire(ctx, s.Caller.Account, 1, maxConcurrentAudits)
 	if err != nil {
 		return none, err
 	}
@@ -117,19 +117,19 @@ func queryAudit[T any](
 	versions := versionFinder{db: r.db, parts: r.parts, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
 	scope := audit.ScopeOf(s.Caller)
 	callerSince, secretSince := r.auditSubjectsSince(f)
-	answer, err := run(auditquery.New(auditquery.Config{
+	res, err := run(auditquery.New(auditquery.Config{
 		CallerSince: callerSince,
 		SecretSince: secretSince,
 		Cluster:     r.peers.AuditCluster(s.proof(auth.Audit), scope),
 		Scope:       scope,
 		ClusterID:   r.member.ClusterID,
 		K:           r.member.Quorum.K,
-		Keep:        r.keep,
+		Keep:        r.retention,
 		Version:     versions.find,
 		Moves:       moveFinder{db: r.db, parts: r.parts, tracker: meta.NewTracker(r.parts.Count())},
 	}))
-	s.Trail.Annotate(audit.Entry{Detail: queryDetail(r.db, name, f.Caller, answer)})
-	return answer, err
+	s.Recorder.Annotate(audit.Entry{Detail: queryDetail(r.db, name, f.Caller, res)})
+	return res, err
 }
 
 // auditSubjectsSince returns when the caller and the secret of a filter were created. A time is 0 if that is not
@@ -185,7 +185,7 @@ func (f versionFinder) find(path dsv.Path, set dsv.ShareSet, hint uint64) (numbe
 	_, known := f.known[set]
 	_, scanned := f.scanned[path]
 	if !known && !scanned {
-		_ = f.db.View(func(tx store.Txn) error { return f.lookUp(tx, path, set, hint) })
+		_ = f.db.View(func(tx store.Txn) error { return f.load(tx, path, set, hint) })
 	}
 	if v, ok := f.known[set]; ok {
 		return v.number, v.state
@@ -211,7 +211,7 @@ func auditState(v meta.Version, last uint64) string {
 	return string(dsv.CodeDeleted)
 }
 
-func (f versionFinder) lookUp(tx store.Txn, path dsv.Path, set dsv.ShareSet, hint uint64) error {
+func (f versionFinder) load(tx store.Txn, path dsv.Path, set dsv.ShareSet, hint uint64) error {
 	p := f.parts.PartitionOf(path.NS)
 	last, _, err := meta.LookupByPublicNumber(tx, p, path, 0)
 	if err != nil {

@@ -39,12 +39,12 @@ var verbOperations = map[auth.Verb]dsv.AuditOp{
 // auditAccess writes an audit record for a denial. For an allowed access it only annotates the request, since the
 // outcome is still open.
 func (s *Session) auditAccess(a Access, denial error) {
-	e := audit.Entry{Operation: verbOperations[a.Verbs], Path: a.place()}
-	if a.isSearch() && s.Trail != nil {
-		e.Path = knownPart(s.db, s.parts, e.Path)
+	e := audit.Entry{Operation: verbOperations[a.Verbs], Path: a.target()}
+	if a.isSearch() && s.Recorder != nil {
+		e.Path = knownPrefix(s.db, s.parts, e.Path)
 	}
 	if denial == nil {
-		s.Trail.Annotate(e)
+		s.Recorder.Annotate(e)
 		return
 	}
 	if e.Operation == "" {
@@ -52,25 +52,25 @@ func (s *Session) auditAccess(a Access, denial error) {
 		e.Detail = "verbs: " + a.Verbs.String()
 	}
 	e.Outcome = dsv.CodeDenied
-	s.Trail.Record(e)
+	s.Recorder.Record(e)
 }
 
 // auditFetch writes an audit record with the outcome of the last request for shards, if there was one.
 func (r *quorumRead) auditFetch(err error) {
-	if r.asked.Set.IsZero() {
+	if r.request.Set.IsZero() {
 		return
 	}
 	e := audit.Entry{
 		Operation: cmp.Or(r.q.purpose, dsv.AuditRead),
 		Outcome:   audit.OutcomeOf(err),
 		Path:      r.q.path,
-		Set:       r.asked.Set,
-		Version:   r.asked.Version,
+		Set:       r.request.Set,
+		Version:   r.request.Version,
 	}
-	if r.asked.Set != r.match.shareSet() {
+	if r.request.Set != r.match.shareSet() {
 		e.Outcome = dsv.AuditSuperseded
 	}
-	r.q.by.Trail.Record(e)
+	r.q.session.Recorder.Record(e)
 }
 
 // kindOperations names the operations of the log. All others change labels, limits or mounts.
@@ -121,7 +121,7 @@ func (s *Session) auditWrites(req *txn.Request, written []dsv.Written, err error
 		if i < len(written) {
 			e.Version = written[i].Version
 		}
-		s.Trail.Record(e)
+		s.Recorder.Record(e)
 	}
 }
 
@@ -137,7 +137,7 @@ func (a *AccessAdmin) auditSetting(ctx context.Context, set *metapb.Setting, err
 }
 
 // authorizeAndAuditCommand authorizes a command, and annotates the request's audit record with it.
-func (c *Cluster) admitCommand(ctx context.Context, m Command, name string) error {
+func (c *Cluster) authorizeAndAuditCommand(ctx context.Context, m Command, name string) error {
 	e := audit.Entry{Operation: dsv.AuditAdmin, Detail: name}
 	err := c.authorizeCommand(m)
 	if err == nil {
@@ -168,13 +168,13 @@ func (au *Authenticator) RefusedCaller(token dsv.Secret) audit.Caller {
 // refusedSigner is RefusedCaller for a caller who has the signer's key.
 func (au *Authenticator) refusedSigner(signer *auth.Signer) audit.Caller {
 	if chain := signer.Chain; chain != nil && chain.Pass != nil {
-		if !au.loginService.IsGenuine(signer, nil) {
+		if !au.loginService.WasIssued(signer, nil) {
 			return audit.Caller{}
 		}
 		return audit.Caller{ID: chain.CallerID(), Name: chain.LoginName(), Account: "binding:" + chain.RootID(), Refused: true}
 	}
 	root, _ := replica.Read(au.db, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
-	if !au.loginService.IsGenuine(signer, auth.TokenKey(root)) {
+	if !au.loginService.WasIssued(signer, auth.TokenKey(root)) {
 		return audit.Caller{}
 	}
 	caller := audit.NamedCaller("token", signer.ID)
@@ -207,5 +207,5 @@ func auditLogin(ctx context.Context, method string, l dsv.Login, err error) {
 }
 
 func (s *Session) auditRevocation(chain *auth.Chain) {
-	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditRequest, Detail: "revoke " + chain.Accessor().String() + " of " + chain.CallerID()})
+	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditRequest, Detail: "revoke " + chain.Accessor().String() + " of " + chain.CallerID()})
 }

@@ -24,7 +24,7 @@ func (a Access) isSearch() bool {
 
 // knownPrefix returns path if a secret has or had that name, and otherwise the nearest namespace that has a secret in
 // or below it. Whatever cannot be looked up counts as unknown.
-func knownPart(db *replica.Database, parts *replica.Partitions, path dsv.Path) (known dsv.Path) {
+func knownPrefix(db *replica.Database, parts *replica.Partitions, path dsv.Path) (known dsv.Path) {
 	if db == nil || path.NS.IsZero() {
 		return known
 	}
@@ -67,7 +67,7 @@ func hasSecretsBelow(parts *replica.Partitions, tx store.Txn, ns dsv.Namespace) 
 }
 
 // isKnownToken reports whether a caller is the id of a token, or the name of one that is not revoked.
-func namesToken(db *replica.Database, caller string) (found bool) {
+func isKnownToken(db *replica.Database, caller string) (found bool) {
 	_ = db.View(func(tx store.Txn) error {
 		if id, isID := strings.CutPrefix(caller, "token:"); isID && auth.IsID(id) {
 			token, err := control.Token(tx, id)
@@ -84,7 +84,7 @@ func namesToken(db *replica.Database, caller string) (found bool) {
 
 // resultHasCaller reports whether the result of a query contains a caller's id or name. It is not enough that the
 // result has rows, since the summary for an account matches any name.
-func showsCaller(answer any, caller string) bool {
+func resultHasCaller(answer any, caller string) bool {
 	is := func(id, name string) bool { return id == caller || name == caller }
 	switch a := answer.(type) {
 	case dsv.AuditEvents:
@@ -103,7 +103,7 @@ func queryDetail(db *replica.Database, name, caller string, answer any) string {
 	switch {
 	case caller == "":
 		return name
-	case showsCaller(answer, caller) || namesToken(db, caller):
+	case resultHasCaller(answer, caller) || isKnownToken(db, caller):
 		return name + " " + caller
 	}
 	return name + " (unknown caller)"

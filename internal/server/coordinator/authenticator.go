@@ -70,7 +70,7 @@ func (au *Authenticator) Authenticate(ctx context.Context, token dsv.Secret) (*S
 		return nil, cmp.Or(au.health.Refusal(health.TokensUnread), err)
 	}
 	if err := authorizeBearer(caller); err != nil {
-		au.loginService.NoteExposedToken(ctx, caller, signer)
+		au.loginService.ReportExposedToken(ctx, caller, signer)
 		return nil, err
 	}
 	if !cached {

@@ -22,37 +22,37 @@ const batchHedgeDelay = time.Second / 4
 // unlike a quorumRead it does not confirm that this node is up to date.
 type batchRead struct {
 	secrets *Secrets
-	by      *Session
+	session *Session
 	wanted  []wantedValue
 	shards  []combiner // for each wanted value
 	holders []dsv.NodeID
 	quorum  dsv.Quorum
 
 	gathering *peer.Gathering
-	replies   []replica.Answer // own the bytes of the shards
-	failed    error            // the error of one holder; a denial takes precedence
+	replies   []replica.FetchResponse // own the bytes of the shards
+	holderErr error                   // the error of one holder; a denial takes precedence
 }
 
 // readBatched fills in up to peer.MaxBatch small values. answered is as for readValues.
-func (sec *Secrets) readTogether(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
+func (sec *Secrets) readBatched(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
 	ns := wanted[0].version.Path.NS
 	holders, err := sec.parts.Holders(ns)
 	if err != nil {
-		return wanted[0].failure(err)
+		return wanted[0].batchError(err)
 	}
-	release, err := acquireTransit(ctx, &sec.reads, s, int64(min(len(wanted), getsAtOnce))*batchTransit)
+	release, err := acquireTransit(ctx, &sec.readTransit, s, int64(min(len(wanted), maxConcurrentGets))*minBatchTransit)
 	if err != nil {
-		return wanted[0].failure(err)
+		return wanted[0].batchError(err)
 	}
 	defer release()
-	r := &batchRead{secrets: sec, by: s, wanted: wanted, holders: holders, quorum: sec.member.Quorum}
+	r := &batchRead{secrets: sec, session: s, wanted: wanted, holders: holders, quorum: sec.member.Quorum}
 	if err := r.reauthorize(ctx); err != nil {
 		return err
 	}
 	if reachable := lists.Count(holders, sec.peers.Reachable); reachable < r.quorum.K {
-		return wanted[0].failure(r.single(0).tooFew(reachable))
+		return wanted[0].batchError(r.asQuorumRead(0).notEnoughShardsError(reachable))
 	}
-	r.ask(ctx, ns, answered)
+	r.sendRequests(ctx, ns, answered)
 	defer r.close()
 	r.gather(ctx)
 	return r.combineAll(ctx)
@@ -61,11 +61,11 @@ func (sec *Secrets) readTogether(ctx context.Context, s *Session, wanted []wante
 // reauthorize applies the rights that the caller has now, since the request may have waited.
 func (r *batchRead) reauthorize(ctx context.Context) error {
 	for _, w := range r.wanted {
-		now, err := r.secrets.authn.reauthorize(ctx, r.by, OnSecret(auth.Read, w.version.Path))
+		current, err := r.secrets.authn.reauthorize(ctx, r.session, OnSecret(auth.Read, w.version.Path))
 		if err != nil {
-			return w.failure(err)
+			return w.batchError(err)
 		}
-		if now == r.by { // Nothing has changed since all were authorized.
+		if current == r.session { // Nothing has changed since all were authorized.
 			break
 		}
 	}
@@ -74,12 +74,12 @@ func (r *batchRead) reauthorize(ctx context.Context) error {
 
 // sendRequests asks k holders if at least k have just answered. Otherwise it asks k+1, so that no single slow holder
 // delays the read.
-func (r *batchRead) ask(ctx context.Context, ns dsv.Namespace, answered map[int]state.ShardState) {
+func (r *batchRead) sendRequests(ctx context.Context, ns dsv.Namespace, answered map[int]state.ShardState) {
 	batch := lists.Map(r.wanted, func(w wantedValue) state.ShardRef {
 		return state.ShardRef{Path: w.version.Path, Version: w.version.Number, Set: w.version.ShareSet}
 	})
 	req := replica.FetchRequest{Path: dsv.Path{NS: ns}, Local: true, Batch: batch}
-	r.gathering = r.secrets.peers.Gather(ctx, r.holders, req, r.by.proof(auth.Read))
+	r.gathering = r.secrets.peers.Gather(ctx, r.holders, req, r.session.proof(auth.Read))
 	for _, w := range r.wanted {
 		r.gathering.ShardSize += w.version.PaddedSize / r.quorum.K
 		r.shards = append(r.shards, newCombiner())
@@ -110,28 +110,28 @@ func (r *batchRead) gather(ctx context.Context) {
 		reply, ok := r.gathering.Next(ctx, batchHedgeDelay)
 		switch {
 		case ok:
-			if whole := r.take(reply); !whole {
+			if allGood := r.handleReply(reply); !allGood {
 				r.gathering.More(1)
 			}
-		case ctx.Err() != nil, r.gathering.Left()+r.gathering.Outstanding() == 0:
+		case ctx.Err() != nil, r.gathering.Remaining()+r.gathering.Outstanding() == 0:
 			return
 		default:
-			r.gathering.More(r.gathering.Left())
+			r.gathering.More(r.gathering.Remaining())
 		}
 	}
 }
 
 // handleReply passes the shards of a reply on to the combiners, and reports whether all of them are good.
-func (r *batchRead) take(reply peer.Reply) (whole bool) {
-	r.replies = append(r.replies, reply.Answer)
-	if r.failed == nil || isDenial(reply.Err) {
-		r.failed = reply.Err
+func (r *batchRead) handleReply(reply peer.Reply) (allGood bool) {
+	r.replies = append(r.replies, reply.Response)
+	if r.holderErr == nil || isDenial(reply.Err) {
+		r.holderErr = reply.Err
 	}
-	if reply.Err != nil || len(reply.Answer.Batch) != len(r.wanted) {
+	if reply.Err != nil || len(reply.Response.Batch) != len(r.wanted) {
 		return false
 	}
-	whole = true
-	for i, b := range reply.Answer.Batch {
+	allGood = true
+	for i, b := range reply.Response.Batch {
 		reported := state.ShardGood
 		if len(b) == 0 {
 			reported = state.ShardMissing
@@ -139,11 +139,11 @@ func (r *batchRead) take(reply peer.Reply) (whole bool) {
 		version := r.wanted[i].version
 		found := r.shards[i].add(r.quorum, version, reply.Rank, reported, b)
 		if found != reported {
-			r.secrets.warnOfShard(reply.Node, version.Path)
+			r.secrets.logBadShard(reply.Node, version.Path)
 		}
-		whole = whole && found == state.ShardGood
+		allGood = allGood && found == state.ShardGood
 	}
-	return whole
+	return allGood
 }
 
 // combineAll fills in the values, writes an audit record for each, and returns the first error.
@@ -151,10 +151,10 @@ func (r *batchRead) combineAll(ctx context.Context) (first error) {
 	entries := make([]audit.Entry, len(r.wanted))
 	for i, w := range r.wanted {
 		value, err := r.combine(ctx, i)
-		*w.into = value
+		*w.dst = value
 		w.reading.States = r.shards[i].states
 		if err != nil && first == nil {
-			first = w.failure(err)
+			first = w.batchError(err)
 		}
 		entries[i] = audit.Entry{
 			Operation: dsv.AuditRead,
@@ -164,7 +164,7 @@ func (r *batchRead) combineAll(ctx context.Context) (first error) {
 			Version:   w.version.Number,
 		}
 	}
-	r.by.Trail.Record(entries...)
+	r.session.Recorder.Record(entries...)
 	return first
 }
 
@@ -173,17 +173,17 @@ func (r *batchRead) combine(ctx context.Context, i int) (dsv.Secret, error) {
 	if version := r.wanted[i].version; shards.count() >= r.quorum.K {
 		return shards.combine(r.quorum, r.secrets.member.ClusterID, version.Path, version)
 	}
-	single := r.single(i)
+	single := r.asQuorumRead(i)
 	single.shards = *shards
-	err := single.look(ctx) // The version may have been destroyed meanwhile.
-	return dsv.Secret{}, cmp.Or(err, single.match.err, single.tooFew(shards.count()))
+	err := single.lookup(ctx) // The version may have been destroyed meanwhile.
+	return dsv.Secret{}, cmp.Or(err, single.match.err, single.notEnoughShardsError(shards.count()))
 }
 
 // asQuorumRead returns a quorumRead of value i in the batch's current state, so that batched and single reads fail with
 // the same errors.
-func (r *batchRead) single(i int) *quorumRead {
-	single := r.secrets.newQuorumRead(r.secrets.queryOf(r.by, r.wanted[i]), r.holders)
+func (r *batchRead) asQuorumRead(i int) *quorumRead {
+	single := r.secrets.newQuorumRead(r.secrets.queryOf(r.session, r.wanted[i]), r.holders)
 	single.gathering = r.gathering
-	single.failed = r.failed
+	single.holderErr = r.holderErr
 	return single
 }

@@ -25,17 +25,17 @@ func storeForBatch(t *testing.T, c *core.Cluster, small int) (read func(dsv.Cons
 		values = append(values, fmt.Sprint("value ", i))
 	}
 	var ops []dsv.Op
-	var asked []coordinator.Question
+	var asked []coordinator.ReadQuery
 	for i, v := range values {
 		key := path(fmt.Sprint("K", i)).Key
 		ops = append(ops, dsv.Op{Kind: dsv.OpCreate, Key: key, Value: dsv.SecretOf([]byte(v))})
-		asked = append(asked, coordinator.Question{Key: key, Value: true})
+		asked = append(asked, coordinator.ReadQuery{Key: key, Value: true})
 	}
 	_, err := n.Gateway.Secrets.Batch(ctx, n.Session(), path("K").NS, ops, coordinator.Meta{})
 	c.Must(err)
 	time.Sleep(time.Second)
-	return func(how dsv.Consistency) error {
-		answers, err := n.Gateway.Secrets.Read(ctx, n.Session(), path("K").NS, asked, how)
+	return func(consistency dsv.Consistency) error {
+		answers, err := n.Gateway.Secrets.Read(ctx, n.Session(), path("K").NS, asked, consistency)
 		for i, a := range answers {
 			if string(a.Value.Reveal()) != values[i] {
 				t.Errorf("K%d is %.20q", i, a.Value.Reveal())

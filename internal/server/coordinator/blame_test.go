@@ -94,7 +94,7 @@ func TestShardsOfALongHistory(t *testing.T) {
 }
 
 // Holders decrypt a whole shard for each question about it, so these count in the caller's share.
-func TestQuestionsAboutShardsTakeAShare(t *testing.T) {
+func TestQueriesAboutShardsTakeAShare(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put(t, n, "K", strings.Repeat("v", dsv.MaxValue))

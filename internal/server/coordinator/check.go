@@ -8,9 +8,9 @@ import (
 
 // The types of package request that the parts of a Gateway take and return.
 type (
-	Meta     = request.Meta
-	Question = request.ReadQuery
-	Answer   = request.ReadResult
+	Meta       = request.Meta
+	ReadQuery  = request.ReadQuery
+	ReadResult = request.ReadResult
 )
 
 // CheckWrite is [request.CheckWrite] with the session's rights.

@@ -20,23 +20,23 @@ var (
 // CreateChild returns a new token with the caller's identity, and with all or some of its rights. Its expiry is fixed.
 // The caller wipes it.
 func (lg *Logins) CreateChild(ctx context.Context, s *Session, q dsv.ChildRequest) (dsv.Login, error) {
-	return lg.CreateChildFor(ctx, s, ChildSpec{Life: auth.Lifetime{TTL: q.Life}, Roles: q.Roles, Verbs: q.Verbs})
+	return lg.CreateChildFromSpec(ctx, s, ChildSpec{Lifetime: auth.Lifetime{TTL: q.Life}, Roles: q.Roles, Verbs: q.Verbs})
 }
 
 // ChildSpec is a [dsv.ChildRequest] with what only Vault's API can ask for.
 type ChildSpec struct {
-	Life         auth.Lifetime // From level 6 on, a maximum or a period makes the child renewable.
+	Lifetime     auth.Lifetime // From level 6 on, a maximum or a period makes the child renewable.
 	Roles, Verbs []string
 	Label        string // as in an auth.Link; it is dropped below level 6
 }
 
 // CreateChildFromSpec is CreateChild for a ChildSpec.
-func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (dsv.Login, error) {
-	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
-	if q.Life.TTL < 0 {
+func (lg *Logins) CreateChildFromSpec(_ context.Context, s *Session, q ChildSpec) (dsv.Login, error) {
+	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
+	if q.Lifetime.TTL < 0 {
 		return dsv.Login{}, dsv.Invalid("ttl", "is negative")
 	}
-	keeps, err := s.Caller.Narrowing(q.Roles, q.Verbs)
+	narrowing, err := s.Caller.Narrowing(q.Roles, q.Verbs)
 	if err != nil {
 		return dsv.Login{}, err
 	}
@@ -46,14 +46,14 @@ func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (ds
 	if err := lg.freshness.CheckIsolation(); err != nil {
 		return dsv.Login{}, err
 	}
-	if !keeps.IsZero() && lg.parts.Config().Level < auth.ChildrenLevel {
+	if !narrowing.IsZero() && lg.parts.Config().Level < auth.ChildrenLevel {
 		return dsv.Login{}, errChildrenLevel
 	}
-	link, err := lg.childExpiry(s, q.Life)
+	link, err := lg.childExpiry(s, q.Lifetime)
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	link.Narrowing = keeps
+	link.Narrowing = narrowing
 	if lg.parts.Config().Level >= auth.ChildrenLevel {
 		link.Label = auth.CleanLabel(q.Label)
 		link.Label = link.Label[:min(len(link.Label), auth.MaxLabel)]
@@ -62,7 +62,7 @@ func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (ds
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	child := s.bearerOf(s.Caller.Narrowed(keeps), s.Signer, chain)
+	child := s.bearerOf(s.Caller.Narrowed(narrowing), s.Signer, chain)
 	child.Caller.ExpiresMicros = link.ExpiresMicros
 	l := child.Describe()
 	l.Token = token
@@ -71,20 +71,20 @@ func (lg *Logins) CreateChildFor(_ context.Context, s *Session, q ChildSpec) (ds
 
 // childExpiry returns a link with the initial expiry and the lease of a new child. A fixed expiry is no later than the
 // parent's current expiry, and a hard expiry is no later than the parent's hard expiry.
-func (lg *Logins) childExpiry(s *Session, life auth.Lifetime) (link auth.Link, _ error) {
-	life.TTL = min(cmp.Or(life.TTL, auth.DefaultTTL), auth.MaxTTL)
+func (lg *Logins) childExpiry(s *Session, lifetime auth.Lifetime) (link auth.Link, _ error) {
+	lifetime.TTL = min(cmp.Or(lifetime.TTL, auth.DefaultTTL), auth.MaxTTL)
 	parentExpiry := s.Caller.ExpiresMicros
 	canRenew := lg.parts.Config().Level >= auth.RenewalLevel
 	switch {
-	case life.Periodic && !canRenew:
+	case lifetime.Periodic && !canRenew:
 		return link, errPeriodLevel
-	case life.Periodic, life.Max != 0 && canRenew:
+	case lifetime.Periodic, lifetime.Max != 0 && canRenew:
 		if parent := s.Signer.Chain; parent != nil {
 			parentExpiry = parent.HardExpiresMicros()
 		}
-		link.ExpiresMicros, link.Lease = life.ForChild(time.Now(), parentExpiry)
+		link.ExpiresMicros, link.Lease = lifetime.ForChild(time.Now(), parentExpiry)
 	default:
-		link.ExpiresMicros = request.ChildExpiry(life.TTL, parentExpiry)
+		link.ExpiresMicros = request.ChildExpiry(lifetime.TTL, parentExpiry)
 	}
 	return link, nil
 }
@@ -94,7 +94,7 @@ func (lg *Logins) childExpiry(s *Session, life auth.Lifetime) (link auth.Link, _
 func (lg *Logins) LookupToken(ctx context.Context, s *Session, ref dsv.TokenRef) (Bearer, error) {
 	ctx, cancel := context.WithTimeout(ctx, lg.timeout)
 	defer cancel()
-	signer, chain, err := lg.resolve(s, ref)
+	signer, chain, err := lg.resolveTokenRef(s, ref)
 	if err != nil {
 		return Bearer{}, err
 	}
@@ -110,7 +110,7 @@ func (lg *Logins) LookupToken(ctx context.Context, s *Session, ref dsv.TokenRef)
 func (lg *Logins) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef) error {
 	ctx, cancel := context.WithTimeout(ctx, lg.timeout)
 	defer cancel()
-	signer, chain, err := lg.resolve(s, ref)
+	signer, chain, err := lg.resolveTokenRef(s, ref)
 	if err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (lg *Logins) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef)
 	case err != nil && chain != nil && lg.loginService.MayBeRenewed(chain): // Only a revocation note rules out a renewal.
 	case err != nil && lg.isExpiredOrInvalidated(ref, chain):
 		return nil
-	case err != nil && (chain == nil || !lg.loginService.HasNote(chain)):
+	case err != nil && (chain == nil || !lg.loginService.IsRevoked(chain)):
 		return request.ErrNoToken
 	}
 	// If this node already has the revocation note, it sends it again, since an earlier try may have reached too few
@@ -140,14 +140,14 @@ func (lg *Logins) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef)
 func (lg *Logins) callerOfRef(ctx context.Context, ref dsv.TokenRef, signer *auth.Signer, chain *auth.Chain) (*auth.Caller, error) {
 	caller, err := lg.authn.callerOf(ctx, signer, chain)
 	if err == nil && caller.EndToEnd && ref.Token.Len() > 0 {
-		lg.loginService.NoteExposedToken(ctx, caller, signer)
+		lg.loginService.ReportExposedToken(ctx, caller, signer)
 	}
 	return caller, err
 }
 
 // resolveTokenRef returns the chain of the token that ref names, which is nil for a static token, and the signer that
 // may act for it. It verifies no signature.
-func (lg *Logins) resolve(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth.Chain, error) {
+func (lg *Logins) resolveTokenRef(s *Session, ref dsv.TokenRef) (*auth.Signer, *auth.Chain, error) {
 	switch {
 	case (ref.Token.Len() == 0) == (ref.Accessor == ""):
 		return nil, nil, request.ErrTokenRef

@@ -42,7 +42,7 @@ func newCluster(cfg Config) *Cluster {
 
 // Reshare splits this node's root key again, for other keepers or another threshold.
 func (c *Cluster) Reshare(ctx context.Context, m Command, k dsv.KeeperSet) error {
-	if err := c.admitCommand(ctx, m, "keepers reshare"); err != nil {
+	if err := c.authorizeAndAuditCommand(ctx, m, "keepers reshare"); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
@@ -52,7 +52,7 @@ func (c *Cluster) Reshare(ctx context.Context, m Command, k dsv.KeeperSet) error
 
 // Rotate restarts this node with a new root key and an empty store, if the cluster can spare the node for now.
 func (c *Cluster) Rotate(ctx context.Context, m Command) error {
-	if err := c.admitCommand(ctx, m, "keys rotate"); err != nil {
+	if err := c.authorizeAndAuditCommand(ctx, m, "keys rotate"); err != nil {
 		return err
 	}
 	return c.rotate(func() []string {
@@ -71,7 +71,7 @@ func (c *Cluster) Status(ctx context.Context, s *Session) (dsv.Status, error) {
 	}
 	st, err := c.status.Report(ctx)
 	if c.repair != nil {
-		status.NameUnreadable(&st, c.repair.UnreadableVersions(), s.mayLearnOfLoss)
+		status.NameUnreadable(&st, c.repair.UnreadableVersions(), s.mayNameUnreadable)
 	}
 	return st, err
 }

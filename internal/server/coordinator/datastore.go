@@ -20,8 +20,8 @@ import (
 
 // ListTokens returns one page of the tokens that are not revoked and match a query, without their text.
 func (a *AccessAdmin) ListTokens(ctx context.Context, s *Session, q dsv.TokenQuery) (dsv.TokenPage, error) {
-	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditList, Detail: "tokens"})
-	if err := a.admit(s, 0); err != nil {
+	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditList, Detail: "tokens"})
+	if err := a.authorizeAndReserve(s, 0); err != nil {
 		return dsv.TokenPage{}, err
 	}
 	query, err := parseTokenQuery(q, time.Now())

@@ -21,7 +21,7 @@ func hearNobody(n *core.Node, seconds int) {
 }
 
 // A lone node reads a revocation while the command of that admin waits.
-func TestACommandIsJudgedAfterTheWait(t *testing.T) {
+func TestACommandIsAuthorizedAfterTheWait(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]
 		for _, o := range c.Nodes[:4] {

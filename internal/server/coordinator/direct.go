@@ -25,14 +25,14 @@ import (
 
 // DirectRequest is the request of an end-to-end client, which compares the responses of several members itself. So this
 // node asks no other node, and cannot sign for the caller.
-type Direct struct {
+type DirectRequest struct {
 	Caller    string            // see auth.Signer.Name
 	Key       ed25519.PublicKey // of the connection
 	MinOffset int64             // a read waits until this offset is applied, or else for a barrier
 
 	// The gateway sets these, to tell the client which state the response comes from.
-	Config   [sha256.Size]byte
-	Snapshot *meta.Head // nil unless the answer comes from a snapshot of one partition
+	ConfigSum [sha256.Size]byte
+	Snapshot  *meta.Head // nil unless the answer comes from a snapshot of one partition
 }
 
 var errOrdinaryToken = dsv.E(dsv.KindDenied, dsv.CodeAdministration,
@@ -83,22 +83,22 @@ func newEndToEnd(cfg Config, authn *Authenticator, secrets *Secrets, logins *Log
 
 // AuthenticateDirect is Authenticate for an end-to-end client. If it refuses a genuine token, it names the token in the
 // request's audit record.
-func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *Direct, trail *audit.Recorder) (*Session, error) {
+func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *DirectRequest, recorder *audit.Recorder) (*Session, error) {
 	if d.Snapshot == nil {
-		d.Config = e.parts.Config().Sum
+		d.ConfigSum = e.parts.Config().Sum
 	}
 	if err := e.health.CanAuthenticate(); err != nil {
 		return nil, err
 	}
 	signer, err := auth.SignerOf(e.member.ClusterID, d.Caller, d.Key)
 	if err != nil {
-		return nil, Unauthenticated(unknownToken)
+		return nil, Unauthenticated(unknownTokenDetail)
 	}
 	caller, err := e.authn.callerOf(ctx, signer, signer.Chain)
 	if err == nil && caller.EndToEnd {
 		return &Session{Caller: caller, Signer: signer, Protected: e.parts.Protected(), Direct: d, db: e.db, parts: e.parts}, nil
 	}
-	trail.Annotate(audit.Entry{Caller: e.authn.refusedSigner(signer)})
+	recorder.Annotate(audit.Entry{Caller: e.authn.refusedSigner(signer)})
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
 		err = Unauthenticated(e.authn.explainSigner(signer))
 	}
@@ -113,25 +113,25 @@ func (e *EndToEnd) Configs() ([][]byte, error) {
 
 // Holder serves the messages of package direct. Its session is that of an end-to-end client.
 type Holder struct {
-	server *EndToEnd
-	s      *Session
+	server  *EndToEnd
+	session *Session
 }
 
 // Holder returns this node's holder side for a session from AuthenticateDirect.
 func (e *EndToEnd) Holder(s *Session) Holder { return Holder{e, s} }
 
-var errTooManyQuestions = request.BatchTooLarge(fmt.Sprintf("ask about more than %d secrets", direct.MaxReadQueries))
+var errTooManyQueries = request.BatchTooLarge(fmt.Sprintf("ask about more than %d secrets", direct.MaxReadQueries))
 
 // Rights returns the caller's verbs on each name.
 func (h Holder) Rights(ctx context.Context, names []direct.Name) ([]auth.Verb, error) {
 	if len(names) > direct.MaxReadQueries {
-		return nil, errTooManyQuestions
+		return nil, errTooManyQueries
 	}
-	end, err := h.server.secrets.Turn(ctx, h.s)
+	release, err := h.server.secrets.AcquireCPU(ctx, h.session)
 	if err != nil {
 		return nil, err
 	}
-	defer end()
+	defer release()
 	verbs := make([]auth.Verb, len(names))
 	for i, name := range names {
 		path, err := name.Path()
@@ -139,7 +139,7 @@ func (h Holder) Rights(ctx context.Context, names []direct.Name) ([]auth.Verb, e
 			return nil, err
 		}
 		for rest := auth.Verb(auth.SecretVerbs); rest != 0; rest &= rest - 1 {
-			if verb := rest & -rest; h.s.Can(onMetadata(verb, path)) {
+			if verb := rest & -rest; h.session.Can(onMetadata(verb, path)) {
 				verbs[i] |= verb
 			}
 		}

@@ -18,28 +18,28 @@ type DirectLogin struct {
 }
 
 // DirectLogin returns the login steps for an end-to-end client that has no token yet.
-func (e *EndToEnd) DirectLogin(d *Direct, address string) (DirectLogin, error) {
-	d.Config = e.parts.Config().Sum
+func (e *EndToEnd) DirectLogin(d *DirectRequest, address string) (DirectLogin, error) {
+	d.ConfigSum = e.parts.Config().Sum
 	return DirectLogin{e, e.loginService.Direct(d.Key, address)}, e.health.CanAuthenticate()
 }
 
 // Keys is [login.Direct.Keys].
 func (l DirectLogin) Keys(ctx context.Context, q direct.Login) ([][]byte, error) {
 	keys, err := l.steps.Keys(ctx, q)
-	return keys, l.failure(ctx, dsv.Login{}, err)
+	return keys, l.auditFailure(ctx, dsv.Login{}, err)
 }
 
 // Terms is [login.Direct.Terms].
 func (l DirectLogin) Terms(ctx context.Context, q direct.Login) (direct.LoginTerms, error) {
 	terms, err := l.steps.Terms(ctx, q)
-	return terms, l.failure(ctx, terms.Login, err)
+	return terms, l.auditFailure(ctx, terms.Login, err)
 }
 
 // Endorse is [login.Direct.Endorse].
 func (l DirectLogin) Endorse(ctx context.Context, q direct.Login) ([]byte, error) {
 	signature, described, err := l.steps.Endorse(ctx, q)
 	if err != nil {
-		return nil, l.failure(ctx, described, err)
+		return nil, l.auditFailure(ctx, described, err)
 	}
 	auditLogin(ctx, "jwt", described, nil)
 	return signature, nil
@@ -47,7 +47,7 @@ func (l DirectLogin) Endorse(ctx context.Context, q direct.Login) ([]byte, error
 
 // auditFailure notes the error of a step in the audit record, and returns the error for the client. It returns nil for
 // nil.
-func (l DirectLogin) failure(ctx context.Context, known dsv.Login, err error) error {
+func (l DirectLogin) auditFailure(ctx context.Context, known dsv.Login, err error) error {
 	if err == nil {
 		return nil
 	}

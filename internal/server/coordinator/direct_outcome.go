@@ -20,15 +20,15 @@ func (h Holder) Outcome(ctx context.Context, q direct.Outcome) (direct.Verdict, 
 	if err != nil || int(t.Partition) >= h.server.parts.Count() {
 		return direct.Verdict{}, direct.ErrMalformed
 	}
-	return h.awaitVerdict(ctx, t, q.Epoch)
+	return h.awaitOutcome(ctx, t, q.Epoch)
 }
 
-func (h Holder) awaitVerdict(ctx context.Context, t dsv.TxID, epoch uint64) (direct.Verdict, error) {
+func (h Holder) awaitOutcome(ctx context.Context, t dsv.TxID, epoch uint64) (direct.Verdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, h.server.timeout/2)
 	defer cancel()
 	for {
 		next := dsv.Position{Partition: t.Partition, Offset: h.server.parts.Applied(t.Partition) + 1}
-		if v, err := h.verdict(t, epoch); err != nil || v.Status.State != meta.TxNone {
+		if v, err := h.appliedOutcome(t, epoch); err != nil || v.Status.State != meta.TxNone {
 			return v, err
 		}
 		if ctx.Err() != nil || h.server.parts.WaitApplied(ctx, next) != nil {
@@ -39,7 +39,7 @@ func (h Holder) awaitVerdict(ctx context.Context, t dsv.TxID, epoch uint64) (dir
 
 // appliedOutcome returns the outcome of a transaction, as far as this node has applied the log. epoch is that of the
 // transaction's PREPARE, or 0 if it is unknown.
-func (h Holder) verdict(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
+func (h Holder) appliedOutcome(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
 	// The epoch is read first. A COMMIT that the later snapshot lacks then comes after that CONFIG, and is void.
 	superseded := epoch != 0 && h.server.parts.ConfigOf(t.Partition).Epoch > epoch
 	st, err := h.server.secrets.lookupTx(t)
@@ -50,9 +50,9 @@ func (h Holder) verdict(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
 	switch {
 	case st.State == meta.TxForgotten:
 		return direct.Verdict{}, errOutcomeForgotten
-	case st.State == meta.TxNone && superseded, decided && st.Caller != h.s.Caller.ID:
+	case st.State == meta.TxNone && superseded, decided && st.Caller != h.session.Caller.ID:
 		st = meta.TxStatus{State: meta.TxExpired}
-	case decided && !h.s.mayHaveWritten(st):
+	case decided && !h.session.isOwnWrite(st):
 		return direct.Verdict{}, auth.ErrDenied
 	}
 	v := direct.Verdict{Tx: t, Status: st}
@@ -73,19 +73,19 @@ func (h Holder) verdict(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
 
 // Key strictly reads the outcome that is stored under one of the caller's idempotency keys.
 func (h Holder) Key(ctx context.Context, q direct.Key) (direct.Verdict, error) {
-	w, err := h.writeUnder(q)
+	w, err := h.newWrite(q)
 	if err != nil {
 		return direct.Verdict{}, err
 	}
-	if err := h.s.Authorize(AnyOnNamespace(auth.SecretVerbs, w.NS)); err != nil {
+	if err := h.session.Authorize(AnyOnNamespace(auth.SecretVerbs, w.NS)); err != nil {
 		return direct.Verdict{}, err
 	}
-	if _, err := h.server.secrets.snapshot(ctx, h.s, auth.SecretVerbs, w.NS, false, lookupNothing); err != nil {
+	if _, err := h.server.secrets.readNamespace(ctx, h.session, auth.SecretVerbs, w.NS, false, lookupNothing); err != nil {
 		return direct.Verdict{}, err
 	}
-	first, used, err := h.server.runner.Answered(w)
+	first, used, err := h.server.runner.LookupIdempotencyKey(w)
 	if !used {
 		return direct.Verdict{}, err
 	}
-	return h.verdict(first, 0)
+	return h.appliedOutcome(first, 0)
 }

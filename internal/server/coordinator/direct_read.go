@@ -24,18 +24,18 @@ import (
 
 // runLocal is run for an end-to-end client, and uses only this holder's own evidence. It waits until the writes that it
 // has staged are decided and the client's MinOffset is applied, or else for a barrier. It combines no value.
-func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
-	d := r.q.by.Direct
+func (r *quorumRead) runLocal(ctx context.Context) (result, error) {
+	d := r.q.session.Direct
 	r.holdersChangedAt = r.secrets.parts.Head(r.partition).HoldersChangedAt
-	d.Config = r.secrets.parts.ConfigOf(r.partition).Sum
+	d.ConfigSum = r.secrets.parts.ConfigOf(r.partition).Sum
 	if !r.secrets.parts.IsCurrentStore(r.partition, r.secrets.member.Node, r.secrets.identity.ID()) {
 		return result{}, replica.ErrNotJoined
 	}
 	countedAt := r.secrets.parts.Applied(r.partition)
-	skipped := !r.q.fresh && r.countOwn()
+	skipped := !r.q.fresh && r.countOwnStaged()
 	r.pending = skipped
-	r.decided = d.MinOffset
-	if err := r.settle(ctx); err != nil {
+	r.decidedOffset = d.MinOffset
+	if err := r.catchUp(ctx); err != nil {
 		return result{}, err
 	}
 
@@ -47,7 +47,7 @@ func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
 		}
 		return lookup(tx)
 	}
-	if err := r.look(ctx); err != nil {
+	if err := r.lookup(ctx); err != nil {
 		return result{}, err
 	}
 	if head.HoldersChangedAt != r.holdersChangedAt { // What was staged before the change proves nothing after it.
@@ -61,7 +61,7 @@ func (r *quorumRead) runAlone(ctx context.Context) (result, error) {
 }
 
 // HolderReadResult is a holder's response to an end-to-end read.
-type Holding struct {
+type HolderReadResult struct {
 	Items    []direct.Item
 	Progress direct.Progress
 	Shards   [][]byte // by item; empty where there is none
@@ -69,33 +69,33 @@ type Holding struct {
 
 // Read answers queries from one snapshot, and writes an audit record for each shard that it returns. The caller wipes
 // the shards, even after an error.
-func (h Holder) Read(ctx context.Context, q direct.Read) (out Holding, _ error) {
+func (h Holder) Read(ctx context.Context, q direct.Read) (out HolderReadResult, _ error) {
 	ns, keys, err := parseRead(q)
 	if err != nil {
 		return out, err
 	}
-	if err := h.s.authorizeKeys(auth.Read, ns, keys); err != nil {
+	if err := h.session.authorizeKeys(auth.Read, ns, keys); err != nil {
 		return out, err
 	}
 	if len(keys) == 1 {
-		h.s.Trail.Annotate(audit.Entry{Path: dsv.Path{NS: ns, Key: keys[0]}})
+		h.session.Recorder.Annotate(audit.Entry{Path: dsv.Path{NS: ns, Key: keys[0]}})
 	}
-	matches, err := h.look(ctx, q, ns, keys, &out.Progress)
+	matches, err := h.lookupAll(ctx, q, ns, keys, &out.Progress)
 	if err != nil {
 		return out, err
 	}
 	for i, m := range matches {
 		path := dsv.Path{NS: ns, Key: keys[i]}
 		if q.Labels && m.err != nil {
-			h.s.Trail.Record(audit.Entry{Operation: dsv.AuditRead, Outcome: audit.OutcomeOf(m.err), Path: path})
+			h.session.Recorder.Record(audit.Entry{Operation: dsv.AuditRead, Outcome: audit.OutcomeOf(m.err), Path: path})
 		}
-		item, err := h.item(path, q, i, m)
+		item, err := h.buildItem(path, q, i, m)
 		if err != nil {
 			return out, err
 		}
 		out.Items = append(out.Items, item)
 	}
-	out.Shards, err = h.shards(ctx, out.Items, matches)
+	out.Shards, err = h.collectShards(ctx, out.Items, matches)
 	return out, err
 }
 
@@ -104,13 +104,13 @@ func parseRead(q direct.Read) (ns dsv.Namespace, keys []dsv.Key, err error) {
 	case len(q.Queries) == 0, q.Labels && len(q.Queries) > direct.MaxGets:
 		return ns, nil, direct.ErrMalformed
 	case len(q.Queries) > direct.MaxReadQueries:
-		return ns, nil, errTooManyQuestions
+		return ns, nil, errTooManyQueries
 	case !slices.Contains([]dsv.Consistency{"", dsv.Strict, dsv.Index, dsv.Local}, q.Consistency):
 		return ns, nil, dsv.Invalid("consistency", "must be strict, index or local")
 	}
-	for _, question := range q.Queries {
-		key, err := dsv.ParseKey(question.Key)
-		if err = cmp.Or(err, readOptionsOf(question).Check()); err != nil {
+	for _, readQuery := range q.Queries {
+		key, err := dsv.ParseKey(readQuery.Key)
+		if err = cmp.Or(err, readOptionsOf(readQuery).Check()); err != nil {
 			return ns, nil, err
 		}
 		keys = append(keys, key)
@@ -128,9 +128,9 @@ func readOptionsOf(q direct.ReadQuery) dsv.ReadOptions {
 }
 
 // lookupAll finds the version for each query, and fills in progress.
-func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys []dsv.Key, progress *direct.Progress) ([]match, error) {
+func (h Holder) lookupAll(ctx context.Context, q direct.Read, ns dsv.Namespace, keys []dsv.Key, progress *direct.Progress) ([]match, error) {
 	p := h.server.parts.PartitionOf(ns)
-	if err := h.s.Reserve(len(keys) * 2 * versionBytes); err != nil {
+	if err := h.session.Reserve(len(keys) * 2 * versionBytes); err != nil {
 		return nil, err
 	}
 	fresh, err := h.server.secrets.waitFresh(ctx, p, q.Consistency, q.MinPosition)
@@ -139,7 +139,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 	}
 	options := lists.Map(q.Queries, readOptionsOf)
 	if !fresh {
-		h.server.secrets.moveClock(ctx, slices.MaxFunc(options, func(a, b dsv.ReadOptions) int { return a.At.Compare(b.At) }), p)
+		h.server.secrets.advanceLogClock(ctx, slices.MaxFunc(options, func(a, b dsv.ReadOptions) int { return a.At.Compare(b.At) }), p)
 	}
 	matches := make([]match, len(keys))
 	type pair struct{ record, secret dsv.Path }
@@ -147,9 +147,9 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 	lookup := func(tx store.Txn) (_ match, err error) {
 		for i, key := range keys {
 			path := dsv.Path{NS: ns, Key: key}
-			find := h.server.secrets.version(h.s, path, options[i])
+			find := h.server.secrets.versionLookup(h.session, path, options[i])
 			if number := q.Queries[i].Number; number != 0 {
-				find = h.server.secrets.stored(path, number)
+				find = h.server.secrets.storedVersionLookup(path, number)
 			}
 			if q.Labels {
 				find = h.server.secrets.withLabels(find)
@@ -157,7 +157,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 			if matches[i], err = find(tx); err != nil {
 				break
 			}
-			secret, isAttached, err := attachmentGuard{h.server.shards, h.s}.secretOf(tx, matches[i])
+			secret, isAttached, err := attachmentGuard{h.server.shards, h.session}.secretOf(tx, matches[i])
 			if err != nil {
 				return match{}, err
 			}
@@ -167,7 +167,7 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 		}
 		return match{}, err
 	}
-	narrowed := &query{path: dsv.Path{NS: ns}, onlyKeys: keys, by: h.s, verb: auth.Read, fresh: fresh, lookup: lookup}
+	narrowed := &query{path: dsv.Path{NS: ns}, onlyKeys: keys, session: h.session, verb: auth.Read, fresh: fresh, lookup: lookup}
 	if q.SkipPuts {
 		narrowed.onlyVersions = lists.Map(options, func(o dsv.ReadOptions) uint64 { return o.Version })
 	}
@@ -178,36 +178,36 @@ func (h Holder) look(ctx context.Context, q direct.Read, ns dsv.Namespace, keys 
 	progress.Pending = r.pending
 	progress.Lag = h.server.freshness.Lag(p)
 	for i, o := range options {
-		if h.server.secrets.notFinal(o, *h.s.Direct.Snapshot) {
+		if h.server.secrets.notFinal(o, *h.session.Direct.Snapshot) {
 			progress.NotFinal = append(progress.NotFinal, i)
 		}
 	}
-	now, err := h.server.authn.reauthorize(ctx, h.s, AnyOnNamespace(auth.Read, ns)) // Nobody else checks the caller after the waits.
-	if err == nil && now != h.s {
+	now, err := h.server.authn.reauthorize(ctx, h.session, AnyOnNamespace(auth.Read, ns)) // Nobody else checks the caller after the waits.
+	if err == nil && now != h.session {
 		err = now.authorizeKeys(auth.Read, ns, keys)
 	}
 	for _, p := range attached {
 		if err == nil {
-			err = attachmentGuard{h.server.shards, now}.authorizePair(p.record, p.secret)
+			err = attachmentGuard{h.server.shards, now}.authorizeAttached(p.record, p.secret)
 		}
 	}
 	return matches, err
 }
 
 // buildItem returns the result of the query at an index.
-func (h Holder) item(path dsv.Path, q direct.Read, index int, m match) (direct.Item, error) {
+func (h Holder) buildItem(path dsv.Path, q direct.Read, index int, m match) (direct.Item, error) {
 	if m.err == nil && m.version.Deleted != nil { // A query by Number must not reveal what a delete hides.
 		m.err = errDeleted
 	}
 	if dsv.KindOf(m.err) == dsv.KindNotFound || m.err != nil && q.Queries[index].Number != 0 {
 		m = match{err: m.err}
 	}
-	item := direct.Item{Found: found(path, m.version, readOptionsOf(q.Queries[index]).At)}
+	item := direct.Item{Found: foundOf(path, m.version, readOptionsOf(q.Queries[index]).At)}
 	if m.err != nil {
 		item.Problem = new(dsv.AsError(m.err).Problem(""))
 		return item, nil
 	}
-	if err := h.s.Reserve(bytesPerByte * len(m.labels.String())); err != nil {
+	if err := h.session.Reserve(memoryPerValueByte * len(m.labels.String())); err != nil {
 		return item, err
 	}
 	item.Found.Labels = m.labels
@@ -225,17 +225,17 @@ func (h Holder) item(path dsv.Path, q direct.Read, index int, m match) (direct.I
 }
 
 // collectShards returns this holder's shard of each item that names a share set.
-func (h Holder) shards(ctx context.Context, items []direct.Item, matches []match) ([][]byte, error) {
+func (h Holder) collectShards(ctx context.Context, items []direct.Item, matches []match) ([][]byte, error) {
 	size := 0
 	for _, item := range items {
 		if item.ShareSet != nil {
 			size += item.Found.PaddedSize
 		}
 	}
-	if size > maxPadded {
+	if size > maxBatchPaddedBytes {
 		return nil, request.BatchTooLarge("ask for more bytes than one batch may have: read fewer at a time")
 	}
-	if err := h.s.Reserve(size); err != nil {
+	if err := h.session.Reserve(size); err != nil {
 		return nil, err
 	}
 	shards, err := h.fetchShards(ctx, items, matches)
@@ -243,13 +243,13 @@ func (h Holder) shards(ctx context.Context, items []direct.Item, matches []match
 		return shards, err
 	}
 	h.triggerRepair(items, matches, shards)
-	var given []audit.Entry
+	var served []audit.Entry
 	for i, m := range matches {
 		if len(shards[i]) > 0 {
-			given = append(given, audit.Entry{Path: m.version.Path, Set: m.version.ShareSet, Version: m.version.Number})
+			served = append(served, audit.Entry{Path: m.version.Path, Set: m.version.ShareSet, Version: m.version.Number})
 		}
 	}
-	if h.s.Trail.RecordShards(given...) != nil {
+	if h.session.Recorder.RecordShards(served...) != nil {
 		crypt.Wipe(shards)
 		clear(shards)
 	}
@@ -276,7 +276,7 @@ func (h Holder) triggerRepair(items []direct.Item, matches []match, shards [][]b
 		if len(shards[i]) == 0 {
 			own[rank] = state.ShardMissing
 		}
-		h.server.repair.Trigger(repair.Reading{Version: &matches[i].version, States: own})
+		h.server.repair.Trigger(repair.ReadResult{Version: &matches[i].version, States: own})
 	}
 }
 
@@ -284,29 +284,29 @@ func (h Holder) triggerRepair(items []direct.Item, matches []match, shards [][]b
 func (h Holder) fetchShards(ctx context.Context, items []direct.Item, matches []match) ([][]byte, error) {
 	shards := make([][]byte, len(items))
 	batch := replica.FetchRequest{Local: true, EndToEnd: true}
-	var places []int
+	var indexes []int
 	for i, m := range matches {
 		switch v := m.version; {
 		case items[i].ShareSet == nil:
 		case len(items) > 1 && shard.EncodedSize(v.PaddedSize, h.server.member.Quorum.K) <= replica.MaxBatchShard:
 			batch.Path.NS = v.Path.NS
 			batch.Batch = append(batch.Batch, state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet})
-			places = append(places, i)
+			indexes = append(indexes, i)
 		default:
-			alone := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Local: true, Next: math.MaxInt64, EndToEnd: true}
-			answer, err := h.server.shards.Fetch(ctx, alone)
+			single := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Local: true, Next: math.MaxInt64, EndToEnd: true}
+			answer, err := h.server.shards.Fetch(ctx, single)
 			if err != nil {
 				return shards, err
 			}
 			shards[i] = answer.Shard
 		}
 	}
-	if len(places) == 0 {
+	if len(indexes) == 0 {
 		return shards, nil
 	}
 	answer, err := h.server.shards.Fetch(ctx, batch)
 	for i, b := range answer.Batch {
-		shards[places[i]] = b
+		shards[indexes[i]] = b
 	}
 	return shards, err
 }

@@ -13,11 +13,11 @@ import (
 
 // Child returns what the client needs to make a child of its token.
 func (h Holder) Child(_ context.Context, q direct.Child) (terms direct.ChildTerms, err error) {
-	h.s.Trail.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
-	if terms.Narrowing, err = h.s.Caller.Narrowing(q.Roles, q.Verbs); err != nil {
+	h.session.Recorder.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
+	if terms.Narrowing, err = h.session.Caller.Narrowing(q.Roles, q.Verbs); err != nil {
 		return terms, err
 	}
-	terms.Login = h.s.bearerOf(h.s.Caller.Narrowed(terms.Narrowing), h.s.Signer, h.s.Signer.Chain).Describe()
+	terms.Login = h.session.bearerOf(h.session.Caller.Narrowed(terms.Narrowing), h.session.Signer, h.session.Signer.Chain).Describe()
 	terms.Login.TTL = 0 // It depends on this node's clock.
 	terms.Restore, err = replica.Read(h.server.db, control.LastRestore)
 	return terms, err
@@ -25,7 +25,7 @@ func (h Holder) Child(_ context.Context, q direct.Child) (terms direct.ChildTerm
 
 // Lookup describes the caller's token or one of its children.
 func (h Holder) Lookup(ctx context.Context, q direct.Token) (dsv.Identity, error) {
-	found, err := h.server.logins.LookupToken(ctx, h.s, dsv.TokenRef{Accessor: q.Accessor})
+	found, err := h.server.logins.LookupToken(ctx, h.session, dsv.TokenRef{Accessor: q.Accessor})
 	if err != nil {
 		return dsv.Identity{}, err
 	}
@@ -33,17 +33,17 @@ func (h Holder) Lookup(ctx context.Context, q direct.Token) (dsv.Identity, error
 }
 
 // Revoke stores at this node a revocation that the client has signed. It also succeeds for a child that is no longer valid.
-func (h Holder) Revoke(ctx context.Context, q direct.Token) (ended bool, _ error) {
+func (h Holder) Revoke(ctx context.Context, q direct.Token) (revoked bool, _ error) {
 	ref := dsv.TokenRef{Accessor: q.Accessor}
-	_, chain, err := h.server.logins.resolve(h.s, ref)
+	_, chain, err := h.server.logins.resolveTokenRef(h.session, ref)
 	switch {
 	case err != nil:
 		return false, err
 	case chain == nil:
 		return false, errStaticToken
 	}
-	h.s.auditRevocation(chain)
-	err = h.server.loginService.TakeRevocation(ctx, chain, q.Revocation)
+	h.session.auditRevocation(chain)
+	err = h.server.loginService.AcceptRevocation(ctx, chain, q.Revocation)
 	switch {
 	case dsv.KindOf(err) != dsv.KindUnauthenticated:
 		return err == nil, err

@@ -29,11 +29,11 @@ func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.BeginResp
 	if err != nil {
 		return out, err
 	}
-	h.s.Trail.OmitSuccess()
+	h.session.Recorder.OmitSuccess()
 	p := h.server.parts.PartitionOf(w.NS)
 	conf := h.server.parts.ConfigOf(p)
-	h.s.Direct.Config = conf.Sum
-	if _, out.KeyUsed, err = h.server.runner.Answered(w); err != nil {
+	h.session.Direct.ConfigSum = conf.Sum
+	if _, out.KeyUsed, err = h.server.runner.LookupIdempotencyKey(w); err != nil {
 		return out, err
 	}
 	if !out.KeyUsed {
@@ -44,7 +44,7 @@ func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.BeginResp
 	out.T0 = h.server.parts.EstimateE(p)
 	err = h.server.db.View(func(tx store.Txn) (err error) {
 		out.Basis, err = w.ReadBasis(tx, conf)
-		if err != nil || !h.s.Can(OnSecret(auth.Read, w.Path(0))) {
+		if err != nil || !h.session.Can(OnSecret(auth.Read, w.Path(0))) {
 			return err
 		}
 		live, _, err := meta.Newest(tx, p, w.Path(0))
@@ -59,7 +59,7 @@ func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.BeginResp
 }
 
 func (h Holder) authorizeBegin(q direct.Begin) (*request.Write, error) {
-	w, err := h.writeUnder(q.Key)
+	w, err := h.newWrite(q.Key)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func (h Holder) authorizeBegin(q direct.Begin) (*request.Write, error) {
 	for i, op := range q.Ops {
 		path, err := direct.Name{Namespace: q.Namespace, Key: op.Key}.Path()
 		if err == nil {
-			err = h.s.Authorize(onMetadata(auth.VerbsOf(op.Kind), path))
+			err = h.session.Authorize(onMetadata(auth.VerbsOf(op.Kind), path))
 		}
 		if err != nil && len(q.Ops) > 1 {
 			err = dsv.AtIndex(err, i+1)
@@ -83,10 +83,10 @@ func (h Holder) authorizeBegin(q direct.Begin) (*request.Write, error) {
 }
 
 // newWrite returns a write of the caller, under an idempotency key, that has no operations yet.
-func (h Holder) writeUnder(key direct.Key) (*request.Write, error) {
+func (h Holder) newWrite(key direct.Key) (*request.Write, error) {
 	m := Meta{IdempotencyKey: key.IdempotencyKey}
 	ns, err := dsv.ParseNamespace(key.Namespace)
-	return new(request.NewWrite(h.s.author(), ns, nil, m)), cmp.Or(err, m.Validate())
+	return new(request.NewWrite(h.session.author(), ns, nil, m)), cmp.Or(err, m.Validate())
 }
 
 // probeLog returns nil if this node may append to a partition, and the log has just answered.
@@ -107,8 +107,8 @@ func (h Holder) Copy(ctx context.Context, q direct.Move) (*metapb.Copy, error) {
 	if err != nil {
 		return nil, err
 	}
-	h.s.Trail.OmitSuccess()
-	return h.server.secrets.findCopy(ctx, h.s, from, q.Options)
+	h.session.Recorder.OmitSuccess()
+	return h.server.secrets.findCopy(ctx, h.session, from, q.Options)
 }
 
 // Prepare durably stores this holder's part of a write, after making both a gateway's checks and a holder's. maxValue
@@ -118,26 +118,26 @@ func (h Holder) Prepare(ctx context.Context, q direct.Prepare, prepare []byte, s
 	if err != nil {
 		return nil, err
 	}
-	if p.Msg.GetIdempotencyKey() != request.ScopedKey(h.s.Signer.Chain, q.IdempotencyKey) {
+	if p.Msg.GetIdempotencyKey() != request.ScopedKey(h.session.Signer.Chain, q.IdempotencyKey) {
 		return nil, dsv.Invalid("Idempotency-Key", "is not the one in PREPARE")
 	}
 	if err := h.checkOps(ctx, p, maxValue); err != nil {
 		return nil, err
 	}
-	h.s.Trail.OmitSuccess()
+	h.session.Recorder.OmitSuccess()
 	return h.server.shards.Prepare(ctx, replica.PrepareRequest{
 		Prepare:  p,
 		From:     dsv.NodeID(p.Msg.GetGateway()),
 		Shards:   shards,
 		EndToEnd: true,
-		Account:  h.s.Caller.Account,
+		Account:  h.session.Caller.Account,
 	})
 }
 
 // readPrepare decodes a PREPARE, and checks that it is the caller's and that the caller has the rights for it. It
 // decodes only one at a time for each caller, because a forged one can take much time and memory.
 func (h Holder) readPrepare(ctx context.Context, b []byte) (*meta.Prepare, error) {
-	unlock, err := h.server.secrets.cpu.Lock(ctx, h.s.Caller.Account+" prepares")
+	unlock, err := h.server.secrets.cpu.Lock(ctx, h.session.Caller.Account+" prepares")
 	if err != nil {
 		return nil, errBusy
 	}
@@ -146,10 +146,10 @@ func (h Holder) readPrepare(ctx context.Context, b []byte) (*meta.Prepare, error
 	if err != nil {
 		return nil, err
 	}
-	if p.Msg.GetCaller() != h.s.Caller.ID || p.Msg.GetCallerName() != h.s.Signer.Chain.LoginName() {
+	if p.Msg.GetCaller() != h.session.Caller.ID || p.Msg.GetCallerName() != h.session.Signer.Chain.LoginName() {
 		return nil, dsv.Invalid("caller", "is not who has connected")
 	}
-	return p, peer.AllowPrepare(h.s.Caller, p)
+	return p, peer.AllowPrepare(h.session.Caller, p)
 }
 
 // checkOps makes those checks of a gateway that neither a holder nor the log repeats.
@@ -162,14 +162,14 @@ func (h Holder) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) err
 			return dsv.Invalid("kind", "changes a mount, which is not possible in end-to-end mode")
 		case int(op.GetPaddedSize()) > shard.PaddedSize(maxValue):
 			return request.ValueTooLarge(maxValue)
-		case size > maxPadded:
+		case size > maxBatchPaddedBytes:
 			return request.BatchTooLarge("hold more than 4 MiB of values")
 		case op.GetOptions().GetMovedTo() == nil:
 			continue
 		case len(p.Keys) > 1:
 			return dsv.Invalid("moved_to", "is not for a batch")
 		}
-		to, err := h.server.secrets.findCopy(ctx, h.s, p.Path(i), op.GetOptions())
+		to, err := h.server.secrets.findCopy(ctx, h.session, p.Path(i), op.GetOptions())
 		if err != nil {
 			return err
 		}
@@ -190,7 +190,7 @@ func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (di
 	if err != nil {
 		return direct.Verdict{}, err
 	}
-	if v, err := h.verdict(p.Tx, p.Msg.GetEpoch()); err != nil || v.Status.State != meta.TxNone {
+	if v, err := h.appliedOutcome(p.Tx, p.Msg.GetEpoch()); err != nil || v.Status.State != meta.TxNone {
 		return v, err
 	}
 	commit, err := h.verifyCommit(q, p)
@@ -206,7 +206,7 @@ func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (di
 	if err := h.server.appender.Append(p.Tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}, nil); err != nil {
 		return direct.Verdict{}, replica.LogError(err)
 	}
-	v, err := h.awaitVerdict(context.WithoutCancel(ctx), p.Tx, p.Msg.GetEpoch()) // The write is audited even if the client disconnects.
+	v, err := h.awaitOutcome(context.WithoutCancel(ctx), p.Tx, p.Msg.GetEpoch()) // The write is audited even if the client disconnects.
 	h.auditCommit(p, v)
 	return v, err
 }
@@ -224,7 +224,7 @@ func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, 
 	commit := &metapb.Commit{Prepare: p.Bytes, Preimage: q.Preimage}
 	for rank, holder := range holders {
 		i := slices.IndexFunc(q.Acks, func(a *metapb.Ack) bool { return int(a.GetHolder()) == rank })
-		signed := i >= 0 && h.server.shards.Acknowledged(q.Acks[i], p.Digest)
+		signed := i >= 0 && h.server.shards.VerifyAck(q.Acks[i], p.Digest)
 		if signed && h.server.parts.IsCurrentStore(p.Tx.Partition, holder, dsv.StoreID(q.Acks[i].GetStoreId())) {
 			commit.Acks = append(commit.Acks, q.Acks[i])
 		}
@@ -246,5 +246,5 @@ func (h Holder) auditCommit(p *meta.Prepare, v direct.Verdict) {
 	case meta.TxExpired:
 		err = request.ErrTimeout
 	}
-	h.s.auditWrites(req, request.Results(p.NS, v.Status, p.Tx, v.Position()), err)
+	h.session.auditWrites(req, request.Results(p.NS, v.Status, p.Tx, v.Position()), err)
 }

@@ -37,12 +37,12 @@ func (sec *Secrets) Entry(ctx context.Context, s *Session, path dsv.Path, versio
 	if err := s.Authorize(OnSecret(auth.Read, path)); err != nil {
 		return out, err
 	}
-	ctx, cancel := sec.deadline(ctx)
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	lookup := func(tx store.Txn) (match, error) {
 		v, ok, err := meta.LookupByPublicNumber(tx, sec.parts.PartitionOf(path.NS), path, version)
 		if !ok || v.Trimmed {
-			return match{err: whereabouts{sec.db, sec.parts, s}.notFound(tx, path)}, err
+			return match{err: absenceExplainer{sec.db, sec.parts, s}.notFound(tx, path)}, err
 		}
 		out = entryOf(v, time.Now().UnixMicro())
 		if !out.Readable {
@@ -50,12 +50,12 @@ func (sec *Secrets) Entry(ctx context.Context, s *Session, path dsv.Path, versio
 		}
 		return match{version: v}, nil
 	}
-	r, err := sec.read(ctx, &query{path: path, version: version, by: s, verb: auth.Read, lookup: sec.withLabels(lookup), value: true, hold: s.Hold})
+	r, err := sec.read(ctx, &query{path: path, version: version, session: s, verb: auth.Read, lookup: sec.withLabels(lookup), needValue: true, reserve: s.ChargeMemory})
 	if err != nil && err != errUnreadable {
 		return Entry{}, err
 	}
 	if out.Readable && sec.repair != nil {
-		sec.repair.Observe(ctx, repair.Reading{Version: &r.version, States: r.states})
+		sec.repair.Observe(ctx, repair.ReadResult{Version: &r.version, States: r.states})
 	}
 	out.Value = r.value
 	out.Labels = r.labels
@@ -73,7 +73,7 @@ func (sec *Secrets) WriteEntry(
 	}
 	path := dsv.Path{NS: ns, Key: op.Key}
 	defer func() { err = request.WithOp(err, string(op.Kind), path.String()) }()
-	ctx, cancel := sec.deadline(ctx)
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 
 	// This node may be behind, and so be wrong about whether the secret is plain. If the format level allows it, the
@@ -97,7 +97,7 @@ func (sec *Secrets) WriteEntry(
 		if wasPlain && hasPlain {
 			try.Value, try.JSON = plain, false
 		}
-		req := sec.request(s, ns, []dsv.Op{try}, m)
+		req := sec.newRequest(s, ns, []dsv.Op{try}, m)
 		if checked {
 			req.Ops[0].Options = cmp.Or(req.Ops[0].Options, new(metapb.OpOptions))
 			req.Ops[0].Options.IfPlain = new(wasPlain)
@@ -143,7 +143,7 @@ func entryOf(v meta.Version, now int64) Entry {
 		deleted = v.Intervals[len(v.Intervals)-1].To // Deleting the secret sets no flag on its last version.
 	}
 	e := Entry{
-		Version:      describe(v.At(now)),
+		Version:      describeVersion(v.At(now)),
 		Limits:       limitsOf(v.Limits),
 		DeletionTime: dsv.TimeOf(v.Expires),
 		Readable:     deleted == 0 && !v.Destroyed && !meta.Expired(v.Expires, now),

@@ -12,9 +12,9 @@ import (
 
 // WhoCanAccess returns one page of the bindings and tokens that have a right to a secret, whether it exists or not.
 // Pass next as after to get the next page; it is "" on the last one.
-func (a *AccessAdmin) Who(_ context.Context, s *Session, path dsv.Path, after string) (_ []dsv.Rights, next string, _ error) {
-	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.db, a.parts, path), Detail: "who has access"})
-	if err := a.admit(s, 4*policyPageSize); err != nil {
+func (a *AccessAdmin) WhoCanAccess(_ context.Context, s *Session, path dsv.Path, after string) (_ []dsv.Rights, next string, _ error) {
+	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditList, Path: knownPrefix(a.db, a.parts, path), Detail: "who has access"})
+	if err := a.authorizeAndReserve(s, 4*policyPageSize); err != nil {
 		return nil, "", err
 	}
 	list := []dsv.Rights{}
@@ -33,7 +33,7 @@ func (a *AccessAdmin) Who(_ context.Context, s *Session, path dsv.Path, after st
 
 // Explain says what a subject may do with a secret, whether it exists or not. Any caller may ask about itself.
 func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who dsv.Subject) (dsv.Rights, error) {
-	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditList, Path: knownPart(a.db, a.parts, path), Detail: "rights"})
+	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditList, Path: knownPrefix(a.db, a.parts, path), Detail: "rights"})
 	if err := a.freshness.CheckIsolation(); err != nil {
 		return dsv.Rights{}, err
 	}

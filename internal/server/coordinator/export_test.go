@@ -17,10 +17,10 @@ func (sec *Secrets) ReadWithLiar(s *Session, path dsv.Path, d int64) (dsv.Secret
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	r := sec.newQuorumRead(&query{path: path, by: s, verb: auth.Read, value: true, lookup: sec.version(s, path, dsv.ReadOptions{})}, holders)
-	r.decided = d
+	r := sec.newQuorumRead(&query{path: path, session: s, verb: auth.Read, needValue: true, lookup: sec.versionLookup(s, path, dsv.ReadOptions{})}, holders)
+	r.decidedOffset = d
 	defer r.close()
-	if err := r.look(ctx); err != nil {
+	if err := r.lookup(ctx); err != nil {
 		return dsv.Secret{}, err
 	}
 	a, err := r.run(ctx)

@@ -12,7 +12,7 @@ import (
 // enough. It returns false for a strict read, for which no offset is known to be enough: such a read needs the holders'
 // replies or a barrier.
 func (sec *Secrets) waitFresh(
-	ctx context.Context, p dsv.Partition, how dsv.Consistency, from *dsv.Position,
+	ctx context.Context, p dsv.Partition, consistency dsv.Consistency, from *dsv.Position,
 ) (bool, error) {
 	if err := sec.health.CanRead(p); err != nil {
 		return false, err
@@ -23,10 +23,10 @@ func (sec *Secrets) waitFresh(
 			"comes from another namespace: send the one that a write to this namespace returned")
 	case from != nil:
 		return true, sec.waitApplied(ctx, *from)
-	case how == dsv.Index:
-		return true, sec.waitEnd(ctx, p, nil)
+	case consistency == dsv.Index:
+		return true, sec.waitLogEnd(ctx, p, nil)
 	}
-	return how == dsv.Local, nil
+	return consistency == dsv.Local, nil
 }
 
 func (sec *Secrets) waitApplied(ctx context.Context, pos dsv.Position) error {
@@ -46,13 +46,13 @@ func (sec *Secrets) waitApplied(ctx context.Context, pos dsv.Position) error {
 
 // waitLogEnd waits until this node has applied a partition up to the end that a broker reports now. It takes that end
 // from ends, or else asks the broker. It fails if k other nodes have read further.
-func (sec *Secrets) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv.Partition]int64) (err error) {
-	end, told := ends[p]
-	if !told {
+func (sec *Secrets) waitLogEnd(ctx context.Context, p dsv.Partition, ends map[dsv.Partition]int64) (err error) {
+	end, known := ends[p]
+	if !known {
 		if end, err = sec.log.EndOffset(ctx, p); err != nil { // it fails at once if the log is unresponsive
 			e := *dsv.AsError(replica.LogError(err))
 			if e.Code == dsv.CodeLogUnavailable {
-				e.Detail = mayLackState
+				e.Detail = hintMayBeStale
 			}
 			return &e
 		}
@@ -60,8 +60,8 @@ func (sec *Secrets) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv.P
 	if err := sec.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil {
 		return err
 	}
-	if sec.parts.Ended(p) || sec.sync.Behind(p) {
-		return replica.ErrLogSilent
+	if sec.parts.LogClosed(p) || sec.sync.Behind(p) {
+		return replica.ErrLogUnresponsive
 	}
 	return nil
 }

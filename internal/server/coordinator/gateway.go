@@ -44,7 +44,7 @@ type Config struct {
 	Timeout time.Duration                              // of one request; 0 = DefaultTimeout
 	Logger  *slog.Logger
 
-	AuditKeep time.Duration // how long every node must keep its audit records
+	AuditRetention time.Duration // how long every node must keep its audit records
 }
 
 // DefaultTimeout is how long one request may take if Config.Timeout is 0.

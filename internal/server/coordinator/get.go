@@ -37,7 +37,7 @@ func (sec *Secrets) get(
 	if err := o.Check(); err != nil {
 		return dsv.Found{}, err
 	}
-	ctx, cancel := sec.deadline(ctx)
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	p := sec.parts.PartitionOf(path.NS)
 	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
@@ -45,19 +45,19 @@ func (sec *Secrets) get(
 		return dsv.Found{}, err
 	}
 	if !fresh {
-		sec.moveClock(ctx, o, p)
+		sec.advanceLogClock(ctx, o, p)
 	}
 	mayChange := sec.notFinal(o, sec.parts.Head(p))
-	q := &query{path: path, by: s, verb: auth.Read, lookup: sec.withLabels(sec.version(s, path, o)), value: value, fresh: fresh, hold: s.Hold}
+	q := &query{path: path, session: s, verb: auth.Read, lookup: sec.withLabels(sec.versionLookup(s, path, o)), needValue: value, fresh: fresh, reserve: s.ChargeMemory}
 	q.version = o.Version
 	r, err := sec.read(ctx, q)
 	if err != nil {
 		return dsv.Found{}, err
 	}
 	if value && sec.repair != nil {
-		sec.repair.Observe(ctx, repair.Reading{Version: &r.version, States: r.states})
+		sec.repair.Observe(ctx, repair.ReadResult{Version: &r.version, States: r.states})
 	}
-	f := found(path, r.version, o.At)
+	f := foundOf(path, r.version, o.At)
 	f.Value = r.value
 	f.Labels = r.labels
 	f.TTLSeconds = sec.limitTTL(r.version)
@@ -70,7 +70,7 @@ func (sec *Secrets) get(
 func asksForLatest(o dsv.ReadOptions) bool { return o.Version == 0 && o.At.IsZero() }
 
 // advanceLogClock appends a BARRIER if the log clock has not passed the instant that a read asks for.
-func (sec *Secrets) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
+func (sec *Secrets) advanceLogClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
 	if sec.notFinal(o, sec.parts.Head(p)) && sec.parts.Idle(p) >= minClockAdvanceInterval {
 		_, _ = sec.appender.Barrier(ctx, p)
 	}
@@ -83,7 +83,7 @@ func (sec *Secrets) notFinal(o dsv.ReadOptions, head meta.Head) bool {
 }
 
 // versionLookup returns a lookup of the version that o asks for.
-func (sec *Secrets) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(store.Txn) (match, error) {
+func (sec *Secrets) versionLookup(s *Session, path dsv.Path, o dsv.ReadOptions) func(store.Txn) (match, error) {
 	p := sec.parts.PartitionOf(path.NS)
 	return func(tx store.Txn) (m match, err error) {
 		var ok bool
@@ -101,7 +101,7 @@ func (sec *Secrets) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(s
 		m.version = m.version.At(time.Now().UnixMicro())
 		switch {
 		case !ok:
-			m.err = whereabouts{sec.db, sec.parts, s}.explain(tx, errNotFound, path, o.At)
+			m.err = absenceExplainer{sec.db, sec.parts, s}.explain(tx, errNotFound, path, o.At)
 		case m.version.Destroyed:
 			m.err = errDestroyed
 		case m.version.Deleted != nil:
@@ -114,7 +114,7 @@ func (sec *Secrets) version(s *Session, path dsv.Path, o dsv.ReadOptions) func(s
 }
 
 // storedVersionLookup returns a lookup of a version that was found before, by its meta.Version.Number.
-func (sec *Secrets) stored(path dsv.Path, number uint64) func(store.Txn) (match, error) {
+func (sec *Secrets) storedVersionLookup(path dsv.Path, number uint64) func(store.Txn) (match, error) {
 	return func(tx store.Txn) (match, error) {
 		v, ok, err := meta.LookupVersion(tx, sec.parts.PartitionOf(path.NS), path, number)
 		switch {
@@ -135,7 +135,7 @@ var (
 
 // foundOf returns the result of a read without its value. It has the version's interval that covers at, or else its
 // last interval.
-func found(path dsv.Path, v meta.Version, at time.Time) dsv.Found {
+func foundOf(path dsv.Path, v meta.Version, at time.Time) dsv.Found {
 	f := dsv.Found{
 		Namespace:   path.NS.String(),
 		Key:         path.Key.String(),

@@ -15,19 +15,19 @@ import (
 // absenceExplainer explains to one caller what became of the secrets that once had a name. It explains nothing below
 // meta.GoneLevel, because an end-to-end client needs equal responses from all nodes, including those of an earlier
 // release.
-type whereabouts struct {
-	db    *replica.Database
-	parts *replica.Partitions
-	to    *Session
+type absenceExplainer struct {
+	db      *replica.Database
+	parts   *replica.Partitions
+	session *Session
 }
 
-func (w whereabouts) tells(ns dsv.Namespace) bool {
+func (w absenceExplainer) enabled(ns dsv.Namespace) bool {
 	return w.parts.ConfigOf(w.parts.PartitionOf(ns)).Level >= meta.GoneLevel
 }
 
 // visibleName returns a name as text, or "" if the caller may not know of it.
-func (w whereabouts) shown(path dsv.Path) string {
-	allows := func(verb auth.Verb) bool { return w.to.Can(OnSecret(verb, path)) }
+func (w absenceExplainer) visibleName(path dsv.Path) string {
+	allows := func(verb auth.Verb) bool { return w.session.Can(OnSecret(verb, path)) }
 	if path.NS.IsZero() || !slices.ContainsFunc([]auth.Verb{auth.Read, auth.List, auth.History}, allows) {
 		return ""
 	}
@@ -36,8 +36,8 @@ func (w whereabouts) shown(path dsv.Path) string {
 
 // explain adds to notFound the reason why a name had no value at a time, or has none now if at is zero. The reason is
 // only an aid, so notFound is returned unchanged if the reason cannot be read.
-func (w whereabouts) explain(tx store.Txn, notFound error, path dsv.Path, at time.Time) error {
-	if !w.tells(path.NS) {
+func (w absenceExplainer) explain(tx store.Txn, notFound error, path dsv.Path, at time.Time) error {
+	if !w.enabled(path.NS) {
 		return notFound
 	}
 	tracker := meta.NewTracker(w.parts.Count())
@@ -51,16 +51,16 @@ func (w whereabouts) explain(tx store.Txn, notFound error, path dsv.Path, at tim
 	if err != nil {
 		return notFound
 	}
-	return request.WithGone(notFound, absence.Gone, w.shown(absence.To))
+	return request.WithGone(notFound, absence.Gone, w.visibleName(absence.To))
 }
 
 // notFound returns the answer of a lookup that has found nothing under a name.
-func (w whereabouts) notFound(tx store.Txn, path dsv.Path) error {
+func (w absenceExplainer) notFound(tx store.Txn, path dsv.Path) error {
 	return w.explain(tx, errNotFound, path, time.Time{})
 }
 
 // explainRejection is explain for any error of a write.
-func (w whereabouts) explainRejection(write *request.Write, err error) error {
+func (w absenceExplainer) explainRejection(write *request.Write, err error) error {
 	if path, missing := write.MissingSecret(err); missing {
 		_ = w.db.View(func(tx store.Txn) error {
 			err = w.explain(tx, err, path, time.Time{})
@@ -71,22 +71,22 @@ func (w whereabouts) explainRejection(write *request.Write, err error) error {
 }
 
 // movesFrom returns the current names of the secrets that have moved away from the listed names.
-func (w whereabouts) movesFrom(tx store.Txn, ns dsv.Namespace, names []meta.Listed) (moves []dsv.Move, _ error) {
+func (w absenceExplainer) movesFrom(tx store.Txn, ns dsv.Namespace, names []meta.Listed) (moves []dsv.Move, _ error) {
 	for _, name := range names {
-		if !name.Moved || !w.tells(ns) {
+		if !name.Moved || !w.enabled(ns) {
 			continue
 		}
 		tracker := meta.NewTracker(w.parts.Count())
-		left, err := tracker.OutgoingMoves(tx, dsv.Path{NS: ns, Key: name.Key})
+		outgoing, err := tracker.OutgoingMoves(tx, dsv.Path{NS: ns, Key: name.Key})
 		if err != nil {
 			return nil, err
 		}
-		for _, move := range left.Moves {
+		for _, move := range outgoing.Moves {
 			now, purged, err := tracker.Follow(tx, move.Destination())
 			if err != nil {
 				return nil, err
 			}
-			if to := w.shown(now.Path); to != "" && !purged {
+			if to := w.visibleName(now.Path); to != "" && !purged {
 				moves = append(moves, dsv.Move{Key: name.Key.String(), To: to})
 			}
 		}

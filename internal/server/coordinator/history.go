@@ -20,13 +20,13 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {
 		return dsv.History{}, err
 	}
-	ctx, cancel := sec.deadline(ctx)
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	fresh, err := sec.waitFresh(ctx, sec.parts.PartitionOf(path.NS), o.Consistency, o.MinPosition)
 	if err != nil {
 		return dsv.History{}, request.WithOp(err, "history", path.String())
 	}
-	versions, pos, err := sec.versions(ctx, s, path, fresh)
+	versions, pos, err := sec.readVersions(ctx, s, path, fresh)
 	if err != nil {
 		return dsv.History{}, request.WithOp(err, "history", path.String())
 	}
@@ -40,14 +40,14 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 	now := time.Now().UnixMicro()
 	conf := sec.parts.ConfigOf(pos.Partition)
 	for i, v := range versions {
-		out.Versions[i] = describe(v.At(now))
+		out.Versions[i] = describeVersion(v.At(now))
 		out.Versions[i].Stolen = sec.isExposed(v.CompromisedShards)
 		out.Versions[i].Exposure = exposureOf(v, conf)
 		// Below that level some members may not report it, and an end-to-end client needs equal answers.
 		out.Versions[i].WasStolen = conf.Level >= meta.ExposureLevel && sec.isExposed(v.CompromisedBeforeDestroy)
-		noteAuthors(out.Authors, out.Versions[i])
+		collectAuthors(out.Authors, out.Versions[i])
 	}
-	return out, sec.nameAuthors(sec.parts.PartitionOf(path.NS), out.Authors)
+	return out, sec.resolveAuthorNames(sec.parts.PartitionOf(path.NS), out.Authors)
 }
 
 // exposureOf rates a version by how many of its shards are compromised. It returns "" below meta.ExposureLevel, where
@@ -62,7 +62,7 @@ func exposureOf(v meta.Version, conf *meta.Config) dsv.Exposure {
 	return dsv.ExposureRead
 }
 
-func describe(v meta.Version) dsv.Version {
+func describeVersion(v meta.Version) dsv.Version {
 	out := dsv.Version{
 		Version:     v.PublicNumber(),
 		State:       stateOf(v),
@@ -91,7 +91,7 @@ func describe(v meta.Version) dsv.Version {
 }
 
 // collectAuthors adds those who changed a version in this cluster. It omits the authors that only an import has named.
-func noteAuthors(authors map[string]string, v dsv.Version) {
+func collectAuthors(authors map[string]string, v dsv.Version) {
 	authors[cmp.Or(v.ImportedBy, v.Author)] = ""
 	note := func(author string, at dsv.Time) {
 		if !at.Before(v.ImportedAt.Time) {
@@ -108,7 +108,7 @@ func noteAuthors(authors map[string]string, v dsv.Version) {
 }
 
 // resolveAuthorNames sets the value of each author in the map to the name of the author's token or login.
-func (sec *Secrets) nameAuthors(p dsv.Partition, authors map[string]string) error {
+func (sec *Secrets) resolveAuthorNames(p dsv.Partition, authors map[string]string) error {
 	return sec.db.View(func(tx store.Txn) error {
 		for author := range authors {
 			name, err := authorName(tx, p, author)
@@ -149,7 +149,7 @@ func chargeVersions(s *Session) func(meta.Version) error {
 
 // readVersions reads every version of a secret, the oldest first. Even with an error, it returns the versions that this
 // node knows, provided that it has read them all.
-func (sec *Secrets) versions(
+func (sec *Secrets) readVersions(
 	ctx context.Context, s *Session, path dsv.Path, fresh bool,
 ) (list []meta.Version, _ dsv.Position, _ error) {
 	charge := chargeVersions(s)
@@ -157,10 +157,10 @@ func (sec *Secrets) versions(
 		list, err = meta.History(tx, sec.parts.PartitionOf(path.NS), path, charge)
 		if err != nil || len(list) == 0 {
 			list = nil // A part of the list would lack the newest version.
-			m.err = whereabouts{sec.db, sec.parts, s}.notFound(tx, path)
+			m.err = absenceExplainer{sec.db, sec.parts, s}.notFound(tx, path)
 		}
 		return m, err
 	}
-	r, err := sec.read(ctx, &query{path: path, by: s, verb: auth.History, fresh: fresh, lookup: lookup})
+	r, err := sec.read(ctx, &query{path: path, session: s, verb: auth.History, fresh: fresh, lookup: lookup})
 	return list, r.position, err
 }

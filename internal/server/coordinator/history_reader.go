@@ -43,12 +43,12 @@ func (h *HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv
 			}
 		}
 		page := history.Page{Options: o}
-		if err := scan.fill(&page); err != nil {
+		if err := scan.fillPage(&page); err != nil {
 			return err
 		}
 		out.Entries, out.Next = page.Entries()
 		for i, e := range out.Entries {
-			if out.Entries[i].AuthorName, err = scan.nameOf(e.Author); err != nil {
+			if out.Entries[i].AuthorName, err = scan.cachedAuthorName(e.Author); err != nil {
 				return err
 			}
 			if err := s.Reserve(intervalBytes * len(e.Changes)); err != nil {
@@ -68,7 +68,7 @@ func (h *HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Nam
 			return err
 		}
 		out = dsv.RollbackPlan{Namespace: ns.String(), At: dsv.Time{Time: o.At}, Steps: []dsv.RollbackStep{}}
-		out.Partial = !scan.by.Can(OnNamespace(auth.List, ns))
+		out.Partial = !scan.session.Can(OnNamespace(auth.List, ns))
 		inherited, err := meta.EffectiveLimits(scan.tx, h.parts.Count(), ns)
 		if err != nil {
 			return err
@@ -76,7 +76,7 @@ func (h *HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Nam
 		rollback := history.Rollback{At: o.At, Now: scan.now}
 		return scan.each(auth.List, o.After, func(path dsv.Path, row *metapb.SecretRow) (bool, error) {
 			untouched, err := scan.untouched.Since(scan.tx, path, row, o.At.UnixMicro())
-			if err != nil || untouched && scan.by.Can(OnSecret(auth.History, path)) {
+			if err != nil || untouched && scan.session.Can(OnSecret(auth.History, path)) {
 				return true, err
 			}
 			secret, err := scan.secret(path, row, inherited, o.At)
@@ -102,31 +102,31 @@ func (h *HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Nam
 // scan calls visit with a snapshot of a namespace, maybe more than once. The verb history alone reveals no names, so
 // the caller needs list too.
 func (h *HistoryReader) scan(
-	ctx context.Context, s *Session, ns dsv.Namespace, how dsv.Consistency, from *dsv.Position, look func(*historyScan) error,
+	ctx context.Context, s *Session, ns dsv.Namespace, consistency dsv.Consistency, from *dsv.Position, visit func(*historyScan) error,
 ) (dsv.Position, error) {
 	for _, verb := range []auth.Verb{auth.List, auth.History} {
 		if err := s.Authorize(AnyOnNamespace(verb, ns)); err != nil {
 			return dsv.Position{}, err
 		}
 	}
-	ctx, cancel := h.secrets.deadline(ctx)
+	ctx, cancel := h.secrets.withTimeout(ctx)
 	defer cancel()
-	fresh, err := h.secrets.waitFresh(ctx, h.parts.PartitionOf(ns), how, from)
+	fresh, err := h.secrets.waitFresh(ctx, h.parts.PartitionOf(ns), consistency, from)
 	if err != nil {
 		return dsv.Position{}, err
 	}
 	if s, err = h.secrets.authn.reauthorize(ctx, s, AnyOnNamespace(auth.List, ns)); err != nil {
 		return dsv.Position{}, err
 	}
-	return h.secrets.snapshot(ctx, s, auth.History, ns, fresh, func(tx store.Txn) (match, error) {
-		return match{}, look(newHistoryScan(h.secrets, s, tx, ns))
+	return h.secrets.readNamespace(ctx, s, auth.History, ns, fresh, func(tx store.Txn) (match, error) {
+		return match{}, visit(newHistoryScan(h.secrets, s, tx, ns))
 	})
 }
 
 // historyScan reads the secrets of a namespace from one snapshot, in the forms that package history takes.
 type historyScan struct {
 	secrets   *Secrets
-	by        *Session
+	session   *Session
 	tx        store.Txn
 	ns        dsv.Namespace
 	partition dsv.Partition
@@ -140,7 +140,7 @@ type historyScan struct {
 func newHistoryScan(sec *Secrets, s *Session, tx store.Txn, ns dsv.Namespace) *historyScan {
 	p := sec.parts.PartitionOf(ns)
 	return &historyScan{
-		secrets: sec, by: s, tx: meta.InOrder(tx), ns: ns, partition: p, now: time.Now(),
+		secrets: sec, session: s, tx: meta.InOrder(tx), ns: ns, partition: p, now: time.Now(),
 		untouched: meta.Untouched{Partition: p}, names: map[string]string{},
 	}
 }
@@ -148,7 +148,7 @@ func newHistoryScan(sec *Secrets, s *Session, tx store.Txn, ns dsv.Namespace) *h
 // each visits the names that sort after a key and on which the caller has the verbs, including purged ones, until visit
 // returns false.
 func (h *historyScan) each(verbs auth.Verb, after string, visit func(dsv.Path, *metapb.SecretRow) (bool, error)) error {
-	q := meta.ListQuery{NS: h.ns, After: after, Limit: dsv.MaxList, Deleted: true, Purged: true, Hides: h.by.hides(verbs, h.ns)}
+	q := meta.ListQuery{NS: h.ns, After: after, Limit: dsv.MaxList, Deleted: true, Purged: true, Hides: h.session.keyHider(verbs, h.ns)}
 	for {
 		names, more, err := meta.List(h.tx, h.partition, q)
 		if err != nil {
@@ -160,7 +160,7 @@ func (h *historyScan) each(verbs auth.Verb, after string, visit func(dsv.Path, *
 			if err != nil {
 				return err
 			}
-			if goOn, err := visit(path, row); err != nil || !goOn {
+			if proceed, err := visit(path, row); err != nil || !proceed {
 				return err
 			}
 			q.After = name.Key.String()
@@ -172,7 +172,7 @@ func (h *historyScan) each(verbs auth.Verb, after string, visit func(dsv.Path, *
 }
 
 const (
-	sortedAtOnce  = 16 << 10 // names that fillPage holds at a time
+	sortBatchSize = 16 << 10 // names that fillPage holds at a time
 	namedRowBytes = 256      // of memory for each
 )
 
@@ -183,18 +183,18 @@ type namedRow struct {
 }
 
 // fillPage adds the changes that the caller may see to a page.
-func (h *historyScan) fill(page *history.Page) error {
+func (h *historyScan) fillPage(page *history.Page) error {
 	var secrets []namedRow
 	charged := 0
 	err := h.each(auth.List|auth.History, "", func(path dsv.Path, row *metapb.SecretRow) (_ bool, err error) {
 		secrets = append(secrets, namedRow{path, row})
 		switch {
-		case len(secrets) == sortedAtOnce:
+		case len(secrets) == sortBatchSize:
 			err = h.addNewestFirst(page, secrets)
 			secrets = secrets[:0]
 		case len(secrets) > charged:
 			charged++
-			err = h.by.Reserve(namedRowBytes)
+			err = h.session.Reserve(namedRowBytes)
 		}
 		return true, err
 	})
@@ -234,7 +234,7 @@ func (h *historyScan) charge() func(meta.Version) error {
 			return nil
 		}
 		h.charged = size
-		return h.by.Reserve(more)
+		return h.session.Reserve(more)
 	}
 }
 
@@ -247,7 +247,7 @@ func (h *historyScan) versionsSince(path dsv.Path, since time.Time) ([]dsv.Versi
 func (h *historyScan) describe(versions []meta.Version) []dsv.Version {
 	out := make([]dsv.Version, len(versions))
 	for i, v := range versions {
-		out[i] = describe(v.At(h.now.UnixMicro()))
+		out[i] = describeVersion(v.At(h.now.UnixMicro()))
 		out[i].Stolen = h.secrets.isExposed(v.CompromisedShards)
 	}
 	return out
@@ -264,11 +264,11 @@ func (h *historyScan) changes(path dsv.Path, row *metapb.SecretRow, since time.T
 	if err != nil || purge.At == 0 {
 		return changes, err
 	}
-	left := dsv.KeyChange{Key: path.Key.String(), Action: dsv.ActionPurged}
+	removal := dsv.KeyChange{Key: path.Key.String(), Action: dsv.ActionPurged}
 	if purge.Moved {
-		left.Action = dsv.ActionMoved
+		removal.Action = dsv.ActionMoved
 	}
-	return append(changes, history.Change{KeyChange: left, At: dsv.TimeOf(purge.At), Author: purge.By}), nil
+	return append(changes, history.Change{KeyChange: removal, At: dsv.TimeOf(purge.At), Author: purge.By}), nil
 }
 
 // secret returns what a rollback to a time must know of a name.
@@ -276,7 +276,7 @@ func (h *historyScan) secret(path dsv.Path, row *metapb.SecretRow, inherited *me
 	s = history.Secret{
 		Path:      path,
 		Limits:    limitsOf(meta.CombineLimits(row.GetLimits(), inherited)),
-		Allows:    func(verbs auth.Verb) bool { return h.by.Can(OnSecret(verbs, path)) },
+		Allows:    func(verbs auth.Verb) bool { return h.session.Can(OnSecret(verbs, path)) },
 		Importing: row.GetImporting(),
 		Synced:    row.GetSyncMark() != "",
 		Amended:   time.UnixMicro(row.GetLastSetUs()),
@@ -291,7 +291,7 @@ func (h *historyScan) secret(path dsv.Path, row *metapb.SecretRow, inherited *me
 	}
 	absence, err := meta.NewTracker(h.secrets.parts.Count()).AbsenceAt(h.tx, path, at.UnixMicro())
 	s.Gone = absence.Gone
-	s.MovedTo = whereabouts{h.secrets.db, h.secrets.parts, h.by}.shown(absence.To)
+	s.MovedTo = absenceExplainer{h.secrets.db, h.secrets.parts, h.session}.visibleName(absence.To)
 	return s, err
 }
 
@@ -299,7 +299,7 @@ func (h *historyScan) secret(path dsv.Path, row *metapb.SecretRow, inherited *me
 func (h *historyScan) addLastChanges(out []dsv.Name, listed []meta.Listed) error {
 	for i, name := range listed {
 		path := dsv.Path{NS: h.ns, Key: name.Key}
-		if !h.by.Can(OnSecret(auth.History, path)) {
+		if !h.session.Can(OnSecret(auth.History, path)) {
 			continue
 		}
 		row, _, err := meta.LookupSecret(h.tx, h.partition, path)
@@ -311,7 +311,7 @@ func (h *historyScan) addLastChanges(out []dsv.Name, listed []meta.Listed) error
 			return err
 		}
 		change := history.Last(h.describe(lastTwo))
-		if change.AuthorName, err = h.nameOf(change.Author); err != nil {
+		if change.AuthorName, err = h.cachedAuthorName(change.Author); err != nil {
 			return err
 		}
 		out[i].LastChange = change
@@ -319,7 +319,7 @@ func (h *historyScan) addLastChanges(out []dsv.Name, listed []meta.Listed) error
 	return nil
 }
 
-func (h *historyScan) nameOf(author string) (_ string, err error) {
+func (h *historyScan) cachedAuthorName(author string) (_ string, err error) {
 	if _, known := h.names[author]; !known && author != "" {
 		h.names[author], err = authorName(h.tx, h.partition, author)
 	}

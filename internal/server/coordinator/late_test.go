@@ -60,9 +60,9 @@ func TestCallerOfANodeThatLags(t *testing.T) {
 			c.Eventually(time.Minute, func() error { return n.Rep.Health.Check(health.DelaysStart) })
 		}
 		time.Sleep(3 * time.Second)
-		for _, how := range []dsv.ReadOptions{{}, {Consistency: dsv.Local}} {
-			if _, err := get(c.Nodes[0], how); dsv.KindOf(err) == dsv.KindUnauthenticated {
-				t.Errorf("%v: a valid token: %v", how.Consistency, err)
+		for _, consistency := range []dsv.ReadOptions{{}, {Consistency: dsv.Local}} {
+			if _, err := get(c.Nodes[0], consistency); dsv.KindOf(err) == dsv.KindUnauthenticated {
+				t.Errorf("%v: a valid token: %v", consistency.Consistency, err)
 			}
 		}
 	})
@@ -236,7 +236,7 @@ func TestAttackerIsSeen(t *testing.T) {
 }
 
 // Anybody who has seen a revocation can send it again. That must not make a node ask all others each time.
-func TestRepeatedRevocationsShareTheirQuestions(t *testing.T) {
+func TestRepeatedRevocationsShareTheirPolls(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		_, id := c.Grant("gone", auth.Read, "app")
 		again := auth.ToAPISetting(c.Signed(auth.Revocation(id)).GetSetting())

@@ -38,12 +38,12 @@ func acquireTransit(ctx context.Context, direction *limit.Queue, s *Session, byt
 // AcquireCPU waits until the caller may do CPU-heavy work. Call release when the work is done. The token's next task
 // starts only after a cooldown as long as this task took, in whole milliseconds and 2 s at most. So a token gets about
 // half a processor, and never more than one.
-func (sec *Secrets) Turn(ctx context.Context, s *Session) (end func(), _ error) {
-	return sec.turn(ctx, s.Caller.Account)
+func (sec *Secrets) AcquireCPU(ctx context.Context, s *Session) (release func(), _ error) {
+	return sec.acquireCPUQueue(ctx, s.Caller.Account)
 }
 
 // acquireCPUQueue is AcquireCPU for a named queue. After an error, release does nothing.
-func (sec *Secrets) turn(ctx context.Context, queue string) (end func(), _ error) {
+func (sec *Secrets) acquireCPUQueue(ctx context.Context, queue string) (release func(), _ error) {
 	unlock, err := sec.cpu.Lock(ctx, queue)
 	if err != nil {
 		return func() {}, errBusy
@@ -57,17 +57,17 @@ func (sec *Secrets) turn(ctx context.Context, queue string) (end func(), _ error
 
 // throttledView calls f with a snapshot of the store. The first freeScans scans run at once. Later scans count as
 // CPU-heavy work in the named queue, and fail with request.ErrTimeout once ctx has ended.
-func (sec *Secrets) view(ctx context.Context, queue string, freeScans int, f func(store.Txn) error) error {
-	end := func() {}
-	defer func() { end() }()
+func (sec *Secrets) throttledView(ctx context.Context, queue string, freeScans int, f func(store.Txn) error) error {
+	release := func() {}
+	defer func() { release() }()
 	return sec.db.View(func(tx store.Txn) error {
-		return f(pacedTxn{tx, func() (err error) {
+		return f(throttledTxn{tx, func() (err error) {
 			freeScans--
 			switch {
 			case freeScans < 0 && ctx.Err() != nil:
 				err = request.ErrTimeout
 			case freeScans == -1:
-				end, err = sec.turn(ctx, queue)
+				release, err = sec.acquireCPUQueue(ctx, queue)
 			}
 			return err
 		}})
@@ -75,12 +75,12 @@ func (sec *Secrets) view(ctx context.Context, queue string, freeScans int, f fun
 }
 
 // throttledTxn is a store transaction that calls beforeScan before each scan, which can delay or refuse it.
-type pacedTxn struct {
+type throttledTxn struct {
 	store.Txn
 	beforeScan func() error
 }
 
-func (t pacedTxn) Scan(prefix []byte, page store.Page) ([]store.Row, bool, error) {
+func (t throttledTxn) Scan(prefix []byte, page store.Page) ([]store.Row, bool, error) {
 	if err := t.beforeScan(); err != nil {
 		return nil, false, err
 	}

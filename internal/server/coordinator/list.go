@@ -23,7 +23,7 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 	if err := s.Authorize(access); err != nil {
 		return out, err
 	}
-	ctx, cancel := sec.deadline(ctx)
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	p := sec.parts.PartitionOf(ns)
 	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
@@ -31,7 +31,7 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 		s, err = sec.authn.reauthorize(ctx, s, access)
 	}
 	if err == nil {
-		out.Position, err = sec.snapshot(ctx, s, auth.List, ns, fresh, func(tx store.Txn) (match, error) {
+		out.Position, err = sec.readNamespace(ctx, s, auth.List, ns, fresh, func(tx store.Txn) (match, error) {
 			names, more, err := meta.List(tx, p, meta.ListQuery{
 				NS:         ns,
 				Prefix:     o.Prefix,
@@ -45,11 +45,11 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 				Matches: func(l dsv.Labels) bool {
 					return l.Match(o.Labels) && (selectors == nil || parse.Selectors(selectors).Matches(l.Map()))
 				},
-				Hides: s.hides(auth.List, ns),
+				Hides: s.keyHider(auth.List, ns),
 			})
-			out.Names = append([]dsv.Name{}, lists.Map(names, sec.name)...)
+			out.Names = append([]dsv.Name{}, lists.Map(names, sec.nameOf)...)
 			if o.SyncMarks && err == nil {
-				out.Moves, err = whereabouts{sec.db, sec.parts, s}.movesFrom(tx, ns, names)
+				out.Moves, err = absenceExplainer{sec.db, sec.parts, s}.movesFrom(tx, ns, names)
 				for i, n := range names {
 					out.Names[i].Changed = n.Changed
 					out.Names[i].SyncMark = n.SyncMark
@@ -70,7 +70,7 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 	return out, request.WithOp(err, "list", "") // An error may be logged, and the text of a search must not be.
 }
 
-func (sec *Secrets) name(n meta.Listed) dsv.Name {
+func (sec *Secrets) nameOf(n meta.Listed) dsv.Name {
 	return dsv.Name{
 		Key:     n.Key.String(),
 		Version: n.Version,
@@ -90,14 +90,14 @@ func (sec *Secrets) isExposed(compromisedShards int) bool {
 // Namespaces returns one page of the namespaces in which the caller may list a secret. o.Limit must be set.
 // Namespaces lie in all partitions, so unless o asks for a local answer, it waits for the end of each.
 func (sec *Secrets) Namespaces(ctx context.Context, s *Session, o dsv.ListOptions) (out dsv.Namespaces, err error) {
-	roots, err := s.Listable(o.Prefix)
+	roots, err := s.AuthorizeListing(o.Prefix)
 	if err != nil {
 		return out, err
 	}
 	if err := sec.freshness.CheckIsolation(); err != nil {
 		return out, err
 	}
-	ctx, cancel := sec.deadline(ctx)
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	var ends map[dsv.Partition]int64
 	if o.Consistency != dsv.Local {
@@ -106,14 +106,14 @@ func (sec *Secrets) Namespaces(ctx context.Context, s *Session, o dsv.ListOption
 	for p := range dsv.Partition(sec.parts.Count()) {
 		err := sec.health.CanRead(p)
 		if err == nil && o.Consistency != dsv.Local {
-			err = sec.waitEnd(ctx, p, ends)
+			err = sec.waitLogEnd(ctx, p, ends)
 		}
 		if err != nil {
 			return out, err
 		}
 		for _, root := range roots {
 			var found []string
-			err := sec.view(ctx, s.Caller.Account, 0, func(tx store.Txn) (err error) {
+			err := sec.throttledView(ctx, s.Caller.Account, 0, func(tx store.Txn) (err error) {
 				found, err = namespacesOf(ctx, s, tx, p, root, o)
 				return err
 			})
@@ -144,7 +144,7 @@ func namespacesOf(
 		if !root.Covers(ns) || !s.Can(AnyOnNamespace(auth.List, ns)) {
 			continue
 		}
-		q := meta.ListQuery{NS: ns, Limit: 1, Deleted: o.Deleted, Purged: o.SyncMarks, Now: time.Now().UnixMicro(), Hides: s.hides(auth.List, ns)}
+		q := meta.ListQuery{NS: ns, Limit: 1, Deleted: o.Deleted, Purged: o.SyncMarks, Now: time.Now().UnixMicro(), Hides: s.keyHider(auth.List, ns)}
 		names, _, err := meta.List(tx, p, q)
 		if err != nil {
 			return nil, err
@@ -159,10 +159,10 @@ func namespacesOf(
 // readNamespace runs a lookup about a whole namespace, and returns the offset of the snapshot that it ran on. The
 // holders confirm that the snapshot is the newest, as they do for one secret, unless fresh says that this node's state
 // is recent enough. lookup may be called more than once.
-func (sec *Secrets) snapshot(
+func (sec *Secrets) readNamespace(
 	ctx context.Context, s *Session, verb auth.Verb, ns dsv.Namespace, fresh bool,
 	lookup func(store.Txn) (match, error),
 ) (dsv.Position, error) {
-	r, err := sec.read(ctx, &query{path: dsv.Path{NS: ns}, by: s, verb: verb, fresh: fresh, lookup: lookup})
+	r, err := sec.read(ctx, &query{path: dsv.Path{NS: ns}, session: s, verb: verb, fresh: fresh, lookup: lookup})
 	return r.position, err
 }

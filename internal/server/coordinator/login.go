@@ -66,7 +66,7 @@ func (lg *Logins) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Login, e
 }
 
 // LoginAppRole returns a child of the static token dsv.ROLE_ID.SECRET_ID. Wrong guesses lock nobody out.
-func (lg *Logins) LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret, life auth.Lifetime) (l dsv.Login, err error) {
+func (lg *Logins) LoginAppRole(ctx context.Context, roleID string, secretID dsv.Secret, lifetime auth.Lifetime) (l dsv.Login, err error) {
 	defer func() { auditLogin(ctx, "approle", l, err) }()
 	token, err := auth.JoinAppRole(strings.TrimSpace(roleID), secretID)
 	if err != nil {
@@ -80,7 +80,7 @@ func (lg *Logins) LoginAppRole(ctx context.Context, roleID string, secretID dsv.
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	return lg.CreateChildFor(ctx, s, ChildSpec{Life: life})
+	return lg.CreateChildFromSpec(ctx, s, ChildSpec{Lifetime: lifetime})
 }
 
 // RevokeSelf revokes the session's pass or child, and all its children. Other logins of the same caller stay valid.

@@ -21,18 +21,18 @@ import (
 // memberList is a Probe that knows the members and nothing else.
 type memberList []dsv.MemberStatus
 
-func (m memberList) Members() []dsv.MemberStatus    { return append(memberList(nil), m...) }
-func (memberList) Keepers() []dsv.KeeperStatus      { return nil }
-func (memberList) Certificates() []dsv.Certificate  { return nil }
-func (memberList) MissingKeepers() int              { return 0 }
-func (memberList) LastAnswer(dsv.NodeID) *wire.Info { return nil }
+func (m memberList) Members() []dsv.MemberStatus   { return append(memberList(nil), m...) }
+func (memberList) Keepers() []dsv.KeeperStatus     { return nil }
+func (memberList) Certificates() []dsv.Certificate { return nil }
+func (memberList) MissingKeepers() int             { return 0 }
+func (memberList) LastInfo(dsv.NodeID) *wire.Info  { return nil }
 
 func (memberList) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return status.Backups{} }
 
 func (memberList) Placement() (placement.Zones, dsv.KeeperSet) { return nil, dsv.KeeperSet{} }
 func (memberList) Findings() []*health.Finding                 { return nil }
 func (memberList) Copy(dsv.NodeID) divergence.Copy             { return divergence.Copy{} }
-func (memberList) Start(dsv.NodeID) status.Start               { return status.Start{} }
+func (memberList) StartState(dsv.NodeID) status.StartState     { return status.StartState{} }
 func (memberList) Self() dsv.MemberStatus                      { return dsv.MemberStatus{} }
 
 // firstOfFive returns a gateway of n1 that knows of n2 to n5.

@@ -23,13 +23,13 @@ func (sec *Secrets) Metadata(
 
 // readMetadata is Metadata. If readMore is not nil, it is called to read more from the same snapshot.
 func (sec *Secrets) readMetadata(
-	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, also func(store.Txn, *metapb.SecretRow) error,
+	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, readMore func(store.Txn, *metapb.SecretRow) error,
 ) (out dsv.Metadata, err error) {
 	defer func() { err = request.WithOp(err, "metadata", path.String()) }()
 	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {
 		return out, err
 	}
-	ctx, cancel := sec.deadline(ctx)
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	p := sec.parts.PartitionOf(path.NS)
 	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
@@ -39,15 +39,15 @@ func (sec *Secrets) readMetadata(
 	lookup := func(tx store.Txn) (match, error) {
 		row, _, err := meta.LookupSecret(tx, p, path)
 		if err != nil || !meta.Exists(row) {
-			return match{err: whereabouts{sec.db, sec.parts, s}.notFound(tx, path)}, err
+			return match{err: absenceExplainer{sec.db, sec.parts, s}.notFound(tx, path)}, err
 		}
 		out, err = sec.metadataOf(tx, path, row)
-		if err == nil && also != nil {
-			err = also(tx, row)
+		if err == nil && readMore != nil {
+			err = readMore(tx, row)
 		}
 		return match{}, err
 	}
-	r, err := sec.read(ctx, &query{path: path, by: s, verb: auth.History, fresh: fresh, lookup: lookup})
+	r, err := sec.read(ctx, &query{path: path, session: s, verb: auth.History, fresh: fresh, lookup: lookup})
 	if err != nil {
 		return dsv.Metadata{}, err
 	}
@@ -122,7 +122,7 @@ func (sec *Secrets) withLabels(lookup func(store.Txn) (match, error)) func(store
 }
 
 // writeResults returns the results of a committed request. That of a single write has the secret's labels.
-func (sec *Secrets) written(req *txn.Request, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) []dsv.Written {
+func (sec *Secrets) writeResults(req *txn.Request, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) []dsv.Written {
 	out := request.Results(req.NS, st, tx, pos)
 	if len(out) == 1 && st.Results[0].GetLabeled() {
 		// The write has taken effect, so it must not fail if the labels cannot be read.
@@ -146,13 +146,13 @@ func (sec *Secrets) Limits(
 	if err := s.Authorize(AnyOnNamespace(verb, ns)); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
-	ctx, cancel := sec.deadline(ctx)
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	fresh, err := sec.waitFresh(ctx, sec.parts.PartitionOf(ns), o.Consistency, o.MinPosition)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
-	pos, err := sec.snapshot(ctx, s, verb, ns, fresh, lookupNothing)
+	pos, err := sec.readNamespace(ctx, s, verb, ns, fresh, lookupNothing)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
@@ -200,7 +200,7 @@ func (sec *Secrets) SetLimits(
 	if err := cmp.Or(m.Validate(), request.CheckLimits(change)); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
-	req := sec.request(s, ns, nil, m)
+	req := sec.newRequest(s, ns, nil, m)
 	req.Ops = []request.Op{s.author().SetLimits(ns, change)}
 	_, pos, err := sec.runAudited(ctx, s, req, request.CompareNothing)
 	if err != nil {

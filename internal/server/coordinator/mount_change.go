@@ -44,7 +44,7 @@ func (t *MountTable) EnableMount(ctx context.Context, s *Session, path dsv.Names
 	change.Version = cmp.Or(change.Version, 2)
 	mount, err := t.setMount(ctx, s, path, m, func(old *metapb.Mount) (*metapb.Mount, error) {
 		if isEnabled(old) && old.GetVersion() == change.Version {
-			return mountAfter(old, change)
+			return applyMountChange(old, change)
 		}
 		return t.newMount(ctx, s, path, change)
 	})
@@ -56,7 +56,7 @@ func (t *MountTable) EnableMount(ctx context.Context, s *Session, path dsv.Names
 		return mount, nil
 	}
 	// The mount is recorded, so the search for a warning must not fail the request.
-	if outside, err := t.Unmounted(ctx, s, home); err == nil && outside != "" {
+	if outside, err := t.FindUnmounted(ctx, s, home); err == nil && outside != "" {
 		mount.Warnings = []string{fmt.Sprintf("The namespace %s has secrets outside this mount. "+
 			"What clients wrote with -mount=%s before it was recorded lies under %s/, and stays there.", outside, path, home)}
 	}
@@ -65,7 +65,7 @@ func (t *MountTable) EnableMount(ctx context.Context, s *Session, path dsv.Names
 
 // newMount returns the row of a mount that is not enabled yet.
 func (t *MountTable) newMount(ctx context.Context, s *Session, path dsv.Namespace, change dsv.MountChange) (*metapb.Mount, error) {
-	row, err := mountAfter(&metapb.Mount{Path: path.String()}, change)
+	row, err := applyMountChange(&metapb.Mount{Path: path.String()}, change)
 	if err != nil {
 		return nil, err
 	}
@@ -102,12 +102,12 @@ func (t *MountTable) TuneMount(ctx context.Context, s *Session, path dsv.Namespa
 		if !isEnabled(old) {
 			return nil, cmp.Or[error](meta.CheckMount(&metapb.Mount{Path: path.String(), Version: 2}), ErrNoMount)
 		}
-		return mountAfter(old, change)
+		return applyMountChange(old, change)
 	})
 }
 
 // applyMountChange returns a copy of old with a change applied.
-func mountAfter(old *metapb.Mount, change dsv.MountChange) (*metapb.Mount, error) {
+func applyMountChange(old *metapb.Mount, change dsv.MountChange) (*metapb.Mount, error) {
 	row := proto.CloneOf(old)
 	row.Version = cmp.Or(change.Version, old.Version)
 	row.Description = *cmp.Or(change.Description, &old.Description)
@@ -129,7 +129,7 @@ func mountAfter(old *metapb.Mount, change dsv.MountChange) (*metapb.Mount, error
 // setMount replaces the row of a mount by the result of update, and retries if another change comes in between. update
 // gets nil if there is no row, and returns its argument to change nothing.
 func (t *MountTable) setMount(
-	ctx context.Context, s *Session, path dsv.Namespace, m Meta, next func(old *metapb.Mount) (*metapb.Mount, error),
+	ctx context.Context, s *Session, path dsv.Namespace, m Meta, update func(old *metapb.Mount) (*metapb.Mount, error),
 ) (dsv.Mount, error) {
 	if err := s.Authorize(OnMount(path)); err != nil {
 		return dsv.Mount{}, err
@@ -142,7 +142,7 @@ func (t *MountTable) setMount(
 		if err != nil {
 			return dsv.Mount{}, err
 		}
-		row, err := next(old)
+		row, err := update(old)
 		if err == nil && !proto.Equal(row, old) {
 			row.Revision = old.GetRevision() + 1
 			err = t.writeMount(ctx, s, row, m)
@@ -160,7 +160,7 @@ func (t *MountTable) setMount(
 }
 
 func (t *MountTable) writeMount(ctx context.Context, s *Session, row *metapb.Mount, m Meta) error {
-	req := t.rows.request(s, meta.MountHome(pathOfMount(row)), nil, Meta{RequestID: m.RequestID})
+	req := t.rows.newRequest(s, meta.MountHome(pathOfMount(row)), nil, Meta{RequestID: m.RequestID})
 	req.Ops = []request.Op{{Kind: metapb.OpKind_SET_MOUNT, Options: &metapb.OpOptions{Mount: row}}}
 	_, pos, err := t.rows.runAudited(ctx, s, req, request.CompareNothing)
 	if err != nil {

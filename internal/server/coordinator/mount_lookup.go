@@ -98,19 +98,19 @@ func (t *MountTable) readMount(ctx context.Context, s *Session, ns dsv.Namespace
 	if err := s.Authorize(BesideMount(ns)); err != nil || !t.hasMountLevel(ns) {
 		return nil, err
 	}
-	ctx, cancel := t.rows.deadline(ctx)
+	ctx, cancel := t.rows.withTimeout(ctx)
 	defer cancel()
 	lookup := func(tx store.Txn) (_ match, err error) {
 		row, err = find(tx, t.mountPartition(ns), ns)
 		return match{}, err
 	}
-	_, err = t.rows.read(ctx, &query{path: dsv.Path{NS: home}, mounts: true, by: s, verb: auth.SecretVerbs, lookup: lookup})
+	_, err = t.rows.read(ctx, &query{path: dsv.Path{NS: home}, mounts: true, session: s, verb: auth.SecretVerbs, lookup: lookup})
 	return row, err
 }
 
 // Mounts returns the recorded mounts at and below a namespace ("" for all) in which the caller has a right, also the
 // disabled ones. They lie in all partitions, so unless the answer may be local, it waits for the end of each.
-func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, how dsv.Consistency) ([]dsv.Mount, error) {
+func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, consistency dsv.Consistency) ([]dsv.Mount, error) {
 	tree, err := auth.ParsePrefix(below)
 	if err != nil {
 		return nil, err
@@ -118,10 +118,10 @@ func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, how d
 	if err := t.freshness.CheckIsolation(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := t.rows.deadline(ctx)
+	ctx, cancel := t.rows.withTimeout(ctx)
 	defer cancel()
 	var ends map[dsv.Partition]int64
-	if how != dsv.Local {
+	if consistency != dsv.Local {
 		ends = t.log.Ends(ctx)
 	}
 	mounts := []dsv.Mount{}
@@ -137,12 +137,12 @@ func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, how d
 			continue
 		}
 		err := t.health.CanRead(p)
-		if err == nil && how != dsv.Local {
-			err = t.rows.waitEnd(ctx, p, ends)
+		if err == nil && consistency != dsv.Local {
+			err = t.rows.waitLogEnd(ctx, p, ends)
 		}
 		if err == nil {
 			const freeScans = 2 // one page each of enabled and of disabled mounts
-			err = t.rows.view(ctx, s.Caller.Account, freeScans, func(tx store.Txn) error { return meta.EachMount(tx, p, tree.String(), add) })
+			err = t.rows.throttledView(ctx, s.Caller.Account, freeScans, func(tx store.Txn) error { return meta.EachMount(tx, p, tree.String(), add) })
 		}
 		if err != nil {
 			return nil, request.WithOp(err, "mounts", "")
@@ -154,7 +154,7 @@ func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, how d
 
 // FindUnmounted returns a namespace at or below root that lies in no enabled mount, and has a secret which the caller
 // may list. It returns "" if this node knows none.
-func (t *MountTable) Unmounted(ctx context.Context, s *Session, root dsv.Namespace) (string, error) {
+func (t *MountTable) FindUnmounted(ctx context.Context, s *Session, root dsv.Namespace) (string, error) {
 	if !s.Can(Access{Scope: ScopeTree, Verbs: auth.List, Tree: auth.PrefixOf(root)}) {
 		return "", nil
 	}

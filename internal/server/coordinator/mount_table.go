@@ -34,12 +34,12 @@ type MountTable struct {
 
 // mountRows is the part of Secrets that reads and writes the rows of mounts, by the same protocol as secrets.
 type mountRows interface {
-	deadline(context.Context) (context.Context, context.CancelFunc)
+	withTimeout(context.Context) (context.Context, context.CancelFunc)
 	read(context.Context, *query) (result, error)
-	view(ctx context.Context, queue string, freeScans int, f func(store.Txn) error) error
-	waitEnd(context.Context, dsv.Partition, map[dsv.Partition]int64) error
+	throttledView(ctx context.Context, queue string, freeScans int, f func(store.Txn) error) error
+	waitLogEnd(context.Context, dsv.Partition, map[dsv.Partition]int64) error
 	waitApplied(context.Context, dsv.Position) error
-	request(*Session, dsv.Namespace, []dsv.Op, Meta) *txn.Request
+	newRequest(*Session, dsv.Namespace, []dsv.Op, Meta) *txn.Request
 	runAudited(context.Context, *Session, *txn.Request, request.Comparison) ([]dsv.Written, dsv.Position, error)
 }
 

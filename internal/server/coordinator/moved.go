@@ -22,7 +22,7 @@ func (sec *Secrets) findCopy(ctx context.Context, s *Session, from dsv.Path, o *
 	if err := s.Authorize(OnSecret(auth.History, to)); err != nil {
 		return nil, err
 	}
-	ctx, cancel := sec.deadline(ctx)
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	var read dsv.ReadOptions
 	if s.Direct != nil { // This node need not hold the copy, and asks no other.
@@ -32,7 +32,7 @@ func (sec *Secrets) findCopy(ctx context.Context, s *Session, from dsv.Path, o *
 	if err != nil {
 		return nil, err
 	}
-	versions, _, err := sec.versions(ctx, s, to, fresh)
+	versions, _, err := sec.readVersions(ctx, s, to, fresh)
 	if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 		return nil, err
 	}

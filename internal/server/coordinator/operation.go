@@ -20,7 +20,7 @@ var errOutcomeForgotten = dsv.E(dsv.KindGone, dsv.CodeForgotten,
 // means that it was undecided when the request arrived. The request itself appends nothing to the log, since anybody
 // can ask about ids that never existed.
 func (sec *Secrets) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.Outcome, error) {
-	ctx, cancel := sec.deadline(ctx)
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	if int(t.Partition) >= sec.parts.Count() {
 		return dsv.Outcome{}, dsv.Invalid("operation", "is not an operation id of this cluster")
@@ -30,11 +30,11 @@ func (sec *Secrets) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.
 	}
 	st, err := sec.lookupTx(t)
 	if err == nil && !st.State.Final() && st.State != meta.TxForgotten {
-		if err = sec.waitEnd(ctx, t.Partition, nil); err == nil {
+		if err = sec.waitLogEnd(ctx, t.Partition, nil); err == nil {
 			st, err = sec.lookupTx(t)
 		}
 	}
-	asked := t
+	requested := t
 	if err == nil && st.Code == meta.CodeDuplicate { // an earlier try under the same idempotency key was decided
 		t = st.DuplicateOf
 		st, err = sec.lookupTx(t)
@@ -45,12 +45,12 @@ func (sec *Secrets) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.
 		return dsv.Outcome{}, request.WithOp(err, "operation", "")
 	case st.State == meta.TxForgotten:
 		return dsv.Outcome{}, errOutcomeForgotten
-	case st.Caller != "" && !s.mayHaveWritten(st) && s.Authorize(OnCluster()) != nil:
+	case st.Caller != "" && !s.isOwnWrite(st) && s.Authorize(OnCluster()) != nil:
 		return dsv.Outcome{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no operation of this caller has this id")
 	}
 	pos := dsv.Position{Partition: t.Partition, Offset: st.DecidedOffset}
 	out := dsv.Outcome{
-		Operation: asked.String(),
+		Operation: requested.String(),
 		State:     st.State.String(),
 		Code:      st.Code,
 		Position:  pos,
@@ -67,7 +67,7 @@ func (sec *Secrets) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.
 
 // isOwnWrite reports whether a write is the caller's. A child with fewer rights has its parent's id, so it must also be
 // allowed to write in that namespace.
-func (s *Session) mayHaveWritten(st meta.TxStatus) bool {
+func (s *Session) isOwnWrite(st meta.TxStatus) bool {
 	if st.Caller != s.Caller.ID {
 		return false
 	}

@@ -16,8 +16,8 @@ const policyPageSize = 256 << 10
 // ListPolicy returns one page of the bindings, issuers and roles. Pass next as after to get the next page; it is "" on
 // the last one.
 func (a *AccessAdmin) ListPolicy(_ context.Context, s *Session, after string) (_ dsv.Policy, next string, _ error) {
-	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditList, Detail: "roles, issuers and bindings"})
-	if err := a.admit(s, 4*policyPageSize); err != nil {
+	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditList, Detail: "roles, issuers and bindings"})
+	if err := a.authorizeAndReserve(s, 4*policyPageSize); err != nil {
 		return dsv.Policy{}, "", err
 	}
 	policy := a.parts.Tokens().Policy()

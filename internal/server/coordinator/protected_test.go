@@ -86,7 +86,7 @@ func TestHoldersGiveNoNodeAProtectedShard(t *testing.T) {
 			defer g.Close()
 			g.More(4)
 			for r, ok := g.Next(ctx, time.Second); ok; r, ok = g.Next(ctx, time.Second) {
-				shards += min(len(r.Answer.Shard), 1)
+				shards += min(len(r.Response.Shard), 1)
 			}
 			return shards
 		}

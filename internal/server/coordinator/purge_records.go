@@ -51,8 +51,8 @@ func (sec *Secrets) rotationRecordOf(secret dsv.Path) (record dsv.Path, found bo
 		if record, found = attachment.RotationRecordOf(secret, labels); !found {
 			return err
 		}
-		owner, isAttached, err := sec.shards.AttachedTo(tx, record)
-		found = isAttached && owner == secret
+		attachedTo, isAttached, err := sec.shards.AttachedTo(tx, record)
+		found = isAttached && attachedTo == secret
 		return err
 	})
 	return record, found, err
@@ -96,7 +96,7 @@ func (sec *Secrets) rotationRecordsToPurge(s *Session, ns dsv.Namespace, ops []d
 // disconnected. The records come second, because a condition may keep the secret from being purged. Clients do not
 // retry the error that it returns, since a retry would find no secret.
 func (sec *Secrets) purgeRotationRecords(ctx context.Context, s *Session, rotated []rotatedSecret, m Meta) error {
-	var left []dsv.Path
+	var remaining []dsv.Path
 	var cause error
 	for _, r := range rotated {
 		_, isBack, err := sec.rotationRecordOf(r.secret) // An idempotency key also answers for an earlier secret of that name.
@@ -105,7 +105,7 @@ func (sec *Secrets) purgeRotationRecords(ctx context.Context, s *Session, rotate
 			_, err = sec.Write(context.WithoutCancel(ctx), s, r.record.NS, purge, m)
 		}
 		if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
-			left = append(left, r.record)
+			remaining = append(remaining, r.record)
 			cause = err
 		}
 	}
@@ -113,7 +113,7 @@ func (sec *Secrets) purgeRotationRecords(ctx context.Context, s *Session, rotate
 		return nil
 	}
 	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf(
-		"the purge took effect, but the passwords may be left in %v: purge that too. The cause: %s", left, dsv.AsError(cause).Detail))
+		"the purge took effect, but the passwords may be left in %v: purge that too. The cause: %s", remaining, dsv.AsError(cause).Detail))
 }
 
 // repeatsRotationRecordPurge reports whether every operation purges a rotation record at its default path, where both

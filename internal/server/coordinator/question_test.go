@@ -14,7 +14,7 @@ import (
 
 // Who may only read cannot fill the log: the holders answer. Only an instant that the log's
 // clock has not reached asks for a record, one a second for everybody.
-func TestQuestionsWriteNoRecords(t *testing.T) {
+func TestQueriesWriteNoLogRecords(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		c.Settled(time.Minute)

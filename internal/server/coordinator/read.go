@@ -17,15 +17,15 @@ import (
 
 // query is what a read asks of one secret, or of a namespace.
 type query struct {
-	path   dsv.Path // without a key for a namespace
-	by     *Session
-	verb   auth.Verb
-	lookup func(store.Txn) (match, error) // finds the answer in a snapshot of this node's state
-	value  bool                           // the read needs the value, and not only its metadata
-	fresh  bool                           // this node's state is recent enough; else the holders must confirm it
-	mounts bool                           // it is about the mounts that begin with the namespace, and not about its secrets
+	path      dsv.Path // without a key for a namespace
+	session   *Session
+	verb      auth.Verb
+	lookup    func(store.Txn) (match, error) // finds the answer in a snapshot of this node's state
+	needValue bool                           // the read needs the value, and not only its metadata
+	fresh     bool                           // this node's state is recent enough; else the holders must confirm it
+	mounts    bool                           // it is about the mounts that begin with the namespace, and not about its secrets
 
-	hold       func(bytes int) error // charges the caller for the memory of shards and value; nil if that is done already
+	reserve    func(bytes int) error // charges the caller for the memory of shards and value; nil if that is done already
 	minTransit int                   // the least that the read counts against maxTransit, in bytes
 	onlySize   int                   // if positive, only a value of this padded size is combined
 
@@ -85,33 +85,33 @@ type quorumRead struct {
 	holders   []dsv.NodeID
 	k         int
 
-	match   match
-	offset  int64 // of the snapshot in which match was found
-	applied int64 // offset applied here before match was looked up
-	held    int   // bytes of value that were charged to the caller
+	match    match
+	offset   int64 // of the snapshot in which match was found
+	applied  int64 // offset applied here before match was looked up
+	reserved int   // bytes of value that were charged to the caller
 
-	asked     replica.FetchRequest // what the holders were asked in this round
+	request   replica.FetchRequest // what the holders were asked in this round
 	gathering *peer.Gathering
 	rounds    int   // how often the share set has changed under this read
-	failed    error // the error of one holder; a denial takes precedence
-	ahead     error // set if a holder knows something that this node's log lacks
+	holderErr error // the error of one holder; a denial takes precedence
+	aheadErr  error // set if a holder knows something that this node's log lacks
 
 	confirmation
 	shards combiner
 }
 
 // memoryPerValueByte is how many bytes of memory a read needs for each byte of its value, including the shards.
-const bytesPerByte = 3
+const memoryPerValueByte = 3
 
 // noLookupYet is the value of quorumRead.applied before the first lookup. It is below every offset.
-const notLooked = -2
+const noLookupYet = -2
 
 // maxRounds bounds how often the share set may change under one read.
 const maxRounds = 8
 
 // maxSmallShard is the shard size up to which a read does not count against maxTransit. The limit on a caller's
 // requests already bounds such reads.
-const smallRead = 4 << 10
+const maxSmallShard = 4 << 10
 
 // read answers a query: it looks up the version, confirms that it is the newest if the query needs that, and combines
 // the value. The result has its position set even if the error is a 404 or 410.
@@ -127,7 +127,7 @@ func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
 	if q.path.Extended() && sec.parts.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
 		return result{}, request.ErrLevel
 	}
-	if _, err := sec.authn.reauthorize(ctx, q.by, q.access()); err != nil { // The request may have waited for an offset.
+	if _, err := sec.authn.reauthorize(ctx, q.session, q.access()); err != nil { // The request may have waited for an offset.
 		return result{}, err
 	}
 	holders, err := sec.parts.Holders(q.path.NS)
@@ -136,21 +136,21 @@ func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
 	}
 	r := sec.newQuorumRead(q, holders)
 	defer r.close()
-	if q.by.Direct != nil {
-		return r.runAlone(ctx)
+	if q.session.Direct != nil {
+		return r.runLocal(ctx)
 	}
 	if q.path.Key.IsZero() && !q.fresh {
-		r.applied = notLooked // A scan can take long, so it is done once, when the holders have answered.
-	} else if err := r.look(ctx); err != nil {
+		r.applied = noLookupYet // A scan can take long, so it is done once, when the holders have answered.
+	} else if err := r.lookup(ctx); err != nil {
 		return result{}, err
 	}
 	reachable := lists.Count(holders, sec.peers.Reachable)
 	if reachable < r.k && r.needsShards() {
-		return result{}, r.tooFew(reachable)
+		return result{}, r.notEnoughShardsError(reachable)
 	}
 	size := max(r.shardSize(), q.minTransit)
-	if size > smallRead {
-		release, err := acquireTransit(ctx, &sec.reads, q.by, int64(size))
+	if size > maxSmallShard {
+		release, err := acquireTransit(ctx, &sec.readTransit, q.session, int64(size))
 		if err != nil {
 			return result{}, err
 		}
@@ -168,7 +168,7 @@ func (sec *Secrets) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {
 		partition:    sec.parts.PartitionOf(q.path.NS),
 		holders:      holders,
 		k:            sec.member.Quorum.K,
-		confirmation: confirmation{confirmed: q.fresh, decided: -1, staged: stagedWrites{}},
+		confirmation: confirmation{confirmed: q.fresh, decidedOffset: -1, staged: stagedWrites{}},
 		shards:       newCombiner(),
 	}
 }
@@ -182,9 +182,9 @@ func (r *quorumRead) close() {
 }
 
 // lookup evaluates the query on a new snapshot.
-func (r *quorumRead) look(ctx context.Context) error {
+func (r *quorumRead) lookup(ctx context.Context) error {
 	r.applied = r.secrets.parts.Applied(r.partition)
-	queue := r.q.by.Caller.Account
+	queue := r.q.session.Caller.Account
 	freeScans := 0
 	switch {
 	case r.q.verb == auth.Watch:
@@ -192,14 +192,14 @@ func (r *quorumRead) look(ctx context.Context) error {
 	case r.q.verb == auth.Read || !r.q.path.Key.IsZero():
 		freeScans = 4 // for the intervals of versions that were undeleted, or a short history
 	}
-	return r.secrets.view(ctx, queue, freeScans, func(tx store.Txn) (err error) {
+	return r.secrets.throttledView(ctx, queue, freeScans, func(tx store.Txn) (err error) {
 		r.offset, err = meta.ReadOffset(tx, r.partition)
 		if err != nil {
 			return err
 		}
 		r.match, err = r.q.lookup(tx)
-		if err == nil && r.q.value {
-			err = attachmentGuard{r.secrets.shards, r.q.by}.authorize(tx, r.match)
+		if err == nil && r.q.needValue {
+			err = attachmentGuard{r.secrets.shards, r.q.session}.authorize(tx, r.match)
 		}
 		if err != nil {
 			return err
@@ -210,12 +210,12 @@ func (r *quorumRead) look(ctx context.Context) error {
 
 // chargeMemory charges the caller for the matched value, as far as an earlier lookup has not done so.
 func (r *quorumRead) chargeMemory() error {
-	more := r.match.version.PaddedSize - r.held
-	if more <= 0 || r.q.hold == nil || !r.needsShards() {
+	more := r.match.version.PaddedSize - r.reserved
+	if more <= 0 || r.q.reserve == nil || !r.needsShards() {
 		return nil
 	}
-	r.held += more
-	return r.q.hold(bytesPerByte * more)
+	r.reserved += more
+	return r.q.reserve(memoryPerValueByte * more)
 }
 
 // needsShards reports whether the answer has a value to combine.
@@ -232,7 +232,7 @@ func (r *quorumRead) shardSize() int {
 }
 
 func (r *quorumRead) wantsValue() bool {
-	return r.q.value && (r.q.onlySize == 0 || r.match.version.PaddedSize == r.q.onlySize)
+	return r.q.needValue && (r.q.onlySize == 0 || r.match.version.PaddedSize == r.q.onlySize)
 }
 
 // run gathers answers until the match is confirmed and its value, if one is wanted, can be combined.
@@ -241,18 +241,18 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 		return r.result(dsv.Secret{})
 	}
 	began := time.Now()
-	r.ask(ctx)
+	r.sendRequests(ctx)
 	var err error
 	for err == nil {
 		switch {
-		case !r.confirmed && r.enough(began):
+		case !r.confirmed && r.hasEnoughReplies(began):
 			err = r.confirm(ctx)
 		case r.confirmed && !r.needsShards():
 			return r.result(dsv.Secret{})
 		case r.confirmed && r.shards.count() >= r.k:
 			return r.resultWithValue()
 		default:
-			err = r.next(ctx)
+			err = r.awaitReply(ctx)
 		}
 	}
 	return result{}, err
@@ -273,14 +273,14 @@ func (r *quorumRead) result(value dsv.Secret) (result, error) {
 		value:     value,
 		states:    r.shards.states,
 		pending:   r.pending,
-		undecided: r.pending && r.toleratesLiar(),
+		undecided: r.pending && r.toleratesFalseReply(),
 		position:  dsv.Position{Partition: r.partition, Offset: r.offset},
 	}, r.match.err
 }
 
 // notEnoughShardsError returns the error of a read that cannot be answered. It names the holders that did not answer.
-func (r *quorumRead) tooFew(have int) error {
-	if err := r.noFallback(); err != nil {
+func (r *quorumRead) notEnoughShardsError(have int) error {
+	if err := r.barrierObstacle(); err != nil {
 		return err
 	}
 	e := &dsv.Error{
@@ -291,10 +291,10 @@ func (r *quorumRead) tooFew(have int) error {
 		Have:       have,
 		Need:       r.k,
 		RetryAfter: time.Second,
-		Err:        r.failed,
+		Err:        r.holderErr,
 	}
-	if peer.Lagging(r.failed) && !r.confirmed {
-		e.Detail += ": " + dsv.AsError(r.failed).Detail + ". If they only lag, consistency=local reads what they have"
+	if peer.IsLagging(r.holderErr) && !r.confirmed {
+		e.Detail += ": " + dsv.AsError(r.holderErr).Detail + ". If they only lag, consistency=local reads what they have"
 	}
 	asked := r.gathering != nil
 	for rank, h := range r.holders {
@@ -306,7 +306,7 @@ func (r *quorumRead) tooFew(have int) error {
 }
 
 // errLogRebuilt refuses a strict read at a node that still follows the log from before a rebuild.
-var errOldLog = &dsv.Error{
+var errLogRebuilt = &dsv.Error{
 	Kind:       dsv.KindUnavailable,
 	Code:       dsv.CodeLogUnavailable,
 	Detail:     "the log was rebuilt, and this node does not follow the new one yet; use another node",
@@ -314,12 +314,12 @@ var errOldLog = &dsv.Error{
 }
 
 // barrierObstacle returns why a barrier in the log cannot replace the holders' replies, or nil if it can.
-func (r *quorumRead) noFallback() error {
+func (r *quorumRead) barrierObstacle() error {
 	switch {
-	case isDenial(r.failed):
-		return r.failed
+	case isDenial(r.holderErr):
+		return r.holderErr
 	case !r.confirmed:
-		return r.ahead
+		return r.aheadErr
 	}
 	return nil
 }

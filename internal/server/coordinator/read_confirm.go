@@ -23,9 +23,9 @@ type confirmation struct {
 
 	holdersChangedAt int64        // the offset of the newest holder change applied here before the holders were asked
 	replies          int          // holders whose answers count
-	decided          int64        // the largest offset of a decision or holder change in any answer
+	decidedOffset    int64        // the largest offset of a decision or holder change in any answer
 	staged           stagedWrites // transactions that holders have staged
-	unnamed          bool         // a holder has staged more transactions than its reply could list
+	stagedTruncated  bool         // a holder has staged more transactions than its reply could list
 	behind           bool         // a holder has a log or a store that this node does not know
 	pullUntil        time.Time    // the end of pullWait; zero until the read waits for pulled records
 
@@ -35,30 +35,30 @@ type confirmation struct {
 }
 
 // countReply adds what a holder's reply says about the newest state to the confirmation.
-func (r *quorumRead) count(a replica.Answer) {
+func (r *quorumRead) countReply(a replica.FetchResponse) {
 	r.replies++
-	r.unnamed = r.unnamed || len(a.Staged) >= replica.MaxStaged
+	r.stagedTruncated = r.stagedTruncated || len(a.Staged) >= replica.MaxStaged
 	r.staged.add(a, r.secrets.identity.ID())
 }
 
 // toleratesFalseReply reports whether there are enough replies that one of them may be false: any n-w+2 holders include
 // two that have staged an acknowledged write.
-func (r *quorumRead) toleratesLiar() bool {
+func (r *quorumRead) toleratesFalseReply() bool {
 	return r.replies >= len(r.holders)-r.secrets.member.Quorum.W+2
 }
 
 // hasEnoughReplies reports whether the replies can confirm a state. Where k replies tolerate no false one, as with four
 // or seven nodes, they are enough only if no other comes in time and none has shown that this node is behind.
-func (r *quorumRead) enough(began time.Time) bool {
+func (r *quorumRead) hasEnoughReplies(began time.Time) bool {
 	switch {
 	case r.replies < r.k:
 		return false
-	case r.toleratesLiar():
+	case r.toleratesFalseReply():
 		return true
 	case r.behind:
 		return false
 	}
-	return r.gathering.Left()+r.gathering.Outstanding() == 0 || time.Since(began) > quorumWait
+	return r.gathering.Remaining()+r.gathering.Outstanding() == 0 || time.Since(began) > quorumWait
 }
 
 // confirm makes the match the newest state, in most cases without asking the log.
@@ -70,8 +70,8 @@ func (r *quorumRead) enough(began time.Time) bool {
 // waits for one barrier instead. It also needs a barrier if this node has applied a holder change since
 // they were asked, because the answer of a replaced store proves nothing.
 func (r *quorumRead) confirm(ctx context.Context) error {
-	simple := len(r.staged) == 0 && r.decided <= r.applied
-	switch err := r.settle(ctx); {
+	simple := len(r.staged) == 0 && r.decidedOffset <= r.applied
+	switch err := r.catchUp(ctx); {
 	case errors.Is(err, errPending):
 		r.confirmed = true // A comparison makes no use of a pending result, so any state will do.
 		r.pending = true
@@ -80,15 +80,15 @@ func (r *quorumRead) confirm(ctx context.Context) error {
 		return err
 	}
 	r.confirmed = true
-	r.pending = r.pending || !r.toleratesLiar()
+	r.pending = r.pending || !r.toleratesFalseReply()
 	if simple && r.secrets.parts.Applied(r.partition) == r.applied {
 		return nil // nothing was applied since the lookup
 	}
-	return r.lookAgain(ctx)
+	return r.refreshMatch(ctx)
 }
 
 // catchUp waits until this node has applied everything that the holders named, as far as it could change the answer.
-func (r *quorumRead) settle(ctx context.Context) error {
+func (r *quorumRead) catchUp(ctx context.Context) error {
 	if err := r.waitDecided(ctx); err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (r *quorumRead) settle(ctx context.Context) error {
 		clear(r.staged)
 	}
 	// A partition of a closed log decides nothing more.
-	known := !r.unnamed && (r.secrets.parts.Ended(r.partition) || r.awaitDecisions(ctx))
+	known := !r.stagedTruncated && (r.secrets.parts.LogClosed(r.partition) || r.awaitDecisions(ctx))
 	if known && r.secrets.parts.Head(r.partition).HoldersChangedAt == r.holdersChangedAt {
 		return nil
 	}
@@ -115,11 +115,11 @@ func (r *quorumRead) barrier(ctx context.Context) error {
 	}
 	_, err := r.secrets.appender.Barrier(ctx, r.partition)
 	if err != nil {
-		return r.explain(ctx, err)
+		return r.explainBarrierError(ctx, err)
 	}
-	r.pending = r.pending || r.unnamed || len(r.staged) > 0
+	r.pending = r.pending || r.stagedTruncated || len(r.staged) > 0
 	clear(r.staged)
-	r.unnamed = false
+	r.stagedTruncated = false
 	return nil
 }
 
@@ -138,17 +138,17 @@ func (r *quorumRead) limitWait(ctx context.Context, limit time.Duration) (contex
 // waitDecided waits until this node has applied the largest offset that a holder has named. A dishonest holder may name
 // an offset that no log has, so after a short wait it falls back to a barrier, which proves just as much.
 func (r *quorumRead) waitDecided(ctx context.Context) error {
-	if r.secrets.parts.Applied(r.partition) >= r.decided {
+	if r.secrets.parts.Applied(r.partition) >= r.decidedOffset {
 		return nil
 	}
 	short, cancel := r.limitWait(ctx, appliedWait)
 	defer cancel()
-	err := r.secrets.parts.WaitApplied(short, dsv.Position{Partition: r.partition, Offset: r.decided})
+	err := r.secrets.parts.WaitApplied(short, dsv.Position{Partition: r.partition, Offset: r.decidedOffset})
 	switch {
 	case err == nil, errors.Is(err, replica.ErrStopped):
 		return err
 	case ctx.Err() != nil:
-		return replica.ErrLogSilent
+		return replica.ErrLogUnresponsive
 	}
 	return r.barrier(ctx)
 }

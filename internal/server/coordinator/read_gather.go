@@ -12,7 +12,7 @@ import (
 )
 
 // sendRequests starts a round of requests to the holders. It requests shards only if the matched version has a value.
-func (r *quorumRead) ask(ctx context.Context) {
+func (r *quorumRead) sendRequests(ctx context.Context) {
 	r.close() // the round before, if there was one
 	r.auditFetch(nil)
 	clear(r.shards.states)
@@ -23,13 +23,13 @@ func (r *quorumRead) ask(ctx context.Context) {
 		req.Set = r.match.shareSet()
 		req.Version = r.match.version.Number
 	}
-	r.asked = req
-	r.gathering = r.secrets.peers.Gather(ctx, r.holders, req, r.q.by.proof(r.q.verb))
+	r.request = req
+	r.gathering = r.secrets.peers.Gather(ctx, r.holders, req, r.q.session.proof(r.q.verb))
 	r.gathering.ShardSize = r.shardSize()
 	// Holders that had not acknowledged their shard at the commit come first, so that reads find missing shards.
-	had := r.match.version.Holders
-	if len(had) < len(r.holders) && !r.match.shareSet().IsZero() {
-		r.gathering.Prefer(func(rank int) bool { return !slices.Contains(had, uint32(rank)) })
+	acked := r.match.version.Holders
+	if len(acked) < len(r.holders) && !r.match.shareSet().IsZero() {
+		r.gathering.Prefer(func(rank int) bool { return !slices.Contains(acked, uint32(rank)) })
 	}
 	if r.confirmed || len(r.holders)-r.secrets.member.Quorum.W+2 <= r.k {
 		r.gathering.Start(r.k)
@@ -39,24 +39,24 @@ func (r *quorumRead) ask(ctx context.Context) {
 }
 
 // awaitReply waits for one more reply. If that takes too long, it asks the remaining holders.
-func (r *quorumRead) next(ctx context.Context) error {
+func (r *quorumRead) awaitReply(ctx context.Context) error {
 	reply, ok := r.gathering.Next(ctx, r.gathering.Hedge())
 	switch {
 	case ok:
-		r.take(reply)
+		r.handleReply(reply)
 	case ctx.Err() != nil:
-		return r.tooFew(r.shards.count())
-	case r.gathering.Left() > 0:
-		r.gathering.More(r.gathering.Left())
+		return r.notEnoughShardsError(r.shards.count())
+	case r.gathering.Remaining() > 0:
+		r.gathering.More(r.gathering.Remaining())
 	case r.gathering.Outstanding() == 0:
-		return r.exhausted(ctx)
+		return r.onHoldersExhausted(ctx)
 	}
 	return nil
 }
 
 // handleReply passes a reply on to the confirmation and the combiner. For a reply that is of no use, it asks one more
 // holder.
-func (r *quorumRead) take(reply peer.Reply) {
+func (r *quorumRead) handleReply(reply peer.Reply) {
 	if r.shards.answered(reply.Rank) {
 		return // The k replies must come from k different holders.
 	}
@@ -64,22 +64,22 @@ func (r *quorumRead) take(reply peer.Reply) {
 		r.gathering.More(1)
 		return
 	}
-	answer := reply.Answer
+	answer := reply.Response
 	if !r.confirmed {
-		r.count(answer)
+		r.countReply(answer)
 	}
 	found := r.shards.add(r.secrets.member.Quorum, &r.match.version, reply.Rank, answer.State, answer.Shard)
 	if found != answer.State {
-		r.secrets.warnOfShard(reply.Node, r.q.path)
+		r.secrets.logBadShard(reply.Node, r.q.path)
 	}
-	withheld := found == state.ShardNotAsked && !r.asked.Set.IsZero() // The holder cannot write its audit log.
+	withheld := found == state.ShardNotAsked && !r.request.Set.IsZero() // The holder cannot write its audit log.
 	if found.Lost() || withheld {
 		r.gathering.More(1)
 	}
 }
 
-func (sec *Secrets) warnOfShard(holder dsv.NodeID, path dsv.Path) {
-	if sec.lines.Allow(string(holder)) {
+func (sec *Secrets) logBadShard(holder dsv.NodeID, path dsv.Path) {
+	if sec.logLimiter.Allow(string(holder)) {
 		sec.logger.Warn("a holder's shard does not match its digest", "holder", holder, "path", path)
 	}
 }
@@ -87,15 +87,15 @@ func (sec *Secrets) warnOfShard(holder dsv.NodeID, path dsv.Path) {
 // accept reports whether a reply counts. It records what even a rejected reply reveals: that the log goes
 // further than this node has applied, or why the holder failed.
 func (r *quorumRead) accept(reply peer.Reply) bool {
-	answer := reply.Answer
+	answer := reply.Response
 	newerLog := max(answer.Decided, answer.HoldersChangedAt) >= r.secrets.log.FirstOffset()+dsv.LogPlaces
 	if newerLog {
-		r.ahead = errOldLog
+		r.aheadErr = errLogRebuilt
 	} else {
 		// This holds for an unknown store too: this node may just not have applied its JOIN yet.
-		r.decided = max(r.decided, answer.Decided, answer.HoldersChangedAt)
+		r.decidedOffset = max(r.decidedOffset, answer.Decided, answer.HoldersChangedAt)
 		if dsv.CodeOf(reply.Err) == dsv.CodeLogDiverged {
-			r.ahead = errDivergedAt(reply.Node)
+			r.aheadErr = errDivergedAt(reply.Node)
 		}
 	}
 	if reply.Err == nil {
@@ -104,8 +104,8 @@ func (r *quorumRead) accept(reply peer.Reply) bool {
 		}
 	}
 	r.behind = r.behind || reply.Err == nil || errors.Is(reply.Err, peer.ErrOtherStore)
-	if r.failed == nil || isDenial(reply.Err) {
-		r.failed = reply.Err
+	if r.holderErr == nil || isDenial(reply.Err) {
+		r.holderErr = reply.Err
 	}
 	return false
 }
@@ -119,38 +119,38 @@ func errDivergedAt(holder dsv.NodeID) error {
 // onHoldersExhausted decides what to do once every holder has answered or failed. A version that was replaced during
 // this read is looked up again, and a read without a value is answered after a barrier. Anything else is a 503, never
 // an older version.
-func (r *quorumRead) exhausted(ctx context.Context) error {
-	if !r.confirmed && (!r.q.value || r.match.shareSet().IsZero()) {
-		if err := r.noFallback(); err != nil {
+func (r *quorumRead) onHoldersExhausted(ctx context.Context) error {
+	if !r.confirmed && (!r.q.needValue || r.match.shareSet().IsZero()) {
+		if err := r.barrierObstacle(); err != nil {
 			return err
 		}
 		if err := r.barrier(ctx); err != nil {
 			return err
 		}
 		r.confirmed = true
-		return r.lookAgain(ctx)
+		return r.refreshMatch(ctx)
 	}
 	before := r.match.shareSet()
 	if r.confirmed && r.waitDecided(ctx) == nil {
-		if err := r.lookAgain(ctx); err != nil || r.match.shareSet() != before {
+		if err := r.refreshMatch(ctx); err != nil || r.match.shareSet() != before {
 			return err
 		}
 	}
-	return r.tooFew(r.shards.count())
+	return r.notEnoughShardsError(r.shards.count())
 }
 
 // refreshMatch runs the lookup again. If the match has other shards now, it asks the holders for those.
-func (r *quorumRead) lookAgain(ctx context.Context) error {
+func (r *quorumRead) refreshMatch(ctx context.Context) error {
 	before := r.match.shareSet()
-	if err := r.look(ctx); err != nil {
+	if err := r.lookup(ctx); err != nil {
 		return err
 	}
 	if r.needsShards() && r.match.shareSet() != before {
 		r.rounds++
 		if r.rounds > maxRounds {
-			return r.tooFew(0)
+			return r.notEnoughShardsError(0)
 		}
-		r.ask(ctx)
+		r.sendRequests(ctx)
 	}
 	return nil
 }

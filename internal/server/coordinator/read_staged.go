@@ -20,13 +20,13 @@ type stagedWrites map[dsv.TxID]stagedWrite
 type stagedWrite struct {
 	// effect is zero unless all holders that name the transaction describe it alike. One of them may lie, and a
 	// compromised gateway may have prepared different writes under one id.
-	effect  replica.Effect
-	first   dsv.StoreID // the first store that has named it
-	vouched bool        // this node has named it, or two others have
+	effect        replica.Effect
+	firstReporter dsv.StoreID // the first store that has named it
+	corroborated  bool        // this node has named it, or two others have
 }
 
 // add records the transactions in a holder's answer. own is this node's store.
-func (w stagedWrites) add(a replica.Answer, own dsv.StoreID) {
+func (w stagedWrites) add(a replica.FetchResponse, own dsv.StoreID) {
 	for i, t := range a.Staged {
 		var effect replica.Effect
 		if i < len(a.Effects) {
@@ -34,12 +34,12 @@ func (w stagedWrites) add(a replica.Answer, own dsv.StoreID) {
 		}
 		write, named := w[t]
 		if !named {
-			write = stagedWrite{effect: effect, first: a.Store}
+			write = stagedWrite{effect: effect, firstReporter: a.Store}
 		}
 		if write.effect != effect {
 			write.effect = replica.Effect{}
 		}
-		write.vouched = write.vouched || a.Store == own || a.Store != write.first
+		write.corroborated = write.corroborated || a.Store == own || a.Store != write.firstReporter
 		w[t] = write
 	}
 }
@@ -71,7 +71,7 @@ func (r *quorumRead) unaffected(path dsv.Path, number uint64, staged stagedWrite
 		}
 		writes, err := staged.undecided(tx)
 		newer := meta.LastPublicNumber(secret) - number + uint64(len(writes))
-		if r.q.by.Direct != nil { // Other holders may have staged any number of further puts.
+		if r.q.session.Direct != nil { // Other holders may have staged any number of further puts.
 			newer = math.MaxUint64
 		}
 		trimmed := secret.GetPurgedTo()+number <= secret.GetTrimmedTo()
@@ -87,10 +87,10 @@ func (r *quorumRead) unaffected(path dsv.Path, number uint64, staged stagedWrite
 
 // countOwnStaged adds what this holder has staged to the confirmation of an end-to-end query. It reports whether it has
 // skipped puts that do not affect the versions in query.onlyVersions.
-func (r *quorumRead) countOwn() (skipped bool) {
+func (r *quorumRead) countOwnStaged() (skipped bool) {
 	keys := r.q.onlyKeys
 	if len(keys) == 0 {
-		r.count(r.secrets.shards.Undecided(replica.FetchRequest{Path: r.q.path, Mounts: r.q.mounts, Describe: true}))
+		r.countReply(r.secrets.shards.Undecided(replica.FetchRequest{Path: r.q.path, Mounts: r.q.mounts, Describe: true}))
 	}
 	for i, key := range keys {
 		path := dsv.Path{NS: r.q.path.NS, Key: key}
@@ -104,10 +104,10 @@ func (r *quorumRead) countOwn() (skipped bool) {
 			}
 		}
 		for _, t := range own.Staged {
-			r.staged[t] = stagedWrite{effect: replica.Effect{Key: key}, vouched: true}
+			r.staged[t] = stagedWrite{effect: replica.Effect{Key: key}, corroborated: true}
 		}
 		if len(r.staged) >= replica.MaxStaged {
-			r.unnamed = true
+			r.stagedTruncated = true
 			break
 		}
 	}
@@ -116,19 +116,19 @@ func (r *quorumRead) countOwn() (skipped bool) {
 
 // These hints tell the caller what to do about a read that needs the log while the log is unavailable.
 const (
-	orLocal      = ", or accept an older state with consistency=local (docs/runbooks/kafka-down.md)"
-	mayLackState = "the log does not answer, and this node may lack the newest state. Use another node" + orLocal
+	hintLocalRead  = ", or accept an older state with consistency=local (docs/runbooks/kafka-down.md)"
+	hintMayBeStale = "the log does not answer, and this node may lack the newest state. Use another node" + hintLocalRead
 )
 
 // explainBarrierError rewords the error of a barrier, to say why the read needs the log and what the caller can do.
-func (r *quorumRead) explain(ctx context.Context, err error) error {
+func (r *quorumRead) explainBarrierError(ctx context.Context, err error) error {
 	if dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 		return err
 	}
 	e := *dsv.AsError(err)
 	writes, _ := replica.Read(r.secrets.db, r.staged.undecided) // Without them, the text is only less exact.
-	if len(writes) == 0 || r.secrets.parts.Applied(r.partition) < r.decided {
-		e.Detail = mayLackState
+	if len(writes) == 0 || r.secrets.parts.Applied(r.partition) < r.decidedOffset {
+		e.Detail = hintMayBeStale
 		return &e
 	}
 	target := "this namespace"
@@ -140,7 +140,7 @@ func (r *quorumRead) explain(ctx context.Context, err error) error {
 		return &e
 	}
 	e.Detail = "the log does not answer, so a write to " + target + " is undecided. " +
-		"Read other keys by name (dsvctl run --only)" + orLocal
+		"Read other keys by name (dsvctl run --only)" + hintLocalRead
 	return &e
 }
 
@@ -150,13 +150,13 @@ func (r *quorumRead) blockingKey(ctx context.Context, writes []stagedWrite) (fir
 	if !r.q.path.Key.IsZero() {
 		return r.q.path.Key
 	}
-	s, err := r.secrets.authn.reauthorize(ctx, r.q.by, r.q.access())
+	s, err := r.secrets.authn.reauthorize(ctx, r.q.session, r.q.access())
 	if err != nil {
 		return first
 	}
 	for _, w := range writes {
 		path := dsv.Path{NS: r.q.path.NS, Key: w.effect.Key}
-		if !w.vouched || path.Key.IsZero() {
+		if !w.corroborated || path.Key.IsZero() {
 			continue
 		}
 		visible := s.Can(OnSecret(auth.List, path)) || s.Can(OnSecret(auth.Read, path))

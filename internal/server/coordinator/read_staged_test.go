@@ -94,7 +94,7 @@ func TestNumberedVersionsBesideStagedWrites(t *testing.T) {
 					f, err := get(n, dsv.ReadOptions{Version: version})
 					_, headErr := head(n, dsv.ReadOptions{Version: version})
 					_, entryErr := n.Gateway.Secrets.Entry(ctx, n.Session(), path("K"), version)
-					asked := []coordinator.Question{{Key: path("K").Key, Version: version, Value: true}}
+					asked := []coordinator.ReadQuery{{Key: path("K").Key, Version: version, Value: true}}
 					_, batchErr := n.Gateway.Secrets.Read(ctx, n.Session(), path("K").NS, asked, dsv.Strict)
 					for _, other := range []error{headErr, entryErr, batchErr} {
 						if dsv.CodeOf(other) != dsv.CodeOf(err) {
@@ -187,7 +187,7 @@ func TestABlockedReadNamesTheKeyAndTheWayOut(t *testing.T) {
 			_, getErr := get(n, dsv.ReadOptions{}, hot)
 			_, historyErr := n.Gateway.Secrets.History(ctx, n.Session(), hot, dsv.ReadOptions{})
 			_, listErr := n.Gateway.Secrets.List(ctx, n.Session(), hot.NS, dsv.ListOptions{Limit: 9})
-			_, batchErr := n.Gateway.Secrets.Read(ctx, n.Session(), hot.NS, []coordinator.Question{{Key: path("COLD").Key}, {Key: hot.Key}}, dsv.Strict)
+			_, batchErr := n.Gateway.Secrets.Read(ctx, n.Session(), hot.NS, []coordinator.ReadQuery{{Key: path("COLD").Key}, {Key: hot.Key}}, dsv.Strict)
 			for _, err := range []error{getErr, historyErr, listErr, batchErr} {
 				for _, want := range []string{"a write to HOT", "--only", "consistency=local"} {
 					if text := blocked(t, err); !strings.Contains(text, want) {

@@ -306,7 +306,7 @@ func TestLargeAnswersAreCountedFirst(t *testing.T) {
 			},
 		} {
 			s, held := n.Session(), 0
-			s.Hold = func(bytes int) error {
+			s.ChargeMemory = func(bytes int) error {
 				if held += bytes; held > 4000 {
 					return dsv.E(dsv.KindTooMany, dsv.CodeTooMany, "full")
 				}

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-const unknownToken = "this cluster does not know the token: it is of another cluster, cut off or mistyped"
+const unknownTokenDetail = "this cluster does not know the token: it is of another cluster, cut off or mistyped"
 
 // Unauthenticated returns the refusal of a token, with a cause that its bearer may know.
 func Unauthenticated(cause string) *dsv.Error {
@@ -29,11 +29,11 @@ func (au *Authenticator) ExplainRefusal(token dsv.Secret) string {
 	case err != nil && bytes.HasPrefix(token.Reveal(), []byte("eyJ")):
 		return "this is a JWT and no token: log in with it to get one"
 	case err != nil && bytes.HasPrefix(token.Reveal(), []byte(dsv.EndToEndPrefix)):
-		return unknownToken
+		return unknownTokenDetail
 	case err != nil && !bytes.HasPrefix(token.Reveal(), []byte("dsv.")):
 		return `this is no token of DSV, which begins with "dsv."`
 	case err != nil:
-		return unknownToken
+		return unknownTokenDetail
 	}
 	return au.explainSigner(signer)
 }
@@ -46,15 +46,15 @@ func (au *Authenticator) explainSigner(signer *auth.Signer) string {
 		return expiredAt(chain.HardExpiresMicros())
 	case chain != nil && hasPassed(au.loginService.ExpiryOf(chain)):
 		return "the token has expired, since it or one that it was made from was not renewed in time: get a new one"
-	case chain != nil && chain.Pass != nil && au.loginService.IsGenuine(signer, nil):
+	case chain != nil && chain.Pass != nil && au.loginService.WasIssued(signer, nil):
 		return "the login was revoked, or its issuer, binding or role has changed: log in again"
 	case chain != nil && chain.Pass != nil:
 		return "too few of the nodes that signed this login are still in the cluster, or it is not genuine: log in again"
 	}
 	root, _ := replica.Read(au.db, func(tx store.Txn) (*metapb.Token, error) { return control.Token(tx, signer.ID) })
 	switch {
-	case !au.loginService.IsGenuine(signer, auth.TokenKey(root)):
-		return unknownToken
+	case !au.loginService.WasIssued(signer, auth.TokenKey(root)):
+		return unknownTokenDetail
 	case root.GetExpiresUs() != 0 && hasPassed(root.GetExpiresUs()):
 		return expiredAt(root.GetExpiresUs())
 	case chain != nil:

@@ -25,7 +25,7 @@ func (lg *Logins) RenewToken(ctx context.Context, s *Session, text dsv.Secret, i
 	if !chain.Lease().Renewable() {
 		return own.Bearer(), nil
 	}
-	s.Trail.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "renew " + chain.Accessor().String() + " of " + chain.CallerID()})
+	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "renew " + chain.Accessor().String() + " of " + chain.CallerID()})
 	renewed := *own.Caller
 	renewed.ExpiresMicros, err = lg.loginService.Renew(ctx, own.Signer, increment)
 	return s.bearerOf(&renewed, own.Signer, chain), err

@@ -11,8 +11,8 @@ import (
 )
 
 // IdempotencyKeyState returns the state of one of the caller's idempotency keys, as far as this node has applied the log.
-func (sec *Secrets) Answered(s *Session, ns dsv.Namespace, key string) (request.KeyState, error) {
-	first, ok, err := sec.runner.Answered(&request.Write{NS: ns, Caller: s.Caller.ID, IdempotencyKey: request.ScopedKey(s.Signer.Chain, key)})
+func (sec *Secrets) IdempotencyKeyState(s *Session, ns dsv.Namespace, key string) (request.KeyState, error) {
+	first, ok, err := sec.runner.LookupIdempotencyKey(&request.Write{NS: ns, Caller: s.Caller.ID, IdempotencyKey: request.ScopedKey(s.Signer.Chain, key)})
 	if !ok {
 		return request.KeyUndecided, err
 	}
@@ -22,7 +22,7 @@ func (sec *Secrets) Answered(s *Session, ns dsv.Namespace, key string) (request.
 
 // replayOutcome answers a repeated request with the outcome of the first one. Both must have the same operations. Their
 // values must be equal too, as far as the caller may read them and they can be read in time.
-func (sec *Secrets) repeat(
+func (sec *Secrets) replayOutcome(
 	ctx context.Context, s *Session, req *txn.Request, first dsv.TxID,
 ) ([]dsv.Written, dsv.Position, error) {
 	st, err := sec.lookupTx(first)
@@ -36,7 +36,7 @@ func (sec *Secrets) repeat(
 		return nil, dsv.Position{}, err
 	}
 	pos := dsv.Position{Partition: first.Partition, Offset: st.DecidedOffset}
-	return sec.written(req, st, first, pos), pos, nil
+	return sec.writeResults(req, st, first, pos), pos, nil
 }
 
 // valueToCompare returns the value of a version. It returns the zero Secret if the caller may not read the value, or if
@@ -48,14 +48,14 @@ func (sec *Secrets) valueToCompare(ctx context.Context, s *Session, path dsv.Pat
 	ctx, cancel := context.WithTimeout(ctx, request.CompareTimeout)
 	defer cancel()
 	got, err := sec.read(ctx, &query{
-		path:    path,
-		by:      s,
-		verb:    auth.Read,
-		lookup:  sec.stored(path, version),
-		value:   true,
-		fresh:   true,
-		hold:    s.Hold,
-		purpose: dsv.AuditCompare,
+		path:      path,
+		session:   s,
+		verb:      auth.Read,
+		lookup:    sec.storedVersionLookup(path, version),
+		needValue: true,
+		fresh:     true,
+		reserve:   s.ChargeMemory,
+		purpose:   dsv.AuditCompare,
 	})
 	if dsv.KindOf(err) == dsv.KindTooMany {
 		return dsv.Secret{}, err

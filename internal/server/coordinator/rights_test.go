@@ -96,7 +96,7 @@ func TestDeniedBeforeAnyLookup(t *testing.T) {
 
 // A holder authorizes by itself: a gateway that lies about the verbs, or that
 // comes with a revoked token, gets nothing.
-func TestHoldersJudgeTheCaller(t *testing.T) {
+func TestHoldersAuthorizeTheCaller(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		reader, _ := c.Grant("reader", auth.List|auth.History, "app")
@@ -135,7 +135,7 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 				}
 				if r.Err == nil && q.Set.IsZero() {
 					out[255]++ // an answer without a shard
-				} else if r.Err == nil && len(r.Answer.Shard) == 0 {
+				} else if r.Err == nil && len(r.Response.Shard) == 0 {
 					out[254]++ // a probe
 				} else {
 					out[dsv.KindOf(r.Err)]++

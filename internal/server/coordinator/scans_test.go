@@ -182,7 +182,7 @@ func TestScansTakeTurns(t *testing.T) {
 				return n.Gateway.Secrets.Batch(ctx, n.Session(), ns, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, coordinator.Meta{})
 			},
 		} {
-			end, err := n.Gateway.Secrets.Turn(ctx, n.Session())
+			end, err := n.Gateway.Secrets.AcquireCPU(ctx, n.Session())
 			c.Must(err)
 			time.AfterFunc(time.Second, end)
 			began := time.Now()
@@ -217,12 +217,12 @@ func TestAWriterDoesNotTakeAnotherTokensTurn(t *testing.T) {
 		began := time.Now()
 		// This is what a .env file does: a turn to parse it, a read, and a turn to render it.
 		takeTurn := func() {
-			end, err := n.Gateway.Secrets.Turn(ctx, n.Session())
+			end, err := n.Gateway.Secrets.AcquireCPU(ctx, n.Session())
 			c.Must(err)
 			end()
 		}
 		takeTurn()
-		answers, err := n.Gateway.Secrets.Read(ctx, n.Session(), ns, []coordinator.Question{{Key: path("K").Key, Value: true}}, dsv.Strict)
+		answers, err := n.Gateway.Secrets.Read(ctx, n.Session(), ns, []coordinator.ReadQuery{{Key: path("K").Key, Value: true}}, dsv.Strict)
 		c.Must(err)
 		takeTurn()
 		err = answers[0].Err

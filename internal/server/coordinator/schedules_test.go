@@ -17,13 +17,13 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-func seenAt(n *core.Node, how int) string {
-	switch how {
+func seenAt(n *core.Node, consistency int) string {
+	switch consistency {
 	case 0:
 		f, err := get(n, dsv.ReadOptions{})
 		return fmt.Sprint(f.Version, string(f.Value.Reveal()), dsv.CodeOf(err))
 	case 1, 2:
-		f, err := head(n, dsv.ReadOptions{Version: uint64(how)})
+		f, err := head(n, dsv.ReadOptions{Version: uint64(consistency)})
 		return fmt.Sprint(f.Version, f.State, f.ValidTo, dsv.CodeOf(err))
 	case 3:
 		f, err := get(n, dsv.ReadOptions{Version: 1})
@@ -39,8 +39,8 @@ func seenAt(n *core.Node, how int) string {
 // Each kind of change, each kind of strict read, at a node that lags; also after a JOIN that it has not read.
 func TestEachReadAtALaggingNode(t *testing.T) {
 	long.Only(t)
-	for how := range 6 {
-		for _, mode := range []int{0, 1 + how%2} {
+	for consistency := range 6 {
+		for _, mode := range []int{0, 1 + consistency%2} {
 			bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 				w, r := c.Nodes[1], c.Nodes[0]
 				c.DelayLog(0, 300*time.Millisecond)
@@ -55,10 +55,10 @@ func TestEachReadAtALaggingNode(t *testing.T) {
 						n.Ready()
 					}
 					if _, err := w.Gateway.Secrets.Write(ctx, w.Session(), path("K").NS, op, coordinator.Meta{}); err != nil {
-						t.Fatal(how, mode, i, err)
+						t.Fatal(consistency, mode, i, err)
 					}
-					if got, want := seenAt(r, how), seenAt(w, how); got != want {
-						t.Errorf("read %d mode %d after %s: %s, want %s", how, mode, op.Kind, got, want)
+					if got, want := seenAt(r, consistency), seenAt(w, consistency); got != want {
+						t.Errorf("read %d mode %d after %s: %s, want %s", consistency, mode, op.Kind, got, want)
 					}
 					time.Sleep(8 * time.Second)
 				}

@@ -36,10 +36,10 @@ type Secrets struct {
 	timeout time.Duration // of one request
 	logger  *slog.Logger
 
-	cpu    limit.Queue // one CPU-heavy task per token at a time
-	reads  limit.Queue // bytes in transit from each holder, by token
-	writes limit.Queue // bytes in transit to each holder, by token
-	lines  limit.LogLimiter
+	cpu          limit.Queue // one CPU-heavy task per token at a time
+	readTransit  limit.Queue // bytes in transit from each holder, by token
+	writeTransit limit.Queue // bytes in transit to each holder, by token
+	logLimiter   limit.LogLimiter
 }
 
 func newSecrets(cfg Config, authn *Authenticator) *Secrets {
@@ -65,6 +65,6 @@ func newSecrets(cfg Config, authn *Authenticator) *Secrets {
 	}
 }
 
-func (sec *Secrets) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
+func (sec *Secrets) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, sec.timeout)
 }

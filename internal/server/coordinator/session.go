@@ -11,11 +11,11 @@ import (
 
 // Session is an authenticated caller, for the time of one request.
 type Session struct {
-	Caller *auth.Caller
-	Signer *auth.Signer    // proves the caller's identity to the holders
-	Trail  *audit.Recorder // makes the gateway's audit records; it may be nil
+	Caller   *auth.Caller
+	Signer   *auth.Signer    // proves the caller's identity to the holders
+	Recorder *audit.Recorder // makes the gateway's audit records; it may be nil
 	// Direct is nil unless the caller is an end-to-end client.
-	Direct *Direct
+	Direct *DirectRequest
 	// Span is the span of the request, or nil if it is not traced.
 	Span *tracing.Span
 	// Protected are the prefixes under which an ordinary caller has no verb but audit.
@@ -23,7 +23,7 @@ type Session struct {
 
 	// ChargeMemory charges bytes of memory to the caller before a large answer takes them, and may refuse.
 	// It may be nil.
-	Hold func(bytes int) error
+	ChargeMemory func(bytes int) error
 
 	level uint32 // of the cluster, which decides the form of accessors
 
@@ -35,10 +35,10 @@ type Session struct {
 // Reserve announces that an answer is about to take so many bytes of memory. It fails if the caller's quota
 // has no room for them.
 func (s *Session) Reserve(bytes int) error {
-	if s.Hold == nil {
+	if s.ChargeMemory == nil {
 		return nil
 	}
-	return s.Hold(bytes)
+	return s.ChargeMemory(bytes)
 }
 
 // proof returns what a holder needs to check the caller's right to verbs for itself.

@@ -33,7 +33,7 @@ func (a *AccessAdmin) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 		Author:    q.Author,
 		Signature: q.Signature,
 	}
-	revision, stray, err := a.settings.PutSetting(ctx, set)
+	revision, unknownID, err := a.settings.PutSetting(ctx, set)
 	a.auditSetting(ctx, set, err)
 	if err != nil {
 		return dsv.SettingApplied{}, request.WithOp(err, q.Type, "")
@@ -42,13 +42,13 @@ func (a *AccessAdmin) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	defer stop()
 	members := append([]dsv.NodeID{}, a.parts.Config().Members...) // sorted
 	lists.Parallel(members, func(i int, m dsv.NodeID) {
-		if m == a.member.Node || a.hasSettings(ctx, m, revision) {
+		if m == a.member.Node || a.awaitSettings(ctx, m, revision) {
 			members[i] = ""
 		}
 	})
 	out := dsv.SettingApplied{Missing: slices.DeleteFunc(members, func(m dsv.NodeID) bool { return m == "" })}
 	out.K = a.member.Quorum.K
-	if stray {
+	if unknownID {
 		detail := "no token has this id, and none can be made with it from now on"
 		if len(out.Missing) > 0 {
 			detail += fmt.Sprintf("; these nodes have not applied that: %v", out.Missing)
@@ -60,9 +60,9 @@ func (a *AccessAdmin) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 
 // awaitSettings waits until a member has applied a revision of the settings. It returns false if the member cannot be
 // reached or ctx ends. All callers share one poll, because anybody can replay an old revocation.
-func (a *AccessAdmin) hasSettings(ctx context.Context, m dsv.NodeID, revision uint64) bool {
+func (a *AccessAdmin) awaitSettings(ctx context.Context, m dsv.NodeID, revision uint64) bool {
 	for ctx.Err() == nil {
-		said, err, _ := a.polling.Do(string(m), func() (any, error) {
+		reported, err, _ := a.polls.Do(string(m), func() (any, error) {
 			time.Sleep(10 * time.Millisecond)
 			ctx, cancel := context.WithTimeout(context.Background(), propagationTimeout) // its first caller may hang up
 			defer cancel()
@@ -75,9 +75,9 @@ func (a *AccessAdmin) hasSettings(ctx context.Context, m dsv.NodeID, revision ui
 		if err != nil {
 			return false
 		}
-		has := said.(uint64)
-		if has >= revision {
-			return has/dsv.LogPlaces == revision/dsv.LogPlaces // Otherwise the member follows another log.
+		applied := reported.(uint64)
+		if applied >= revision {
+			return applied/dsv.LogPlaces == revision/dsv.LogPlaces // Otherwise the member follows another log.
 		}
 	}
 	return false

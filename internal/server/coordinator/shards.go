@@ -24,7 +24,7 @@ func (sec *Secrets) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.
 	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {
 		return out, err
 	}
-	ctx, cancel := sec.deadline(ctx)
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	holders, err := sec.parts.Holders(path.NS)
 	if err != nil {
@@ -32,7 +32,7 @@ func (sec *Secrets) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.
 	}
 	strict, stop := context.WithTimeout(ctx, probeTimeout)
 	defer stop()
-	versions, _, err := sec.versions(strict, s, path, false)
+	versions, _, err := sec.readVersions(strict, s, path, false)
 	if err != nil && (len(versions) == 0 || dsv.KindOf(err) != dsv.KindUnavailable) {
 		return out, request.WithOp(err, "shards", path.String())
 	}
@@ -52,7 +52,7 @@ func (sec *Secrets) shardsOf(
 ) dsv.VersionShards {
 	out := dsv.VersionShards{Version: v.PublicNumber(), ShareSet: v.ShareSet.String()}
 	// No shard is sent, but each holder decrypts its own, so the probe counts like a read.
-	release, err := acquireTransit(ctx, &sec.reads, s, int64(v.PaddedSize/sec.member.Quorum.K))
+	release, err := acquireTransit(ctx, &sec.readTransit, s, int64(v.PaddedSize/sec.member.Quorum.K))
 	if err == nil {
 		defer release()
 	}
@@ -66,18 +66,18 @@ func (sec *Secrets) shardsOf(
 	if ctx.Err() == nil {
 		g.More(len(holders))
 	}
-	said := map[int]string{}
+	reported := map[int]string{}
 	for r, ok := g.Next(ctx, probeTimeout); ok; r, ok = g.Next(ctx, probeTimeout) {
 		if r.Err == nil {
-			said[r.Rank] = r.Answer.State.String()
+			reported[r.Rank] = r.Response.State.String()
 		}
 	}
-	otherwise := "silent"
+	defaultState := "silent"
 	if ctx.Err() != nil { // The holders have not had time to answer.
-		otherwise = state.ShardNotAsked.String()
+		defaultState = state.ShardNotAsked.String()
 	}
 	for rank, h := range holders {
-		out.Holders = append(out.Holders, dsv.HolderShard{Node: h, Rank: rank, State: cmp.Or(said[rank], otherwise)})
+		out.Holders = append(out.Holders, dsv.HolderShard{Node: h, Rank: rank, State: cmp.Or(reported[rank], defaultState)})
 	}
 	return out
 }

@@ -26,8 +26,8 @@ func TestLimitsRefuseLateWaitersAndForgetTokens(t *testing.T) {
 		c := new(Secrets)
 		s := &Session{Caller: &auth.Caller{ID: "x"}}
 		for name, take := range map[string]func(context.Context) (func(), error){
-			"turn":  func(ctx context.Context) (func(), error) { return c.Turn(ctx, s) },
-			"bytes": func(ctx context.Context) (func(), error) { return acquireTransit(ctx, &c.reads, s, maxTransit) },
+			"turn":  func(ctx context.Context) (func(), error) { return c.AcquireCPU(ctx, s) },
+			"bytes": func(ctx context.Context) (func(), error) { return acquireTransit(ctx, &c.readTransit, s, maxTransit) },
 		} {
 			release, err := take(t.Context())
 			if err != nil {
@@ -42,8 +42,8 @@ func TestLimitsRefuseLateWaitersAndForgetTokens(t *testing.T) {
 			release()
 		}
 		<-time.After(maxCPUCooldown)
-		if c.cpu.Len()+c.reads.Len() != 0 {
-			t.Errorf("%d turns and %d reads are remembered", c.cpu.Len(), c.reads.Len())
+		if c.cpu.Len()+c.readTransit.Len() != 0 {
+			t.Errorf("%d turns and %d reads are remembered", c.cpu.Len(), c.readTransit.Len())
 		}
 	})
 }

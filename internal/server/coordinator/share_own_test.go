@@ -95,9 +95,9 @@ func TestRefusedWritesKeepNoShare(t *testing.T) {
 				})
 			})
 		}
-		var asked []coordinator.Question
+		var asked []coordinator.ReadQuery
 		for range 40 {
-			asked = append(asked, coordinator.Question{Key: g.his.Key, Value: true})
+			asked = append(asked, coordinator.ReadQuery{Key: g.his.Key, Value: true})
 		}
 		g.repeat(0, 930*time.Millisecond, 20*time.Second, func() {
 			within(g.t, 500*time.Millisecond, "", func() error {

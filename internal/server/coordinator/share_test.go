@@ -161,11 +161,11 @@ func TestOneCallerLeavesRoom(t *testing.T) {
 			g.others(g.n, 20, 500*ms)
 		},
 		"500 batches of 16 gets": func(g *greedy) {
-			var asked []coordinator.Question
+			var asked []coordinator.ReadQuery
 			for i := range 16 {
 				p := core.Path("his", fmt.Sprint("K", i))
 				g.Must(createZeros(ctx, g.n, g.session, p, 8<<10))
-				asked = append(asked, coordinator.Question{Key: p.Key, Value: true})
+				asked = append(asked, coordinator.ReadQuery{Key: p.Key, Value: true})
 			}
 			g.delay(ms)
 			for range 500 {

@@ -221,7 +221,7 @@ func TestReaderLooksAfterTheTest(t *testing.T) {
 
 // M11: a holder's answer is one state: a write whose COMMIT was in the log
 // before it was asked is in S or below d, at whatever moment it is applied.
-func TestAnswersAreWhole(t *testing.T) {
+func TestAnswersAreConsistent(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		n := c.Nodes[1]

@@ -82,8 +82,8 @@ func (wt *Watcher) Watch(
 	defer cancel()
 	p := wt.parts.PartitionOf(ns)
 	out.Changes = []dsv.Name{}
-	told := cmp.Or(request.Micros(asOf), time.Now().UnixMicro())
-	out.AsOf = dsv.TimeOf(told)
+	reportedUntil := cmp.Or(request.Micros(asOf), time.Now().UnixMicro())
+	out.AsOf = dsv.TimeOf(reportedUntil)
 	if from == nil {
 		out.Position, err = wt.currentPosition(ctx, s, ns)
 		return out, err
@@ -94,7 +94,7 @@ func (wt *Watcher) Watch(
 	if _, err := wt.secrets.waitFresh(ctx, p, dsv.Local, from); err != nil {
 		return out, err
 	}
-	nextExpiry, err := replica.Read(wt.db, func(tx store.Txn) (int64, error) { return meta.NextExpiry(tx, p, ns, told) })
+	nextExpiry, err := replica.Read(wt.db, func(tx store.Txn) (int64, error) { return meta.NextExpiry(tx, p, ns, reportedUntil) })
 	if err != nil {
 		return out, err
 	}
@@ -103,14 +103,14 @@ func (wt *Watcher) Watch(
 		if s, err = wt.authn.reauthorize(ctx, s, access); err != nil {
 			return out, err
 		}
-		if wt.notifier.Touched(ns) > from.Offset || meta.Expired(nextExpiry, time.Now().UnixMicro()) {
+		if wt.notifier.LastChange(ns) > from.Offset || meta.Expired(nextExpiry, time.Now().UnixMicro()) {
 			break
 		}
 		if !time.Now().After(deadline) {
 			continue
 		}
-		if wt.freshness.Lag(p) > 0 || wt.parts.Ended(p) { // Another node may know of more changes.
-			return out, replica.ErrLogSilent
+		if wt.freshness.Lag(p) > 0 || wt.parts.LogClosed(p) { // Another node may know of more changes.
+			return out, replica.ErrLogUnresponsive
 		}
 		out.Position = *from
 		return out, wt.freshness.CheckIsolation()
@@ -118,8 +118,8 @@ func (wt *Watcher) Watch(
 	now := time.Now().UnixMicro()
 	out.AsOf = dsv.TimeOf(now)
 	var changed []meta.Listed
-	out.Position, err = wt.secrets.snapshot(ctx, s, auth.Watch, ns, true, func(tx store.Txn) (m match, err error) {
-		q := changesQuery(s, ns, from.Offset, told, now)
+	out.Position, err = wt.secrets.readNamespace(ctx, s, auth.Watch, ns, true, func(tx store.Txn) (m match, err error) {
+		q := changesQuery(s, ns, from.Offset, reportedUntil, now)
 		q.Prefix = prefix
 		var more bool
 		changed, more, err = meta.List(tx, p, q)
@@ -137,17 +137,17 @@ func (wt *Watcher) Watch(
 	if s, err = wt.authn.reauthorize(ctx, s, access); err != nil { // The scan may have waited too.
 		return out, err
 	}
-	hides := s.hides(auth.Watch, ns)
+	hides := s.keyHider(auth.Watch, ns)
 	changed = slices.DeleteFunc(changed, func(l meta.Listed) bool { return hides(l.Key) })
 	slices.SortStableFunc(changed, byNewestChange)
-	out.Changes = append(out.Changes, lists.Map(changed, wt.secrets.name)...)
+	out.Changes = append(out.Changes, lists.Map(changed, wt.secrets.nameOf)...)
 	return out, nil
 }
 
 // currentPosition returns the offset at which a new watch begins. An undecided write does not block it: that write's
 // log record will have a later offset, so the watch will report it.
 func (wt *Watcher) currentPosition(ctx context.Context, s *Session, ns dsv.Namespace) (dsv.Position, error) {
-	q := query{path: dsv.Path{NS: ns}, by: s, verb: auth.Watch, lookup: lookupNothing}
+	q := query{path: dsv.Path{NS: ns}, session: s, verb: auth.Watch, lookup: lookupNothing}
 	r, err := wt.secrets.read(ctx, &q)
 	if dsv.CodeOf(err) == dsv.CodeLogUnavailable {
 		q.ignoreStaged = true
@@ -158,12 +158,12 @@ func (wt *Watcher) currentPosition(ctx context.Context, s *Session, ns dsv.Names
 
 // changesQuery selects the secrets that have changed after the offset since, or have expired between reportedUntil and
 // now.
-func changesQuery(s *Session, ns dsv.Namespace, since, told, now int64) meta.ListQuery {
+func changesQuery(s *Session, ns dsv.Namespace, since, reportedUntil, now int64) meta.ListQuery {
 	return meta.ListQuery{
 		NS:           ns,
-		Hides:        s.hides(auth.Watch, ns),
+		Hides:        s.keyHider(auth.Watch, ns),
 		Since:        since,
-		ExpiredAfter: told,
+		ExpiredAfter: reportedUntil,
 		Now:          now,
 		Limit:        maxChanged,
 		Deleted:      true,

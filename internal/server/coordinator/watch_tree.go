@@ -21,7 +21,7 @@ func (wt *Watcher) WatchTree(ctx context.Context, s *Session, below, cursor stri
 	if err != nil {
 		return dsv.TreeChanges{}, err
 	}
-	w := &treeWatch{watcher: wt, s: s, access: Access{Scope: ScopeTree, Verbs: auth.Watch, Tree: tree}}
+	w := &treeWatch{watcher: wt, session: s, access: Access{Scope: ScopeTree, Verbs: auth.Watch, Tree: tree}}
 	if err := s.Authorize(w.access); err != nil {
 		return dsv.TreeChanges{}, err
 	}
@@ -38,13 +38,13 @@ func (wt *Watcher) WatchTree(ctx context.Context, s *Session, below, cursor stri
 	if err != nil {
 		return dsv.TreeChanges{}, err
 	}
-	return w.answer(ctx)
+	return w.response(ctx)
 }
 
 // treeWatch is one request of WatchTree.
 type treeWatch struct {
 	watcher *Watcher
-	s       *Session
+	session *Session
 	access  Access
 
 	cursor     request.TreeCursor
@@ -66,7 +66,7 @@ func (w *treeWatch) begin(ctx context.Context) error {
 		if err := w.watcher.health.CanRead(p); err != nil {
 			return err
 		}
-		if err := w.watcher.secrets.waitEnd(ctx, p, ends); err != nil && !w.watcher.freshness.Pulling(p) {
+		if err := w.watcher.secrets.waitLogEnd(ctx, p, ends); err != nil && !w.watcher.freshness.Pulling(p) {
 			return err
 		}
 		w.cursor.Offsets = append(w.cursor.Offsets, w.watcher.parts.Applied(p))
@@ -101,8 +101,8 @@ func (w *treeWatch) wait(ctx context.Context) error {
 		}
 	}
 	for p := range dsv.Partition(w.watcher.parts.Count()) {
-		if w.watcher.freshness.Lag(p) > 0 || w.watcher.parts.Ended(p) { // Another node may know of more changes.
-			return replica.ErrLogSilent
+		if w.watcher.freshness.Lag(p) > 0 || w.watcher.parts.LogClosed(p) { // Another node may know of more changes.
+			return replica.ErrLogUnresponsive
 		}
 	}
 	return w.watcher.freshness.CheckIsolation()
@@ -110,7 +110,7 @@ func (w *treeWatch) wait(ctx context.Context) error {
 
 // advance scans each partition that has new log records, or an expiry that has come.
 func (w *treeWatch) advance(ctx context.Context) (err error) {
-	if w.s, err = w.watcher.authn.reauthorize(ctx, w.s, w.access); err != nil {
+	if w.session, err = w.watcher.authn.reauthorize(ctx, w.session, w.access); err != nil {
 		return err
 	}
 	now := max(time.Now().UnixMicro(), w.cursor.AsOf)
@@ -123,7 +123,7 @@ func (w *treeWatch) advance(ctx context.Context) (err error) {
 			continue
 		}
 		scan := func(tx store.Txn) error { return w.scan(tx, p, applied, now) }
-		if err := w.watcher.secrets.view(ctx, w.s.Caller.Account+" watches", 0, scan); err != nil {
+		if err := w.watcher.secrets.throttledView(ctx, w.session.Caller.Account+" watches", 0, scan); err != nil {
 			return err
 		}
 	}
@@ -135,12 +135,12 @@ func (w *treeWatch) advance(ctx context.Context) (err error) {
 // Notifier.LastChange need not know yet, so those are left to the next scan.
 func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) error {
 	since := w.cursor.Offsets[p]
-	spaces, err := w.namespaces(tx, p)
+	namespaces, err := w.namespaces(tx, p)
 	if err != nil {
 		return err
 	}
 	w.nextExpiry[p] = math.MaxInt64
-	for _, ns := range spaces {
+	for _, ns := range namespaces {
 		expiry, err := meta.NextExpiry(tx, p, ns, w.cursor.AsOf)
 		if err != nil {
 			return err
@@ -148,10 +148,10 @@ func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) erro
 		if expiry != 0 {
 			w.nextExpiry[p] = min(w.nextExpiry[p], expiry)
 		}
-		if w.watcher.notifier.Touched(ns) <= since && !meta.Expired(expiry, now) {
+		if w.watcher.notifier.LastChange(ns) <= since && !meta.Expired(expiry, now) {
 			continue
 		}
-		changed, more, err := meta.List(tx, p, changesQuery(w.s, ns, since, w.cursor.AsOf, now))
+		changed, more, err := meta.List(tx, p, changesQuery(w.session, ns, since, w.cursor.AsOf, now))
 		if err != nil {
 			return err
 		}
@@ -196,10 +196,10 @@ func (w *treeWatch) add(tx store.Txn, p dsv.Partition, change treeChange) error 
 // namespaces returns those of the tree that lie in a partition, and in which the caller may watch a key.
 func (w *treeWatch) namespaces(tx store.Txn, p dsv.Partition) (found []dsv.Namespace, _ error) {
 	seen := map[dsv.Namespace]bool{} // One root may lie below another.
-	for _, root := range w.s.Reach(auth.Watch, w.access.Tree) {
+	for _, root := range w.session.RuleRoots(auth.Watch, w.access.Tree) {
 		ns, err := meta.NextNamespace(tx, p, root.String(), "")
 		for err == nil && !ns.IsZero() {
-			if !seen[ns] && root.Covers(ns) && w.s.Can(AnyOnNamespace(auth.Watch, ns)) {
+			if !seen[ns] && root.Covers(ns) && w.session.Can(AnyOnNamespace(auth.Watch, ns)) {
 				seen[ns] = true
 				found = append(found, ns)
 			}
@@ -213,18 +213,18 @@ func (w *treeWatch) namespaces(tx store.Txn, p dsv.Partition) (found []dsv.Names
 }
 
 // response returns the changes that the caller may still see, since a scan may have waited.
-func (w *treeWatch) answer(ctx context.Context) (dsv.TreeChanges, error) {
-	if err := w.s.Reserve(len(w.changes) * 8 * dsv.MaxKey); err != nil {
+func (w *treeWatch) response(ctx context.Context) (dsv.TreeChanges, error) {
+	if err := w.session.Reserve(len(w.changes) * 8 * dsv.MaxKey); err != nil {
 		return dsv.TreeChanges{}, err
 	}
-	s, err := w.watcher.authn.reauthorize(ctx, w.s, w.access)
+	s, err := w.watcher.authn.reauthorize(ctx, w.session, w.access)
 	if err != nil {
 		return dsv.TreeChanges{}, err
 	}
 	out := dsv.TreeChanges{Changes: []dsv.Name{}, Cursor: w.cursor.String()}
 	for _, change := range w.changes {
 		if s.Can(OnSecret(auth.Watch, dsv.Path{NS: change.ns, Key: change.Key})) {
-			name := w.watcher.secrets.name(change.Listed)
+			name := w.watcher.secrets.nameOf(change.Listed)
 			name.Namespace = change.ns.String()
 			out.Changes = append(out.Changes, name)
 		}

@@ -25,7 +25,7 @@ func (sec *Secrets) Write(ctx context.Context, s *Session, ns dsv.Namespace, op 
 	if err := request.CheckPositions(sec.parts.PartitionOf(ns), op); err != nil {
 		return dsv.Written{}, err
 	}
-	req := sec.request(s, ns, []dsv.Op{op}, m)
+	req := sec.newRequest(s, ns, []dsv.Op{op}, m)
 	if options := req.Ops[0].Options; options.GetMovedTo() != nil {
 		to, err := sec.findCopy(ctx, s, dsv.Path{NS: ns, Key: op.Key}, options)
 		if err != nil {
@@ -54,16 +54,16 @@ func (sec *Secrets) Batch(
 	if ops[0].Kind == dsv.OpGet {
 		out, err = sec.batchGet(ctx, s, ns, ops)
 	} else {
-		out.Written, out.Position, err = sec.runWithRotationRecords(ctx, s, sec.request(s, ns, ops, m), ops, request.CompareNothing)
+		out.Written, out.Position, err = sec.runWithRotationRecords(ctx, s, sec.newRequest(s, ns, ops, m), ops, request.CompareNothing)
 	}
 	return out, request.WithOp(err, "batch", ns.String())
 }
 
-func (sec *Secrets) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) *txn.Request {
+func (sec *Secrets) newRequest(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) *txn.Request {
 	if sec.parts.ConfigOf(sec.parts.PartitionOf(ns)).Level < meta.ChecksLevel {
 		m.Preconditions = nil
 	}
-	return &txn.Request{Write: request.NewWrite(s.author(), ns, ops, m), Proof: s.proof(0), Sent: new(sync.WaitGroup)}
+	return &txn.Request{Write: request.NewWrite(s.author(), ns, ops, m), Proof: s.proof(0), InFlight: new(sync.WaitGroup)}
 }
 
 // runAudited calls transact, and writes an audit record for each operation.
@@ -83,27 +83,27 @@ func (sec *Secrets) runAudited(
 func (sec *Secrets) transact(
 	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
 ) (_ []dsv.Written, _ dsv.Position, err error) {
-	defer func() { err = whereabouts{sec.db, sec.parts, s}.explainRejection(&req.Write, err) }()
-	ctx, cancel := sec.deadline(ctx)
+	defer func() { err = absenceExplainer{sec.db, sec.parts, s}.explainRejection(&req.Write, err) }()
+	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	first, known, err := sec.runner.Answered(&req.Write)
+	first, known, err := sec.runner.LookupIdempotencyKey(&req.Write)
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
 	if known && len(req.Checks) == 0 {
-		return sec.repeat(ctx, s, req, first)
+		return sec.replayOutcome(ctx, s, req, first)
 	}
 	if err := req.CheckExpiries(); err != nil {
 		return nil, dsv.Position{}, err
 	}
-	todo := req
+	toRun := req
 	if compare != request.CompareNothing {
 		if err := sec.runner.Admit(req); err != nil { // Refuse early: the read can take long.
 			return nil, dsv.Position{}, err
 		}
 		sec.runner.Announce(req)
 		defer req.Withdraw()
-		same, pos, err := sec.unchanged(ctx, s, req, compare)
+		same, pos, err := sec.findUnchanged(ctx, s, req, compare)
 		switch {
 		case err != nil:
 			return nil, pos, err
@@ -113,30 +113,30 @@ func (sec *Secrets) transact(
 		default:
 			keep := *req
 			keep.Write = req.AsKeep(same.Number)
-			todo = &keep
+			toRun = &keep
 		}
 	}
-	release, err := acquireTransit(ctx, &sec.writes, s, sec.transitSize(todo))
+	release, err := acquireTransit(ctx, &sec.writeTransit, s, sec.transitSize(toRun))
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
 	defer func() { release() }() // A decided write must not wait for its last holder, which may be down.
-	res, err := sec.runner.Run(ctx, todo)
+	res, err := sec.runner.Run(ctx, toRun)
 	if err == nil && hook.FailPoint(hook.AfterDecision) {
 		err = hook.ErrDropped
 	}
 	if err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting) {
-		release = afterSending(todo.Sent, release)
+		release = releaseAfterSending(toRun.InFlight, release)
 	}
 	switch {
 	case err != nil:
 		return nil, dsv.Position{}, err
 	case res.Status.State == meta.TxCommitted:
-		return sec.written(req, res.Status, res.Tx, res.Position), res.Position, nil
+		return sec.writeResults(req, res.Status, res.Tx, res.Position), res.Position, nil
 	case res.Status.Code == dsv.CodeIdempotencyReuse, len(req.Checks) > 0:
 		return nil, dsv.Position{}, request.ErrIdempotencyKeyReused
 	}
-	return sec.repeat(ctx, s, req, res.Status.DuplicateOf)
+	return sec.replayOutcome(ctx, s, req, res.Status.DuplicateOf)
 }
 
 // transitSize estimates the bytes that a request sends to each holder, up to maxTransit.
@@ -150,7 +150,7 @@ func (sec *Secrets) transitSize(req *txn.Request) int64 {
 
 // releaseAfterSending returns a function that calls release in the background, once the shards of an abandoned write
 // have left this node.
-func afterSending(sent *sync.WaitGroup, release func()) func() {
+func releaseAfterSending(sent *sync.WaitGroup, release func()) func() {
 	return func() {
 		go func() {
 			sent.Wait()
@@ -166,7 +166,7 @@ func afterSending(sent *sync.WaitGroup, release func()) func() {
 // In case of doubt the value counts as different, and the log decides. That is so if the value cannot be read in time
 // (see request.ReadToCompare), if it is not of the version that if_version names, or if another write is pending, which
 // may be decided much later (see replica.ErrOverdue).
-func (sec *Secrets) unchanged(
+func (sec *Secrets) findUnchanged(
 	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
 ) (meta.Version, dsv.Position, error) {
 	ns, op := req.NS, req.Ops[0]
@@ -181,21 +181,21 @@ func (sec *Secrets) unchanged(
 	var got result
 	var err error
 	defer func() { got.value.Wipe() }()
-	late := request.ReadToCompare(ctx, trims, func(ctx context.Context) (bool, error) {
+	timeoutErr := request.ReadToCompare(ctx, trims, func(ctx context.Context) (bool, error) {
 		got.value.Wipe()
 		got, err = sec.read(ctx, &query{
-			path:     path,
-			by:       s,
-			verb:     auth.Read,
-			lookup:   sec.version(s, path, dsv.ReadOptions{}),
-			value:    true,
-			purpose:  dsv.AuditCompare,
-			onlySize: shard.PaddedSize(op.Value.Len()),
+			path:      path,
+			session:   s,
+			verb:      auth.Read,
+			lookup:    sec.versionLookup(s, path, dsv.ReadOptions{}),
+			needValue: true,
+			purpose:   dsv.AuditCompare,
+			onlySize:  shard.PaddedSize(op.Value.Len()),
 		})
 		return err == nil && got.undecided && got.value.Equal(op.Value), err
 	})
-	if late != nil {
-		return meta.Version{}, got.position, late
+	if timeoutErr != nil {
+		return meta.Version{}, got.position, timeoutErr
 	}
 	if isDenial(err) {
 		return meta.Version{}, got.position, err
@@ -213,7 +213,7 @@ func (sec *Secrets) unchanged(
 	if err != nil && ctx.Err() != nil {
 		return meta.Version{}, got.position, err
 	}
-	if err != nil || f.Version != got.version.PublicNumber() || f.ValidFrom != found(path, got.version, time.Time{}).ValidFrom {
+	if err != nil || f.Version != got.version.PublicNumber() || f.ValidFrom != foundOf(path, got.version, time.Time{}).ValidFrom {
 		return meta.Version{}, got.position, nil
 	}
 	return got.version, got.position, nil

@@ -52,7 +52,7 @@ const (
 // Cluster is a running cluster.
 type Cluster struct {
 	opt    Options
-	lay    setup.Layout
+	layout setup.Layout
 	topo   setup.Topology
 	broker *commitlog.Broker
 	mem    *memory // nil with a directory
@@ -80,9 +80,9 @@ func Start(ctx context.Context, opt Options) (*Cluster, error) {
 	if opt.Dir != "" {
 		opt.Dir = disk.Abs(opt.Dir) // the exports are for another shell
 	}
-	life, stop := context.WithCancel(context.Background())
+	keepersCtx, stop := context.WithCancel(context.Background())
 	c := &Cluster{opt: opt, nodes: map[dsv.NodeID]*node.Node{}, stopKeepers: stop}
-	err := c.start(ctx, life)
+	err := c.start(ctx, keepersCtx)
 	if err == nil {
 		return c, nil
 	}
@@ -93,7 +93,7 @@ func Start(ctx context.Context, opt Options) (*Cluster, error) {
 }
 
 // start gives up when ctx ends. The keepers run until keepersCtx ends.
-func (c *Cluster) start(ctx, life context.Context) error {
+func (c *Cluster) start(ctx, keepersCtx context.Context) error {
 	protected, err := setup.ParseProtected(c.opt.Protect)
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func (c *Cluster) start(ctx, life context.Context) error {
 		return err
 	}
 	for _, k := range c.topo.Keepers.Keepers {
-		if err := c.startKeeper(life, k); err != nil {
+		if err := c.startKeeper(keepersCtx, k); err != nil {
 			return err
 		}
 	}
@@ -137,14 +137,14 @@ func (c *Cluster) start(ctx, life context.Context) error {
 // prepareDir makes what is missing in the directory, starts the broker and prepares the
 // log.
 func (c *Cluster) prepareDir(ctx context.Context) error {
-	c.lay = setup.Layout{Dir: c.opt.Dir}
+	c.layout = setup.Layout{Dir: c.opt.Dir}
 	err := config.RefuseOldDirectory(c.opt.Dir)
 	if err != nil {
 		return err
 	}
-	c.topo, err = setup.LoadTopology(c.lay.Topology())
+	c.topo, err = setup.LoadTopology(c.layout.Topology())
 	if errors.Is(err, os.ErrNotExist) {
-		c.topo, err = plan(c.opt.FirstPort)
+		c.topo, err = newTopology(c.opt.FirstPort)
 	}
 	if err != nil {
 		return err
@@ -171,7 +171,7 @@ func (c *Cluster) identity(dir string, role identity.Role, name string, hosts ..
 }
 
 // pathInDir returns a path in the cluster's directory, or "" for a cluster in memory.
-func (c *Cluster) folder(path ...string) string {
+func (c *Cluster) pathInDir(path ...string) string {
 	if c.mem != nil {
 		return ""
 	}
@@ -179,25 +179,25 @@ func (c *Cluster) folder(path ...string) string {
 }
 
 func (c *Cluster) startBroker() error {
-	id, err := c.identity(c.lay.Broker(), identity.RoleBroker, "broker", loopback)
+	id, err := c.identity(c.layout.Broker(), identity.RoleBroker, "broker", loopback)
 	if err != nil {
 		return err
 	}
 	at := c.topo.Log.Brokers[0]
 	c.broker, err = node.StartBroker(id, commitlog.BrokerConfig{Listen: onLoopback(at), Advertise: at,
-		DataDir: c.folder("broker-data"), Memory: c.opt.Memory, Logger: c.opt.Logger})
+		DataDir: c.pathInDir("broker-data"), Memory: c.opt.Memory, Logger: c.opt.Logger})
 	return err
 }
 
-func (c *Cluster) startKeeper(life context.Context, at dsv.KeeperAddress) error {
+func (c *Cluster) startKeeper(keepersCtx context.Context, at dsv.KeeperAddress) error {
 	name := string(at.Keeper)
-	id, err := c.identity(c.lay.Keeper(at.Keeper), identity.RoleKeeper, name)
+	id, err := c.identity(c.layout.Keeper(at.Keeper), identity.RoleKeeper, name)
 	if err != nil {
 		return err
 	}
-	k, err := node.NewKeeper(id, onLoopback(at.Addr), c.folder("insecure-dev-keepers", name), c.opt.Logger.With("keeper", name))
+	k, err := node.NewKeeper(id, onLoopback(at.Addr), c.pathInDir("insecure-dev-keepers", name), c.opt.Logger.With("keeper", name))
 	if err == nil {
-		c.keepers.Go(func() error { return k.Run(life) })
+		c.keepers.Go(func() error { return k.Run(keepersCtx) })
 	}
 	return err
 }
@@ -223,13 +223,13 @@ func (c *Cluster) startNode(ctx context.Context, m setup.Node) error {
 }
 
 // configure returns the arguments of node.New for one node.
-func (c *Cluster) configure(n setup.Node) (cfg config.Config, w node.World, err error) {
+func (c *Cluster) configure(n setup.Node) (cfg config.Config, w node.Environment, err error) {
 	m := c.mem
 	if m == nil {
-		cfg, err = config.Load(c.lay.NodeConfig(n.ID), nil)
+		cfg, err = config.Load(c.layout.NodeConfig(n.ID), nil)
 		return cfg, w, err
 	}
-	w = node.World{LogKey: clone(m.logKey), GossipKey: clone(m.gossipKey), MemberKey: clone(m.keys.Members[n.ID]), Memory: true}
+	w = node.Environment{LogKey: clone(m.logKey), GossipKey: clone(m.gossipKey), MemberKey: clone(m.keys.Members[n.ID]), Memory: true}
 	w.Identity, err = m.issue(identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)...)
 	return c.topo.NodeConfig(n), w, err
 }
@@ -261,7 +261,7 @@ func (c *Cluster) Endpoints() []string {
 // Context returns the context with which dsvctl finds a cluster that has a directory.
 func (c *Cluster) Context() contexts.Context {
 	return contexts.Context{
-		Addr: c.Endpoints(), CA: c.lay.CACert(), TokenFile: c.lay.Token(), AdminTokenFile: c.lay.AdminToken(),
+		Addr: c.Endpoints(), CA: c.layout.CACert(), TokenFile: c.layout.Token(), AdminTokenFile: c.layout.AdminToken(),
 		Namespace: "dev", DevDir: c.opt.Dir,
 	}
 }
@@ -275,7 +275,7 @@ func (c *Cluster) Exports() []string {
 		caPEM, token = setup.ShellWord(string(c.mem.ca.PEM())), string(c.mem.token.Reveal())
 		admin = string(c.mem.admin.Reveal())
 	} else {
-		caFile, tokenFile, adminFile = setup.ShellWord(c.lay.CACert()), setup.ShellWord(c.lay.Token()), setup.ShellWord(c.lay.AdminToken())
+		caFile, tokenFile, adminFile = setup.ShellWord(c.layout.CACert()), setup.ShellWord(c.layout.Token()), setup.ShellWord(c.layout.AdminToken())
 	}
 	exports := []string{
 		"export DSV_ADDR=" + strings.Join(c.Endpoints(), ","),

@@ -61,8 +61,8 @@ func TestFolderWithoutStore(t *testing.T) {
 				return peer.NodeID(), err
 			}})
 		peers := peer.NewPeers("n2")
-		peers.Use(p)
-		peers.Connect(&peer.Local{Partitions: c.Node("n2").Replica().Partitions}) // it tells how large an answer may be; the pool asks f
+		peers.SetPool(p)
+		peers.SetLocal(&peer.Local{Partitions: c.Node("n2").Replica().Partitions}) // it tells how large an answer may be; the pool asks f
 		p.Start(t.Context())
 		defer p.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)

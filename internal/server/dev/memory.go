@@ -22,7 +22,7 @@ type memory struct {
 
 // prepareMemory does what prepareDir does, without a directory.
 func (c *Cluster) prepareMemory(ctx context.Context) (err error) {
-	if c.topo, err = plan(c.opt.FirstPort); err != nil {
+	if c.topo, err = newTopology(c.opt.FirstPort); err != nil {
 		return err
 	}
 	c.topo.Protected = c.opt.Protect

@@ -26,7 +26,7 @@ func onLoopback(address string) string {
 func atPort(port int) string { return net.JoinHostPort(loopback, strconv.Itoa(port)) }
 
 // newTopology returns the topology of a new cluster.
-func plan(firstPort int) (setup.Topology, error) {
+func newTopology(firstPort int) (setup.Topology, error) {
 	t := setup.Topology{Cluster: config.ClusterConfig{Name: "dev"}, Log: config.LogConfig{TLS: true}}
 	t.Log.Partitions = config.Default().Log.Partitions // A program that is tried here must not count on one partition.
 	ports, err := portsFrom(firstPort, 3*Nodes+Keepers+1)
@@ -68,7 +68,7 @@ func FreePorts(n int) ([]int, error) {
 	out := make([]int, 0, n)
 	for range 100 * n {
 		p := first + rand.IntN(last-first)
-		if slices.Contains(out, p) || !Claim(p) {
+		if slices.Contains(out, p) || !ClaimPort(p) {
 			continue
 		}
 		if out = append(out, p); len(out) == n {
@@ -81,7 +81,7 @@ func FreePorts(n int) ([]int, error) {
 // ClaimPort reports whether one can listen on a port, on every address, by TCP and by UDP. On Linux it also reserves
 // the port against other calls of ClaimPort until this process exits, even while nothing listens there. It does so by
 // binding an abstract Unix socket that is named after the port.
-func Claim(port int) bool {
+func ClaimPort(port int) bool {
 	if runtime.GOOS == "linux" {
 		fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM, 0)
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 // Two clusters that begin at once get other ports, although nothing listens on them yet.
 func TestAPortIsGivenOnce(t *testing.T) {
 	ports, err := dev.FreePorts(1)
-	if err != nil || runtime.GOOS == "linux" && dev.Claim(ports[0]) {
+	if err != nil || runtime.GOOS == "linux" && dev.ClaimPort(ports[0]) {
 		t.Errorf("%v is given again: %v", ports, err)
 	}
 }

@@ -39,7 +39,7 @@ func (c *Cluster) protect(ctx context.Context, prefixes dsv.Protected) (err erro
 }
 
 func (c *Cluster) protectInDir(ctx context.Context, prefixes dsv.Protected) error {
-	key, err := setup.OperatorKey(c.lay.OperatorKey(1))
+	key, err := setup.OperatorKey(c.layout.OperatorKey(1))
 	if err != nil {
 		return err
 	}

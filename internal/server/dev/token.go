@@ -21,8 +21,8 @@ func (c *Cluster) makeToken(ctx context.Context, r auth.TokenRequest) (dsv.Secre
 		cfg.CAPEM = c.mem.ca.PEM()
 		adminText = clone(c.mem.admin)
 	} else {
-		cfg.CAFile = c.lay.CACert()
-		text, err := os.ReadFile(c.lay.AdminToken())
+		cfg.CAFile = c.layout.CACert()
+		text, err := os.ReadFile(c.layout.AdminToken())
 		if err != nil {
 			return dsv.Secret{}, err
 		}

@@ -14,54 +14,56 @@ import (
 
 // Secrets is what Process needs of [gateway.Secrets].
 type Secrets interface {
-	Read(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, asked []request.ReadQuery, how dsv.Consistency) ([]request.ReadResult, error)
+	Read(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, asked []request.ReadQuery, consistency dsv.Consistency) ([]request.ReadResult, error)
 	Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error)
 	Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error)
-	Answered(s *coordinator.Session, ns dsv.Namespace, key string) (request.KeyState, error)
-	Turn(ctx context.Context, s *coordinator.Session) (end func(), _ error)
+	IdempotencyKeyState(s *coordinator.Session, ns dsv.Namespace, key string) (request.KeyState, error)
+	AcquireCPU(ctx context.Context, s *coordinator.Session) (end func(), _ error)
 }
 
 // Process is [envfile.Process] for the caller of a session.
 func Process(ctx context.Context, secrets Secrets, s *coordinator.Session, req envfile.Request) (dsv.Env, error) {
-	c := caller{secrets, s}
+	c := sessionAdapter{secrets, s}
 	req.Quota = c
 	return envfile.Process(ctx, c, req)
 }
 
 // sessionAdapter implements the interfaces of package envfile for one session.
-type caller struct {
+type sessionAdapter struct {
 	secrets Secrets
 	session *coordinator.Session
 }
 
-func (c caller) Read(ctx context.Context, ns dsv.Namespace, asked []request.ReadQuery, how dsv.Consistency) ([]request.ReadResult, error) {
-	return c.secrets.Read(ctx, c.session, ns, asked, how)
+func (c sessionAdapter) Read(ctx context.Context, ns dsv.Namespace, queries []request.ReadQuery, consistency dsv.Consistency) ([]request.ReadResult, error) {
+	return c.secrets.Read(ctx, c.session, ns, queries, consistency)
 }
 
-func (c caller) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error) {
+func (c sessionAdapter) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error) {
 	return c.secrets.Write(ctx, c.session, ns, op, m)
 }
 
-func (c caller) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error) {
+func (c sessionAdapter) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error) {
 	return c.secrets.Batch(ctx, c.session, ns, ops, m)
 }
 
-func (c caller) Answered(_ context.Context, ns dsv.Namespace, key string) (request.KeyState, error) {
-	return c.secrets.Answered(c.session, ns, key)
+func (c sessionAdapter) Answered(_ context.Context, ns dsv.Namespace, key string) (request.KeyState, error) {
+	return c.secrets.IdempotencyKeyState(c.session, ns, key)
 }
 
-func (c caller) Caller(context.Context, []dsv.Path) (envfile.Caller, error) { return c, nil }
+func (c sessionAdapter) Caller(context.Context, []dsv.Path) (envfile.Caller, error) { return c, nil }
 
-func (c caller) Authorize(verbs auth.Verb, p dsv.Path) error {
+func (c sessionAdapter) Authorize(verbs auth.Verb, p dsv.Path) error {
 	return c.session.Authorize(coordinator.OnSecret(verbs, p))
 }
 
-func (c caller) Can(verbs auth.Verb, p dsv.Path) bool {
+func (c sessionAdapter) Can(verbs auth.Verb, p dsv.Path) bool {
 	return c.session.Can(coordinator.OnSecret(verbs, p))
 }
 
-func (c caller) String() string { return c.session.Caller.String() }
+func (c sessionAdapter) String() string { return c.session.Caller.String() }
 
-func (c caller) Turn(ctx context.Context) (func(), error) { return c.secrets.Turn(ctx, c.session) }
+func (c sessionAdapter) Turn(ctx context.Context) (func(), error) {
+	return c.secrets.AcquireCPU(ctx, c.session)
+}
 
-func (c caller) Reserve(bytes int) error { return c.session.Reserve(bytes) }
+func (c sessionAdapter) Reserve(bytes int) error { return c.session.Reserve(bytes) }

@@ -38,9 +38,9 @@ type overtaken struct {
 	by func()
 }
 
-func (o overtaken) Answered(s *coordinator.Session, ns dsv.Namespace, key string) (shared.KeyState, error) {
+func (o overtaken) IdempotencyKeyState(s *coordinator.Session, ns dsv.Namespace, key string) (shared.KeyState, error) {
 	defer o.by()
-	return o.Secrets.Answered(s, ns, key)
+	return o.Secrets.IdempotencyKeyState(s, ns, key)
 }
 
 // A file that is sent twice is not answered with the write of its twin, and with what it has read before that.

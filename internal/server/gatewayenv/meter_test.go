@@ -47,7 +47,7 @@ func TestWorkOnAFileEndsWithTheRequest(t *testing.T) {
 		for _, want := range []error{shared.ErrTimeout, full} {
 			ctx, hangUp := context.WithCancel(ctx)
 			s, calls := n.Session(), 0
-			s.Hold = func(int) error {
+			s.ChargeMemory = func(int) error {
 				if calls++; calls == 3000 && want == full {
 					return full
 				} else if calls == 3000 {

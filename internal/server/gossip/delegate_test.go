@@ -46,7 +46,7 @@ func TestNotAccepted(t *testing.T) {
 	g, d := lone()
 	now, before := dsv.NewIncarnation(), dsv.NewIncarnation()
 	say := func(node string, inc []byte, counter uint64, software string) {
-		d.hear(wire.Marshal(&wire.State{Node: node, Incarnation: inc, Counter: counter, Software: software}))
+		d.handleState(wire.Marshal(&wire.State{Node: node, Incarnation: inc, Counter: counter, Software: software}))
 	}
 	say("n2", nil, 9, "not heard of yet")
 	n2 := &memberlist.Node{Name: "n2", Meta: now[:]}
@@ -59,7 +59,7 @@ func TestNotAccepted(t *testing.T) {
 	say("n2", now[:], 9, "\x1b[2J")
 	say("n3", now[:], 9, "a stranger")
 	say("n1", now[:], 9, "itself")
-	if m := g.Member("n2"); m.Software != "dsv" || len(g.members) != 1 || g.own.Counter != 0 {
+	if m := g.Member("n2"); m.Software != "dsv" || len(g.members) != 1 || g.localState.Counter != 0 {
 		t.Errorf("%+v", m)
 	}
 	d.NotifyUpdate(&memberlist.Node{Name: "n2", Meta: before[:]})
@@ -89,14 +89,14 @@ func TestGossipKeyAlone(t *testing.T) {
 	d.NotifyJoin(&memberlist.Node{Name: "n2", Meta: make([]byte, 16)})
 	s := &wire.State{Node: "n2", Incarnation: make([]byte, 16), Counter: 1, Software: "lie"}
 	attacker := New(Config{Self: "n2", Key: key, LogKey: key})
-	for _, b := range [][]byte{wire.Marshal(s), attacker.sealed(s), nil} {
+	for _, b := range [][]byte{wire.Marshal(s), attacker.encryptState(s), nil} {
 		d.NotifyMsg(b)
 		d.MergeRemoteState(b, true)
 	}
 	if m := g.Member("n2"); m.Software != "" {
 		t.Errorf("a thief is believed: %+v", m)
 	}
-	d.NotifyMsg(g.sealed(s))
+	d.NotifyMsg(g.encryptState(s))
 	if m := g.Member("n2"); m.Software != "lie" {
 		t.Error("a member is not believed")
 	}
@@ -109,7 +109,7 @@ func FuzzDelegate(f *testing.F) {
 		g, d := lone()
 		d.NotifyJoin(&memberlist.Node{Name: "n2", Meta: make([]byte, 16)})
 		d.NotifyMsg(b)
-		d.hear(b)
+		d.handleState(b)
 		if n := (&memberlist.Node{Name: "n2", Meta: b, Addr: []byte{10, 0, 0, 2}, PMin: 1, PCur: 2, PMax: 5}); d.NotifyAlive(n) == nil {
 			d.NotifyUpdate(n)
 		}

@@ -50,11 +50,11 @@ type Config struct {
 	Empty func() bool
 	// LogStance returns the generation of this node's log, and its divergence.Stance. It may be nil, and must not
 	// block.
-	Copy func() (generation, stance uint32)
+	LogStance func() (generation, stance uint32)
 	// Progress returns how far this node has applied each partition, and OnProgress receives the same from another
 	// member, for some partitions at a time. They may be nil, and must not block.
-	Progress     func() []*wire.Progress
-	HearProgress func(dsv.NodeID, []*wire.Progress)
+	Progress   func() []*wire.Progress
+	OnProgress func(dsv.NodeID, []*wire.Progress)
 	// Bind is the IP address and port to listen on, UDP and TCP.
 	Bind string
 	// Advertise is the host:port that others reach this node at; "" takes
@@ -68,23 +68,23 @@ type Config struct {
 
 // Gossip sends this node's State to the other members, and keeps track of theirs.
 type Gossip struct {
-	cfg  Config
-	ctx  context.Context
-	stop context.CancelFunc
-	wg   sync.WaitGroup
-	ml   *memberlist.Memberlist // set by Start
-	seal cipher.AEAD            // encrypts States, with a random nonce
+	cfg         Config
+	ctx         context.Context
+	stop        context.CancelFunc
+	wg          sync.WaitGroup
+	ml          *memberlist.Memberlist // set by Start
+	stateCipher cipher.AEAD            // encrypts States, with a random nonce
 
-	mu      sync.Mutex
-	own     *wire.State
-	turn    int // counts the calls of nextProgress
-	members map[dsv.NodeID]*member
+	mu            sync.Mutex
+	localState    *wire.State
+	progressRound int // counts the calls of nextProgress
+	members       map[dsv.NodeID]*member
 }
 
 // New makes a Gossip; nothing is opened before Start.
 func New(cfg Config) *Gossip {
-	g := &Gossip{cfg: cfg, seal: newSeal(cfg.LogKey), members: map[dsv.NodeID]*member{},
-		own: &wire.State{Node: string(cfg.Self), Incarnation: cfg.Incarnation[:], Software: cfg.Software}}
+	g := &Gossip{cfg: cfg, stateCipher: newStateCipher(cfg.LogKey), members: map[dsv.NodeID]*member{},
+		localState: &wire.State{Node: string(cfg.Self), Incarnation: cfg.Incarnation[:], Software: cfg.Software}}
 	g.ctx, g.stop = context.WithCancel(context.Background())
 	return g
 }
@@ -98,7 +98,7 @@ func (g *Gossip) SetMembers(members map[dsv.NodeID]string) {
 	for id, addr := range members {
 		if id != g.cfg.Self {
 			g.members[id] = cmp.Or(old[id], new(member))
-			g.members[id].listed = addr
+			g.members[id].configAddr = addr
 		}
 	}
 }
@@ -119,13 +119,13 @@ func (g *Gossip) Start(ctx context.Context) error {
 	// Messages are forwarded only from now on, or a forged one about this node could precede its own first alive
 	// message.
 	if t, ok := mc.Transport.(*transport); ok {
-		g.wg.Go(t.admit)
+		g.wg.Go(t.forward)
 	}
 	if err != nil {
 		return errors.Join(err, mc.Transport.Shutdown())
 	}
 	g.wg.Go(func() { g.repeat(g.rejoin, rejoinInterval) })
-	g.wg.Go(func() { g.repeat(g.Tell, broadcastInterval) })
+	g.wg.Go(func() { g.repeat(g.Broadcast, broadcastInterval) })
 	return nil
 }
 
@@ -137,7 +137,7 @@ func (g *Gossip) memberlistConfig(ctx context.Context) (*memberlist.Config, erro
 	mc.EnableCompression = false
 	mc.DeadNodeReclaimTime = time.Millisecond // a node may come back at another address as soon as it is dead
 	mc.DNSConfigPath = os.DevNull             // names are resolved by package net alone
-	mc.Logger = log.New(&logLines{log: g.cfg.Logger}, "", 0)
+	mc.Logger = log.New(&logWriter{log: g.cfg.Logger}, "", 0)
 	d := &delegate{g}
 	mc.Delegate, mc.Events, mc.Alive, mc.Ping = d, d, d, d
 	mc.Transport = g.cfg.Transport
@@ -175,38 +175,38 @@ func (g *Gossip) repeat(f func(), period time.Duration) {
 // rejoin joins the members that are not alive or not current. That is needed at the start, and after a network
 // partition so long that both sides have declared each other dead. Where UDP is blocked, only this exchanges States.
 func (g *Gossip) rejoin() {
-	for _, m := range g.those(func(m *member) bool { return !m.alive || !m.current() }) {
-		if _, err := g.ml.Join([]string{m.listed}); g.ctx.Err() != nil {
+	for _, m := range g.membersWhere(func(m *member) bool { return !m.alive || !m.current() }) {
+		if _, err := g.ml.Join([]string{m.configAddr}); g.ctx.Err() != nil {
 			return
 		} else if err != nil {
-			g.cfg.Logger.Debug("gossip: join", "addr", m.listed, "err", err)
+			g.cfg.Logger.Debug("gossip: join", "addr", m.configAddr, "err", err)
 		}
 	}
 }
 
 // encodeState returns this node's current State, encrypted. It is addressed to one member, or to all if to is nil.
-func (g *Gossip) state(to *member) []byte {
+func (g *Gossip) encodeState(to *member) []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.own.Counter++
-	if g.own.To = nil; to != nil {
-		g.own.To = to.last
+	g.localState.Counter++
+	if g.localState.To = nil; to != nil {
+		g.localState.To = to.lastIncarnation
 	} else {
 		for _, m := range g.members {
-			g.own.To = append(g.own.To, m.last...)
+			g.localState.To = append(g.localState.To, m.lastIncarnation...)
 		}
 	}
-	g.own.Level = g.cfg.Level
-	g.own.Sealed = g.cfg.Sealed()
-	g.own.Waiting = ""
-	if g.own.Sealed && g.cfg.Waiting != nil {
-		g.own.Waiting = g.cfg.Waiting()
+	g.localState.Level = g.cfg.Level
+	g.localState.Sealed = g.cfg.Sealed()
+	g.localState.Waiting = ""
+	if g.localState.Sealed && g.cfg.Waiting != nil {
+		g.localState.Waiting = g.cfg.Waiting()
 	}
-	g.own.Empty = g.cfg.Empty != nil && g.cfg.Empty()
-	if g.cfg.Copy != nil {
-		g.own.Generation, g.own.Stance = g.cfg.Copy()
+	g.localState.Empty = g.cfg.Empty != nil && g.cfg.Empty()
+	if g.cfg.LogStance != nil {
+		g.localState.Generation, g.localState.Stance = g.cfg.LogStance()
 	}
-	return g.sealed(g.own)
+	return g.encryptState(g.localState)
 }
 
 // nextProgress puts the next partitions into this node's State.
@@ -214,21 +214,21 @@ func (g *Gossip) nextProgress() {
 	if g.cfg.Progress == nil {
 		return
 	}
-	turns := slices.Collect(slices.Chunk(g.cfg.Progress(), maxProgress))
-	if len(turns) == 0 {
+	chunks := slices.Collect(slices.Chunk(g.cfg.Progress(), maxProgress))
+	if len(chunks) == 0 {
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.own.Progress = turns[g.turn%len(turns)]
-	g.turn++
+	g.localState.Progress = chunks[g.progressRound%len(chunks)]
+	g.progressRound++
 }
 
 // Broadcast sends this node's State to the others now, which also happens once a second. Call it after Start.
-func (g *Gossip) Tell() {
+func (g *Gossip) Broadcast() {
 	g.nextProgress()
-	for _, to := range g.those(func(m *member) bool { return m.alive }) {
-		if err := g.ml.SendToAddress(to.addr, g.state(&to)); err != nil && g.ctx.Err() == nil {
+	for _, to := range g.membersWhere(func(m *member) bool { return m.alive }) {
+		if err := g.ml.SendToAddress(to.addr, g.encodeState(&to)); err != nil && g.ctx.Err() == nil {
 			g.cfg.Logger.Debug("gossip: send", "to", to.addr.Name, "err", err)
 		}
 	}
@@ -237,10 +237,10 @@ func (g *Gossip) Tell() {
 // Leave announces a graceful stop to the others. It takes at most limit. Call it after Start and before Close.
 func (g *Gossip) Leave(limit time.Duration) error {
 	g.mu.Lock()
-	g.own.Leaving = true
+	g.localState.Leaving = true
 	g.mu.Unlock()
-	g.Tell()
-	g.Tell() // twice, since a packet may be lost
+	g.Broadcast()
+	g.Broadcast() // twice, since a packet may be lost
 	return g.ml.Leave(limit)
 }
 
@@ -253,10 +253,12 @@ func (g *Gossip) Close() error {
 }
 
 // newStateCipher returns the cipher for States, whose key is derived from the log key.
-func newSeal(logKey dsv.Secret) cipher.AEAD {
+func newStateCipher(logKey dsv.Secret) cipher.AEAD {
 	key := crypt.Derive(logKey.Reveal(), "dsv gossip state v1")
 	defer clear(key)
 	return crypt.Must(cipher.NewGCMWithRandomNonce(crypt.Must(aes.NewCipher(key))))
 }
 
-func (g *Gossip) sealed(s *wire.State) []byte { return g.seal.Seal(nil, nil, wire.Marshal(s), nil) }
+func (g *Gossip) encryptState(s *wire.State) []byte {
+	return g.stateCipher.Seal(nil, nil, wire.Marshal(s), nil)
+}

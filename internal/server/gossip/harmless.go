@@ -14,35 +14,35 @@ import (
 //
 // These are the message types, from memberlist's net.go.
 const (
-	pingType     = 0
-	ackType      = 2
-	pushPullType = 6
-	compoundType = 7
-	userType     = 8
-	compressType = 9
-	sealedType   = 10
-	checksumType = 12
-	errorType    = 13
+	pingType      = 0
+	ackType       = 2
+	pushPullType  = 6
+	compoundType  = 7
+	userType      = 8
+	compressType  = 9
+	encryptedType = 10
+	checksumType  = 12
+	errorType     = 13
 )
 
 // decrypt returns the content of an encrypted message, which consists of the version 1, a nonce and the ciphertext. It
 // returns nil for anything else.
-func open(key cipher.AEAD, sealed, head []byte) []byte {
+func decrypt(key cipher.AEAD, ciphertext, additionalData []byte) []byte {
 	n := 1 + key.NonceSize()
-	if len(sealed) < n || sealed[0] != 1 {
+	if len(ciphertext) < n || ciphertext[0] != 1 {
 		return nil
 	}
-	content, _ := key.Open(nil, sealed[1:n], sealed[n:], head)
+	content, _ := key.Open(nil, ciphertext[1:n], ciphertext[n:], additionalData)
 	return content
 }
 
 // safePacket reports whether each message in a packet passes simpleMessage.
-func harmlessPacket(m []byte) bool {
+func safePacket(m []byte) bool {
 	if len(m) >= 5 && m[0] == checksumType {
 		m = m[5:]
 	}
 	if len(m) < 2 || m[0] != compoundType {
-		return plain(m)
+		return simpleMessage(m)
 	}
 	count := int(m[1])
 	if len(m) < 2+2*count {
@@ -50,7 +50,7 @@ func harmlessPacket(m []byte) bool {
 	}
 	for sizes, parts := m[2:2+2*count], m[2+2*count:]; len(sizes) > 0; sizes = sizes[2:] {
 		n := int(binary.BigEndian.Uint16(sizes))
-		if n > len(parts) || !plain(parts[:n]) {
+		if n > len(parts) || !simpleMessage(parts[:n]) {
 			return false
 		}
 		parts = parts[n:]
@@ -60,27 +60,27 @@ func harmlessPacket(m []byte) bool {
 
 // safeStream reports whether the message of a stream has a type that members send, and announces no larger sizes than
 // they do.
-func harmlessStream(m []byte) bool {
+func safeStream(m []byte) bool {
 	if len(m) == 0 {
 		return false
 	}
 	if m[0] != pushPullType {
-		return (m[0] == pingType || m[0] == ackType || m[0] == errorType) && plain(m)
+		return (m[0] == pingType || m[0] == ackType || m[0] == errorType) && simpleMessage(m)
 	}
 	var head struct{ Nodes, UserStateLen int }
-	return values(m[1:], 1) && codec.NewDecoderBytes(m[1:], new(codec.MsgpackHandle)).Decode(&head) == nil &&
-		head.Nodes >= 0 && head.Nodes <= 1024 && head.UserStateLen <= len(m) && values(m[1:], 1+head.Nodes)
+	return validMsgpack(m[1:], 1) && codec.NewDecoderBytes(m[1:], new(codec.MsgpackHandle)).Decode(&head) == nil &&
+		head.Nodes >= 0 && head.Nodes <= 1024 && head.UserStateLen <= len(m) && validMsgpack(m[1:], 1+head.Nodes)
 }
 
 // simpleMessage reports whether a message is neither compressed nor compound, and contains all the data that it
 // announces. The content of a user message is not msgpack, and is not checked.
-func plain(m []byte) bool {
-	return len(m) > 0 && m[0] != compressType && m[0] != compoundType && (m[0] == userType || values(m[1:], 1))
+func simpleMessage(m []byte) bool {
+	return len(m) > 0 && m[0] != compressType && m[0] != compoundType && (m[0] == userType || validMsgpack(m[1:], 1))
 }
 
 // validMsgpack reports whether b begins with n complete values of the kinds that memberlist writes. See
 // https://github.com/msgpack/msgpack/blob/master/spec.md.
-func values(b []byte, n int) bool {
+func validMsgpack(b []byte, n int) bool {
 	for ; n > 0 && len(b) > 0; n-- {
 		size := 1 // of the value, without those inside it
 		switch kind := b[0]; {

@@ -9,7 +9,7 @@ import (
 )
 
 // What whoever has the key could send to make memberlist allocate hundreds of megabytes.
-func TestHarmless(t *testing.T) {
+func TestSafeMessages(t *testing.T) {
 	for m, want := range map[string]bool{
 		"\x06\x81\xa5Nodes\x02\x80\x80":                          true,
 		"\x06\x81\xa5Nodes\xce\x00\x10\x00\x00":                  false,
@@ -20,7 +20,7 @@ func TestHarmless(t *testing.T) {
 		"\x08\x80": false,
 		"":         false,
 	} {
-		if harmlessStream([]byte(m)) != want {
+		if safeStream([]byte(m)) != want {
 			t.Errorf("the stream %q", m)
 		}
 	}
@@ -37,7 +37,7 @@ func TestHarmless(t *testing.T) {
 		"\x0csums\x09\x80": false,
 		"":                 false,
 	} {
-		if harmlessPacket([]byte(m)) != want {
+		if safePacket([]byte(m)) != want {
 			t.Errorf("the packet %q", m)
 		}
 	}
@@ -45,7 +45,7 @@ func TestHarmless(t *testing.T) {
 
 // Arrays inside each other must end the decoder with an error, not fill its stack.
 func TestDeepValues(t *testing.T) {
-	if harmlessStream([]byte("\x06\x81\xa1x" + strings.Repeat("\x91", 1<<19) + "\x00")) {
+	if safeStream([]byte("\x06\x81\xa1x" + strings.Repeat("\x91", 1<<19) + "\x00")) {
 		t.Error("it passes")
 	}
 }
@@ -62,7 +62,7 @@ func FuzzHarmless(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, m []byte) {
 		before := allocated()
-		if packet, stream := harmlessPacket(m), harmlessStream(m); stream || packet && m[0] < compoundType {
+		if packet, stream := safePacket(m), safeStream(m); stream || packet && m[0] < compoundType {
 			var message struct {
 				Name      string
 				SeqNo     uint32

@@ -10,7 +10,7 @@ import (
 // Whoever has the gossip key can have memberlist tell of an address of any length, again and again.
 func TestMemberlistFillsNoLog(t *testing.T) {
 	var out bytes.Buffer
-	lines := &logLines{log: slog.New(slog.NewTextHandler(&out, nil))}
+	lines := &logWriter{log: slog.New(slog.NewTextHandler(&out, nil))}
 	for range 100 {
 		fmt.Fprintf(lines, "[INFO] memberlist: Updating address to %x\n", make([]byte, 60_000))
 	}

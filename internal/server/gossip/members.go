@@ -43,44 +43,46 @@ type Member struct {
 
 // member is what a Gossip tracks about another node.
 type member struct {
-	listed string      // its host:port in the configuration
-	said   *wire.State // the newest, of the process that is or was alive
-	addr   memberlist.Address
-	alive  bool
-	seen   time.Time // zero: never
-	heard  time.Time // when state was accepted
-	met    []byte    // the member's last incarnation that has addressed this process
-	last   []byte    // the incarnation in the last State received, even if that was dropped
+	configAddr       string      // its host:port in the configuration
+	state            *wire.State // the newest, of the process that is or was alive
+	addr             memberlist.Address
+	alive            bool
+	lastSeen         time.Time // zero: never
+	stateAt          time.Time // when state was accepted
+	ackedIncarnation []byte    // the member's last incarnation that has addressed this process
+	lastIncarnation  []byte    // the incarnation in the last State received, even if that was dropped
 }
 
-func (m member) current() bool { return m.met != nil && bytes.Equal(m.met, m.said.GetIncarnation()) }
+func (m member) current() bool {
+	return m.ackedIncarnation != nil && bytes.Equal(m.ackedIncarnation, m.state.GetIncarnation())
+}
 
 // Member returns what is known of another member. The status is Unknown for a node that is no member or was never seen.
 func (g *Gossip) Member(id dsv.NodeID) Member {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	m := g.members[id]
-	if m == nil || m.seen.IsZero() {
+	if m == nil || m.lastSeen.IsZero() {
 		return Member{Status: Unknown}
 	}
-	out := Member{Status: Alive, LastSeen: m.seen, Sealed: m.said.GetSealed() || m.said.GetCounter() == 0, Empty: m.said.GetEmpty(), Current: m.current(), Software: m.said.GetSoftware()}
-	out.Level = int(m.said.GetLevel())
-	out.Waiting = m.said.GetWaiting()
-	out.Generation = m.said.GetGeneration()
-	out.Stance = m.said.GetStance()
+	out := Member{Status: Alive, LastSeen: m.lastSeen, Sealed: m.state.GetSealed() || m.state.GetCounter() == 0, Empty: m.state.GetEmpty(), Current: m.current(), Software: m.state.GetSoftware()}
+	out.Level = int(m.state.GetLevel())
+	out.Waiting = m.state.GetWaiting()
+	out.Generation = m.state.GetGeneration()
+	out.Stance = m.state.GetStance()
 	switch suspectTimeout := time.Duration(2*len(g.members)+1) * probeInterval; {
-	case !m.alive && m.said.GetLeaving():
+	case !m.alive && m.state.GetLeaving():
 		out.Status = Left
 	case !m.alive:
 		out.Status = Dead
-	case time.Since(m.seen) > suspectTimeout:
+	case time.Since(m.lastSeen) > suspectTimeout:
 		out.Status = Suspect
 	}
 	return out
 }
 
 // membersWhere returns copies of the other members for which wanted is true.
-func (g *Gossip) those(wanted func(*member) bool) (to []member) {
+func (g *Gossip) membersWhere(wanted func(*member) bool) (to []member) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, m := range g.members {
@@ -122,18 +124,18 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 }
 
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
-	d.about(n.Name, func(m *member) {
-		if !bytes.Equal(m.said.GetIncarnation(), n.Meta) {
-			m.said, m.heard = &wire.State{Incarnation: n.Meta}, time.Now()
+	d.withMember(n.Name, func(m *member) {
+		if !bytes.Equal(m.state.GetIncarnation(), n.Meta) {
+			m.state, m.stateAt = &wire.State{Incarnation: n.Meta}, time.Now()
 		}
-		m.addr, m.alive, m.seen = n.FullAddress(), true, time.Now()
+		m.addr, m.alive, m.lastSeen = n.FullAddress(), true, time.Now()
 	})
 }
 
 func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.NotifyJoin(n) }
 
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
-	d.about(n.Name, func(m *member) { m.alive, m.met = false, nil })
+	d.withMember(n.Name, func(m *member) { m.alive, m.ackedIncarnation = false, nil })
 }
 
 func (d *delegate) AckPayload() []byte { return nil }
@@ -143,11 +145,11 @@ func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []b
 	if d.g.Member(dsv.NodeID(n.Name)).Status == Unknown {
 		d.NotifyJoin(n)
 	}
-	d.about(n.Name, func(m *member) { m.seen = time.Now() })
+	d.withMember(n.Name, func(m *member) { m.lastSeen = time.Now() })
 }
 
 // withMember calls f under the lock with the named member. It does nothing if name is this node or no member.
-func (d *delegate) about(name string, f func(*member)) {
+func (d *delegate) withMember(name string, f func(*member)) {
 	d.g.mu.Lock()
 	defer d.g.mu.Unlock()
 	if m := d.g.members[dsv.NodeID(name)]; m != nil {
@@ -157,32 +159,32 @@ func (d *delegate) about(name string, f func(*member)) {
 
 // NotifyMsg receives a State that another node has sent.
 func (d *delegate) NotifyMsg(b []byte) {
-	if b, err := d.g.seal.Open(nil, nil, b, nil); err == nil {
-		d.hear(b)
+	if b, err := d.g.stateCipher.Open(nil, nil, b, nil); err == nil {
+		d.handleState(b)
 	}
 }
 
-func (d *delegate) hear(b []byte) {
+func (d *delegate) handleState(b []byte) {
 	s := new(wire.State)
-	strange := func(r rune) bool { return r < ' ' || r > '~' }
-	if wire.Unmarshal(b, s, maxProgress) != nil || len(s.Incarnation) != len(dsv.Incarnation{}) || len(s.Software) > maxSoftware || strings.ContainsFunc(s.Software, strange) {
+	unprintable := func(r rune) bool { return r < ' ' || r > '~' }
+	if wire.Unmarshal(b, s, maxProgress) != nil || len(s.Incarnation) != len(dsv.Incarnation{}) || len(s.Software) > maxSoftware || strings.ContainsFunc(s.Software, unprintable) {
 		return
 	}
-	d.about(s.Node, func(m *member) {
-		m.last = s.Incarnation
-		older := s.Counter <= m.said.GetCounter() || !bytes.Equal(m.said.GetIncarnation(), s.Incarnation)
-		if older && time.Since(m.heard) < staleAfter {
+	d.withMember(s.Node, func(m *member) {
+		m.lastIncarnation = s.Incarnation
+		older := s.Counter <= m.state.GetCounter() || !bytes.Equal(m.state.GetIncarnation(), s.Incarnation)
+		if older && time.Since(m.stateAt) < staleAfter {
 			return
 		}
 		if bytes.Contains(s.To, d.g.cfg.Incarnation[:]) {
-			m.met = s.Incarnation
+			m.ackedIncarnation = s.Incarnation
 		}
 		// A State that announces a leave may arrive after the leave itself, and is then no sign of life.
-		if m.said, m.heard = s, time.Now(); m.alive {
-			m.seen = time.Now()
+		if m.state, m.stateAt = s, time.Now(); m.alive {
+			m.lastSeen = time.Now()
 		}
-		if hear := d.g.cfg.HearProgress; hear != nil {
-			hear(dsv.NodeID(s.Node), s.Progress)
+		if onProgress := d.g.cfg.OnProgress; onProgress != nil {
+			onProgress(dsv.NodeID(s.Node), s.Progress)
 		}
 	})
 }
@@ -191,21 +193,21 @@ func (d *delegate) hear(b []byte) {
 func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
 // LocalState returns this node's half of a push/pull exchange.
-func (d *delegate) LocalState(bool) []byte { return d.g.state(nil) }
+func (d *delegate) LocalState(bool) []byte { return d.g.encodeState(nil) }
 
 // MergeRemoteState receives the other node's half of a push/pull exchange.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.NotifyMsg(b) }
 
 // logWriter passes memberlist's log lines to slog. Remote hosts can cause such lines and choose their length, so they
 // are truncated, and above debug level at most one a second is logged.
-type logLines struct {
+type logWriter struct {
 	log *slog.Logger
 
 	mu   sync.Mutex
 	last time.Time
 }
 
-func (l *logLines) Write(b []byte) (int, error) {
+func (l *logWriter) Write(b []byte) (int, error) {
 	prefix, line, _ := strings.Cut(string(bytes.TrimSpace(b)), " memberlist: ")
 	level, ok := map[string]slog.Level{"[DEBUG]": slog.LevelDebug, "[INFO]": slog.LevelInfo}[prefix]
 	if !ok {

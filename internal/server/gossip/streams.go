@@ -27,10 +27,10 @@ type transport struct {
 	*memberlist.NetTransport
 	streams chan net.Conn
 	packets chan *memberlist.Packet
-	crowd   limit.Conns
+	conns   limit.Conns
 	key     cipher.AEAD
 
-	end             sync.Once
+	shutdownOnce    sync.Once
 	closing, closed chan struct{}
 }
 
@@ -44,18 +44,18 @@ func (g *Gossip) listen(mc *memberlist.Config) error {
 	return nil
 }
 
-func (t *transport) admit() {
+func (t *transport) forward() {
 	for {
 		select {
 		case conn := <-t.NetTransport.StreamCh():
-			t.crowd.AddByHost(conn, maxStreams)
+			t.conns.AddByHost(conn, maxStreams)
 			select {
-			case t.streams <- &stream{Conn: conn, of: t}:
+			case t.streams <- &stream{Conn: conn, transport: t}:
 			case <-t.closing:
 				_ = conn.Close()
 			}
 		case p := <-t.NetTransport.PacketCh():
-			if !harmlessPacket(open(t.key, p.Buf, nil)) {
+			if !safePacket(decrypt(t.key, p.Buf, nil)) {
 				continue
 			}
 			select {
@@ -77,12 +77,12 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	if err != nil {
 		return nil, err
 	}
-	return &stream{Conn: conn, of: t}, nil
+	return &stream{Conn: conn, transport: t}, nil
 }
 
 // Shutdown closes the port. Until that is done, forward keeps draining what arrives, because memberlist waits for that.
 func (t *transport) Shutdown() (err error) {
-	t.end.Do(func() {
+	t.shutdownOnce.Do(func() {
 		close(t.closing)
 		err = t.NetTransport.Shutdown()
 		close(t.closed)
@@ -93,11 +93,11 @@ func (t *transport) Shutdown() (err error) {
 // stream carries one message each way. Close removes it from transport.conns.
 type stream struct {
 	net.Conn
-	of      *transport
-	message *bytes.Reader // nil until all of it has come
+	transport *transport
+	message   *bytes.Reader // nil until all of it has come
 }
 
-var errForeign = errors.New("no member says this")
+var errInvalidMessage = errors.New("no member says this")
 
 // Read gives memberlist nothing before the whole message has passed safeStream.
 func (s *stream) Read(b []byte) (int, error) {
@@ -108,14 +108,14 @@ func (s *stream) Read(b []byte) (int, error) {
 			return 0, err
 		}
 		size := binary.BigEndian.Uint32(m.Bytes()[1:])
-		if m.Bytes()[0] != sealedType || size > maxStream {
-			return 0, errForeign
+		if m.Bytes()[0] != encryptedType || size > maxStream {
+			return 0, errInvalidMessage
 		}
 		if _, err := io.CopyN(&m, s.Conn, int64(size)); err != nil {
 			return 0, err
 		}
-		if !harmlessStream(open(s.of.key, m.Bytes()[5:], m.Bytes()[:5])) {
-			return 0, errForeign
+		if !safeStream(decrypt(s.transport.key, m.Bytes()[5:], m.Bytes()[:5])) {
+			return 0, errInvalidMessage
 		}
 		s.message.Reset(m.Bytes())
 	}
@@ -123,6 +123,6 @@ func (s *stream) Read(b []byte) (int, error) {
 }
 
 func (s *stream) Close() error {
-	s.of.crowd.Remove(s.Conn)
+	s.transport.conns.Remove(s.Conn)
 	return s.Conn.Close()
 }

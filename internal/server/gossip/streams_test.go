@@ -70,7 +70,7 @@ func TestPacketPlayedAgainAsVersionZero(t *testing.T) {
 		to.Addr = tap.LocalAddr().String()
 		victim, _ := net.ResolveUDPAddr("udp", addr)
 		for range 20 {
-			_ = n2.ml.SendToAddress(to, n2.state(nil))
+			_ = n2.ml.SendToAddress(to, n2.encodeState(nil))
 			b := make([]byte, 2048)
 			n, _, _ := tap.ReadFrom(b)
 			b[0] = 0
@@ -100,7 +100,7 @@ func TestTheLongestListFits(t *testing.T) {
 			list = fmt.Appendf(list, "\x86\xa4Name\xd9\x40%s\xa4Addr\xb0%s\xa4Port\xcd\xff\xff\xa4Meta\xb0%016d\xabIncarnation\xce\x3f\xff\xff\xff\xa3Vsn\xa6\x01\x05\x02\x00\x00\x00", id, []byte(net.IPv6loopback), i)
 		}
 		g.SetMembers(members)
-		nonce, head := make([]byte, 12), binary.BigEndian.AppendUint32([]byte{sealedType}, uint32(1+12+len(list)+16))
+		nonce, head := make([]byte, 12), binary.BigEndian.AppendUint32([]byte{encryptedType}, uint32(1+12+len(list)+16))
 		message := crypt.GCM(key.Reveal()).Seal(slices.Concat(head, []byte{1}, nonce), nonce, list, head)
 		exchange(t, addr, message)
 		size := len(exchange(t, addr, message)) + 254*len(dsv.Incarnation{}) // its State names each, once they have spoken
@@ -128,7 +128,7 @@ func TestAnswerIsReflected(t *testing.T) {
 				c.Close()
 			}
 		}()
-		if _, err := g.ml.Join([]string{l.Addr().String()}); err == nil || !strings.Contains(err.Error(), errForeign.Error()) {
+		if _, err := g.ml.Join([]string{l.Addr().String()}); err == nil || !strings.Contains(err.Error(), errInvalidMessage.Error()) {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -13,17 +13,17 @@ import (
 type Assessment struct {
 	mu        sync.Mutex
 	began     time.Time // of the check that gave these findings
-	since     map[identity]time.Time
+	since     map[findingKey]time.Time
 	described []dsv.Finding
 }
 
 // findingKey identifies a finding across checks, although the numbers in its text may change.
-type identity struct {
+type findingKey struct {
 	kind    *Kind
 	subject string
 }
 
-func (f *Finding) identity() identity { return identity{f.Kind, f.subject} }
+func (f *Finding) findingKey() findingKey { return findingKey{f.Kind, f.subject} }
 
 // Update stores the findings of a check that began at the given time, and returns them as the API shows them: each
 // cause once, the worst first, and its effects after it. The findings are not stored if those of a later check already
@@ -31,13 +31,13 @@ func (f *Finding) identity() identity { return identity{f.Kind, f.subject} }
 func (a *Assessment) Update(began time.Time, findings []*Finding) []dsv.Finding {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	since := map[identity]time.Time{}
+	since := map[findingKey]time.Time{}
 	for _, f := range findings {
-		first, known := a.since[f.identity()]
+		first, known := a.since[f.findingKey()]
 		if !known {
 			first = began
 		}
-		since[f.identity()] = first
+		since[f.findingKey()] = first
 	}
 	described := describe(findings, since)
 	if !began.Before(a.began) {
@@ -57,9 +57,9 @@ func (a *Assessment) Findings() []dsv.Finding {
 
 // Matches reports whether the latest Update had findings of the same kinds and subjects.
 func (a *Assessment) Matches(findings []*Finding) bool {
-	found := map[identity]bool{}
+	found := map[findingKey]bool{}
 	for _, f := range findings {
-		found[f.identity()] = true
+		found[f.findingKey()] = true
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -75,7 +75,7 @@ var (
 	// LogCutOff means that k other holders read Kafka, while the node gets records neither from there nor from them.
 	LogCutOff = define("log-cut-off", Degraded, "runbooks/kafka-down", FailsReadiness|StallsWrites)
 	// PartitionUnresponsive means that one partition does not respond, accepts no records, or was closed.
-	PartitionSilent = define("partition-silent", ReadOnly, "runbooks/kafka-down", ClosesWrite)
+	PartitionUnresponsive = define("partition-silent", ReadOnly, "runbooks/kafka-down", ClosesWrite)
 	// PartitionStopped means that the node's copy of one partition no longer matches the log.
 	PartitionStopped = define("partition-stopped", Degraded, "runbooks/log-lost", ClosesRead)
 	// LogDamaged means that at least one partition has stopped. The others go on.
@@ -109,7 +109,7 @@ var (
 // The store of a node is not on its own disk.
 var (
 	// DatabaseUnreachable means that the node's database does not respond. The node waits, and recovers by itself.
-	DatabaseAway = define("database-away", Degraded, "runbooks/database-away", ClosesAuthenticate|ClosesRead|StopsApplying)
+	DatabaseUnreachable = define("database-away", Degraded, "runbooks/database-away", ClosesAuthenticate|ClosesRead|StopsApplying)
 	// DatabaseRolledBack means that the database has lost commits. The node starts again, as after a crash.
 	DatabaseRolledBack = define("database-rolled-back", Degraded, "runbooks/database-changed", noEffect)
 	// StoreFenced means that another process has claimed the node's namespace. The node ends.

@@ -14,11 +14,11 @@ var causesOf = map[*Kind][]*Kind{
 	MemberStalled:    {TopicsGone, LogDamaged, LogClosed, LogCutOff},
 	MemberUnsure:     {TopicsGone, LogDown, LogDamaged, DigestsDiffer, NoReadQuorum},
 	NoWriteQuorum: {
-		MemberDown, MemberSealed, LogDamaged, DatabaseAway, StoreDeleted, MemberDiverged, MemberStalled, DiskFillsUp,
+		MemberDown, MemberSealed, LogDamaged, DatabaseUnreachable, StoreDeleted, MemberDiverged, MemberStalled, DiskFillsUp,
 		MemberUnjoined,
 	},
 	NoReadQuorum: {
-		Unreadable, MemberDown, MemberSealed, LogDamaged, DatabaseAway, AuditFailing, MemberDiverged, MemberEmpty,
+		Unreadable, MemberDown, MemberSealed, LogDamaged, DatabaseUnreachable, AuditFailing, MemberDiverged, MemberEmpty,
 		MemberUnjoined,
 	},
 }

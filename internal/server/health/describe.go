@@ -12,7 +12,7 @@ import (
 )
 
 // describe returns findings as the API shows them. A cause has the severity of its worst effect.
-func describe(findings []*Finding, since map[identity]time.Time) []dsv.Finding {
+func describe(findings []*Finding, since map[findingKey]time.Time) []dsv.Finding {
 	present := map[*Kind]*Finding{}
 	for _, f := range findings {
 		present[f.Kind] = f
@@ -60,12 +60,12 @@ func groupAlike(findings []*Finding) (groups [][]*Finding) {
 	return groups
 }
 
-func describeGroup(group []*Finding, since map[identity]time.Time) dsv.Finding {
+func describeGroup(group []*Finding, since map[findingKey]time.Time) dsv.Finding {
 	var subjects []string
 	var times []time.Time
 	for _, f := range group {
 		subjects = append(subjects, f.subject)
-		times = append(times, since[f.identity()])
+		times = append(times, since[f.findingKey()])
 	}
 	slices.Sort(subjects)
 	subjects = slices.Compact(subjects)

@@ -19,7 +19,7 @@ const maxExplained = 3
 
 // candidate is a binding whose issuer has signed a JWT, with the result of checking that JWT's claims.
 type candidate struct {
-	verdict
+	claimsResult
 	issuer  *auth.Issuer
 	binding *auth.Binding
 	key     *jwt.Key
@@ -67,7 +67,7 @@ func (s *Service) admit(policy *auth.Policy, a applicant) (admitted, error) {
 		}
 		for _, binding := range bindingsOf(policy, issuer, bindingName) {
 			v := checkClaims(policy, issuer, binding, t, time.Now())
-			c := candidate{verdict: v, issuer: issuer, binding: binding, key: keys[i]}
+			c := candidate{claimsResult: v, issuer: issuer, binding: binding, key: keys[i]}
 			if bindingName != "" || !binding.RequiresExplicitLogin() {
 				candidates = append(candidates, c)
 			} else if len(v.faults) == 0 {
@@ -106,12 +106,12 @@ func (a applicant) issuers(policy *auth.Policy) ([]*auth.Issuer, error) {
 	if err != nil {
 		return nil, err
 	}
-	fitting := lists.FilterMap(all, func(i *auth.Issuer) (*auth.Issuer, bool) { return i, checkMode(i, a.jwt, a.endToEnd) == nil })
-	if len(fitting) == 0 {
+	usable := lists.FilterMap(all, func(i *auth.Issuer) (*auth.Issuer, bool) { return i, checkMode(i, a.jwt, a.endToEnd) == nil })
+	if len(usable) == 0 {
 		nearest := max(0, slices.IndexFunc(all, func(i *auth.Issuer) bool { return i.EndToEnd == a.endToEnd }))
 		return nil, checkMode(all[nearest], a.jwt, a.endToEnd)
 	}
-	return fitting, nil
+	return usable, nil
 }
 
 // issuersFor returns the named issuer, or if that is nil all that the JWT claims to come from. Kubernetes clusters

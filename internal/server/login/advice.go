@@ -13,7 +13,7 @@ import (
 func adviceFor(binding *auth.Binding, e *auth.ClaimError, t *jwt.Token) string {
 	missing := len(e.Got) == 0
 	pointer := "/" + strings.ReplaceAll(e.Claim, ".", "/")
-	mindsCase := func(c auth.Condition) bool {
+	caseMatters := func(c auth.Condition) bool {
 		return c.Claim == e.Claim && slices.ContainsFunc(e.Got, c.DomainCaseMatters)
 	}
 	switch {
@@ -29,7 +29,7 @@ func adviceFor(binding *auth.Binding, e *auth.ClaimError, t *jwt.Token) string {
 		return "log in with the scope " + e.Claim + " (--scope), or have the issuer put the claim into its ID tokens"
 	case missing:
 		return "have the issuer send it, or change the binding"
-	case slices.ContainsFunc(binding.Conditions, mindsCase):
+	case slices.ContainsFunc(binding.Conditions, caseMatters):
 		return "a binding that was stored before level 6 minds the letter case of the domain: " +
 			"run dsvctl log upgrade if that is still due, and then dsvctl binding update"
 	}

@@ -19,14 +19,14 @@ func (s *Service) Child(parent *auth.Signer, link auth.Link) (dsv.Secret, *auth.
 	}
 	defer secret.Wipe()
 	if chain.Pass != nil {
-		chain = s.withoutDeadEndorsements(*chain)
+		chain = s.withoutStaleEndorsements(*chain)
 	}
 	return chain.Text(secret, s.member.Quorum.K), chain, nil
 }
 
 // withoutStaleEndorsements drops the signatures of stores that have been replaced. A token's text has room for only
 // some signatures, and could otherwise keep the stale ones and lose those that count.
-func (s *Service) withoutDeadEndorsements(chain auth.Chain) *auth.Chain {
+func (s *Service) withoutStaleEndorsements(chain auth.Chain) *auth.Chain {
 	stores := s.parts.SettledStores()
 	pass := chain.Pass.Bytes()
 	chain.Endorsements = slices.DeleteFunc(slices.Clone(chain.Endorsements), func(e auth.Endorsement) bool {

@@ -32,8 +32,8 @@ func TestThreeGenerationsFitAToken(t *testing.T) {
 // Whoever has a token can sign children without a node, so the limits must hold where they are checked.
 func TestChildrenThatNoNodeWouldMake(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
-		child := func(parent dsv.Secret, life time.Duration) dsv.Secret {
-			chain, secret, err := w.signer(parent).Child("", auth.Link{ExpiresMicros: time.Now().Add(life).UnixMicro()})
+		child := func(parent dsv.Secret, lifetime time.Duration) dsv.Secret {
+			chain, secret, err := w.signer(parent).Child("", auth.Link{ExpiresMicros: time.Now().Add(lifetime).UnixMicro()})
 			w.Must(err)
 			return chain.Text(secret, 3)
 		}

@@ -33,15 +33,15 @@ func checkOrigin(issuer *auth.Issuer, t *jwt.Token) error {
 }
 
 // claimsResult is the result of checking a JWT's claims against one binding.
-type verdict struct {
+type claimsResult struct {
 	name   string      // of the caller
 	values []string    // of the binding's variables
 	faults []dsv.Fault // the reasons for which the binding does not admit the JWT
 }
 
 // checkClaims checks a JWT's times and claims against a binding, as of now.
-func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding, t *jwt.Token, now time.Time) verdict {
-	v := verdict{faults: t.CheckTimes(now, binding.AgeLimit(issuer))}
+func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding, t *jwt.Token, now time.Time) claimsResult {
+	v := claimsResult{faults: t.CheckTimes(now, binding.AgeLimit(issuer))}
 	var err error
 	if v.name, err = binding.Match(t.Claims); err != nil {
 		first := mismatch(binding, err, t)

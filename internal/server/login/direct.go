@@ -45,7 +45,7 @@ func (d Direct) Keys(ctx context.Context, q direct.Login) ([][]byte, error) {
 	keys := make([][]*jwt.Key, len(issuers))
 	errs := make([]error, len(issuers))
 	lists.Parallel(issuers, func(i int, issuer *auth.Issuer) {
-		keys[i], errs[i] = d.s.keys.fitting(ctx, issuer, a.jwt, q.Refetch)
+		keys[i], errs[i] = d.s.keys.matchingKeys(ctx, issuer, a.jwt, q.Refetch)
 	})
 	if !slices.Contains(errs, nil) {
 		return nil, errs[mainFailure(errs)]
@@ -65,7 +65,7 @@ func (d Direct) Terms(ctx context.Context, q direct.Login) (direct.LoginTerms, e
 	}
 	bindings, err := d.s.admit(settings.Policy(), a)
 	if err != nil {
-		return direct.LoginTerms{Login: bindings.describe()}, withoutClock(err)
+		return direct.LoginTerms{Login: bindings.describe()}, withFixedTimeTexts(err)
 	}
 	pass := bindings.pass(settings.Revision(), [ed25519.PublicKeySize]byte{})
 	pass.ExpiresMicros = 1 // A pass without an expiry is malformed, so this is a placeholder.
@@ -111,7 +111,7 @@ func (d Direct) Endorse(ctx context.Context, q direct.Login) (signature []byte, 
 		return nil, l, errTermsChanged
 	}
 	if err := checkPass(settings.Policy(), pass, terms, a.jwt, time.Now()); err != nil {
-		return nil, l, withoutClock(err)
+		return nil, l, withFixedTimeTexts(err)
 	}
 	return d.s.identity.Endorse(q.Pass), describePass(settings, terms, pass, a.jwt), nil
 }
@@ -146,7 +146,7 @@ func (d Direct) applicant(ctx context.Context, policy *auth.Policy, q direct.Log
 }
 
 // fixedTimeTexts replaces the texts of [jwt.Token.CheckTimes], which say how far a time is from this node's clock.
-var clockless = map[dsv.Code]string{
+var fixedTimeTexts = map[dsv.Code]string{
 	dsv.ReasonExpired:     "the JWT has expired: get a new one",
 	dsv.ReasonNotYetValid: "the JWT is not valid yet: compare the clocks of issuer and nodes",
 	dsv.ReasonTooOld:      "the JWT was issued longer ago than the binding allows: get a new one",
@@ -154,13 +154,13 @@ var clockless = map[dsv.Code]string{
 
 // withFixedTimeTexts makes a refusal identical on members whose clocks differ, because the client believes a refusal
 // only if k members send the same one.
-func withoutClock(err error) error {
+func withFixedTimeTexts(err error) error {
 	if dsv.CodeOf(err) != dsv.CodeLoginRefused {
 		return err
 	}
 	var faults []dsv.Fault
 	for _, fault := range dsv.AsError(err).Faults {
-		if text, found := clockless[fault.Code]; found && fault.Name != "" {
+		if text, found := fixedTimeTexts[fault.Code]; found && fault.Name != "" {
 			fault.Detail = text
 		}
 		if !slices.Contains(faults, fault) {

@@ -84,14 +84,14 @@ func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.To
 			return refusal(dsv.ReasonClaim, "the login token and the JWT fill a variable differently")
 		}
 	}
-	life := terms.Lifetime()
+	lifetime := terms.Lifetime()
 	latest := now.Add(jwt.Leeway)
 	clocks := "the nodes"
 	if terms.Issuer.EndToEnd {
 		clocks = "this machine and the nodes"
 	}
 	switch {
-	case pass.ExpiresMicros > latest.Add(life.TTL).UnixMicro(), !life.AllowsLease(pass.Lease, latest):
+	case pass.ExpiresMicros > latest.Add(lifetime.TTL).UnixMicro(), !lifetime.AllowsLease(pass.Lease, latest):
 		return refusal(dsv.ReasonNotYetValid, "the login token lasts longer than its binding allows: compare the clocks of %s", clocks)
 	case pass.ExpiresMicros <= now.UnixMicro():
 		return refusal(dsv.ReasonExpired, "the login token has ended already: compare the clocks of %s", clocks)

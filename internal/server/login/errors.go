@@ -14,11 +14,11 @@ var (
 	errUnendorsed = unavailable("too few nodes have signed the token, as far as this node has read the log")
 
 	// errMaybeExpired is no refusal either, because this node may have missed a renewal.
-	errLapsed = unavailable("the token has expired, as far as this node knows its renewals")
+	errMaybeExpired = unavailable("the token has expired, as far as this node knows its renewals")
 
 	// errLevelTooLow refuses a token that needs a higher format level than the cluster has. The previous release could
 	// not read such a token's notes from the store after a rollback.
-	errTooEarly = unavailable("this kind of token needs level 6, which is not enabled as far as this node has read the log")
+	errLevelTooLow = unavailable("this kind of token needs level 6, which is not enabled as far as this node has read the log")
 
 	errBusy = &dsv.Error{
 		Kind:       dsv.KindTooMany,

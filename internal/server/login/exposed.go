@@ -116,30 +116,30 @@ func (x *exposures) all() map[string]exposure {
 }
 
 // ReportExposedToken raises a finding for an authenticated end-to-end token whose text was sent to this node.
-func (s *Service) NoteExposedToken(ctx context.Context, caller *auth.Caller, signer *auth.Signer) {
+func (s *Service) ReportExposedToken(ctx context.Context, caller *auth.Caller, signer *auth.Signer) {
 	if chain := signer.Chain; chain != nil {
-		s.noteExposure(ctx, exposure{Name: caller.Name, Chain: []byte(chain.Encoded()), chain: chain})
+		s.addExposure(ctx, exposure{Name: caller.Name, Chain: []byte(chain.Encoded()), chain: chain})
 		return
 	}
-	s.noteExposure(ctx, exposure{Name: caller.Name, Token: signer.ID, ExpiresMicros: caller.ExpiresMicros})
+	s.addExposure(ctx, exposure{Name: caller.Name, Token: signer.ID, ExpiresMicros: caller.ExpiresMicros})
 }
 
 // ReportExposedJWT raises a finding for a genuine JWT of an end-to-end issuer that was sent to this node. The finding
 // lasts until the given time, or until a later logout of the name.
-func (s *Service) NoteExposedJWT(ctx context.Context, issuer, name string, until time.Time) {
-	s.noteExposure(ctx, exposure{Name: name, Issuer: issuer, ExpiresMicros: until.UnixMicro()})
+func (s *Service) ReportExposedJWT(ctx context.Context, issuer, name string, until time.Time) {
+	s.addExposure(ctx, exposure{Name: name, Issuer: issuer, ExpiresMicros: until.UnixMicro()})
 }
 
-func (s *Service) noteExposure(ctx context.Context, e exposure) {
+func (s *Service) addExposure(ctx context.Context, e exposure) {
 	s.exposed.writing.Lock()
 	defer s.exposed.writing.Unlock()
 	e.Node = s.member.Node
 	e.SeenMicros = time.Now().UnixMicro()
-	if !s.wantsExposure(e) {
+	if !s.shouldStoreExposure(e) {
 		return
 	}
 	s.indexExposure(e)
-	if err := s.db.PutOwn(context.WithoutCancel(ctx), e.row()); err != nil {
+	if err := s.db.PutLocal(context.WithoutCancel(ctx), e.row()); err != nil {
 		s.logger.Warn("cannot store that an end-to-end credential is exposed, so only other members keep it", "remedy", e.remedy(), "err", err)
 	}
 }
@@ -163,10 +163,10 @@ func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error 
 		}
 		e.Copied = true
 		e.SeenMicros = min(e.SeenMicros, time.Now().UnixMicro()) // Otherwise the next logout would not clear it.
-		if s.isExpiredOrRevoked(e) || !s.wantsExposure(e) {
+		if s.isExpiredOrRevoked(e) || !s.shouldStoreExposure(e) {
 			continue
 		}
-		if err := s.db.PutOwn(ctx, e.row()); err != nil {
+		if err := s.db.PutLocal(ctx, e.row()); err != nil {
 			return err
 		}
 		s.indexExposure(e)
@@ -175,7 +175,7 @@ func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error 
 }
 
 // shouldStoreExposure reports whether an exposure adds to what this node knows, and fits within maxExposures.
-func (s *Service) wantsExposure(e exposure) bool {
+func (s *Service) shouldStoreExposure(e exposure) bool {
 	all := s.exposed.all()
 	if earlier, known := all[string(e.key())]; known {
 		return e.outlasts(earlier) || s.isExpiredOrRevoked(earlier)
@@ -217,14 +217,14 @@ func (s *Service) Exposed() (found []*health.Finding) {
 }
 
 // gcExposures deletes the rows of credentials that have expired or were revoked.
-func (s *Service) sweepExposures(ctx context.Context) error {
+func (s *Service) gcExposures(ctx context.Context) error {
 	s.exposed.writing.Lock()
 	defer s.exposed.writing.Unlock()
 	for key, e := range s.exposed.all() {
 		if !s.isExpiredOrRevoked(e) {
 			continue
 		}
-		if err := s.db.DeleteOwn(ctx, []byte(key)); err != nil {
+		if err := s.db.DeleteLocal(ctx, []byte(key)); err != nil {
 			return err
 		}
 		s.exposed.byKey.Delete(key)

@@ -7,7 +7,7 @@ import (
 // WasIssued reports whether this cluster once issued a token, whether or not it is still valid. staticKey is the public
 // key of the static token at its root, if it has no pass. A pass is recognized as long as k of its signers still have
 // the stores with which they signed it or its last renewal.
-func (s *Service) IsGenuine(signer *auth.Signer, staticKey []byte) bool {
+func (s *Service) WasIssued(signer *auth.Signer, staticKey []byte) bool {
 	rootKey := staticKey
 	if chain := signer.Chain; chain != nil && chain.Pass != nil {
 		k := s.member.Quorum.K

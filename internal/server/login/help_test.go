@@ -112,9 +112,9 @@ func (w *world) login(node int) dsv.Login {
 	return l
 }
 
-func (w *world) child(parent dsv.Secret, life time.Duration) dsv.Login {
+func (w *world) child(parent dsv.Secret, lifetime time.Duration) dsv.Login {
 	w.t.Helper()
-	l, err := w.Nodes[0].Gateway.Logins.CreateChild(w.t.Context(), w.Nodes[0].As(parent), dsv.ChildRequest{Life: life})
+	l, err := w.Nodes[0].Gateway.Logins.CreateChild(w.t.Context(), w.Nodes[0].As(parent), dsv.ChildRequest{Life: lifetime})
 	w.Must(err)
 	return l
 }

@@ -48,13 +48,13 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	pass := bindings.pass(settings.Revision(), fresh.Public())
 	request := &wire.Endorse{Pass: pass.Bytes(), UnsignedJwt: t.Unsigned, Key: first.key.Fingerprint[:]}
 	request.Proof = first.key.Prove(t, signature, jwt.Context{Cluster: s.member.ClusterID, Pass: request.Pass})
-	ask := func(ctx context.Context, member dsv.NodeID) (*wire.Endorsement, error) {
+	call := func(ctx context.Context, member dsv.NodeID) (*wire.Endorsement, error) {
 		if member == s.member.Node { // This node has verified the JWT itself, and needs no proof.
 			return &wire.Endorsement{Signature: s.identity.Endorse(request.Pass)}, nil
 		}
 		return s.peers.Endorse(ctx, member, request)
 	}
-	endorsements, err := s.collectEndorsements(ctx, "confirm the login", proof.Pass, request.Pass, ask)
+	endorsements, err := s.collectEndorsements(ctx, "confirm the login", proof.Pass, request.Pass, call)
 	if err != nil {
 		return bindings.describe(), err
 	}
@@ -76,18 +76,18 @@ func (s *Service) verifier(ctx context.Context, t *jwt.Token, signature dsv.Secr
 
 // collectEndorsements returns k to k+2 verified signatures of distinct members on a pass or a renewal.
 func (s *Service) collectEndorsements(
-	ctx context.Context, verb string, label proof.Label, message []byte,
-	ask func(context.Context, dsv.NodeID) (*wire.Endorsement, error),
+	ctx context.Context, action string, label proof.Label, message []byte,
+	call func(context.Context, dsv.NodeID) (*wire.Endorsement, error),
 ) ([]auth.Endorsement, error) {
 	stores := s.parts.SettledStores()
 	k := s.member.Quorum.K
-	q := quorum{need: k, want: k + auth.SpareEndorsements, verb: verb}
-	return askAll(ctx, s.parts.Config().Members, q, func(ctx context.Context, member dsv.NodeID) (auth.Endorsement, error) {
-		answer, err := ask(ctx, member)
+	q := quorum{need: k, want: k + auth.SpareEndorsements, action: action}
+	return callQuorum(ctx, s.parts.Config().Members, q, func(ctx context.Context, member dsv.NodeID) (auth.Endorsement, error) {
+		response, err := call(ctx, member)
 		if err != nil {
 			return auth.Endorsement{}, err
 		}
-		e := auth.NewEndorsement(stores[member], answer.GetSignature())
+		e := auth.NewEndorsement(stores[member], response.GetSignature())
 		if !e.SignedBy(stores[member], label, s.member.ClusterID, message) {
 			return auth.Endorsement{}, unavailable("its signature is not one of its active store")
 		}

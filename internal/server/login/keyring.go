@@ -132,7 +132,7 @@ func (r *keyring) byFingerprint(ctx context.Context, issuer *auth.Issuer, t *jwt
 
 // matchingKeys is like find, but returns all keys that match the JWT's header. With refetch it fetches the keys again
 // even if some match.
-func (r *keyring) fitting(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, refetch bool) ([]*jwt.Key, error) {
+func (r *keyring) matchingKeys(ctx context.Context, issuer *auth.Issuer, t *jwt.Token, refetch bool) ([]*jwt.Key, error) {
 	_, err := r.find(ctx, issuer, t, func(k *jwt.Key) bool { return !refetch && k.MatchesHeader(t) })
 	set, _ := r.current(r.source(issuer))
 	if keyIn(set, func(k *jwt.Key) bool { return k.MatchesHeader(t) }) == nil {
@@ -221,7 +221,7 @@ func (r *keyring) fetch(ctx context.Context, issuer *auth.Issuer, source *keySou
 
 // save reports whether it has stored a key set. If not, the next fetch tries again.
 func (r *keyring) save(ctx context.Context, issuer *auth.Issuer, text []byte) bool {
-	err := r.db.PutOwn(ctx, store.Row{Key: state.IssuerKeysKey(sourceOf(issuer)), Value: text})
+	err := r.db.PutLocal(ctx, store.Row{Key: state.IssuerKeysKey(sourceOf(issuer)), Value: text})
 	if err != nil && ctx.Err() == nil {
 		r.logger.Warn("cannot store the keys of an issuer", "issuer", issuer.Name, "err", err)
 	}
@@ -254,7 +254,7 @@ func (r *keyring) upkeep(ctx context.Context) error {
 	if len(dropped) == 0 {
 		return nil
 	}
-	return r.db.DeleteOwn(ctx, dropped...)
+	return r.db.DeleteLocal(ctx, dropped...)
 }
 
 // prune forgets the sources that no issuer has any more. It returns the others, and the keys of the rows to delete.

@@ -124,12 +124,12 @@ func TestClaims(t *testing.T) {
 
 func TestOnlyTheIssuersKeysCount(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
-		own, foreign := issuer.NewKey("ES256"), issuer.NewKey("ES256")
+		generation, foreign := issuer.NewKey("ES256"), issuer.NewKey("ES256")
 		rsa := w.issuer.Key()
-		w.issuer.SetKeys(own, rsa)
+		w.issuer.SetKeys(generation, rsa)
 		w.paste("other", dsv.IssuerJWT, "other", foreign)
 		claims := job.With(issuer.Claims{"iss": w.issuer.URL})
-		w.wantReason("its own", w.try(own.Sign(claims)), "")
+		w.wantReason("its own", w.try(generation.Sign(claims)), "")
 		w.wantReason("another issuer's", w.try(foreign.Sign(claims)), dsv.ReasonKey)
 
 		w.issuer.Mux.HandleFunc("/foreign", func(http.ResponseWriter, *http.Request) { t.Error("an address of the JWT was fetched") })
@@ -138,14 +138,14 @@ func TestOnlyTheIssuersKeysCount(t *testing.T) {
 			"x5u": w.issuer.URL + "/foreign",
 			"jwk": jose.JSONWebKey{Key: foreign.Private.Public()},
 		}
-		for id, want := range map[string]dsv.Code{own.ID: dsv.ReasonSignature, "": dsv.ReasonSignature, rsa.ID: dsv.ReasonKey} {
+		for id, want := range map[string]dsv.Code{generation.ID: dsv.ReasonSignature, "": dsv.ReasonSignature, rsa.ID: dsv.ReasonKey} {
 			foreign.ID = id
 			_, err := w.tryAs(0, "ci", "no such binding", foreign.Sign(claims))
 			w.wantReason("a key in the header", err, want)
 		}
 		_, err := w.tryAs(0, "none", "", "")
 		w.wantReason("no such issuer", err, dsv.ReasonUnknownIssuer)
-		w.wantReason("no such iss", w.try(own.Sign(job)), dsv.ReasonUnknownIssuer)
+		w.wantReason("no such iss", w.try(generation.Sign(job)), dsv.ReasonUnknownIssuer)
 	})
 }
 

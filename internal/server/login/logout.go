@@ -10,7 +10,7 @@ import (
 
 // undatedRefusalPeriod is how long after a logout a JWT without the claim iat is refused. The period must be finite,
 // because a logout cannot be deleted.
-const undatedFor = 24 * time.Hour
+const undatedRefusalPeriod = 24 * time.Hour
 
 // checkLogout refuses a JWT that may have been issued before the last logout of its caller.
 func checkLogout(policy *auth.Policy, issuer *auth.Issuer, name string, t *jwt.Token, now time.Time) error {
@@ -24,9 +24,9 @@ func checkLogout(policy *auth.Policy, issuer *auth.Issuer, name string, t *jwt.T
 	case dated && !issued.After(at):
 		return refusal(dsv.ReasonLoggedOut, "an administrator has logged %s out at %s, and the JWT is older: get a new one from the issuer",
 			name, at.Format(time.RFC3339))
-	case !dated && now.Before(at.Add(undatedFor)):
+	case !dated && now.Before(at.Add(undatedRefusalPeriod)):
 		return refusal(dsv.ReasonLoggedOut, "an administrator has logged %s out, and the JWT has no claim iat that shows it to be newer: "+
-			"get one that has it, or wait until %s", name, at.Add(undatedFor).Format(time.RFC3339))
+			"get one that has it, or wait until %s", name, at.Add(undatedRefusalPeriod).Format(time.RFC3339))
 	}
 	return nil
 }

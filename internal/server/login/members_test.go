@@ -71,9 +71,9 @@ func TestAMemberCannotUseWhatItSees(t *testing.T) {
 			request := new(wire.Endorse)
 			w.Must(wire.Unmarshal(seen[kindEndorse][0], request, 0))
 			w.wantReason("the JWT as seen", w.try(string(request.UnsignedJwt)+"."), dsv.ReasonSignature)
-			own := auth.NewToken()
+			generation := auth.NewToken()
 			pass := crypt.Must(auth.ParsePass(request.Pass))
-			pass.Key = own.Public()
+			pass.Key = generation.Public()
 			request.Pass = pass.Bytes()
 			_, err = other.Logins.Endorse(t.Context(), member.ID, request)
 			w.wantReason("the proof for another key", err, dsv.ReasonSignature)
@@ -84,9 +84,9 @@ func TestAMemberCannotUseWhatItSees(t *testing.T) {
 			_, err = other.Peers.Serve(t.Context(), member.ID, kindFetch, seen[kindFetch][0])
 			w.wantKind(err, dsv.KindUnavailable)
 			chain := crypt.Must(auth.ParseChain(fetch.Proof.Chain))
-			w.wantKind(w.read(other, chain.Text(own.Secret, 3)), dsv.KindUnauthenticated)
+			w.wantKind(w.read(other, chain.Text(generation.Secret, 3)), dsv.KindUnauthenticated)
 
-			impostor := auth.NewSigner(w.Config().ClusterID, own)
+			impostor := auth.NewSigner(w.Config().ClusterID, generation)
 			impostor.Chain = chain
 			child, childSecret, err := impostor.Child("", auth.Link{ExpiresMicros: chain.ExpiresMicros()})
 			w.Must(err)
@@ -100,15 +100,15 @@ func TestAMemberCannotUseWhatItSees(t *testing.T) {
 func TestFewerThanKMembersMakeNoToken(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
 		genuine := w.signer(w.login(0).Token).Chain
-		own := auth.NewToken()
+		generation := auth.NewToken()
 		pass := *genuine.Pass
-		pass.Key = own.Public()
+		pass.Key = generation.Public()
 		by := func(i int) auth.Endorsement {
 			id := w.Nodes[i].Rep.Identity
 			return auth.NewEndorsement(id.ID(), id.Endorse(pass.Bytes()))
 		}
 		token := func(endorsements ...auth.Endorsement) dsv.Secret {
-			return auth.NewChain(auth.Chain{Pass: &pass, Endorsements: endorsements}).Text(own.Secret, 3)
+			return auth.NewChain(auth.Chain{Pass: &pass, Endorsements: endorsements}).Text(generation.Secret, 3)
 		}
 		formerStore := by(0)
 		w.restart(0, (*core.Node).Crash)

@@ -47,7 +47,7 @@ func (s *Service) RefuseEndToEndJWT(ctx context.Context, text dsv.Secret) (refus
 		refused = refusal(dsv.ReasonAudience, "this JWT is for an end-to-end issuer, and must never be sent. A node has seen it now: "+
 			"have an administrator look at dsvctl status, and log in with dsvctl or the Go client and the cluster's fingerprint")
 		if _, err := s.verifier(ctx, t, signature)(issuer); err == nil {
-			s.noteExposedCallers(ctx, issuer, t)
+			s.reportExposedCallers(ctx, issuer, t)
 		}
 	}
 	return refused
@@ -55,7 +55,7 @@ func (s *Service) RefuseEndToEndJWT(ctx context.Context, text dsv.Secret) (refus
 
 // reportExposedCallers reports each name under which a genuine JWT could log in, for as long as such a login could
 // last. It ignores a JWT that no binding admits, because anybody can get one from a public issuer.
-func (s *Service) noteExposedCallers(ctx context.Context, issuer *auth.Issuer, t *jwt.Token) {
+func (s *Service) reportExposedCallers(ctx context.Context, issuer *auth.Issuer, t *jwt.Token) {
 	expires, limited := t.Expires()
 	if !limited || time.Since(expires) >= jwt.Leeway {
 		return
@@ -69,7 +69,7 @@ func (s *Service) noteExposedCallers(ctx context.Context, issuer *auth.Issuer, t
 	}
 	for name, ttl := range longest {
 		if checkLogout(policy, issuer, name, t, time.Now()) == nil {
-			s.NoteExposedJWT(ctx, issuer.Name, name, expires.Add(ttl+2*jwt.Leeway)) // JWT and pass each have the leeway.
+			s.ReportExposedJWT(ctx, issuer.Name, name, expires.Add(ttl+2*jwt.Leeway)) // JWT and pass each have the leeway.
 		}
 	}
 }

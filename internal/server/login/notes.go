@@ -23,7 +23,7 @@ const (
 )
 
 var (
-	errTooManyNotes = dsv.E(dsv.KindTooMany, dsv.CodeTooMany,
+	errTooManyRevocations = dsv.E(dsv.KindTooMany, dsv.CodeTooMany,
 		"this caller or its binding has revoked too many tokens that have not expired yet, so this one stays valid. "+
 			"Use each token longer, or give them a shorter life")
 	errTooManyRenewals = dsv.E(dsv.KindTooMany, dsv.CodeTooMany,
@@ -39,7 +39,7 @@ type notes struct {
 	last     uint64       // the newest number
 	entries  []*noteEntry // by number, including replaced ones until the next gc
 	current  map[auth.Accessor]*noteEntry
-	held     map[quota]int
+	usage    map[quota]int
 	obsolete [][]byte // the keys of replaced renewals, for the next gc
 }
 
@@ -65,12 +65,12 @@ func (s noteState) with(other noteState) noteState {
 
 // quota identifies one counter: the revoked tokens, or else the renewed ones, of one caller or one root (see rootOf).
 type quota struct {
-	owner   string
+	subject string
 	revoked bool
 }
 
 func newNotes(db *replica.Database) *notes {
-	return &notes{db: db, process: rand.Uint64() | 1, current: map[auth.Accessor]*noteEntry{}, held: map[quota]int{}}
+	return &notes{db: db, process: rand.Uint64() | 1, current: map[auth.Accessor]*noteEntry{}, usage: map[quota]int{}}
 }
 
 // stateOf returns what the durable notes say of a token.
@@ -104,16 +104,16 @@ func (ns *notes) expiryOf(chain *auth.Chain, generation int) int64 {
 }
 
 // checkRevocationQuota fails once the caller or the root of a chain has reached its limit.
-func (ns *notes) roomToRevoke(chain *auth.Chain) error {
+func (ns *notes) checkRevocationQuota(chain *auth.Chain) error {
 	if !ns.revokesAny(chain.Accessor()) && ns.isFull(chain, true) {
-		return errTooManyNotes
+		return errTooManyRevocations
 	}
 	return nil
 }
 
 // checkRenewalQuota is checkRevocationQuota for a renewal of one generation. A token that was renewed before is already
 // counted.
-func (ns *notes) roomToRenew(chain *auth.Chain, generation int) error {
+func (ns *notes) checkRenewalQuota(chain *auth.Chain, generation int) error {
 	if ns.stateOf(chain.Lineage()[generation]) == (noteState{}) && ns.isFull(chain, false) {
 		return errTooManyRenewals
 	}
@@ -125,7 +125,7 @@ func (ns *notes) roomToRenew(chain *auth.Chain, generation int) error {
 func (ns *notes) isFull(chain *auth.Chain, revoked bool) bool {
 	ns.mu.RLock()
 	defer ns.mu.RUnlock()
-	return ns.held[quota{chain.CallerID(), revoked}] >= maxNotesOfCaller || ns.held[quota{rootOf(chain), revoked}] >= maxNotesOfBinding
+	return ns.usage[quota{chain.CallerID(), revoked}] >= maxNotesOfCaller || ns.usage[quota{rootOf(chain), revoked}] >= maxNotesOfBinding
 }
 
 // rootOf names the binding or the static token of a chain. A prefix admin can give its token the id of another's
@@ -150,25 +150,25 @@ func (ns *notes) index(n note) {
 }
 
 // merge adds to what is known of one generation of a chain. The caller holds ns.mu.
-func (ns *notes) merge(chain *auth.Chain, generation int, news noteState) {
+func (ns *notes) merge(chain *auth.Chain, generation int, update noteState) {
 	accessor := chain.Lineage()[generation]
 	if known := ns.current[accessor]; known != nil {
-		earlier := min(known.renewedMicros, news.renewedMicros)
-		news = known.with(news)
-		if earlier != 0 && earlier != news.renewedMicros {
+		earlier := min(known.renewedMicros, update.renewedMicros)
+		update = known.with(update)
+		if earlier != 0 && earlier != update.renewedMicros {
 			ns.obsolete = append(ns.obsolete, state.RenewalKey(accessor, earlier))
 		}
-		if news == known.noteState {
+		if update == known.noteState {
 			return
 		}
 		ns.charge(known, -1)
 	}
 	ns.last++
-	ns.enter(&noteEntry{
-		noteState:     news,
+	ns.insert(&noteEntry{
+		noteState:     update,
 		number:        ns.last,
 		accessor:      accessor,
-		horizonMicros: horizon(chain.At(generation), news.renewedMicros),
+		horizonMicros: horizon(chain.At(generation), update.renewedMicros),
 		caller:        chain.CallerID(),
 		root:          rootOf(chain),
 	})
@@ -179,7 +179,7 @@ func (ns *notes) offerExposure(id auth.Accessor, row []byte) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	ns.last++
-	ns.enter(&noteEntry{number: ns.last, accessor: id, horizonMicros: math.MaxInt64, exposure: row})
+	ns.insert(&noteEntry{number: ns.last, accessor: id, horizonMicros: math.MaxInt64, exposure: row})
 }
 
 // withdrawExposure lets the next gc remove an exposure from the list.
@@ -190,7 +190,7 @@ func (ns *notes) withdrawExposure(id auth.Accessor) {
 }
 
 // insert makes an entry the current one of its token. The caller holds ns.mu.
-func (ns *notes) enter(e *noteEntry) {
+func (ns *notes) insert(e *noteEntry) {
 	ns.entries = append(ns.entries, e)
 	ns.current[e.accessor] = e
 	if e.exposure == nil {
@@ -201,16 +201,16 @@ func (ns *notes) enter(e *noteEntry) {
 // charge changes the quotas that an entry counts for. The caller holds ns.mu.
 func (ns *notes) charge(e *noteEntry, change int) {
 	for _, q := range []quota{{e.caller, e.revoked}, {e.root, e.revoked}} {
-		ns.held[q] += change
-		if ns.held[q] == 0 {
-			delete(ns.held, q)
+		ns.usage[q] += change
+		if ns.usage[q] == 0 {
+			delete(ns.usage, q)
 		}
 	}
 }
 
 // dropExpired removes the tokens whose horizon lies before a time from the index. It returns the keys of their rows,
 // and those of replaced renewals. The key of a token's revocation comes after those of its renewals.
-func (ns *notes) forget(beforeMicros int64) [][]byte {
+func (ns *notes) dropExpired(beforeMicros int64) [][]byte {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	keys := ns.obsolete
@@ -243,9 +243,9 @@ func (ns *notes) compact() {
 	entries := ns.entries
 	ns.entries = nil
 	ns.current = map[auth.Accessor]*noteEntry{}
-	ns.held = map[quota]int{}
+	ns.usage = map[quota]int{}
 	for _, e := range entries {
-		ns.enter(e)
+		ns.insert(e)
 	}
 }
 

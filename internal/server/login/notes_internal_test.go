@@ -17,25 +17,25 @@ func revocationOf(chain *auth.Chain) note { return note{chain: chain, revocation
 func TestRenewalsHaveAQuotaOfTheirOwn(t *testing.T) {
 	ns := newNotes(nil)
 	renewed, other := chainOf("aa", "name", 1), chainOf("aa", "name", 2)
-	ns.held[quota{owner: renewed.CallerID()}] = maxNotesOfCaller - 1
+	ns.usage[quota{subject: renewed.CallerID()}] = maxNotesOfCaller - 1
 	for _, end := range []int64{10, 30, 20, 30} {
 		ns.index(note{chain: renewed, renewals: []auth.Renewal{{ExpiresMicros: end}}})
 	}
-	if ns.roomToRenew(other, 0) == nil || ns.roomToRenew(renewed, 0) != nil || ns.roomToRevoke(other) != nil {
+	if ns.checkRenewalQuota(other, 0) == nil || ns.checkRenewalQuota(renewed, 0) != nil || ns.checkRevocationQuota(other) != nil {
 		t.Error("a full quota must stop first renewals, and nothing else")
 	}
 	ns.index(revocationOf(renewed))
-	if ns.roomToRenew(other, 0) != nil {
+	if ns.checkRenewalQuota(other, 0) != nil {
 		t.Error("a revoked token still counts as renewed")
 	}
-	if replaced := ns.forget(0); len(replaced) != 2 || ns.stateOf(renewed.Accessor()) != (noteState{true, 30}) {
+	if replaced := ns.dropExpired(0); len(replaced) != 2 || ns.stateOf(renewed.Accessor()) != (noteState{true, 30}) {
 		t.Errorf("%d rows are replaced, and %+v is left", len(replaced), ns.stateOf(renewed.Accessor()))
 	}
 }
 
 func TestNotesAreBounded(t *testing.T) {
 	ns := newNotes(nil)
-	hasRoom := func(binding, name string) bool { return ns.roomToRevoke(chainOf(binding, name, -1)) == nil }
+	hasRoom := func(binding, name string) bool { return ns.checkRevocationQuota(chainOf(binding, name, -1)) == nil }
 	for _, name := range []string{"first", "second"} {
 		if !hasRoom("aa", name) {
 			t.Errorf("the %s caller has no room", name)
@@ -51,7 +51,7 @@ func TestNotesAreBounded(t *testing.T) {
 		t.Error("the limit of a binding does not hold for that binding alone")
 	}
 	const last = maxNotesOfCaller - 1
-	ns.forget(last)
+	ns.dropExpired(last)
 	if !hasRoom("aa", "first") || cap(ns.entries) > 2 || !ns.revokesAny(chainOf("aa", "first", last).Accessor()) {
 		t.Errorf("all but two notes have expired, and %d of %d entries are left", len(ns.entries), cap(ns.entries))
 	}
@@ -69,7 +69,7 @@ func TestNotesAreListedInPages(t *testing.T) {
 			t.Errorf("%d after %v, want %d", len(page.Accessors), cursor, want)
 		}
 		cursor = page.Next
-		ns.forget(10)
+		ns.dropExpired(10)
 	}
 }
 
@@ -79,20 +79,20 @@ func TestANodeLacksNotesUntilItHasReadThem(t *testing.T) {
 	some := &wire.NoteCursor{Process: 1, Number: 5}
 	want := func(when string, unread bool) {
 		t.Helper()
-		if sources.unread(k) != unread {
+		if sources.lacksNotes(k) != unread {
 			t.Errorf("%s: unread is not %v", when, unread)
 		}
 	}
-	sources.begin("n2", nil)
+	sources.beginPull("n2", nil)
 	want("the only member that was heard has no notes", false)
-	sources.begin("n3", some)
-	sources.end("n3", noteProgress{cursor: &wire.NoteCursor{Process: 1, Number: 2}}, false)
+	sources.beginPull("n3", some)
+	sources.endPull("n3", noteProgress{cursor: &wire.NoteCursor{Process: 1, Number: 2}}, false)
 	want("a pull has broken off", true)
-	sources.begin("n3", some)
-	sources.end("n3", noteProgress{cursor: some}, true)
-	sources.begin("n3", &wire.NoteCursor{Process: 1, Number: 6})
+	sources.beginPull("n3", some)
+	sources.endPull("n3", noteProgress{cursor: some}, true)
+	sources.beginPull("n3", &wire.NoteCursor{Process: 1, Number: 6})
 	want("a later note is on its way", false)
-	sources.begin("n4", some)
-	sources.begin("n5", nil)
+	sources.beginPull("n4", some)
+	sources.beginPull("n5", nil)
 	want("k members were read, and another one never ends", false)
 }

@@ -12,13 +12,13 @@ import (
 
 // broadcastNote sends a note to all members. It succeeds once all but k-1 have stored it, so that any k members include
 // one that has it.
-func (s *Service) spread(ctx context.Context, n note, verb string) error {
+func (s *Service) broadcastNote(ctx context.Context, n note, action string) error {
 	request := &wire.Notes{Settings: s.parts.Tokens().Revision(), Notes: []*wire.Note{n.message()}}
 	members := s.parts.Config().Members
-	q := quorum{need: len(members) - (s.member.Quorum.K - 1), want: len(members), verb: verb}
-	_, err := askAll(ctx, members, q, func(whileNeeded context.Context, member dsv.NodeID) (struct{}, error) {
+	q := quorum{need: len(members) - (s.member.Quorum.K - 1), want: len(members), action: action}
+	_, err := callQuorum(ctx, members, q, func(callCtx context.Context, member dsv.NodeID) (struct{}, error) {
 		if member != s.member.Node {
-			return struct{}{}, s.peers.PutNotes(whileNeeded, member, request)
+			return struct{}{}, s.peers.PutNotes(callCtx, member, request)
 		}
 		_, err := s.PutNotes(ctx, member, request) // Never cut short, since the caller will come back to this node.
 		return struct{}{}, err
@@ -28,7 +28,7 @@ func (s *Service) spread(ctx context.Context, n note, verb string) error {
 
 // PutNotes verifies and stores notes. It succeeds only if all of them are now in effect on this node.
 func (s *Service) PutNotes(ctx context.Context, _ dsv.NodeID, q *wire.Notes) (*wire.NoteCursor, error) {
-	refused, err := s.takeNotes(ctx, q)
+	refused, err := s.acceptNotes(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -39,11 +39,11 @@ func (s *Service) PutNotes(ctx context.Context, _ dsv.NodeID, q *wire.Notes) (*w
 }
 
 // acceptNotes stores what is genuine and new in some notes, and returns why it has refused others.
-func (s *Service) takeNotes(ctx context.Context, q *wire.Notes) (refused []error, _ error) {
+func (s *Service) acceptNotes(ctx context.Context, q *wire.Notes) (refused []error, _ error) {
 	if err := s.parts.AwaitSettings(ctx, q.GetSettings()); err != nil {
 		return nil, err
 	}
-	var taken []note
+	var accepted []note
 	for _, m := range q.GetNotes() {
 		n, err := parseNote(m)
 		if err == nil {
@@ -53,9 +53,9 @@ func (s *Service) takeNotes(ctx context.Context, q *wire.Notes) (refused []error
 			refused = append(refused, err)
 			continue
 		}
-		taken = append(taken, n)
+		accepted = append(accepted, n)
 	}
-	return refused, s.notes.add(ctx, taken)
+	return refused, s.notes.add(ctx, accepted)
 }
 
 // checkNote returns the part of a note that is to be stored. Each part needs the signature of a genuine token, so no
@@ -68,7 +68,7 @@ func (s *Service) checkNote(ctx context.Context, n note) (note, error) {
 	n.renewals = slices.DeleteFunc(slices.Clone(carried), func(r auth.Renewal) bool {
 		return !s.notes.lacks(n.chain.Lineage()[r.Generation], noteState{renewedMicros: r.ExpiresMicros})
 	})
-	if len(n.renewals) == 0 && (!n.revokes() || s.HasNote(n.chain)) {
+	if len(n.renewals) == 0 && (!n.revokes() || s.IsRevoked(n.chain)) {
 		return note{}, nil
 	}
 	if n.revokes() && !s.parts.Tokens().VerifyRevocation(s.member.ClusterID, n.chain, n.revocation) {

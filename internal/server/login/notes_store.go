@@ -39,7 +39,7 @@ func (ns *notes) add(ctx context.Context, list []note) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	if err := ns.db.PutOwn(ctx, rows...); err != nil {
+	if err := ns.db.PutLocal(ctx, rows...); err != nil {
 		return err
 	}
 	for _, n := range list {
@@ -50,10 +50,10 @@ func (ns *notes) add(ctx context.Context, list []note) error {
 
 // gc deletes replaced renewals, and the notes of tokens beyond their horizon. It keeps the latter for an extra
 // jwt.Leeway, in case the clock is set back. A row that cannot be deleted now is found again at the next start.
-func (ns *notes) sweep(ctx context.Context) error {
-	expired := ns.forget(time.Now().Add(-jwt.Leeway).UnixMicro())
+func (ns *notes) gc(ctx context.Context) error {
+	expired := ns.dropExpired(time.Now().Add(-jwt.Leeway).UnixMicro())
 	for keys := range slices.Chunk(expired, peer.MaxNotes) {
-		if err := ns.db.DeleteOwn(ctx, keys...); err != nil {
+		if err := ns.db.DeleteLocal(ctx, keys...); err != nil {
 			return err
 		}
 	}

@@ -25,9 +25,9 @@ const (
 
 // noteSources has how far this node has read the notes of each other member. The zero value is ready to use.
 type noteSources struct {
-	mu      sync.Mutex
-	of      map[dsv.NodeID]noteProgress
-	pulling map[dsv.NodeID]bool
+	mu       sync.Mutex
+	progress map[dsv.NodeID]noteProgress
+	pulling  map[dsv.NodeID]bool
 	// readOnce has an entry for each member that has sent its cursor. It is true once this process has read that
 	// member's notes to the end.
 	readOnce map[dsv.NodeID]bool
@@ -40,15 +40,15 @@ type noteProgress struct {
 
 // beginPull marks a pull from a member as running, and returns where to resume. It returns false if there is nothing
 // new, or if a pull is already running.
-func (ns *noteSources) begin(member dsv.NodeID, newest *wire.NoteCursor) (noteProgress, bool) {
+func (ns *noteSources) beginPull(member dsv.NodeID, newest *wire.NoteCursor) (noteProgress, bool) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
-	if ns.of == nil {
-		ns.of = map[dsv.NodeID]noteProgress{}
+	if ns.progress == nil {
+		ns.progress = map[dsv.NodeID]noteProgress{}
 		ns.pulling = map[dsv.NodeID]bool{}
 		ns.readOnce = map[dsv.NodeID]bool{}
 	}
-	progress := ns.of[member]
+	progress := ns.progress[member]
 	if !progress.retryAt.IsZero() && time.Now().After(progress.retryAt) {
 		progress = noteProgress{}
 	}
@@ -61,10 +61,10 @@ func (ns *noteSources) begin(member dsv.NodeID, newest *wire.NoteCursor) (notePr
 	return progress, true
 }
 
-func (ns *noteSources) end(member dsv.NodeID, progress noteProgress, atEnd bool) {
+func (ns *noteSources) endPull(member dsv.NodeID, progress noteProgress, atEnd bool) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
-	ns.of[member] = progress
+	ns.progress[member] = progress
 	ns.readOnce[member] = ns.readOnce[member] || atEnd
 	delete(ns.pulling, member)
 }
@@ -77,7 +77,7 @@ func (ns *noteSources) busy() bool {
 
 // lacksNotes reports whether this node has yet to read all the notes of k members, or of every member that has sent a
 // cursor if those are fewer. Any k members together have all notes, so a single member cannot keep the result true.
-func (ns *noteSources) unread(k int) bool {
+func (ns *noteSources) lacksNotes(k int) bool {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	read := 0
@@ -90,7 +90,7 @@ func (ns *noteSources) unread(k int) bool {
 }
 
 // LacksNotes implements [peer.Logins].
-func (s *Service) LacksNotes() bool { return s.sources.unread(s.member.Quorum.K) }
+func (s *Service) LacksNotes() bool { return s.sources.lacksNotes(s.member.Quorum.K) }
 
 // NewestNote implements [peer.Logins].
 func (s *Service) NewestNote() *wire.NoteCursor { return s.notes.newest() }
@@ -110,11 +110,11 @@ func (s *Service) GetNotes(_ context.Context, _ dsv.NodeID, q *wire.NoteList) (*
 
 // OnNewestNote implements [peer.Logins]. It starts to fetch a member's notes in the background, if the cursor of its
 // newest note shows that this node has not seen them all.
-func (s *Service) HeardOfNotes(member dsv.NodeID, newest *wire.NoteCursor) {
-	if progress, due := s.sources.begin(member, newest); due {
+func (s *Service) OnNewestNote(member dsv.NodeID, newest *wire.NoteCursor) {
+	if progress, due := s.sources.beginPull(member, newest); due {
 		s.tasks.Go(func() {
 			progress, atEnd := s.pull(s.tasks.Ctx, member, progress)
-			s.sources.end(member, progress, atEnd)
+			s.sources.endPull(member, progress, atEnd)
 		})
 	}
 }
@@ -137,14 +137,14 @@ func (s *Service) pull(ctx context.Context, member dsv.NodeID, progress noteProg
 		if err != nil {
 			return progress, false
 		}
-		passedOver, err := s.fetchNotes(ctx, member, page)
+		skipped, err := s.fetchNotes(ctx, member, page)
 		if err != nil {
 			return progress, false
 		}
 		if err := s.copyExposures(ctx, page); err != nil {
 			return progress, false
 		}
-		if passedOver && progress.retryAt.IsZero() {
+		if skipped && progress.retryAt.IsZero() {
 			progress.retryAt = time.Now().Add(notesRetryInterval)
 		}
 		progress.cursor = page.GetNext()
@@ -156,18 +156,18 @@ func (s *Service) pull(ctx context.Context, member dsv.NodeID, progress noteProg
 
 // fetchNotes fetches and stores those of a member's notes that this node lacks. It reports whether it has skipped one
 // that may be accepted later.
-func (s *Service) fetchNotes(ctx context.Context, member dsv.NodeID, page *wire.NoteList) (passedOver bool, _ error) {
-	mayPass := func(err error) bool { return dsv.KindOf(err) != dsv.KindUnauthenticated }
+func (s *Service) fetchNotes(ctx context.Context, member dsv.NodeID, page *wire.NoteList) (skipped bool, _ error) {
+	retryable := func(err error) bool { return dsv.KindOf(err) != dsv.KindUnauthenticated }
 	for missing := range slices.Chunk(s.notes.missing(page), peer.MaxNotes) {
 		fetched, err := s.peers.GetNotes(ctx, member, &wire.NoteList{Accessors: missing})
 		if err != nil {
 			return false, err
 		}
-		refused, err := s.takeNotes(ctx, fetched)
+		refused, err := s.acceptNotes(ctx, fetched)
 		if err != nil {
 			return false, err
 		}
-		passedOver = passedOver || slices.ContainsFunc(refused, mayPass)
+		skipped = skipped || slices.ContainsFunc(refused, retryable)
 	}
-	return passedOver, nil
+	return skipped, nil
 }

@@ -157,8 +157,8 @@ func TestEveryHolderAppliesEveryLink(t *testing.T) {
 
 func TestANarrowChildHasItsOwnKeysAndOutcomes(t *testing.T) {
 	play(t, func(t *testing.T, w *world) {
-		as := func(verb string) *coordinator.Session {
-			return w.Nodes[0].As(crypt.Must(w.narrow(w.Token, dsv.ChildRequest{Verbs: []string{verb}})).Token)
+		as := func(action string) *coordinator.Session {
+			return w.Nodes[0].As(crypt.Must(w.narrow(w.Token, dsv.ChildRequest{Verbs: []string{action}})).Token)
 		}
 		byChild := crypt.Must(w.write(as("create"), core.Path("shop", "A"), "key"))
 		byParent := crypt.Must(w.write(w.Nodes[0].As(w.Token), core.Path("shop", "B"), "key"))

@@ -13,18 +13,18 @@ import (
 )
 
 // gracePeriod is the least time that callQuorum waits for more responses once it has a quorum.
-const graceTime = 100 * time.Millisecond
+const gracePeriod = 100 * time.Millisecond
 
 // quorum says how many members have to succeed, and how many are worth a short wait.
 type quorum struct {
 	need, want int
-	verb       string // what they do, for the error
+	action     string // what they do, for the error
 }
 
 // callQuorum runs call for all members concurrently, and returns between q.need and q.want results. Once it has q.need,
 // it waits for more for as long again as that took. call must return when its context is done.
-func askAll[T any](
-	ctx context.Context, members []dsv.NodeID, q quorum, ask func(context.Context, dsv.NodeID) (T, error),
+func callQuorum[T any](
+	ctx context.Context, members []dsv.NodeID, q quorum, call func(context.Context, dsv.NodeID) (T, error),
 ) ([]T, error) {
 	type reply struct {
 		from   dsv.NodeID
@@ -39,7 +39,7 @@ func askAll[T any](
 	replies := make(chan reply, len(members))
 	for _, member := range members {
 		wg.Go(func() {
-			result, err := ask(ctx, member)
+			result, err := call(ctx, member)
 			replies <- reply{member, result, err}
 		})
 	}
@@ -54,20 +54,20 @@ func askAll[T any](
 		}
 		results = append(results, r.result)
 		if len(results) == q.need {
-			grace := time.AfterFunc(max(graceTime, time.Since(began)), cancel)
+			grace := time.AfterFunc(max(gracePeriod, time.Since(began)), cancel)
 			defer grace.Stop()
 		}
 	}
 	if len(results) < q.need {
-		return nil, q.missed(len(results), failures)
+		return nil, q.shortfallError(len(results), failures)
 	}
 	return results, nil
 }
 
 // shortfallError returns the error for too few results, with the causes at the first few members.
-func (q quorum) missed(have int, failures map[dsv.NodeID]error) error {
+func (q quorum) shortfallError(have int, failures map[dsv.NodeID]error) error {
 	const maxCauses = 4
-	e := unavailable("only %d of the %d nodes that are needed could %s", have, q.need, q.verb)
+	e := unavailable("only %d of the %d nodes that are needed could %s", have, q.need, q.action)
 	e.Have = have
 	e.Need = q.need
 	for i, member := range slices.Sorted(maps.Keys(failures)) {

@@ -20,13 +20,13 @@ const maxLookups = 4
 // extension, or 0. An expiry never moves back. After an error, the token has either the old expiry or the new one.
 func (s *Service) Renew(ctx context.Context, token *auth.Signer, increment time.Duration) (expiresMicros int64, _ error) {
 	chain := token.Chain
-	own := len(chain.Links)
+	generation := len(chain.Links)
 	// A renewal that this node already has is repeated, because an earlier attempt may have reached too few members.
-	expiresMicros = max(chain.Lease().NextExpiry(time.Now(), increment), s.notes.expiryOf(chain, own))
+	expiresMicros = max(chain.Lease().NextExpiry(time.Now(), increment), s.notes.expiryOf(chain, generation))
 	if expiresMicros == chain.ExpiresMicros() {
 		return expiresMicros, nil
 	}
-	if err := s.notes.roomToRenew(chain, own); err != nil {
+	if err := s.notes.checkRenewalQuota(chain, generation); err != nil {
 		return 0, err
 	}
 	release, err := s.renewing.Acquire(ctx, rootOf(chain), 1, maxIssuing)
@@ -38,11 +38,11 @@ func (s *Service) Renew(ctx context.Context, token *auth.Signer, increment time.
 	if err != nil {
 		return 0, err
 	}
-	ofAncestors, err := s.notes.renewalsOf(chain.Lineage()[:own])
+	ofAncestors, err := s.notes.renewalsOf(chain.Lineage()[:generation])
 	if err != nil {
 		return 0, err
 	}
-	return expiresMicros, s.spread(ctx, note{chain: chain, renewals: append(ofAncestors, renewal)}, "store the renewal")
+	return expiresMicros, s.broadcastNote(ctx, note{chain: chain, renewals: append(ofAncestors, renewal)}, "store the renewal")
 }
 
 // withEndorsements returns a renewal with new endorsements of at least k members.
@@ -53,13 +53,13 @@ func (s *Service) withEndorsements(ctx context.Context, chain *auth.Chain, r aut
 		Chain:    []byte(chain.UpTo(r.Generation).Encoded()),
 		Renewal:  r.Bytes(),
 	}
-	ask := func(ctx context.Context, member dsv.NodeID) (*wire.Endorsement, error) {
+	call := func(ctx context.Context, member dsv.NodeID) (*wire.Endorsement, error) {
 		if member == s.member.Node {
 			return s.EndorseRenewal(ctx, member, request)
 		}
 		return s.peers.EndorseRenewal(ctx, member, request)
 	}
-	r.Endorsements, err = s.collectEndorsements(ctx, "confirm the renewal", proof.Renewal, r.SignedBytes(chain), ask)
+	r.Endorsements, err = s.collectEndorsements(ctx, "confirm the renewal", proof.Renewal, r.SignedBytes(chain), call)
 	return r, err
 }
 
@@ -77,10 +77,10 @@ func (s *Service) EndorseRenewal(ctx context.Context, _ dsv.NodeID, q *wire.Rene
 	if err := s.parts.AwaitSettings(ctx, q.GetSettings()); err != nil {
 		return nil, err
 	}
-	if _, err := s.authenticateAlone(ctx, chain); err != nil {
+	if _, err := s.authenticateLocally(ctx, chain); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(s.checkRequest(chain, r), s.notes.roomToRenew(chain, r.Generation)); err != nil {
+	if err := cmp.Or(s.checkRenewalRequest(chain, r), s.notes.checkRenewalQuota(chain, r.Generation)); err != nil {
 		return nil, err
 	}
 	return &wire.Endorsement{Signature: s.identity.EndorseRenewal(r.SignedBytes(chain))}, nil
@@ -88,7 +88,7 @@ func (s *Service) EndorseRenewal(ctx context.Context, _ dsv.NodeID, q *wire.Rene
 
 // checkRenewalRequest returns nil if the token itself has signed its renewal, and the new expiry is no later than one
 // renewal made now could reach.
-func (s *Service) checkRequest(chain *auth.Chain, r auth.Renewal) error {
+func (s *Service) checkRenewalRequest(chain *auth.Chain, r auth.Renewal) error {
 	switch {
 	case !r.SignedByToken(s.member.ClusterID, chain):
 		return errInvalidToken
@@ -101,13 +101,13 @@ func (s *Service) checkRequest(chain *auth.Chain, r auth.Renewal) error {
 // checkRenewals is checkNote for a genuine chain that is not revoked. If the endorsers of a renewal have got new
 // stores, it asks for new endorsements. Otherwise a new disk could not learn of a renewal that all other members honor.
 func (s *Service) checkRenewals(ctx context.Context, n note) (note, error) {
-	taken := note{chain: n.chain}
+	accepted := note{chain: n.chain}
 	for _, r := range n.renewals {
 		now := time.Now().UnixMicro()
 		if now >= horizon(n.chain.At(r.Generation), r.ExpiresMicros) {
 			return note{}, errInvalidToken
 		}
-		err := cmp.Or(s.checkRequest(n.chain, r), s.notes.roomToRenew(n.chain, r.Generation))
+		err := cmp.Or(s.checkRenewalRequest(n.chain, r), s.notes.checkRenewalQuota(n.chain, r.Generation))
 		switch {
 		case err != nil, s.isEndorsed(n.chain, r):
 		case now >= r.ExpiresMicros:
@@ -118,9 +118,9 @@ func (s *Service) checkRenewals(ctx context.Context, n note) (note, error) {
 		if err != nil {
 			return note{}, err
 		}
-		taken.renewals = append(taken.renewals, r)
+		accepted.renewals = append(accepted.renewals, r)
 	}
-	return taken, nil
+	return accepted, nil
 }
 
 // isEndorsed reports whether the active stores of k members have signed a renewal.
@@ -132,7 +132,7 @@ func (s *Service) isEndorsed(chain *auth.Chain, r auth.Renewal) bool {
 // lookUpRenewals asks at least k members for their notes on a chain, and stores them. Any k members include one that
 // has each successful renewal, so a gateway that missed a renewal does not refuse a valid token.
 func (s *Service) lookUpRenewals(ctx context.Context, chain *auth.Chain) error {
-	if _, err := s.callerBySettings(chain, time.Now()); err != nil || s.HasNote(chain) {
+	if _, err := s.callerBySettings(chain, time.Now()); err != nil || s.IsRevoked(chain) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
@@ -144,12 +144,12 @@ func (s *Service) lookUpRenewals(ctx context.Context, chain *auth.Chain) error {
 	defer release()
 	request := &wire.NoteList{Accessors: lists.Map(chain.Lineage(), func(a auth.Accessor) []byte { return a[:] })}
 	members := s.parts.Config().Members
-	q := quorum{need: s.member.Quorum.K, want: len(members), verb: "tell whether the token was renewed"}
-	_, err = askAll(ctx, members, q, func(whileNeeded context.Context, member dsv.NodeID) (struct{}, error) {
+	q := quorum{need: s.member.Quorum.K, want: len(members), action: "tell whether the token was renewed"}
+	_, err = callQuorum(ctx, members, q, func(callCtx context.Context, member dsv.NodeID) (struct{}, error) {
 		if member == s.member.Node {
 			return struct{}{}, nil
 		}
-		return struct{}{}, s.lookUpAt(whileNeeded, member, request)
+		return struct{}{}, s.lookUpAt(callCtx, member, request)
 	})
 	return err
 }
@@ -161,7 +161,7 @@ func (s *Service) lookUpAt(ctx context.Context, member dsv.NodeID, request *wire
 	if err != nil {
 		return err
 	}
-	refused, err := s.takeNotes(ctx, found)
+	refused, err := s.acceptNotes(ctx, found)
 	for _, refusal := range refused {
 		if refusal != errUnendorsed && dsv.KindOf(refusal) != dsv.KindUnauthenticated {
 			return refusal

@@ -33,9 +33,9 @@ func (w *world) periodicPass() dsv.Secret {
 	return w.login(0).Token
 }
 
-func (w *world) childFor(parent dsv.Secret, life auth.Lifetime) dsv.Secret {
+func (w *world) childFor(parent dsv.Secret, lifetime auth.Lifetime) dsv.Secret {
 	w.t.Helper()
-	l, err := w.Nodes[0].Gateway.Logins.CreateChildFor(w.t.Context(), w.Nodes[0].As(parent), coordinator.ChildSpec{Life: life})
+	l, err := w.Nodes[0].Gateway.Logins.CreateChildFromSpec(w.t.Context(), w.Nodes[0].As(parent), coordinator.ChildSpec{Lifetime: lifetime})
 	w.Must(err)
 	return l.Token
 }
@@ -282,7 +282,7 @@ func TestNothingLastsLongerBelowLevel6(t *testing.T) {
 		w.ended(pass, dsv.KindUnauthenticated)
 
 		w.renew(w.childFor(w.Token, auth.Lifetime{TTL: step, Max: time.Hour}), time.Hour, step)
-		_, err := w.Nodes[0].Gateway.Logins.CreateChildFor(t.Context(), w.Nodes[0].Session(), coordinator.ChildSpec{Life: periodic})
+		_, err := w.Nodes[0].Gateway.Logins.CreateChildFromSpec(t.Context(), w.Nodes[0].Session(), coordinator.ChildSpec{Lifetime: periodic})
 		w.wantKind(err, dsv.KindInvalid)
 		end, lease := periodic.ForChild(time.Now(), 0)
 		chain, text, err := w.signer(w.Token).Child("", auth.Link{ExpiresMicros: end, Lease: lease})

@@ -13,14 +13,14 @@ import (
 // Revoke revokes an authenticated pass or child, and all its children. by is the token itself or its parent. It
 // succeeds once all but k-1 members have stored the note, so that every k holders or endorsers include one of them.
 func (s *Service) Revoke(ctx context.Context, by *auth.Signer, chain *auth.Chain) error {
-	if err := s.notes.roomToRevoke(chain); err != nil {
+	if err := s.notes.checkRevocationQuota(chain); err != nil {
 		return err
 	}
 	renewals, err := s.notes.renewalsOf(chain.Lineage())
 	if err != nil {
 		return err
 	}
-	err = s.spread(ctx, note{chain: chain, revocation: by.Revocation(chain), renewals: renewals}, "store the revocation")
+	err = s.broadcastNote(ctx, note{chain: chain, revocation: by.Revocation(chain), renewals: renewals}, "store the revocation")
 	if e := dsv.AsError(err); e != nil && e.Have > 0 { // A retry would be refused by every node that has the note.
 		e.Kind = dsv.KindUnknownOutcome
 		e.Code = dsv.CodeOutcomeUnknown
@@ -30,14 +30,14 @@ func (s *Service) Revoke(ctx context.Context, by *auth.Signer, chain *auth.Chain
 }
 
 // AcceptRevocation verifies and stores the note of an end-to-end client, which sends it to all members itself.
-func (s *Service) TakeRevocation(ctx context.Context, chain *auth.Chain, signature []byte) error {
+func (s *Service) AcceptRevocation(ctx context.Context, chain *auth.Chain, signature []byte) error {
 	n := note{chain: chain, revocation: signature}
 	_, err := s.PutNotes(ctx, s.member.Node, &wire.Notes{Notes: []*wire.Note{n.message()}})
 	return err
 }
 
 // IsRevoked reports whether this node has a note that revokes a token or one of its ancestors.
-func (s *Service) HasNote(chain *auth.Chain) bool { return s.notes.revokesAny(chain.Lineage()...) }
+func (s *Service) IsRevoked(chain *auth.Chain) bool { return s.notes.revokesAny(chain.Lineage()...) }
 
 // MayBeRenewed reports whether a genuine token could still be valid through a renewal that this node has not seen. Such
 // a token needs a note to be revoked, even if it seems to have expired.
@@ -57,22 +57,22 @@ func (s *Service) MayBeRenewed(chain *auth.Chain) bool {
 // the note stays. That renewal needs no endorsements, because it extends nothing, and a revocation must not fail
 // because endorsers have lost their stores.
 func (s *Service) checkRevocation(n note) (note, error) {
-	own := len(n.chain.Links)
-	expiry := s.notes.expiryOf(n.chain, own)
-	n.renewals = slices.DeleteFunc(n.renewals, func(r auth.Renewal) bool { return r.Generation != own })
+	generation := len(n.chain.Links)
+	expiry := s.notes.expiryOf(n.chain, generation)
+	n.renewals = slices.DeleteFunc(n.renewals, func(r auth.Renewal) bool { return r.Generation != generation })
 	for _, r := range n.renewals {
-		if err := s.checkRequest(n.chain, r); err != nil {
+		if err := s.checkRenewalRequest(n.chain, r); err != nil {
 			return note{}, err
 		}
 		// A pass is the exception: this renewal replaces the stored one, from which a new member verifies that the pass
 		// is genuine.
-		if own == 0 && len(s.signersOf(n.chain, s.settledNow(), r)) < s.member.Quorum.K {
+		if generation == 0 && len(s.signersOf(n.chain, s.settledNow(), r)) < s.member.Quorum.K {
 			return note{}, errUnendorsed
 		}
 		expiry = r.ExpiresMicros
 	}
-	if time.Now().UnixMicro() >= horizon(n.chain.At(own), expiry) {
+	if time.Now().UnixMicro() >= horizon(n.chain.At(generation), expiry) {
 		return note{}, errInvalidToken
 	}
-	return n, s.notes.roomToRevoke(n.chain)
+	return n, s.notes.checkRevocationQuota(n.chain)
 }

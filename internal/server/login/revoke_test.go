@@ -135,7 +135,7 @@ func TestANodeIsNotWholeWithoutTheNotes(t *testing.T) {
 			return info.GetInSync()
 		}
 		w.Cut(4, 1)
-		fresh.Logins.HeardOfNotes(w.Nodes[1].ID, w.Nodes[1].Logins.NewestNote())
+		fresh.Logins.OnNewestNote(w.Nodes[1].ID, w.Nodes[1].Logins.NewestNote())
 		if !fresh.Rep.Freshness.InSync() || whole() {
 			t.Errorf("it has all shards: %v; and counts as whole, though it could not fetch notes: %v", fresh.Rep.Freshness.InSync(), whole())
 		}

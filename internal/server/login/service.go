@@ -96,8 +96,8 @@ func (s *Service) Close() { s.tasks.Close() }
 
 func (s *Service) upkeep(ctx context.Context) {
 	for sleep.For(ctx, upkeepInterval) {
-		s.forgetExpired()
-		err := errors.Join(s.notes.sweep(ctx), s.keys.upkeep(ctx), s.sweepExposures(ctx))
+		s.evictExpiredChains()
+		err := errors.Join(s.notes.gc(ctx), s.keys.upkeep(ctx), s.gcExposures(ctx))
 		if err != nil && ctx.Err() == nil {
 			s.logger.Warn("cannot delete what expired logins have left in the store", "err", err)
 		}

@@ -16,7 +16,7 @@ const (
 	// maxVerified is how many verified chains are cached. Each takes about 1.5 KB.
 	maxVerified = 16384
 	// settledStoresTTL is how long the gateway caches the stores that are active in all partitions.
-	settledFor = 100 * time.Millisecond
+	settledStoresTTL = 100 * time.Millisecond
 )
 
 // verifiedChain is a chain whose signatures are genuine. It does not mean that the token is valid: whether the signers'
@@ -43,27 +43,27 @@ type activeStore func(member dsv.NodeID) dsv.StoreID
 
 // settledStores caches the result of SettledStores, which is too slow to call for each request.
 type settledStores struct {
-	of map[dsv.NodeID]dsv.StoreID
-	at time.Time
+	byMember map[dsv.NodeID]dsv.StoreID
+	at       time.Time
 }
 
 // Authenticate returns the caller of a token that was shown to this node, and that [auth.ParseSigner] has read.
 func (s *Service) Authenticate(ctx context.Context, chain *auth.Chain) (*auth.Caller, error) {
-	caller, err := s.authenticateAlone(ctx, chain)
-	if err == errLapsed || err == errUnendorsed && chain.At(0).Lease.Renewable() {
+	caller, err := s.authenticateLocally(ctx, chain)
+	if err == errMaybeExpired || err == errUnendorsed && chain.At(0).Lease.Renewable() {
 		if err := s.lookUpRenewals(ctx, chain); err != nil {
 			return nil, err
 		}
-		caller, err = s.authenticateAlone(ctx, chain)
+		caller, err = s.authenticateLocally(ctx, chain)
 	}
-	if err == errLapsed || err == errUnendorsed && !s.lags() {
+	if err == errMaybeExpired || err == errUnendorsed && !s.isLagging() {
 		return nil, errInvalidToken
 	}
 	return caller, err
 }
 
 // authenticateLocally is Authenticate with only the notes that this node has. It asks no other member for renewals.
-func (s *Service) authenticateAlone(ctx context.Context, chain *auth.Chain) (*auth.Caller, error) {
+func (s *Service) authenticateLocally(ctx context.Context, chain *auth.Chain) (*auth.Caller, error) {
 	if err := s.verifySettled(chain); err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (s *Service) authenticateAlone(ctx context.Context, chain *auth.Chain) (*au
 // AuthenticateStatement is a holder's check of a request that a gateway sends for a pass or a child. It verifies the
 // chain against the active stores of partition p, and that the token has signed the statement for this node's store. It
 // returns the caller.
-func (s *Service) Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller, error) {
+func (s *Service) AuthenticateStatement(p dsv.Partition, chain, statement []byte) (*auth.Caller, error) {
 	v, err := s.verify(string(chain), func(member dsv.NodeID) dsv.StoreID {
 		if store := s.parts.StoreOf(p, member); !store.Retired {
 			return store.ID
@@ -88,7 +88,7 @@ func (s *Service) Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller,
 	if err != nil {
 		return nil, err
 	}
-	if !v.speaksTo(s.member.ClusterID, statement, s.identity.OwnStores(p)) {
+	if !v.hasSignedStatement(s.member.ClusterID, statement, s.identity.OwnStores(p)) {
 		return nil, peer.ErrOtherStore
 	}
 	return s.callerOf(v.Chain)
@@ -98,7 +98,7 @@ func (s *Service) Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller,
 func (s *Service) callerOf(chain *auth.Chain) (*auth.Caller, error) {
 	now := time.Now()
 	expiry := s.ExpiryOf(chain) // This comes first, since a revocation may bring a renewal that nobody has endorsed.
-	if s.HasNote(chain) {
+	if s.IsRevoked(chain) {
 		return nil, errInvalidToken
 	}
 	caller, err := s.callerBySettings(chain, now)
@@ -106,7 +106,7 @@ func (s *Service) callerOf(chain *auth.Chain) (*auth.Caller, error) {
 		return nil, err
 	}
 	if now.UnixMicro() >= expiry {
-		return nil, errLapsed
+		return nil, errMaybeExpired
 	}
 	caller.ExpiresMicros = s.notes.expiryOf(chain, len(chain.Links))
 	return caller, nil
@@ -124,8 +124,8 @@ func (s *Service) callerBySettings(chain *auth.Chain, now time.Time) (*auth.Call
 // gateway refuses what some holders would never accept.
 func (s *Service) verifySettled(chain *auth.Chain, carried ...auth.Renewal) error {
 	stores := s.settled.Load()
-	active := func(member dsv.NodeID) dsv.StoreID { return stores.of[member] }
-	if stores != nil && time.Since(stores.at) < settledFor && s.remembered(chain.Encoded(), active) != nil {
+	active := func(member dsv.NodeID) dsv.StoreID { return stores.byMember[member] }
+	if stores != nil && time.Since(stores.at) < settledStoresTTL && s.cachedChain(chain.Encoded(), active) != nil {
 		return nil
 	}
 	_, err := s.verify(chain.Encoded(), s.settledNow(), carried...)
@@ -134,15 +134,15 @@ func (s *Service) verifySettled(chain *auth.Chain, carried ...auth.Renewal) erro
 
 // settledNow reads the stores that are active in all partitions, and caches them.
 func (s *Service) settledNow() activeStore {
-	stores := &settledStores{of: s.parts.SettledStores(), at: time.Now()}
+	stores := &settledStores{byMember: s.parts.SettledStores(), at: time.Now()}
 	s.settled.Store(stores)
-	return func(member dsv.NodeID) dsv.StoreID { return stores.of[member] }
+	return func(member dsv.NodeID) dsv.StoreID { return stores.byMember[member] }
 }
 
 // verify checks the signatures of an encoded chain: each link, and on a pass those of k members' active stores. carried
 // are the renewals that have come with the chain.
 func (s *Service) verify(encoded string, active activeStore, carried ...auth.Renewal) (*verifiedChain, error) {
-	if v := s.remembered(encoded, active); v != nil {
+	if v := s.cachedChain(encoded, active); v != nil {
 		return v, nil
 	}
 	chain, err := auth.ParseChain([]byte(encoded))
@@ -154,7 +154,7 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 		return nil, errInvalidToken
 	}
 	if chain.Level() > max(s.parts.Config().Level, auth.PolicyLevel) {
-		return nil, errTooEarly
+		return nil, errLevelTooLow
 	}
 	restore, err := s.lastRestore()
 	if err != nil {
@@ -176,7 +176,7 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 }
 
 // cachedChain returns a chain that was verified before and whose signers are still active, or nil.
-func (s *Service) remembered(encoded string, active activeStore) *verifiedChain {
+func (s *Service) cachedChain(encoded string, active activeStore) *verifiedChain {
 	v, ok := s.verified.Get(encoded)
 	if !ok || !v.endorsed(s.member.Quorum.K, active) {
 		return nil
@@ -231,7 +231,7 @@ func (v *verifiedChain) endorsed(k int, active activeStore) bool {
 }
 
 // hasSignedStatement reports whether the token's key has signed a statement for one of the stores.
-func (v *verifiedChain) speaksTo(cluster string, statement []byte, stores []dsv.StoreID) bool {
+func (v *verifiedChain) hasSignedStatement(cluster string, statement []byte, stores []dsv.StoreID) bool {
 	last := v.statement.Load()
 	if last != nil && last.signature == string(statement) && slices.Contains(stores, last.store) {
 		return true
@@ -246,7 +246,7 @@ func (v *verifiedChain) speaksTo(cluster string, statement []byte, stores []dsv.
 }
 
 // isLagging reports whether other nodes have applied log records, and so maybe a JOIN, that this node has yet to apply.
-func (s *Service) lags() bool {
+func (s *Service) isLagging() bool {
 	for p := range dsv.Partition(s.parts.Count()) {
 		if s.sync.Behind(p) && !s.parts.StopOf(p).Stopped() {
 			return true
@@ -255,7 +255,7 @@ func (s *Service) lags() bool {
 	return false
 }
 
-func (s *Service) forgetExpired() {
+func (s *Service) evictExpiredChains() {
 	now := time.Now().UnixMicro()
 	for _, v := range s.verified.Values() {
 		if now >= s.ExpiryOf(v.Chain) {

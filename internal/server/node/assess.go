@@ -15,7 +15,7 @@ const assessInterval = 2 * time.Second
 
 // watchFindings keeps the assessment up to date and logs its changes, until the node stops.
 func (n *Node) watchFindings(ctx context.Context) {
-	journal := cmp.Or(n.world.journal, new(health.Journal))
+	journal := cmp.Or(n.env.journal, new(health.Journal))
 	journal.Log = n.log
 	for sleep.For(ctx, assessInterval) && !n.stopping.Load() && n.Err() == nil {
 		if !n.seal.isSet() {
@@ -33,11 +33,11 @@ func (n *Node) assessment() []dsv.Finding {
 		return n.Reporter().Findings()
 	}
 	n.start.kind.Store(f.Kind)
-	return n.start.assessment.Update(now, append(n.raised(), f))
+	return n.start.assessment.Update(now, append(n.backgroundFindings(), f))
 }
 
 // backgroundFindings returns the findings that background work has raised, whether the node is sealed or not.
-func (n *Node) raised() []*health.Finding {
+func (n *Node) backgroundFindings() []*health.Finding {
 	found := n.alarms.All()
 	if o := n.opened.Load(); o != nil {
 		if topics := o.log.GoneTopics(); topics != "" {

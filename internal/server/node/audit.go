@@ -59,7 +59,7 @@ func (n *Node) auditCluster() audit.Cluster { return n.peers.AuditCluster(peer.P
 // detached reports whether the node must write no files. A node whose directory was deleted or mounted over may have
 // the last shards of some secrets, so it has to go on serving them.
 func (n *Node) detached() bool {
-	return n.dir.memory || n.diskless() || errors.Is(n.dir.sameDisk(), errOtherDisk)
+	return n.dir.memory || n.diskless() || errors.Is(n.dir.checkSameDisk(), errOtherDisk)
 }
 
 // hasRoomForAudit reports whether the free space is well above the floor. The audit log grows only then, so that reads

@@ -41,7 +41,7 @@ type backend struct {
 func (n *Node) newBackend() (*backend, error) {
 	name := n.cfg.Store.Name()
 	b := &backend{
-		connect: n.world.Drivers[name],
+		connect: n.env.Drivers[name],
 		client:  n.creds.database,
 		owner:   fmt.Sprintf("%s of cluster %s", n.cfg.Node.ID, n.cfg.Cluster.ID),
 		dir:     n.dir,
@@ -69,11 +69,11 @@ func (b *backend) String() string {
 
 // open sets o.store, and also o.database if the store is in a database. It waits while the database is unreachable or
 // the disk is full.
-func (b *backend) open(ctx context.Context, root *keeper.Root, o *opened) (err error) {
+func (b *backend) open(ctx context.Context, root *keeper.Root, o *openedParts) (err error) {
 	if b.connect == nil {
 		o.store, err = b.dir.openStore(ctx, root)
-		if err == nil && !b.dir.memory && exists(b.dir.noteFile()) {
-			err = sealed.RemoveCleanMark(b.dir.noteFile())
+		if err == nil && !b.dir.memory && exists(b.dir.cleanMarkFile()) {
+			err = sealed.RemoveCleanMark(b.dir.cleanMarkFile())
 		}
 		return err
 	}
@@ -81,7 +81,7 @@ func (b *backend) open(ctx context.Context, root *keeper.Root, o *opened) (err e
 		Owner:         b.owner,
 		EncryptionKey: root.Derive("sealed store"),
 		Rotating:      exists(b.dir.retiredDir()),
-		CleanMark:     b.dir.noteFile(),
+		CleanMark:     b.dir.cleanMarkFile(),
 		Repairable:    state.ShardRows,
 		HasRoom:       b.dir.hasRoom,
 		Logger:        b.log,
@@ -106,7 +106,7 @@ func (b *backend) open(ctx context.Context, root *keeper.Root, o *opened) (err e
 func (b *backend) withDatabase(ctx context.Context, use func(driver.DB) error) error {
 	var last lastError
 	for {
-		if err := b.dir.sameDisk(); err != nil {
+		if err := b.dir.checkSameDisk(); err != nil {
 			return err
 		}
 		attempt, cancel := context.WithTimeout(ctx, databaseConnectTimeout)
@@ -118,7 +118,7 @@ func (b *backend) withDatabase(ctx context.Context, use func(driver.DB) error) e
 		if err == nil || needsOperator(err) {
 			return err
 		}
-		finding := health.DatabaseAway.Newf("waiting for the store in %s: %w", b, err).WithNext(health.CheckDatabaseLogin)
+		finding := health.DatabaseUnreachable.Newf("waiting for the store in %s: %w", b, err).WithNext(health.CheckDatabaseLogin)
 		b.seal.setCause(finding)
 		if last.set(finding) {
 			b.log.Error(finding.Error())
@@ -139,8 +139,8 @@ func needsOperator(err error) bool {
 // dropOldStores waits until the replica has all its shards. Then it deletes the stores of other drivers in the data
 // directory, and the database's rows under other root keys. A node in memory deletes nothing. It returns nil if ctx
 // ends first.
-func (b *backend) dropEarlier(ctx context.Context, o *opened) error {
-	dirs := b.dir.earlierStores()
+func (b *backend) dropOldStores(ctx context.Context, o *openedParts) error {
+	dirs := b.dir.oldStores()
 	if len(dirs) == 0 && o.database == nil {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (b *backend) dropEarlier(ctx context.Context, o *opened) error {
 			b.log.Warn("the rows under earlier root keys are not deleted yet; this is tried again", "err", err)
 		}
 	}
-	if !b.dir.holds(o) {
+	if !b.dir.containsStore(o) {
 		return nil
 	}
 	for _, dir := range dirs {
@@ -184,4 +184,6 @@ func awaitRepair(ctx context.Context, rep *replica.Replica) bool {
 
 // containsStore reports whether the directory still belongs to the open store. If not, an old store in it may be the
 // only good one of this node, and must not be deleted.
-func (d *dataDir) holds(o *opened) bool { return d.sameDisk() == nil && !o.store.Gone() }
+func (d *dataDir) containsStore(o *openedParts) bool {
+	return d.checkSameDisk() == nil && !o.store.Gone()
+}

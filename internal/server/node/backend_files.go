@@ -47,7 +47,7 @@ func (b *backend) saveFiles(ctx context.Context, db *sealed.Store, saved fileCop
 	if len(files[keepersName]) == 0 && !exists(b.dir.checkFile()) {
 		files[keepersName] = saved[keepersName]
 	}
-	if err := b.dir.sameDisk(); err != nil || maps.EqualFunc(files, saved, bytes.Equal) {
+	if err := b.dir.checkSameDisk(); err != nil || maps.EqualFunc(files, saved, bytes.Equal) {
 		return saved, err
 	}
 	if err := db.SetFiles(ctx, files); err != nil {
@@ -60,8 +60,8 @@ func (b *backend) saveFiles(ctx context.Context, db *sealed.Store, saved fileCop
 // the database is reachable, and reports whether it has written a file.
 func (b *backend) restoreFiles(ctx context.Context) (restored bool, err error) {
 	d := b.dir
-	traces := []string{d.checkFile(), d.retiredDir(), d.movingDir(), d.backupFile()}
-	if !d.store.OnServer() || slices.ContainsFunc(traces, exists) {
+	markers := []string{d.checkFile(), d.retiredDir(), d.movingDir(), d.backupFile()}
+	if !d.store.OnServer() || slices.ContainsFunc(markers, exists) {
 		return false, nil
 	}
 	var files fileCopies

@@ -40,7 +40,7 @@ func bootOnServer(t *testing.T, cfg config.Config, dir string, servers ...string
 			defer startKeeper(t, network, k.Addr)()
 		}
 		var n *Node
-		n, err = newWithFiles(t.Context(), cfg, World{
+		n, err = newWithFiles(t.Context(), cfg, Environment{
 			Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key,
 			Drivers: map[string]driver.Open{config.Postgres: connect},
 		})
@@ -68,7 +68,7 @@ func commitOneRow(ctx context.Context, n *Node) error {
 	if err != nil {
 		return err
 	}
-	var o opened
+	var o openedParts
 	if err := n.backend.open(ctx, root, &o); err != nil {
 		return err
 	}
@@ -136,14 +136,14 @@ func TestADirectoryDoesNotHoldAStoreThatWasMovedAway(t *testing.T) {
 	}
 	defer st.Close()
 	var dir dataDir
-	o := &opened{store: st}
-	if !dir.holds(o) {
+	o := &openedParts{store: st}
+	if !dir.containsStore(o) {
 		t.Error("a store that is in its place keeps earlier ones from being deleted")
 	}
 	if err := os.Rename(path, path+".moved"); err != nil {
 		t.Fatal(err)
 	}
-	if dir.holds(o) {
+	if dir.containsStore(o) {
 		t.Error("earlier stores would be deleted, although the open one is gone")
 	}
 }

@@ -21,7 +21,7 @@ import (
 const saveFilesInterval = 500 * time.Millisecond
 
 // watchDatabase keeps the copies of the node's files up to date, and stops the node when its store fails.
-func (n *Node) watchDatabase(ctx context.Context, o *opened) {
+func (n *Node) watchDatabase(ctx context.Context, o *openedParts) {
 	var last lastError
 	for {
 		select {
@@ -42,15 +42,17 @@ func (n *Node) watchDatabase(ctx context.Context, o *opened) {
 	}
 }
 
-func (o *opened) databaseAway() bool { return o.database != nil && o.database.Unreachable() != nil }
+func (o *openedParts) databaseUnreachable() bool {
+	return o.database != nil && o.database.Unreachable() != nil
+}
 
 // detectDatabaseUnreachable returns a finding while the database does not respond. The finding omits the driver's
 // error, which is only logged, because callers get the finding before they authenticate.
-func (o *opened) detectDatabaseAway() *health.Finding {
-	if !o.databaseAway() {
+func (o *openedParts) detectDatabaseUnreachable() *health.Finding {
+	if !o.databaseUnreachable() {
 		return nil
 	}
-	return health.DatabaseAway.Because(dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+	return health.DatabaseUnreachable.Because(dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 		"the database of this node does not answer; use another node"))
 }
 
@@ -59,15 +61,15 @@ func (n *Node) describeStore(info *wire.Info) {
 	if n.cfg.Store.Name() != config.Badger {
 		info.Store = n.cfg.Store.Driver
 	}
-	if o := n.parts(); o.database != nil {
+	if o := n.partsOrEmpty(); o.database != nil {
 		info.StoreServer = o.database.Server()
-		info.StoreUnreachable = o.databaseAway()
+		info.StoreUnreachable = o.databaseUnreachable()
 	}
 }
 
 // needsStoreReopen reports whether a node that has failed with err can recover by restarting: its database was rolled
 // back, or was unreachable at a step that cannot wait.
-func reopensStore(err error) bool {
+func needsStoreReopen(err error) bool {
 	return errors.Is(err, sealed.ErrRolledBack) || errors.Is(err, store.ErrUnreachable)
 }
 
@@ -91,7 +93,7 @@ func withDatabaseAdvice(err error) error {
 	case errors.Is(err, sealed.ErrFenced):
 		return health.StoreFenced.Newf("%w. Run only one process as this node", err)
 	case errors.Is(err, store.ErrUnreachable):
-		return health.DatabaseAway.Newf("%w. This node starts again, and waits for it", err)
+		return health.DatabaseUnreachable.Newf("%w. This node starts again, and waits for it", err)
 	case errors.Is(err, driver.ErrMisconfigured), errors.Is(err, sealed.ErrOtherOwner):
 		return fmt.Errorf("%w. See docs/install/stores.md", err)
 	case errors.Is(err, sealed.ErrOtherKey):

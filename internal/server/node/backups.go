@@ -24,7 +24,7 @@ const (
 	ledgerName = "backups.json"
 	// maxBackupClockLead is how far ahead of this node's clock a backup may be dated. A later date would hide that
 	// backups have stopped.
-	maxBackupLead = 5 * time.Minute
+	maxBackupClockLead = 5 * time.Minute
 )
 
 // backupLedger remembers the newest complete backup of each member, also of one that is down. Each member reports only
@@ -49,14 +49,14 @@ type ledgerContent struct {
 }
 
 type storedBackup struct {
-	Micros   int64  `json:"time_us"`
-	Era      uint64 `json:"era"`                // see recovery.MembershipHash
-	Coverage []byte `json:"coverage,omitempty"` // see recovery.Header
+	Micros         int64  `json:"time_us"`
+	MembershipHash uint64 `json:"era"`                // see recovery.MembershipHash
+	Coverage       []byte `json:"coverage,omitempty"` // see recovery.Header
 	// ProtectionHash is the result of recovery.ProtectionHash, or 0 if a node of release 0.4 has recorded the backup.
-	Protection uint64 `json:"protection,omitempty"`
+	ProtectionHash uint64 `json:"protection,omitempty"`
 }
 
-func inFuture(t time.Time) bool { return time.Until(t) > maxBackupLead }
+func inFuture(t time.Time) bool { return time.Until(t) > maxBackupClockLead }
 
 // init fills the ledger with the text of its file, which may be empty. After an error it is usable, and empty.
 func (l *backupLedger) init(text []byte) (err error) {
@@ -72,20 +72,20 @@ func (l *backupLedger) init(text []byte) (err error) {
 	return err
 }
 
-func (l *backupLedger) text() ([]byte, error) {
+func (l *backupLedger) marshal() ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return json.Marshal(l.content)
 }
 
-func (l *backupLedger) of(node dsv.NodeID) storedBackup {
+func (l *backupLedger) newestOf(node dsv.NodeID) storedBackup {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.content.Nodes[node]
 }
 
 // add stores a backup if it is the newest of its node.
-func (l *backupLedger) note(node dsv.NodeID, b storedBackup) {
+func (l *backupLedger) add(node dsv.NodeID, b storedBackup) {
 	if b.Micros <= 0 || inFuture(time.UnixMicro(b.Micros)) {
 		return
 	}
@@ -99,7 +99,7 @@ func (l *backupLedger) note(node dsv.NodeID, b storedBackup) {
 }
 
 // setLastTrim records the time since which max_versions has destroyed no version.
-func (l *backupLedger) noteTrim(last time.Time) {
+func (l *backupLedger) setLastTrim(last time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lastTrim = last
@@ -116,19 +116,19 @@ func (l *backupLedger) markChanged() {
 func (l *backupLedger) summary(conf meta.Config) status.Backups {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	era := recovery.MembershipHash(conf)
-	newest, ofEra := map[dsv.NodeID]time.Time{}, map[dsv.NodeID]recovery.CompleteBackup{}
+	membershipHash := recovery.MembershipHash(conf)
+	newest, sameMembership := map[dsv.NodeID]time.Time{}, map[dsv.NodeID]recovery.CompleteBackup{}
 	for node, b := range l.content.Nodes {
 		newest[node] = time.UnixMicro(b.Micros).UTC()
-		if b.Era == era && !inFuture(newest[node]) {
-			ofEra[node] = recovery.CompleteBackup{Time: newest[node], Coverage: b.Coverage}
+		if b.MembershipHash == membershipHash && !inFuture(newest[node]) {
+			sameMembership[node] = recovery.CompleteBackup{Time: newest[node], Coverage: b.Coverage}
 		}
 	}
-	until := recovery.RestorableUntil(ofEra, conf, l.lastTrim)
+	until := recovery.RestorableUntil(sameMembership, conf, l.lastTrim)
 	if until.After(l.content.Restorable) || inFuture(l.content.Restorable) {
 		l.content.Restorable = until
 		l.content.Seen = until
-		for _, b := range ofEra {
+		for _, b := range sameMembership {
 			if b.Time.After(l.content.Seen) {
 				l.content.Seen = b.Time
 			}
@@ -138,27 +138,27 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 	// While a round of backups is under way, its files need not fit those of the round before. So NoSet is reported
 	// only once k holders have made new backups.
 	var since []dsv.NodeID
-	for node, b := range ofEra {
+	for node, b := range sameMembership {
 		if b.Time.After(l.content.Seen) && b.Time.After(l.content.Restorable) {
 			since = append(since, node)
 		}
 	}
 	noSet := len(since) > 0 && conf.MinHolders(since) >= conf.Q.K
-	return status.Backups{Newest: newest, Restorable: l.content.Restorable, NoSet: noSet, Unprotected: l.unprotected(conf, ofEra)}
+	return status.Backups{Newest: newest, Restorable: l.content.Restorable, NoSet: noSet, Unprotected: l.unprotected(conf, sameMembership)}
 }
 
 // unprotected returns the protected prefixes that no set of backups is known to contain. The caller holds l.mu.
-func (l *backupLedger) unprotected(conf meta.Config, ofEra map[dsv.NodeID]recovery.CompleteBackup) dsv.Protected {
-	now := recovery.ProtectionHash(conf)
+func (l *backupLedger) unprotected(conf meta.Config, sameMembership map[dsv.NodeID]recovery.CompleteBackup) dsv.Protected {
+	protectionHash := recovery.ProtectionHash(conf)
 	current := map[dsv.NodeID]recovery.CompleteBackup{}
-	for node, complete := range ofEra {
+	for node, complete := range sameMembership {
 		b := l.content.Nodes[node]
-		if b.Protection == 0 { // Assume the current prefixes: the backup cannot have later ones.
-			b.Protection = now
+		if b.ProtectionHash == 0 { // Assume the current prefixes: the backup cannot have later ones.
+			b.ProtectionHash = protectionHash
 			l.content.Nodes[node] = b
 			l.markChanged()
 		}
-		if b.Protection == now {
+		if b.ProtectionHash == protectionHash {
 			current[node] = complete
 		}
 	}
@@ -195,8 +195,8 @@ func (n *Node) saveBackupLedger(ctx context.Context, file string) {
 			return
 		case <-n.backups.changed:
 		}
-		text, err := n.backups.text()
-		if err = errors.Join(err, n.dir.sameDisk()); err == nil {
+		text, err := n.backups.marshal()
+		if err = errors.Join(err, n.dir.checkSameDisk()); err == nil {
 			err = identity.WriteAtomic(file, text, 0o600)
 		}
 		if last.set(err) {
@@ -206,21 +206,21 @@ func (n *Node) saveBackupLedger(ctx context.Context, file string) {
 }
 
 // onBackupStored implements recovery.Source.Stored.
-func (n *Node) noteBackup(h recovery.Header) {
+func (n *Node) onBackupStored(h recovery.Header) {
 	if conf, err := h.Config(); err == nil && h.Shortfall() == "" {
-		n.backups.note(h.Node, storedBackup{
-			Micros: h.Time.UnixMicro(), Era: recovery.MembershipHash(conf), Coverage: h.Coverage, Protection: recovery.ProtectionHash(conf),
+		n.backups.add(h.Node, storedBackup{
+			Micros: h.Time.UnixMicro(), MembershipHash: recovery.MembershipHash(conf), Coverage: h.Coverage, ProtectionHash: recovery.ProtectionHash(conf),
 		})
 	}
 }
 
-func (p probe) Backups(answers map[dsv.NodeID]*wire.Info) status.Backups {
+func (p nodeView) Backups(answers map[dsv.NodeID]*wire.Info) status.Backups {
 	for node, info := range answers {
-		told := storedBackup{Micros: info.GetBackupUs(), Era: info.GetBackupEra(), Coverage: info.GetBackupCoverage()}
-		told.Protection = info.GetBackupProtection()
-		p.n.backups.note(node, told)
+		reported := storedBackup{Micros: info.GetBackupUs(), MembershipHash: info.GetBackupEra(), Coverage: info.GetBackupCoverage()}
+		reported.ProtectionHash = info.GetBackupProtection()
+		p.n.backups.add(node, reported)
 	}
-	p.n.backups.noteTrim(p.n.Replica().Shards.LastTrim())
+	p.n.backups.setLastTrim(p.n.Replica().Shards.LastTrim())
 	conf := p.n.Replica().Partitions.Config()
 	b := p.n.backups.summary(conf)
 	b.Practice = conf.IsPractice()

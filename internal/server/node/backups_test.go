@@ -23,11 +23,11 @@ func TestLedgerFindsTheNewestSetThatCanBeRestored(t *testing.T) {
 	}
 	backUp := func(why string, node dsv.NodeID, at, want int64) {
 		t.Helper()
-		l.note(node, storedBackup{Micros: at, Era: recovery.MembershipHash(conf)})
+		l.add(node, storedBackup{Micros: at, MembershipHash: recovery.MembershipHash(conf)})
 		if got := max(l.summary(conf).Restorable.UnixMicro(), 0); got != want {
 			t.Errorf("%s: the set is from %d, want %d", why, got, want)
 		}
-		text, _ := l.text()
+		text, _ := l.marshal()
 		l = new(backupLedger) // The node restarts.
 		if err := l.init(text); err != nil {
 			t.Fatal(err)
@@ -54,11 +54,11 @@ func TestLedgerKnowsWhichPrefixesNoSetHas(t *testing.T) {
 		if err := l.init(text); err != nil {
 			t.Fatal(err)
 		}
-		l.note(node, storedBackup{Micros: at, Era: recovery.MembershipHash(conf), Protection: protection})
+		l.add(node, storedBackup{Micros: at, MembershipHash: recovery.MembershipHash(conf), ProtectionHash: protection})
 		if got := l.summary(conf).Unprotected; !slices.Equal(got, want) {
 			t.Errorf("%s: the set lacks %v, want %v", why, got, want)
 		}
-		text, _ = l.text()
+		text, _ = l.marshal()
 	}
 	backUp("one is no set", "n1", 10, 0, "bank")
 	backUp("those of release 0.4 raise no false alarm", "n2", 20, 0)

@@ -38,7 +38,7 @@ var errUnpatched = errors.New("runs a Badger that is not patched, and can lose d
 	"Install a patched build")
 
 // hasUnpatchedStore reports whether the node is to warn about its Badger. The patch concerns only disks.
-func (n *Node) hasUnpatchedStore() bool { return n.world.UnpatchedBadger && n.dir.hasBadger() }
+func (n *Node) hasUnpatchedStore() bool { return n.env.UnpatchedBadger && n.dir.hasBadger() }
 
 // addUnpatchedWarning makes the status of other nodes show errUnpatched for the sender of info.
 func addUnpatchedWarning(info *wire.Info) {

@@ -39,7 +39,7 @@ func TestUnpatchedBadgerWarns(t *testing.T) {
 			cfg.Node.DataDir = t.TempDir()
 			var log bytes.Buffer
 			key := dsv.SecretOf(make([]byte, 32))
-			n, err := New(cfg, World{
+			n, err := New(cfg, Environment{
 				UnpatchedBadger: c.unpatched,
 				Memory:          c.memory,
 				Logger:          slog.New(slog.NewTextHandler(&log, nil)),

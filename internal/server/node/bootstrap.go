@@ -16,8 +16,8 @@ const existingKeyTimeout = 5 * time.Second
 // Bootstrap creates the root key of a new node, gives every keeper its share, and returns. The only files it writes are
 // those that it restores from a database. It changes nothing if the node has a root key, so it may run before each
 // start of `dsvnode serve`. It fails with dsv.ErrBootstrapKeeperUnreachable if it does not reach every keeper.
-func Bootstrap(ctx context.Context, cfg config.Config, world World) error {
-	n, err := newWithFiles(ctx, cfg, world)
+func Bootstrap(ctx context.Context, cfg config.Config, env Environment) error {
+	n, err := newWithFiles(ctx, cfg, env)
 	if err != nil {
 		return err
 	}

@@ -67,15 +67,15 @@ func brokerRoom(dir string, log *slog.Logger) func() bool {
 	var full atomic.Bool
 	return func() bool {
 		free, err := disk.Free(dir)
-		now := err == nil && free < brokerFloor
-		was := full.Swap(now)
+		isFull := err == nil && free < brokerFloor
+		wasFull := full.Swap(isFull)
 		switch {
-		case now && !was:
+		case isFull && !wasFull:
 			log.Error("the disk is full: no records are taken until there is room",
 				"dir", dir, "free", free, "floor", brokerFloor)
-		case was && !now:
+		case wasFull && !isFull:
 			log.Info("there is room again: records are taken", "dir", dir)
 		}
-		return !now
+		return !isFull
 	}
 }

@@ -32,11 +32,11 @@ type credentials struct {
 
 // loadCredentials reads the certificates and keys that cfg names, unless env supplies them. It also returns the
 // configuration of a Kafka client that uses them. The error lists every fault.
-func loadCredentials(cfg config.Config, world World) (*credentials, commitlog.Config, error) {
+func loadCredentials(cfg config.Config, env Environment) (*credentials, commitlog.Config, error) {
 	c := &credentials{}
 	var idErr, apiErr error
-	if !world.Insecure {
-		c.id = world.Identity
+	if !env.Insecure {
+		c.id = env.Identity
 		if c.id == nil {
 			c.id, idErr = identity.Load(cfg.Identity)
 		}
@@ -47,18 +47,18 @@ func loadCredentials(cfg config.Config, world World) (*credentials, commitlog.Co
 	}
 
 	var logErr, gossipErr, memberErr error
-	c.logKey, logErr = keyOrFile(world.LogKey, cfg.Keys.Log)
-	c.gossipKey, gossipErr = keyOrFile(world.GossipKey, cfg.Keys.Gossip)
-	c.memberKey, memberErr = keyOrFile(world.MemberKey, cfg.Keys.Member)
+	c.logKey, logErr = keyOrFile(env.LogKey, cfg.Keys.Log)
+	c.gossipKey, gossipErr = keyOrFile(env.GossipKey, cfg.Keys.Gossip)
+	c.memberKey, memberErr = keyOrFile(env.MemberKey, cfg.Keys.Member)
 
-	var foreignErr error
+	var mismatchErr error
 	if c.id != nil && cfg.IdentityMismatch(c.id.ID()) != "" {
-		foreignErr = dsv.Invalid("identity.cert", cfg.IdentityMismatch(c.id.ID()))
+		mismatchErr = dsv.Invalid("identity.cert", cfg.IdentityMismatch(c.id.ID()))
 	}
 	kafka, kafkaID, kafkaErr := cfg.LogClient(c.id)
 	database, databaseID, databaseErr := cfg.StoreClient()
 	c.database = database
-	if err := errors.Join(idErr, apiErr, logErr, gossipErr, foreignErr, kafkaErr, memberErr, databaseErr); err != nil {
+	if err := errors.Join(idErr, apiErr, logErr, gossipErr, mismatchErr, kafkaErr, memberErr, databaseErr); err != nil {
 		return nil, commitlog.Config{}, err
 	}
 

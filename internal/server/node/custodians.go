@@ -88,7 +88,7 @@ func (c *custodians) importShares(opt *keeper.ObtainOptions) error {
 // exportShares returns the shares for a backup. It fails if no group of custodians could decrypt the backup with them.
 func (c *custodians) exportShares() ([]byte, error) {
 	shares, err := people.ReadShareFile(c.dir.sharesFile())
-	if errors.Is(c.dir.sameDisk(), errOtherDisk) {
+	if errors.Is(c.dir.checkSameDisk(), errOtherDisk) {
 		return nil, errOtherDisk
 	}
 	if err == nil && c.activeGroup() == dsv.Nobody {
@@ -108,7 +108,7 @@ func (c *custodians) issueShares(ctx context.Context, known *keeper.Check, root 
 		c.log.Warn("keys.people is not set: when no keeper has the root key, " +
 			"only people who got shares earlier can open this node")
 	case known == nil:
-		if err := c.dir.withRoom(ctx, func() error { return c.renew(root) }); err != nil {
+		if err := c.dir.retryWhileFull(ctx, func() error { return c.renew(root) }); err != nil {
 			return err
 		}
 	}
@@ -137,7 +137,7 @@ func (c *custodians) renew(root *keeper.Root) error {
 	if err := c.dir.create(); err != nil {
 		return err
 	}
-	written, err := people.WriteShares(c.dir.sharesFile(), c.cluster, c.node, root, group, c.dir.sameDisk)
+	written, err := people.WriteShares(c.dir.sharesFile(), c.cluster, c.node, root, group, c.dir.checkSameDisk)
 	if written && err == nil {
 		c.log.Info("people have shares of the root key",
 			"needed", group.Threshold, "people", len(group.Custodians), "file", c.dir.sharesFile())

@@ -58,7 +58,7 @@ func TestLostCheckFile(t *testing.T) {
 			t.Helper()
 			c, key := cfg, dsv.SecretOf(make([]byte, 32))
 			c.Node.DataDir = dir
-			n, err := New(c, World{Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key})
+			n, err := New(c, Environment{Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -148,7 +148,7 @@ func TestADiskThatIsMountedLateKeepsItsKey(t *testing.T) {
 				for _, k := range cfg.Keepers.Keepers {
 					defer startKeeper(t, network, k.Addr)()
 				}
-				n, e := New(cfg, World{Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key})
+				n, e := New(cfg, Environment{Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key})
 				must(e)
 				opt, e := n.dir.obtainOptions()
 				must(errors.Join(e, os.MkdirAll(dir, 0o700), os.Symlink("nowhere/store", n.dir.storeDir())))

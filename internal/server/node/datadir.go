@@ -16,14 +16,14 @@ import (
 
 // The entries of a data directory.
 const (
-	storeName   = "store"              // of the driver badger
-	sqliteName  = "sqlite"             // of the driver sqlite
-	noteName    = "store.note"         // marks a clean stop on a database
-	checkName   = config.RootCheckFile // identifies the root key, and reveals nothing of it
-	sharesName  = "people.shares"      // the custodians' encrypted shares of the root key
-	keepersName = config.KeepersFile   // the keepers of the last `dsvctl keepers reshare`
-	retiredName = "retired"            // the store, check and shares of the previous root key, during a rotation
-	movingName  = "retired.part"       // the same while they are moved there
+	storeName     = "store"              // of the driver badger
+	sqliteName    = "sqlite"             // of the driver sqlite
+	cleanMarkName = "store.note"         // marks a clean stop on a database
+	checkName     = config.RootCheckFile // identifies the root key, and reveals nothing of it
+	sharesName    = "people.shares"      // the custodians' encrypted shares of the root key
+	keepersName   = config.KeepersFile   // the keepers of the last `dsvctl keepers reshare`
+	retiredName   = "retired"            // the store, check and shares of the previous root key, during a rotation
+	movingName    = "retired.part"       // the same while they are moved there
 )
 
 // dataDir defines the layout of a node's data directory. It guards writes against a full disk, and against another disk
@@ -40,15 +40,15 @@ type dataDir struct {
 	key *keeper.Check // of the root key in use; nil before setRootKey
 }
 
-func (d *dataDir) storeDir() string    { return filepath.Join(d.path, storeName) }
-func (d *dataDir) sqliteDir() string   { return filepath.Join(d.path, sqliteName) }
-func (d *dataDir) noteFile() string    { return filepath.Join(d.path, noteName) }
-func (d *dataDir) checkFile() string   { return filepath.Join(d.path, checkName) }
-func (d *dataDir) sharesFile() string  { return filepath.Join(d.path, sharesName) }
-func (d *dataDir) keepersFile() string { return filepath.Join(d.path, keepersName) }
-func (d *dataDir) rosterFile() string  { return filepath.Join(d.path, config.RosterFile) }
-func (d *dataDir) retiredDir() string  { return filepath.Join(d.path, retiredName) }
-func (d *dataDir) movingDir() string   { return filepath.Join(d.path, movingName) }
+func (d *dataDir) storeDir() string      { return filepath.Join(d.path, storeName) }
+func (d *dataDir) sqliteDir() string     { return filepath.Join(d.path, sqliteName) }
+func (d *dataDir) cleanMarkFile() string { return filepath.Join(d.path, cleanMarkName) }
+func (d *dataDir) checkFile() string     { return filepath.Join(d.path, checkName) }
+func (d *dataDir) sharesFile() string    { return filepath.Join(d.path, sharesName) }
+func (d *dataDir) keepersFile() string   { return filepath.Join(d.path, keepersName) }
+func (d *dataDir) rosterFile() string    { return filepath.Join(d.path, config.RosterFile) }
+func (d *dataDir) retiredDir() string    { return filepath.Join(d.path, retiredName) }
+func (d *dataDir) movingDir() string     { return filepath.Join(d.path, movingName) }
 
 // backupFile is the backup from which a new node restores its store. `dsvctl backup get` puts it there.
 func (d *dataDir) backupFile() string { return filepath.Join(d.path, recovery.RestoreFile) }
@@ -107,11 +107,11 @@ var errOtherDisk = health.OtherDisk.Newf("node.data_dir now has the files of ano
 	"as when a disk is mounted there too late. Do not restart this node yet")
 
 // setRootKey sets the root key that checkSameDisk compares with. It must be called before other goroutines use the key.
-func (d *dataDir) bind(key keeper.Check) { d.key = &key }
+func (d *dataDir) setRootKey(key keeper.Check) { d.key = &key }
 
 // checkSameDisk returns errOtherDisk if the directory now belongs to another root key than the one in use, and another
 // error if that cannot be determined. Before setRootKey it returns nil.
-func (d *dataDir) sameDisk() error {
+func (d *dataDir) checkSameDisk() error {
 	if d.key == nil {
 		return nil
 	}

@@ -42,13 +42,13 @@ const diskFullRetryInterval = 10 * time.Second
 
 // retryWhileFull calls write, and retries while it fails because the disk is full. Use it only during the start, since
 // it seals the node while it waits. If checkSameDisk fails, write is not called.
-func (d *dataDir) withRoom(ctx context.Context, write func() error) error {
+func (d *dataDir) retryWhileFull(ctx context.Context, write func() error) error {
 	for {
-		err := d.sameDisk()
+		err := d.checkSameDisk()
 		if err == nil {
 			err = write()
 		}
-		if !needsRoom(err) {
+		if !isDiskFull(err) {
 			return err
 		}
 		d.log.Error("the disk is full; the node starts once there is room", "err", err)
@@ -60,7 +60,7 @@ func (d *dataDir) withRoom(ctx context.Context, write func() error) error {
 }
 
 // isDiskFull reports whether free space would fix err. That is not so once the store has failed.
-func needsRoom(err error) bool {
+func isDiskFull(err error) bool {
 	if errors.Is(err, store.ErrFailed) {
 		return false
 	}

@@ -37,7 +37,7 @@ func (d *dataDir) hasSQLiteRows() bool { return exists(d.sqliteDir()) && !exists
 
 // oldStores returns the directories that other drivers have left behind. It returns none if the store in use is in
 // memory.
-func (d *dataDir) earlierStores() (dirs []string) {
+func (d *dataDir) oldStores() (dirs []string) {
 	for _, dir := range []string{d.storeDir(), d.sqliteDir()} {
 		if !d.storeInMemory() && dir != d.localStore() && exists(dir) {
 			dirs = append(dirs, dir)
@@ -60,7 +60,7 @@ func (d *dataDir) openStore(ctx context.Context, root *keeper.Root) (store.Backe
 	}
 	defer opt.EncryptionKey.Wipe()
 	var st *badger.Store
-	err := d.withRoom(ctx, func() (err error) {
+	err := d.retryWhileFull(ctx, func() (err error) {
 		st, err = badger.Open(opt)
 		return err
 	})
@@ -76,7 +76,7 @@ func (d *dataDir) restoreBackup(ctx context.Context, st store.Store, backupKey d
 		return nil
 	}
 	d.seal.set("reading the backup that it begins with")
-	err := d.withRoom(ctx, func() error { return recovery.Restore(ctx, d.backupFile(), st, backupKey) })
+	err := d.retryWhileFull(ctx, func() error { return recovery.Restore(ctx, d.backupFile(), st, backupKey) })
 	if err != nil {
 		return err
 	}

@@ -21,17 +21,17 @@ import (
 // fileWatcher rereads a running node's files, applies the changes that need no restart, and finds the faults that
 // would make the next start fail.
 type fileWatcher struct {
-	started    config.Config                 // the configuration with which the node started
-	readConfig func() (config.Config, error) // the configuration file as it is now
-	partitions *partitionCount
-	creds      *credentials
-	dir        *dataDir
-	key        *rootKey
-	custodians *custodians
-	members    *membership
-	seal       *seal
-	alarms     *health.Alarms
-	log        *slog.Logger
+	startConfig config.Config                 // the configuration with which the node started
+	readConfig  func() (config.Config, error) // the configuration file as it is now
+	partitions  *partitionCount
+	creds       *credentials
+	dir         *dataDir
+	key         *rootKey
+	custodians  *custodians
+	members     *membership
+	seal        *seal
+	alarms      *health.Alarms
+	log         *slog.Logger
 	// participates reports whether the node takes part in the cluster, which proves that its keys are right.
 	participates func() bool
 
@@ -47,7 +47,7 @@ func (w *fileWatcher) zones() placement.Zones {
 	if zones := w.fileZones.Load(); zones != nil {
 		return *zones
 	}
-	return w.started.Zones
+	return w.startConfig.Zones
 }
 
 func (w *fileWatcher) setZones(zones placement.Zones) { w.fileZones.Store(&zones) }
@@ -66,9 +66,9 @@ func (w *fileWatcher) reload() error {
 	w.key.setFileKeepers(file.Keepers)
 	w.members.setFile(file.Members)
 	w.setZones(file.Zones)
-	file.Zones = w.started.Zones
-	file.Keepers = w.started.Keepers // Status reports a change of the keepers.
-	if !reflect.DeepEqual(file, w.started) {
+	file.Zones = w.startConfig.Zones
+	file.Keepers = w.startConfig.Keepers // Status reports a change of the keepers.
+	if !reflect.DeepEqual(file, w.startConfig) {
 		w.log.Warn("the configuration file has changed: the addresses of other members count now, " +
 			"and all else from the next start")
 	}
@@ -85,7 +85,7 @@ func (w *fileWatcher) run(ctx context.Context, root *keeper.Root) {
 		case <-w.wake:
 		case <-time.After(identity.PollInterval):
 		}
-		err := w.dir.sameDisk()
+		err := w.dir.checkSameDisk()
 		switch {
 		case err == nil:
 			w.alarms.Clear(health.OtherDisk)
@@ -128,7 +128,7 @@ func (w *fileWatcher) checkConfig() error {
 		w.checkKeyFile(file.Keys.Log, w.creds.logKey),
 		w.checkKeyFile(file.Keys.Gossip, w.creds.gossipKey),
 	)
-	if !w.seal.isSet() && !w.sameFixedSettings(file, w.started) {
+	if !w.seal.isSet() && !w.sameFixedSettings(file, w.startConfig) {
 		err = errors.Join(err, errors.New("the configuration file has another cluster, quorum, log.partitions or "+
 			"node.id than this node has started with. These never change: undo that"))
 	}
@@ -137,7 +137,7 @@ func (w *fileWatcher) checkConfig() error {
 
 // sameFixedSettings reports whether a and b agree on the settings that never change in the life of a store.
 func (w *fileWatcher) sameFixedSettings(a, b config.Config) bool {
-	sameCluster := a.Cluster == b.Cluster && a.Quorum == b.Quorum && w.partitions.in(a) == w.partitions.in(b)
+	sameCluster := a.Cluster == b.Cluster && a.Quorum == b.Quorum && w.partitions.forConfig(a) == w.partitions.forConfig(b)
 	return sameCluster && a.Node.ID == b.Node.ID
 }
 

@@ -19,7 +19,7 @@ func TestReloadReadsTheConfiguration(t *testing.T) {
 	}
 	file, fault := cfg, error(nil)
 	key := dsv.SecretOf(make([]byte, 32))
-	n, err := New(cfg, World{Insecure: true, Memory: true, LogKey: key, GossipKey: key, MemberKey: key, Config: func() (config.Config, error) { return file, fault }})
+	n, err := New(cfg, Environment{Insecure: true, Memory: true, LogKey: key, GossipKey: key, MemberKey: key, Config: func() (config.Config, error) { return file, fault }})
 	if err != nil {
 		t.Fatal(err)
 	}

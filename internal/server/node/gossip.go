@@ -19,22 +19,22 @@ import (
 
 func (n *Node) startGossip(ctx context.Context) error {
 	g := gossip.New(gossip.Config{
-		Self:         n.cfg.Node.ID,
-		Incarnation:  n.inc,
-		Software:     version.Software(),
-		Bind:         n.cfg.Gossip.Listen,
-		Advertise:    n.cfg.Self().Gossip,
-		Level:        meta.Level,
-		Sealed:       n.seal.isSet,
-		Waiting:      n.start.waiting,
-		Empty:        n.empty,
-		Copy:         n.logCopy,
-		Progress:     n.progress,
-		HearProgress: n.hearProgress,
-		Key:          n.creds.gossipKey,
-		LogKey:       n.creds.logKey,
-		Transport:    n.world.Gossip,
-		Logger:       n.log,
+		Self:        n.cfg.Node.ID,
+		Incarnation: n.incarnation,
+		Software:    version.Software(),
+		Bind:        n.cfg.Gossip.Listen,
+		Advertise:   n.cfg.Self().Gossip,
+		Level:       meta.Level,
+		Sealed:      n.seal.isSet,
+		Waiting:     n.start.waiting,
+		Empty:       n.isEmpty,
+		LogStance:   n.logStance,
+		Progress:    n.progress,
+		OnProgress:  n.onProgress,
+		Key:         n.creds.gossipKey,
+		LogKey:      n.creds.logKey,
+		Transport:   n.env.Gossip,
+		Logger:      n.log,
 	})
 	g.SetMembers(gossipAddresses(n.members.all()))
 	if err := g.Start(ctx); err != nil {
@@ -46,7 +46,7 @@ func (n *Node) startGossip(ctx context.Context) error {
 
 // logStance returns the generation of this node's log and its divergence.Stance, for gossip. A sealed node does not
 // report Follows, because it has yet to find out whether it can follow the log.
-func (n *Node) logCopy() (generation, stance uint32) {
+func (n *Node) logStance() (generation, stance uint32) {
 	o := n.opened.Load()
 	if o == nil {
 		return 0, uint32(divergence.Unknown)
@@ -65,14 +65,14 @@ func (n *Node) progress() []*wire.Progress {
 	return nil
 }
 
-func (n *Node) hearProgress(from dsv.NodeID, progress []*wire.Progress) {
+func (n *Node) onProgress(from dsv.NodeID, progress []*wire.Progress) {
 	if rep := n.Replica(); rep != nil {
-		rep.Gossip.HearProgress(from, progress)
+		rep.Gossip.ObserveProgress(from, progress)
 	}
 }
 
 // isEmpty reports whether this node began with an empty disk, and does not have its shards yet.
-func (n *Node) empty() bool {
+func (n *Node) isEmpty() bool {
 	o := n.opened.Load()
 	sealed := n.seal.isSet()
 	if o == nil {
@@ -87,7 +87,7 @@ func (n *Node) empty() bool {
 }
 
 // filledMembers returns the other members that serve and have their shards.
-func (n *Node) filled() []dsv.NodeID {
+func (n *Node) filledMembers() []dsv.NodeID {
 	return n.aliveMembers(func(m gossip.Member) bool { return m.Current && !m.Sealed && !m.Empty })
 }
 

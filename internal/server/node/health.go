@@ -77,16 +77,16 @@ func (n *Node) certificateCheck() api.Check {
 // quorumCheck checks whether this node could serve a "read" or a "write" of every secret now.
 func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 	conf := rep.Partitions.Config()
-	holders := n.fewestHolders(rep)
+	available := n.minAvailableHolders(rep)
 	const tooFew = "too few nodes are connected to this node, accept callers and have joined the log: %d, and %ss need %d"
 
 	var failure *health.Finding
 	switch {
-	case holders < conf.Q.K:
-		failure = health.NoReadQuorum.Newf(tooFew, holders, "read", conf.Q.K)
+	case available < conf.Q.K:
+		failure = health.NoReadQuorum.Newf(tooFew, available, "read", conf.Q.K)
 	case need != "write":
-	case holders < conf.Q.W:
-		failure = health.NoWriteQuorum.Newf(tooFew, holders, "write", conf.Q.W)
+	case available < conf.Q.W:
+		failure = health.NoWriteQuorum.Newf(tooFew, available, "write", conf.Q.W)
 	default:
 		failure = rep.Health.Find(health.StallsWrites, health.DiskLow, health.LogThroughPeers)
 	}
@@ -96,13 +96,13 @@ func (n *Node) quorumCheck(rep *replica.Replica, need string) api.Check {
 // minAvailableHolders counts, for each partition, the holders that are connected, accept callers and have joined it,
 // and returns the smallest count. In a stopped partition all count as joined, since nobody can join it and another
 // finding reports it.
-func (n *Node) fewestHolders(rep *replica.Replica) int {
+func (n *Node) minAvailableHolders(rep *replica.Replica) int {
 	conf := rep.Partitions.Config()
 	fewest := conf.Q.N
 	for i, holders := range conf.Holders {
 		p := dsv.Partition(i)
 		fewest = min(fewest, lists.Count(holders, func(id dsv.NodeID) bool {
-			answer := n.monitor.lastAnswer(id)
+			answer := n.monitor.lastInfo(id)
 			joined := !replica.Unjoined(answer, p)
 			if id == rep.Member.Node {
 				joined = rep.Partitions.StoreOf(p, id).ID == rep.Identity.ID()
@@ -143,7 +143,7 @@ func (n *Node) startObstacle() *health.Finding {
 
 // findings returns what is wrong with this node, besides what its replica finds.
 func (n *Node) findings() []*health.Finding {
-	found := n.raised()
+	found := n.backgroundFindings()
 	for _, alarm := range n.key.keepers.Alarms() {
 		found = append(found, health.KeeperAlarm.Because(errors.New(alarm)))
 	}
@@ -206,7 +206,7 @@ func (n *Node) exposedCredentials() []*health.Finding {
 // members, reaches its database, and is not about to stop or to give up its store.
 func (n *Node) mayReportInSync() bool {
 	leaving := n.key.rotating.Load() || n.stopping.Load() || n.diskless()
-	return !n.seal.isSet() && !leaving && !n.parts().databaseAway()
+	return !n.seal.isSet() && !leaving && !n.partsOrEmpty().databaseUnreachable()
 }
 
 // diskless reports whether the store was deleted or moved. The node can still use the open files until the process

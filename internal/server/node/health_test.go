@@ -24,7 +24,7 @@ func TestARevocationBesideFullDisks(t *testing.T) {
 			readyForReads := func() bool {
 				n := &Node{peers: roomy.Peers, monitor: new(peerMonitor)}
 				for _, other := range c.Nodes[:4] {
-					n.monitor.answers.Store(other.ID, other.Rep.Inspector.Info())
+					n.monitor.infos.Store(other.ID, other.Rep.Inspector.Info())
 				}
 				return n.quorumCheck(roomy.Rep, "read").OK
 			}

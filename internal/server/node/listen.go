@@ -23,7 +23,7 @@ func (n *Node) listen(ctx context.Context) error {
 }
 
 func (n *Node) startPeers(ctx context.Context) error {
-	listener, err := n.world.Listen("tcp", n.cfg.Peer.Listen)
+	listener, err := n.env.Listen("tcp", n.cfg.Peer.Listen)
 	if err != nil {
 		return fmt.Errorf("peer.listen: %w", err)
 	}
@@ -34,7 +34,7 @@ func (n *Node) startPeers(ctx context.Context) error {
 		Handler:  n.peers.Serve,
 		Stores:   n.peers.Stores,
 		Logger:   n.log,
-		Dial:     n.world.Dial,
+		Dial:     n.env.Dial,
 	}
 	if n.creds.id != nil {
 		pool.ServerTLS = n.creds.id.ServerTLS(n.members.authorize)
@@ -45,7 +45,7 @@ func (n *Node) startPeers(ctx context.Context) error {
 		}
 	}
 	n.pool = peer.NewPool(pool)
-	n.peers.Use(n.pool)
+	n.peers.SetPool(n.pool)
 	n.pool.Start(ctx)
 	return nil
 }
@@ -55,7 +55,7 @@ func (n *Node) startAPI() error {
 	if n.creds.apiID == nil {
 		return nil
 	}
-	listener, err := n.world.Listen("tcp", n.cfg.API.Listen)
+	listener, err := n.env.Listen("tcp", n.cfg.API.Listen)
 	if err != nil {
 		return fmt.Errorf("api.listen: %w", err)
 	}

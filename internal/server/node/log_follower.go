@@ -99,8 +99,8 @@ func (f *logFollower) adoptNewest(ctx context.Context, st store.Store, hadState 
 
 	var last lastError
 	for {
-		err = f.dir.withRoom(ctx, func() (err error) {
-			if err := f.partitions.learnFromLog(ctx, f.client); err != nil {
+		err = f.dir.retryWhileFull(ctx, func() (err error) {
+			if err := f.partitions.loadFromLog(ctx, f.client); err != nil {
 				return err
 			}
 			g, err = recovery.Follow(ctx, st, f.clientFor(g), f.log)
@@ -117,7 +117,7 @@ func (f *logFollower) adoptNewest(ctx context.Context, st store.Store, hadState 
 		if last.set(err) {
 			f.log.Warn(waiting, "err", err)
 		}
-		f.seal.waitFor(fmt.Errorf("%s: %w", waiting, adviseOnLog(err)))
+		f.seal.updateCause(fmt.Errorf("%s: %w", waiting, adviseOnLog(err)))
 		sleep.For(ctx, time.Second)
 	}
 }
@@ -158,7 +158,7 @@ func (f *logFollower) follow(ctx context.Context, l *commitlog.Log, rep *replica
 		if err == nil {
 			break
 		}
-		f.seal.waitFor(err)
+		f.seal.updateCause(err)
 		if rep.Lifecycle.Err() != nil || !sleep.For(ctx, 20*time.Millisecond) {
 			return cmp.Or(rep.Lifecycle.Err(), ctx.Err())
 		}
@@ -205,7 +205,7 @@ func (f *logFollower) connect(
 			f.alarms.Raise(health.LogUnreached.Newf("this node has not reached the log since its start: %w", err))
 		}
 
-		f.seal.waitFor(fmt.Errorf("the log does not answer: %w", err))
+		f.seal.updateCause(fmt.Errorf("the log does not answer: %w", err))
 		if !sleep.For(ctx, logRetryInterval) {
 			return ctx.Err()
 		}

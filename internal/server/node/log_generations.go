@@ -17,7 +17,7 @@ import (
 
 // errLogReplaced stops a node so that Serve restarts it. Either the log was rebuilt, or a snapshot has replaced log
 // records that the node lacks.
-var errNewLog = errors.New("the log has another beginning than this node knows: it starts again to follow it")
+var errLogReplaced = errors.New("the log has another beginning than this node knows: it starts again to follow it")
 
 const (
 	// searchInterval is how often a node that has lost the log searches for a rebuilt one.
@@ -29,7 +29,7 @@ const (
 
 // untilNextSearch returns how long the node waits for its next search. The members' searches are staggered, because
 // reads would fail if all members restarted at once.
-func (f *logFollower) untilTurn(now time.Time) time.Duration {
+func (f *logFollower) untilNextSearch(now time.Time) time.Duration {
 	// A new node may not have read the CONFIG that names it, or any CONFIG with a member that it knows.
 	members := f.members.all()
 	rank := max(config.IndexOf(members, f.members.self), 0)
@@ -51,11 +51,11 @@ type restarter interface {
 
 // watchGenerations fails the node with errLogReplaced once the log was rebuilt, or trimmed past what the node has. If
 // the node cannot or must not follow that log, it raises an alarm instead. It runs until ctx ends.
-func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current state.Generation, node restarter) {
+func (f *logFollower) watchGenerations(ctx context.Context, o *openedParts, current state.Generation, node restarter) {
 	var searched time.Time
-	for sleep.For(ctx, f.untilTurn(time.Now())) {
+	for sleep.For(ctx, f.untilNextSearch(time.Now())) {
 		gone := o.log.GoneTopics() != ""
-		if f.followsWell(o) && !gone && time.Since(searched) < idleSearchInterval {
+		if f.followsCurrentLog(o) && !gone && time.Since(searched) < idleSearchInterval {
 			continue
 		}
 		searched = time.Now()
@@ -78,7 +78,7 @@ func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current s
 			alarm = health.NewLogUnfollowed.Newf(
 				"the log was rebuilt, or trimmed past what this node has, and this node %w", obstacle)
 		case found:
-			node.fail(errNewLog)
+			node.fail(errLogReplaced)
 		}
 		if alarm == nil {
 			f.alarms.Clear(health.NewLogUnfollowed)
@@ -89,7 +89,7 @@ func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current s
 }
 
 // followsCurrentLog reports whether the replica has a CONFIG, and nothing suggests that it reads the wrong log.
-func (f *logFollower) followsWell(o *opened) bool {
+func (f *logFollower) followsCurrentLog(o *openedParts) bool {
 	if o.rep.Health.Has(health.LogDamaged, health.LeftBehind) {
 		return false
 	}
@@ -100,7 +100,7 @@ func (f *logFollower) followsWell(o *opened) bool {
 // records which the store lacks. listed reports whether Kafka has listed the generations. If found is true and err is
 // not nil, the node could not follow that log, and must stay with its current one.
 func (f *logFollower) searchOtherLog(
-	ctx context.Context, o *opened, current state.Generation,
+	ctx context.Context, o *openedParts, current state.Generation,
 ) (found, listed bool, err error) {
 	client, _ := f.nextClient() // A reload logs the faults of the file.
 	client.Generation = current.Number
@@ -129,7 +129,7 @@ func (f *logFollower) nextClient() (commitlog.Config, error) {
 
 // checkLogReachable verifies that client reaches its Kafka and, unless generation is 0, is not denied access to that
 // generation's topics. The report names the brokers, the prefix of the topics and their managed settings.
-func reachLog(client commitlog.Config, generation int) (recovery.Report, error) {
+func checkLogReachable(client commitlog.Config, generation int) (recovery.Report, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
 	defer cancel()
 	if _, err := commitlog.Generations(ctx, client); err != nil {

@@ -27,7 +27,7 @@ func (n *Node) metrics(add api.AddMetric) {
 	flag("dsv_root_key_at_risk",
 		"1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.",
 		n.key.atRisk())
-	count("dsv_keepers_holding", "Keepers that answer, and hold a share of this node's root key.", int64(n.key.keptBy()))
+	count("dsv_keepers_holding", "Keepers that answer, and hold a share of this node's root key.", int64(n.key.keepersWithShare()))
 	count("dsv_keeper_alarms", "Keepers that held a share which this node never gave them: somebody may use its identity.",
 		int64(len(n.key.keepers.Alarms())))
 

@@ -17,24 +17,24 @@ import (
 
 // New checks the configuration, reads the certificates and keys, and returns a sealed node that does not run yet.
 // The error lists every fault.
-func New(cfg config.Config, world World) (*Node, error) {
+func New(cfg config.Config, env Environment) (*Node, error) {
 	if err := cfg.Check(); err != nil { // Check also fills in the defaults.
 		return nil, err
 	}
-	world = world.withDefaults(cfg)
-	creds, kafka, err := loadCredentials(cfg, world)
+	env = env.withDefaults(cfg)
+	creds, kafka, err := loadCredentials(cfg, env)
 	if err != nil {
 		return nil, err
 	}
 
 	n := &Node{
-		cfg:   cfg,
-		world: world,
-		log:   world.Logger.With("node", cfg.Node.ID),
-		inc:   dsv.NewIncarnation(),
-		creds: creds,
-		peers: peer.NewPeers(cfg.Node.ID),
-		ready: make(chan struct{}),
+		cfg:         cfg,
+		env:         env,
+		log:         env.Logger.With("node", cfg.Node.ID),
+		incarnation: dsv.NewIncarnation(),
+		creds:       creds,
+		peers:       peer.NewPeers(cfg.Node.ID),
+		ready:       make(chan struct{}),
 	}
 	n.failed, n.setCause = context.WithCancelCause(context.Background())
 	logWarnings(n.log, cfg.Warnings)
@@ -42,7 +42,7 @@ func New(cfg config.Config, world World) (*Node, error) {
 	n.peers.Describe = n.describe
 	n.dir = &dataDir{
 		path:    cfg.Node.DataDir,
-		memory:  world.Memory,
+		memory:  env.Memory,
 		store:   cfg.Store,
 		floor:   int64(cfg.Limits.FreeFloorBytes),
 		ballast: int64(cfg.Limits.BallastBytes),
@@ -62,14 +62,14 @@ func New(cfg config.Config, world World) (*Node, error) {
 	n.custodians.gate.Roster = n.roster
 	n.audit = n.newAudit()
 	n.peers.Audit = n.audit
-	n.peers.Tracer = world.Tracer
+	n.peers.Tracer = env.Tracer
 	n.members = &membership{self: cfg.Node.ID, initial: cfg.Members, changed: n.useMembers}
 	n.monitor = &peerMonitor{members: n.members, peers: n.peers, alarms: &n.alarms}
 	n.follower = &logFollower{
 		client:     n.logClient(kafka),
 		readClient: n.readLogClient,
 		partitions: newPartitionCount(cfg),
-		expectNew:  world.NewLog,
+		expectNew:  env.NewLog,
 		dir:        n.dir,
 		members:    n.members,
 		seal:       &n.seal,
@@ -77,9 +77,9 @@ func New(cfg config.Config, world World) (*Node, error) {
 		log:        n.log,
 	}
 	n.files = &fileWatcher{
-		started:      cfg,
+		startConfig:  cfg,
 		partitions:   n.follower.partitions,
-		readConfig:   world.Config,
+		readConfig:   env.Config,
 		creds:        creds,
 		dir:          n.dir,
 		key:          n.key,
@@ -104,13 +104,13 @@ func (n *Node) newAPI() *api.Server {
 		Metrics:        n.metrics,
 		Log:            n.log,
 		Audit:          n.audit,
-		Tracer:         n.world.Tracer,
+		Tracer:         n.env.Tracer,
 		MaxValue:       int(n.cfg.API.MaxValueBytes),
 		MaxInFlight:    n.cfg.API.MaxInFlight,
 		RequestTimeout: n.cfg.API.RequestTimeout,
 		Protocols:      n.protocols(),
 		Direct:         n.directProtocol(),
-		Other: map[string]func(*tls.Conn, func()){
+		OtherProtocols: map[string]func(*tls.Conn, func()){
 			people.Protocol: func(c *tls.Conn, authenticated func()) {
 				authenticated() // The gate has a limit of its own for unauthenticated clients.
 				n.custodians.gate.Serve(c)
@@ -127,11 +127,11 @@ func (n *Node) keeperClient() keeper.ClientConfig {
 	client := keeper.ClientConfig{
 		Cluster:      n.cfg.Cluster.ID,
 		Node:         n.cfg.Node.ID,
-		Insecure:     n.world.Insecure,
+		Insecure:     n.env.Insecure,
 		Logger:       n.log,
-		PollInterval: n.world.KeeperPollInterval,
-		Dial:         n.world.Dial,
-		Bootstrap:    n.world.Bootstrap,
+		PollInterval: n.env.KeeperPollInterval,
+		Dial:         n.env.Dial,
+		Bootstrap:    n.env.Bootstrap,
 	}
 	if n.creds.id != nil {
 		client.TLS = n.creds.keeperTLS
@@ -141,16 +141,16 @@ func (n *Node) keeperClient() keeper.ClientConfig {
 
 // logClient adds this node's dialer, log key, incarnation and logger to the configuration of a Kafka client.
 func (n *Node) logClient(kafka commitlog.Config) commitlog.Config {
-	kafka.Dial = n.world.Dial
+	kafka.Dial = n.env.Dial
 	kafka.Key = n.creds.logKey
-	kafka.Incarnation = n.inc
+	kafka.Incarnation = n.incarnation
 	kafka.Logger = n.log
 	return kafka
 }
 
 // readLogClient implements logFollower.readClient.
 func (n *Node) readLogClient() (commitlog.Config, error) {
-	file, err := n.world.Config()
+	file, err := n.env.Config()
 	if err != nil {
 		return commitlog.Config{}, err
 	}
@@ -158,7 +158,7 @@ func (n *Node) readLogClient() (commitlog.Config, error) {
 	if err != nil {
 		return commitlog.Config{}, err
 	}
-	kafka.Partitions = n.follower.partitions.in(file)
+	kafka.Partitions = n.follower.partitions.forConfig(file)
 	return n.logClient(kafka), nil
 }
 

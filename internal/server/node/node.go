@@ -22,10 +22,10 @@ import (
 
 // Node is one member of a cluster. Create it with New, then call Start once, and Close at the end.
 type Node struct {
-	cfg   config.Config
-	world World
-	log   *slog.Logger
-	inc   dsv.Incarnation
+	cfg         config.Config
+	env         Environment
+	log         *slog.Logger
+	incarnation dsv.Incarnation
 
 	// New creates these parts. The package comment describes them.
 	creds      *credentials
@@ -44,7 +44,7 @@ type Node struct {
 	// These parts are nil until the start has got far enough.
 	pool   *peer.Pool
 	gossip *gossip.Gossip
-	opened atomic.Pointer[opened]
+	opened atomic.Pointer[openedParts]
 	source atomic.Pointer[recovery.Source] // answers the recovery protocol
 
 	seal     seal
@@ -98,7 +98,7 @@ func (n *Node) Start(ctx context.Context) error {
 		}
 	})
 	n.wg.Go(func() { n.watchFindings(ctx) })
-	n.wg.Go(func() { OnHangup(ctx, n.world.Hangups, n.log, n.Reload) })
+	n.wg.Go(func() { OnHangup(ctx, n.env.Hangups, n.log, n.Reload) })
 	for _, id := range n.creds.ids {
 		n.wg.Go(func() { id.Watch(ctx, n.log) })
 	}
@@ -127,7 +127,7 @@ func (n *Node) Reload() error { return n.files.reload() }
 // fail seals the node for good and closes Failed. Only the first cause counts.
 func (n *Node) fail(cause error) {
 	n.failOnce.Do(func() {
-		if errors.Is(cause, errNewLog) || errors.Is(cause, errNewKey) {
+		if errors.Is(cause, errLogReplaced) || errors.Is(cause, errNewKey) {
 			n.seal.set("the node has stopped: " + cause.Error())
 		} else {
 			n.seal.setCause(health.ReplicaFailed.Newf("the node has stopped: %w", cause))

@@ -19,7 +19,7 @@ import (
 )
 
 // openedParts has the parts of a node that need its root key.
-type opened struct {
+type openedParts struct {
 	rowKey, backupKey dsv.Secret
 
 	database   *sealed.Store // the same as store, or nil if that is not in a database
@@ -37,22 +37,22 @@ type opened struct {
 }
 
 // partsOrEmpty returns the opened parts. All fields are nil before the store is open.
-func (n *Node) parts() *opened { return cmp.Or(n.opened.Load(), &opened{}) }
+func (n *Node) partsOrEmpty() *openedParts { return cmp.Or(n.opened.Load(), &openedParts{}) }
 
 // Gateway returns the part that serves requests, or nil before Ready. It is for tests.
-func (n *Node) Gateway() *coordinator.Gateway { return n.parts().gateway }
+func (n *Node) Gateway() *coordinator.Gateway { return n.partsOrEmpty().gateway }
 
 // Reporter returns the part that reports the cluster's status, or nil before Ready. It does not authorize its callers.
-func (n *Node) Reporter() *status.Reporter { return n.parts().status }
+func (n *Node) Reporter() *status.Reporter { return n.partsOrEmpty().status }
 
 // Logins returns the service for passes and child tokens, or nil before Ready. It is for tests.
-func (n *Node) Logins() *login.Service { return n.parts().logins }
+func (n *Node) Logins() *login.Service { return n.partsOrEmpty().logins }
 
 // Replica returns this node's copy of the data, nil before the store is open.
-func (n *Node) Replica() *replica.Replica { return n.parts().rep }
+func (n *Node) Replica() *replica.Replica { return n.partsOrEmpty().rep }
 
 // close closes the parts that exist, the store last, and wipes the keys. It also logs its error.
-func (o *opened) close(log *slog.Logger) (err error) {
+func (o *openedParts) close(log *slog.Logger) (err error) {
 	if o.repair != nil { // The runner is made together with it.
 		o.repair.Close()
 		o.runner.Close()

@@ -31,7 +31,7 @@ func newPartitionCount(cfg config.Config) *partitionCount {
 func (c *partitionCount) get() int { return cmp.Or(int(c.known.Load()), c.assumed) }
 
 // forConfig returns the number that the node would use with the given configuration.
-func (c *partitionCount) in(file config.Config) int {
+func (c *partitionCount) forConfig(file config.Config) int {
 	if file.PartitionsUnset {
 		return c.get()
 	}
@@ -39,7 +39,7 @@ func (c *partitionCount) in(file config.Config) int {
 }
 
 // loadFromStore reads the number from the store's CONFIG, unless it is known. It stays unknown if there is no CONFIG.
-func (c *partitionCount) learnFromStore(ctx context.Context, st store.Store) error {
+func (c *partitionCount) loadFromStore(ctx context.Context, st store.Store) error {
 	if c.known.Load() > 0 {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (c *partitionCount) learnFromStore(ctx context.Context, st store.Store) err
 }
 
 // loadFromLog reads the number from the log, unless it is known. It returns nil only if the number is known afterwards.
-func (c *partitionCount) learnFromLog(ctx context.Context, client commitlog.Config) error {
+func (c *partitionCount) loadFromLog(ctx context.Context, client commitlog.Config) error {
 	if c.known.Load() > 0 {
 		return nil
 	}

@@ -28,7 +28,7 @@ type peerMonitor struct {
 	peers   *peer.Peers
 	alarms  *health.Alarms
 
-	answers sync.Map // dsv.NodeID to *wire.Info
+	infos sync.Map // dsv.NodeID to *wire.Info
 }
 
 // run polls until ctx ends. It never stops earlier: this node alone may stop receiving the log, and a member that is
@@ -55,9 +55,9 @@ func (p *peerMonitor) poll(ctx context.Context, rep *replica.Replica) {
 		}
 		info, err := p.peers.Info(ctx, m.ID)
 		if err == nil {
-			p.answers.Store(m.ID, info)
+			p.infos.Store(m.ID, info)
 		} else { // A member that does not admit this store has still sent its settings revision in its hello.
-			info = &wire.Info{Settings: p.peers.Told(m.ID), SettingsStopped: true}
+			info = &wire.Info{Settings: p.peers.HelloRevision(m.ID), SettingsStopped: true}
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -68,8 +68,8 @@ func (p *peerMonitor) poll(ctx context.Context, rep *replica.Replica) {
 }
 
 // lastInfo returns a member's response to the last successful poll, or nil.
-func (p *peerMonitor) lastAnswer(id dsv.NodeID) *wire.Info {
-	answer, _ := p.answers.Load(id)
+func (p *peerMonitor) lastInfo(id dsv.NodeID) *wire.Info {
+	answer, _ := p.infos.Load(id)
 	info, _ := answer.(*wire.Info)
 	return info
 }
@@ -79,7 +79,7 @@ func (p *peerMonitor) lastAnswer(id dsv.NodeID) *wire.Info {
 func (p *peerMonitor) compareDigests(rep *replica.Replica) {
 	var found []string
 	for _, m := range p.members.all() {
-		partitions := p.lastAnswer(m.ID).GetPartitions()
+		partitions := p.lastInfo(m.ID).GetPartitions()
 		i := slices.IndexFunc(partitions, rep.Sync.Differs)
 		if i >= 0 {
 			partition := state.PartitionName(dsv.Partition(partitions[i].Partition))

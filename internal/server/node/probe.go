@@ -36,8 +36,8 @@ func Probe(ctx context.Context, c config.Config) error {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		says, _ := io.ReadAll(io.LimitReader(resp.Body, 16<<10))
-		return fmt.Errorf("probe: not ready (%s): %s", resp.Status, says)
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, 16<<10))
+		return fmt.Errorf("probe: not ready (%s): %s", resp.Status, body)
 	}
 	return nil
 }

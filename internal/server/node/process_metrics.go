@@ -16,9 +16,9 @@ import (
 
 // processMetrics are the metrics of a keeper or of the embedded broker.
 type processMetrics struct {
-	role identity.Role      // the names of the metrics begin with dsv_ROLE_
-	id   *identity.Identity // nil without TLS
-	own  func(api.AddMetric)
+	role    identity.Role      // the names of the metrics begin with dsv_ROLE_
+	id      *identity.Identity // nil without TLS
+	collect func(api.AddMetric)
 }
 
 // serve serves the metrics at an address until stop is called. If the address is empty, it opens no port.
@@ -36,7 +36,7 @@ func (m processMetrics) serve(address string, log *slog.Logger) (stop func(), _ 
 }
 
 func (m processMetrics) report(add api.AddMetric, started time.Time) {
-	m.own(add)
+	m.collect(add)
 	prefix := fmt.Sprintf("dsv_%s_", m.role)
 	add(prefix+"build_info", "Always 1; the label is the version that this process runs.",
 		1, map[string]string{"version": version.Software()})
@@ -63,7 +63,7 @@ func keeperMetrics(k *keeper.Server, id *identity.Identity) processMetrics {
 		add("dsv_keeper_shares_stored_total", "Shares that this keeper has taken.", float64(stats.Stored), nil)
 		add("dsv_keeper_shares_given_total", "Shares that this keeper has handed out.", float64(stats.Served), nil)
 	}
-	return processMetrics{role: identity.RoleKeeper, id: id, own: own}
+	return processMetrics{role: identity.RoleKeeper, id: id, collect: own}
 }
 
 func brokerMetrics(b *commitlog.Broker, id *identity.Identity, dataDir string) processMetrics {
@@ -81,7 +81,7 @@ func brokerMetrics(b *commitlog.Broker, id *identity.Identity, dataDir string) p
 			add("dsv_broker_disk_free_bytes", "Free space where the log lies.", float64(free), nil)
 		}
 	}
-	return processMetrics{role: identity.RoleBroker, id: id, own: own}
+	return processMetrics{role: identity.RoleBroker, id: id, collect: own}
 }
 
 func oneIf(set bool) float64 {

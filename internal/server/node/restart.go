@@ -61,5 +61,5 @@ func (n *Node) nextLog(generation int) (recovery.Report, error) {
 	if obstacle := n.startObstacle(); obstacle != nil {
 		return recovery.Report{}, fmt.Errorf("it %w", obstacle)
 	}
-	return reachLog(client, generation)
+	return checkLogReachable(client, generation)
 }

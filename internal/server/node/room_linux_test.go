@@ -32,7 +32,7 @@ func TestNewerGenerationOnAFullDisk(t *testing.T) {
 	dir := disk.Small(t, "size=8k")
 	key := &rootKey{dir: testDir(dir)}
 	known := keeper.Check{Generation: 1, Value: [32]byte{1}}
-	if err := key.remember(t.Context(), nil, known); err != nil {
+	if err := key.saveCheck(t.Context(), nil, known); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "filler"), make([]byte, 8<<10), 0o600); err == nil {
@@ -40,10 +40,10 @@ func TestNewerGenerationOnAFullDisk(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	if err := key.remember(ctx, &known, keeper.Check{Generation: 2, Value: known.Value}); err != nil {
+	if err := key.saveCheck(ctx, &known, keeper.Check{Generation: 2, Value: known.Value}); err != nil {
 		t.Errorf("the same key, a newer generation: %v", err)
 	}
-	if err := key.remember(ctx, &known, keeper.Check{Generation: 2, Value: [32]byte{2}}); err == nil {
+	if err := key.saveCheck(ctx, &known, keeper.Check{Generation: 2, Value: [32]byte{2}}); err == nil {
 		t.Error("a key is used that is not stored")
 	}
 }
@@ -64,7 +64,7 @@ func TestBackupOnAFullDisk(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		network, key := memnet.New(), dsv.SecretOf(make([]byte, 32))
-		n, err := New(cfg, World{Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key})
+		n, err := New(cfg, Environment{Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,7 +123,7 @@ func TestTheSharesOfABackupComeBeforeThePorts(t *testing.T) {
 	giveBackup(t, &cfg)
 	var shares []byte
 	file, key := filepath.Join(cfg.Node.DataDir, "people.shares"), dsv.SecretOf(make([]byte, 32))
-	n, err := New(cfg, World{Insecure: true, LogKey: key, GossipKey: key, MemberKey: key, Listen: func(string, string) (net.Listener, error) {
+	n, err := New(cfg, Environment{Insecure: true, LogKey: key, GossipKey: key, MemberKey: key, Listen: func(string, string) (net.Listener, error) {
 		shares, _ = os.ReadFile(file)
 		return nil, net.ErrClosed
 	}})

@@ -54,7 +54,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		dir := testDir("/data")
 		began := time.Now()
 		damaged := fmt.Errorf("store: open d: %w", store.ErrCorrupt)
-		err := dir.withRoom(t.Context(), func() error {
+		err := dir.retryWhileFull(t.Context(), func() error {
 			if time.Since(began) < time.Hour {
 				return fmt.Errorf("store: open d: %w: 0 bytes free", store.ErrDiskFull)
 			}
@@ -69,7 +69,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		for _, full := range []error{store.ErrDiskFull, &os.PathError{Op: "write", Path: "root.check", Err: syscall.ENOSPC}} {
-			if err := dir.withRoom(ctx, func() error { return full }); !errors.Is(err, context.DeadlineExceeded) {
+			if err := dir.retryWhileFull(ctx, func() error { return full }); !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("%v, and a node that is told to stop: %v", full, err)
 			}
 		}
@@ -84,7 +84,7 @@ func TestKnownRootKeyIsNotWrittenAgain(t *testing.T) {
 	first, next := keeper.Check{Generation: 1, Value: [32]byte{1}}, keeper.Check{Generation: 2, Value: [32]byte{2}}
 	var known *keeper.Check
 	for _, c := range []keeper.Check{first, next} {
-		if err := key.remember(t.Context(), known, c); err != nil {
+		if err := key.saveCheck(t.Context(), known, c); err != nil {
 			t.Fatal(err)
 		}
 		opt, err := dir.obtainOptions()
@@ -94,10 +94,10 @@ func TestKnownRootKeyIsNotWrittenAgain(t *testing.T) {
 		known = opt.Known
 	}
 	dir.path = filepath.Join(dir.checkFile(), "no directory")
-	if err := key.remember(t.Context(), known, next); err != nil {
+	if err := key.saveCheck(t.Context(), known, next); err != nil {
 		t.Errorf("the same once more: %v", err)
 	}
-	if err := key.remember(t.Context(), known, first); err == nil {
+	if err := key.saveCheck(t.Context(), known, first); err == nil {
 		t.Error("the test does not see whether anything is written")
 	}
 }

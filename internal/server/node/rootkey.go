@@ -56,21 +56,21 @@ func (k *rootKey) collect(ctx context.Context, opt keeper.ObtainOptions) (root *
 		return nil, false, err
 	}
 	k.root = root
-	k.dir.bind(root.Check())
+	k.dir.setRootKey(root.Check())
 	return root, fresh, nil
 }
 
 // saveCheck stores the check of the key for the next start, unless it equals known, which is stored already. If the
 // disk is full, it waits for room.
-func (k *rootKey) remember(ctx context.Context, known *keeper.Check, check keeper.Check) error {
+func (k *rootKey) saveCheck(ctx context.Context, known *keeper.Check, check keeper.Check) error {
 	if known != nil && *known == check {
 		return nil
 	}
 	sameKey := known != nil && known.Value == check.Value
-	return k.dir.withRoom(ctx, func() error {
+	return k.dir.retryWhileFull(ctx, func() error {
 		err := k.dir.create()
 		if err == nil {
-			err = keeper.WriteCheck(k.dir.checkFile(), check, k.dir.sameDisk)
+			err = keeper.WriteCheck(k.dir.checkFile(), check, k.dir.checkSameDisk)
 		}
 		if sameKey && errors.Is(err, syscall.ENOSPC) {
 			return nil // Only the generation is newer, and the next start can store that as well.

@@ -19,7 +19,7 @@ import (
 )
 
 // keepersFileHeader begins the keepers file. The rest has the form of the block "keepers" of the configuration.
-const keepersHead = "# Written by `dsvctl keepers reshare`. " +
+const keepersFileHeader = "# Written by `dsvctl keepers reshare`. " +
 	"These keepers have the shares of the root key, whatever the configuration file says.\n"
 
 // readKeepers returns the keepers of the last reshare, or those with which the node started if there was none.
@@ -49,7 +49,7 @@ func (k *rootKey) writeKeepers(set dsv.KeeperSet) error {
 	if k.dir.memory {
 		return nil
 	}
-	text := append([]byte(keepersHead), crypt.Must(yaml.Marshal(set))...)
+	text := append([]byte(keepersFileHeader), crypt.Must(yaml.Marshal(set))...)
 	return identity.WriteAtomic(k.dir.keepersFile(), text, 0o600)
 }
 
@@ -92,12 +92,12 @@ func (k *rootKey) keepersText() string {
 }
 
 // keepersWithShare returns how many keepers respond and hold a share of the key.
-func (k *rootKey) keptBy() int {
+func (k *rootKey) keepersWithShare() int {
 	return lists.Count(k.keepers.Status(), func(s dsv.KeeperStatus) bool { return s.Holds })
 }
 
 // atRisk reports whether no keeper is spare. If one of them restarts, too few may be left for the node's next start.
-func (k *rootKey) atRisk() bool { return k.keptBy() <= k.keepers.Threshold() }
+func (k *rootKey) atRisk() bool { return k.keepersWithShare() <= k.keepers.Threshold() }
 
 // missingKeepers returns how many more keepers must hold a share before the node can restart without its custodians.
-func (k *rootKey) missingKeepers() int { return max(0, k.keepers.Threshold()-k.keptBy()) }
+func (k *rootKey) missingKeepers() int { return max(0, k.keepers.Threshold()-k.keepersWithShare()) }

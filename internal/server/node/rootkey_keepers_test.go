@@ -68,7 +68,7 @@ func TestKeepersGetTheirSharesBeforeTheNodeIsUnsealed(t *testing.T) {
 			stops[i] = startKeeper(t, network, k.Addr)
 		}
 		key := dsv.SecretOf(make([]byte, 32))
-		n, err := New(cfg, World{Insecure: true, Listen: network.Listen, Dial: network.DialFrom("n1"), Memory: true, LogKey: key, GossipKey: key, MemberKey: key})
+		n, err := New(cfg, Environment{Insecure: true, Listen: network.Listen, Dial: network.DialFrom("n1"), Memory: true, LogKey: key, GossipKey: key, MemberKey: key})
 		if err != nil {
 			t.Fatal(err)
 		}

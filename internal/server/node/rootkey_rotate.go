@@ -7,7 +7,7 @@ package node
 //  3. The node makes a new key, and repairs all its shards into an empty store.
 //  4. dropRetired deletes the old store.
 //
-// A database keeps the rows of each key apart, so they need no move. backend.dropEarlier deletes the old ones.
+// A database keeps the rows of each key apart, so they need no move. backend.dropOldStores deletes the old ones.
 
 import (
 	"context"
@@ -76,7 +76,7 @@ func (k *rootKey) beginRotation(mustRun func() []string, checkRestart func() err
 
 // rotationObstacles returns why the keepers or the disk do not allow a rotation now.
 func (k *rootKey) rotationObstacles() (obstacles []string) {
-	if k.keptBy() < len(k.keepers.Status()) {
+	if k.keepersWithShare() < len(k.keepers.Status()) {
 		obstacles = append(obstacles, "a new key needs all keepers, and not all of them answer")
 	}
 	free, floor := k.dir.space()
@@ -89,7 +89,7 @@ func (k *rootKey) rotationObstacles() (obstacles []string) {
 		obstacles = append(obstacles,
 			"it could not move its store away: that must be a plain directory, and no link or mount point")
 	}
-	if err := k.dir.sameDisk(); errors.Is(err, errOtherDisk) {
+	if err := k.dir.checkSameDisk(); errors.Is(err, errOtherDisk) {
 		obstacles = append(obstacles, err.Error())
 	}
 	return obstacles
@@ -119,11 +119,11 @@ func (k *rootKey) retireStore() error {
 
 // dropRetired waits until the replica has all its shards, and then deletes the retired store, if there is one. It returns
 // an error only if the deletion fails, and not when ctx ends.
-func (k *rootKey) dropRetired(ctx context.Context, o *opened) error {
+func (k *rootKey) dropRetired(ctx context.Context, o *openedParts) error {
 	if k.dir.memory || !exists(k.dir.retiredDir()) {
 		return nil
 	}
-	if !awaitRepair(ctx, o.rep) || !k.dir.holds(o) {
+	if !awaitRepair(ctx, o.rep) || !k.dir.containsStore(o) {
 		return nil
 	}
 	if err := os.RemoveAll(k.dir.retiredDir()); err != nil {

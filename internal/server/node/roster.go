@@ -36,7 +36,7 @@ func (w *fileWatcher) saveRoster() {
 	if roster == nil || w.dir.memory {
 		return
 	}
-	err := roster.Save(w.dir.rosterFile(), w.dir.sameDisk)
+	err := roster.Save(w.dir.rosterFile(), w.dir.checkSameDisk)
 	if w.rosterSaved.set(err) {
 		w.log.Warn("the list of members for dsvctl unseal is not saved; this is tried again", "err", err)
 	}

@@ -63,28 +63,28 @@ func readHeapUse() heapUse {
 }
 
 const (
-	quietBytes   = 1 << 20 // allocated in a second, at most
-	quietSeconds = 20
-	minSpare     = 8 << 20
+	idleBytes   = 1 << 20 // allocated in a second, at most
+	idleSeconds = 20
+	minSpare    = 8 << 20
 )
 
 // idleHeap decides when an idle node gives its heap's headroom back to the system. Go's runtime would keep it, and a
 // busy node would only have to fault it in again.
 type idleHeap struct {
 	allocated uint64
-	quiet     int // seconds in a row
+	idleFor   int // seconds in a row
 }
 
 // observe must be called once a second, and reports whether to give the memory back now.
 func (h *idleHeap) observe(now heapUse) bool {
-	h.quiet++
-	if now.allocated-h.allocated > quietBytes {
-		h.quiet = 0
+	h.idleFor++
+	if now.allocated-h.allocated > idleBytes {
+		h.idleFor = 0
 	}
 	h.allocated = now.allocated
-	if h.quiet < quietSeconds || now.spare < minSpare {
+	if h.idleFor < idleSeconds || now.spare < minSpare {
 		return false
 	}
-	h.quiet = 0
+	h.idleFor = 0
 	return true
 }

@@ -7,13 +7,13 @@ func TestOnlyAQuietNodeGivesMemoryBack(t *testing.T) {
 		perSecond, spare uint64
 		want             int
 	}{
-		"quiet":            {quietBytes, minSpare, 3},
-		"busy":             {quietBytes + 1, minSpare, 0},
+		"quiet":            {idleBytes, minSpare, 3},
+		"busy":             {idleBytes + 1, minSpare, 0},
 		"nothing to spare": {0, minSpare - 1, 0},
 	} {
 		var idle idleHeap
 		times := 0
-		for second := range uint64(3 * quietSeconds) {
+		for second := range uint64(3 * idleSeconds) {
 			if idle.observe(heapUse{allocated: second * c.perSecond, spare: c.spare}) {
 				times++
 			}

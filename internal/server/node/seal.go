@@ -7,31 +7,31 @@ import (
 
 // seal holds the reason why a node does not serve requests. The zero value is unsealed. It is safe for concurrent use.
 type seal struct {
-	why atomic.Pointer[error]
+	reason atomic.Pointer[error]
 }
 
 // set seals the node, or replaces the reason if it is sealed already.
 func (s *seal) set(reason string) { s.setCause(errors.New(reason)) }
 
 // setCause is like set, but takes an error. A finding is shown as a fault, and any other error as a step of the start.
-func (s *seal) setCause(err error) { s.why.Store(&err) }
+func (s *seal) setCause(err error) { s.reason.Store(&err) }
 
 // updateCause replaces the reason why the node is sealed. An unsealed node stays unsealed.
-func (s *seal) waitFor(err error) {
-	was := s.why.Load()
+func (s *seal) updateCause(err error) {
+	was := s.reason.Load()
 	if was != nil {
-		s.why.CompareAndSwap(was, &err)
+		s.reason.CompareAndSwap(was, &err)
 	}
 }
 
 // clear unseals the node.
-func (s *seal) clear() { s.why.Store(nil) }
+func (s *seal) clear() { s.reason.Store(nil) }
 
-func (s *seal) isSet() bool { return s.why.Load() != nil }
+func (s *seal) isSet() bool { return s.reason.Load() != nil }
 
 // cause returns why the node is sealed, or nil if it is not.
 func (s *seal) cause() error {
-	why := s.why.Load()
+	why := s.reason.Load()
 	if why == nil {
 		return nil
 	}

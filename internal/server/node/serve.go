@@ -18,34 +18,34 @@ const closeTimeout = 45 * time.Second
 
 // Serve runs a node until ctx ends or the node cannot go on. It restarts the node for a rebuilt log or a new root key,
 // and when its database was rolled back.
-func Serve(ctx context.Context, cfg config.Config, world World) error {
-	tracer, stopTraces, err := startTraces(ctx, cfg, world.withDefaults(cfg).Logger)
+func Serve(ctx context.Context, cfg config.Config, env Environment) error {
+	tracer, stopTraces, err := startTraces(ctx, cfg, env.withDefaults(cfg).Logger)
 	if err != nil {
 		return err
 	}
 	defer stopTraces()
-	world.Tracer = tracer
-	world.journal = new(health.Journal)
+	env.Tracer = tracer
+	env.journal = new(health.Journal)
 	for {
-		err := serveOnce(ctx, cfg, world)
-		if reopensStore(err) && ctx.Err() != nil {
+		err := serveOnce(ctx, cfg, env)
+		if needsStoreReopen(err) && ctx.Err() != nil {
 			return nil
 		}
-		if !errors.Is(err, errNewLog) && !errors.Is(err, errNewKey) && !reopensStore(err) {
+		if !errors.Is(err, errLogReplaced) && !errors.Is(err, errNewKey) && !needsStoreReopen(err) {
 			return err
 		}
-		cfg = configForRestart(cfg, world)
-		world.NewLog = errors.Is(err, errNewLog)
+		cfg = configForRestart(cfg, env)
+		env.NewLog = errors.Is(err, errLogReplaced)
 	}
 }
 
 // configForRestart rereads the configuration, since a new log may be on another Kafka. The node keeps its name, its
 // data directory and its store. If the file has a fault, it returns cfg.
-func configForRestart(cfg config.Config, world World) config.Config {
-	if world.Config == nil {
+func configForRestart(cfg config.Config, env Environment) config.Config {
+	if env.Config == nil {
 		return cfg
 	}
-	file, err := world.Config()
+	file, err := env.Config()
 	if err != nil {
 		return cfg
 	}
@@ -55,8 +55,8 @@ func configForRestart(cfg config.Config, world World) config.Config {
 }
 
 // serveOnce runs one Node from its start to its end, and returns why it failed.
-func serveOnce(ctx context.Context, cfg config.Config, world World) error {
-	n, err := newWithFiles(ctx, cfg, world)
+func serveOnce(ctx context.Context, cfg config.Config, env Environment) error {
+	n, err := newWithFiles(ctx, cfg, env)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func serveOnce(ctx context.Context, cfg config.Config, world World) error {
 		n.log.Info("stopping", "drain", n.cfg.API.Drain)
 		n.Drain()
 	case <-n.Failed():
-		if reopensStore(n.Err()) {
+		if needsStoreReopen(n.Err()) {
 			n.awaitKeepers(ctx)
 		}
 	}
@@ -101,8 +101,8 @@ func serveOnce(ctx context.Context, cfg config.Config, world World) error {
 }
 
 // newWithFiles is newWithIdentity, but a node without a volume first gets its files back from its database.
-func newWithFiles(ctx context.Context, cfg config.Config, world World) (*Node, error) {
-	n, err := newWithIdentity(ctx, cfg, world)
+func newWithFiles(ctx context.Context, cfg config.Config, env Environment) (*Node, error) {
+	n, err := newWithIdentity(ctx, cfg, env)
 	if err != nil {
 		return nil, err
 	}
@@ -114,17 +114,17 @@ func newWithFiles(ctx context.Context, cfg config.Config, world World) (*Node, e
 		return n, nil
 	}
 	n.key.keepers.Close()
-	return New(cfg, n.world) // The files may name other keepers.
+	return New(cfg, n.env) // The files may name other keepers.
 }
 
 // newWithIdentity is New, but first fetches the node's identity if it comes from the SPIFFE Workload API.
-func newWithIdentity(ctx context.Context, cfg config.Config, world World) (*Node, error) {
+func newWithIdentity(ctx context.Context, cfg config.Config, env Environment) (*Node, error) {
 	if cfg.Identity == config.WorkloadAPI {
-		id, err := identity.FromWorkloadAPI(ctx, identity.RoleNode, world.withDefaults(cfg).Logger)
+		id, err := identity.FromWorkloadAPI(ctx, identity.RoleNode, env.withDefaults(cfg).Logger)
 		if err != nil {
 			return nil, err
 		}
-		world.Identity = id
+		env.Identity = id
 	}
-	return New(cfg, world)
+	return New(cfg, env)
 }

@@ -16,7 +16,7 @@ import (
 const maxBackups = 2
 
 // storeSource returns the source for the recovery protocol while the node has a store, but no replica.
-func (n *Node) storeSource(o *opened) recovery.Source {
+func (n *Node) storeSource(o *openedParts) recovery.Source {
 	return recovery.Source{
 		Store:      o.store,
 		ClusterID:  n.cfg.Cluster.ID,
@@ -24,7 +24,7 @@ func (n *Node) storeSource(o *opened) recovery.Source {
 		Host:       sourceHost{n: n},
 		Audit:      n.audit,
 		Backups:    make(chan struct{}, maxBackups),
-		Stored:     n.noteBackup,
+		Stored:     n.onBackupStored,
 		Backup: recovery.Backup{
 			Cluster: n.cfg.Cluster.Name,
 			Node:    n.cfg.Node.ID,
@@ -66,7 +66,7 @@ type sourceReplica struct {
 func (r sourceReplica) Config() meta.Config               { return r.rep.Partitions.Config() }
 func (r sourceReplica) StopOf(p dsv.Partition) state.Stop { return r.rep.Partitions.StopOf(p) }
 func (r sourceReplica) Current() bool                     { return r.rep.Freshness.Current() }
-func (r sourceReplica) Fresh(spare bool) bool             { return r.rep.Freshness.Fresh(spare) }
+func (r sourceReplica) Fresh(spare bool) bool             { return r.rep.Freshness.ProbeFresh(spare) }
 func (r sourceReplica) Leave(generation int)              { r.rep.Leave(generation) }
 
 func (r sourceReplica) VerifyBackup(id string, signed func(key []byte) bool) error {

@@ -34,7 +34,7 @@ const maxSteps = 1024
 
 // evaluate returns the finding for a start that is at the given step. A new step or a change of offset, which moves
 // while the node catches up with the log, counts as progress.
-func (s *startProgress) judge(step string, offset int64) *health.Finding {
+func (s *startProgress) evaluate(step string, offset int64) *health.Finding {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.steps == nil {
@@ -75,7 +75,7 @@ func (n *Node) sealFinding() *health.Finding {
 	if rep := n.Replica(); rep != nil {
 		offset = rep.Partitions.StartupProgress()
 	}
-	return n.start.judge(cause.Error(), offset)
+	return n.start.evaluate(cause.Error(), offset)
 }
 
 // isStartStep reports whether a normal start passes through findings of a kind.

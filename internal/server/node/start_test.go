@@ -26,7 +26,7 @@ func TestOnlyAStalledStartGetsAdvice(t *testing.T) {
 			{"1 of 12", 500, health.StartStalled},
 			{"3 of 12", 500, health.Starting},
 		} {
-			if f := s.judge(c.step, c.position); f.Kind != c.want {
+			if f := s.evaluate(c.step, c.position); f.Kind != c.want {
 				t.Errorf("minute %d: %v", i, f)
 			}
 			time.Sleep(stallTimeout)

@@ -26,10 +26,10 @@ func (n *Node) describe(info *wire.Info) {
 	info.DiskFree, info.DiskFloor = n.dir.space()
 	info.Stopping = n.stopping.Load()
 	info.Diskless = n.diskless()
-	backup := n.backups.of(n.cfg.Node.ID)
-	info.BackupUs, info.BackupEra = backup.Micros, backup.Era
+	backup := n.backups.newestOf(n.cfg.Node.ID)
+	info.BackupUs, info.BackupEra = backup.Micros, backup.MembershipHash
 	info.BackupCoverage = backup.Coverage
-	info.BackupProtection = backup.Protection
+	info.BackupProtection = backup.ProtectionHash
 	n.describeStore(info)
 	info.Zone = n.files.zones().Of(n.cfg.Node.ID)
 	if n.creds.id != nil {
@@ -75,32 +75,32 @@ func addWarning(info *wire.Info, f *health.Finding) {
 }
 
 // nodeView implements status.NodeView.
-type probe struct{ n *Node }
+type nodeView struct{ n *Node }
 
-func (p probe) Findings() []*health.Finding { return p.n.findings() }
-func (p probe) Keepers() []dsv.KeeperStatus { return p.n.key.keepers.Status() }
-func (p probe) MissingKeepers() int         { return p.n.key.missingKeepers() }
+func (p nodeView) Findings() []*health.Finding { return p.n.findings() }
+func (p nodeView) Keepers() []dsv.KeeperStatus { return p.n.key.keepers.Status() }
+func (p nodeView) MissingKeepers() int         { return p.n.key.missingKeepers() }
 
-func (p probe) LastAnswer(id dsv.NodeID) *wire.Info { return p.n.monitor.lastAnswer(id) }
+func (p nodeView) LastInfo(id dsv.NodeID) *wire.Info { return p.n.monitor.lastInfo(id) }
 
-func (p probe) Placement() (placement.Zones, dsv.KeeperSet) {
+func (p nodeView) Placement() (placement.Zones, dsv.KeeperSet) {
 	return p.n.files.zones(), p.n.key.keepers.ActiveSet()
 }
 
-func (p probe) Start(id dsv.NodeID) status.Start {
-	heard := p.n.gossip.Member(id)
-	return status.Start{Level: heard.Level, Waiting: heard.Waiting}
+func (p nodeView) StartState(id dsv.NodeID) status.StartState {
+	gossiped := p.n.gossip.Member(id)
+	return status.StartState{Level: gossiped.Level, Waiting: gossiped.Waiting}
 }
 
-func (p probe) Copy(id dsv.NodeID) divergence.Copy {
-	heard := p.n.gossip.Member(id)
-	if heard.Status != gossip.Alive || !heard.Current {
+func (p nodeView) Copy(id dsv.NodeID) divergence.Copy {
+	gossiped := p.n.gossip.Member(id)
+	if gossiped.Status != gossip.Alive || !gossiped.Current {
 		return divergence.Copy{}
 	}
-	return divergence.Copy{Node: id, Generation: int(heard.Generation), Stance: divergence.Stance(heard.Stance)}
+	return divergence.Copy{Node: id, Generation: int(gossiped.Generation), Stance: divergence.Stance(gossiped.Stance)}
 }
 
-func (p probe) Certificates() []dsv.Certificate {
+func (p nodeView) Certificates() []dsv.Certificate {
 	var all []dsv.Certificate
 	for _, expiry := range p.n.certificateExpiries() {
 		all = append(all, dsv.Certificate{Subject: expiry.Subject, Expires: dsv.Time{Time: expiry.At}})
@@ -108,7 +108,7 @@ func (p probe) Certificates() []dsv.Certificate {
 	return all
 }
 
-func (p probe) Self() dsv.MemberStatus {
+func (p nodeView) Self() dsv.MemberStatus {
 	var info wire.Info
 	p.n.describe(&info)
 	m := dsv.MemberStatus{Addr: p.n.cfg.Self().API, Software: version.Software(), RootKey: p.n.key.id()}
@@ -116,7 +116,7 @@ func (p probe) Self() dsv.MemberStatus {
 	return m
 }
 
-func (p probe) Members() []dsv.MemberStatus {
+func (p nodeView) Members() []dsv.MemberStatus {
 	var others []dsv.MemberStatus
 	for _, m := range p.n.members.all() {
 		if m.ID != p.n.cfg.Node.ID {
@@ -127,15 +127,15 @@ func (p probe) Members() []dsv.MemberStatus {
 }
 
 // member returns what gossip and the last poll know of another member. Unknown numbers are -1.
-func (p probe) member(m config.Member) dsv.MemberStatus {
-	heard := p.n.gossip.Member(m.ID)
+func (p nodeView) member(m config.Member) dsv.MemberStatus {
+	gossiped := p.n.gossip.Member(m.ID)
 	s := dsv.MemberStatus{
 		Node:     m.ID,
 		Addr:     m.API,
-		State:    string(heard.Status),
-		LastSeen: dsv.Time{Time: heard.LastSeen},
-		Sealed:   heard.Sealed,
-		Software: heard.Software,
+		State:    string(gossiped.Status),
+		LastSeen: dsv.Time{Time: gossiped.LastSeen},
+		Sealed:   gossiped.Sealed,
+		Software: gossiped.Software,
 		RTT:      dsv.MillisOf(p.n.pool.RTT(m.ID)),
 		Lag:      -1,
 		Shards:   -1,
@@ -143,7 +143,7 @@ func (p probe) member(m config.Member) dsv.MemberStatus {
 		Staged:   -1,
 		DiskFree: -1,
 	}
-	answer := p.n.monitor.lastAnswer(m.ID)
+	answer := p.n.monitor.lastInfo(m.ID)
 	if answer == nil {
 		return s
 	}

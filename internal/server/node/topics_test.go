@@ -16,7 +16,7 @@ import (
 )
 
 // Somebody sets a retention while the node runs. It says so within minutes, and no more once that is fixed.
-func TestChangedTopicIsTold(t *testing.T) {
+func TestChangedTopicIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		f, cfg := &logFollower{log: slog.New(slog.DiscardHandler)}, c.LogConfig("10.0.2.1", dsv.Incarnation{1})

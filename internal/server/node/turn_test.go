@@ -16,7 +16,7 @@ func TestNodesTakeTurns(t *testing.T) {
 		var at []time.Duration
 		for _, m := range members {
 			f := &logFollower{members: &membership{self: m.ID, initial: members}}
-			at = append(at, f.untilTurn(now))
+			at = append(at, f.untilNextSearch(now))
 		}
 		slices.Sort(at)
 		for i, d := range at {
@@ -31,7 +31,7 @@ func TestNodesTakeTurns(t *testing.T) {
 func TestANewNodeWaitsForItsTurn(t *testing.T) {
 	f := &logFollower{members: &membership{self: "n4", initial: []config.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}}
 	for ms := range 5000 {
-		if d := f.untilTurn(time.UnixMilli(1_800_000_000_000 + int64(ms))); d <= 0 {
+		if d := f.untilNextSearch(time.UnixMilli(1_800_000_000_000 + int64(ms))); d <= 0 {
 			t.Fatalf("%d ms: it looks after %v", ms, d)
 		}
 	}
@@ -42,7 +42,7 @@ func TestANewNodeWaitsForItsTurn(t *testing.T) {
 func TestATurnWithoutMembers(t *testing.T) {
 	f := &logFollower{members: &membership{}}
 	f.members.active.Store(new([]config.Member))
-	if d := f.untilTurn(time.Now()); d <= 0 || d > searchInterval {
+	if d := f.untilNextSearch(time.Now()); d <= 0 || d > searchInterval {
 		t.Errorf("it looks after %v", d)
 	}
 }

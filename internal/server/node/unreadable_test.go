@@ -42,7 +42,7 @@ func TestAFailedStoreWaitsForNoRoom(t *testing.T) {
 	failed := errors.Join(store.ErrFailed, syscall.ENOSPC)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := testDir("/data").withRoom(ctx, func() error { return failed }); err != failed {
+	if err := testDir("/data").retryWhileFull(ctx, func() error { return failed }); err != failed {
 		t.Error(err)
 	}
 }

@@ -33,7 +33,7 @@ func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
 	if err != nil {
 		return err
 	}
-	o, generation, err := n.open(ctx, root)
+	o, generation, err := n.openParts(ctx, root)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
 
 // collectRootKey returns the root key once the custodians have their shares and its check is in the data directory.
 func (n *Node) collectRootKey(ctx context.Context, opt keeper.ObtainOptions) (*keeper.Root, error) {
-	if err := n.dir.withRoom(ctx, func() error { return n.custodians.importShares(&opt) }); err != nil {
+	if err := n.dir.retryWhileFull(ctx, func() error { return n.custodians.importShares(&opt) }); err != nil {
 		return nil, fmt.Errorf("node.data_dir: %w", err)
 	}
 	n.seal.set("collecting the root key from the keepers")
@@ -64,7 +64,7 @@ func (n *Node) collectRootKey(ctx context.Context, opt keeper.ObtainOptions) (*k
 	}
 	if !n.dir.memory {
 		n.wg.Go(func() { n.files.run(ctx, root) })
-		if err := n.key.remember(ctx, opt.Known, root.Check()); err != nil {
+		if err := n.key.saveCheck(ctx, opt.Known, root.Check()); err != nil {
 			return nil, err
 		}
 	}
@@ -74,8 +74,8 @@ func (n *Node) collectRootKey(ctx context.Context, opt keeper.ObtainOptions) (*k
 
 // openParts creates the parts that need the root key, and publishes them in n.opened, from where Close closes them.
 // After an error it has closed them itself. It also returns the generation of the log that the store follows.
-func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generation state.Generation, err error) {
-	o := &opened{rowKey: root.Derive(state.ShardKeyLabel), backupKey: root.Derive(recovery.KeyLabel)}
+func (n *Node) openParts(ctx context.Context, root *keeper.Root) (_ *openedParts, generation state.Generation, err error) {
+	o := &openedParts{rowKey: root.Derive(state.ShardKeyLabel), backupKey: root.Derive(recovery.KeyLabel)}
 	defer func() {
 		if n.opened.Load() == nil {
 			o.close(n.log)
@@ -92,7 +92,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 	if err := n.dir.restoreBackup(ctx, o.store, o.backupKey); err != nil {
 		return nil, generation, n.dir.withAdvice(err)
 	}
-	if err := n.follower.partitions.learnFromStore(ctx, o.store); err != nil {
+	if err := n.follower.partitions.loadFromStore(ctx, o.store); err != nil {
 		return nil, generation, n.dir.withAdvice(err)
 	}
 	n.openAudit(ctx, root, o.store)
@@ -120,15 +120,15 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 		Identity:   o.rep.Identity,
 		Sync:       o.rep.Sync,
 		Peers:      n.peers,
-		Dial:       n.world.Dial,
+		Dial:       n.env.Dial,
 		Logger:     n.log,
 	})
 	if err != nil {
 		return nil, generation, n.dir.withAdvice(fmt.Errorf("read the logins in the store: %w", err))
 	}
-	o.rep.Health.Register(o.detectDatabaseAway, health.DatabaseAway)
+	o.rep.Health.Register(o.detectDatabaseUnreachable, health.DatabaseUnreachable)
 	n.source.Store(n.replicaSource(source, o.rep))
-	n.peers.Connect(&peer.Local{
+	n.peers.SetLocal(&peer.Local{
 		Member:     o.rep.Member,
 		Database:   o.rep.Database,
 		Partitions: o.rep.Partitions,
@@ -143,46 +143,46 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (_ *opened, generati
 }
 
 // openReplica sets o.rep. If the settings in the store are damaged, it loads them from the log and tries once more.
-func (n *Node) openReplica(ctx context.Context, o *opened) error {
+func (n *Node) openReplica(ctx context.Context, o *openedParts) error {
 	cfg := replica.Config{
-		Node:        n.cfg.Node.ID,
-		ClusterID:   n.cfg.Cluster.ID,
-		Quorum:      n.cfg.Quorum,
-		Partitions:  n.follower.partitions.get(),
-		Store:       o.store,
-		Log:         o.log,
-		RowKey:      o.rowKey,
-		MemberKey:   n.creds.memberKey,
-		Clean:       o.store.Intact(),
-		Checked:     o.store.MarkChecked,
-		Home:        o.store.LocationID(),
-		Incarnation: n.inc,
-		StagedBytes: int64(n.cfg.Limits.StagedBytes),
-		KeepLog:     n.cfg.Log.Keep,
-		ReloadMin:   n.cfg.Cache.ReloadMin,
-		ReloadMax:   n.cfg.Cache.ReloadMax,
-		Logger:      n.log,
-		Room:        n.dir.hasRoom,
-		Hangs:       o.store.Stalled,
-		Filled:      n.filled,
-		Changed:     n.members.setConfig,
+		Node:         n.cfg.Node.ID,
+		ClusterID:    n.cfg.Cluster.ID,
+		Quorum:       n.cfg.Quorum,
+		Partitions:   n.follower.partitions.get(),
+		Store:        o.store,
+		Log:          o.log,
+		RowKey:       o.rowKey,
+		MemberKey:    n.creds.memberKey,
+		Clean:        o.store.Intact(),
+		OnChecked:    o.store.MarkChecked,
+		LocationID:   o.store.LocationID(),
+		Incarnation:  n.incarnation,
+		StagedBytes:  int64(n.cfg.Limits.StagedBytes),
+		LogRetention: n.cfg.Log.Keep,
+		ReloadMin:    n.cfg.Cache.ReloadMin,
+		ReloadMax:    n.cfg.Cache.ReloadMax,
+		Logger:       n.log,
+		HasRoom:      n.dir.hasRoom,
+		DiskStalled:  o.store.Stalled,
+		FilledPeers:  n.filledMembers,
+		OnConfig:     n.members.setConfig,
 	}
 	read := func() (err error) {
 		o.rep, err = replica.New(cfg)
 		return err
 	}
-	err := n.dir.withRoom(ctx, read)
-	if !errors.Is(err, replica.ErrSettings) {
+	err := n.dir.retryWhileFull(ctx, read)
+	if !errors.Is(err, replica.ErrSettingsDamaged) {
 		return err
 	}
 	if _, err := n.follower.chooseGeneration(ctx, o.store); err != nil {
 		return err
 	}
-	return n.dir.withRoom(ctx, read)
+	return n.dir.retryWhileFull(ctx, read)
 }
 
 // openGateway sets the parts of o that work on top of its replica.
-func (n *Node) openGateway(o *opened) {
+func (n *Node) openGateway(o *openedParts) {
 	o.runner = txn.New(txn.Config{
 		Member:     o.rep.Member,
 		Log:        o.rep.Log,
@@ -219,40 +219,40 @@ func (n *Node) openGateway(o *opened) {
 		Clock:      o.rep.Clock,
 		Inspector:  o.rep.Inspector,
 		Peers:      n.peers,
-		Probe:      probe{n},
+		NodeView:   nodeView{n},
 		Timeout:    n.cfg.API.RequestTimeout,
 	})
 	o.gateway = coordinator.New(coordinator.Config{
-		Member:     o.rep.Member,
-		Log:        o.rep.Log,
-		Health:     o.rep.Health,
-		Database:   o.rep.Database,
-		Partitions: o.rep.Partitions,
-		Appender:   o.rep.Appender,
-		Notifier:   o.rep.Notifier,
-		Shards:     o.rep.Shards,
-		Identity:   o.rep.Identity,
-		Sync:       o.rep.Sync,
-		Freshness:  o.rep.Freshness,
-		Clock:      o.rep.Clock,
-		Settings:   o.rep.Settings,
-		Peers:      n.peers,
-		Runner:     o.runner,
-		Repair:     o.repair,
-		Logins:     o.logins,
-		Status:     o.status,
-		Reshare:    n.key.reshare,
-		AuditKeep:  n.cfg.Audit.Keep,
-		Rotate:     n.rotate,
-		Timeout:    n.cfg.API.RequestTimeout,
-		Logger:     n.log,
+		Member:         o.rep.Member,
+		Log:            o.rep.Log,
+		Health:         o.rep.Health,
+		Database:       o.rep.Database,
+		Partitions:     o.rep.Partitions,
+		Appender:       o.rep.Appender,
+		Notifier:       o.rep.Notifier,
+		Shards:         o.rep.Shards,
+		Identity:       o.rep.Identity,
+		Sync:           o.rep.Sync,
+		Freshness:      o.rep.Freshness,
+		Clock:          o.rep.Clock,
+		Settings:       o.rep.Settings,
+		Peers:          n.peers,
+		Runner:         o.runner,
+		Repair:         o.repair,
+		Logins:         o.logins,
+		Status:         o.status,
+		Reshare:        n.key.reshare,
+		AuditRetention: n.cfg.Audit.Keep,
+		Rotate:         n.rotate,
+		Timeout:        n.cfg.API.RequestTimeout,
+		Logger:         n.log,
 	})
 	o.served = api.GatewayOf(o.gateway)
 }
 
 // followLog starts the goroutines that feed the replica and watch the log. It returns a channel that is closed when
 // the replica has joined the cluster.
-func (n *Node) followLog(ctx context.Context, o *opened, generation state.Generation) <-chan struct{} {
+func (n *Node) followLog(ctx context.Context, o *openedParts, generation state.Generation) <-chan struct{} {
 	n.wg.Go(func() {
 		select {
 		case <-ctx.Done():
@@ -280,7 +280,7 @@ func (n *Node) followLog(ctx context.Context, o *opened, generation state.Genera
 // awaitLog waits until followed is closed, or until it is clear that the replica cannot follow the log for now and may
 // serve without it: the log does not respond, accepts no records or is partly closed, or the disk is too full to apply
 // it. Reads are then served from what was applied before, as docs/design/protocol.md allows.
-func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}) error {
+func (n *Node) awaitLog(ctx context.Context, o *openedParts, followed <-chan struct{}) error {
 	var last lastError
 	for wait := logWaitTimeout; ; wait = time.Second {
 		select {
@@ -294,7 +294,7 @@ func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}
 		}
 		logDown := o.log.Down() || o.rep.Health.Has(health.LogClosed)
 		progressing := !o.rep.Health.Has(health.StopsApplying) && (!logDown || o.rep.Partitions.ReadingBacklog())
-		if progressing || o.store.Stalled() || o.databaseAway() { // A stalled disk may recover in a moment.
+		if progressing || o.store.Stalled() || o.databaseUnreachable() { // A stalled disk may recover in a moment.
 			continue
 		}
 
@@ -310,7 +310,7 @@ func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}
 			n.log.Warn("this node serves without the log for now: reads of what it knows, and no writes")
 			return nil
 		}
-		n.seal.waitFor(err)
+		n.seal.updateCause(err)
 		if last.set(err) {
 			n.log.Warn("this node cannot serve yet", "err", err)
 		}
@@ -318,7 +318,7 @@ func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}
 }
 
 // beginServing starts serving the other members, compares the replica with theirs, and unseals the node.
-func (n *Node) beginServing(ctx context.Context, o *opened) error {
+func (n *Node) beginServing(ctx context.Context, o *openedParts) error {
 	n.wg.Go(func() { n.monitor.run(ctx, o.rep) })
 	n.peers.Unseal()
 	n.monitor.awaitConnections(ctx)
@@ -332,13 +332,13 @@ func (n *Node) beginServing(ctx context.Context, o *opened) error {
 	n.wg.Go(func() { n.audit.Witness(ctx, n.auditCluster()) })
 	n.wg.Go(func() { n.audit.Replicate(ctx, n.auditCluster()) })
 	n.wg.Go(func() {
-		if err := errors.Join(n.backend.dropEarlier(ctx, o), n.key.dropRetired(ctx, o)); err != nil {
+		if err := errors.Join(n.backend.dropOldStores(ctx, o), n.key.dropRetired(ctx, o)); err != nil {
 			n.alarms.Raise(health.RetiredStoreRemains.Newf("the store of the old root key or driver is still there (%w): "+
 				"delete it, and restart this node to end this alarm", err))
 		}
 	})
 	n.seal.clear()
-	n.gossip.Tell() // Otherwise the others would keep showing this node as sealed if it died before its next broadcast.
+	n.gossip.Broadcast() // Otherwise the others would keep showing this node as sealed if it died before its next broadcast.
 	n.log.Info("open", "store", o.rep.Identity.ID().String())
 	close(n.ready)
 	return nil

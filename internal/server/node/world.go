@@ -20,7 +20,7 @@ import (
 
 // Environment has the network, the keys and the logger that a node uses. The zero Environment is the one for
 // production. Tests replace parts of it, and can run a node in a testing/synctest bubble.
-type World struct {
+type Environment struct {
 	Logger *slog.Logger
 	// Tracer gets the spans of requests; nil turns tracing off. Serve sets it from the configuration.
 	Tracer *tracing.Tracer
@@ -59,7 +59,7 @@ type World struct {
 	journal *health.Journal // outlives the restarts of Serve, so that the end of a finding is logged across a restart
 }
 
-func (w World) withDefaults(c config.Config) World {
+func (w Environment) withDefaults(c config.Config) Environment {
 	if w.Logger == nil {
 		w.Logger, _ = NewLogger(c.Telemetry, os.Stderr)
 	}

@@ -20,7 +20,7 @@ import (
 // shard, but still reports what this holder knows of the newest state.
 func (p *Peers) fetch(
 	ctx context.Context, local *Local, q replica.FetchRequest, caller audit.Caller, gateway dsv.NodeID,
-) (replica.Answer, error) {
+) (replica.FetchResponse, error) {
 	a, err := local.Shards.Fetch(ctx, q)
 	if err != nil {
 		return a, err
@@ -102,11 +102,11 @@ func (c auditCluster) KeyOf(node dsv.NodeID) []byte {
 func (c auditCluster) Query(ctx context.Context, to dsv.NodeID, q *auditpb.Request) (_ *auditpb.Response, err error) {
 	p := c.peers
 	if to == p.self {
-		return p.answerAudit(ctx, c.scope, q)
+		return p.handleAudit(ctx, c.scope, q)
 	}
 	m := &wire.Audit{Request: wire.Marshal(q)}
 	if c.proof.Caller != nil {
-		m.Proof, err = p.proof(c.proof, noNamespace, to)
+		m.Proof, err = p.proofFor(c.proof, noNamespace, to)
 		if err != nil {
 			return nil, err
 		}
@@ -122,12 +122,12 @@ func (c auditCluster) Query(ctx context.Context, to dsv.NodeID, q *auditpb.Reque
 	return response, nil
 }
 
-func (p *Peers) answerAudit(ctx context.Context, scope audit.Scope, q *auditpb.Request) (*auditpb.Response, error) {
+func (p *Peers) handleAudit(ctx context.Context, scope audit.Scope, q *auditpb.Request) (*auditpb.Response, error) {
 	return p.Audit.Serve(ctx, p.AuditCluster(Proof{}, audit.Scope{}), scope, q)
 }
 
 // maxConcurrentAudits bounds the concurrent queries of one member to this node's audit log.
-const auditsAtOnce = 4
+const maxConcurrentAudits = 4
 
 func (p *Peers) serveAudit(ctx context.Context, local *Local, from dsv.NodeID, req []byte) ([]byte, error) {
 	m := new(wire.Audit)
@@ -144,7 +144,7 @@ func (p *Peers) serveAudit(ctx context.Context, local *Local, from dsv.NodeID, r
 		scope = audit.ScopeOf(caller)
 		queue = string(from)
 	}
-	release, err := p.auditing.Acquire(ctx, queue, 1, auditsAtOnce)
+	release, err := p.auditQueue.Acquire(ctx, queue, 1, maxConcurrentAudits)
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +156,7 @@ func (p *Peers) serveAudit(ctx context.Context, local *Local, from dsv.NodeID, r
 	if part := q.GetPart(); part != nil {
 		part.Sender = string(from)
 	}
-	response, err := p.answerAudit(ctx, scope, q)
+	response, err := p.handleAudit(ctx, scope, q)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ import (
 const MaxBatch = 64
 
 // maxConcurrentBatches bounds how many batches of one member are read at a time.
-const batchesAtOnce = 32
+const maxConcurrentBatches = 32
 
 // serveFetchBatch serves a FetchBatch request. It returns no shard unless the caller may read all the secrets.
 func (p *Peers) serveFetchBatch(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
@@ -35,7 +35,7 @@ func (p *Peers) serveFetchBatch(ctx context.Context, local *Local, from dsv.Node
 			return nil, err
 		}
 	}
-	release, err := p.fetching.Acquire(ctx, string(from), 1, batchesAtOnce)
+	release, err := p.batchQueue.Acquire(ctx, string(from), 1, maxConcurrentBatches)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (p *Peers) serveFetchBatch(ctx context.Context, local *Local, from dsv.Node
 	if err != nil {
 		return nil, err
 	}
-	return encodeAnswer(a), nil
+	return encodeFetchResponse(a), nil
 }
 
 func encodeFetchBatch(q replica.FetchRequest, p *wire.Proof) []byte {

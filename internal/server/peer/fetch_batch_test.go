@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-func TestAHolderJudgesEachShardOfABatch(t *testing.T) {
+func TestAHolderAuthorizesEachShardOfABatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		gateway := c.Nodes[0]
@@ -41,7 +41,7 @@ func TestAHolderJudgesEachShardOfABatch(t *testing.T) {
 			g.Prefer(func(rank int) bool { return holders[rank] != gateway.ID })
 			g.More(1)
 			r, _ := g.Next(t.Context(), time.Minute)
-			given := lists.Count(r.Answer.Batch, func(shard []byte) bool { return len(shard) > 0 })
+			given := lists.Count(r.Response.Batch, func(shard []byte) bool { return len(shard) > 0 })
 			if given != shards || shards == 0 && (r.Err == nil || dsv.KindOf(r.Err) != kind) {
 				t.Errorf("%s: %d shards, %v", what, given, r.Err)
 			}

@@ -43,7 +43,7 @@ func TestShardOfAnotherPath(t *testing.T) {
 				if r.Err != nil {
 					t.Errorf("%s refused: %v", r.Node, r.Err)
 				}
-				shards[r.Rank] = r.Answer.Shard
+				shards[r.Rank] = r.Response.Shard
 			}
 			return combine(c, hostile, victim, shards)
 		}

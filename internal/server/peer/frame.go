@@ -20,10 +20,10 @@ const (
 )
 
 const (
-	lengthSize    = 4
-	frameOverhead = 9 // type and id, counted by the length
-	requestHead   = 5 // kind and time left
-	maxHello      = 1024
+	lengthSize        = 4
+	frameOverhead     = 9 // type and id, counted by the length
+	requestHeaderSize = 5 // kind and time left
+	maxHello          = 1024
 )
 
 // errFrame is the cause of a connection ended for a malformed frame.
@@ -54,7 +54,7 @@ func readHeader(r io.Reader, scratch *[lengthSize + frameOverhead]byte, max int)
 	case framePing, framePong:
 		ok = h.size == 0
 	case frameRequest:
-		ok = h.size >= requestHead
+		ok = h.size >= requestHeaderSize
 	case frameResponse, frameError:
 		ok = true
 	}
@@ -71,7 +71,7 @@ func appendHeader(b []byte, typ frameType, id uint64, size int) []byte {
 }
 
 func appendRequest(b []byte, id uint64, kind byte, left time.Duration, body []byte) []byte {
-	b = appendHeader(b, frameRequest, id, requestHead+len(body))
+	b = appendHeader(b, frameRequest, id, requestHeaderSize+len(body))
 	b = append(b, kind)
 	b = binary.BigEndian.AppendUint32(b, timeLeft(left))
 	return append(b, body...)
@@ -85,7 +85,7 @@ func timeLeft(d time.Duration) uint32 {
 	return uint32(min((d-1)/time.Millisecond+1, 1<<32-1))
 }
 
-// splitRequest splits the payload of a request, which has at least requestHead bytes.
+// splitRequest splits the payload of a request, which has at least requestHeaderSize bytes.
 func splitRequest(p []byte) (kind byte, left time.Duration, body []byte) {
-	return p[0], time.Duration(binary.BigEndian.Uint32(p[1:])) * time.Millisecond, p[requestHead:]
+	return p[0], time.Duration(binary.BigEndian.Uint32(p[1:])) * time.Millisecond, p[requestHeaderSize:]
 }

@@ -24,7 +24,7 @@ func TestRequestRoundTrip(t *testing.T) {
 		var scratch [lengthSize + frameOverhead]byte
 		r := bytes.NewReader(b)
 		h, err := readHeader(r, &scratch, 100)
-		if err != nil || h != (header{frameRequest, 7, requestHead + 4}) || r.Len() != h.size {
+		if err != nil || h != (header{frameRequest, 7, requestHeaderSize + 4}) || r.Len() != h.size {
 			t.Fatalf("%+v, %v", h, err)
 		}
 		kind, got, body := splitRequest(b[lengthSize+frameOverhead:])

@@ -13,10 +13,10 @@ import (
 
 // Reply is one holder's response to a Gathering, or the error that took its place.
 type Reply struct {
-	Node   dsv.NodeID
-	Rank   int
-	Answer replica.Answer
-	Err    error
+	Node     dsv.NodeID
+	Rank     int
+	Response replica.FetchResponse
+	Err      error
 }
 
 // Gathering fetches the shards of one key from its holders. Start and More send the requests, and Next returns the
@@ -24,18 +24,18 @@ type Reply struct {
 type Gathering struct {
 	ShardSize int // bytes of the shards that each holder is asked for; set it before More
 
-	peers   *Peers
-	ctx     context.Context
-	req     replica.FetchRequest
-	proof   Proof
-	holders []dsv.NodeID
-	queue   []int      // ranks without a request yet, in the order in which they get one
-	open    int        // requests without a reply
-	own     *Reply     // this node's reply, until Next returns it
-	replies chan Reply // of the others
-	giveUp  []GiveUp   // by rank, until Next returns the reply
-	timer   *time.Timer
-	closed  atomic.Bool
+	peers       *Peers
+	ctx         context.Context
+	req         replica.FetchRequest
+	proof       Proof
+	holders     []dsv.NodeID
+	queue       []int         // ranks without a request yet, in the order in which they get one
+	outstanding int           // requests without a reply
+	localReply  *Reply        // this node's reply, until Next returns it
+	replies     chan Reply    // of the others
+	abandon     []AbandonFunc // by rank, until Next returns the reply
+	timer       *time.Timer
+	closed      atomic.Bool
 
 	hedge  time.Duration
 	ranked bool // only the winners of earlier races were asked
@@ -54,13 +54,13 @@ type race struct {
 // a holder has more than maxAbandonedBytes in flight for one caller, it gets no more requests for that caller until
 // they have arrived. Otherwise they could saturate a slow connection, and delay everybody's writes.
 const (
-	maxOwed    = 1 << 20
-	answerSize = 1 << 10 // counted for each response, in addition to its shard
+	maxAbandonedBytes = 1 << 20
+	responseOverhead  = 1 << 10 // counted for each response, in addition to its shard
 )
 
 // quotaKey returns the key in Peers.abandonedBytes for this caller and the holder of a rank. The key is unambiguous,
 // because a node id contains no space.
-func (g *Gathering) debt(rank int) string {
+func (g *Gathering) quotaKey(rank int) string {
 	if g.proof.Caller == nil {
 		return string(g.holders[rank])
 	}
@@ -71,7 +71,7 @@ func (g *Gathering) debt(rank int) string {
 // connected and have all their shards, then the rest, each by rank. Nothing is sent before Start or More.
 func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.FetchRequest, proof Proof) *Gathering {
 	proof.Span = proof.Span.Child(spanGather)
-	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders, giveUp: make([]GiveUp, len(holders)), hedge: minHedge,
+	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders, abandon: make([]AbandonFunc, len(holders)), hedge: minHedge,
 		replies: make(chan Reply, len(holders)), queue: make([]int, 0, len(holders))}
 	var rest []int
 	for i, h := range holders {
@@ -110,13 +110,13 @@ func (g *Gathering) Prefer(f func(rank int) bool) {
 // unless the ranking knows which holders respond first.
 func (g *Gathering) Start(need int) {
 	if hedge, ok := g.peers.ranking.sort(g.queue, g.holders, need); ok {
-		g.ask(need)
+		g.send(need)
 		g.hedge = hedge
 		g.ranked = true
 		return
 	}
 	g.race = &race{began: time.Now(), need: need}
-	g.race.starters = g.ask(need + 1)
+	g.race.starters = g.send(need + 1)
 }
 
 // Hedge returns how long to wait for a reply before the other holders are asked.
@@ -129,44 +129,44 @@ func (g *Gathering) More(n int) {
 		g.ranked = false
 		g.peers.ranking.discard()
 	}
-	g.ask(n)
+	g.send(n)
 }
 
 // send sends the request to up to n holders from the queue, and returns their ranks.
-func (g *Gathering) ask(n int) []int {
-	now := make([]int, 0, n)
+func (g *Gathering) send(n int) []int {
+	sent := make([]int, 0, n)
 	g.queue = slices.DeleteFunc(g.queue, func(rank int) bool {
-		if len(now) < n && (g.req.Probe || g.peers.owed.Of(g.debt(rank)) <= maxOwed) {
-			now = append(now, rank)
+		if len(sent) < n && (g.req.Probe || g.peers.abandonedBytes.Of(g.quotaKey(rank)) <= maxAbandonedBytes) {
+			sent = append(sent, rank)
 		}
-		return slices.Contains(now, rank)
+		return slices.Contains(sent, rank)
 	})
-	g.open += len(now)
-	for _, rank := range now {
+	g.outstanding += len(sent)
+	for _, rank := range sent {
 		if g.holders[rank] == g.peers.self {
-			defer g.askLocal(rank) // last, so that the others work while this node reads its own shard
+			defer g.fetchLocal(rank) // last, so that the others work while this node reads its own shard
 		} else {
-			g.askRemote(rank)
+			g.fetchRemote(rank)
 		}
 	}
-	return now
+	return sent
 }
 
-func (g *Gathering) askLocal(rank int) {
+func (g *Gathering) fetchLocal(rank int) {
 	r := Reply{Node: g.peers.self, Rank: rank}
 	if local := g.peers.serving.Load(); local != nil {
 		span := g.proof.Span.Child(spanFetch)
-		r.Answer, r.Err = g.peers.fetch(g.ctx, local, g.req, g.proof.Reader, g.peers.self)
+		r.Response, r.Err = g.peers.fetch(g.ctx, local, g.req, g.proof.Reader, g.peers.self)
 		span.End(r.Err)
 	} else {
 		r.Err = errSealed
 	}
-	g.own = &r
+	g.localReply = &r
 }
 
-func (g *Gathering) askRemote(rank int) {
+func (g *Gathering) fetchRemote(rank int) {
 	node := g.holders[rank]
-	signed, err := g.peers.proof(g.proof, g.req.Path.NS, node)
+	signed, err := g.peers.proofFor(g.proof, g.req.Path.NS, node)
 	if err != nil {
 		g.replies <- Reply{Node: node, Rank: rank, Err: err}
 		return
@@ -175,10 +175,10 @@ func (g *Gathering) askRemote(rank int) {
 	if len(g.req.Batch) > 0 {
 		kind, encode = kindFetchBatch, encodeFetchBatch
 	}
-	g.giveUp[rank] = g.peers.pool.Go(node, kind, encode(g.req, signed), func(resp []byte, err error) {
+	g.abandon[rank] = g.peers.pool.Go(node, kind, encode(g.req, signed), func(resp []byte, err error) {
 		r := Reply{Node: node, Rank: rank, Err: err}
 		if err == nil {
-			r.Answer, r.Err = decodeAnswer(resp, g.ShardSize)
+			r.Response, r.Err = decodeFetchResponse(resp, g.ShardSize)
 		}
 		g.replies <- r // never blocks: there is a slot for each holder
 		if g.closed.Load() {
@@ -188,28 +188,28 @@ func (g *Gathering) askRemote(rank int) {
 }
 
 // Outstanding returns how many requests have no reply yet.
-func (g *Gathering) Outstanding() int { return g.open }
+func (g *Gathering) Outstanding() int { return g.outstanding }
 
 // Remaining returns how many holders have not been asked.
-func (g *Gathering) Left() int { return len(g.queue) }
+func (g *Gathering) Remaining() int { return len(g.queue) }
 
 // Next waits for a reply, at most for hedge. It returns false if none came in time, all have come, or ctx ended.
 //
 // This node's own reply comes first even if others were faster, so a read always learns that the local shard is
 // missing.
 func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool) {
-	if own := g.own; own != nil {
-		g.own = nil
-		g.taken(own)
+	if own := g.localReply; own != nil {
+		g.localReply = nil
+		g.onReply(own)
 		return *own, true
 	}
 	select { // a reply that is already here needs no timer
 	case r := <-g.replies:
-		g.taken(&r)
+		g.onReply(&r)
 		return r, true
 	default:
 	}
-	if g.Outstanding()+g.Left() == 0 {
+	if g.Outstanding()+g.Remaining() == 0 {
 		return Reply{}, false
 	}
 	if g.timer == nil {
@@ -219,7 +219,7 @@ func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool)
 	}
 	select {
 	case r := <-g.replies:
-		g.taken(&r)
+		g.onReply(&r)
 		return r, true
 	case <-g.timer.C:
 	case <-ctx.Done():
@@ -228,11 +228,11 @@ func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool)
 }
 
 // onReply updates the counts and the ranking for a reply that Next is about to return.
-func (g *Gathering) taken(r *Reply) {
-	g.open--
-	g.giveUp[r.Rank] = nil
+func (g *Gathering) onReply(r *Reply) {
+	g.outstanding--
+	g.abandon[r.Rank] = nil
 	race := g.race
-	if race == nil || r.Err != nil || r.Answer.State.Lost() || !slices.Contains(race.starters, r.Rank) {
+	if race == nil || r.Err != nil || r.Response.State.Lost() || !slices.Contains(race.starters, r.Rank) {
 		return
 	}
 	race.winners = append(race.winners, r.Node)
@@ -246,7 +246,7 @@ func (g *Gathering) wipe() {
 	for {
 		select {
 		case r := <-g.replies:
-			r.Answer.Wipe()
+			r.Response.Wipe()
 		default:
 			return
 		}
@@ -256,18 +256,18 @@ func (g *Gathering) wipe() {
 // Close abandons the outstanding requests. A reply that still comes is wiped.
 func (g *Gathering) Close() {
 	g.proof.Span.End(nil)
-	p, size := g.peers, int64(answerSize+g.ShardSize) // the callbacks must not retain g, which has the caller's key
-	for rank, giveUp := range g.giveUp {
-		if giveUp == nil {
+	p, size := g.peers, int64(responseOverhead+g.ShardSize) // the callbacks must not retain g, which has the caller's key
+	for rank, abandon := range g.abandon {
+		if abandon == nil {
 			continue
 		}
-		d := g.debt(rank)
-		p.owed.Take(d, size, math.MaxInt64) // no limit, since the response is in flight already
-		giveUp(func() { p.owed.Release(d, size) })
+		d := g.quotaKey(rank)
+		p.abandonedBytes.Take(d, size, math.MaxInt64) // no limit, since the response is in flight already
+		abandon(func() { p.abandonedBytes.Release(d, size) })
 	}
-	clear(g.giveUp)
-	if g.own != nil {
-		g.own.Answer.Wipe()
+	clear(g.abandon)
+	if g.localReply != nil {
+		g.localReply.Response.Wipe()
 	}
 	g.closed.Store(true)
 	g.wipe()

@@ -25,12 +25,12 @@ type link struct {
 	r   *bufio.Reader
 
 	// These are zero without TLS.
-	outbox  *outbox // nil also without TCP
-	config  *tls.Config
-	state   tls.ConnectionState
-	own     *tls.Certificate // the certificate that this node has presented
-	name    dsv.NodeID       // from the peer's certificate
-	binding []byte           // 32 bytes that both ends know and no other connection has
+	outbox    *outbox // nil also without TCP
+	config    *tls.Config
+	state     tls.ConnectionState
+	localCert *tls.Certificate // the certificate that this node has presented
+	peerName  dsv.NodeID       // from the peer's certificate
+	binding   []byte           // 32 bytes that both ends know and no other connection has
 
 	proofs []*wire.StoreProof // from the peer's hello
 }
@@ -50,8 +50,8 @@ func (p *Pool) handshake(ctx context.Context, raw net.Conn, side func(net.Conn, 
 			return l, err
 		}
 		metered.Allow(math.MaxInt64)
-		l.nc, l.state, l.own = tc, tc.ConnectionState(), shown(config)
-		if l.name, err = p.cfg.PeerName(&l.state); err != nil {
+		l.nc, l.state, l.localCert = tc, tc.ConnectionState(), currentCert(config)
+		if l.peerName, err = p.cfg.PeerName(&l.state); err != nil {
 			return l, err
 		}
 		if l.binding, err = l.state.ExportKeyingMaterial("EXPORTER-dsv-hello", nil, 32); err != nil {
@@ -71,7 +71,7 @@ var errRenewed = errors.New("peer: this node has a new certificate")
 // recheck returns an error if the connection would no longer be established as it is: this node's certificate was
 // replaced, the peer is not trusted any more, or the peer's store is not the active one.
 func (m *mux) recheck() error {
-	if m.config != nil && shown(m.config) != m.own {
+	if m.config != nil && currentCert(m.config) != m.localCert {
 		return errRenewed
 	}
 	if m.config != nil && m.config.VerifyConnection != nil {
@@ -83,7 +83,7 @@ func (m *mux) recheck() error {
 }
 
 // currentCert returns the certificate that c presents now, or nil if c has a fixed one.
-func shown(c *tls.Config) (own *tls.Certificate) {
+func currentCert(c *tls.Config) (own *tls.Certificate) {
 	switch {
 	case c.GetCertificate != nil:
 		own, _ = c.GetCertificate(&tls.ClientHelloInfo{})
@@ -115,12 +115,12 @@ func (p *Pool) checkActiveStore(node dsv.NodeID, l *link) error {
 }
 
 // awaitAdmission retries checkActiveStore for up to admitTimeout. It does not retry an invalid proof.
-func (p *Pool) letIn(ctx context.Context, r *remote, l *link, h *wire.Hello) error {
+func (p *Pool) awaitAdmission(ctx context.Context, r *remote, l *link, h *wire.Hello) error {
 	l.proofs = h.GetStores()
 	for end := time.Now().Add(admitTimeout); ; {
 		err := p.checkActiveStore(r.id, l)
 		if err == nil {
-			r.told.Store(h.Settings)
+			r.helloRevision.Store(h.Settings)
 		}
 		if err == nil || dsv.KindOf(err) == dsv.KindInvalid || ctx.Err() != nil || !time.Now().Before(end) {
 			return err

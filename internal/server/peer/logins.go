@@ -22,7 +22,7 @@ const maxNoteParts = MaxNotes * (2 + auth.MaxLinks)
 // Logins is the part of a node that handles passes and child tokens. *login.Service implements it.
 type Logins interface {
 	// AuthenticateStatement is [auth.TokenSet.AuthenticateStatement] for a token that has a chain.
-	Judge(p dsv.Partition, chain, statement []byte) (*auth.Caller, error)
+	AuthenticateStatement(p dsv.Partition, chain, statement []byte) (*auth.Caller, error)
 
 	// These answer the requests that the methods of Peers with the same names send.
 	Endorse(context.Context, dsv.NodeID, *wire.Endorse) (*wire.Endorsement, error)
@@ -34,7 +34,7 @@ type Logins interface {
 	// NewestNote returns the cursor that this node sends in its Info, and OnNewestNote receives the cursor from another
 	// member's Info. Neither blocks.
 	NewestNote() *wire.NoteCursor
-	HeardOfNotes(from dsv.NodeID, newest *wire.NoteCursor)
+	OnNewestNote(from dsv.NodeID, newest *wire.NoteCursor)
 	// LacksNotes reports whether this node has yet to fetch the revocation notes that the others had when it started.
 	LacksNotes() bool
 }

@@ -49,7 +49,7 @@ const (
 const MaxMissingShards = 512
 
 // maxSmallResponse bounds an acknowledgement, and a response without its shard, in bytes.
-const maxSmallAnswer = 16 << 10
+const maxSmallResponse = 16 << 10
 
 var errMessage = dsv.Invalid("message", "is not well-formed")
 
@@ -64,7 +64,7 @@ type Proof struct {
 }
 
 // forStore returns the wire form of the proof, signed for one store.
-func (p Proof) to(store dsv.StoreID) *wire.Proof {
+func (p Proof) forStore(store dsv.StoreID) *wire.Proof {
 	m := &wire.Proof{Verbs: uint32(p.Verbs), Revision: p.Revision, Span: p.Span.Bytes()}
 	if p.Caller != nil {
 		m.Token, m.Statement = p.Caller.ID, p.Caller.Statement(store)
@@ -119,7 +119,7 @@ func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 	return q, m.Proof, err
 }
 
-func encodeAnswer(a replica.Answer) []byte {
+func encodeFetchResponse(a replica.FetchResponse) []byte {
 	m := &wire.FetchResponse{Store: a.Store[:], Decided: a.Decided, HoldersOffset: a.HoldersChangedAt, State: uint32(a.State), Shard: a.Shard}
 	m.Staged = lists.Map(a.Staged, dsv.TxID.Bytes)
 	for _, e := range a.Effects {
@@ -132,7 +132,7 @@ func encodeAnswer(a replica.Answer) []byte {
 // decodeFetchResponse wipes b, so that the shard remains only in the result, and after an error nowhere. It rejects a
 // response that is much larger than the requested shard. Otherwise a compromised holder could make each read keep a
 // full frame in memory.
-func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
+func decodeFetchResponse(b []byte, shardSize int) (a replica.FetchResponse, err error) {
 	m := new(wire.FetchResponse)
 	defer func() {
 		if clear(b); err != nil {
@@ -141,7 +141,7 @@ func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
 		}
 	}()
 	const elements = max(replica.MaxStaged, MaxBatch)
-	if len(b) > shardSize+maxSmallAnswer || wire.Unmarshal(b, m, elements) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
+	if len(b) > shardSize+maxSmallResponse || wire.Unmarshal(b, m, elements) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
 		return a, errMessage
 	}
 	a.Decided, a.HoldersChangedAt, a.State, a.Shard = m.Decided, m.HoldersOffset, state.ShardState(m.State), m.Shard
@@ -237,7 +237,7 @@ var ErrOtherStore = dsv.E(dsv.KindUnavailable, "other_store", otherStoreDetail)
 const otherStoreDetail = "the caller's proof is not for this node's store: the node that asks may lag behind the log"
 
 // IsLagging reports whether a holder has refused a request because it, or the sender, is behind the log.
-func Lagging(err error) bool {
+func IsLagging(err error) bool {
 	code := dsv.CodeOf(err)
 	return code == dsv.CodeNotReady || code == ErrOtherStore.Code
 }
@@ -247,14 +247,14 @@ const maxText = 1024
 
 func encodeError(err error) []byte {
 	e := dsv.AsError(err)
-	return wire.Marshal(&wire.Error{Kind: uint32(e.Kind), Code: clip(string(e.Code)), Field: clip(e.Field), Detail: clip(e.Detail), RetryMs: e.RetryAfter.Milliseconds()})
+	return wire.Marshal(&wire.Error{Kind: uint32(e.Kind), Code: sanitize(string(e.Code)), Field: sanitize(e.Field), Detail: sanitize(e.Detail), RetryMs: e.RetryAfter.Milliseconds()})
 }
 
 var controls = regexp.MustCompile(`\p{Cc}`)
 
 // sanitize truncates a text that is sent to or from another node, and replaces its control characters, because such
 // texts reach headers, logs and terminals.
-func clip(s string) string {
+func sanitize(s string) string {
 	return controls.ReplaceAllString(strings.ToValidUTF8(strings.Clone(s[:min(len(s), maxText)]), ""), " ") // a substring would keep all of s in memory
 }
 
@@ -263,10 +263,10 @@ var isCode = regexp.MustCompile(`^[a-z0-9_]{1,64}$`).MatchString
 
 // forwardedCodes lists the kinds of a holder's errors that are forwarded to callers, and fixes the code of each. If a
 // holder could choose the code, it could make a caller believe that a secret exists, or does not.
-var passedOn = map[dsv.Kind]dsv.Code{dsv.KindUnauthenticated: dsv.CodeUnauthenticated, dsv.KindDenied: dsv.CodeDenied, dsv.KindTooMany: dsv.CodeTooMany, dsv.KindDiskFull: dsv.CodeDiskFull}
+var forwardedCodes = map[dsv.Kind]dsv.Code{dsv.KindUnauthenticated: dsv.CodeUnauthenticated, dsv.KindDenied: dsv.CodeDenied, dsv.KindTooMany: dsv.CodeTooMany, dsv.KindDiskFull: dsv.CodeDiskFull}
 
 // IsForCaller reports whether the caller should see this error of a holder.
-func ForCaller(err error) bool { return passedOn[dsv.KindOf(err)] != "" }
+func IsForCaller(err error) bool { return forwardedCodes[dsv.KindOf(err)] != "" }
 
 // decodeError never fails: a malformed message or an unknown kind becomes an internal error. It does not trust the
 // sender to keep the limits.
@@ -286,7 +286,7 @@ func decodeError(p []byte) *dsv.Error {
 		m.Code = string(ErrOtherStore.Code)
 	}
 	return &dsv.Error{
-		Kind: kind, Code: cmp.Or(passedOn[kind], dsv.Code(m.Code)), Field: clip(m.Field), Detail: clip(m.Detail),
+		Kind: kind, Code: cmp.Or(forwardedCodes[kind], dsv.Code(m.Code)), Field: sanitize(m.Field), Detail: sanitize(m.Detail),
 		RetryAfter: time.Duration(max(0, min(m.RetryMs, 3_600_000))) * time.Millisecond,
 	}
 }

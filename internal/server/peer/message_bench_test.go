@@ -13,10 +13,10 @@ import (
 
 // fetchPair is a fetch as a strict read sends it and the answer with the shard of
 // a small secret.
-func fetchPair(b *testing.B) (replica.FetchRequest, *wire.Proof, replica.Answer) {
+func fetchPair(b *testing.B) (replica.FetchRequest, *wire.Proof, replica.FetchResponse) {
 	q, proof := testPrepareRequest(b)
 	return replica.FetchRequest{Path: testPath(b), Set: dsv.ShareSet{Tx: q.Tx, Op: 1}}, proof,
-		replica.Answer{Store: dsv.StoreID{1}, Decided: 1 << 20, State: state.ShardGood, Shard: make([]byte, 300)}
+		replica.FetchResponse{Store: dsv.StoreID{1}, Decided: 1 << 20, State: state.ShardGood, Shard: make([]byte, 300)}
 }
 
 // BenchmarkFetchMessages encodes and decodes a fetch and its answer.
@@ -29,7 +29,7 @@ func BenchmarkFetchMessages(b *testing.B) {
 		if _, _, err := decodeFetch(encodeFetch(q, proof)); err != nil {
 			b.Fatal(err)
 		}
-		if _, err := decodeAnswer(encodeAnswer(a), len(a.Shard)); err != nil {
+		if _, err := decodeFetchResponse(encodeFetchResponse(a), len(a.Shard)); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -43,12 +43,12 @@ func BenchmarkFetch(b *testing.B) {
 		b.Run(fmt.Sprint("callers=", callers), func(b *testing.B) {
 			p := openPools(b, func(_ context.Context, _ dsv.NodeID, _ byte, req []byte) ([]byte, error) {
 				_, _, err := decodeFetch(req)
-				return encodeAnswer(a), err
+				return encodeFetchResponse(a), err
 			})
 			load(b, callers, func() error {
 				resp, err := p.Call(context.Background(), "n2", kindFetch, encodeFetch(q, proof))
 				if err == nil {
-					_, err = decodeAnswer(resp, len(resp))
+					_, err = decodeFetchResponse(resp, len(resp))
 				}
 				return err
 			})

@@ -40,7 +40,7 @@ func testPrepareRequest(t testing.TB) (replica.PrepareRequest, *wire.Proof) {
 	}
 	q := replica.PrepareRequest{Prepare: meta.ReadPrepare(prepare), Shards: [][]byte{[]byte("shard"), nil}}
 	sent := Proof{Caller: auth.NewSigner("test", auth.NewToken()), Verbs: auth.Create, Revision: 9}
-	return q, sent.to(dsv.StoreID{1})
+	return q, sent.forStore(dsv.StoreID{1})
 }
 
 // comparing looks into the types that hide their fields.
@@ -70,8 +70,8 @@ func TestMessagesComeBackAsTheyWent(t *testing.T) {
 	if d := cmp.Diff(f, f2, comparing); d != "" {
 		t.Error(d)
 	}
-	a := replica.Answer{Store: dsv.StoreID{1}, Decided: -1, Staged: []dsv.TxID{q.Tx, dsv.TxIDOf(1, 2, "n1", nil)}, State: state.ShardGood, Shard: []byte("x")}
-	a2, err := decodeAnswer(encodeAnswer(a), len(a.Shard))
+	a := replica.FetchResponse{Store: dsv.StoreID{1}, Decided: -1, Staged: []dsv.TxID{q.Tx, dsv.TxIDOf(1, 2, "n1", nil)}, State: state.ShardGood, Shard: []byte("x")}
+	a2, err := decodeFetchResponse(encodeFetchResponse(a), len(a.Shard))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestHostileMessagesAllocateLittle(t *testing.T) {
 	long.Slow(t)
 	for name, decode := range map[string]func([]byte) error{
 		"stage":  func(b []byte) error { _, err := decodePrepareRequest(b); return err },
-		"answer": func(b []byte) error { _, err := decodeAnswer(b, len(b)); return err },
+		"answer": func(b []byte) error { _, err := decodeFetchResponse(b, len(b)); return err },
 		"error":  func(b []byte) error { _ = decodeError(b); return errMessage },
 	} {
 		for field := range byte(16) {
@@ -128,11 +128,11 @@ func FuzzMessages(f *testing.F) {
 	q, p := testPrepareRequest(f)
 	f.Add(encodePrepareRequest(q, p))
 	f.Add(encodeFetch(replica.FetchRequest{Path: testPath(f)}, p))
-	f.Add(encodeAnswer(replica.Answer{Staged: []dsv.TxID{q.Tx}}))
+	f.Add(encodeFetchResponse(replica.FetchResponse{Staged: []dsv.TxID{q.Tx}}))
 	f.Fuzz(func(_ *testing.T, b []byte) { // no panic, no endless work
 		_, _ = decodePrepareRequest(b)
 		_, _, _ = decodeFetch(b)
-		_, _ = decodeAnswer(b, len(b))
+		_, _ = decodeFetchResponse(b, len(b))
 		_ = decodeError(b)
 	})
 }
@@ -140,15 +140,15 @@ func FuzzMessages(f *testing.F) {
 // A hostile holder answers with a whole frame. Each request that waits for something else would keep one in memory.
 func TestAnAnswerIsNoLargerThanItsQuestionAllows(t *testing.T) {
 	const shardSize = 1 << 20
-	fullest := replica.Answer{Shard: make([]byte, shardSize+100), Staged: make([]dsv.TxID, replica.MaxStaged), Decided: -1, HoldersChangedAt: -1}
-	if _, err := decodeAnswer(encodeAnswer(fullest), shardSize); err != nil {
+	fullest := replica.FetchResponse{Shard: make([]byte, shardSize+100), Staged: make([]dsv.TxID, replica.MaxStaged), Decided: -1, HoldersChangedAt: -1}
+	if _, err := decodeFetchResponse(encodeFetchResponse(fullest), shardSize); err != nil {
 		t.Errorf("the largest honest answer: %v", err)
 	}
-	if a, err := decodeAnswer(encodeAnswer(fullest), 0); err == nil || a.Shard != nil {
+	if a, err := decodeFetchResponse(encodeFetchResponse(fullest), 0); err == nil || a.Shard != nil {
 		t.Error("a shard that nobody has asked for is kept")
 	}
 	text := strings.Repeat("x", shardSize)
-	if unsafe.StringData(clip(text)) == unsafe.StringData(text) {
+	if unsafe.StringData(sanitize(text)) == unsafe.StringData(text) {
 		t.Error("a clipped text keeps the whole one in memory")
 	}
 }
@@ -170,7 +170,7 @@ func TestOtherStoreIsRecognized(t *testing.T) {
 		if got := errors.Is(decodeError(encodeError(c.sent)), ErrOtherStore); got != c.want {
 			t.Errorf("%v: recognized: %v", c.sent, got)
 		}
-		if !Lagging(decodeError(encodeError(c.sent))) {
+		if !IsLagging(decodeError(encodeError(c.sent))) {
 			t.Errorf("%v: a client would not be told that a node lags", c.sent)
 		}
 	}

@@ -28,10 +28,10 @@ var (
 
 // These are the reasons for which a connection ends.
 var (
-	errClosed   = errors.New("peer: closed here")
-	errReplaced = errors.New("peer: replaced by a newer connection")
-	errHung     = errors.New("peer: no answer to a ping")
-	errFlooded  = errors.New("peer: the peer does not read its answers")
+	errClosed      = errors.New("peer: closed here")
+	errReplaced    = errors.New("peer: replaced by a newer connection")
+	errPingTimeout = errors.New("peer: no answer to a ping")
+	errFlooded     = errors.New("peer: the peer does not read its answers")
 )
 
 const (
@@ -55,38 +55,38 @@ type mux struct {
 	ctx    context.Context // of the handlers and the loops; fail ends it
 	cancel context.CancelFunc
 
-	mu      sync.Mutex
-	room    sync.Cond // signaled when out was emptied, or the connection ended
-	out     []byte    // queued frames
-	spare   []byte    // the buffer that becomes the next out
-	writing bool      // the writer is woken, or some goroutine writes
-	lastID  uint64
-	pending map[uint64]func([]byte, error)
-	err     error // why it ended; set once
+	mu           sync.Mutex
+	queueDrained sync.Cond // signaled when out was emptied, or the connection ended
+	out          []byte    // queued frames
+	spare        []byte    // the buffer that becomes the next out
+	writing      bool      // the writer is woken, or some goroutine writes
+	lastID       uint64
+	pending      map[uint64]func([]byte, error)
+	err          error // why it ended; set once
 
-	wake     chan struct{} // wakes the writer
-	progress atomic.Int64  // ns since createdAt: when a part of a large frame last moved
-	pingID   atomic.Uint64
-	pingAt   atomic.Int64 // ns since createdAt
-	pongID   atomic.Uint64
-	rtt      atomic.Int64 // ns, smoothed; 0 = none yet
-	born     time.Time
+	wake      chan struct{} // wakes the writer
+	progress  atomic.Int64  // ns since createdAt: when a part of a large frame last moved
+	pingID    atomic.Uint64
+	pingAt    atomic.Int64 // ns since createdAt
+	pongID    atomic.Uint64
+	rtt       atomic.Int64 // ns, smoothed; 0 = none yet
+	createdAt time.Time
 
 	slowFetches atomic.Int64 // how many of the last fetches in a row exceeded slowFetchThreshold
-	unsent      bool         // readLoop has queued responses without waking the writer; only readLoop uses it
+	needsFlush  bool         // readLoop has queued responses without waking the writer; only readLoop uses it
 }
 
 func newMux(p *Pool, r *remote, h *wire.Hello, l link) *mux {
 	m := &mux{
 		link: l, pool: p, remote: r, hello: h,
-		pending: map[uint64]func([]byte, error){},
-		wake:    make(chan struct{}, 1),
-		born:    time.Now(),
+		pending:   map[uint64]func([]byte, error){},
+		wake:      make(chan struct{}, 1),
+		createdAt: time.Now(),
 	}
 	if l.outbox != nil {
-		l.outbox.hold()
+		l.outbox.startBuffering()
 	}
-	m.room.L = &m.mu
+	m.queueDrained.L = &m.mu
 	m.ctx, m.cancel = context.WithCancel(p.ctx)
 	return m
 }
@@ -114,7 +114,7 @@ func (m *mux) fail(err error) {
 	m.pending = nil
 	clear(m.out)
 	m.out = nil
-	m.room.Broadcast()
+	m.queueDrained.Broadcast()
 	m.mu.Unlock()
 
 	m.cancel()
@@ -128,7 +128,7 @@ func (m *mux) fail(err error) {
 
 // request queues a request and registers done for its response.
 func (m *mux) request(kind byte, left time.Duration, body []byte, done func([]byte, error)) (uint64, error) {
-	if frameOverhead+requestHead+len(body) > m.pool.cfg.MaxFrame {
+	if frameOverhead+requestHeaderSize+len(body) > m.pool.cfg.MaxFrame {
 		return 0, ErrTooLarge
 	}
 	m.mu.Lock()
@@ -142,14 +142,14 @@ func (m *mux) request(kind byte, left time.Duration, body []byte, done func([]by
 	m.lastID++
 	id := m.lastID
 	m.pending[id] = done
-	m.reserve(requestHead + len(body))
+	m.reserve(requestHeaderSize + len(body))
 	m.out = appendRequest(m.out, id, kind, left, body)
 	m.send(len(m.pending) == 1)
 	return id, nil
 }
 
 // removePending removes a request from pending and returns its callback, or nil if it was not there.
-func (m *mux) forget(id uint64) func([]byte, error) {
+func (m *mux) removePending(id uint64) func([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	done := m.pending[id]
@@ -158,22 +158,22 @@ func (m *mux) forget(id uint64) func([]byte, error) {
 }
 
 // abandon replaces the callback of a request with one that discards the response. See AbandonFunc.
-func (m *mux) giveUp(id uint64, gone func()) {
+func (m *mux) abandon(id uint64, released func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.pending[id] == nil {
-		gone()
+		released()
 		return
 	}
 	limit := time.AfterFunc(5*time.Second, func() {
-		if m.forget(id) != nil {
-			gone()
+		if m.removePending(id) != nil {
+			released()
 		}
 	})
-	m.pending[id] = func(resp []byte, _ error) { limit.Stop(); clear(resp); gone() }
+	m.pending[id] = func(resp []byte, _ error) { limit.Stop(); clear(resp); released() }
 }
 
-func (m *mux) waiting(id uint64) bool {
+func (m *mux) isPending(id uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.pending[id] != nil
@@ -181,7 +181,7 @@ func (m *mux) waiting(id uint64) bool {
 
 // respond queues a handler's result. It blocks while the queue is full, and the request counts as in flight until it is
 // queued. The caller must flush.
-func (m *mux) answer(id uint64, resp []byte, err error) {
+func (m *mux) respond(id uint64, resp []byte, err error) {
 	typ := frameResponse
 	if err == nil && frameOverhead+len(resp) > m.pool.cfg.MaxFrame {
 		err = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the answer is larger than a frame may be")
@@ -193,15 +193,15 @@ func (m *mux) answer(id uint64, resp []byte, err error) {
 	defer m.mu.Unlock()
 	for len(m.out) > m.pool.maxQueued && m.err == nil {
 		m.send(false)
-		m.room.Wait()
+		m.queueDrained.Wait()
 	}
-	m.remote.handling.Add(-1) // before the peer can have the response and send its next request
+	m.remote.inFlight.Add(-1) // before the peer can have the response and send its next request
 	m.enqueue(typ, id, resp)
 }
 
 // sendControl queues a small frame and never blocks. If the peer does not read and too much is queued, it closes the
 // connection.
-func (m *mux) control(typ frameType, id uint64, payload []byte) {
+func (m *mux) sendControl(typ frameType, id uint64, payload []byte) {
 	m.mu.Lock()
 	if len(m.out) > 2*m.pool.maxQueued {
 		m.mu.Unlock()
@@ -223,7 +223,7 @@ func (m *mux) enqueue(typ frameType, id uint64, payload []byte) {
 }
 
 // congested reports whether so much is queued that a response might have to wait for room.
-func (m *mux) crowded() bool {
+func (m *mux) congested() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.out) > min(chunkSize, m.pool.maxQueued/2)
@@ -241,4 +241,4 @@ func (m *mux) reserve(size int) {
 	clear(small)
 }
 
-func (m *mux) age() int64 { return int64(time.Since(m.born)) }
+func (m *mux) age() int64 { return int64(time.Since(m.createdAt)) }

@@ -24,9 +24,9 @@ func (m *mux) keepalive() {
 		}
 		if m.pongID.Load() == m.pingID.Load() {
 			m.pingAt.Store(m.age())
-			m.control(framePing, m.pingID.Add(1), nil)
+			m.sendControl(framePing, m.pingID.Add(1), nil)
 		} else if m.age()-max(m.pingAt.Load(), m.progress.Load()) >= int64(pongTimeout) {
-			m.fail(errHung)
+			m.fail(errPingTimeout)
 		}
 		if !sleep.UntilTick(m.ctx, pingInterval) {
 			return
@@ -51,8 +51,8 @@ func (m *mux) pong(id uint64) {
 func (m *mux) readLoop() error {
 	var scratch [lengthSize + frameOverhead]byte
 	for {
-		if m.unsent && !m.frameBuffered() {
-			m.unsent = false
+		if m.needsFlush && !m.frameBuffered() {
+			m.needsFlush = false
 			m.flush(true)
 		}
 		h, err := readHeader(m.r, &scratch, m.pool.cfg.MaxFrame)
@@ -61,9 +61,9 @@ func (m *mux) readLoop() error {
 		case h.typ == frameRequest:
 			err = m.readRequest(h)
 		case h.typ == frameResponse, h.typ == frameError:
-			err = m.readAnswer(h)
+			err = m.readResponse(h)
 		case h.typ == framePing:
-			m.control(framePong, h.id, nil)
+			m.sendControl(framePong, h.id, nil)
 		case h.typ == framePong:
 			m.pong(h.id)
 		default:
@@ -86,41 +86,41 @@ func (m *mux) frameBuffered() bool {
 
 // maxHeldFrames bounds the memory for one peer's requests in flight and their responses, in multiples of MaxFrame. The
 // bound is needed because a request may wait for something that never happens.
-const framesHeld = 8
+const maxHeldFrames = 8
 
 func (m *mux) readRequest(h header) error {
-	held := m.remote.held.Add(int64(h.size))
-	if m.remote.handling.Add(1) > int32(m.pool.cfg.MaxInFlight) || held > framesHeld*int64(m.pool.cfg.MaxFrame) {
-		m.remote.handling.Add(-1)
-		m.remote.held.Add(-int64(h.size))
-		m.control(frameError, h.id, m.pool.tooMany)
+	held := m.remote.heldBytes.Add(int64(h.size))
+	if m.remote.inFlight.Add(1) > int32(m.pool.cfg.MaxInFlight) || held > maxHeldFrames*int64(m.pool.cfg.MaxFrame) {
+		m.remote.inFlight.Add(-1)
+		m.remote.heldBytes.Add(-int64(h.size))
+		m.sendControl(frameError, h.id, m.pool.encodedTooMany)
 		return m.discard(h.size)
 	}
 	buf, err := m.readPayload(h.size)
 	if err != nil {
-		m.remote.handling.Add(-1)
-		m.remote.held.Add(-int64(h.size))
+		m.remote.inFlight.Add(-1)
+		m.remote.heldBytes.Add(-int64(h.size))
 		return err
 	}
-	if !m.serveNow(h.id, buf) {
+	if !m.tryServeInline(h.id, buf) {
 		m.pool.wg.Go(func() {
 			m.serve(h.id, buf)
-			m.flush(m.remote.handling.Load() == 0)
+			m.flush(m.remote.inFlight.Load() == 0)
 		})
 	}
 	return nil
 }
 
 // readResponse passes a response to its caller, in a new buffer. It drops the response if nobody waits for it.
-func (m *mux) readAnswer(h header) error {
-	if !m.waiting(h.id) {
+func (m *mux) readResponse(h header) error {
+	if !m.isPending(h.id) {
 		return m.discard(h.size)
 	}
 	b, err := m.readPayload(h.size)
 	if err != nil {
 		return err
 	}
-	done := m.forget(h.id)
+	done := m.removePending(h.id)
 	switch {
 	case done == nil: // removed meanwhile
 		clear(b)
@@ -133,33 +133,33 @@ func (m *mux) readAnswer(h header) error {
 }
 
 // maxPreallocSize is the largest payload for which memory is allocated before it arrives.
-const trustedSize = 256 << 10
+const maxPreallocSize = 256 << 10
 
 // readPayload returns a payload in a new buffer. Above maxPreallocSize the buffer grows as the bytes arrive, since the
 // peer may announce a size that it never sends.
 func (m *mux) readPayload(size int) ([]byte, error) {
-	if size <= trustedSize {
+	if size <= maxPreallocSize {
 		b := make([]byte, size)
-		if _, err := io.ReadFull(payload{m}, b); err != nil {
+		if _, err := io.ReadFull(payloadReader{m}, b); err != nil {
 			clear(b)
 			return nil, err
 		}
 		return b, nil
 	}
-	s, err := dsv.ReadSecret(payload{m}, size)
+	s, err := dsv.ReadSecret(payloadReader{m}, size)
 	return s.Reveal(), err
 }
 
 // payloadReader reads the payload of a frame, and wipes it in the connection's read buffer. A partial read counts as a
 // sign of life. A small frame does not, because it arrives in one read.
-type payload struct{ m *mux }
+type payloadReader struct{ m *mux }
 
-func (p payload) Read(b []byte) (n int, err error) {
+func (p payloadReader) Read(b []byte) (n int, err error) {
 	r := p.m.r
 	if r.Buffered() == 0 && len(b) >= r.Size() {
 		n, err = r.Read(b) // not through the buffer
 	} else {
-		n, err = p.m.arrived(len(b), func(part []byte) { copy(b, part) })
+		n, err = p.m.consume(len(b), func(part []byte) { copy(b, part) })
 	}
 	if err == io.EOF {
 		err = io.ErrUnexpectedEOF
@@ -171,12 +171,12 @@ func (p payload) Read(b []byte) (n int, err error) {
 }
 
 // consume waits for at least one byte, and passes up to most buffered bytes to visit. Then it wipes and discards them.
-func (m *mux) arrived(most int, show func([]byte)) (int, error) {
+func (m *mux) consume(most int, visit func([]byte)) (int, error) {
 	if _, err := m.r.Peek(min(most, 1)); err != nil {
 		return 0, err
 	}
 	part, _ := m.r.Peek(min(most, m.r.Buffered()))
-	show(part)
+	visit(part)
 	clear(part)
 	return m.r.Discard(len(part))
 }
@@ -184,7 +184,7 @@ func (m *mux) arrived(most int, show func([]byte)) (int, error) {
 // discard reads a payload that nobody wants.
 func (m *mux) discard(size int) error {
 	for size > 0 {
-		n, err := m.arrived(size, func([]byte) {})
+		n, err := m.consume(size, func([]byte) {})
 		if err != nil {
 			return err
 		}
@@ -198,17 +198,17 @@ func (m *mux) discard(size int) error {
 // A store counts as slow after slowFetchStreak fetches in a row that each took longer than slowFetchThreshold, as they
 // do when they wait for a disk or a database. A single slow fetch may only have been descheduled.
 const (
-	quickFetch = 200 * time.Microsecond
-	slowInRow  = 3
+	slowFetchThreshold = 200 * time.Microsecond
+	slowFetchStreak    = 3
 )
 
 // tryServeInline serves a fetch on the goroutine that reads the connection, which saves waking another one. That
 // goroutine must not block, so the handler gets a canceled context. If it returns false, also because the handler has
 // failed, the caller must serve the request on another goroutine.
-func (m *mux) serveNow(id uint64, req []byte) bool {
+func (m *mux) tryServeInline(id uint64, req []byte) bool {
 	kind, _, body := splitRequest(req)
-	delaysOthers := m.r.Buffered() > 0 && m.slowFetches.Load() >= slowInRow
-	if kind != kindFetch || delaysOthers || m.crowded() {
+	delaysOthers := m.r.Buffered() > 0 && m.slowFetches.Load() >= slowFetchStreak
+	if kind != kindFetch || delaysOthers || m.congested() {
 		return false
 	}
 	resp, err := m.handle(sleep.Canceled, kind, body)
@@ -216,13 +216,13 @@ func (m *mux) serveNow(id uint64, req []byte) bool {
 		return false
 	}
 	m.finish(id, req, resp, nil)
-	m.unsent = true // Fetches that came together are answered together.
+	m.needsFlush = true // Fetches that came together are answered together.
 	return true
 }
 
 func (m *mux) serve(id uint64, req []byte) {
 	kind, left, body := splitRequest(req)
-	nearlyFull := int(m.remote.handling.Load()) > m.pool.cfg.MaxInFlight*7/8 || m.remote.held.Load() > (framesHeld-1)*int64(m.pool.cfg.MaxFrame)
+	nearlyFull := int(m.remote.inFlight.Load()) > m.pool.cfg.MaxInFlight*7/8 || m.remote.heldBytes.Load() > (maxHeldFrames-1)*int64(m.pool.cfg.MaxFrame)
 	// Writes may wait for a stalled disk, so they are refused early to leave room for reads.
 	if nearlyFull && (kind == kindPrepare || kind == kindPrepareGroup || kind == kindAbort) {
 		m.finish(id, req, nil, errTooMany)
@@ -242,13 +242,13 @@ func (m *mux) serve(id uint64, req []byte) {
 // buffers.
 func (m *mux) finish(id uint64, req, resp []byte, err error) {
 	size := int64(len(resp))
-	if m.remote.held.Add(size) > framesHeld*int64(m.pool.cfg.MaxFrame) && size > chunkSize { // the peer may not read its answers
+	if m.remote.heldBytes.Add(size) > maxHeldFrames*int64(m.pool.cfg.MaxFrame) && size > chunkSize { // the peer may not read its answers
 		clear(resp)
 		resp, err = nil, errTooMany
 	}
-	m.answer(id, resp, err)
+	m.respond(id, resp, err)
 	clear(resp)
-	m.remote.held.Add(-size - int64(len(req)))
+	m.remote.heldBytes.Add(-size - int64(len(req)))
 	clear(req)
 }
 
@@ -259,14 +259,14 @@ func (m *mux) handle(ctx context.Context, kind byte, body []byte) ([]byte, error
 	if kind == kindFetch {
 		m.noteFetch(time.Duration(m.age() - began))
 	}
-	if err != nil && ctx.Err() == nil && dsv.KindOf(err) == dsv.KindInternal && m.remote.lines.Allow(err.Error()) {
+	if err != nil && ctx.Err() == nil && dsv.KindOf(err) == dsv.KindInternal && m.remote.logLimiter.Allow(err.Error()) {
 		p.log.Error("peer: a request failed", "from", from, "kind", kind, "err", err)
 	}
 	return resp, err
 }
 
 func (m *mux) noteFetch(took time.Duration) {
-	if took > quickFetch {
+	if took > slowFetchThreshold {
 		m.slowFetches.Add(1)
 	} else {
 		m.slowFetches.Store(0)

@@ -30,7 +30,7 @@ func TestBuffersAreWiped(t *testing.T) {
 		t.Fatal(err)
 	}
 	shard := make([]byte, len("a shard"))
-	if _, err := io.ReadFull(payload{m}, shard); err != nil || string(shard) != "a shard" {
+	if _, err := io.ReadFull(payloadReader{m}, shard); err != nil || string(shard) != "a shard" {
 		t.Fatalf("%q %v", shard, err)
 	}
 	if err := m.discard(len(", a token")); err != nil {
@@ -74,7 +74,7 @@ func TestWaitingRequestsHoldLittle(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		var refused atomic.Int32
-		for range 10 * framesHeld {
+		for range 10 * maxHeldFrames {
 			wg.Go(func() {
 				if _, err := p.Call(ctx, "n2", kindHang, make([]byte, 9000)); dsv.KindOf(err) == dsv.KindTooMany {
 					refused.Add(1)
@@ -82,8 +82,8 @@ func TestWaitingRequestsHoldLittle(t *testing.T) {
 			})
 			synctest.Wait()
 		}
-		if n := refused.Load(); n < 8*framesHeld {
-			t.Errorf("%d of %d are refused", n, 10*framesHeld)
+		if n := refused.Load(); n < 8*maxHeldFrames {
+			t.Errorf("%d of %d are refused", n, 10*maxHeldFrames)
 		}
 		echo(t, p, "n2", "small")
 		cancel()
@@ -102,7 +102,7 @@ func TestLimitsOutliveAConnection(t *testing.T) {
 				if done == nil { // in the bubble
 					done = make(chan struct{})
 				}
-				cfg.MaxFrame, cfg.MaxInFlight = 10_000, 2*framesHeld
+				cfg.MaxFrame, cfg.MaxInFlight = 10_000, 2*maxHeldFrames
 				cfg.Handler = func(context.Context, dsv.NodeID, byte, []byte) ([]byte, error) {
 					running.Add(1)
 					<-done
@@ -114,18 +114,18 @@ func TestLimitsOutliveAConnection(t *testing.T) {
 				for dial := range uint64(10) {
 					s := c.rawClient(1, dial, "n1")
 					s.admitted()
-					s.send(bytes.Repeat(request, framesHeld/2))
+					s.send(bytes.Repeat(request, maxHeldFrames/2))
 					s.send(request[:len(request)-1])
 					synctest.Wait()
 					_ = s.Close()
 				}
-				if n := int(running.Load()); n < framesHeld || n > 2*framesHeld || n*size > framesHeld*10_000 {
+				if n := int(running.Load()); n < maxHeldFrames || n > 2*maxHeldFrames || n*size > maxHeldFrames*10_000 {
 					t.Errorf("%d requests of %d bytes are handled at once", n, size)
 				}
 				close(done)
 				synctest.Wait()
-				if r := c.pool("n2").remote("n1"); r.handling.Load() != 0 || r.held.Load() != 0 {
-					t.Errorf("%d requests and %d bytes still count", r.handling.Load(), r.held.Load())
+				if r := c.pool("n2").remote("n1"); r.inFlight.Load() != 0 || r.heldBytes.Load() != 0 {
+					t.Errorf("%d requests and %d bytes still count", r.inFlight.Load(), r.heldBytes.Load())
 				}
 			})
 		})

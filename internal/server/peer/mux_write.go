@@ -33,7 +33,7 @@ func (m *mux) tryWrite() bool {
 	buf := m.takeQueued()
 	m.mu.Unlock()
 	defer m.mu.Lock()
-	defer m.written(buf)
+	defer m.recycle(buf)
 	if _, err := m.nc.Write(buf); err != nil {
 		_ = m.raw.Close() // The reader then ends the connection.
 	}
@@ -44,7 +44,7 @@ func (m *mux) tryWrite() bool {
 func (m *mux) takeQueued() []byte {
 	buf := m.out
 	m.out, m.spare = m.spare, nil
-	m.room.Broadcast()
+	m.queueDrained.Broadcast()
 	return buf
 }
 
@@ -83,7 +83,7 @@ func (m *mux) drain() error {
 		buf := m.takeQueued()
 		m.mu.Unlock()
 		err := m.write(buf)
-		m.written(buf)
+		m.recycle(buf)
 		if err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (m *mux) write(buf []byte) error {
 }
 
 // recycle wipes a batch that was written, and keeps its buffer for the next one.
-func (m *mux) written(buf []byte) {
+func (m *mux) recycle(buf []byte) {
 	clear(buf)
 	if cap(buf) <= maxSpare {
 		m.mu.Lock()

@@ -32,7 +32,7 @@ func TestALoneFrameIntoAFullSocket(t *testing.T) {
 			defer m.fail(errClosed)
 			var want []byte
 			for id := range frames {
-				m.control(framePing, id, nil)
+				m.sendControl(framePing, id, nil)
 				want = appendHeader(want, framePing, id, 0)
 			}
 			rest := make([]byte, len(want)-socket.room)
@@ -45,7 +45,7 @@ func TestALoneFrameIntoAFullSocket(t *testing.T) {
 }
 
 func TestTheOutboxIsBounded(t *testing.T) {
-	box := &outbox{holding: true}
+	box := &outbox{buffering: true}
 	for range 2 * maxOutbox / 1000 {
 		if _, err := box.Write(make([]byte, 1000)); err == errFlooded {
 			return

@@ -17,7 +17,7 @@ type outbox struct {
 	socket dial.TryWriter
 
 	mu         sync.Mutex
-	holding    bool
+	buffering  bool
 	tlsRecords []byte
 }
 
@@ -25,16 +25,16 @@ type outbox struct {
 const maxOutbox = 4 * chunkSize
 
 // startBuffering is called after the handshake. Until then, Write goes straight to the socket.
-func (o *outbox) hold() {
+func (o *outbox) startBuffering() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.holding = true
+	o.buffering = true
 }
 
 func (o *outbox) Write(b []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.holding {
+	if !o.buffering {
 		return o.Conn.Write(b)
 	}
 	if len(o.tlsRecords) > maxOutbox {

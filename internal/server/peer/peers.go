@@ -42,17 +42,17 @@ type Peers struct {
 	// Tracer continues the traces of other nodes. Set it before Unseal; nil traces nothing.
 	Tracer *tracing.Tracer
 
-	self          dsv.NodeID
-	pool          *Pool
-	owed          limit.Quota // see maxAbandonedBytes
-	ranking       ranking
-	local         atomic.Pointer[Local] // nil before SetLocal
-	serving       atomic.Pointer[Local] // the same as local, but nil while the node is sealed
-	reading       limit.Queue           // by member: see readPrepare
-	auditing      limit.Queue           // by member: see serveAudit
-	fetching      limit.Queue           // by member: see batchesAtOnce
-	pulling       limit.Queue           // by member: see servePull
-	missingShards sync.Map              // dsv.NodeID to bool: true while the member reports that it is not in sync
+	self           dsv.NodeID
+	pool           *Pool
+	abandonedBytes limit.Quota // see maxAbandonedBytes
+	ranking        ranking
+	local          atomic.Pointer[Local] // nil before SetLocal
+	serving        atomic.Pointer[Local] // the same as local, but nil while the node is sealed
+	prepareQueue   limit.Queue           // by member: see readPrepare
+	auditQueue     limit.Queue           // by member: see serveAudit
+	batchQueue     limit.Queue           // by member: see maxConcurrentBatches
+	pullQueue      limit.Queue           // by member: see servePull
+	missingShards  sync.Map              // dsv.NodeID to bool: true while the member reports that it is not in sync
 
 	firstWrite firstWrite
 }
@@ -61,10 +61,10 @@ type Peers struct {
 func NewPeers(self dsv.NodeID) *Peers { return &Peers{self: self} }
 
 // SetPool sets the pool. It must be called before the first request.
-func (p *Peers) Use(pool *Pool) { p.pool = pool }
+func (p *Peers) SetPool(pool *Pool) { p.pool = pool }
 
 // SetLocal sets the replica, which lets the pool prove its store and connect. Requests are refused until Unseal.
-func (p *Peers) Connect(local *Local) { p.local.Store(local) }
+func (p *Peers) SetLocal(local *Local) { p.local.Store(local) }
 
 // Stores is the function for PoolConfig.Stores.
 func (p *Peers) Stores() (Stores, error) {
@@ -86,7 +86,7 @@ func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Conn
 // Prepare is the first phase of a write: it asks one holder to stage its shards. done is called once, with the holder's
 // acknowledgement when the shards are durable there. For this node itself that happens before Prepare returns. Another
 // node may never respond, so done stays in memory until it does, or until the returned AbandonFunc is called.
-func (p *Peers) Prepare(ctx context.Context, to dsv.NodeID, q replica.PrepareRequest, proof Proof, done func(*metapb.Ack, error)) GiveUp {
+func (p *Peers) Prepare(ctx context.Context, to dsv.NodeID, q replica.PrepareRequest, proof Proof, done func(*metapb.Ack, error)) AbandonFunc {
 	if to == p.self {
 		if local := p.serving.Load(); local != nil {
 			span := proof.Span.Child(spanPrepare)
@@ -96,18 +96,18 @@ func (p *Peers) Prepare(ctx context.Context, to dsv.NodeID, q replica.PrepareReq
 		} else {
 			done(nil, errSealed)
 		}
-		return answered
+		return alreadyDone
 	}
-	signed, err := p.proof(proof, q.NS, to)
+	signed, err := p.proofFor(proof, q.NS, to)
 	if err != nil {
 		done(nil, err)
-		return answered
+		return alreadyDone
 	}
 	frame := wire.Marshal(&wire.PrepareRequest{Proof: signed, Prepare: q.Bytes, Shards: q.Shards})
 	defer clear(frame) // Pool.Go copies it.
 	return p.pool.Go(to, kindPrepare, frame, func(resp []byte, err error) {
 		a := new(metapb.Ack)
-		if err == nil && (len(resp) > maxSmallAnswer || wire.Unmarshal(resp, a, 0) != nil) {
+		if err == nil && (len(resp) > maxSmallResponse || wire.Unmarshal(resp, a, 0) != nil) {
 			err = errMessage
 		}
 		done(a, err)
@@ -115,7 +115,7 @@ func (p *Peers) Prepare(ctx context.Context, to dsv.NodeID, q replica.PrepareReq
 }
 
 // proofFor signs the proof for the store that a member has in the partition of ns, as far as this node knows.
-func (p *Peers) proof(proof Proof, ns dsv.Namespace, to dsv.NodeID) (*wire.Proof, error) {
+func (p *Peers) proofFor(proof Proof, ns dsv.Namespace, to dsv.NodeID) (*wire.Proof, error) {
 	local := p.serving.Load()
 	if local == nil {
 		return nil, errSealed
@@ -128,7 +128,7 @@ func (p *Peers) proof(proof Proof, ns dsv.Namespace, to dsv.NodeID) (*wire.Proof
 		// The member has not proved that store on this connection. A forged state could name the store of another node.
 		return nil, cmp.Or(err, error(replica.ErrNotJoined))
 	}
-	return proof.to(store), nil
+	return proof.forStore(store), nil
 }
 
 var errSealed = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeSealed, Detail: "this node is sealed"}
@@ -154,20 +154,22 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 		return nil, err
 	}
 	info, elements := new(wire.Info), 2*p.local.Load().Partitions.Count()+1+maxOldChanges // each has less than 1 KiB
-	if len(resp) > maxSmallAnswer+elements<<10 || wire.Unmarshal(resp, info, elements) != nil {
+	if len(resp) > maxSmallResponse+elements<<10 || wire.Unmarshal(resp, info, elements) != nil {
 		return nil, errMessage
 	}
 	p.missingShards.Store(to, !info.InSync)
 	if p.serving.Load() != nil && p.Logins != nil {
-		p.Logins.HeardOfNotes(to, info.GetNotes())
+		p.Logins.OnNewestNote(to, info.GetNotes())
 	}
-	info.Warning, info.ShownWarning, info.Custodians, info.TrustedCas, info.Keepers = clip(info.Warning), clip(info.ShownWarning), clip(info.Custodians), clip(info.TrustedCas), clip(info.Keepers)
+	info.Warning, info.ShownWarning, info.Custodians, info.TrustedCas, info.Keepers = sanitize(info.Warning), sanitize(info.ShownWarning), sanitize(info.Custodians), sanitize(info.TrustedCas), sanitize(info.Keepers)
 	return info, nil
 }
 
 // HelloRevision returns the revision of the settings in a member's last hello, even if the member has refused this
 // node. It returns 0 if there was no hello.
-func (p *Peers) Told(by dsv.NodeID) uint64 { return cmp.Or(p.pool.remote(by), &remote{}).told.Load() }
+func (p *Peers) HelloRevision(by dsv.NodeID) uint64 {
+	return cmp.Or(p.pool.remote(by), &remote{}).helloRevision.Load()
+}
 
 // FetchRepairParts asks a helper for its contributions to the repair of shards that this node is missing.
 func (p *Peers) FetchRepairParts(ctx context.Context, to dsv.NodeID, q replica.RepairRequest) ([]*replica.RepairPart, error) {

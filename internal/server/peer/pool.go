@@ -59,17 +59,17 @@ const (
 
 // Pool keeps one connection to each other member, and sends and serves requests over it.
 type Pool struct {
-	cfg        PoolConfig
-	process    uint64        // random, distinguishes this process from a former one
-	dials      atomic.Uint64 // counts all dials, since the acceptor refuses a lower count than it has seen
-	log        *slog.Logger
-	tooMany    []byte // errTooMany, encoded
-	maxQueued  int    // bytes waiting for one peer
-	ctx        context.Context
-	cancel     context.CancelFunc
-	wg         sync.WaitGroup // everything the pool started
-	handshakes limit.Conns    // connections not authenticated yet
-	refusals   limit.LogLimiter
+	cfg               PoolConfig
+	process           uint64        // random, distinguishes this process from a former one
+	dials             atomic.Uint64 // counts all dials, since the acceptor refuses a lower count than it has seen
+	log               *slog.Logger
+	encodedTooMany    []byte // errTooMany, encoded
+	maxQueued         int    // bytes waiting for one peer
+	ctx               context.Context
+	cancel            context.CancelFunc
+	wg                sync.WaitGroup // everything the pool started
+	handshakes        limit.Conns    // connections not authenticated yet
+	refusalLogLimiter limit.LogLimiter
 
 	remotes atomic.Pointer[map[dsv.NodeID]*remote] // replaced as a whole at each change
 
@@ -86,7 +86,7 @@ func NewPool(cfg PoolConfig) *Pool {
 		cfg.ServerTLS = withFullTLSRecords(cfg.ServerTLS)
 	}
 	p := &Pool{
-		cfg: cfg, log: cfg.Logger, tooMany: encodeError(errTooMany), maxQueued: 2 * cfg.MaxFrame,
+		cfg: cfg, log: cfg.Logger, encodedTooMany: encodeError(errTooMany), maxQueued: 2 * cfg.MaxFrame,
 		process: rand.Uint64(),
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
@@ -229,7 +229,7 @@ func (p *Pool) Call(ctx context.Context, to dsv.NodeID, kind byte, req []byte) (
 	case r := <-answer:
 		return r.resp, r.err
 	case <-ctx.Done():
-		m.forget(id)
+		m.removePending(id)
 		return nil, ctx.Err()
 	}
 }
@@ -237,7 +237,7 @@ func (p *Pool) Call(ctx context.Context, to dsv.NodeID, kind byte, req []byte) (
 // Go sends a request without a deadline and returns at once. done gets the result, once. It runs on a goroutine of the
 // connection, or before Go returns if nothing could be sent. It must not block, and the caller must hold no lock that
 // done takes. Once the returned AbandonFunc was called, done does not start any more.
-func (p *Pool) Go(to dsv.NodeID, kind byte, req []byte, done func(resp []byte, err error)) GiveUp {
+func (p *Pool) Go(to dsv.NodeID, kind byte, req []byte, done func(resp []byte, err error)) AbandonFunc {
 	m, err := p.mux(to)
 	var id uint64
 	if err == nil {
@@ -245,16 +245,16 @@ func (p *Pool) Go(to dsv.NodeID, kind byte, req []byte, done func(resp []byte, e
 	}
 	if err != nil {
 		done(nil, err)
-		return answered
+		return alreadyDone
 	}
-	return func(gone func()) { m.giveUp(id, gone) }
+	return func(released func()) { m.abandon(id, released) }
 }
 
 // AbandonFunc stops waiting for a response. It calls released once the request no longer loads the connection: when the
 // response has arrived, the connection has ended, or 5 s have passed. released must not block.
-type GiveUp func(gone func())
+type AbandonFunc func(released func())
 
-func answered(gone func()) { gone() }
+func alreadyDone(released func()) { released() }
 
 func (p *Pool) mux(to dsv.NodeID) (*mux, error) {
 	if r := p.remote(to); r != nil {

@@ -19,7 +19,7 @@ func (p *Pool) acceptLoop() {
 		raw, err := p.cfg.Listener.Accept()
 		switch {
 		case err == nil:
-			p.admit(raw)
+			p.startHandshake(raw)
 		case p.ctx.Err() != nil:
 			return
 		case errors.Is(err, net.ErrClosed):
@@ -33,22 +33,22 @@ func (p *Pool) acceptLoop() {
 }
 
 // startHandshake runs the handshake of an accepted connection in the background. At most maxHandshakes run at once.
-func (p *Pool) admit(raw net.Conn) {
+func (p *Pool) startHandshake(raw net.Conn) {
 	p.handshakes.AddByHost(raw, maxHandshakes)
 	p.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
-		m, err := establish(ctx, raw, p.receive)
+		m, err := establish(ctx, raw, p.serverHandshake)
 		cancel()
 		p.handshakes.Remove(raw)
 		if err != nil {
 			p.logRefusal(raw.RemoteAddr().String(), err)
 			return
 		}
-		tell := m.remote.lines.Allow(raw.RemoteAddr().String())
-		if tell {
+		shouldLog := m.remote.logLimiter.Allow(raw.RemoteAddr().String())
+		if shouldLog {
 			p.log.Info("peer: connected", "peer", m.remote.id, "addr", raw.RemoteAddr().String())
 		}
-		if err = m.run(); tell && p.ctx.Err() == nil {
+		if err = m.run(); shouldLog && p.ctx.Err() == nil {
 			p.log.Warn("peer: no connection", "peer", m.remote.id, "err", err)
 		}
 	})
@@ -57,13 +57,13 @@ func (p *Pool) admit(raw net.Conn) {
 func (p *Pool) logRefusal(addr string, err error) {
 	host, _, _ := net.SplitHostPort(addr)
 	reason := fmt.Sprintf("%.300s", err) // it may quote what an unauthenticated client has sent
-	if p.ctx.Err() == nil && p.refusals.Allow(host+reason) {
+	if p.ctx.Err() == nil && p.refusalLogLimiter.Allow(host+reason) {
 		p.log.Warn("peer: connection refused", "addr", addr, "err", reason)
 	}
 }
 
 // serverHandshake authenticates both sides of an accepted connection.
-func (p *Pool) receive(ctx context.Context, raw net.Conn) (*mux, error) {
+func (p *Pool) serverHandshake(ctx context.Context, raw net.Conn) (*mux, error) {
 	l, err := p.handshake(ctx, raw, tls.Server, p.cfg.ServerTLS)
 	if err != nil {
 		return nil, err
@@ -75,19 +75,19 @@ func (p *Pool) receive(ctx context.Context, raw net.Conn) (*mux, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := p.judge(h, l.name)
+	r, err := p.checkHello(h, l.peerName)
 	stores, sealed := p.cfg.Stores()
 	if err = cmp.Or(err, sealed); err != nil {
 		refuse(l.nc, err)
 		return nil, err
 	}
-	denied := p.letIn(ctx, r, &l, h)
+	denied := p.awaitAdmission(ctx, r, &l, h)
 	// A denied node still gets a hello, because a node that runs on a former disk must learn that the tokens have
 	// changed.
 	if denied != nil {
 		refuse(l.nc, denied)
 	}
-	if _, err := p.sayHello(l, stores, h.Dial); denied != nil || err != nil {
+	if _, err := p.sendHello(l, stores, h.Dial); denied != nil || err != nil {
 		return nil, cmp.Or(denied, err)
 	}
 	return newMux(p, r, h, l), nil
@@ -95,7 +95,7 @@ func (p *Pool) receive(ctx context.Context, raw net.Conn) (*mux, error) {
 
 // checkHello returns the member that has sent a hello, or an error if the sender may not connect. name is the node in
 // the certificate, or "" without TLS.
-func (p *Pool) judge(h *wire.Hello, name dsv.NodeID) (*remote, error) {
+func (p *Pool) checkHello(h *wire.Hello, name dsv.NodeID) (*remote, error) {
 	node := dsv.NodeID(h.Node)
 	r := p.remote(node)
 	switch {

@@ -26,15 +26,15 @@ const (
 
 // remote is another member and the connection to it, if any.
 type remote struct {
-	id   dsv.NodeID
-	addr string
-	cur  atomic.Pointer[mux] // nil without a connection
-	told atomic.Uint64       // the revision of the settings in its last hello that proved its store
+	id            dsv.NodeID
+	addr          string
+	cur           atomic.Pointer[mux] // nil without a connection
+	helloRevision atomic.Uint64       // the revision of the settings in its last hello that proved its store
 
 	// These limits outlive a connection, as its handlers do. Otherwise a peer could reset them by reconnecting.
-	handling atomic.Int32
-	held     atomic.Int64 // of the requests in flight, and of responses that are not queued yet
-	lines    limit.LogLimiter
+	inFlight   atomic.Int32
+	heldBytes  atomic.Int64 // of the requests in flight, and of responses that are not queued yet
+	logLimiter limit.LogLimiter
 
 	mu     sync.Mutex  // for setting cur
 	newest *wire.Hello // the newest hello that was admitted
@@ -74,7 +74,7 @@ func (r *remote) close() {
 
 // dialLoop keeps one connection to a node with a larger id.
 func (p *Pool) dialLoop(r *remote) {
-	backoff, said := minBackoff, ""
+	backoff, lastLogged := minBackoff, ""
 	for p.ctx.Err() == nil && !r.closed.Load() {
 		began := time.Now()
 		m, err := p.connect(r, p.dials.Add(1))
@@ -85,15 +85,15 @@ func (p *Pool) dialLoop(r *remote) {
 		if err == nil {
 			p.log.Info("peer: connected", "peer", r.id, "addr", r.addr)
 			err = m.run()
-			if said = ""; time.Since(m.born) >= backoffResetAfter {
+			if lastLogged = ""; time.Since(m.createdAt) >= backoffResetAfter {
 				backoff = minBackoff
 			}
 		}
 		if p.ctx.Err() != nil {
 			return
 		}
-		if err.Error() != said {
-			said = err.Error()
+		if err.Error() != lastLogged {
+			lastLogged = err.Error()
 			p.log.Warn("peer: no connection", "peer", r.id, "addr", r.addr, "err", err)
 		}
 		if m == nil && time.Since(began) >= admitTimeout { // the attempt has already waited to be admitted
@@ -116,7 +116,9 @@ func (p *Pool) connect(r *remote, n uint64) (*mux, error) {
 	if err != nil {
 		return nil, err
 	}
-	return establish(ctx, raw, func(ctx context.Context, raw net.Conn) (*mux, error) { return p.greet(ctx, r, raw, stores, n) })
+	return establish(ctx, raw, func(ctx context.Context, raw net.Conn) (*mux, error) {
+		return p.clientHandshake(ctx, r, raw, stores, n)
+	})
 }
 
 // establish installs a dialed or accepted connection if its hellos succeed before ctx ends. Otherwise it closes it.
@@ -137,7 +139,7 @@ func establish(ctx context.Context, raw net.Conn, hellos func(context.Context, n
 	return nil, err
 }
 
-func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores, n uint64) (*mux, error) {
+func (p *Pool) clientHandshake(ctx context.Context, r *remote, raw net.Conn, stores Stores, n uint64) (*mux, error) {
 	var config *tls.Config
 	if p.cfg.ClientTLS != nil {
 		config = withFullTLSRecords(p.cfg.ClientTLS(r.id))
@@ -146,32 +148,32 @@ func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores
 	if err != nil {
 		return nil, err
 	}
-	if config != nil && l.name != r.id {
-		return nil, fmt.Errorf("peer: the certificate is of %s, not %s", l.name, r.id)
+	if config != nil && l.peerName != r.id {
+		return nil, fmt.Errorf("peer: the certificate is of %s, not %s", l.peerName, r.id)
 	}
-	mine, err := p.sayHello(l, stores, n)
+	localHello, err := p.sendHello(l, stores, n)
 	if err != nil {
 		return nil, err
 	}
-	theirs, refusal := readHello(l.r)
+	remoteHello, refusal := readHello(l.r)
 	if errors.Is(refusal, errRefused) { // a hello may follow
-		theirs, _ = readHello(l.r)
+		remoteHello, _ = readHello(l.r)
 	}
-	if theirs == nil {
+	if remoteHello == nil {
 		return nil, refusal
 	}
-	if dsv.NodeID(theirs.Node) != r.id || theirs.Dial != n {
-		return nil, fmt.Errorf("%w: %s answered as %s", errFrame, r.id, theirs.Node)
+	if dsv.NodeID(remoteHello.Node) != r.id || remoteHello.Dial != n {
+		return nil, fmt.Errorf("%w: %s answered as %s", errFrame, r.id, remoteHello.Node)
 	}
 	// A peer that refuses this node is checked too, because its hello may reveal a revocation: see Peers.HelloRevision.
-	unproven := p.letIn(ctx, r, &l, theirs)
+	unproven := p.awaitAdmission(ctx, r, &l, remoteHello)
 	if err := cmp.Or(refusal, unproven); err != nil {
 		return nil, err
 	}
-	return newMux(p, r, mine, l), nil
+	return newMux(p, r, localHello, l), nil
 }
 
-func (p *Pool) sayHello(l link, stores Stores, dial uint64) (*wire.Hello, error) {
+func (p *Pool) sendHello(l link, stores Stores, dial uint64) (*wire.Hello, error) {
 	h := stores.Hello(l.binding)
 	h.Process, h.Dial, h.Node = p.process, dial, string(p.cfg.Self)
 	_, err := l.nc.Write(appendHello(nil, h))

@@ -31,7 +31,7 @@ func TestAFalseProofIsCheckedOnce(t *testing.T) {
 	f := forged{checks: new(int)}
 	p := NewPool(PoolConfig{Stores: func() (Stores, error) { return f, nil }})
 	defer p.Close()
-	if err := p.letIn(t.Context(), &remote{id: "n1"}, &link{}, nil); err == nil || *f.checks != 1 {
+	if err := p.awaitAdmission(t.Context(), &remote{id: "n1"}, &link{}, nil); err == nil || *f.checks != 1 {
 		t.Errorf("after %d checks: %v", *f.checks, err)
 	}
 }

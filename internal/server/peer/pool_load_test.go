@@ -52,7 +52,7 @@ func TestTooManyAtOnce(t *testing.T) {
 }
 
 // Prepare requests wait for a disk that hangs. The node must still give shards, and tell how it is.
-func TestWritesLeavePlacesForReads(t *testing.T) {
+func TestWritesLeaveSlotsForReads(t *testing.T) {
 	hang := func(cfg *PoolConfig) {
 		cfg.MaxInFlight, cfg.MaxFrame, cfg.Handler = 32, 100_000, func(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
 			if kind == kindPrepare || kind == kindAbort {

@@ -78,7 +78,7 @@ func TestErrorsTravel(t *testing.T) {
 func TestFrameSizes(t *testing.T) {
 	bubble(t, true, nil, pair, func(t *testing.T, c *cluster) {
 		first := c.conn("n1", "n2")
-		big := make([]byte, DefaultMaxFrame-frameOverhead-requestHead)
+		big := make([]byte, DefaultMaxFrame-frameOverhead-requestHeaderSize)
 		_, _ = rand.Read(big)
 		got, err := c.pool("n1").Call(t.Context(), "n2", kindEcho, big)
 		if err != nil || !bytes.Equal(got, big) {
@@ -261,12 +261,12 @@ func TestContextEnds(t *testing.T) {
 		if d := <-ended; d != 700*time.Millisecond {
 			t.Errorf("the handler's context ended after %v", d)
 		}
-		gone, cancelNow := context.WithCancel(t.Context())
+		released, cancelNow := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancelNow)
-		if _, err := p.Call(gone, "n2", 0, nil); !errors.Is(err, context.Canceled) {
+		if _, err := p.Call(released, "n2", 0, nil); !errors.Is(err, context.Canceled) {
 			t.Errorf("cancel: %v", err)
 		}
-		if _, err := p.Call(gone, "n2", 0, nil); !errors.Is(err, context.Canceled) {
+		if _, err := p.Call(released, "n2", 0, nil); !errors.Is(err, context.Canceled) {
 			t.Errorf("cancelled before: %v", err)
 		}
 		over := make(chan bool)

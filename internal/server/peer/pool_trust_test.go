@@ -378,8 +378,8 @@ func TestAReplacedStoreDeniesNoCaller(t *testing.T) {
 	}
 	bubble(t, false, tune, pair, func(t *testing.T, c *cluster) {
 		time.AfterFunc(time.Second, func() { d.now.Store(true) })
-		if _, err := c.pool("n1").Call(t.Context(), "n2", kindHang, nil); !errors.Is(err, ErrConnLost) || ForCaller(err) {
-			t.Errorf("the caller is told: %v (%v)", err, ForCaller(err))
+		if _, err := c.pool("n1").Call(t.Context(), "n2", kindHang, nil); !errors.Is(err, ErrConnLost) || IsForCaller(err) {
+			t.Errorf("the caller is told: %v (%v)", err, IsForCaller(err))
 		}
 	})
 }

@@ -36,7 +36,7 @@ func (p *Peers) Pull(ctx context.Context, to dsv.NodeID, q *wire.Pull) (*wire.Pu
 
 // servePull answers one pull of each member at a time, which bounds the work that a flood of them can cause.
 func (p *Peers) servePull(ctx context.Context, local *Local, from dsv.NodeID, req []byte) ([]byte, error) {
-	unlock, err := p.pulling.Lock(ctx, string(from))
+	unlock, err := p.pullQueue.Lock(ctx, string(from))
 	if err != nil {
 		return nil, err
 	}

@@ -106,7 +106,7 @@ func (p *Peers) servePrepare(ctx context.Context, local *Local, from dsv.NodeID,
 
 // authorizePrepare returns an error unless the proof identifies a caller who may make all operations of a PREPARE.
 func (p *Peers) authorizePrepare(ctx context.Context, local *Local, q *meta.Prepare, proof *wire.Proof) error {
-	if !namesItsCaller(q.Msg, proof) {
+	if !callerMatchesProof(q.Msg, proof) {
 		return dsv.Invalid("caller", "is not who has signed")
 	}
 	unknown := func(o *metapb.Op) bool { return auth.VerbsOfOp(o) == 0 }
@@ -145,7 +145,7 @@ func AllowPrepare(caller *auth.Caller, q *meta.Prepare) error {
 
 // readPrepare decodes one PREPARE of each member at a time, because a forged one takes much time and memory.
 func (p *Peers) readPrepare(ctx context.Context, local *Local, from dsv.NodeID, b []byte) (*meta.Prepare, error) {
-	unlock, err := p.reading.Lock(ctx, string(from))
+	unlock, err := p.prepareQueue.Lock(ctx, string(from))
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func (p *Peers) serveFetch(ctx context.Context, local *Local, from dsv.NodeID, r
 	if err != nil {
 		return nil, err
 	}
-	return encodeAnswer(a), nil
+	return encodeFetchResponse(a), nil
 }
 
 // authorizeFetch returns the caller of a fetch, and an error unless the caller's own proof allows it. It uses the
@@ -203,7 +203,7 @@ func (p *Peers) authenticate(
 	if err := local.Partitions.AwaitSettings(ctx, proof.GetRevision()); err != nil {
 		return nil, err
 	}
-	caller, err := p.judge(local, proof, local.Partitions.PartitionOf(ns))
+	caller, err := p.verifyProof(local, proof, local.Partitions.PartitionOf(ns))
 	if err == auth.ErrOtherStore { // errors.Is would match every error with the same code.
 		return nil, ErrOtherStore
 	}
@@ -214,7 +214,7 @@ func (p *Peers) authenticate(
 }
 
 // verifyProof checks that a proof was signed for this node's store in a partition, and returns its caller.
-func (p *Peers) judge(local *Local, proof *wire.Proof, in dsv.Partition) (*auth.Caller, error) {
+func (p *Peers) verifyProof(local *Local, proof *wire.Proof, in dsv.Partition) (*auth.Caller, error) {
 	if len(proof.GetChain()) == 0 {
 		stores := local.Identity.OwnStores(in)
 		return local.Partitions.Tokens().AuthenticateStatement(local.Member.ClusterID, proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), stores...)
@@ -222,11 +222,11 @@ func (p *Peers) judge(local *Local, proof *wire.Proof, in dsv.Partition) (*auth.
 	if p.Logins == nil {
 		return nil, errSealed
 	}
-	return p.Logins.Judge(in, proof.GetChain(), proof.GetStatement())
+	return p.Logins.AuthenticateStatement(in, proof.GetChain(), proof.GetStatement())
 }
 
 // callerMatchesProof reports whether a PREPARE has the id and the name of the caller whom a proof claims to identify.
-func namesItsCaller(m *metapb.Prepare, proof *wire.Proof) bool {
+func callerMatchesProof(m *metapb.Prepare, proof *wire.Proof) bool {
 	if len(proof.GetChain()) == 0 {
 		return m.GetCaller() == "token:"+proof.GetToken() && m.GetCallerName() == ""
 	}

@@ -19,7 +19,7 @@ import (
 // fails, done gets an acknowledgement for each request, or nil for one that has to be sent alone.
 func (p *Peers) PrepareGroup(
 	ctx context.Context, to dsv.NodeID, requests []replica.PrepareRequest, proofs []Proof, done func([]*metapb.Ack, error),
-) GiveUp {
+) AbandonFunc {
 	if to == p.self {
 		if local := p.serving.Load(); local != nil {
 			spans := localGroupSpans(proofs)
@@ -29,13 +29,13 @@ func (p *Peers) PrepareGroup(
 		} else {
 			done(nil, errSealed)
 		}
-		return answered
+		return alreadyDone
 	}
 	m := new(wire.PrepareGroupRequest)
 	digests := make([][32]byte, len(requests))
 	for i, q := range requests {
 		prepare := new(wire.PrepareRequest) // It stays empty for a store that must not get the shards.
-		if signed, err := p.proof(proofs[i], q.NS, to); err == nil {
+		if signed, err := p.proofFor(proofs[i], q.NS, to); err == nil {
 			prepare = &wire.PrepareRequest{Proof: signed, Prepare: q.Bytes, Shards: q.Shards}
 		}
 		m.Requests = append(m.Requests, prepare)
@@ -55,7 +55,7 @@ func (p *Peers) PrepareGroup(
 // decodePrepareGroupResponse returns the acknowledgements of the PREPAREs with these digests. It verifies no signature.
 func decodePrepareGroupResponse(b []byte, digests [][32]byte) ([]*metapb.Ack, error) {
 	m := new(wire.PrepareGroupResponse)
-	if len(b) > maxSmallAnswer || wire.Unmarshal(b, m, 0) != nil || len(m.Staged) != len(digests) {
+	if len(b) > maxSmallResponse || wire.Unmarshal(b, m, 0) != nil || len(m.Staged) != len(digests) {
 		return nil, errMessage
 	}
 	acks := make([]*metapb.Ack, len(digests))
@@ -108,7 +108,7 @@ func (p *Peers) servePrepareGroup(ctx context.Context, local *Local, from dsv.No
 func (p *Peers) readGroup(
 	ctx context.Context, local *Local, from dsv.NodeID, prepares []*wire.PrepareRequest,
 ) ([]replica.PrepareRequest, error) {
-	unlock, err := p.reading.Lock(ctx, string(from))
+	unlock, err := p.prepareQueue.Lock(ctx, string(from))
 	if err != nil {
 		return nil, err
 	}

@@ -14,21 +14,21 @@ import (
 const (
 	// maxSignBatch is how many PREPAREs one signature acknowledges. Every node verifies each signature, which costs
 	// more than any other step of a write.
-	signAtOnce = 8
+	maxSignBatch = 8
 	// maxSignDelay is the longest that a durable PREPARE waits for others to share its signature.
-	signWait = 25 * time.Millisecond
+	maxSignDelay = 25 * time.Millisecond
 )
 
 // signer acknowledges several PREPAREs with one signature, over the root of their Merkle tree. The PREPAREs of a group
 // already form such a batch. Those that arrive alone wait here for each other.
 type signer struct {
 	keys  proof.Store
-	roots *roots // learns the roots that are signed here, so that they need no verification
+	roots *rootCache // learns the roots that are signed here, so that they need no verification
 
 	mu       sync.Mutex
 	inFlight int // calls of Prepare under way, including those that wait for a signature
 	leaves   [][32]byte
-	waits    []chan *metapb.Ack
+	waiters  []chan *metapb.Ack
 	timer    *time.Timer // fires when the oldest waiter has waited for maxSignDelay
 }
 
@@ -40,7 +40,7 @@ func (s *signer) begin() {
 }
 
 // cancel ends a call of Prepare that gets no acknowledgement.
-func (s *signer) giveUp() {
+func (s *signer) cancel() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inFlight--
@@ -53,9 +53,9 @@ func (s *signer) acknowledge(prepare [32]byte) *metapb.Ack {
 	c := make(chan *metapb.Ack, 1)
 	s.mu.Lock()
 	s.leaves = append(s.leaves, prepare)
-	s.waits = append(s.waits, c)
-	if len(s.waits) == 1 {
-		s.timer = time.AfterFunc(signWait, s.signOverdue)
+	s.waiters = append(s.waiters, c)
+	if len(s.waiters) == 1 {
+		s.timer = time.AfterFunc(maxSignDelay, s.signOverdue)
 	}
 	s.signIfReady()
 	s.mu.Unlock()
@@ -70,53 +70,53 @@ func (s *signer) signOverdue() {
 
 // signIfReady signs if a full batch is waiting, or all PREPAREs that are under way. The caller holds s.mu.
 func (s *signer) signIfReady() {
-	if len(s.waits) >= min(signAtOnce, s.inFlight) {
+	if len(s.waiters) >= min(maxSignBatch, s.inFlight) {
 		s.sign()
 	}
 }
 
 // sign acknowledges all waiting PREPAREs. The caller holds s.mu.
 func (s *signer) sign() {
-	if len(s.waits) == 0 {
+	if len(s.waiters) == 0 {
 		return
 	}
 	s.timer.Stop()
 	for i, a := range s.signTree(s.leaves) {
-		s.waits[i] <- a
+		s.waiters[i] <- a
 	}
-	s.inFlight -= len(s.waits)
-	s.leaves, s.waits = nil, nil
+	s.inFlight -= len(s.waiters)
+	s.leaves, s.waiters = nil, nil
 }
 
 // signTree acknowledges PREPAREs, of which there must be at least one, with one signature.
 func (s *signer) signTree(prepares [][32]byte) []*metapb.Ack {
 	acks := meta.Acknowledge(s.roots.cluster, s.keys, prepares...)
 	root, ok := meta.RootOf(acks[0], prepares[0])
-	s.roots.good.Add(root, ok)
+	s.roots.valid.Add(root, ok)
 	return acks
 }
 
-// rememberedRoots is how many checked signatures are remembered.
-const rememberedRoots = 8192
+// rootCacheSize is how many checked signatures are remembered.
+const rootCacheSize = 8192
 
 // rootCache remembers which signatures of acknowledgements are valid. The gateway and the applier both need to know,
 // and so each signature is verified only once.
-type roots struct {
+type rootCache struct {
 	cluster string
-	good    *lru.Cache[meta.Root, bool]
+	valid   *lru.Cache[meta.Root, bool]
 }
 
-func newRoots(cluster string) *roots {
-	good, _ := lru.New[meta.Root, bool](rememberedRoots) // It refuses only a size below 1.
-	return &roots{cluster: cluster, good: good}
+func newRootCache(cluster string) *rootCache {
+	good, _ := lru.New[meta.Root, bool](rootCacheSize) // It refuses only a size below 1.
+	return &rootCache{cluster: cluster, valid: good}
 }
 
 // verify reports whether a root is validly signed.
-func (r *roots) signed(root meta.Root) bool {
-	good, known := r.good.Get(root)
+func (r *rootCache) verify(root meta.Root) bool {
+	good, known := r.valid.Get(root)
 	if !known {
 		good = root.Signed(r.cluster)
-		r.good.Add(root, good)
+		r.valid.Add(root, good)
 	}
 	return good
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrLogUnresponsive refuses a request that needs the log while the log does not answer.
-var ErrLogSilent = &dsv.Error{
+var ErrLogUnresponsive = &dsv.Error{
 	Kind:       dsv.KindUnavailable,
 	Code:       dsv.CodeLogUnavailable,
 	Phase:      dsv.PhaseOrdering,
@@ -35,7 +35,7 @@ func LogError(err error) error {
 			Err:    err,
 		}
 	}
-	e := *ErrLogSilent
+	e := *ErrLogUnresponsive
 	e.Err = err
 	if errors.Is(err, commitlog.ErrDiverged) {
 		e.Code = dsv.CodeLogDiverged
@@ -65,7 +65,7 @@ func newAppender(e *env, life *Lifecycle, parts *Partitions, monitor *health.Mon
 // Append encodes a record and hands it to the log. Unless Append fails or done is nil, done is called with the
 // offset once the log has answered.
 func (a *Appender) Append(p dsv.Partition, rec *metapb.Record, done func(int64, error)) error {
-	if a.parts.Ended(p) {
+	if a.parts.LogClosed(p) {
 		return state.ErrLogClosed
 	}
 	body, err := meta.Encode(rec)
@@ -81,7 +81,7 @@ func (a *Appender) Append(p dsv.Partition, rec *metapb.Record, done func(int64, 
 // stops the partition.
 func (a *Appender) send(ctx context.Context, p dsv.Partition, rec *metapb.Record) (offset int64, sent bool, err error) {
 	applied := a.parts.Applied(p)
-	ahead := a.parts.part(p).ahead.Load()
+	ahead := a.parts.get(p).peersOffset.Load()
 	var at int64
 	done := make(chan error, 1)
 	err = a.Append(p, rec, func(offset int64, err error) {
@@ -93,9 +93,9 @@ func (a *Appender) send(ctx context.Context, p dsv.Partition, rec *metapb.Record
 	}
 	select {
 	case err := <-done:
-		taken := applied < at && at <= ahead && sameLog(at, ahead)
+		taken := applied < at && at <= ahead && sameGeneration(at, ahead)
 		if err == nil && taken {
-			a.parts.stopForPeers(a.parts.part(p), stopLostElsewhere)
+			a.parts.stopForPeers(a.parts.get(p), stopLostElsewhere)
 			return at, true, a.health.CanRead(p)
 		}
 		return at, true, err
@@ -107,4 +107,4 @@ func (a *Appender) send(ctx context.Context, p dsv.Partition, rec *metapb.Record
 // generationOf returns the generation of the log that an offset lies in.
 func generationOf(offset int64) int64 { return offset / dsv.LogPlaces }
 
-func sameLog(a, b int64) bool { return generationOf(a) == generationOf(b) }
+func sameGeneration(a, b int64) bool { return generationOf(a) == generationOf(b) }

@@ -22,7 +22,7 @@ import (
 )
 
 // retriesPerLogLine is how many retries lie between two log lines about a blocked applier.
-const logEvery = 60
+const retriesPerLogLine = 60
 
 // applier reads the log, applies its records to the store, and publishes their effects to the other parts.
 type applier struct {
@@ -48,13 +48,13 @@ type applier struct {
 // entry is a log record with its decoded body.
 type entry struct {
 	commitlog.Record
-	m       *metapb.Record // nil if the record cannot be decoded, which makes it void
+	body    *metapb.Record // nil if the record cannot be decoded, which makes it void
 	commits []*meta.Commit // of a COMMIT or a GROUP
 	pulled  bool           // it comes from other members, and not from Kafka
 }
 
 // batchEffects collects what one store transaction changes. publish makes it visible after the commit.
-type applied struct {
+type batchEffects struct {
 	shards   shardChanges
 	confs    map[dsv.Partition]meta.Config
 	records  []commitlog.Record
@@ -90,18 +90,18 @@ func (a *applier) run(ctx context.Context) {
 
 // decode also verifies the signatures in a COMMIT, so that the store transaction does not wait for that.
 func (a *applier) decode(rec commitlog.Record) entry {
-	e := entry{Record: rec, m: meta.Decode(rec.Body)}
-	if e.m != nil && rec.Partition != commitlog.Control {
-		e.commits = meta.ReadCommits(e.m, a.quorum.N, a.shards.roots.signed, a.shards.prepares.read)
+	e := entry{Record: rec, body: meta.Decode(rec.Body)}
+	if e.body != nil && rec.Partition != commitlog.Control {
+		e.commits = meta.ReadCommits(e.body, a.quorum.N, a.shards.roots.verify, a.shards.prepares.read)
 	}
 	return e
 }
 
 // stopDiverged stops a partition whose log does not continue what this node has applied.
 func (a *applier) stopDiverged(d commitlog.Divergence) {
-	p := a.parts.part(d.Partition)
+	p := a.parts.get(d.Partition)
 	stop := state.Stop{Reason: state.RecordsLost, Detail: d.Reason}
-	if d.Begin > max(p.headNow().Offset+1, a.log.FirstOffset()) {
+	if d.Begin > max(p.currentHead().Offset+1, a.log.FirstOffset()) {
 		stop = stopTrimmed
 	}
 	p.stop.Store(&stop)
@@ -111,11 +111,11 @@ func (a *applier) stopDiverged(d commitlog.Divergence) {
 }
 
 func (a *applier) applyBatch(ctx context.Context, records []entry) error {
-	if err := a.applySome(ctx, records); err != nil {
+	if err := a.applySplitting(ctx, records); err != nil {
 		return fmt.Errorf("apply: %w", err)
 	}
 	last := records[len(records)-1]
-	if last.m.GetMark() != nil && last.Partition != commitlog.Control {
+	if last.body.GetMark() != nil && last.Partition != commitlog.Control {
 		return a.onMark(ctx, last)
 	}
 	return nil
@@ -123,17 +123,17 @@ func (a *applier) applyBatch(ctx context.Context, records []entry) error {
 
 // applySplitting applies records in one transaction. It splits them in halves if that transaction is too big, takes too
 // long, or has a record that this release does not understand.
-func (a *applier) applySome(ctx context.Context, records []entry) error {
+func (a *applier) applySplitting(ctx context.Context, records []entry) error {
 	err := a.applyWithRetry(ctx, records)
 	fewerMayPass := errors.Is(err, store.ErrTxnTooBig) || errors.Is(err, store.ErrExpired) || errors.Is(err, meta.ErrTooOld)
 	if len(records) <= 1 || !fewerMayPass {
 		return err
 	}
 	half := len(records) / 2
-	if err := a.applySome(ctx, records[:half]); err != nil {
+	if err := a.applySplitting(ctx, records[:half]); err != nil {
 		return err
 	}
-	return a.applySome(ctx, records[half:])
+	return a.applySplitting(ctx, records[half:])
 }
 
 // applyWithRetry tries again every second while the disk is full, or if the transaction of a single record has expired
@@ -151,7 +151,7 @@ func (a *applier) applyWithRetry(ctx context.Context, records []entry) error {
 			return err
 		}
 		a.blocked.Store(&err)
-		if tries%logEvery == 0 {
+		if tries%retriesPerLogLine == 0 {
 			a.logger.Error("the log is not applied for now; this node tries again every second", "err", err)
 		}
 		if !sleep.For(ctx, time.Second) {
@@ -210,18 +210,18 @@ func (a *applier) applyLatched(ctx context.Context, records []entry) error {
 }
 
 // applyTxn applies records, and stores their offsets, in one store transaction.
-func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, error) {
+func (a *applier) applyTxn(ctx context.Context, records []entry) (*batchEffects, error) {
 	tx, err := a.db.store.Begin(ctx, store.ReadWriteReserve)
 	if err != nil {
 		return nil, err
 	}
 	tx = hook.WrapApplyTxn(tx)
 	defer func() { _ = tx.Abort() }()
-	out := &applied{confs: map[dsv.Partition]meta.Config{}}
-	run := meta.NewApplier(tx)
+	out := &batchEffects{confs: map[dsv.Partition]meta.Config{}}
+	machines := meta.NewApplier(tx)
 	newest := map[dsv.Partition]entry{}
 	for _, rec := range records {
-		if a.parts.part(rec.Partition).stopped() || a.ended(rec.Partition, out) {
+		if a.parts.get(rec.Partition).stopped() || a.logClosed(rec.Partition, out) {
 			continue
 		}
 		newest[rec.Partition] = rec
@@ -230,13 +230,13 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, erro
 		if rec.Partition == commitlog.Control {
 			err = a.applySetting(tx, rec, out)
 		} else {
-			err = a.applyRecord(tx, run, rec, out)
+			err = a.applyRecord(tx, machines, rec, out)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("partition %d offset %d: %w", rec.Partition, rec.Offset, err)
 		}
 	}
-	if err := run.Flush(); err != nil {
+	if err := machines.Flush(); err != nil {
 		return nil, err
 	}
 	commit := tx.CommitNoSync
@@ -259,11 +259,11 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, erro
 }
 
 // logClosed is like Partitions.LogClosed, but also considers the CONFIGs in out, which are not published yet.
-func (a *applier) ended(p dsv.Partition, out *applied) bool {
+func (a *applier) logClosed(p dsv.Partition, out *batchEffects) bool {
 	if conf, ok := out.confs[p]; ok {
 		return a.parts.closesLog(&conf)
 	}
-	return a.parts.Ended(p)
+	return a.parts.LogClosed(p)
 }
 
 // epochRowSize is the size of the row under state.EpochKey: a leader epoch and a topic id.
@@ -293,7 +293,7 @@ func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	from := map[dsv.Partition]commitlog.Cursor{}
 	err := r.Database.View(func(tx store.Txn) error {
 		for _, p := range r.Partitions.all {
-			head := p.headNow()
+			head := p.currentHead()
 			c := commitlog.Cursor{Next: head.Offset + 1, Time: head.AppendTime, Epoch: -1}
 			row, err := store.Value(tx, state.EpochKey(p.id))
 			if err != nil {
@@ -311,12 +311,12 @@ func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 }
 
 // applySetting applies one record of the control topic.
-func (a *applier) applySetting(tx store.Txn, rec entry, out *applied) error {
-	setting, err := control.Apply(tx, a.log.Scope, rec.Record, rec.m)
+func (a *applier) applySetting(tx store.Txn, rec entry, out *batchEffects) error {
+	setting, err := control.Apply(tx, a.log.Scope, rec.Record, rec.body)
 	if err != nil {
 		return err
 	}
-	if barrier := rec.m.GetBarrier(); barrier != nil {
+	if barrier := rec.body.GetBarrier(); barrier != nil {
 		a.onBarrier(rec.Partition, barrier.GetNonce())
 	}
 	if setting.Config != nil {
@@ -329,30 +329,30 @@ func (a *applier) applySetting(tx store.Txn, rec entry, out *applied) error {
 }
 
 // applyRecord applies one record of any other partition.
-func (a *applier) applyRecord(tx store.Txn, run *meta.Applier, rec entry, out *applied) error {
-	eff, err := run.Apply(meta.Input{
+func (a *applier) applyRecord(tx store.Txn, machines *meta.Applier, rec entry, out *batchEffects) error {
+	eff, err := machines.Apply(meta.Input{
 		Partition:  rec.Partition,
 		Offset:     rec.Offset,
 		AppendTime: rec.AppendTime,
-		Record:     rec.m,
+		Record:     rec.body,
 		Commits:    rec.commits,
 	})
 	if err != nil {
 		return err
 	}
-	if err := a.followCommits(tx, rec, &eff, out); err != nil {
+	if err := a.handleCommits(tx, rec, &eff, out); err != nil {
 		return err
 	}
-	if barrier := rec.m.GetBarrier(); barrier != nil {
+	if barrier := rec.body.GetBarrier(); barrier != nil {
 		a.onBarrier(rec.Partition, barrier.GetNonce())
 	}
 	if eff.Config != nil {
-		if err := a.followConfig(tx, rec, eff, out); err != nil {
+		if err := a.handleConfig(tx, rec, eff, out); err != nil {
 			return err
 		}
 	}
 	if eff.Join != nil {
-		if err := a.followJoin(tx, rec, eff, out); err != nil {
+		if err := a.handleJoin(tx, rec, eff, out); err != nil {
 			return err
 		}
 	}
@@ -363,27 +363,27 @@ func (a *applier) applyRecord(tx store.Txn, run *meta.Applier, rec entry, out *a
 }
 
 // handleCommits acts on the result of each COMMIT in a record.
-func (a *applier) followCommits(tx store.Txn, rec entry, eff *meta.Effects, out *applied) error {
+func (a *applier) handleCommits(tx store.Txn, rec entry, eff *meta.Effects, out *batchEffects) error {
 	pos := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
-	budget := hook.Override(hook.ClearBatch, clearAtOnce)
+	budget := hook.Override(hook.ClearBatch, clearBatchSize)
 	for i, c := range rec.commits {
 		if i == 1 && hook.FailPoint(hook.GroupAmidApply) {
 			return store.ErrExpired
 		}
-		verdict := eff.ResultOf(i)
-		if verdict.Decided != nil {
-			if err := a.shards.decide(tx, verdict.Decided, &budget, &out.shards); err != nil {
+		result := eff.ResultOf(i)
+		if result.Decided != nil {
+			if err := a.shards.applyDecision(tx, result.Decided, &budget, &out.shards); err != nil {
 				return err
 			}
 		}
-		event := Event{Tx: c.Tx, Decided: verdict.Decided, Void: verdict.Void, Digest: c.Digest, Position: pos}
+		event := Event{Tx: c.Tx, Decided: result.Decided, Void: result.Void, Digest: c.Digest, Position: pos}
 		out.events = append(out.events, event)
 	}
 	return nil
 }
 
 // handleConfig acts on a CONFIG that has taken effect in a partition.
-func (a *applier) followConfig(tx store.Txn, rec entry, eff meta.Effects, out *applied) error {
+func (a *applier) handleConfig(tx store.Txn, rec entry, eff meta.Effects, out *batchEffects) error {
 	p, conf := rec.Partition, *eff.Config
 	if err := a.parts.checkConfig(conf); err != nil {
 		return err
@@ -391,7 +391,7 @@ func (a *applier) followConfig(tx store.Txn, rec entry, eff meta.Effects, out *a
 	// An old CONFIG may name an old member key. So a mismatch stops the replica only if the key changes after this node
 	// has caught up with the log.
 	mismatch := a.identity.checkMemberKey(conf)
-	if mismatch != nil && a.parts.part(p).complete.Load() && conf.Epoch >= a.parts.Config().Epoch {
+	if mismatch != nil && a.parts.get(p).caughtUp.Load() && conf.Epoch >= a.parts.Config().Epoch {
 		out.fatal = mismatch
 	}
 	out.confs[p] = conf
@@ -405,15 +405,15 @@ func (a *applier) followConfig(tx store.Txn, rec entry, eff meta.Effects, out *a
 			return err
 		}
 	}
-	return control.NoteConfig(tx, conf.Epoch, rec.m.GetConfig())
+	return control.NoteConfig(tx, conf.Epoch, rec.body.GetConfig())
 }
 
 // handleJoin acts on a JOIN that has taken effect.
-func (a *applier) followJoin(tx store.Txn, rec entry, eff meta.Effects, out *applied) error {
+func (a *applier) handleJoin(tx store.Txn, rec entry, eff meta.Effects, out *batchEffects) error {
 	join := eff.Join
 	out.joins = append(out.joins, rec.Partition)
 	if join.Node != a.node {
-		if eff.Head.HoldersChangedAt == rec.Offset && a.parts.part(rec.Partition).complete.Load() {
+		if eff.Head.HoldersChangedAt == rec.Offset && a.parts.get(rec.Partition).caughtUp.Load() {
 			a.logger.Warn("a member has a new data directory: if nobody has replaced its disk, its folder was stolen",
 				"member", join.Node, "partition", rec.Partition)
 		}
@@ -431,10 +431,10 @@ func (a *applier) followJoin(tx store.Txn, rec entry, eff meta.Effects, out *app
 }
 
 // publish updates the state in memory after the commit, and wakes those who wait.
-func (a *applier) publish(out *applied) {
+func (a *applier) publish(out *batchEffects) {
 	a.shards.publish(&out.shards)
 	for _, p := range out.newRanks {
-		a.parts.part(p).newRank.Store(true)
+		a.parts.get(p).newRank.Store(true)
 	}
 
 	// The stores come first, then the CONFIGs, then the heads. holderTracker.poll reads them in reverse order.
@@ -442,14 +442,14 @@ func (a *applier) publish(out *applied) {
 		out.fatal = cmp.Or(a.reloadStores(p), out.fatal)
 	}
 	for p, c := range out.confs {
-		a.parts.part(p).conf.Store(&c)
+		a.parts.get(p).conf.Store(&c)
 	}
 	if len(out.confs) > 0 {
 		a.announceConfig()
 	}
 	a.notifier.noteCommits(out.events) // This comes first, because a caller that has seen a head may call LastChange.
 	for _, h := range out.heads {
-		a.parts.part(h.Partition).setHead(h)
+		a.parts.get(h.Partition).setHead(h)
 		a.holders.headApplied(h)
 	}
 

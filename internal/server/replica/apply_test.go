@@ -157,7 +157,7 @@ func TestWaitersEnd(t *testing.T) {
 			}
 			done <- err
 		}()
-		events, stop := rep.Notifier.Follow(dsv.TxID{})
+		events, stop := rep.Notifier.Subscribe(dsv.TxID{})
 		defer stop()
 		time.Sleep(time.Second)
 		c.Nodes[0].Stop()

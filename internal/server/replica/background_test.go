@@ -71,7 +71,7 @@ func TestCheckpointsOfManyPartitionsAtOnce(t *testing.T) {
 }
 
 // After a crash all shards are looked at. A partition that has stopped must not keep that from the others.
-func TestAStoppedPartitionDoesNotStopTheAudit(t *testing.T) {
+func TestAStoppedPartitionDoesNotStopTheScrub(t *testing.T) {
 	long.Only(t)
 	bubble(t, core.Options{Partitions: 2, Repair: true, Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]

@@ -21,7 +21,7 @@ import (
 func TestBarrierInAnotherTopic(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		faults.SwallowProduce(c.Broker, 0)
-		if pos, err := c.Nodes[0].Rep.Appender.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogSilent) {
+		if pos, err := c.Nodes[0].Rep.Appender.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogUnresponsive) {
 			t.Errorf("%v, %v", pos, err)
 		}
 	})
@@ -86,8 +86,8 @@ func TestBarrierOnASilentLog(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 3 {
 			wg.Go(func() {
-				if _, err := n.Rep.Appender.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogSilent) {
-					t.Errorf("%v, want %v", err, replica.ErrLogSilent)
+				if _, err := n.Rep.Appender.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogUnresponsive) {
+					t.Errorf("%v, want %v", err, replica.ErrLogUnresponsive)
 				}
 			})
 			time.Sleep(10 * time.Millisecond)
@@ -97,7 +97,7 @@ func TestBarrierOnASilentLog(t *testing.T) {
 			t.Errorf("it took %v", d)
 		}
 		began = time.Now()
-		if _, err := n.Rep.Appender.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogSilent) || time.Since(began) > 100*time.Millisecond {
+		if _, err := n.Rep.Appender.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogUnresponsive) || time.Since(began) > 100*time.Millisecond {
 			t.Errorf("on a log known to be silent: %v after %v", err, time.Since(began))
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)

@@ -14,7 +14,7 @@ import (
 )
 
 // driftFindingTTL is how long drift in the settings cache stays a finding after it was corrected.
-const driftShown = time.Hour
+const driftFindingTTL = time.Hour
 
 var errCacheStale = retryLater("this node has not heard from its store for 10 s, " +
 	"so it cannot tell which tokens are valid; use another node")
@@ -54,11 +54,11 @@ func (se *Settings) VerifyStore(ctx context.Context, reload uint64) (dsv.StoreRe
 	return report, se.db.clientError(err)
 }
 
-func (se *Settings) cacheStale() bool { return se.parts.cache.Silence() >= cache.MaxSilence }
+func (se *Settings) cacheStale() bool { return se.parts.cache.Staleness() >= cache.MaxStaleness }
 
 func (se *Settings) detectDrift() *health.Finding {
 	stats := se.parts.cache.Stats()
-	if time.Since(stats.LastDriftAt) >= driftShown {
+	if time.Since(stats.LastDriftAt) >= driftFindingTTL {
 		return nil
 	}
 	last := stats.LastDrift

@@ -25,7 +25,7 @@ import (
 
 const (
 	// maxTrimInterval is the longest interval between two checks of the partitions.
-	trimEvery = time.Minute
+	maxTrimInterval = time.Minute
 	// trimTimeout bounds one request to delete records.
 	trimTimeout = 5 * time.Second
 	// minNewRecords is how many new records it takes to justify a checkpoint.
@@ -33,16 +33,16 @@ const (
 	// checkpointStallTimeout is how long a checkpoint may make no progress before its writer is presumed dead.
 	checkpointStallTimeout = 5 * time.Minute
 	// chunkSleepFactor is the sleep after a chunk, as a multiple of the time that the chunk took.
-	chunkRest = 4
+	chunkSleepFactor = 4
 	// maxSumThrottle is how long the hashing of a snapshot is throttled; after that it runs at full speed. The log
 	// shows no progress meanwhile, so the hashing should end well within checkpointStallTimeout.
-	paceSumFor = checkpointStallTimeout / 5
+	maxSumThrottle = checkpointStallTimeout / 5
 )
 
 // checkpointer keeps the log short: it writes snapshots into the log, and deletes the records before them.
 //
 // One member asks for a checkpoint with a MARK. Each holder confirms the sum of its snapshot at the MARK, and the
-// member that asked appends the chunks. Once the checkpoint is older than keepLog, the members delete the records
+// member that asked appends the chunks. Once the checkpoint is older than logRetention, the members delete the records
 // before the MARK, and make the next checkpoint. Each member uses its own clock, because a jump of a broker's clock
 // would have records deleted at once, or never.
 type checkpointer struct {
@@ -54,8 +54,8 @@ type checkpointer struct {
 	appender *Appender
 	health   *health.Monitor
 
-	keepLog     time.Duration
-	incarnation dsv.Incarnation
+	logRetention time.Duration
+	incarnation  dsv.Incarnation
 
 	progress    []checkpointProgress  // by partition
 	summing     sync.Mutex            // is held while a snapshot is summed, so that only one is at a time
@@ -64,18 +64,18 @@ type checkpointer struct {
 
 // checkpointProgress is what the checkpointer knows of one partition. Only run uses the fields besides busy.
 type checkpointProgress struct {
-	busy    atomic.Bool // this node is taking part in a checkpoint
-	moved   int64       // the offset at which the checkpoint last made progress
-	movedAt time.Time   // when run first saw that offset
-	begin   int64       // the first offset of the log, as run last saw it
+	busy       atomic.Bool // this node is taking part in a checkpoint
+	offset     int64       // the offset at which the checkpoint last made progress
+	advancedAt time.Time   // when run first saw that offset
+	begin      int64       // the first offset of the log, as run last saw it
 }
 
 // run trims the log, and asks for one checkpoint in each round at most.
 func (c *checkpointer) run(ctx context.Context) {
-	if c.keepLog == 0 {
+	if c.logRetention == 0 {
 		return
 	}
-	every := min(max(c.keepLog/4, time.Second), trimEvery)
+	every := min(max(c.logRetention/4, time.Second), maxTrimInterval)
 	for wait := time.Second; sleep.For(ctx, wait); wait = every {
 		marked := false
 		for _, p := range c.parts.data {
@@ -83,7 +83,7 @@ func (c *checkpointer) run(ctx context.Context) {
 				continue
 			}
 			row, expired, err := c.trim(ctx, p.id)
-			if err == nil && !marked && c.isWitness(p.id) && c.markDue(p, row, expired) {
+			if err == nil && !marked && c.participates(p.id) && c.markDue(p, row, expired) {
 				marked = true
 				mark := meta.NewMark(c.clusterID, p.id, c.node, cmp.Or(row.GetMark(), -1), c.identity.member)
 				err = c.appender.Append(p.id, &metapb.Record{Body: &metapb.Record_Mark{Mark: mark}}, nil)
@@ -96,15 +96,15 @@ func (c *checkpointer) run(ctx context.Context) {
 }
 
 // follows reports whether this store has joined a partition, and applies its records as they come.
-func (c *checkpointer) follows(p *part) bool {
-	joined := p.complete.Load() && c.identity.joined(p.id) && !p.stopped()
+func (c *checkpointer) follows(p *partitionState) bool {
+	joined := p.caughtUp.Load() && c.identity.joined(p.id) && !p.stopped()
 	return joined && !c.health.Has(health.StopsApplying) && !c.log.Unresponsive(p.id)
 }
 
 // participates reports whether this node takes part in the checkpoints of a partition, for which it must be a holder
 // that has its shards. A new store does not qualify, because the brokers could show it any history. Nor does a spare:
 // writes go on without spares, so the brokers could hold back any number of them.
-func (c *checkpointer) isWitness(p dsv.Partition) bool {
+func (c *checkpointer) participates(p dsv.Partition) bool {
 	return c.parts.Config().Holds(int(p), c.node) && c.identity.joined(p) && !c.health.Has(health.StoreFilling)
 }
 
@@ -112,8 +112,8 @@ func (c *checkpointer) readRow(p dsv.Partition) (*metapb.CheckpointRow, error) {
 	return Read(c.db, func(tx store.Txn) (*metapb.CheckpointRow, error) { return meta.ReadCheckpoint(tx, p) })
 }
 
-// trim deletes the records before the newest complete checkpoint, if keepLog has expired for that checkpoint. It
-// returns the partition's checkpoint row, and whether keepLog has expired.
+// trim deletes the records before the newest complete checkpoint, if logRetention has expired for that checkpoint. It
+// returns the partition's checkpoint row, and whether logRetention has expired.
 func (c *checkpointer) trim(ctx context.Context, p dsv.Partition) (row *metapb.CheckpointRow, expired bool, err error) {
 	row, err = c.readRow(p)
 	if err != nil {
@@ -126,7 +126,7 @@ func (c *checkpointer) trim(ctx context.Context, p dsv.Partition) (row *metapb.C
 	return row, expired, c.deleteRecords(ctx, p, row, expired)
 }
 
-// expired reports whether this store has known of the newest complete checkpoint for keepLog, or there is none.
+// expired reports whether this store has known of the newest complete checkpoint for logRetention, or there is none.
 func (c *checkpointer) expired(ctx context.Context, p dsv.Partition, row *metapb.CheckpointRow) (bool, error) {
 	if row.GetComplete() <= 0 {
 		return true, nil
@@ -140,7 +140,7 @@ func (c *checkpointer) expired(ctx context.Context, p dsv.Partition, row *metapb
 	if len(seen) == 16 && bytes.HasPrefix(seen, offset) {
 		age := time.Since(time.UnixMicro(int64(binary.BigEndian.Uint64(seen[8:]))))
 		if age >= 0 { // Otherwise the clock was set back, and the wait begins again.
-			return age >= c.keepLog, nil
+			return age >= c.logRetention, nil
 		}
 	}
 	return false, c.db.update(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
@@ -185,23 +185,23 @@ func (c *checkpointer) detectTrimRefused() *health.Finding {
 
 // markDue reports whether this node should ask for a checkpoint. It reports true only one time in three, so that not
 // all nodes ask at once. It ignores the MARKs of earlier logs.
-func (c *checkpointer) markDue(p *part, row *metapb.CheckpointRow, expired bool) bool {
+func (c *checkpointer) markDue(p *partitionState, row *metapb.CheckpointRow, expired bool) bool {
 	progress := &c.progress[p.id]
-	if progress.moved != row.GetProgressOffset() {
-		progress.moved = row.GetProgressOffset()
-		progress.movedAt = time.Now()
+	if progress.offset != row.GetProgressOffset() {
+		progress.offset = row.GetProgressOffset()
+		progress.advancedAt = time.Now()
 	}
 	if progress.busy.Load() { // A new MARK would void the work, and this node would miss it.
 		return false
 	}
 	first := c.log.FirstOffset()
-	advancing := progress.moved > 0 && time.Since(progress.movedAt) < hook.Override(hook.CheckpointStall, checkpointStallTimeout)
+	advancing := progress.offset > 0 && time.Since(progress.advancedAt) < hook.Override(hook.CheckpointStall, checkpointStallTimeout)
 	if row.GetMark() > max(row.GetComplete(), first) && advancing {
 		return false
 	}
 	// The next checkpoint waits until the log is trimmed, which maybe only another node has the right to do.
 	trimmed := expired && row.GetComplete() <= c.log.LastBegin(p.id)
-	grown := p.headNow().Offset-max(row.GetCompleteEnd(), first) >= minNewRecords
+	grown := p.currentHead().Offset-max(row.GetCompleteEnd(), first) >= minNewRecords
 	due := trimmed && grown || row.GetDue() || c.truncated(p.id, row)
 	return due && rand.IntN(3) == 0
 }
@@ -215,7 +215,7 @@ func (c *checkpointer) truncated(p dsv.Partition, row *metapb.CheckpointRow) boo
 // logTruncated reports whether any partition is truncated. Nodes that have read the lost records go on, but a node
 // with an empty disk cannot start.
 func (c *checkpointer) logTruncated() bool {
-	return slices.ContainsFunc(c.parts.all, func(p *part) bool {
+	return slices.ContainsFunc(c.parts.all, func(p *partitionState) bool {
 		row, err := c.readRow(p.id)
 		return err == nil && c.truncated(p.id, row)
 	})
@@ -225,7 +225,7 @@ func (c *checkpointer) logTruncated() bool {
 // before it returns.
 func (c *checkpointer) markApplied(ctx context.Context, mark entry) error {
 	p := mark.Partition
-	if !c.parts.part(p).complete.Load() || !c.isWitness(p) {
+	if !c.parts.get(p).caughtUp.Load() || !c.participates(p) {
 		return nil
 	}
 	busy := &c.progress[p].busy
@@ -248,7 +248,7 @@ func (c *checkpointer) markApplied(ctx context.Context, mark entry) error {
 	}
 	started := c.tasks.Go(func() {
 		defer release()
-		if err := c.takePart(c.tasks.Ctx, tx, mark); err != nil && c.tasks.Ctx.Err() == nil {
+		if err := c.participate(c.tasks.Ctx, tx, mark); err != nil && c.tasks.Ctx.Err() == nil {
 			c.logger.Warn("this node took no part in a checkpoint of the log", "partition", p, "err", err)
 		}
 	})
@@ -259,7 +259,7 @@ func (c *checkpointer) markApplied(ctx context.Context, mark entry) error {
 }
 
 // participate confirms the snapshot that tx sees, and writes it into the log if this process has asked for it.
-func (c *checkpointer) takePart(ctx context.Context, tx store.Txn, mark entry) error {
+func (c *checkpointer) participate(ctx context.Context, tx store.Txn, mark entry) error {
 	p := mark.Partition
 	sums, err := c.sum(ctx, tx, p)
 	if err != nil {
@@ -274,39 +274,39 @@ func (c *checkpointer) takePart(ctx context.Context, tx store.Txn, mark entry) e
 	}
 
 	// The incarnation alone does not identify the author, because only the node's name is signed.
-	own := mark.Incarnation == c.incarnation && mark.m.GetMark().GetNode() == string(c.node)
+	own := mark.Incarnation == c.incarnation && mark.body.GetMark().GetNode() == string(c.node)
 	if !own {
 		return nil
 	}
 	if err := c.awaitConfirmed(ctx, p, mark.Offset, sums[0]); err != nil {
 		return err
 	}
-	rest := pacer(ctx)
+	throttle := newThrottle(ctx)
 	return state.EachChunk(tx, p, sums, func(chunk *metapb.Chunk) error {
 		if err := c.appendWithRetry(ctx, p, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: chunk}}); err != nil {
 			return err
 		}
-		return rest()
+		return throttle()
 	})
 }
 
 func (c *checkpointer) sum(ctx context.Context, tx store.Txn, p dsv.Partition) ([][]byte, error) {
-	paced, cancel := context.WithTimeout(ctx, paceSumFor)
+	paced, cancel := context.WithTimeout(ctx, maxSumThrottle)
 	defer cancel()
 	c.summing.Lock()
 	defer c.summing.Unlock()
-	rest := pacer(paced) // The wait for the lock does not count as work.
+	throttle := newThrottle(paced) // The wait for the lock does not count as work.
 	return state.SnapshotSums(tx, p, func() error {
-		_ = rest() // When paced ends, only the throttling stops.
+		_ = throttle() // When paced ends, only the throttling stops.
 		return ctx.Err()
 	})
 }
 
 // newThrottle returns a function that sleeps chunkSleepFactor times as long as has passed since its last call.
-func pacer(ctx context.Context) (rest func() error) {
+func newThrottle(ctx context.Context) (rest func() error) {
 	began := time.Now()
 	return func() error {
-		sleep.For(ctx, chunkRest*time.Since(began))
+		sleep.For(ctx, chunkSleepFactor*time.Since(began))
 		began = time.Now()
 		return ctx.Err()
 	}
@@ -340,7 +340,7 @@ func (c *checkpointer) appendWithRetry(ctx context.Context, p dsv.Partition, rec
 	deadline := time.Now().Add(hook.Override(hook.CheckpointStall, checkpointStallTimeout))
 	for {
 		_, _, err := c.appender.send(ctx, p, rec)
-		done := err == nil || c.parts.part(p).stopped() || time.Now().After(deadline)
+		done := err == nil || c.parts.get(p).stopped() || time.Now().After(deadline)
 		if done || !sleep.For(ctx, time.Second) {
 			return errors.Join(err, ctx.Err())
 		}

@@ -41,7 +41,7 @@ func TestALargePartitionIsSummedBeforeItLooksStalled(t *testing.T) {
 func TestNoMarkVoidsTheOwnWork(t *testing.T) {
 	c := &checkpointer{progress: make([]checkpointProgress, 1)}
 	c.progress[0].busy.Store(true)
-	if c.markDue(new(part), &metapb.CheckpointRow{Due: true}, true) {
+	if c.markDue(new(partitionState), &metapb.CheckpointRow{Due: true}, true) {
 		t.Error("a node asks for a checkpoint while it works on one")
 	}
 }

@@ -13,20 +13,20 @@ import (
 const maxBehind = 5 * time.Second
 
 // offsetDeadline is an offset that has to be reached by some time. The zero value is never missed.
-type goal struct {
-	offset int64
-	by     time.Time
+type offsetDeadline struct {
+	offset   int64
+	deadline time.Time
 }
 
 // renew moves on to the offset next, with a new deadline, if the present offset is reached or none is set.
-func (g *goal) renew(reached, next int64, within time.Duration) {
-	if g.by.IsZero() || reached >= g.offset {
-		*g = goal{next, time.Now().Add(within)}
+func (g *offsetDeadline) renew(reached, next int64, within time.Duration) {
+	if g.deadline.IsZero() || reached >= g.offset {
+		*g = offsetDeadline{next, time.Now().Add(within)}
 	}
 }
 
-func (g goal) missed(reached int64) bool {
-	return !g.by.IsZero() && reached < g.offset && !time.Now().Before(g.by)
+func (g offsetDeadline) missed(reached int64) bool {
+	return !g.deadline.IsZero() && reached < g.offset && !time.Now().Before(g.deadline)
 }
 
 // electorate is who votes on the state of one partition. In the control topic all members count as holders.
@@ -46,26 +46,26 @@ type comparison struct {
 	// that answered must have had it too.
 	agreed int64
 	// agreedByMost is an offset at which all but k-1 of the holders had this node's state.
-	byMost int64
+	agreedByMost int64
 
-	toApply goal // This node has to apply what k others have applied.
-	toMatch goal // It has to apply what all but k-2 of those that answer have applied.
-	toAgree goal // agreed has to reach what this node has applied.
+	applyDeadline offsetDeadline // This node has to apply what k others have applied.
+	matchDeadline offsetDeadline // It has to apply what all but k-2 of those that answer have applied.
+	agreeDeadline offsetDeadline // agreed has to reach what this node has applied.
 
-	begun   bool      // agreeDeadline has had its first target, which has no grace period.
-	first   int64     // The offset of that first target.
-	toSweep meta.Head // Once agreedByMost reaches this head, its clock E becomes the partition's confirmedE.
+	begun       bool      // agreeDeadline has had its first target, which has no grace period.
+	firstTarget int64     // The offset of that first target.
+	gcHead      meta.Head // Once agreedByMost reaches this head, its clock E becomes the partition's confirmedE.
 }
 
-func (c *comparison) confirmed() bool { return c.begun && c.byMost >= c.first }
+func (c *comparison) confirmed() bool { return c.begun && c.agreedByMost >= c.firstTarget }
 
 // observe takes the statuses of the other holders that have answered, and reports whether they outvote this node.
 // recognized reports whether the others know this store; it is called with p.mu held.
-func (p *part) observe(others []*wire.PartitionStatus, e electorate, recognized func() bool) (outvoted bool) {
+func (p *partitionState) observe(others []*wire.PartitionStatus, e electorate, recognized func() bool) (outvoted bool) {
 	offsets := lists.Map(others, (*wire.PartitionStatus).GetOffset)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c := &p.others
+	c := &p.comparison
 	outvoted = p.vote(c.last, e) || p.vote(others, e)
 
 	grace := maxBehind
@@ -73,49 +73,49 @@ func (p *part) observe(others []*wire.PartitionStatus, e electorate, recognized 
 		grace = 0
 	}
 	c.last = others
-	p.ahead.Store(max(p.ahead.Load(), nthLargest(offsets, e.k)))
-	c.toApply.renew(p.head.Offset, nthLargest(offsets, e.k), maxBehind)
+	p.peersOffset.Store(max(p.peersOffset.Load(), nthLargest(offsets, e.k)))
+	c.applyDeadline.renew(p.head.Offset, nthLargest(offsets, e.k), maxBehind)
 	if len(offsets) >= e.k-1 {
 		least := nthLargest(offsets, len(offsets)-e.k+2)
-		c.toMatch.offset = min(c.toMatch.offset, least) // One node may have lied.
-		c.toMatch.renew(p.head.Offset, least, grace)
+		c.matchDeadline.offset = min(c.matchDeadline.offset, least) // One node may have lied.
+		c.matchDeadline.renew(p.head.Offset, least, grace)
 	}
 
 	if !c.begun {
 		// A new store may have read another log than the others, so they must confirm its JOIN first.
-		c.toAgree = goal{p.head.Offset, time.Now()}
-		c.first = p.head.Offset
+		c.agreeDeadline = offsetDeadline{p.head.Offset, time.Now()}
+		c.firstTarget = p.head.Offset
 		c.begun = recognized()
 		if !c.begun {
-			c.toAgree.offset++ // Nobody can confirm an offset that is not applied.
+			c.agreeDeadline.offset++ // Nobody can confirm an offset that is not applied.
 		}
 	}
-	c.toAgree.renew(c.agreed, p.head.Offset, 2*maxBehind)
+	c.agreeDeadline.renew(c.agreed, p.head.Offset, 2*maxBehind)
 
-	if c.byMost >= c.toSweep.Offset {
-		p.confirmedE.Store(c.toSweep.E)
-		c.toSweep = p.head
+	if c.agreedByMost >= c.gcHead.Offset {
+		p.confirmedE.Store(c.gcHead.E)
+		c.gcHead = p.head
 	}
 	return outvoted
 }
 
 // vote notes how far other holders share this node's state. It reports whether at least k have another state, and
 // fewer the same. The caller holds p.mu.
-func (p *part) vote(others []*wire.PartitionStatus, e electorate) (outvoted bool) {
+func (p *partitionState) vote(others []*wire.PartitionStatus, e electorate) (outvoted bool) {
 	var same []int64
 	differ := 0
 	for _, o := range others {
 		at, differs := p.match(o)
 		switch {
-		case at < 0 || !sameLog(o.GetOffset(), p.head.Offset): // There is nothing to compare.
+		case at < 0 || !sameGeneration(o.GetOffset(), p.head.Offset): // There is nothing to compare.
 		case differs:
 			differ++
 		default:
 			same = append(same, at)
 		}
 	}
-	c := &p.others
-	c.byMost = max(c.byMost, nthLargest(same, max(e.k, e.holders-e.k+1)-e.self))
+	c := &p.comparison
+	c.agreedByMost = max(c.agreedByMost, nthLargest(same, max(e.k, e.holders-e.k+1)-e.self))
 	need := e.k - e.self
 	if !c.confirmed() { // New stores can share a forged log.
 		need = max(need, len(others)-e.k+1)
@@ -126,9 +126,9 @@ func (p *part) vote(others []*wire.PartitionStatus, e electorate) (outvoted bool
 
 // match compares the digests at the newest offset for which both nodes have one. at is -1 if there is no such
 // offset. The caller holds p.mu.
-func (p *part) match(o *wire.PartitionStatus) (at int64, differs bool) {
+func (p *partitionState) match(o *wire.PartitionStatus) (at int64, differs bool) {
 	at, own, theirs := o.GetDigestOffset(), p.digests[o.GetDigestOffset()], o.GetDigest()
-	if d := p.recent[uint64(o.GetOffset())%digestEvery]; d.offset == o.GetOffset() {
+	if d := p.recent[uint64(o.GetOffset())%digestInterval]; d.offset == o.GetOffset() {
 		at, own, theirs = d.offset, d.digest, o.GetHeadDigest()
 	}
 	var none [32]byte
@@ -140,26 +140,26 @@ func (p *part) match(o *wire.PartitionStatus) (at int64, differs bool) {
 
 // outOfSync reports whether this node misses a deadline: it lacks records that enough others had applied some seconds
 // ago, or has a state that too few others confirm. It cannot know then which shards it lacks.
-func (p *part) doubtful() bool {
+func (p *partitionState) outOfSync() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c := &p.others
-	behind := c.toApply.missed(p.head.Offset) || c.toMatch.missed(p.head.Offset)
-	return behind || !p.stopped() && c.toAgree.missed(c.agreed)
+	c := &p.comparison
+	behind := c.applyDeadline.missed(p.head.Offset) || c.matchDeadline.missed(p.head.Offset)
+	return behind || !p.stopped() && c.agreeDeadline.missed(c.agreed)
 }
 
 // behind reports whether this node lacks what k others had applied some seconds ago.
-func (p *part) behind() bool {
+func (p *partitionState) behind() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.others.toApply.missed(p.head.Offset)
+	return p.comparison.applyDeadline.missed(p.head.Offset)
 }
 
 // agreedOffset returns the newest offset at which enough other holders had this node's state.
-func (p *part) agreedOffset() int64 {
+func (p *partitionState) agreedOffset() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.others.agreed
+	return p.comparison.agreed
 }
 
 // nthLargest sorts list and returns its nth largest element, or -1 if it has fewer than n.

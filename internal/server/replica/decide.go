@@ -13,10 +13,10 @@ import (
 )
 
 // expireBatchSize is how many staged transactions one store transaction removes at most.
-const sweepAtOnce = 64
+const expireBatchSize = 64
 
 // clearBatchSize is the most versions whose shards one store transaction removes.
-const clearAtOnce = 1000
+const clearBatchSize = 1000
 
 // bytesPerClear is about what the removal of one shard adds to a store transaction.
 const bytesPerClear = 64
@@ -28,7 +28,7 @@ const lateShardGrace = 2 * time.Second
 // removed otherwise. The shards of the versions that it destroys are removed, or kept for backups. A shard that this
 // node should hold now, and has not staged, is noted as missing. All transactions of a record share one budget: see
 // dropDestroyedBy.
-func (s *Shards) decide(tx store.Txn, d *meta.Decision, budget *int, out *shardChanges) error {
+func (s *Shards) applyDecision(tx store.Txn, d *meta.Decision, budget *int, out *shardChanges) error {
 	committed := d.Status.State == meta.TxCommitted
 	st, err := dropStagedRow(tx, d.Tx, out)
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *Shards) decide(tx store.Txn, d *meta.Decision, budget *int, out *shardC
 // repairDue returns when to repair a shard that did not come with its COMMIT. While this node is catching up with the
 // log, no shard is on its way, so the repair is due at once.
 func (s *Shards) repairDue(p dsv.Partition) time.Time {
-	if !s.parts.part(p).complete.Load() {
+	if !s.parts.get(p).caughtUp.Load() {
 		return time.Now()
 	}
 	return time.Now().Add(lateShardGrace)
@@ -89,7 +89,7 @@ func dropStagedRow(tx store.Txn, t dsv.TxID, out *shardChanges) (*state.Staged, 
 	}
 	out.unstaged = append(out.unstaged, t)
 	out.staged--
-	out.freed = append(out.freed, freedRoom{st.Gateway, st.Bytes})
+	out.freed = append(out.freed, freedQuota{st.Gateway, st.Bytes})
 	return st, nil
 }
 
@@ -118,14 +118,14 @@ func dropShards(tx store.Txn, out *shardChanges, sets ...dsv.ShareSet) error {
 
 // expireStaged removes the staged transactions that can no longer commit. It uses a log time that other members have
 // confirmed, because k of them may have applied a COMMIT that the brokers have lost, or withhold from this node.
-func (s *Shards) sweep(ctx context.Context, p *part) error {
+func (s *Shards) expireStaged(ctx context.Context, p *partitionState) error {
 	for {
-		late := s.staged[p.id].older(p.confirmedE.Load()-meta.MaxSkew, sweepAtOnce)
-		if len(late) == 0 {
+		expired := s.staged[p.id].olderThan(p.confirmedE.Load()-meta.MaxSkew, expireBatchSize)
+		if len(expired) == 0 {
 			return nil
 		}
-		err := s.change(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *shardChanges) error {
-			return sweepSome(tx, late, out)
+		err := s.update(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *shardChanges) error {
+			return expireBatch(tx, expired, out)
 		})
 		if err != nil {
 			return err
@@ -136,12 +136,12 @@ func (s *Shards) sweep(ctx context.Context, p *part) error {
 	}
 }
 
-func sweepSome(tx store.Txn, late []dsv.TxID, out *shardChanges) error {
+func expireBatch(tx store.Txn, expired []dsv.TxID, out *shardChanges) error {
 	if hook.FailPoint(hook.BeforeExpire) {
 		return hook.ErrDropped
 	}
-	out.unstaged = late // This includes transactions whose write failed, and which have no row.
-	for _, t := range late {
+	out.unstaged = expired // This includes transactions whose write failed, and which have no row.
+	for _, t := range expired {
 		st, err := dropStagedRow(tx, t, out)
 		if err != nil {
 			return err
@@ -214,13 +214,13 @@ func (s *Shards) dropDestroyedBy(tx store.Txn, d *meta.Decision, i int, budget *
 			versions.After = min(versions.After, max(first-1, o.PurgedTo))
 		}
 	}
-	return s.clearSome(tx, versions, budget, out)
+	return s.clearBatch(tx, versions, budget, out)
 }
 
 // keepsAny reports whether this node may keep a shard for backups, with the changes in out. clearDestroyed may have
 // committed some that it has not published yet.
 func (s *Shards) keepsAny(out *shardChanges) bool {
-	return s.clearingNow.Load() || s.kept.bytes.Load()+out.keptBytes > 0
+	return s.clearRunning.Load() || s.kept.bytes.Load()+out.keptBytes > 0
 }
 
 // dropTrimmedAmong removes the shards of those versions that a DESTROY names, and that max_versions had destroyed.
@@ -249,7 +249,7 @@ func dropDestroyed(tx store.Txn, set dsv.ShareSet, out *shardChanges) error {
 
 // clearBatch removes or keeps the shards of as many destroyed versions as budget allows, and stores the range that
 // remains.
-func (s *Shards) clearSome(tx store.Txn, versions state.DestroyedRange, budget *int, out *shardChanges) error {
+func (s *Shards) clearBatch(tx store.Txn, versions state.DestroyedRange, budget *int, out *shardChanges) error {
 	mayBeKept := s.keepsAny(out)
 	cost := 1
 	if mayBeKept || versions.TrimmedBy != 0 { // The key of a kept shard's note has the path.
@@ -287,7 +287,7 @@ func (s *Shards) clearSome(tx store.Txn, versions state.DestroyedRange, budget *
 		return err
 	}
 	versions.After += uint64(n)
-	out.clearing = out.clearing || versions.After < versions.Through
+	out.clearPending = out.clearPending || versions.After < versions.Through
 	return versions.Save(tx)
 }
 
@@ -312,14 +312,14 @@ func refsOf(tx store.Txn, versions state.DestroyedRange, n int) (refs []state.Sh
 // mayHaveDestroyed reports whether the store may have the shard of a destroyed version. Call it before the transaction
 // that reads a shard begins.
 func (s *Shards) mayHaveDestroyed() bool {
-	return s.clearing.Load() || s.clearingNow.Load() || s.kept.bytes.Load() > 0 || !s.checked.Load()
+	return s.clearPending.Load() || s.clearRunning.Load() || s.kept.bytes.Load() > 0 || !s.checked.Load()
 }
 
 // clearDestroyed removes the shards of destroyed versions that applyDecision has left.
 func (s *Shards) clearDestroyed(ctx context.Context) error {
-	s.clearingNow.Store(s.clearing.Load())
-	for s.clearingNow.Load() && s.clearing.Swap(false) {
-		err := s.change(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
+	s.clearRunning.Store(s.clearPending.Load())
+	for s.clearRunning.Load() && s.clearPending.Swap(false) {
+		err := s.update(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
 			versions, more, err := state.FirstDestroyed(tx)
 			if err != nil || versions == nil {
 				return err
@@ -327,18 +327,18 @@ func (s *Shards) clearDestroyed(ctx context.Context) error {
 			if hook.FailPoint(hook.BeforeClear) {
 				return hook.ErrDropped
 			}
-			budget := hook.Override(hook.ClearBatch, clearAtOnce)
-			out.clearing = more
-			return s.clearSome(tx, *versions, &budget, out)
+			budget := hook.Override(hook.ClearBatch, clearBatchSize)
+			out.clearPending = more
+			return s.clearBatch(tx, *versions, &budget, out)
 		})
 		if err != nil {
-			s.clearing.Store(true)
+			s.clearPending.Store(true)
 			return err
 		}
-		if hook.Enabled && s.clearing.Load() && hook.FailPoint(hook.AmidClear) {
+		if hook.Enabled && s.clearPending.Load() && hook.FailPoint(hook.AmidClear) {
 			return hook.ErrDropped
 		}
 	}
-	s.clearingNow.Store(false)
+	s.clearRunning.Store(false)
 	return nil
 }

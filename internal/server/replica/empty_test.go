@@ -27,7 +27,7 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 		filled := []dsv.NodeID{"n4", "n5"}
 		config := func() replica.Config {
 			rc := n.Config()
-			rc.Filled = func() []dsv.NodeID { return filled }
+			rc.FilledPeers = func() []dsv.NodeID { return filled }
 			return rc
 		}
 		waits := func(what string) {

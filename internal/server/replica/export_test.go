@@ -12,7 +12,7 @@ import (
 
 // JoinAgain does what the joiner does for a partition where this store is not the current one.
 func (r *Replica) JoinAgain(p dsv.Partition) {
-	r.joiner.join(r.Partitions.part(p), r.Partitions.StoreOf(p, r.Member.Node))
+	r.joiner.join(r.Partitions.get(p), r.Partitions.StoreOf(p, r.Member.Node))
 }
 
 // Scrub runs the scrub that comes once a week.

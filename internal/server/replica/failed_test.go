@@ -100,7 +100,7 @@ func TestADiskThatHangsAlone(t *testing.T) {
 		n := c.Nodes[0]
 		n.Stop()
 		rc := n.Config()
-		rc.Hangs = hangs.Load
+		rc.DiskStalled = hangs.Load
 		c.Must(n.Open(rc))
 		n.Ready()
 		hangs.Store(true)

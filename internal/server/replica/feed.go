@@ -12,10 +12,10 @@ import (
 
 const (
 	// maxBatchRecords is how many records one store transaction applies at most.
-	applyAtOnce = 1024
+	maxBatchRecords = 1024
 	// maxBatchBytes is how many bytes of records are decoded at a time, besides the last record. Whoever has the log
 	// key can write records that take seventy times as much memory once they are decoded.
-	decodeAtOnce = 1 << 20
+	maxBatchBytes = 1 << 20
 	// maxBatchDelay is the longest delay between two transactions. Up to this limit, the delay is as long as the
 	// previous transaction took, so a busy machine makes fewer and larger transactions, which cost less.
 	maxBatchDelay = 10 * time.Millisecond
@@ -96,7 +96,7 @@ func (f *feed) fillPulled() {
 		e.pulled = true
 		f.size += len(rec.Body)
 		f.entries = append(f.entries, e)
-		if f.batchFull() || e.m.GetConfig() != nil || e.m.GetJoin() != nil {
+		if f.batchFull() || e.body.GetConfig() != nil || e.body.GetJoin() != nil {
 			return
 		}
 	}
@@ -105,8 +105,8 @@ func (f *feed) fillPulled() {
 // batchFull reports whether the batch takes no more records. A MARK ends a batch, because a checkpoint needs a snapshot
 // as of that record.
 func (f *feed) batchFull() bool {
-	endsWithMark := len(f.entries) > 0 && f.entries[len(f.entries)-1].m.GetMark() != nil
-	return endsWithMark || len(f.entries) >= applyAtOnce || f.size >= decodeAtOnce
+	endsWithMark := len(f.entries) > 0 && f.entries[len(f.entries)-1].body.GetMark() != nil
+	return endsWithMark || len(f.entries) >= maxBatchRecords || f.size >= maxBatchBytes
 }
 
 // poll adds the records of one fetch. It waits at most limit, or without a limit if that is 0.

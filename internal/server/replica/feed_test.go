@@ -11,7 +11,7 @@ import (
 func TestNextIsBounded(t *testing.T) {
 	f := &feed{decode: new(applier).decode}
 	const all = 6003
-	large := make([]byte, decodeAtOnce/10)
+	large := make([]byte, maxBatchBytes/10)
 	for i := range int64(all) {
 		f.records = append(f.records, commitlog.Record{Offset: i})
 		if i > all/2 {
@@ -20,7 +20,7 @@ func TestNextIsBounded(t *testing.T) {
 	}
 	for next := int64(0); next < all; {
 		got, err := f.next(t.Context())
-		if err != nil || len(got) == 0 || len(got) > applyAtOnce {
+		if err != nil || len(got) == 0 || len(got) > maxBatchRecords {
 			t.Fatalf("%d records at once, %v", len(got), err)
 		}
 		size := 0
@@ -31,7 +31,7 @@ func TestNextIsBounded(t *testing.T) {
 			}
 			next++
 		}
-		if size > decodeAtOnce+len(large) {
+		if size > maxBatchBytes+len(large) {
 			t.Fatalf("%d bytes at once", size)
 		}
 	}

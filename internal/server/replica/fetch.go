@@ -48,7 +48,7 @@ const MaxBatchShard = 8 << 10
 const MaxStaged = 256
 
 // FetchResponse is a holder's response to a FetchRequest. All of it reflects a time after the request arrived.
-type Answer struct {
+type FetchResponse struct {
 	Store dsv.StoreID
 	// Decided is the offset of the newest change of the secret that the holder has applied, or -1 if there is
 	// none. For a namespace, and if the holder has applied nothing from Next on, it is the offset of the newest
@@ -68,7 +68,7 @@ type Answer struct {
 }
 
 // Wipe overwrites and drops the shards.
-func (a *Answer) Wipe() {
+func (a *FetchResponse) Wipe() {
 	clear(a.Shard)
 	a.Shard = nil
 	crypt.Wipe(a.Batch)
@@ -79,17 +79,17 @@ func (a *Answer) Wipe() {
 // have lost what this node acknowledged before.
 //
 // The caller must have authorized the request.
-func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
+func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error) {
 	p := s.parts.PartitionOf(q.Path.NS)
 	if err := s.health.CanRead(p); err != nil {
-		return Answer{}, err
+		return FetchResponse{}, err
 	}
 	rank, err := s.parts.Rank(q.Path.NS)
 	if err != nil {
-		return Answer{}, err
+		return FetchResponse{}, err
 	}
 	if !q.Local && !s.identity.joined(p) {
-		return Answer{}, ErrNotJoined
+		return FetchResponse{}, ErrNotJoined
 	}
 	holdersChangedAt := s.parts.Head(p).HoldersChangedAt
 	a := s.Undecided(q)
@@ -102,19 +102,19 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 		}
 		if len(q.Batch) > 0 {
 			a.Staged = nil
-			a.Batch, err = s.giveBatch(tx, p, q.Batch, rank, mayHaveDestroyed)
+			a.Batch, err = s.serveBatch(tx, p, q.Batch, rank, mayHaveDestroyed)
 			return err
 		}
 		a.Decided, err = decidedAt(tx, p, q)
 		if err != nil || q.Path.Key.IsZero() || q.Set.IsZero() {
 			return err
 		}
-		a.State, a.Shard, err = s.give(tx, p, state.ShardRef{Path: q.Path, Version: q.Version, Set: q.Set}, rank, mayHaveDestroyed)
+		a.State, a.Shard, err = s.serveShard(tx, p, state.ShardRef{Path: q.Path, Version: q.Version, Set: q.Set}, rank, mayHaveDestroyed)
 		return err
 	})
 	if err := s.checkFetcher(q); err != nil {
 		a.Wipe()
-		return Answer{}, err
+		return FetchResponse{}, err
 	}
 	if q.Probe || err != nil {
 		a.Wipe()
@@ -123,7 +123,7 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 }
 
 // serveShard reads a shard for a Fetch. If the shard is missing or damaged, it reports that for repair.
-func (s *Shards) give(
+func (s *Shards) serveShard(
 	tx store.Txn, p dsv.Partition, q state.ShardRef, rank int, mayHaveDestroyed bool,
 ) (state.ShardState, []byte, error) {
 	if mayHaveDestroyed {
@@ -144,12 +144,12 @@ func (s *Shards) give(
 }
 
 // serveBatch returns FetchResponse.Batch. The caller must wipe it, even after an error.
-func (s *Shards) giveBatch(
+func (s *Shards) serveBatch(
 	tx store.Txn, p dsv.Partition, batch []state.ShardRef, rank int, mayHaveDestroyed bool,
 ) (shards [][]byte, err error) {
 	shards = make([][]byte, len(batch))
 	for i, ref := range batch {
-		_, shards[i], err = s.give(tx, p, ref, rank, mayHaveDestroyed)
+		_, shards[i], err = s.serveShard(tx, p, ref, rank, mayHaveDestroyed)
 		if err != nil {
 			return shards, err
 		}

@@ -23,15 +23,15 @@ func (r *Replica) registerDetectors(cfg Config) {
 	h.Register(r.Lifecycle.detectFailure, health.ReplicaFailed)
 	h.RegisterPartition(r.Partitions.detectStop, health.PartitionStopped)
 	h.Register(r.applier.detectBlocked, health.StoreGone, health.DiskFull, health.VersionTooOld, health.ApplyRetrying)
-	if cfg.Hangs != nil {
-		hangsAlone := func() bool { return cfg.Hangs() && r.Sync.view().hangsAlone }
-		r.registerIf(health.DiskHangs, cfg.Hangs, errDiskHangs(cfg.Node))
+	if cfg.DiskStalled != nil {
+		hangsAlone := func() bool { return cfg.DiskStalled() && r.Sync.view().hangsAlone }
+		r.registerIf(health.DiskHangs, cfg.DiskStalled, errDiskHangs(cfg.Node))
 		r.registerIf(health.DiskHangsAlone, hangsAlone, errDiskHangs(cfg.Node))
 	}
-	if cfg.Room != nil {
-		r.registerIf(health.DiskLow, func() bool { return !cfg.Room() }, errDiskFull(cfg.Node))
+	if cfg.HasRoom != nil {
+		r.registerIf(health.DiskLow, func() bool { return !cfg.HasRoom() }, errDiskFull(cfg.Node))
 	}
-	h.RegisterPartition(r.Partitions.detectSilence, health.PartitionSilent)
+	h.RegisterPartition(r.Partitions.detectUnresponsive, health.PartitionUnresponsive)
 
 	// The start.
 	h.Register(r.joiner.detectWrongKey, health.MemberKeyMismatch)
@@ -43,12 +43,12 @@ func (r *Replica) registerDetectors(cfg Config) {
 	r.registerIf(health.LeftBehind, r.Sync.leftBehind, errLeftBehind)
 	h.Register(r.Settings.detectSettingsDiverged, health.SettingsDiverged)
 	r.registerIf(health.ReadsOldLog, r.Sync.readsOldLog, errLeftBehind)
-	r.registerIf(health.NotJoined, r.Settings.hearsNoRevocations, errNotJoinedYet)
+	r.registerIf(health.NotJoined, r.Settings.mayMissRevocations, errNotJoinedYet)
 	h.Register(r.Settings.detectMissedSetting, health.TokensStale)
 	r.registerIf(health.TokensStale, r.Settings.tokensStale, errTokensStale)
 	r.registerIf(health.CacheStale, r.Settings.cacheStale, errCacheStale)
 	h.Register(r.Settings.detectDrift, health.CacheDrift)
-	r.registerIf(health.TokensUnread, func() bool { return !r.Partitions.control.complete.Load() }, errTokensUnread)
+	r.registerIf(health.TokensUnread, func() bool { return !r.Partitions.control.caughtUp.Load() }, errTokensUnread)
 
 	// The log.
 	r.registerIf(health.LogDown, func() bool { return log.Down() && !r.Freshness.throughPeers() }, ErrLogDown)
@@ -56,21 +56,21 @@ func (r *Replica) registerDetectors(cfg Config) {
 	h.Register(r.puller.detectCutOff, health.LogCutOff)
 	h.Register(func() *health.Finding { return health.LogDamaged.Because(r.Partitions.damage()) }, health.LogDamaged)
 	r.registerIf(health.LogTruncated, r.checkpointer.logTruncated, errLogTruncated)
-	r.registerIf(health.LogClosed, r.Partitions.anyEnded, errLogClosed)
+	r.registerIf(health.LogClosed, r.Partitions.anyLogClosed, errLogClosed)
 	r.registerIf(health.LogLost, r.Partitions.logLost, errLogLost)
 	h.Register(r.checkpointer.detectTrimRefused, health.TrimRefused)
 
 	// The store.
 	h.Register(r.holders.detectUnconfirmed, health.HoldersUnconfirmed)
 	h.Register(r.joiner.detectReplaced, health.StoreReplaced)
-	r.registerIf(health.StoreFilling, r.Shards.Filling, errFilling)
+	r.registerIf(health.StoreFilling, r.Shards.Filling, errStoreFilling)
 	h.Register(r.Shards.detectUndecided, health.WriteUndecided)
 }
 
 // registerIf registers a finding whose cause is always the same.
-func (r *Replica) registerIf(kind *health.Kind, holds func() bool, cause error) {
+func (r *Replica) registerIf(kind *health.Kind, condition func() bool, cause error) {
 	r.Health.Register(func() *health.Finding {
-		if !holds() {
+		if !condition() {
 			return nil
 		}
 		return kind.Because(cause)
@@ -96,8 +96,8 @@ var (
 		"If this stays for some minutes, run `dsvctl log rebuild --close`")
 	errLogClosed = errors.New("a part of the log is closed, and writes to it wait. " +
 		"If `dsvctl log rebuild --close` or `log move` was interrupted, run it again")
-	errLogLost = errors.New("this node no longer follows its log")
-	errFilling = errors.New("the disk is new, and this node still repairs its shards")
+	errLogLost      = errors.New("this node no longer follows its log")
+	errStoreFilling = errors.New("the disk is new, and this node still repairs its shards")
 )
 
 func errDiskHangs(node dsv.NodeID) error {
@@ -131,9 +131,9 @@ func (ps *Partitions) detectStop(p dsv.Partition) *health.Finding {
 		"the part of the log that this namespace lies in is damaged ("+stop.Detail+"); `dsvctl status` says what to do"))
 }
 
-func (ps *Partitions) detectSilence(p dsv.Partition) *health.Finding {
-	if ps.env.log.Unresponsive(p) || ps.env.log.Blocked(p) || ps.Ended(p) {
-		return health.PartitionSilent.Because(ErrLogSilent)
+func (ps *Partitions) detectUnresponsive(p dsv.Partition) *health.Finding {
+	if ps.env.log.Unresponsive(p) || ps.env.log.Blocked(p) || ps.LogClosed(p) {
+		return health.PartitionUnresponsive.Because(ErrLogUnresponsive)
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (ps *Partitions) damage() error {
 	var names []string
 	var detail string
 	for _, p := range ps.all {
-		stop := p.stopNow()
+		stop := p.currentStop()
 		if !stop.Stopped() {
 			continue
 		}
@@ -163,9 +163,9 @@ func (ps *Partitions) damage() error {
 // detectNoState finds out whether this node lacks a state to answer from. It needs settings, at least one partition
 // that has not stopped, and a CONFIG in each such partition. It does not need the log.
 func (ps *Partitions) detectNoState() *health.Finding {
-	unconfigured := lists.Count(ps.data, func(p *part) bool { return !p.stopped() && p.conf.Load() == nil })
+	unconfigured := lists.Count(ps.data, func(p *partitionState) bool { return !p.stopped() && p.conf.Load() == nil })
 	switch {
-	case lists.Count(ps.data, (*part).stopped) == len(ps.data):
+	case lists.Count(ps.data, (*partitionState).stopped) == len(ps.data):
 		return health.AllPartitionsStopped.Because(ps.damage())
 	case unconfigured > 0:
 		return health.Unconfigured.Newf("reading the log, %d of %d partitions", len(ps.data)-unconfigured, len(ps.data))
@@ -177,16 +177,16 @@ func (ps *Partitions) detectNoState() *health.Finding {
 
 // detectStarting finds out whether this node has yet to read or join a partition that has not stopped.
 func (j *joiner) detectStarting() *health.Finding {
-	incomplete := lists.Count(j.parts.data, func(p *part) bool {
-		return !p.stopped() && (!p.complete.Load() || !j.identity.joined(p.id))
+	incomplete := lists.Count(j.parts.data, func(p *partitionState) bool {
+		return !p.stopped() && (!p.caughtUp.Load() || !j.identity.joined(p.id))
 	})
 	switch {
-	case slices.ContainsFunc(j.parts.all, func(p *part) bool { return !j.parts.isMember(p) }):
+	case slices.ContainsFunc(j.parts.all, func(p *partitionState) bool { return !j.parts.isMember(p) }):
 		return health.NotMember.Newf(
 			"the cluster does not have this node as a member yet: dsvctl member add or replace makes it one")
 	case incomplete > 0:
 		return health.CatchingUp.Newf("catching up with the log, %d of %d partitions", len(j.parts.data)-incomplete, len(j.parts.data))
-	case !j.parts.control.complete.Load() && !j.parts.control.stopped():
+	case !j.parts.control.caughtUp.Load() && !j.parts.control.stopped():
 		return health.CatchingUp.Newf("reading the settings from the log")
 	}
 	return nil
@@ -196,7 +196,7 @@ func (j *joiner) detectStarting() *health.Finding {
 // caught up with yet.
 func (ps *Partitions) StartupProgress() (sum int64) {
 	for _, p := range ps.all {
-		if !p.complete.Load() {
+		if !p.caughtUp.Load() {
 			sum += ps.Applied(p.id)
 		}
 	}
@@ -210,8 +210,8 @@ func (se *Settings) detectSettingsDiverged() *health.Finding {
 	if !stop.Stopped() {
 		return nil
 	}
-	heard := se.sync.heard.Load()
-	stoppedEverywhere := heard != nil && heard.following < se.env.quorum.K
+	view := se.sync.latest.Load()
+	stoppedEverywhere := view != nil && view.following < se.env.quorum.K
 	if stoppedEverywhere && stop.Reason != state.Outvoted {
 		return nil
 	}
@@ -220,9 +220,9 @@ func (se *Settings) detectSettingsDiverged() *health.Finding {
 }
 
 // mayMissRevocations reports whether this node has a new disk or key, with which it cannot know of revocations yet.
-func (se *Settings) hearsNoRevocations() bool {
+func (se *Settings) mayMissRevocations() bool {
 	filling := se.shards.Filling()
-	recognized := func(p *part) bool { return se.identity.recognized(p.id) }
+	recognized := func(p *partitionState) bool { return se.identity.recognized(p.id) }
 	if filling && !slices.ContainsFunc(se.parts.data, recognized) { // The others do not admit it, so they tell it nothing.
 		return true
 	}
@@ -235,11 +235,11 @@ func (se *Settings) hearsNoRevocations() bool {
 // does not wait until k others have the setting, because k nodes may share the fault, and would then have enough shards
 // for a reader.
 func (se *Settings) detectMissedSetting() *health.Finding {
-	heard := se.sync.view()
-	if heard.missedRevision <= se.parts.Tokens().Revision() {
+	view := se.sync.view()
+	if view.missedRevision <= se.parts.Tokens().Revision() {
 		return nil
 	}
-	refusal := *dsv.AsError(heard.stuckBy.Cause)
+	refusal := *dsv.AsError(view.stuckBy.Cause)
 	refusal.Detail = "the tokens have changed, and this node cannot apply the change: " + refusal.Detail
 	return health.TokensStale.Because(&refusal).WithNext("Make room on this node's disk, or mend the other fault that it names.")
 }
@@ -247,9 +247,9 @@ func (se *Settings) detectMissedSetting() *health.Finding {
 // tokensStale reports whether other nodes have newer settings, and this node may not go on without them: it is still
 // starting, or has lacked them for maxBehind.
 func (se *Settings) tokensStale() bool {
-	heard, own := se.sync.view(), se.parts.Tokens().Revision()
-	if heard.startRevision > own && !se.parts.control.complete.Load() {
+	view, own := se.sync.view(), se.parts.Tokens().Revision()
+	if view.startRevision > own && !se.parts.control.caughtUp.Load() {
 		return true
 	}
-	return heard.revision > own && time.Since(heard.behindSince) >= maxBehind
+	return view.revision > own && time.Since(view.behindSince) >= maxBehind
 }

@@ -38,7 +38,7 @@ func (f *Freshness) InSync() bool {
 	if !f.shards.knowsMissing() || f.shards.counts.missing.Load() != 0 {
 		return false
 	}
-	return !f.health.Has(health.DelaysStart, health.LogDamaged) && !slices.ContainsFunc(f.parts.all, (*part).doubtful)
+	return !f.health.Has(health.DelaysStart, health.LogDamaged) && !slices.ContainsFunc(f.parts.all, (*partitionState).outOfSync)
 }
 
 // Current reports whether other nodes show that this one has the cluster's present state. That also holds while
@@ -60,27 +60,27 @@ func (f *Freshness) Current() bool {
 //
 // With skipQuiet, nothing is appended to a quiet partition. A barrier then runs only where something is staged, which
 // suffices because w holders have staged each write, and it needs no confirmation.
-func (f *Freshness) Fresh(spare bool) bool {
+func (f *Freshness) ProbeFresh(skipQuiet bool) bool {
 	ctx, cancel := context.WithTimeout(f.life.tasks.Ctx, freshTimeout)
 	defer cancel()
 	ends := f.env.log.Ends(ctx)
 	fresh := make([]bool, len(f.parts.all))
 	// All partitions are tested at once, because there may be a thousand, and Kafka may be far away.
-	lists.Parallel(f.parts.all, func(i int, p *part) {
+	lists.Parallel(f.parts.all, func(i int, p *partitionState) {
 		switch {
-		case spare && f.parts.Ended(p.id):
+		case skipQuiet && f.parts.LogClosed(p.id):
 			fresh[i] = true
-		case p == f.parts.control, spare && f.shards.staged[p.id].empty():
+		case p == f.parts.control, skipQuiet && f.shards.staged[p.id].empty():
 			fresh[i] = f.reachesEnd(ctx, p, ends)
 		default:
-			fresh[i] = f.passesBarrier(ctx, p, !spare)
+			fresh[i] = f.passesBarrier(ctx, p, !skipQuiet)
 		}
 	})
 	return !slices.Contains(fresh, false)
 }
 
 // reachesEnd reports whether this node applies a partition up to the end that the log has reported.
-func (f *Freshness) reachesEnd(ctx context.Context, p *part, ends map[dsv.Partition]int64) bool {
+func (f *Freshness) reachesEnd(ctx context.Context, p *partitionState, ends map[dsv.Partition]int64) bool {
 	end, known := ends[p.id]
 	if !known || f.env.log.GoneTopics() != "" || p.stopped() {
 		return false
@@ -89,7 +89,7 @@ func (f *Freshness) reachesEnd(ctx context.Context, p *part, ends map[dsv.Partit
 }
 
 // passesBarrier reports whether a barrier passes, and with confirm also whether other holders share the state after it.
-func (f *Freshness) passesBarrier(ctx context.Context, p *part, confirm bool) bool {
+func (f *Freshness) passesBarrier(ctx context.Context, p *partitionState, confirm bool) bool {
 	if _, err := f.appender.Barrier(ctx, p.id); err != nil {
 		return false
 	}
@@ -119,7 +119,7 @@ func (f *Freshness) CheckIsolation() error {
 		// the control topic has no tail.
 		_, err = f.appender.Barrier(ctx, 0)
 	}
-	followsLog := err == nil && !f.parts.anyEnded() && !f.parts.control.stopped()
+	followsLog := err == nil && !f.parts.anyLogClosed() && !f.parts.control.stopped()
 	if followsLog && f.parts.Applied(commitlog.Control) >= end-1 {
 		return nil
 	}
@@ -130,14 +130,14 @@ func (f *Freshness) CheckIsolation() error {
 // Lag returns how old an answer from this node's copy of a partition may be. It is 0 while the node follows the log
 // and keeps up with the others. Otherwise it is the time since the newest record, and at least 1 ms.
 func (f *Freshness) Lag(id dsv.Partition) time.Duration {
-	p := f.parts.part(id)
+	p := f.parts.get(id)
 	readsKafka := f.parts.readsKafka(p) && !f.env.log.Blocked(id)
 	applying := !p.stopped() && !f.applier.isBlocked()
 	if (readsKafka || f.Pulling(id)) && applying && !p.behind() {
 		return 0
 	}
 	lag := f.parts.Idle(id) // This counts from the start at most.
-	if t := p.headNow().T; t > 0 {
+	if t := p.currentHead().T; t > 0 {
 		lag = max(lag, time.Since(time.UnixMicro(t)))
 	}
 	return max(lag, time.Millisecond)

@@ -75,7 +75,7 @@ func reopen(c *core.Cluster, n *core.Node, change func(*replica.Config)) {
 // hangDisk starts a node again, and then lets its disk hang.
 func hangDisk(c *core.Cluster, n *core.Node) {
 	var hangs atomic.Bool
-	reopen(c, n, func(rc *replica.Config) { rc.Hangs = hangs.Load })
+	reopen(c, n, func(rc *replica.Config) { rc.DiskStalled = hangs.Load })
 	n.Ready()
 	hangs.Store(true)
 }
@@ -237,7 +237,7 @@ func TestHealthTruthTable(t *testing.T) {
 			name: "the disk is empty, and too few others have their shards",
 			enter: func(c *core.Cluster, n *core.Node) {
 				n.Wipe()
-				reopen(c, n, func(rc *replica.Config) { rc.Filled = func() []dsv.NodeID { return nil } })
+				reopen(c, n, func(rc *replica.Config) { rc.FilledPeers = func() []dsv.NodeID { return nil } })
 			},
 			want: "authenticate=not_ready not-serving not-started stalled empty-disk filling not-whole",
 		},

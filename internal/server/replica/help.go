@@ -84,7 +84,7 @@ func (s *Shards) authorizeHelp(p dsv.Partition, from dsv.NodeID, q RepairRequest
 	if err := s.health.CanRead(p); err != nil {
 		return nil, err
 	}
-	conf, newest := s.parts.part(p).conf.Load(), s.parts.control.conf.Load()
+	conf, newest := s.parts.get(p).conf.Load(), s.parts.control.conf.Load()
 	if conf == nil {
 		return nil, errUnconfigured
 	}

@@ -193,7 +193,7 @@ func (t *noRoomForMissingTxn) Put(key, value []byte) error {
 
 // A check of the shards that fails is retried. A node whose check has not ended does not say that it has all: another
 // machine would be replaced then.
-func TestFailedAuditIsMadeAgain(t *testing.T) {
+func TestFailedScrubIsRetried(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"))

@@ -74,7 +74,7 @@ func storeOf(t testing.TB, i int) proof.Store {
 func (r *reader) bytes(p dsv.Partition, body []byte) error {
 	rec := commitlog.Record{Partition: p, Offset: r.next[p], AppendTime: cmp.Or(r.at, 1_700_000_000_000_000+r.next[p]*1000), Body: body}
 	r.next[p]++
-	return r.rep.applier.applySome(context.Background(), []entry{r.rep.applier.decode(rec)})
+	return r.rep.applier.applySplitting(context.Background(), []entry{r.rep.applier.decode(rec)})
 }
 
 // record applies a record in a partition; one that is too long for the log is
@@ -338,8 +338,8 @@ func TestSettingOfAHigherLevel(t *testing.T) {
 		}
 		rec := r.founding()
 		rec.Version = version
-		e := entry{Record: commitlog.Record{Partition: commitlog.Control, Offset: 1, AppendTime: 1_700_000_000_000_000}, m: rec}
-		if err := r.rep.applier.applySome(t.Context(), []entry{e}); err != nil || len(inspect.TokenIDs(r.rep.Partitions.Tokens())) != want {
+		e := entry{Record: commitlog.Record{Partition: commitlog.Control, Offset: 1, AppendTime: 1_700_000_000_000_000}, body: rec}
+		if err := r.rep.applier.applySplitting(t.Context(), []entry{e}); err != nil || len(inspect.TokenIDs(r.rep.Partitions.Tokens())) != want {
 			t.Errorf("version %d: %d tokens, %v", version, len(inspect.TokenIDs(r.rep.Partitions.Tokens())), err)
 		}
 	}

@@ -24,7 +24,7 @@ const (
 	// maxSeeds is how many ids of one data directory are remembered, the present one included.
 	maxSeeds = 4
 	// previousIDGrace is how long other nodes may take to read this store's JOIN.
-	previousFor = 10 * time.Second
+	previousIDGrace = 10 * time.Second
 )
 
 // StoreIdentity holds the keys by which other nodes know this store, and verifies theirs.
@@ -59,27 +59,27 @@ func openIdentity(e *env, cfg Config, db *Database, parts *Partitions) (*StoreId
 		replaced: make([]atomic.Bool, len(parts.data)),
 	}
 	err := db.update(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
-		return id.open(tx, cfg.Home, cfg.Clean)
+		return id.open(tx, cfg.LocationID, cfg.Clean)
 	})
 	return id, err
 }
 
-func (id *StoreIdentity) open(tx store.Txn, home string, closedCleanly bool) error {
+func (id *StoreIdentity) open(tx store.Txn, location string, closedCleanly bool) error {
 	seeds, seedsErr := store.Value(tx, state.SeedsKey())
-	lastHome, homeErr := store.Value(tx, state.LocationKey())
+	lastLocation, locationErr := store.Value(tx, state.LocationKey())
 	copied, copiedErr := store.Value(tx, state.CopiedSeedsKey())
 	unchecked, uncheckedErr := store.Value(tx, state.UncheckedKey())
-	if err := errors.Join(seedsErr, homeErr, copiedErr, uncheckedErr, id.compareMemberKey(tx)); err != nil {
+	if err := errors.Join(seedsErr, locationErr, copiedErr, uncheckedErr, id.compareMemberKey(tx)); err != nil {
 		return err
 	}
 	retired := seeds != nil && len(seeds) == 0
 	id.clean = closedCleanly && !retired && unchecked == nil && !id.rekeyed
 
-	if string(lastHome) != home {
+	if string(lastLocation) != location {
 		if !id.clean {
 			copied = seeds
 		}
-		if err := errors.Join(tx.Put(state.LocationKey(), []byte(home)), tx.Put(state.CopiedSeedsKey(), copied)); err != nil {
+		if err := errors.Join(tx.Put(state.LocationKey(), []byte(location)), tx.Put(state.CopiedSeedsKey(), copied)); err != nil {
 			return err
 		}
 	}
@@ -202,9 +202,9 @@ func (id *StoreIdentity) loadStores(tx store.Txn, p dsv.Partition) error {
 	if id.isFormer(own) && !id.installed {
 		previous.Store(&own)
 	} else if previous.Load() != nil {
-		time.AfterFunc(previousFor, func() { previous.Store(nil) })
+		time.AfterFunc(previousIDGrace, func() { previous.Store(nil) })
 	}
-	id.parts.part(p).stores.Store(&stores)
+	id.parts.get(p).stores.Store(&stores)
 	return nil
 }
 
@@ -256,7 +256,7 @@ func (id *StoreIdentity) isCurrentOf(node dsv.NodeID, claimed []byte) bool {
 	if copy(storeID[:], claimed) < len(storeID) {
 		return false
 	}
-	return slices.ContainsFunc(id.parts.data, func(p *part) bool {
+	return slices.ContainsFunc(id.parts.data, func(p *partitionState) bool {
 		conf := p.conf.Load()
 		if !id.parts.IsCurrentStore(p.id, node, storeID) {
 			return false

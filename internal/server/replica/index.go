@@ -34,7 +34,7 @@ func newStagedIndex() *stagedIndex {
 }
 
 // beginWrite adds a transaction whose rows are about to be written.
-func (x *stagedIndex) begin(t dsv.TxID, row *state.Staged, paths []dsv.Path, since time.Time) {
+func (x *stagedIndex) beginWrite(t dsv.TxID, row *state.Staged, paths []dsv.Path, since time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if _, ok := x.txs[t]; ok { // It is left over from a write that failed.
@@ -47,7 +47,7 @@ func (x *stagedIndex) begin(t dsv.TxID, row *state.Staged, paths []dsv.Path, sin
 }
 
 // endWrite ends the write that beginWrite has announced. If that has failed, the transaction is removed.
-func (x *stagedIndex) written(t dsv.TxID, succeeded bool) {
+func (x *stagedIndex) endWrite(t dsv.TxID, succeeded bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if e := x.txs[t]; e != nil {
@@ -94,14 +94,14 @@ func (x *stagedIndex) contains(t dsv.TxID) bool {
 }
 
 // hasPath reports whether a transaction is staged for exactly this path.
-func (x *stagedIndex) has(p dsv.Path) bool {
+func (x *stagedIndex) hasPath(p dsv.Path) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return len(x.byPath[p]) > 0
 }
 
 // lookupExact returns up to MaxStaged transactions that are staged for exactly this path.
-func (x *stagedIndex) exactly(p dsv.Path) []dsv.TxID {
+func (x *stagedIndex) lookupExact(p dsv.Path) []dsv.TxID {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	list := x.byPath[p]
@@ -110,9 +110,9 @@ func (x *stagedIndex) exactly(p dsv.Path) []dsv.TxID {
 
 // lookup returns the transactions that are staged for a key, or for a namespace if p has no key: all, or MaxStaged of
 // them.
-func (x *stagedIndex) of(p dsv.Path) []dsv.TxID {
+func (x *stagedIndex) lookup(p dsv.Path) []dsv.TxID {
 	if !p.Key.IsZero() {
-		return x.exactly(p)
+		return x.lookupExact(p)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -129,7 +129,7 @@ func (x *stagedIndex) of(p dsv.Path) []dsv.TxID {
 }
 
 // olderThan returns up to limit transactions with an earlier T0 than t0, without those whose rows are being written.
-func (x *stagedIndex) older(t0 int64, limit int) (out []dsv.TxID) {
+func (x *stagedIndex) olderThan(t0 int64, limit int) (out []dsv.TxID) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for t, e := range x.txs {

@@ -18,7 +18,7 @@ var ErrLimits = dsv.E(dsv.KindUnavailable, "limits", "the limits of the namespac
 
 // limitsPollInterval is how often Prepare checks whether this node has applied a change of limits. The change may lie
 // in any of several partitions.
-const limitsEvery = 5 * time.Millisecond
+const limitsPollInterval = 5 * time.Millisecond
 
 // InheritedLimits returns the limits that a write to a namespace has to carry, as far as this node has applied them.
 func (s *Shards) InheritedLimits(ns dsv.Namespace) (*metapb.Limits, error) {
@@ -35,7 +35,7 @@ func (s *Shards) checkLimits(ctx context.Context, q PrepareRequest, level uint32
 		return nil
 	}
 	carried := q.Msg.GetInherited()
-	deadline := time.Now().Add(maxRecordsWait)
+	deadline := time.Now().Add(catchUpTimeout)
 	for {
 		changing := slices.ContainsFunc(meta.Lineage(q.NS), s.limitsStaged) // The index comes first. See stagedIndex.
 		known, err := s.InheritedLimits(q.NS)
@@ -50,17 +50,17 @@ func (s *Shards) checkLimits(ctx context.Context, q PrepareRequest, level uint32
 		case late, ctx.Err() != nil:
 			return ErrLimits
 		}
-		time.Sleep(limitsEvery)
+		time.Sleep(limitsPollInterval)
 	}
 }
 
 // sharesLimitsCheck reports whether checkLimits would accept q for the same reasons for which it accepted other.
-func (q PrepareRequest) hasLimitsOf(other *checkedPrepare) bool {
+func (q PrepareRequest) sharesLimitsCheck(other *checkedPrepare) bool {
 	return q.NS == other.NS && q.Msg.GetEpoch() == other.Msg.GetEpoch() &&
 		slices.ContainsFunc(other.Msg.GetOps(), meta.ObeysLimits) &&
 		proto.Equal(q.Msg.GetInherited(), other.Msg.GetInherited())
 }
 
 func (s *Shards) limitsStaged(ns dsv.Namespace) bool {
-	return s.staged[s.parts.PartitionOf(ns)].has(dsv.Path{NS: ns})
+	return s.staged[s.parts.PartitionOf(ns)].hasPath(dsv.Path{NS: ns})
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // joinInterval is how often the joiner checks the partitions.
-const joinEvery = 200 * time.Millisecond
+const joinInterval = 200 * time.Millisecond
 
 // joiner makes this store the current one of its node in every partition. It waits until the log is applied to its
 // end, and appends a JOIN with the next number. If another JOIN comes first, its own is void, and it tries again.
@@ -29,7 +29,7 @@ type joiner struct {
 	shards      *Shards
 	filledPeers func() []dsv.NodeID // may be nil
 
-	joinAt []atomic.Int64 // by partition: the offset of this process's last JOIN, or 0 if that is not in the log
+	joinOffset []atomic.Int64 // by partition: the offset of this process's last JOIN, or 0 if that is not in the log
 
 	wrongKey      atomic.Bool // the log, read to its end, has named another member key
 	waitsForPeers atomic.Bool // see EmptyDisk
@@ -39,18 +39,18 @@ type joiner struct {
 // run returns when every partition is read and joined, or has stopped.
 func (j *joiner) run(ctx context.Context) {
 	ends := map[dsv.Partition]int64{} // as the log first reported them
-	for wait := time.Duration(0); sleep.For(ctx, wait); wait = joinEvery {
-		j.askEnds(ctx, ends)
+	for wait := time.Duration(0); sleep.For(ctx, wait); wait = joinInterval {
+		j.fetchEndOffsets(ctx, ends)
 		done := true
 		for _, p := range j.parts.all {
 			joined := p == j.parts.control || j.identity.joined(p.id)
-			if joined && p.complete.Load() || p.stopped() {
+			if joined && p.caughtUp.Load() || p.stopped() {
 				continue
 			}
 			done = false
 			end, known := ends[p.id]
-			if known && p.headNow().Offset >= end-1 && j.parts.isMember(p) {
-				j.complete(p, joined)
+			if known && p.currentHead().Offset >= end-1 && j.parts.isMember(p) {
+				j.markCaughtUp(p, joined)
 			}
 		}
 		if done {
@@ -62,11 +62,11 @@ func (j *joiner) run(ctx context.Context) {
 
 // fetchEndOffsets adds the end offsets of the partitions that ends lacks. It leaves one out if the log has lost records
 // that this node has applied, because appending to such a log could hide the loss.
-func (j *joiner) askEnds(ctx context.Context, ends map[dsv.Partition]int64) {
+func (j *joiner) fetchEndOffsets(ctx context.Context, ends map[dsv.Partition]int64) {
 	var lacking []meta.Head
 	for _, p := range j.parts.all {
 		if _, known := ends[p.id]; !known && !p.stopped() {
-			lacking = append(lacking, meta.Head{Partition: p.id, Offset: p.headNow().Offset})
+			lacking = append(lacking, meta.Head{Partition: p.id, Offset: p.currentHead().Offset})
 		}
 	}
 	if len(lacking) == 0 {
@@ -81,7 +81,7 @@ func (j *joiner) askEnds(ctx context.Context, ends map[dsv.Partition]int64) {
 }
 
 // markCaughtUp marks a partition as applied to its end, and joins it unless it is joined already.
-func (j *joiner) complete(p *part, joined bool) {
+func (j *joiner) markCaughtUp(p *partitionState, joined bool) {
 	if mismatch := j.identity.checkMemberKey(j.parts.Config()); mismatch != nil {
 		// The node keeps running: dsvctl log rebuild may need its state, and a newer log may have its key.
 		if !j.wrongKey.Swap(true) {
@@ -89,7 +89,7 @@ func (j *joiner) complete(p *part, joined bool) {
 		}
 		return
 	}
-	p.complete.Store(true)
+	p.caughtUp.Store(true)
 	// This store's last JOIN may be applied at any moment, so the stores are read before joined is checked again. A
 	// further JOIN that builds on the stores from before that moment is void, which is harmless. One that built on
 	// later stores would replace this store with itself.
@@ -109,13 +109,13 @@ func (j *joiner) finish(ctx context.Context) {
 
 // join appends a JOIN by which this store succeeds the store before, unless a JOIN is under way or this store must not
 // join.
-func (j *joiner) join(p *part, before meta.Store) {
+func (j *joiner) join(p *partitionState, before meta.Store) {
 	conf := p.conf.Load()
 	if conf == nil || j.identity.checkMemberKey(*conf) != nil || j.identity.replaced[p.id].Load() {
 		return
 	}
-	joinAt := &j.joinAt[p.id]
-	underWay := p.headNow().Offset < joinAt.Load()
+	joinOffset := &j.joinOffset[p.id]
+	underWay := p.currentHead().Offset < joinOffset.Load()
 	if underWay || !j.mayReplace(before) {
 		return
 	}
@@ -133,7 +133,7 @@ func (j *joiner) join(p *part, before meta.Store) {
 	if hook.FailPoint(hook.BeforeJoin) {
 		return
 	}
-	joinAt.Store(math.MaxInt64) // until the log has answered
+	joinOffset.Store(math.MaxInt64) // until the log has answered
 	err := j.appender.Append(p.id, &metapb.Record{Body: &metapb.Record_Join{Join: join}}, func(at int64, err error) {
 		if err != nil { // The JOIN may be in the log all the same. Then it or the next one is void.
 			at = 0
@@ -141,10 +141,10 @@ func (j *joiner) join(p *part, before meta.Store) {
 		if at > 0 && hook.FailPoint(hook.AfterJoin) {
 			at = 0
 		}
-		joinAt.Store(at)
+		joinOffset.Store(at)
 	})
 	if err != nil {
-		joinAt.Store(0)
+		joinOffset.Store(0)
 	}
 }
 

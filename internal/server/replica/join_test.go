@@ -71,9 +71,9 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 func TestCopyOfADirectoryIsAHolderChange(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		start := func(home string) int64 {
+		start := func(location string) int64 {
 			rc := n.Config()
-			rc.Home = home
+			rc.LocationID = location
 			c.Must(n.Open(rc))
 			n.Ready()
 			return n.Rep.Partitions.Head(0).HoldersChangedAt

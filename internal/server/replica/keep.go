@@ -20,13 +20,13 @@ import (
 
 const (
 	// trimmedRetention is how long a shard is kept, and evictInterval how much longer it may take to remove it.
-	keepTrimmedFor = time.Hour
-	evictEvery     = 5 * time.Minute
+	trimmedRetention = time.Hour
+	evictInterval    = 5 * time.Minute
 	// defaultKeptBytes is the most bytes of kept shards. Each counts for at least minKeptBytes, which bounds their number.
 	defaultKeptBytes = 256 << 20
 	minKeptBytes     = 1 << 10
 	// evictBatchSize is how many kept shards one store transaction checks.
-	evictAtOnce = 256
+	evictBatchSize = 256
 )
 
 // keptShards is what Shards knows of its kept shards without the store.
@@ -36,7 +36,7 @@ type keptShards struct {
 	lastTrim atomic.Int64 // µs
 	// unseenTrims has for each partition the offset of a trim for which this store has kept nothing and noted no gap,
 	// or 0.
-	unseen []int64
+	unseenTrims []int64
 
 	evicting sync.Mutex
 	due      time.Time // of the next eviction
@@ -64,7 +64,7 @@ func (s *Shards) loadKept(tx store.Txn) error {
 		if offset <= seen.Offset {
 			offset = 0
 		}
-		s.kept.unseen = append(s.kept.unseen, offset)
+		s.kept.unseenTrims = append(s.kept.unseenTrims, offset)
 		s.kept.lastTrim.Store(max(s.kept.lastTrim.Load(), at))
 	}
 	return nil
@@ -79,7 +79,7 @@ func (s *Shards) changeTrims(tx store.Txn, p dsv.Partition, f func(*state.Covera
 	if err != nil {
 		return err
 	}
-	trims.AddGap(state.Gap{To: s.kept.unseen[p]})
+	trims.AddGap(state.Gap{To: s.kept.unseenTrims[p]})
 	if err := f(&trims); err != nil {
 		return err
 	}
@@ -139,9 +139,9 @@ func (s *Shards) evictKept(ctx context.Context, now time.Time) error {
 	if used == 0 || !crowded && now.Before(s.kept.due) {
 		return nil
 	}
-	through := now.Add(-keepTrimmedFor)
+	through := now.Add(-trimmedRetention)
 	if crowded {
-		oldest, err := Read(s.db, s.oldestBeyondRoom)
+		oldest, err := Read(s.db, s.evictionCutoff)
 		if err != nil {
 			return err
 		}
@@ -151,8 +151,8 @@ func (s *Shards) evictKept(ctx context.Context, now time.Time) error {
 	}
 
 	oldestLeft := now
-	goes := func(k state.KeptShard) bool {
-		clockWasWrong := k.Since.After(now.Add(evictEvery))
+	shouldEvict := func(k state.KeptShard) bool {
+		clockWasWrong := k.Since.After(now.Add(evictInterval))
 		if clockWasWrong || !k.Since.After(through) {
 			return true
 		}
@@ -162,16 +162,16 @@ func (s *Shards) evictKept(ctx context.Context, now time.Time) error {
 		return false
 	}
 	for _, p := range s.parts.data {
-		if err := s.evictIn(ctx, p.id, goes); err != nil {
+		if err := s.evictIn(ctx, p.id, shouldEvict); err != nil {
 			return err
 		}
 	}
-	s.kept.due = now.Add(max(evictEvery, keepTrimmedFor-now.Sub(oldestLeft)))
+	s.kept.due = now.Add(max(evictInterval, trimmedRetention-now.Sub(oldestLeft)))
 	return nil
 }
 
 // evictionCutoff returns the time up to which kept shards must be evicted to free a quarter of their quota.
-func (s *Shards) oldestBeyondRoom(tx store.Txn) (time.Time, error) {
+func (s *Shards) evictionCutoff(tx store.Txn) (time.Time, error) {
 	type entry struct{ since, bytes int64 }
 	var all []entry
 	for _, p := range s.parts.data {
@@ -195,17 +195,17 @@ func (s *Shards) oldestBeyondRoom(tx store.Txn) (time.Time, error) {
 }
 
 // evictIn removes the kept shards of a partition for which shouldEvict is true.
-func (s *Shards) evictIn(ctx context.Context, p dsv.Partition, goes func(state.KeptShard) bool) error {
-	page := store.Page{Limit: evictAtOnce}
+func (s *Shards) evictIn(ctx context.Context, p dsv.Partition, shouldEvict func(state.KeptShard) bool) error {
+	page := store.Page{Limit: evictBatchSize}
 	for more := true; more; {
-		err := s.change(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *shardChanges) (err error) {
+		err := s.update(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *shardChanges) (err error) {
 			var rows []store.Row
 			rows, more, err = tx.Scan(state.KeptPrefix(p), page)
 			if err != nil || len(rows) == 0 {
 				return err
 			}
 			page.After = rows[len(rows)-1].Key
-			return s.evictSome(tx, p, rows, goes, out)
+			return s.evictBatch(tx, p, rows, shouldEvict, out)
 		})
 		if err != nil {
 			return err
@@ -214,8 +214,8 @@ func (s *Shards) evictIn(ctx context.Context, p dsv.Partition, goes func(state.K
 	return nil
 }
 
-func (s *Shards) evictSome(
-	tx store.Txn, p dsv.Partition, rows []store.Row, goes func(state.KeptShard) bool, out *shardChanges,
+func (s *Shards) evictBatch(
+	tx store.Txn, p dsv.Partition, rows []store.Row, shouldEvict func(state.KeptShard) bool, out *shardChanges,
 ) error {
 	var gap state.Gap
 	for _, row := range rows {
@@ -223,7 +223,7 @@ func (s *Shards) evictSome(
 		if err != nil {
 			return err
 		}
-		if !goes(k) {
+		if !shouldEvict(k) {
 			continue
 		}
 		gap.To = max(gap.To, k.Trimmed)

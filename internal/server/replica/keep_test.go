@@ -172,7 +172,7 @@ func TestKeptShardsStayWithinTheirRoom(t *testing.T) {
 	})
 }
 
-func TestDestroyOnPurposeClearsKeptShards(t *testing.T) {
+func TestExplicitDestroyClearsKeptShards(t *testing.T) {
 	for name, each := range map[string]struct {
 		op      core.Op
 		stored  int

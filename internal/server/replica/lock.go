@@ -32,9 +32,9 @@ func (s *Shards) checkLock(ctx context.Context, q PrepareRequest, level uint32) 
 	if level < meta.LockLevel || !slices.ContainsFunc(q.Msg.GetOps(), destroys) {
 		return nil
 	}
-	deadline := time.Now().Add(maxRecordsWait)
+	deadline := time.Now().Add(catchUpTimeout)
 	for slices.ContainsFunc(meta.Lineage(q.NS), s.limitsStaged) {
-		if time.Now().After(deadline) || !sleep.For(ctx, limitsEvery) {
+		if time.Now().After(deadline) || !sleep.For(ctx, limitsPollInterval) {
 			return ErrLimits
 		}
 	}

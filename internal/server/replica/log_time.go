@@ -18,14 +18,14 @@ import (
 
 const (
 	// clockTolerance is by how much two clocks may differ and still agree.
-	sameClocks = 10 * time.Second
+	clockTolerance = 10 * time.Second
 	// appendTimeAge is how long the append time of a partition's newest record counts as its broker's present time.
 	appendTimeAge = time.Second
 )
 
 // peerClockLead returns how far the median of all nodes' clocks is ahead of this node's clock. Of two middle values it
 // takes the later one, which leads to fewer refusals.
-func othersLead(reports []*wire.Info) time.Duration {
+func peerClockLead(reports []*wire.Info) time.Duration {
 	leads := []time.Duration{0}
 	for _, report := range reports {
 		if report.GetClock() != 0 {
@@ -34,7 +34,7 @@ func othersLead(reports []*wire.Info) time.Duration {
 	}
 	slices.Sort(leads)
 	median := leads[len(leads)/2]
-	if median.Abs() < sameClocks {
+	if median.Abs() < clockTolerance {
 		return 0
 	}
 	return median
@@ -51,12 +51,12 @@ type LogClock struct {
 
 // agreedNow returns the time that most nodes have, in microseconds. So a node with a wrong clock of its own does not
 // blame the log.
-func (c *LogClock) agreedNow() int64 { return time.Now().Add(c.sync.view().othersLead).UnixMicro() }
+func (c *LogClock) agreedNow() int64 { return time.Now().Add(c.sync.view().peerClockLead).UnixMicro() }
 
 // ClockAhead returns how far the log time t is ahead of the nodes' clocks, or 0 if they agree with it.
 func (c *LogClock) ClockAhead(t int64) time.Duration {
 	lead := time.UnixMicro(t).Sub(time.UnixMicro(c.agreedNow()))
-	if lead < sameClocks {
+	if lead < clockTolerance {
 		return 0
 	}
 	return lead
@@ -64,33 +64,33 @@ func (c *LogClock) ClockAhead(t int64) time.Duration {
 
 // refreshAppendTime runs a barrier in a quiet partition, since only a new record shows that a broker's clock has
 // jumped. If the barrier does not pass soon, the caller uses the time of the last record.
-func (c *LogClock) learnAppendTime(ctx context.Context, p dsv.Partition) {
+func (c *LogClock) refreshAppendTime(ctx context.Context, p dsv.Partition) {
 	if c.parts.Idle(p) < appendTimeAge {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxRecordsWait)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	_, _ = c.appender.Barrier(ctx, p)
 }
 
 // CheckWriteTime refuses a write to which the log's time would give a wrong expiry or outcome.
 func (c *LogClock) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
-	misjudgedAt := func(t int64) (dsv.Key, error) {
+	affectedKeyAt := func(t int64) (dsv.Key, error) {
 		return Read(c.db, func(tx store.Txn) (dsv.Key, error) { return p.KeyAffectedByClockLead(tx, c.agreedNow(), t) })
 	}
 	// The clock may have jumped unnoticed. That matters only if a jump would affect this write.
 	if c.parts.Idle(p.Tx.Partition) >= appendTimeAge {
-		key, err := misjudgedAt(math.MaxInt64)
+		key, err := affectedKeyAt(math.MaxInt64)
 		if err != nil || key.IsZero() {
 			return err
 		}
-		c.learnAppendTime(ctx, p.Tx.Partition)
+		c.refreshAppendTime(ctx, p.Tx.Partition)
 	}
 	t := c.parts.Head(p.Tx.Partition).T
 	if !meta.IsAhead(t, c.agreedNow()) {
 		return nil
 	}
-	key, err := misjudgedAt(t)
+	key, err := affectedKeyAt(t)
 	if err != nil || key.IsZero() {
 		return err
 	}
@@ -121,7 +121,7 @@ func (c *LogClock) checkSettingTime(ctx context.Context, s *metapb.Setting) erro
 	if !control.CreatesExpiringToken(s) {
 		return nil
 	}
-	c.learnAppendTime(ctx, commitlog.Control)
+	c.refreshAppendTime(ctx, commitlog.Control)
 	if !meta.IsAhead(c.parts.Head(commitlog.Control).AppendTime, c.agreedNow()) {
 		return nil
 	}

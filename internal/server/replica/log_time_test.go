@@ -28,7 +28,7 @@ func TestMostClocksCount(t *testing.T) {
 			for _, lead := range c.others {
 				reports = append(reports, &wire.Info{Clock: time.Now().Add(lead).Unix()})
 			}
-			if got := othersLead(reports); got != c.want {
+			if got := peerClockLead(reports); got != c.want {
 				t.Errorf("%s: %v, want %v", name, got, c.want)
 			}
 		}

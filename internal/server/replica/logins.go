@@ -22,14 +22,14 @@ func (id *StoreIdentity) EndorseRenewal(renewal []byte) []byte {
 // SettledStores returns the store of each member that has the same current store in all partitions. Partitions that
 // have stopped learn of no new store, and are left out unless all have stopped.
 func (ps *Partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {
-	running := slices.DeleteFunc(slices.Clone(ps.data), (*part).stopped)
+	running := slices.DeleteFunc(slices.Clone(ps.data), (*partitionState).stopped)
 	if len(running) == 0 {
 		running = ps.data
 	}
 	settled := map[dsv.NodeID]dsv.StoreID{}
 	for _, member := range ps.Config().Members {
 		id := ps.StoreOf(running[0].id, member).ID
-		differs := func(p *part) bool { return !ps.IsCurrentStore(p.id, member, id) }
+		differs := func(p *partitionState) bool { return !ps.IsCurrentStore(p.id, member, id) }
 		if !slices.ContainsFunc(running, differs) {
 			settled[member] = id
 		}
@@ -38,7 +38,7 @@ func (ps *Partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {
 }
 
 // PutLocal durably writes rows that belong to this node alone, and are not derived from the log.
-func (db *Database) PutOwn(ctx context.Context, rows ...store.Row) error {
+func (db *Database) PutLocal(ctx context.Context, rows ...store.Row) error {
 	return db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
 		for _, row := range rows {
 			if err := tx.Put(row.Key, row.Value); err != nil {
@@ -50,7 +50,7 @@ func (db *Database) PutOwn(ctx context.Context, rows ...store.Row) error {
 }
 
 // DeleteLocal removes rows that PutLocal wrote, even on a full disk. A power cut may bring them back.
-func (db *Database) DeleteOwn(ctx context.Context, keys ...[]byte) error {
+func (db *Database) DeleteLocal(ctx context.Context, keys ...[]byte) error {
 	return db.transact(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
 		for _, key := range keys {
 			if _, err := tx.Delete(key); err != nil {

@@ -45,10 +45,10 @@ func (s *Shards) noteMissingLoop(ctx context.Context) {
 
 // NoteMissing looks for the shards of some versions, and notes for repair those that are missing or damaged here.
 func (s *Shards) NoteMissing(ctx context.Context, refs ...state.ShardRef) error {
-	return s.change(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *shardChanges) error {
+	return s.update(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *shardChanges) error {
 		tx = meta.InOrder(tx)
 		for _, ref := range refs {
-			m, noted, err := s.lookFor(tx, ref)
+			m, noted, err := s.inspectShard(tx, ref)
 			if err != nil {
 				return err
 			}
@@ -77,7 +77,7 @@ func (s *Shards) putMissing(tx store.Txn, m state.MissingShard, out *shardChange
 
 // inspectShard checks this node's shard of a version. It returns the zero MissingShard if the shard is good, or should
 // not be here. Otherwise noted reports whether the loss is stored already.
-func (s *Shards) lookFor(tx store.Txn, ref state.ShardRef) (m state.MissingShard, noted bool, err error) {
+func (s *Shards) inspectShard(tx store.Txn, ref state.ShardRef) (m state.MissingShard, noted bool, err error) {
 	v, ok, err := meta.LookupVersion(tx, s.parts.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
 	if err != nil || !ok || v.Destroyed {
 		return m, false, err
@@ -112,7 +112,7 @@ func (s *Shards) lookFor(tx store.Txn, ref state.ShardRef) (m state.MissingShard
 // DueForRepair returns this node's shard of a version if that shard is missing and its repair is due.
 func (s *Shards) DueForRepair(ref state.ShardRef) (m state.MissingShard, due bool, err error) {
 	err = s.db.View(func(tx store.Txn) (err error) {
-		m, _, err = s.lookFor(tx, ref)
+		m, _, err = s.inspectShard(tx, ref)
 		return err
 	})
 	return m, m.State != state.ShardNotAsked && !m.Due.After(time.Now()), err
@@ -143,7 +143,7 @@ func (s *Shards) Missing(p dsv.Partition, after []byte, limit int) (page []state
 
 // Postpone delays the repair of shards that no choice of helpers can repair now.
 func (s *Shards) Postpone(ctx context.Context, wait time.Duration, missing ...state.MissingShard) error {
-	return s.change(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, _ *shardChanges) error {
+	return s.update(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, _ *shardChanges) error {
 		for _, m := range missing {
 			key := state.MissingKey(m.Set)
 			row, err := store.Value(tx, key)
@@ -179,7 +179,7 @@ func (s *Shards) StoreRepaired(ctx context.Context, shards []Repaired) error {
 		}
 		rows[i] = s.seal.Seal(r.Path, r.Set, rank, r.Shard)
 	}
-	return s.change(ctx, store.ReadWrite, noSync, func(tx store.Txn, out *shardChanges) error {
+	return s.update(ctx, store.ReadWrite, noSync, func(tx store.Txn, out *shardChanges) error {
 		tx = meta.InOrder(tx, state.ShardRows) // Each shard is read once, before it is written.
 		for i, r := range shards {
 			if err := putRepaired(tx, r.ShardRef, rows[i], out); err != nil {

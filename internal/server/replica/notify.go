@@ -13,7 +13,7 @@ const (
 	// eventBuffer has room for all events of one transaction: some void COMMITs, and the decision.
 	eventBuffer = 8
 	// changeSlots is how many slots the namespaces of a partition share. A cluster may have only one partition.
-	touchCounters = 4096
+	changeSlots = 4096
 )
 
 // Event tells a gateway what an applied record did to its transaction.
@@ -27,32 +27,32 @@ type Event struct {
 
 // Notifier tells gateways and watchers what was applied.
 type Notifier struct {
-	parts   *Partitions
-	touched [][touchCounters]atomic.Int64 // by partition and by the hash of a namespace: the offset of the newest commit
+	parts      *Partitions
+	lastChange [][changeSlots]atomic.Int64 // by partition and by the hash of a namespace: the offset of the newest commit
 
-	mu        sync.Mutex
-	followers map[dsv.TxID]chan Event
+	mu          sync.Mutex
+	subscribers map[dsv.TxID]chan Event
 }
 
 func newNotifier(parts *Partitions) *Notifier {
 	return &Notifier{
-		parts:     parts,
-		touched:   make([][touchCounters]atomic.Int64, len(parts.data)),
-		followers: map[dsv.TxID]chan Event{},
+		parts:       parts,
+		lastChange:  make([][changeSlots]atomic.Int64, len(parts.data)),
+		subscribers: map[dsv.TxID]chan Event{},
 	}
 }
 
 // Subscribe returns the events of one transaction from now on, until stop is called. Only the transaction's gateway may
 // call it. If the channel is full, events are dropped, but never the decision.
-func (n *Notifier) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
+func (n *Notifier) Subscribe(t dsv.TxID) (events <-chan Event, stop func()) {
 	c := make(chan Event, eventBuffer)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.followers[t] = c
+	n.subscribers[t] = c
 	return c, func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		delete(n.followers, t)
+		delete(n.subscribers, t)
 	}
 }
 
@@ -61,7 +61,7 @@ func (n *Notifier) deliver(events []Event) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, e := range events {
-		c, followed := n.followers[e.Tx]
+		c, followed := n.subscribers[e.Tx]
 		if !followed {
 			continue
 		}
@@ -76,21 +76,21 @@ func (n *Notifier) deliver(events []Event) {
 func (n *Notifier) noteCommits(events []Event) {
 	for _, e := range events {
 		if e.Decided != nil && e.Decided.Status.State == meta.TxCommitted {
-			n.touchedAt(e.Decided.NS).Store(e.Position.Offset)
+			n.changeSlot(e.Decided.NS).Store(e.Position.Offset)
 		}
 	}
 }
 
 // LastChange returns an offset after which this node has applied no change of a namespace. It reads no row.
-func (n *Notifier) Touched(ns dsv.Namespace) int64 {
-	return max(n.touchedAt(ns).Load(), n.parts.part(n.parts.PartitionOf(ns)).first)
+func (n *Notifier) LastChange(ns dsv.Namespace) int64 {
+	return max(n.changeSlot(ns).Load(), n.parts.get(n.parts.PartitionOf(ns)).startOffset)
 }
 
 // changeSeed is random, so that nobody can choose a namespace whose watch reveals the writes to somebody else's.
-var touchSeed = maphash.MakeSeed()
+var changeSeed = maphash.MakeSeed()
 
 // changeSlot returns the slot with the offset of a namespace's last change. Several namespaces of a partition may share
 // it.
-func (n *Notifier) touchedAt(ns dsv.Namespace) *atomic.Int64 {
-	return &n.touched[n.parts.PartitionOf(ns)][maphash.String(touchSeed, ns.String())%touchCounters]
+func (n *Notifier) changeSlot(ns dsv.Namespace) *atomic.Int64 {
+	return &n.lastChange[n.parts.PartitionOf(ns)][maphash.String(changeSeed, ns.String())%changeSlots]
 }

@@ -87,8 +87,8 @@ func (o *holderTracker) headApplied(h meta.Head) {
 }
 
 func (o *holderTracker) anyUnconfirmed() bool {
-	return slices.ContainsFunc(o.parts.data, func(p *part) bool {
-		return p.headNow().HoldersChangedAt > o.confirmed[p.id].Load()
+	return slices.ContainsFunc(o.parts.data, func(p *partitionState) bool {
+		return p.currentHead().HoldersChangedAt > o.confirmed[p.id].Load()
 	})
 }
 
@@ -138,25 +138,25 @@ func (o *holderTracker) run(ctx context.Context, peers Peers) {
 // holderPoll is the state of a poll for one partition: its newest change, and the holders and stores after that change.
 // A holder that leaves during the poll still counts in it.
 type holderPoll struct {
-	newest  int64
-	holders []dsv.NodeID
-	stores  map[dsv.NodeID]meta.Store
-	answers map[dsv.NodeID]*wire.HolderChanges // so far
+	newest    int64
+	holders   []dsv.NodeID
+	stores    map[dsv.NodeID]meta.Store
+	responses map[dsv.NodeID]*wire.HolderChanges // so far
 }
 
 // poll asks all members once, and stores what is confirmed as their answers come.
 func (o *holderTracker) poll(ctx context.Context, peers Peers, limit time.Duration) error {
-	asking, cancel := context.WithTimeout(ctx, limit)
+	pollCtx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	polls := make([]holderPoll, len(o.parts.data))
 	for i, p := range o.parts.data {
 		// The head, the CONFIG and the stores are read in this order. See applier.publish.
-		polls[i].newest = p.headNow().HoldersChangedAt
+		polls[i].newest = p.currentHead().HoldersChangedAt
 		if conf := p.conf.Load(); conf != nil {
 			polls[i].holders = conf.Holders[p.id]
 		}
 		polls[i].stores = *p.stores.Load()
-		polls[i].answers = map[dsv.NodeID]*wire.HolderChanges{}
+		polls[i].responses = map[dsv.NodeID]*wire.HolderChanges{}
 	}
 
 	type answer struct {
@@ -171,7 +171,7 @@ func (o *holderTracker) poll(ctx context.Context, peers Peers, limit time.Durati
 			continue
 		}
 		o.tasks.Go(func() {
-			info, err := peers.Info(asking, m)
+			info, err := peers.Info(pollCtx, m)
 			if err != nil || len(info.GetHolderChanges()) != len(polls) {
 				info = nil
 			}
@@ -183,9 +183,9 @@ func (o *holderTracker) poll(ctx context.Context, peers Peers, limit time.Durati
 		select {
 		case a := <-answers:
 			for i, changes := range a.owners {
-				polls[i].answers[a.node] = changes
+				polls[i].responses[a.node] = changes
 			}
-		case <-asking.Done():
+		case <-pollCtx.Done():
 			return nil
 		}
 		if err := o.storeConfirmed(ctx, polls); err != nil || !o.anyUnconfirmed() {
@@ -200,7 +200,7 @@ func (o *holderTracker) report() []*wire.HolderChanges {
 	var report []*wire.HolderChanges
 	for _, p := range o.parts.data {
 		change := &wire.HolderChanges{Applied: -1, Known: o.confirmed[p.id].Load()}
-		head := p.headNow() // The stores, which are read afterwards, are then at least as new.
+		head := p.currentHead() // The stores, which are read afterwards, are then at least as new.
 		if s := o.parts.StoreOf(p.id, o.node); s.ID == o.identity.ID() {
 			change.Applied = head.HoldersChangedAt
 			change.Since = s.Since
@@ -259,7 +259,7 @@ func (o *holderTracker) storeConfirmed(ctx context.Context, polls []holderPoll) 
 // otherwise replacing k stores at once would block writes for ever.
 func (q holderPoll) confirmedUpTo(known int64, members []dsv.NodeID, k int) int64 {
 	for _, m := range members {
-		known = max(known, q.answers[m].GetKnown())
+		known = max(known, q.responses[m].GetKnown())
 	}
 	if known >= q.newest {
 		return q.newest // No more than this node has applied, because a lying member could name any offset.
@@ -275,7 +275,7 @@ func (q holderPoll) confirmedUpTo(known int64, members []dsv.NodeID, k int) int6
 		if !slices.Contains(q.holders, m) { // Readers ask only holders, and no learners.
 			continue
 		}
-		answer := q.answers[m]
+		answer := q.responses[m]
 		applied := answer != nil && answer.Applied >= q.newest
 		switch {
 		case applied && answer.Since <= known:

@@ -32,24 +32,24 @@ type Partitions struct {
 	life   *Lifecycle
 	health *health.Monitor
 
-	data    []*part // by id
-	control *part
-	all     []*part // the control topic, and then data
+	data    []*partitionState // by id
+	control *partitionState
+	all     []*partitionState // the control topic, and then data
 	cache   *cache.Cache
 
 	protectedBefore dsv.Protected // by the CONFIGs that this store had applied before the start
 }
 
 func newPartitions(e *env, count int, life *Lifecycle, monitor *health.Monitor) *Partitions {
-	ps := &Partitions{env: e, life: life, health: monitor, control: &part{id: commitlog.Control}}
+	ps := &Partitions{env: e, life: life, health: monitor, control: &partitionState{id: commitlog.Control}}
 	for id := range count {
-		ps.data = append(ps.data, &part{id: dsv.Partition(id)})
+		ps.data = append(ps.data, &partitionState{id: dsv.Partition(id)})
 	}
-	ps.all = append([]*part{ps.control}, ps.data...)
+	ps.all = append([]*partitionState{ps.control}, ps.data...)
 	return ps
 }
 
-func (ps *Partitions) part(p dsv.Partition) *part {
+func (ps *Partitions) get(p dsv.Partition) *partitionState {
 	if p == commitlog.Control {
 		return ps.control
 	}
@@ -57,11 +57,11 @@ func (ps *Partitions) part(p dsv.Partition) *part {
 }
 
 // find returns the partition that another node has named, or nil if there is none.
-func (ps *Partitions) find(id uint32) *part {
+func (ps *Partitions) find(id uint32) *partitionState {
 	if id != uint32(commitlog.Control) && id >= uint32(len(ps.data)) {
 		return nil
 	}
-	return ps.part(dsv.Partition(id))
+	return ps.get(dsv.Partition(id))
 }
 
 // Count returns the number of partitions, without the control topic.
@@ -76,7 +76,7 @@ func (ps *Partitions) PartitionOf(ns dsv.Namespace) dsv.Partition {
 func (ps *Partitions) Tokens() *auth.TokenSet { return ps.cache.Settings() }
 
 // Head returns the offset and the clocks of a partition.
-func (ps *Partitions) Head(p dsv.Partition) meta.Head { return ps.part(p).headNow() }
+func (ps *Partitions) Head(p dsv.Partition) meta.Head { return ps.get(p).currentHead() }
 
 // Applied returns the newest applied offset of a partition, which is -1 before the first record.
 func (ps *Partitions) Applied(p dsv.Partition) int64 { return ps.Head(p).Offset }
@@ -87,7 +87,7 @@ func (ps *Partitions) WaitApplied(ctx context.Context, pos dsv.Position) error {
 	if err := ps.health.Refusal(health.StopsApplying); err != nil && ps.Applied(pos.Partition) < pos.Offset {
 		return err
 	}
-	return ps.await(ctx, ps.part(pos.Partition), pos.Offset)
+	return ps.await(ctx, ps.get(pos.Partition), pos.Offset)
 }
 
 // maxSettingsWait is how long AwaitSettings waits at most.
@@ -113,7 +113,7 @@ func (ps *Partitions) AwaitSettings(ctx context.Context, revision uint64) error 
 }
 
 // await waits until an offset is applied, even while this node applies no records.
-func (ps *Partitions) await(ctx context.Context, p *part, offset int64) error {
+func (ps *Partitions) await(ctx context.Context, p *partitionState, offset int64) error {
 	for next := p.nextHead(offset); next != nil; next = p.nextHead(offset) {
 		select {
 		case <-next:
@@ -130,7 +130,7 @@ func (ps *Partitions) await(ctx context.Context, p *part, offset int64) error {
 // plus the time since then, but at most meta.MaxStep more. So two nodes that have applied the same records differ by
 // no more than that.
 func (ps *Partitions) EstimateE(id dsv.Partition) int64 {
-	p := ps.part(id)
+	p := ps.get(id)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.head.Offset < 0 {
@@ -141,7 +141,7 @@ func (ps *Partitions) EstimateE(id dsv.Partition) int64 {
 
 // Idle returns how long ago the newest record of a partition was applied here.
 func (ps *Partitions) Idle(id dsv.Partition) time.Duration {
-	p := ps.part(id)
+	p := ps.get(id)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return time.Since(p.appliedAt)
@@ -158,7 +158,7 @@ var noConfig meta.Config
 // ConfigOf returns the CONFIG of a partition, which is the zero Config before the first one. The caller must not
 // change it.
 func (ps *Partitions) ConfigOf(p dsv.Partition) *meta.Config {
-	return cmp.Or(ps.part(p).conf.Load(), &noConfig)
+	return cmp.Or(ps.get(p).conf.Load(), &noConfig)
 }
 
 // ControlEpoch returns the epoch of the active CONFIG of the control topic.
@@ -198,7 +198,7 @@ func (ps *Partitions) checkConfig(c meta.Config) error {
 }
 
 // isMember reports whether the CONFIG of a partition names this node, or there is none yet.
-func (ps *Partitions) isMember(p *part) bool {
+func (ps *Partitions) isMember(p *partitionState) bool {
 	conf := p.conf.Load()
 	return conf == nil || slices.Contains(conf.Members, ps.env.node)
 }
@@ -245,21 +245,21 @@ func (ps *Partitions) Rank(ns dsv.Namespace) (int, error) {
 
 // StoreOf returns the current store of a node in a partition. Its ID is zero if the node has none.
 func (ps *Partitions) StoreOf(p dsv.Partition, n dsv.NodeID) meta.Store {
-	return (*ps.part(p).stores.Load())[n]
+	return (*ps.get(p).stores.Load())[n]
 }
 
 // IsCurrentStore reports whether id is the current store of a node in a partition. Only the acknowledgements and
 // answers of that store count.
 func (ps *Partitions) IsCurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
-	s, joined := (*ps.part(p).stores.Load())[n]
+	s, joined := (*ps.get(p).stores.Load())[n]
 	return joined && !s.Retired && s.ID == id
 }
 
 // StopOf returns whether and why a partition has stopped.
-func (ps *Partitions) StopOf(p dsv.Partition) state.Stop { return ps.part(p).stopNow() }
+func (ps *Partitions) StopOf(p dsv.Partition) state.Stop { return ps.get(p).currentStop() }
 
 // stopForPeers stops a partition because of what other nodes have applied, unless it has stopped already.
-func (ps *Partitions) stopForPeers(p *part, stop state.Stop) {
+func (ps *Partitions) stopForPeers(p *partitionState, stop state.Stop) {
 	if p.stop.CompareAndSwap(nil, &stop) {
 		ps.leaveIfClosed()
 		ps.env.logger.Error("a partition of the log stops", "partition", p.id, "why", stop.Detail)
@@ -268,43 +268,45 @@ func (ps *Partitions) stopForPeers(p *part, stop state.Stop) {
 
 // LogClosed reports whether this node has applied a partition to the end of a closed log. Later records are in another
 // log.
-func (ps *Partitions) Ended(p dsv.Partition) bool { return ps.closesLog(ps.ConfigOf(p)) }
+func (ps *Partitions) LogClosed(p dsv.Partition) bool { return ps.closesLog(ps.ConfigOf(p)) }
 
 // closesLog reports whether a CONFIG is the last record of the log that this node reads.
 func (ps *Partitions) closesLog(c *meta.Config) bool {
 	return c.Closed && c.Generation == ps.env.log.Generation()
 }
 
-func (ps *Partitions) anyEnded() bool {
-	return slices.ContainsFunc(ps.all, func(p *part) bool { return ps.Ended(p.id) })
+func (ps *Partitions) anyLogClosed() bool {
+	return slices.ContainsFunc(ps.all, func(p *partitionState) bool { return ps.LogClosed(p.id) })
 }
 
 // hasLog reports whether p has not stopped, and its topic is not gone.
-func (ps *Partitions) hasLog(p *part) bool { return !p.stopped() && ps.env.log.GoneTopics() == "" }
+func (ps *Partitions) hasLog(p *partitionState) bool {
+	return !p.stopped() && ps.env.log.GoneTopics() == ""
+}
 
 // readsKafka reports whether this node gets the new records of p from Kafka.
-func (ps *Partitions) readsKafka(p *part) bool {
-	return p.complete.Load() && !p.stopped() && !ps.env.log.Unresponsive(p.id)
+func (ps *Partitions) readsKafka(p *partitionState) bool {
+	return p.caughtUp.Load() && !p.stopped() && !ps.env.log.Unresponsive(p.id)
 }
 
 // logLost reports whether this process is done with its log: the topics are gone, or every partition has stopped or is
 // closed.
 func (ps *Partitions) logLost() bool {
-	running := func(p *part) bool { return !p.stopped() && !ps.Ended(p.id) }
+	running := func(p *partitionState) bool { return !p.stopped() && !ps.LogClosed(p.id) }
 	return ps.env.log.GoneTopics() != "" || !slices.ContainsFunc(ps.all, running)
 }
 
 // leaveIfClosed leaves a closed log once every partition is closed or has stopped. From then on it is as if the topics
 // were gone.
 func (ps *Partitions) leaveIfClosed() {
-	if ps.logLost() && ps.anyEnded() {
+	if ps.logLost() && ps.anyLogClosed() {
 		ps.env.log.Leave()
 	}
 }
 
 // ReadingBacklog reports whether this node is still receiving records that were in the log before it started.
 func (ps *Partitions) ReadingBacklog() bool {
-	return slices.ContainsFunc(ps.all, func(p *part) bool {
-		return !p.complete.Load() && !ps.env.log.Unresponsive(p.id) && !ps.Ended(p.id)
+	return slices.ContainsFunc(ps.all, func(p *partitionState) bool {
+		return !p.caughtUp.Load() && !ps.env.log.Unresponsive(p.id) && !ps.LogClosed(p.id)
 	})
 }

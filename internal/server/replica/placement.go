@@ -10,25 +10,25 @@ import (
 )
 
 // cachedPartition is one result of meta.PartitionOf.
-type placement struct {
+type cachedPartition struct {
 	namespace  string
 	partitions int
 	partition  dsv.Partition
 }
 
 // partitionCache holds recent results, since each layer that a request passes asks again.
-var placements [1024]atomic.Pointer[placement]
+var partitionCache [1024]atomic.Pointer[cachedPartition]
 
 // cachedPartitionOf is meta.PartitionOf.
 func cachedPartitionOf(ns dsv.Namespace, partitions int) dsv.Partition {
 	name := ns.String()
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(name))
-	slot := &placements[hash.Sum32()%uint32(len(placements))]
+	slot := &partitionCache[hash.Sum32()%uint32(len(partitionCache))]
 	if known := slot.Load(); known != nil && known.namespace == name && known.partitions == partitions {
 		return known.partition
 	}
 	p := meta.PartitionOf(ns, partitions)
-	slot.Store(&placement{strings.Clone(name), partitions, p}) // The name may be part of a long text.
+	slot.Store(&cachedPartition{strings.Clone(name), partitions, p}) // The name may be part of a long text.
 	return p
 }

@@ -7,22 +7,22 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// rememberedPrepares is how many of the newest PREPAREs are kept. Each has meta.MaxGroupedPrepare bytes at most.
-const rememberedPrepares = 512
+// prepareCacheSize is how many of the newest PREPAREs are kept. Each has meta.MaxGroupedPrepare bytes at most.
+const prepareCacheSize = 512
 
 // prepareCache keeps the PREPAREs of staged groups, so that the applier need not decode and hash them again.
-type prepares struct {
+type prepareCache struct {
 	byBytes *lru.Cache[string, *meta.Prepare]
 }
 
-func newPrepares() prepares {
-	return prepares{crypt.Must(lru.New[string, *meta.Prepare](rememberedPrepares))}
+func newPrepareCache() prepareCache {
+	return prepareCache{crypt.Must(lru.New[string, *meta.Prepare](prepareCacheSize))}
 }
 
-func (ps prepares) remember(p *meta.Prepare) { ps.byBytes.Add(string(p.Bytes), p) }
+func (ps prepareCache) remember(p *meta.Prepare) { ps.byBytes.Add(string(p.Bytes), p) }
 
 // read is meta.ReadPrepare with the cache in front. The result may be shared, and must not be changed.
-func (ps prepares) read(b []byte) *meta.Prepare {
+func (ps prepareCache) read(b []byte) *meta.Prepare {
 	if p, ok := ps.byBytes.Peek(string(b)); ok {
 		return p
 	}

@@ -14,12 +14,12 @@ import (
 type ProgressGossip struct {
 	parts *Partitions
 
-	mu    sync.Mutex
-	heard map[dsv.Partition]heardProgress
+	mu       sync.Mutex
+	received map[dsv.Partition]peerProgress
 }
 
-// heardProgress is the gossip about one partition.
-type heardProgress struct {
+// peerProgress is the gossip about one partition.
+type peerProgress struct {
 	by      map[dsv.NodeID]*wire.Progress
 	ahead   int64 // the highest offset that k voters have applied
 	readers int   // how many voters read the partition from Kafka
@@ -27,47 +27,47 @@ type heardProgress struct {
 
 // Progress returns what this node gossips about each partition and the control topic.
 func (g *ProgressGossip) Progress() []*wire.Progress {
-	return lists.Map(g.parts.all, func(p *part) *wire.Progress {
-		return &wire.Progress{Partition: uint32(p.id), Offset: p.headNow().Offset, ReadsKafka: g.parts.readsKafka(p)}
+	return lists.Map(g.parts.all, func(p *partitionState) *wire.Progress {
+		return &wire.Progress{Partition: uint32(p.id), Offset: p.currentHead().Offset, ReadsKafka: g.parts.readsKafka(p)}
 	})
 }
 
 // ObserveProgress takes what a member has gossiped about some partitions. It does not block.
-func (g *ProgressGossip) HearProgress(from dsv.NodeID, progress []*wire.Progress) {
+func (g *ProgressGossip) ObserveProgress(from dsv.NodeID, progress []*wire.Progress) {
 	for _, at := range progress {
 		if p := g.parts.find(at.GetPartition()); p != nil {
-			g.hear(p.id, from, at)
+			g.observe(p.id, from, at)
 		}
 	}
 }
 
-func (g *ProgressGossip) hear(p dsv.Partition, from dsv.NodeID, at *wire.Progress) {
+func (g *ProgressGossip) observe(p dsv.Partition, from dsv.NodeID, at *wire.Progress) {
 	voters := g.parts.votersOf(p)
 	if !slices.Contains(voters, from) {
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	by := g.heard[p].by
+	by := g.received[p].by
 	if by == nil {
 		by = map[dsv.NodeID]*wire.Progress{}
 	}
 	by[from] = at
-	told := lists.FilterMap(voters, func(node dsv.NodeID) (*wire.Progress, bool) { return by[node], by[node] != nil })
-	g.heard[p] = heardProgress{
+	reported := lists.FilterMap(voters, func(node dsv.NodeID) (*wire.Progress, bool) { return by[node], by[node] != nil })
+	g.received[p] = peerProgress{
 		by:      by,
-		ahead:   nthLargest(lists.Map(told, (*wire.Progress).GetOffset), g.parts.env.quorum.K),
-		readers: lists.Count(told, (*wire.Progress).GetReadsKafka),
+		ahead:   nthLargest(lists.Map(reported, (*wire.Progress).GetOffset), g.parts.env.quorum.K),
+		readers: lists.Count(reported, (*wire.Progress).GetReadsKafka),
 	}
 }
 
 // summary returns the highest offset of p that k voters have applied or -1, and how many voters read p from Kafka.
-func (g *ProgressGossip) of(p dsv.Partition) (ahead int64, readers int) {
+func (g *ProgressGossip) summary(p dsv.Partition) (ahead int64, readers int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	heard, ok := g.heard[p]
+	received, ok := g.received[p]
 	if !ok {
 		return -1, 0
 	}
-	return heard.ahead, heard.readers
+	return received.ahead, received.readers
 }

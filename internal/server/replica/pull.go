@@ -17,11 +17,11 @@ import (
 
 const (
 	// pullInterval is how often the puller decides which partitions to pull, and how long it waits after a failed pull.
-	pullEvery = 200 * time.Millisecond
+	pullInterval = 200 * time.Millisecond
 	// firstPullAfter gives a starting node the time to connect to Kafka.
 	firstPullAfter = 2 * time.Second
 	// kafkaGrace is how long a Kafka that answers may take to deliver a record that k voters have.
-	kafkaFirst = time.Second
+	kafkaGrace = time.Second
 	// pullTimeout bounds one pull, which may have to cross a slow link.
 	pullTimeout = 5 * time.Second
 	// shortPullWait is how long a voter may hold a pull that has no room for the records of some partition. It is also
@@ -52,9 +52,9 @@ type puller struct {
 
 	active atomic.Bool // pulls is not empty; on a healthy node the feed checks nothing else
 
-	mu     sync.Mutex
-	pulls  map[dsv.Partition]*pull
-	asking map[dsv.NodeID]bool // the voters for which askVoter runs
+	mu      sync.Mutex
+	pulls   map[dsv.Partition]*pull
+	polling map[dsv.NodeID]bool // the voters for which pollVoter runs
 }
 
 func newPuller(e *env, tasks *Tasks, parts *Partitions, identity *StoreIdentity, monitor *health.Monitor) *puller {
@@ -64,61 +64,61 @@ func newPuller(e *env, tasks *Tasks, parts *Partitions, identity *StoreIdentity,
 		parts:    parts,
 		identity: identity,
 		health:   monitor,
-		progress: &ProgressGossip{parts: parts, heard: map[dsv.Partition]heardProgress{}},
+		progress: &ProgressGossip{parts: parts, received: map[dsv.Partition]peerProgress{}},
 		pulls:    map[dsv.Partition]*pull{},
-		asking:   map[dsv.NodeID]bool{},
+		polling:  map[dsv.NodeID]bool{},
 	}
 }
 
 // pull is a partition that is being pulled.
 type pull struct {
 	tally
-	voters  []dsv.NodeID
-	answers map[dsv.NodeID]pullAnswer
-	offered goal // by when Kafka must deliver the first agreed record
+	voters   []dsv.NodeID
+	statuses map[dsv.NodeID]pullStatus
+	offered  offsetDeadline // by when Kafka must deliver the first agreed record
 }
 
 // run starts and ends the pulls until ctx ends.
 func (pl *puller) run(ctx context.Context, peers Peers) {
 	sleep.For(ctx, firstPullAfter)
-	starving := make([]goal, len(pl.parts.all))
-	for sleep.UntilTick(ctx, pullEvery) {
+	nextRecord := make([]offsetDeadline, len(pl.parts.all))
+	for sleep.UntilTick(ctx, pullInterval) {
 		for i, p := range pl.parts.all {
-			if pl.needsPull(p, &starving[i]) {
+			if pl.needsPull(p, &nextRecord[i]) {
 				pl.start(ctx, p, peers)
 			} else {
-				pl.end(p)
+				pl.stop(p)
 			}
-			pl.watchCut(p)
+			pl.trackCutOff(p)
 		}
 	}
 }
 
 // needsPull reports whether other members may have records of p that Kafka does not deliver. nextRecord is the deadline
 // for the next record while k voters are ahead. The caller keeps it between calls.
-func (pl *puller) needsPull(p *part, starving *goal) bool {
+func (pl *puller) needsPull(p *partitionState, nextRecord *offsetDeadline) bool {
 	if !pl.mayPull(p) {
 		return false
 	}
-	applied := p.headNow().Offset
-	ahead, readers := pl.progress.of(p.id)
-	behind := max(ahead, p.ahead.Load()) > applied
+	applied := p.currentHead().Offset
+	ahead, readers := pl.progress.summary(p.id)
+	behind := max(ahead, p.peersOffset.Load()) > applied
 	if behind {
-		starving.renew(applied, applied+1, kafkaFirst)
+		nextRecord.renew(applied, applied+1, kafkaGrace)
 	} else {
-		*starving = goal{}
+		*nextRecord = offsetDeadline{}
 	}
 	if !pl.log.Unresponsive(p.id) {
-		return starving.missed(applied) && !pl.health.Has(health.StopsApplying)
+		return nextRecord.missed(applied) && !pl.health.Has(health.StopsApplying)
 	}
-	return behind || max(readers, int(p.readers.Load())) >= pl.quorum.K || pl.log.Suspended(p.id)
+	return behind || max(readers, int(p.kafkaReaders.Load())) >= pl.quorum.K || pl.log.Suspended(p.id)
 }
 
 // mayPull reports whether p may take records from other members. A store that has never joined may not: it may have
 // read only the start of the log, whose members and stores were replaced long ago.
-func (pl *puller) mayPull(p *part) bool {
-	recognized := func(p *part) bool { return pl.identity.recognized(p.id) }
-	if !pl.parts.hasLog(p) || pl.parts.Ended(p.id) {
+func (pl *puller) mayPull(p *partitionState) bool {
+	recognized := func(p *partitionState) bool { return pl.identity.recognized(p.id) }
+	if !pl.parts.hasLog(p) || pl.parts.LogClosed(p.id) {
 		return false
 	}
 	if p == pl.parts.control {
@@ -128,18 +128,18 @@ func (pl *puller) mayPull(p *part) bool {
 }
 
 // start makes sure that p is pulled from each of its voters.
-func (pl *puller) start(ctx context.Context, p *part, peers Peers) {
+func (pl *puller) start(ctx context.Context, p *partitionState, peers Peers) {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	if pl.pulls[p.id] == nil {
-		pl.pulls[p.id] = &pull{tally: tally{partition: p.id, k: pl.quorum.K}, answers: map[dsv.NodeID]pullAnswer{}}
-		pl.pulls[p.id].restart(p.headNow())
+		pl.pulls[p.id] = &pull{tally: tally{partition: p.id, k: pl.quorum.K}, statuses: map[dsv.NodeID]pullStatus{}}
+		pl.pulls[p.id].restart(p.currentHead())
 		pl.active.Store(true)
 	}
 	current := pl.current(p)
 	for _, node := range current.voters {
-		if !pl.asking[node] {
-			pl.asking[node] = pl.tasks.Go(func() { pl.askVoter(ctx, node, peers) })
+		if !pl.polling[node] {
+			pl.polling[node] = pl.tasks.Go(func() { pl.pollVoter(ctx, node, peers) })
 		}
 	}
 	if len(current.agreed) > 0 { // Kafka's time to deliver them may be over.
@@ -147,7 +147,7 @@ func (pl *puller) start(ctx context.Context, p *part, peers Peers) {
 	}
 }
 
-func (pl *puller) end(p *part) {
+func (pl *puller) stop(p *partitionState) {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	delete(pl.pulls, p.id)
@@ -155,14 +155,14 @@ func (pl *puller) end(p *part) {
 }
 
 // current returns the pull of p as of the applied records, members and stores, or nil. The caller holds pl.mu.
-func (pl *puller) current(p *part) *pull {
+func (pl *puller) current(p *partitionState) *pull {
 	current := pl.pulls[p.id]
 	if current == nil {
 		return nil
 	}
 	current.voters = pl.parts.votersOf(p.id)
 	checked := map[*voter]bool{}
-	current.follow(p.headNow(), func(v *voter) bool {
+	current.advance(p.currentHead(), func(v *voter) bool {
 		if _, ok := checked[v]; !ok {
 			checked[v] = pl.isEligible(current, v)
 		}
@@ -177,7 +177,7 @@ func (pl *puller) isEligible(in *pull, v *voter) bool {
 }
 
 // pollVoter pulls from one member, for as long as that member is a voter in a partition that is being pulled.
-func (pl *puller) askVoter(ctx context.Context, node dsv.NodeID, peers Peers) {
+func (pl *puller) pollVoter(ctx context.Context, node dsv.NodeID, peers Peers) {
 	for turn := 0; ctx.Err() == nil; turn++ {
 		q := pl.nextRequest(node, turn)
 		if q == nil {
@@ -188,17 +188,17 @@ func (pl *puller) askVoter(ctx context.Context, node dsv.NodeID, peers Peers) {
 		answer, stores, err := peers.Pull(call, node, q)
 		cancel()
 		if err != nil {
-			pl.forgetAnswers(node)
-			sleep.For(ctx, pullEvery)
+			pl.forgetStatuses(node)
+			sleep.For(ctx, pullInterval)
 			continue
 		}
-		if !pl.take(&voter{node, stores}, q, answer) {
+		if !pl.handleResponse(&voter{node, stores}, q, answer) {
 			sleep.For(ctx, shortPullWait-time.Since(began))
 		}
 	}
 }
 
-// nextRequest returns the next pull for a voter, or nil if askVoter must end. The control topic comes first, and the
+// nextRequest returns the next pull for a voter, or nil if pollVoter must end. The control topic comes first, and the
 // other partitions take turns, because an answer may be full before it reaches the last.
 func (pl *puller) nextRequest(node dsv.NodeID, turn int) *wire.Pull {
 	pl.mu.Lock()
@@ -210,22 +210,22 @@ func (pl *puller) nextRequest(node dsv.NodeID, turn int) *wire.Pull {
 	q := new(wire.Pull)
 	wait := maxPullWait
 	first := turn % len(pl.parts.data)
-	for _, p := range slices.Concat([]*part{pl.parts.control}, pl.parts.data[first:], pl.parts.data[:first]) {
+	for _, p := range slices.Concat([]*partitionState{pl.parts.control}, pl.parts.data[first:], pl.parts.data[:first]) {
 		current := pl.current(p)
 		if current == nil || !slices.Contains(current.voters, node) {
 			continue
 		}
-		wanted := current.wanted(node)
+		wanted := current.nextRange(node)
 		if waiting > maxAgreedBytes {
 			wanted.Limit = 0
 		}
-		if _, answered := current.answers[node]; !answered || wanted.Limit == 0 {
+		if _, answered := current.statuses[node]; !answered || wanted.Limit == 0 {
 			wait = shortPullWait
 		}
 		q.Ranges = append(q.Ranges, wanted)
 	}
 	if len(q.Ranges) == 0 {
-		delete(pl.asking, node)
+		delete(pl.polling, node)
 		return nil
 	}
 	q.WaitMs = uint32(wait.Milliseconds())
@@ -233,7 +233,7 @@ func (pl *puller) nextRequest(node dsv.NodeID, turn int) *wire.Pull {
 }
 
 // handleResponse counts a voter's response to q, and reports whether that has brought new votes.
-func (pl *puller) take(by *voter, q *wire.Pull, answer *wire.Pulled) (voted bool) {
+func (pl *puller) handleResponse(by *voter, q *wire.Pull, answer *wire.Pulled) (voted bool) {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	for i, wanted := range q.Ranges {
@@ -242,7 +242,7 @@ func (pl *puller) take(by *voter, q *wire.Pull, answer *wire.Pulled) (voted bool
 		if current == nil || !pl.isEligible(current, by) {
 			continue
 		}
-		current.answers[by.node] = pullAnswerOf(wanted, got)
+		current.statuses[by.node] = pullStatusOf(wanted, got)
 		records := got.Records[:min(len(got.Records), int(wanted.Limit))]
 		before := len(current.agreed)
 		current.cast(by, wanted.From, records)
@@ -269,9 +269,9 @@ func (pl *puller) offer() []commitlog.Record {
 			continue
 		}
 		next := current.agreed[0].Offset
-		current.offered.renew(next-1, next, kafkaFirst)
+		current.offered.renew(next-1, next, kafkaGrace)
 		late := !pl.log.Delivers(p.id) || current.offered.missed(next-1)
-		if late && sameLog(next, pl.log.FirstOffset()) {
+		if late && sameGeneration(next, pl.log.FirstOffset()) {
 			records = append(records, lists.Map(current.agreed, func(r agreedRecord) commitlog.Record { return r.Record })...)
 		}
 	}
@@ -280,6 +280,6 @@ func (pl *puller) offer() []commitlog.Record {
 
 // claim takes an offered record in place of Kafka's, and reports whether the applier may have it.
 func (pl *puller) claim(rec commitlog.Record) bool {
-	p := pl.parts.part(rec.Partition)
+	p := pl.parts.get(rec.Partition)
 	return pl.log.Skip(rec, func() bool { return pl.lostInKafka(p) })
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // pullStatusTTL is how long a voter's response counts as evidence that this node keeps up.
-const answerCountsFor = 3 * time.Second
+const pullStatusTTL = 3 * time.Second
 
 // Why a node that does not read Kafka cannot keep up through its peers.
 var (
@@ -24,31 +24,31 @@ var (
 var errThroughPeers = errors.New("this node does not read Kafka, and keeps up through its peers; other nodes take the writes")
 
 // pullStatus summarizes a voter's last response for one partition.
-type pullAnswer struct {
+type pullStatus struct {
 	at       time.Time
 	evicted  bool
 	supplies bool // it reads Kafka at or past this node's offset, and can send what follows
 }
 
-func pullAnswerOf(wanted *wire.PullRange, got *wire.PulledRange) pullAnswer {
-	return pullAnswer{
+func pullStatusOf(wanted *wire.PullRange, got *wire.PulledRange) pullStatus {
+	return pullStatus{
 		at:       time.Now(),
 		evicted:  got.Evicted,
 		supplies: got.ReadsKafka && !got.Evicted && got.Applied >= wanted.From-1,
 	}
 }
 
-// forgetAnswers notes that a pull from a voter has failed. Its votes stay.
-func (pl *puller) forgetAnswers(node dsv.NodeID) {
+// forgetStatuses notes that a pull from a voter has failed. Its votes stay.
+func (pl *puller) forgetStatuses(node dsv.NodeID) {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	for _, current := range pl.pulls {
-		delete(current.answers, node)
+		delete(current.statuses, node)
 	}
 }
 
 // obstacle returns nil if p keeps up through the peers, and otherwise why it does not.
-func (pl *puller) obstacle(p *part) error {
+func (pl *puller) obstacle(p *partitionState) error {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	current := pl.pulls[p.id]
@@ -57,8 +57,8 @@ func (pl *puller) obstacle(p *part) error {
 	}
 	var supplying, evicted int
 	for _, node := range current.voters {
-		switch answer := current.answers[node]; {
-		case time.Since(answer.at) > answerCountsFor:
+		switch answer := current.statuses[node]; {
+		case time.Since(answer.at) > pullStatusTTL:
 		case answer.supplies:
 			supplying++
 		case answer.evicted:
@@ -78,8 +78,8 @@ func (pl *puller) obstacle(p *part) error {
 
 // lostInKafka reports whether p must stop if Kafka does not confirm its pulled records: it does not keep up, and a
 // voter has found a loss too, or the log is trimmed past them. Otherwise it stays suspended, which hides no loss.
-func (pl *puller) lostInKafka(p *part) bool {
-	trimmed := pl.log.LastBegin(p.id) > p.headNow().Offset+1
+func (pl *puller) lostInKafka(p *partitionState) bool {
+	trimmed := pl.log.LastBegin(p.id) > p.currentHead().Offset+1
 	return (trimmed || p.lossReported.Load()) && pl.obstacle(p) != nil
 }
 
@@ -90,32 +90,32 @@ func Stalled(report *wire.Info) bool { return report.GetStalled() && !report.Get
 // Pulling reports whether a partition keeps up through the peers, while this node cannot read it from Kafka or
 // append to it.
 func (f *Freshness) Pulling(p dsv.Partition) bool {
-	return f.puller.active.Load() && f.env.log.Unresponsive(p) && f.puller.obstacle(f.parts.part(p)) == nil
+	return f.puller.active.Load() && f.env.log.Unresponsive(p) && f.puller.obstacle(f.parts.get(p)) == nil
 }
 
 // throughPeers reports whether some partitions are Pulling, and Kafka serves all the others.
 func (f *Freshness) throughPeers() bool {
-	pulling := func(p *part) bool { return f.Pulling(p.id) }
-	stuck := func(p *part) bool { return f.env.log.Unresponsive(p.id) && !f.Pulling(p.id) }
+	pulling := func(p *partitionState) bool { return f.Pulling(p.id) }
+	stuck := func(p *partitionState) bool { return f.env.log.Unresponsive(p.id) && !f.Pulling(p.id) }
 	return slices.ContainsFunc(f.parts.all, pulling) && !slices.ContainsFunc(f.parts.all, stuck)
 }
 
 // trackCutOff notes since when p gets records neither from Kafka nor from the peers, although k voters read it from
 // Kafka. It relies only on what they report over the peer connections, because gossip can be forged.
-func (pl *puller) watchCut(p *part) {
+func (pl *puller) trackCutOff(p *partitionState) {
 	starved := p.behind() && pl.parts.Idle(p.id) >= maxBehind && !pl.health.Has(health.StopsApplying)
-	alone := (starved || pl.log.Unresponsive(p.id)) && int(p.readers.Load()) >= pl.quorum.K
+	alone := (starved || pl.log.Unresponsive(p.id)) && int(p.kafkaReaders.Load()) >= pl.quorum.K
 	if alone && !p.stopped() && pl.obstacle(p) != nil {
-		p.cutSince.CompareAndSwap(nil, new(time.Now()))
+		p.cutOffSince.CompareAndSwap(nil, new(time.Now()))
 	} else {
-		p.cutSince.Store(nil)
+		p.cutOffSince.Store(nil)
 	}
 }
 
 // detectCutOff waits maxBehind, because the nodes find a new leader in Kafka at different moments.
 func (pl *puller) detectCutOff() *health.Finding {
 	for _, p := range pl.parts.all {
-		since := p.cutSince.Load()
+		since := p.cutOffSince.Load()
 		if since == nil || time.Since(*since) < maxBehind {
 			continue
 		}

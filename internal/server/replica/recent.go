@@ -55,7 +55,7 @@ func (w *window) first() int64 { return w.applied + 1 - int64(len(w.records)) }
 func (rr *RecentRecords) load() {
 	rr.windows = map[dsv.Partition]*window{}
 	for _, p := range rr.parts.all {
-		head := p.headNow()
+		head := p.currentHead()
 		rr.windows[p.id] = &window{applied: head.Offset, digest: head.Digest}
 	}
 }
@@ -108,7 +108,7 @@ func (rr *RecentRecords) evict() {
 	for rr.windows[commitlog.Control].bytes > maxRecentControlBytes {
 		rr.dropOldest(commitlog.Control)
 	}
-	bySize := func(a, b *part) int { return cmp.Compare(rr.windows[a.id].bytes, rr.windows[b.id].bytes) }
+	bySize := func(a, b *partitionState) int { return cmp.Compare(rr.windows[a.id].bytes, rr.windows[b.id].bytes) }
 	for rr.dataBytes > maxRecentBytes {
 		largest := slices.MaxFunc(rr.parts.data, bySize).id
 		w := rr.windows[largest]

@@ -33,7 +33,7 @@ func (f *FirstDue) Merge(other FirstDue) {
 type dueTracker struct {
 	mu          sync.Mutex
 	first       FirstDue
-	sinceSurvey FirstDue // of the shards that were noted since the last RescanDue began
+	sinceRescan FirstDue // of the shards that were noted since the last RescanDue began
 }
 
 // countMissing changes the number of missing shards. noted has the times of the new ones.
@@ -44,7 +44,7 @@ func (s *Shards) countMissing(change int64, noted FirstDue) {
 	s.due.mu.Lock()
 	defer s.due.mu.Unlock()
 	s.due.first.Merge(noted)
-	s.due.sinceSurvey.Merge(noted)
+	s.due.sinceRescan.Merge(noted)
 	if s.counts.missing.Add(change) == 0 {
 		s.due.first = FirstDue{}
 	}
@@ -52,16 +52,16 @@ func (s *Shards) countMissing(change int64, noted FirstDue) {
 
 // RescanDue runs scan, which goes through all missing shards, and learns from it when the first is due. Only one may
 // run at a time.
-func (s *Shards) Survey(scan func() FirstDue) {
+func (s *Shards) RescanDue(scan func() FirstDue) {
 	s.due.mu.Lock()
-	s.due.sinceSurvey = FirstDue{}
+	s.due.sinceRescan = FirstDue{}
 	s.due.mu.Unlock()
 
 	first := scan()
 
 	s.due.mu.Lock()
 	defer s.due.mu.Unlock()
-	first.Merge(s.due.sinceSurvey)
+	first.Merge(s.due.sinceRescan)
 	if s.counts.missing.Load() > 0 {
 		s.due.first = first
 	}

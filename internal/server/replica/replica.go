@@ -35,8 +35,8 @@ type Config struct {
 	StagedBytes int64
 	// KeptBytes is the most bytes of trimmed shards that are kept for backups. With 0 it is 256 MiB.
 	KeptBytes int64
-	// KeepLog is how long records stay in the log at least. With 0, this node deletes none.
-	KeepLog time.Duration
+	// LogRetention is how long records stay in the log at least. With 0, this node deletes none.
+	LogRetention time.Duration
 	// ReloadMin and ReloadMax bound the pause between reloads of the settings cache. With 0 they have its defaults.
 	ReloadMin, ReloadMax time.Duration
 
@@ -45,21 +45,21 @@ type Config struct {
 	Clean bool
 	// LocationID identifies where the store lies. If it has changed and the store is not Clean, a process may still run
 	// on the directory that this one was copied from.
-	Home string
+	LocationID string
 	// OnChecked is called when all rows are checked. Until then the store must not count as Clean, however often it is
 	// opened and closed.
-	Checked func()
+	OnChecked func()
 
 	// OnConfig is called with the CONFIG that the store has, and then with each newer one. It must not block.
-	Changed func(meta.Config)
+	OnConfig func(meta.Config)
 	// HasRoom reports whether the disk has space for new writes, and for the records that arrive until those writes are
 	// decided.
-	Room func() bool
+	HasRoom func() bool
 	// DiskStalled reports whether a write has waited seconds for the disk.
-	Hangs func() bool
+	DiskStalled func() bool
 	// FilledPeers returns the other members that have their shards, as far as this node has heard. If it is nil, an
 	// empty store joins without waiting for them. See EmptyDisk.
-	Filled func() []dsv.NodeID
+	FilledPeers func() []dsv.NodeID
 }
 
 // env is the unchanging part of the configuration, which all parts of a replica share.
@@ -111,7 +111,7 @@ type Replica struct {
 }
 
 // New opens the replica in a store, and verifies all its metadata. It returns state.ErrDamaged if some are lost, and
-// ErrSettings if the settings must be taken from the log again first.
+// ErrSettingsDamaged if the settings must be taken from the log again first.
 func New(cfg Config) (*Replica, error) {
 	if cfg.RowKey.Len() != 32 || cfg.MemberKey.Len() != 32 {
 		return nil, errors.New("replica: the row key and the member key must have 32 bytes")
@@ -166,27 +166,27 @@ func (r *Replica) assemble(cfg Config) {
 	r.Sync = &SyncMonitor{env: e, parts: parts, identity: r.Identity, health: r.Health, recent: r.Recent}
 	r.puller = newPuller(e, life.tasks, parts, r.Identity, r.Health)
 	r.Gossip = r.puller.progress
-	r.scrubber = &scrubber{env: e, db: db, parts: parts, identity: r.Identity, shards: r.Shards, onChecked: cfg.Checked}
+	r.scrubber = &scrubber{env: e, db: db, parts: parts, identity: r.Identity, shards: r.Shards, onChecked: cfg.OnChecked}
 	r.joiner = &joiner{
 		env:         e,
 		parts:       parts,
 		identity:    r.Identity,
 		appender:    r.Appender,
 		shards:      r.Shards,
-		filledPeers: cfg.Filled,
-		joinAt:      make([]atomic.Int64, cfg.Partitions),
+		filledPeers: cfg.FilledPeers,
+		joinOffset:  make([]atomic.Int64, cfg.Partitions),
 	}
 	r.checkpointer = &checkpointer{
-		env:         e,
-		tasks:       life.tasks,
-		db:          db,
-		parts:       parts,
-		identity:    r.Identity,
-		appender:    r.Appender,
-		health:      r.Health,
-		keepLog:     cfg.KeepLog,
-		incarnation: cfg.Incarnation,
-		progress:    make([]checkpointProgress, cfg.Partitions),
+		env:          e,
+		tasks:        life.tasks,
+		db:           db,
+		parts:        parts,
+		identity:     r.Identity,
+		appender:     r.Appender,
+		health:       r.Health,
+		logRetention: cfg.LogRetention,
+		incarnation:  cfg.Incarnation,
+		progress:     make([]checkpointProgress, cfg.Partitions),
 	}
 	r.applier = &applier{
 		env:       e,
@@ -201,7 +201,7 @@ func (r *Replica) assemble(cfg Config) {
 		fail:      life.fail,
 		onBarrier: r.Appender.barrierApplied,
 		onMark:    r.checkpointer.markApplied,
-		onConfig:  cfg.Changed,
+		onConfig:  cfg.OnConfig,
 	}
 }
 
@@ -278,7 +278,7 @@ func (r *Replica) load(tx store.Txn) error {
 		if err := r.Database.rotationRecords.load(tx, p.id); err != nil {
 			return err
 		}
-		if err := r.loadPart(tx, p); err != nil {
+		if err := r.loadPartition(tx, p); err != nil {
 			return err
 		}
 	}
@@ -298,7 +298,7 @@ func (r *Replica) load(tx store.Txn) error {
 	return r.Shards.load(tx)
 }
 
-func (r *Replica) loadPart(tx store.Txn, p *part) error {
+func (r *Replica) loadPartition(tx store.Txn, p *partitionState) error {
 	head, err := meta.ReadHead(tx, p.id)
 	if err != nil {
 		return err
@@ -320,7 +320,7 @@ func (r *Replica) Start(peers Peers) {
 	r.spawn(
 		r.applier.run,
 		r.upkeep.membersLoop,
-		r.upkeep.settleLoop,
+		r.upkeep.gcLoop,
 		r.scrubber.run,
 		r.verifyLoop,
 		r.Settings.cacheLoop,

@@ -58,11 +58,11 @@ func (in *Inspector) Stats() Stats {
 		ps := PartitionStats{
 			Partition: p.id,
 			Begin:     in.env.log.LastBegin(p.id),
-			Stop:      p.stopNow(),
+			Stop:      p.currentStop(),
 			Staged:    in.shards.staged[p.id].len(),
 		}
 		p.mu.Lock()
-		ps.Head, ps.DigestAt, ps.Digest = p.head, p.digestAt, p.digests[p.digestAt]
+		ps.Head, ps.DigestAt, ps.Digest = p.head, p.digestOffset, p.digests[p.digestOffset]
 		p.mu.Unlock()
 		s.Partitions = append(s.Partitions, ps)
 	}

@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// scrubEvery is how often all shards are read although nothing has happened, because disks lose data silently.
-	scrubEvery = 7 * 24 * time.Hour
+	// scrubInterval is how often all shards are read although nothing has happened, because disks lose data silently.
+	scrubInterval = 7 * 24 * time.Hour
 	// scrubRetryInterval is the wait after a failed scrub at the start, for example because the disk was full.
 	scrubRetryInterval = 10 * time.Second
-	// scrubAtOnce is how many versions are checked in one store transaction.
-	scrubAtOnce = 256
+	// scrubBatchSize is how many versions are checked in one store transaction.
+	scrubBatchSize = 256
 )
 
 // pace throttles a scrub: after each page, it sleeps this many times as long as the page took.
@@ -29,7 +29,7 @@ const (
 	background pace = 10
 )
 
-func (p pace) rest(ctx context.Context, began time.Time) {
+func (p pace) sleep(ctx context.Context, began time.Time) {
 	sleep.For(ctx, time.Duration(p)*time.Since(began))
 }
 
@@ -44,7 +44,7 @@ type scrubber struct {
 	onChecked func() // may be nil
 }
 
-// run scrubs at once and at full speed after an unclean close, and then once in scrubEvery in the background.
+// run scrubs at once and at full speed after an unclean close, and then once in scrubInterval in the background.
 func (s *scrubber) run(ctx context.Context) {
 	if !s.identity.clean {
 		for !s.scrubAfterCrash(ctx) && ctx.Err() == nil {
@@ -53,8 +53,8 @@ func (s *scrubber) run(ctx context.Context) {
 	}
 	s.shards.checked.Store(true)
 	// The first wait is random, so that a node that restarts often is scrubbed too.
-	for wait := rand.N(scrubEvery); sleep.For(ctx, wait); {
-		wait = scrubEvery
+	for wait := rand.N(scrubInterval); sleep.For(ctx, wait); {
+		wait = scrubInterval
 		if !s.scrub(ctx, background) {
 			wait = time.Hour
 		}
@@ -73,7 +73,7 @@ func (s *scrubber) scrubAfterCrash(ctx context.Context) bool {
 }
 
 // scrubNewRank finds the missing shards of a partition, if this node has just got a rank there.
-func (s *scrubber) scrubNewRank(ctx context.Context, p *part) error {
+func (s *scrubber) scrubNewRank(ctx context.Context, p *partitionState) error {
 	if !p.newRank.Load() || !s.identity.joined(p.id) {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (s *scrubber) scrubNewRank(ctx context.Context, p *part) error {
 func (s *scrubber) scrub(ctx context.Context, pace pace) bool {
 	for _, p := range s.parts.data {
 		for !s.identity.joined(p.id) && !p.stopped() {
-			if !sleep.For(ctx, joinEvery) {
+			if !sleep.For(ctx, joinInterval) {
 				return false
 			}
 		}
@@ -121,9 +121,9 @@ func (s *scrubber) scrubPartition(ctx context.Context, p dsv.Partition, pace pac
 		if next == nil && pace == fullSpeed {
 			return nil
 		}
-		pace.rest(ctx, began)
+		pace.sleep(ctx, began)
 		if next == nil {
-			return s.dropStrays(ctx, p, pace, known)
+			return s.dropOrphans(ctx, p, pace, known)
 		}
 	}
 	return ctx.Err()
@@ -137,7 +137,7 @@ func (s *scrubber) scrubPage(
 	var destroyed []dsv.ShareSet
 	err = s.db.View(func(tx store.Txn) (err error) {
 		var page []meta.Version
-		page, next, err = meta.Versions(tx, p, after, scrubAtOnce)
+		page, next, err = meta.Versions(tx, p, after, scrubBatchSize)
 		if err != nil {
 			return err
 		}
@@ -170,7 +170,7 @@ func (s *scrubber) scrubPage(
 		}
 	}
 	if len(destroyed) > 0 {
-		err = s.shards.change(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
+		err = s.shards.update(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
 			return dropShards(tx, out, destroyed...)
 		})
 	}

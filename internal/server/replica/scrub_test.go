@@ -18,7 +18,7 @@ import (
 
 // The audit after an unclean close finds what is missing, damaged, or not what
 // the log says.
-func TestAudit(t *testing.T) {
+func TestScrub(t *testing.T) {
 	bubble(t, core.Options{Partitions: 3}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		hs := map[string]*core.Hand{}
@@ -81,7 +81,7 @@ func TestAudit(t *testing.T) {
 }
 
 // A shard of a destroyed version that came back, with an old disk perhaps, goes again.
-func TestAuditRemovesDestroyed(t *testing.T) {
+func TestScrubRemovesDestroyed(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"), create("L", "v"))
@@ -104,7 +104,7 @@ func TestAuditRemovesDestroyed(t *testing.T) {
 
 // The shard of a version that nobody knows stays for 30 days, and only then goes. One whose version
 // is known again stays for good.
-func TestWalkKeepsStraysForAWhile(t *testing.T) {
+func TestScrubKeepsOrphansForAWhile(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		live := c.Begin("app", create("K", "v"))
@@ -137,7 +137,7 @@ func TestWalkKeepsStraysForAWhile(t *testing.T) {
 }
 
 // A change of the version while the scrub notes a missing shard must not lose that note.
-func TestAuditBesideUpdates(t *testing.T) {
+func TestScrubBesideUpdates(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		const keys = 26

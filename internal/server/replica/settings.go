@@ -67,7 +67,7 @@ func (se *Settings) mayVerify() error {
 // PutSetting appends a setting and waits until it is applied here. It returns the revision of the settings with it,
 // and whether it has revoked an id that no token ever had. A setting that would have no effect is not appended: a
 // repeated revocation or change of the policy succeeds, and any other is refused.
-func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision uint64, stray bool, err error) {
+func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision uint64, unknownID bool, err error) {
 	if err := se.health.Refusal(health.StopsApplying, health.LeftBehind); err != nil {
 		return 0, false, err
 	}
@@ -91,7 +91,7 @@ func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision
 	}
 	if err == nil {
 		// A log that has lost what others have applied proves nothing, so this node must catch up with them too.
-		pos := dsv.Position{Partition: commitlog.Control, Offset: max(offset, se.parts.control.ahead.Load())}
+		pos := dsv.Position{Partition: commitlog.Control, Offset: max(offset, se.parts.control.peersOffset.Load())}
 		err = se.parts.WaitApplied(ctx, pos)
 	}
 	tombstone, readErr := Read(se.db, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, s.GetId()) })

@@ -33,9 +33,9 @@ type Shards struct {
 
 	seal     *state.ShardCipher
 	latch    *latches
-	roots    *roots
+	roots    *rootCache
 	signer   *signer
-	prepares prepares
+	prepares prepareCache
 
 	staged    []*stagedIndex // by partition
 	maxStaged int64          // bytes
@@ -46,10 +46,10 @@ type Shards struct {
 	reported chan state.ShardRef // missing shards that reads have found, for noteMissingLoop
 	helping  limit.Queue         // one call of HelpRepair for each member at a time
 
-	clearing    atomic.Bool // there may be work for clearDestroyed
-	clearingNow atomic.Bool // clearDestroyed has taken that work, and not finished it
-	checked     atomic.Bool // the scrub after an unclean close is done, or none was needed
-	filled      atomic.Bool // this store had all its shards once
+	clearPending atomic.Bool // there may be work for clearDestroyed
+	clearRunning atomic.Bool // clearDestroyed has taken that work, and not finished it
+	checked      atomic.Bool // the scrub after an unclean close is done, or none was needed
+	filled       atomic.Bool // this store had all its shards once
 }
 
 // counters are the figures of Stats.
@@ -61,16 +61,16 @@ type counters struct {
 
 // shardChanges collects what one store transaction does to the shards. publish makes it visible after the commit.
 type shardChanges struct {
-	unstaged []dsv.TxID  // transactions whose row is removed
-	freed    []freedRoom // what no longer counts as staged
-	clearing bool        // versions are destroyed whose shards are still here
-	trimmed  bool        // max_versions has destroyed a version
-	due      FirstDue    // of the shards that are noted as missing
+	unstaged     []dsv.TxID   // transactions whose row is removed
+	freed        []freedQuota // what no longer counts as staged
+	clearPending bool         // versions are destroyed whose shards are still here
+	trimmed      bool         // max_versions has destroyed a version
+	due          FirstDue     // of the shards that are noted as missing
 
 	shards, missing, staged, damaged, keptBytes int64 // changes of the counters
 }
 
-type freedRoom struct {
+type freedQuota struct {
 	gateway string
 	bytes   uint32
 }
@@ -78,7 +78,7 @@ type freedRoom struct {
 func newShards(
 	e *env, cfg Config, db *Database, parts *Partitions, identity *StoreIdentity, holders *holderTracker, h *health.Monitor,
 ) *Shards {
-	roots := newRoots(e.clusterID)
+	roots := newRootCache(e.clusterID)
 	s := &Shards{
 		env:       e,
 		db:        db,
@@ -90,7 +90,7 @@ func newShards(
 		latch:     &latches{last: map[dsv.TxID]chan struct{}{}},
 		roots:     roots,
 		signer:    &signer{keys: identity.keys, roots: roots},
-		prepares:  newPrepares(),
+		prepares:  newPrepareCache(),
 		maxStaged: cfg.StagedBytes,
 		reported:  make(chan state.ShardRef, maxReported),
 	}
@@ -98,7 +98,7 @@ func newShards(
 		s.staged = append(s.staged, newStagedIndex())
 	}
 	s.kept.maxBytes = cmp.Or(cfg.KeptBytes, defaultKeptBytes)
-	s.clearing.Store(true)
+	s.clearPending.Store(true)
 	return s
 }
 
@@ -134,14 +134,14 @@ func (s *Shards) loadStaged(t dsv.TxID, st *state.Staged) error {
 	s.counts.staged.Add(1)
 	s.counts.stagedBytes.Release(st.Gateway, -int64(st.Bytes)) // It is taken whatever the limit is.
 	// The age survives the restart, because the brokers can make a node restart.
-	s.staged[t.Partition].begin(t, st, paths, time.UnixMicro(st.SinceUs))
-	s.staged[t.Partition].written(t, true)
+	s.staged[t.Partition].beginWrite(t, st, paths, time.UnixMicro(st.SinceUs))
+	s.staged[t.Partition].endWrite(t, true)
 	return nil
 }
 
 // update runs f in a transaction, and publishes what f notes in out after the commit. A change that concerns only
 // missing or repaired shards need not wait for the disk, because all shards are scrubbed after a power cut.
-func (s *Shards) change(
+func (s *Shards) update(
 	ctx context.Context, mode store.Mode, commit commitFunc, f func(tx store.Txn, out *shardChanges) error,
 ) error {
 	out := new(shardChanges)
@@ -156,8 +156,8 @@ func (s *Shards) publish(out *shardChanges) {
 	for _, t := range out.unstaged {
 		s.staged[t.Partition].remove(t)
 	}
-	if out.clearing {
-		s.clearing.Store(true)
+	if out.clearPending {
+		s.clearPending.Store(true)
 	}
 	if out.trimmed {
 		s.kept.lastTrim.Store(time.Now().UnixMicro())
@@ -179,7 +179,7 @@ func (s *Shards) knowsMissing() bool {
 		return false
 	}
 	epoch := max(s.parts.Config().Epoch, 1)
-	return !slices.ContainsFunc(s.parts.data, func(p *part) bool {
+	return !slices.ContainsFunc(s.parts.data, func(p *partitionState) bool {
 		return s.parts.ConfigOf(p.id).Epoch < epoch || p.newRank.Load()
 	})
 }

@@ -19,22 +19,22 @@ import (
 
 const (
 	// catchUpTimeout is the longest that a request waits for records that this node has yet to apply.
-	maxRecordsWait = 500 * time.Millisecond
+	catchUpTimeout = 500 * time.Millisecond
 	// opBytes is what a staged operation is charged besides its shard, because it takes memory until it is decided.
 	opBytes = 300
 	// abortWindow is how long after its PREPARE a transaction may be aborted. A gateway gives up within seconds.
 	// Without the limit, an attacker who compromises the gateway later could destroy an acknowledged write at holders
 	// that have not read its COMMIT.
-	abortWithin = time.Minute
+	abortWindow = time.Minute
 )
 
 // Errors of Prepare, Fetch, HelpRepair and Abort.
 var (
-	ErrNotHolder  = dsv.E(dsv.KindInvalid, "not_holder", "this node does not hold shards of the namespace")
-	ErrNotGateway = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another gateway")
-	ErrEpoch      = dsv.E(dsv.KindUnavailable, "epoch", "the cluster's configuration has changed; try again")
-	ErrTooLate    = dsv.E(dsv.KindConflict, "settled", "the transaction is decided or expired")
-	ErrOtherBytes = dsv.E(dsv.KindConflict, "staged", "another transaction is stored under this id")
+	ErrNotHolder       = dsv.E(dsv.KindInvalid, "not_holder", "this node does not hold shards of the namespace")
+	ErrNotGateway      = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another gateway")
+	ErrEpoch           = dsv.E(dsv.KindUnavailable, "epoch", "the cluster's configuration has changed; try again")
+	ErrTooLate         = dsv.E(dsv.KindConflict, "settled", "the transaction is decided or expired")
+	ErrPrepareMismatch = dsv.E(dsv.KindConflict, "staged", "another transaction is stored under this id")
 
 	ErrNotJoined = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 		"a node is still starting, or has no store: try again, or ask dsvctl status")
@@ -106,7 +106,7 @@ func (s *Shards) Prepare(ctx context.Context, q PrepareRequest) (*metapb.Ack, er
 		err = hook.ErrDropped
 	}
 	if err != nil || !durable {
-		s.signer.giveUp()
+		s.signer.cancel()
 		return nil, err
 	}
 	ack := s.signer.acknowledge(q.Digest)
@@ -117,9 +117,9 @@ func (s *Shards) Prepare(ctx context.Context, q PrepareRequest) (*metapb.Ack, er
 }
 
 // VerifyAck reports whether an acknowledgement of the PREPARE with this digest is validly signed.
-func (s *Shards) Acknowledged(a *metapb.Ack, prepare [32]byte) bool {
+func (s *Shards) VerifyAck(a *metapb.Ack, prepare [32]byte) bool {
 	root, ok := meta.RootOf(a, prepare)
-	return ok && s.roots.signed(root)
+	return ok && s.roots.verify(root)
 }
 
 // checkedPrepare is a request that has passed checkPrepare, with the rows to store for it.
@@ -133,17 +133,17 @@ type checkedPrepare struct {
 }
 
 func (s *Shards) checkAndStore(ctx context.Context, q PrepareRequest) (durable bool, err error) {
-	st, err := s.check(ctx, q, nil)
+	st, err := s.checkPrepare(ctx, q, nil)
 	if err != nil {
 		return false, err
 	}
-	if err := s.store(ctx, st); err != nil {
+	if err := s.storePrepares(ctx, st); err != nil {
 		return false, err
 	}
 	switch st.skipped {
-	case errCommitted:
+	case errAlreadyCommitted:
 		return false, nil
-	case errRepeated: // Its rows may not be on the disk yet.
+	case errAlreadyStaged: // Its rows may not be on the disk yet.
 		err = s.db.sync(ctx)
 	default:
 		err = st.skipped
@@ -153,7 +153,7 @@ func (s *Shards) checkAndStore(ctx context.Context, q PrepareRequest) (durable b
 
 // checkPrepare refuses a request that this node must not store, and otherwise builds its rows. If ctx has ended, it
 // does not wait for any record. passed has the earlier requests of the same group that were accepted.
-func (s *Shards) check(ctx context.Context, q PrepareRequest, passed []*checkedPrepare) (*checkedPrepare, error) {
+func (s *Shards) checkPrepare(ctx context.Context, q PrepareRequest, passed []*checkedPrepare) (*checkedPrepare, error) {
 	if string(q.From) != q.Msg.GetGateway() || !q.Tx.Of(q.From) {
 		return nil, ErrNotGateway
 	}
@@ -188,7 +188,7 @@ func (s *Shards) check(ctx context.Context, q PrepareRequest, passed []*checkedP
 	if s.lacksVersion(q) {
 		return nil, ErrUnknownVersion
 	}
-	if !slices.ContainsFunc(passed, q.hasLimitsOf) {
+	if !slices.ContainsFunc(passed, q.sharesLimitsCheck) {
 		if err := s.checkLimits(ctx, q, conf.Level); err != nil {
 			return nil, err
 		}
@@ -203,11 +203,11 @@ func (s *Shards) check(ctx context.Context, q PrepareRequest, passed []*checkedP
 // catchUp waits a moment for the records that the gateway has applied and this node has not. After a quiet time the
 // request can arrive before them.
 func (s *Shards) catchUp(ctx context.Context, q PrepareRequest) {
-	p := s.parts.part(q.Tx.Partition)
-	deadline := time.Now().Add(maxRecordsWait)
+	p := s.parts.get(q.Tx.Partition)
+	deadline := time.Now().Add(catchUpTimeout)
 	for s.tooEarly(q.Tx) || q.Msg.GetEpoch() > s.parts.ConfigOf(p.id).Epoch || s.lacksVersion(q) {
 		wait, cancel := context.WithDeadline(ctx, deadline)
-		err := s.parts.await(wait, p, p.headNow().Offset+1)
+		err := s.parts.await(wait, p, p.currentHead().Offset+1)
 		cancel()
 		if err != nil {
 			return
@@ -291,12 +291,12 @@ func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 		return nil
 	}
 	defer s.latch.lock(t)()
-	return s.change(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
+	return s.update(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
 		st, err := state.ReadStaged(tx, t)
 		if err != nil || st == nil || st.Aborted { // It is decided, was never here, or is aborted already.
 			return err
 		}
-		if time.Since(time.UnixMicro(st.SinceUs)).Abs() > abortWithin {
+		if time.Since(time.UnixMicro(st.SinceUs)).Abs() > abortWindow {
 			return nil // It is left to expire.
 		}
 		if st.Gateway != string(from) {
@@ -306,7 +306,7 @@ func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 			return err
 		}
 		left := min(st.Bytes, uint32(len(st.Ops))*opBytes)
-		out.freed = append(out.freed, freedRoom{st.Gateway, st.Bytes - left})
+		out.freed = append(out.freed, freedQuota{st.Gateway, st.Bytes - left})
 		st.Bytes = left
 		st.Aborted = true
 		return tx.Put(state.StagedKey(t), wire.Marshal(st))

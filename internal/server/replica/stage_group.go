@@ -22,7 +22,7 @@ func (s *Shards) PrepareGroup(ctx context.Context, requests []PrepareRequest) ([
 		if q.Prepare == nil || slices.ContainsFunc(checked, func(other *checkedPrepare) bool { return other.Tx == q.Tx }) {
 			continue
 		}
-		if st, err := s.check(sleep.Canceled, q, checked); err == nil {
+		if st, err := s.checkPrepare(sleep.Canceled, q, checked); err == nil {
 			s.prepares.remember(q.Prepare)
 			batch[i] = st
 			checked = append(checked, st)
@@ -31,7 +31,7 @@ func (s *Shards) PrepareGroup(ctx context.Context, requests []PrepareRequest) ([
 	if len(checked) > 1 && hook.FailPoint(hook.GroupBeforeStore) {
 		return nil, hook.ErrDropped
 	}
-	if err := s.store(ctx, checked...); err != nil {
+	if err := s.storePrepares(ctx, checked...); err != nil {
 		return nil, err
 	}
 	durable := slices.DeleteFunc(checked, func(st *checkedPrepare) bool {

@@ -18,14 +18,14 @@ import (
 
 // These reasons to skip a request are not refusals, and do not leave the package.
 var (
-	errCommitted = errors.New("replica: the transaction has committed already")
-	errRepeated  = errors.New("replica: the transaction is staged already")
+	errAlreadyCommitted = errors.New("replica: the transaction has committed already")
+	errAlreadyStaged    = errors.New("replica: the transaction is staged already")
 )
 
 // storePrepares durably writes, in one transaction, the requests that are new and within the quota. It sets skipped on
 // all others. It also stores the late shards of transactions that have committed already. The transactions must be
 // distinct. After an error, no request may be acknowledged.
-func (s *Shards) store(ctx context.Context, batch ...*checkedPrepare) error {
+func (s *Shards) storePrepares(ctx context.Context, batch ...*checkedPrepare) error {
 	defer s.latch.lock(lists.Map(batch, func(st *checkedPrepare) dsv.TxID { return st.Tx })...)()
 	late, err := s.skipKnown(batch)
 	if err != nil {
@@ -48,7 +48,7 @@ func (s *Shards) store(ctx context.Context, batch ...*checkedPrepare) error {
 	if len(reserved) == 0 {
 		return nil
 	}
-	return s.write(ctx, reserved...)
+	return s.writePrepares(ctx, reserved...)
 }
 
 // skipKnown sets skipped on the requests whose transaction is decided or staged already, and returns the shards of
@@ -63,13 +63,13 @@ func (s *Shards) skipKnown(batch []*checkedPrepare) (late []Repaired, _ error) {
 			case status.State == meta.TxCommitted:
 				shards, err := s.lateShards(tx, st, status) // What is left out gets repaired.
 				late = append(late, shards...)
-				st.skipped = cmp.Or(err, errCommitted)
+				st.skipped = cmp.Or(err, errAlreadyCommitted)
 			case status.State != meta.TxNone, earlier != nil && earlier.Aborted:
 				st.skipped = ErrTooLate
 			case earlier != nil && [32]byte(earlier.Prepare) != st.Digest:
-				st.skipped = ErrOtherBytes
+				st.skipped = ErrPrepareMismatch
 			case earlier != nil:
-				st.skipped = errRepeated
+				st.skipped = errAlreadyStaged
 			}
 		}
 		return nil
@@ -105,12 +105,12 @@ func (s *Shards) reserve(st *checkedPrepare) error {
 	if !s.counts.stagedBytes.Take(st.staged.Gateway, size, s.maxStaged-size) {
 		return ErrStagedFull
 	}
-	index.begin(st.Tx, st.staged, paths, time.Now())
+	index.beginWrite(st.Tx, st.staged, paths, time.Now())
 	return nil
 }
 
 // writePrepares durably stores the rows of all requests, or of none.
-func (s *Shards) write(ctx context.Context, batch ...*checkedPrepare) error {
+func (s *Shards) writePrepares(ctx context.Context, batch ...*checkedPrepare) error {
 	err := s.db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
 		if hook.FailPoint(hook.BeforeStore) {
 			return hook.ErrDropped
@@ -125,7 +125,7 @@ func (s *Shards) write(ctx context.Context, batch ...*checkedPrepare) error {
 		return nil
 	})
 	for _, st := range batch {
-		s.staged[st.Tx.Partition].written(st.Tx, err == nil)
+		s.staged[st.Tx.Partition].endWrite(st.Tx, err == nil)
 		if err != nil {
 			s.counts.stagedBytes.Release(st.staged.Gateway, int64(st.staged.Bytes))
 			continue

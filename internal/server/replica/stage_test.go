@@ -169,7 +169,7 @@ func TestPrepareTwice(t *testing.T) {
 			t.Errorf("a stage of another coordinator under the same id: %v, want denied", err)
 		}
 		h.Caller = "other"
-		if err := h.TryStage(0); !errors.Is(err, replica.ErrOtherBytes) {
+		if err := h.TryStage(0); !errors.Is(err, replica.ErrPrepareMismatch) {
 			t.Errorf("other bytes under the same id: %v", err)
 		}
 		h.Caller = "hand"
@@ -339,7 +339,7 @@ func TestPrepareWhoseCallerLeaves(t *testing.T) {
 }
 
 // A row that never gets a COMMIT goes by itself, in an idle partition too.
-func TestSweep(t *testing.T) {
+func TestStagedTransactionsExpire(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		before := c.Nodes[0].Rep.Partitions.Applied(0)
 		for range 200 {

@@ -16,9 +16,9 @@ import (
 const (
 	// orphanRetention is how long an orphan is kept. An orphan is a shard that belongs to no version. After a log was
 	// rebuilt without its newest records, such shards may be all that is left of a secret.
-	strayFor = 30 * 24 * time.Hour
-	// straysAtOnce is how many shards are read in one store transaction to find the orphans.
-	straysAtOnce = 64
+	orphanRetention = 30 * 24 * time.Hour
+	// orphanBatchSize is how many shards are read in one store transaction to find the orphans.
+	orphanBatchSize = 64
 )
 
 // knownShards says which shards of a partition belong to a version.
@@ -38,19 +38,19 @@ func (k knownShards) mayHave(set dsv.ShareSet) bool {
 }
 
 // orphans lists the changes that one page of shards needs.
-type strays struct {
+type orphans struct {
 	found   []dsv.ShareSet // belong to no version, and are not noted yet
-	expired []dsv.ShareSet // have belonged to no version for strayFor
+	expired []dsv.ShareSet // have belonged to no version for orphanRetention
 	claimed []dsv.ShareSet // are noted, but belong to a version again
 }
 
-// dropStrays notes when it first found a shard that belongs to no version, and removes that shard strayFor later.
-func (s *scrubber) dropStrays(ctx context.Context, p dsv.Partition, pace pace, known knownShards) error {
+// dropOrphans notes when it first found a shard that belongs to no version, and removes that shard orphanRetention later.
+func (s *scrubber) dropOrphans(ctx context.Context, p dsv.Partition, pace pace, known knownShards) error {
 	slices.Sort(known.tags)
-	page := store.Page{Limit: straysAtOnce}
+	page := store.Page{Limit: orphanBatchSize}
 	for more := true; more && ctx.Err() == nil; {
 		began := time.Now()
-		var todo strays
+		var todo orphans
 		err := s.db.View(func(tx store.Txn) (err error) {
 			var rows []store.Row
 			rows, more, err = tx.Scan(state.ShardPrefix(p), page)
@@ -69,17 +69,17 @@ func (s *scrubber) dropStrays(ctx context.Context, p dsv.Partition, pace pace, k
 			return err
 		}
 		if len(todo.found)+len(todo.expired)+len(todo.claimed) > 0 {
-			if err := s.shards.change(ctx, store.ReadWriteReserve, noSync, todo.apply); err != nil {
+			if err := s.shards.update(ctx, store.ReadWriteReserve, noSync, todo.apply); err != nil {
 				return err
 			}
 		}
-		pace.rest(ctx, began)
+		pace.sleep(ctx, began)
 	}
 	return ctx.Err()
 }
 
 // classify adds the shard with this key to the list that it belongs in, if any.
-func (s *strays) classify(tx store.Txn, key []byte, known knownShards) error {
+func (s *orphans) classify(tx store.Txn, key []byte, known knownShards) error {
 	set, err := state.ShareSetOfKey(key)
 	if err != nil {
 		return state.ErrRow
@@ -96,13 +96,13 @@ func (s *strays) classify(tx store.Txn, key []byte, known knownShards) error {
 		return state.ErrRow
 	case known.mayHave(set):
 		s.claimed = append(s.claimed, set)
-	case time.Since(time.UnixMicro(int64(binary.BigEndian.Uint64(since)))) > strayFor:
+	case time.Since(time.UnixMicro(int64(binary.BigEndian.Uint64(since)))) > orphanRetention:
 		s.expired = append(s.expired, set)
 	}
 	return nil
 }
 
-func (s *strays) apply(tx store.Txn, out *shardChanges) error {
+func (s *orphans) apply(tx store.Txn, out *shardChanges) error {
 	for _, set := range s.found {
 		now := binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMicro()))
 		if err := tx.Put(state.StrayKey(set), now); err != nil {

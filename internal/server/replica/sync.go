@@ -24,7 +24,7 @@ type SyncMonitor struct {
 	health   *health.Monitor
 	recent   *RecentRecords
 
-	heard        atomic.Pointer[peerView]  // nil before the first call of Observe
+	latest       atomic.Pointer[peerView]  // nil before the first call of Observe
 	leftBehindAt atomic.Pointer[time.Time] // when k others first reported a later log, or nil
 	followed     atomic.Bool               // this process has been up to date with an open log
 }
@@ -48,14 +48,14 @@ type peerView struct {
 	diskHangs  bool // this node's disk hangs
 	hangsAlone bool // and k others take writes
 
-	othersLead time.Duration // the result of the function peerClockLead
+	peerClockLead time.Duration // the result of the function peerClockLead
 
 	repairing []dsv.NodeID // the others that report wire.Info.Repairing
 }
 
 // view returns the latest peerView, which is zero before the first reports.
 func (s *SyncMonitor) view() peerView {
-	if v := s.heard.Load(); v != nil {
+	if v := s.latest.Load(); v != nil {
 		return *v
 	}
 	return peerView{}
@@ -74,7 +74,7 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 		s.compare(p, others, electorate{k: s.quorum.K, holders: len(voters), self: self})
 
 		readers := lists.Count(s.parts.votersOf(p.id), func(m dsv.NodeID) bool { return reportsKafka(from[m], i) })
-		p.readers.Store(int64(readers))
+		p.kafkaReaders.Store(int64(readers))
 		offsets := lists.Map(statusesOf(conf.Members, from, i), (*wire.PartitionStatus).GetOffset)
 		s.recent.release(p.id, nthLargest(offsets, max(1, len(conf.Members)-1)))
 	}
@@ -83,7 +83,7 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 	if lists.Count(reports, s.followsLaterLog) >= s.quorum.K {
 		s.leftBehindAt.CompareAndSwap(nil, new(time.Now()))
 	}
-	if s.parts.control.complete.Load() && !s.parts.logLost() {
+	if s.parts.control.caughtUp.Load() && !s.parts.logLost() {
 		s.followed.Store(true)
 	}
 	next := s.nextView(s.view(), reports)
@@ -92,7 +92,7 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 			next.repairing = append(next.repairing, node)
 		}
 	}
-	s.heard.Store(&next)
+	s.latest.Store(&next)
 }
 
 // statusesOf returns the ith partition status of those members that have reported one.
@@ -123,10 +123,10 @@ func (s *SyncMonitor) followsLaterLog(report *wire.Info) bool {
 func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 	q := s.quorum
 	v := peerView{
-		following:   lists.Count(reports, func(i *wire.Info) bool { return !i.GetSettingsStopped() }),
-		behindSince: time.Now(),
-		diskHangs:   s.health.Has(health.DiskHangs),
-		othersLead:  othersLead(reports),
+		following:     lists.Count(reports, func(i *wire.Info) bool { return !i.GetSettingsStopped() }),
+		behindSince:   time.Now(),
+		diskHangs:     s.health.Has(health.DiskHangs),
+		peerClockLead: peerClockLead(reports),
 	}
 	if v.diskHangs && old.diskHangs { // If all disks hang, the others have noticed that by the second report.
 		takesWrites := func(i *wire.Info) bool { return !i.GetSettingsStopped() && !Stalled(i) }
@@ -170,7 +170,7 @@ func (s *SyncMonitor) findStuck() *health.Finding {
 }
 
 // compare checks a partition against the statuses of the other holders that have answered.
-func (s *SyncMonitor) compare(p *part, others []*wire.PartitionStatus, e electorate) {
+func (s *SyncMonitor) compare(p *partitionState, others []*wire.PartitionStatus, e electorate) {
 	lost := lists.Count(others, func(status *wire.PartitionStatus) bool {
 		return status.GetLost() && generationOf(status.GetOffset()) == int64(s.log.Generation())
 	})
@@ -186,7 +186,7 @@ func (s *SyncMonitor) compare(p *part, others []*wire.PartitionStatus, e elector
 }
 
 // inReportOrder returns the partitions by id, and then the control topic.
-func (s *SyncMonitor) inReportOrder() []*part {
+func (s *SyncMonitor) inReportOrder() []*partitionState {
 	return append(slices.Clip(s.parts.data), s.parts.control)
 }
 
@@ -195,9 +195,9 @@ func (s *SyncMonitor) PartitionStatuses() []*wire.PartitionStatus {
 	var statuses []*wire.PartitionStatus
 	for _, p := range s.inReportOrder() {
 		p.mu.Lock()
-		head, at, digest := p.head, p.digestAt, p.digests[p.digestAt]
+		head, at, digest := p.head, p.digestOffset, p.digests[p.digestOffset]
 		p.mu.Unlock()
-		stop := p.stopNow()
+		stop := p.currentStop()
 		if stop.Stopped() { // A partition that has stopped has no vote.
 			head.Digest = [32]byte{}
 			digest = [32]byte{}
@@ -228,15 +228,15 @@ func (s *SyncMonitor) Differs(status *wire.PartitionStatus) bool {
 }
 
 // Behind reports whether this node lacks what k others had applied some seconds ago, as it does at a stale leader.
-func (s *SyncMonitor) Behind(id dsv.Partition) bool { return s.parts.part(id).behind() }
+func (s *SyncMonitor) Behind(id dsv.Partition) bool { return s.parts.get(id).behind() }
 
 // Confirmed reports whether so many holders have confirmed this store's state that any k others include one of them.
 // So no k nodes have versions that this store has never heard of.
 func (s *SyncMonitor) Confirmed() bool {
-	return !slices.ContainsFunc(s.parts.all, func(p *part) bool {
+	return !slices.ContainsFunc(s.parts.all, func(p *partitionState) bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return !p.others.confirmed()
+		return !p.comparison.confirmed()
 	})
 }
 
@@ -245,12 +245,12 @@ func (s *SyncMonitor) Confirmed() bool {
 func (s *SyncMonitor) peersShowCurrent() bool {
 	for _, p := range s.parts.all {
 		p.mu.Lock()
-		heard := len(p.others.last)
+		reports := len(p.comparison.last)
 		p.mu.Unlock()
-		if heard < s.quorum.K-1 || p.doubtful() {
+		if reports < s.quorum.K-1 || p.outOfSync() {
 			return false
 		}
-		if stop := p.stopNow(); stop.Stopped() && stop.Reason != state.RecordsLost {
+		if stop := p.currentStop(); stop.Stopped() && stop.Reason != state.RecordsLost {
 			return false
 		}
 	}
@@ -261,7 +261,7 @@ var errLeftBehind = dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,
 	"the others follow a newer log than this node. Its own log lines say what keeps it back; else check log.brokers")
 
 // restartWindow is how long the members take at most to restart in turn for a new log.
-const turnWithin = 10 * time.Second
+const restartWindow = 10 * time.Second
 
 // leftBehind reports whether k others have reported a later log.
 func (s *SyncMonitor) leftBehind() bool { return s.leftBehindAt.Load() != nil }
@@ -273,6 +273,6 @@ func (s *SyncMonitor) readsOldLog() bool {
 	if since == nil {
 		return false
 	}
-	awaitsTurn := s.followed.Load() && s.parts.logLost() && time.Since(*since) < turnWithin
+	awaitsTurn := s.followed.Load() && s.parts.logLost() && time.Since(*since) < restartWindow
 	return !awaitsTurn
 }

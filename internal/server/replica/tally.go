@@ -56,7 +56,7 @@ func (t *tally) restart(head meta.Head) {
 
 // advance drops the records that are applied, and the votes of those who are no longer eligible. If the remaining
 // records do not follow from head, or rest on such a vote, it restarts.
-func (t *tally) follow(head meta.Head, eligible func(*voter) bool) {
+func (t *tally) advance(head meta.Head, eligible func(*voter) bool) {
 	for len(t.agreed) > 0 && t.agreed[0].Offset <= head.Offset {
 		t.bytes -= len(t.agreed[0].Body) + recordOverhead
 		t.agreed[0] = agreedRecord{}
@@ -85,7 +85,7 @@ func (t *tally) moveTo(next int64, digest [32]byte) {
 }
 
 // nextRange returns the records to ask of a voter: those after its votes, as far as there is room for more.
-func (t *tally) wanted(node dsv.NodeID) *wire.PullRange {
+func (t *tally) nextRange(node dsv.NodeID) *wire.PullRange {
 	cast := 0
 	if v := t.votes[node]; v != nil {
 		cast = len(v.hashes)

@@ -43,22 +43,22 @@ func TestTally(t *testing.T) {
 			t.cast(c, 1, xy)
 		}},
 		{"Kafka delivers the first", "y", func(t *tally) {
-			t.follow(headAt(1), all)
+			t.advance(headAt(1), all)
 			t.cast(b, 1, xy)
 		}},
 		{"Kafka delivers another first", "", func(t *tally) {
 			t.cast(b, 1, xy)
-			t.follow(meta.Head{Offset: 1}, all)
+			t.advance(meta.Head{Offset: 1}, all)
 			t.cast(a, 1, xy)
 			t.cast(b, 1, xy)
 		}},
 		{"the voter is removed before the agreement", "", func(t *tally) {
-			t.follow(headAt(0), notA)
+			t.advance(headAt(0), notA)
 			t.cast(b, 1, xy)
 		}},
 		{"the first record removes the voter", "", func(t *tally) {
 			t.cast(b, 1, xy)
-			t.follow(headAt(1), notA)
+			t.advance(headAt(1), notA)
 		}},
 	} {
 		votes := &tally{k: 2}
@@ -79,7 +79,7 @@ func TestOneVoterCannotFillATally(t *testing.T) {
 	votes := &tally{k: 2}
 	votes.restart(headAt(0))
 	votes.cast(&voter{node: "a"}, 1, slices.Repeat([][]byte{{1}}, 3*MaxPullRecords))
-	if wanted := votes.wanted("a"); wanted.From != 1+MaxPullRecords || wanted.Limit != 0 {
+	if wanted := votes.nextRange("a"); wanted.From != 1+MaxPullRecords || wanted.Limit != 0 {
 		t.Errorf("it asks for %v", wanted)
 	}
 }

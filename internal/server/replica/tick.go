@@ -18,8 +18,8 @@ const (
 	// barrierTimeout is how long a barrier waits for its record to be applied. Kafka may have lost the record, and the
 	// next barrier must get its turn.
 	barrierTimeout = 30 * time.Second
-	// silenceCheck is how often Barrier checks whether the log still answers.
-	silenceCheck = 50 * time.Millisecond
+	// logCheckInterval is how often Barrier checks whether the log still answers.
+	logCheckInterval = 50 * time.Millisecond
 )
 
 // barrierQueue has the barriers of one partition. One is under way at a time, and at most one more waits.
@@ -56,15 +56,15 @@ func (a *Appender) Barrier(ctx context.Context, p dsv.Partition) (_ dsv.Position
 		case <-b.done:
 			return b.pos, b.err
 		case <-ctx.Done():
-			return dsv.Position{}, ErrLogSilent
+			return dsv.Position{}, ErrLogUnresponsive
 		case <-a.life.Stopped():
 			return dsv.Position{}, ErrStopped
-		case <-time.After(silenceCheck):
+		case <-time.After(logCheckInterval):
 			if err := a.health.Refusal(health.StopsApplying); err != nil {
 				return dsv.Position{}, err
 			}
 			if a.env.log.Unresponsive(p) || a.env.log.Blocked(p) {
-				return dsv.Position{}, ErrLogSilent
+				return dsv.Position{}, ErrLogUnresponsive
 			}
 		}
 	}
@@ -109,7 +109,7 @@ func (a *Appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 	case err != nil:
 		return dsv.Position{}, LogError(err)
 	case offset <= before: // The topic was created again a moment ago.
-		return dsv.Position{}, ErrLogSilent
+		return dsv.Position{}, ErrLogUnresponsive
 	}
 
 	pos := dsv.Position{Partition: p, Offset: offset}
@@ -118,11 +118,11 @@ func (a *Appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 	if err := a.parts.WaitApplied(ctx, pos); err != nil {
 		return pos, LogError(err)
 	}
-	if a.barriers[p].nonce.Load() == 0 || a.parts.Ended(p) {
+	if a.barriers[p].nonce.Load() == 0 || a.parts.LogClosed(p) {
 		return pos, nil
 	}
 	a.env.logger.Error("Kafka has given an offset to a record of this node, and has another record there", "partition", p)
-	return dsv.Position{}, ErrLogSilent
+	return dsv.Position{}, ErrLogUnresponsive
 }
 
 // barrierApplied notes that a BARRIER was read, which may be that of the barrier under way.
@@ -145,5 +145,5 @@ func (a *Appender) SyncClock(ctx context.Context, p dsv.Partition) error {
 
 // ClockSynced reports whether SyncClock would return without a barrier.
 func (a *Appender) ClockSynced(p dsv.Partition) bool {
-	return a.barriers[p].synced.Load() && a.parts.Applied(p) >= a.parts.part(p).ahead.Load()
+	return a.barriers[p].synced.Load() && a.parts.Applied(p) >= a.parts.get(p).peersOffset.Load()
 }

@@ -26,13 +26,13 @@ const (
 
 // Undecided returns the Store, Staged and Effects of the answer to a request. Call it before the snapshot is taken:
 // see stagedIndex.
-func (s *Shards) Undecided(q FetchRequest) Answer {
+func (s *Shards) Undecided(q FetchRequest) FetchResponse {
 	index := s.staged[s.parts.PartitionOf(q.Path.NS)]
-	a := Answer{Store: s.identity.ID()}
+	a := FetchResponse{Store: s.identity.ID()}
 	if q.Mounts {
-		a.Staged = index.exactly(q.Path)
+		a.Staged = index.lookupExact(q.Path)
 	} else {
-		a.Staged = index.of(q.Path)
+		a.Staged = index.lookup(q.Path)
 	}
 	if !q.Describe || len(a.Staged) > MaxEffects {
 		return a

@@ -15,15 +15,15 @@ import (
 
 const (
 	// gcInterval is how often gcLoop checks all partitions.
-	settleEvery = time.Second
-	// quietFor is how long a partition has no record before a BARRIER moves its clock. One record moves the clock by no
+	gcInterval = time.Second
+	// idleThreshold is how long a partition has no record before a BARRIER moves its clock. One record moves the clock by no
 	// more than that.
-	quietFor = time.Duration(meta.MaxStep) * time.Microsecond
+	idleThreshold = time.Duration(meta.MaxStep) * time.Microsecond
 
-	// membersEvery is how often membersLoop checks all partitions.
-	membersEvery = 200 * time.Millisecond
+	// membersInterval is how often membersLoop checks all partitions.
+	membersInterval = 200 * time.Millisecond
 	// roundsPerTurn is how many rounds of membersLoop lie between the turns of two members.
-	roundsPerTurn = int(time.Second / membersEvery)
+	roundsPerTurn = int(time.Second / membersInterval)
 )
 
 // upkeep runs the periodic work that no request and no log record triggers.
@@ -38,11 +38,11 @@ type upkeep struct {
 	scrubber *scrubber
 }
 
-// settleLoop removes the remaining shards of destroyed versions, and staged transactions that can no longer commit. It
+// gcLoop removes the remaining shards of destroyed versions, and staged transactions that can no longer commit. It
 // also appends BARRIERs to quiet partitions: without records the log's clock stands still, and a staged transaction
 // would never expire.
-func (u *upkeep) settleLoop(ctx context.Context) {
-	for sleep.For(ctx, settleEvery) {
+func (u *upkeep) gcLoop(ctx context.Context) {
+	for sleep.For(ctx, gcInterval) {
 		if err := u.shards.clearDestroyed(ctx); err != nil && ctx.Err() == nil {
 			u.env.logger.Warn("shards of destroyed versions could not be removed; this node tries again", "err", err)
 		}
@@ -53,11 +53,11 @@ func (u *upkeep) settleLoop(ctx context.Context) {
 			if p.stopped() || u.applier.isBlocked() {
 				continue
 			}
-			if err := u.shards.sweep(ctx, p); err != nil && ctx.Err() == nil {
+			if err := u.shards.expireStaged(ctx, p); err != nil && ctx.Err() == nil {
 				u.env.logger.Warn("expired staged shards could not be removed; this node tries again",
 					"partition", p.id, "err", err)
 			}
-			if u.needsBarrier(p) || u.standsBehind(p) {
+			if u.needsBarrier(p) || u.stuckBehind(p) {
 				u.appender.nextBarrier(p.id) // Unlike a plain Append, this notices if the record takes the offset of a lost one.
 			}
 		}
@@ -66,27 +66,27 @@ func (u *upkeep) settleLoop(ctx context.Context) {
 
 // needsBarrier reports whether this node should append a BARRIER now. It reports true only one time in three, so that not
 // all nodes append one at once.
-func (u *upkeep) needsBarrier(p *part) bool {
-	waiting := !u.shards.staged[p.id].empty() && u.parts.Idle(p.id) >= quietFor
+func (u *upkeep) needsBarrier(p *partitionState) bool {
+	waiting := !u.shards.staged[p.id].empty() && u.parts.Idle(p.id) >= idleThreshold
 	return waiting && !u.env.log.Blocked(p.id) && rand.IntN(3) == 0
 }
 
-// standsBehind reports whether the log gives this node no records, although k others have applied more of it. A
+// stuckBehind reports whether the log gives this node no records, although k others have applied more of it. A
 // barrier then shows whether the log has lost them.
-func (u *upkeep) standsBehind(p *part) bool {
-	behind := p.complete.Load() && u.parts.Applied(p.id) < p.ahead.Load()
-	return behind && u.parts.Idle(p.id) >= settleEvery && !u.sync.leftBehind()
+func (u *upkeep) stuckBehind(p *partitionState) bool {
+	behind := p.caughtUp.Load() && u.parts.Applied(p.id) < p.peersOffset.Load()
+	return behind && u.parts.Idle(p.id) >= gcInterval && !u.sync.leftBehind()
 }
 
 // membersLoop finishes membership changes. It looks for the missing shards in partitions where this node got a rank,
 // and appends a CONFIG to the partitions that an interrupted dsvctl has not reached.
 func (u *upkeep) membersLoop(ctx context.Context) {
 	late := make([]int, len(u.parts.data)) // for how many rounds each partition has had an older CONFIG than the control topic
-	for sleep.UntilTick(ctx, membersEvery) {
+	for sleep.UntilTick(ctx, membersInterval) {
 		for _, p := range u.parts.data {
 			err := u.scrubber.scrubNewRank(ctx, p)
 			newest, own := u.parts.ConfigOf(u.parts.control.id), u.parts.ConfigOf(p.id)
-			outdated := p.complete.Load() && own.Epoch > 0 && own.Epoch < newest.Epoch
+			outdated := p.caughtUp.Load() && own.Epoch > 0 && own.Epoch < newest.Epoch
 			if err == nil && outdated {
 				late[p.id]++
 				if hasTurn(newest.Members, u.env.node, late[p.id]) {

@@ -10,9 +10,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// ErrSettings means that the settings were damaged and are removed, and that the log is a rebuilt one. Such a log
+// ErrSettingsDamaged means that the settings were damaged and are removed, and that the log is a rebuilt one. Such a log
 // begins with a snapshot of the settings, which package recovery must install before New is called again.
-var ErrSettings = errors.New("replica: the settings on disk were damaged")
+var ErrSettingsDamaged = errors.New("replica: the settings on disk were damaged")
 
 // verify checks the metadata at each start.
 //
@@ -37,7 +37,7 @@ func (r *Replica) verify() error {
 		return err
 	}
 	if generation.Number > 0 {
-		return ErrSettings
+		return ErrSettingsDamaged
 	}
 	return nil
 }

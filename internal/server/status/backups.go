@@ -22,7 +22,7 @@ type Backups struct {
 // addBackups adds the ages of the backups. A node that knows of no restorable set waits MaxAge from its start before it
 // warns, since it or the cluster may be new.
 func (r *report) addBackups(answers map[dsv.NodeID]*wire.Info) {
-	b := r.Probe.Backups(answers)
+	b := r.NodeView.Backups(answers)
 	r.st.Backup = dsv.BackupStatus{Restorable: dsv.Time{Time: b.Restorable}, MaxAge: dsv.MillisOf(b.MaxAge)}
 	for i := range r.st.Members {
 		m := &r.st.Members[i]

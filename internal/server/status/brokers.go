@@ -20,7 +20,7 @@ type brokerMap struct {
 
 func newBrokerMap(sets []commitlog.ReplicaSet, st *dsv.Status) brokerMap {
 	b := brokerMap{sets: sets, zones: map[string]string{}}
-	place := func(addr, zone string) {
+	addHost := func(addr, zone string) {
 		host := hostOf(addr)
 		if other, known := b.zones[host]; known && other != zone {
 			zone = ""
@@ -28,10 +28,10 @@ func newBrokerMap(sets []commitlog.ReplicaSet, st *dsv.Status) brokerMap {
 		b.zones[host] = zone
 	}
 	for _, m := range st.Members {
-		place(m.Addr, m.Zone)
+		addHost(m.Addr, m.Zone)
 	}
 	for _, k := range st.Keepers {
-		place(k.Addr, k.Zone)
+		addHost(k.Addr, k.Zone)
 	}
 	return b
 }

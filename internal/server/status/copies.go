@@ -36,7 +36,7 @@ func (r *report) addDisagreement() {
 	var copies []divergence.Copy
 	for _, m := range r.st.Members[1:] {
 		copies = append(copies, r.copyOf(m))
-		if slices.ContainsFunc(r.told[m.Node].GetPartitions(), r.Sync.Differs) {
+		if slices.ContainsFunc(r.memberInfos[m.Node].GetPartitions(), r.Sync.Differs) {
 			own.Differing = append(own.Differing, m.Node)
 		}
 	}
@@ -49,9 +49,9 @@ func (r *report) addDisagreement() {
 // gossip can be forged, and nodes up to release 0.5 do not gossip this. Gossip is the fallback, since only it reaches a
 // member whose store this node does not know.
 func (r *report) copyOf(m dsv.MemberStatus) divergence.Copy {
-	info := r.told[m.Node]
+	info := r.memberInfos[m.Node]
 	if len(info.GetPartitions()) == 0 || info.Partitions[0].Offset < 0 {
-		return r.Probe.Copy(m.Node)
+		return r.NodeView.Copy(m.Node)
 	}
 	c := divergence.Copy{Node: m.Node, Generation: int(info.Partitions[0].Offset / dsv.LogPlaces)}
 	switch {
@@ -60,13 +60,13 @@ func (r *report) copyOf(m dsv.MemberStatus) divergence.Copy {
 	case !info.Stalled && !info.SettingsStopped && m.Stopped == nil:
 		c.Stance = divergence.Follows
 	default:
-		return r.Probe.Copy(m.Node)
+		return r.NodeView.Copy(m.Node)
 	}
 	return c
 }
 
 // runsDisconnected reports whether the members disagree about the log, and m is known to run although it does not
 // respond to this node.
-func (r *report) runsApart(m dsv.MemberStatus) bool {
-	return r.alarm(health.MembersDisagree) != nil && !r.answers(m) && r.copyOf(m).Stance != divergence.Unknown
+func (r *report) runsDisconnected(m dsv.MemberStatus) bool {
+	return r.alarm(health.MembersDisagree) != nil && !r.responds(m) && r.copyOf(m).Stance != divergence.Unknown
 }

@@ -18,9 +18,9 @@ func (r *report) addLayout() {
 		Holders:   r.Partitions.Config().Holders,
 		Databases: map[string][]dsv.NodeID{},
 	}
-	r.layout.Zones, r.layout.Keepers = r.Probe.Placement()
+	r.layout.Zones, r.layout.Keepers = r.NodeView.Placement()
 	for i := range r.st.Members {
-		r.place(&r.st.Members[i])
+		r.addToLayout(&r.st.Members[i])
 	}
 	for i, k := range r.st.Keepers {
 		r.st.Keepers[i].Zone = r.layout.Zones.Of(k.Keeper)
@@ -30,26 +30,26 @@ func (r *report) addLayout() {
 
 // addToLayout adds a member to the layout. The zone in this node's configuration takes precedence over the one that the
 // member reports, which may be a lie.
-func (r *report) place(m *dsv.MemberStatus) {
-	said := *m
-	if last := r.Probe.LastAnswer(m.Node); last != nil && r.told[m.Node] == nil {
-		peer.SetStatus(&said, last) // A member that is down stays where it was.
+func (r *report) addToLayout(m *dsv.MemberStatus) {
+	reported := *m
+	if last := r.NodeView.LastInfo(m.Node); last != nil && r.memberInfos[m.Node] == nil {
+		peer.SetStatus(&reported, last) // A member that is down stays where it was.
 	}
 	l := &r.layout
 	l.Nodes = append(l.Nodes, m.Node)
-	if said.StoreServer != "" {
-		server := said.Store + " " + said.StoreServer
+	if reported.StoreServer != "" {
+		server := reported.Store + " " + reported.StoreServer
 		l.Databases[server] = append(l.Databases[server], m.Node)
 	}
 	configured := l.Zones.Of(m.Node)
-	m.Zone = cmp.Or(configured, said.Zone)
+	m.Zone = cmp.Or(configured, reported.Zone)
 	switch {
-	case said.Zone == "" || said.Zone == configured:
+	case reported.Zone == "" || reported.Zone == configured:
 	case configured == "":
-		l.Zones = l.Zones.With(m.Node, said.Zone)
+		l.Zones = l.Zones.With(m.Node, reported.Zone)
 	default:
 		r.add(health.ZonesUnclear.Newf("the zones are unclear: %s says that it is in %s, and the file of %s has it in %s",
-			m.Node, said.Zone, r.st.Node, configured))
+			m.Node, reported.Zone, r.st.Node, configured))
 	}
 }
 

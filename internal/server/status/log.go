@@ -17,7 +17,7 @@ import (
 // addLog adds the log and its partitions to the status, and to self how far this node has applied them.
 func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats, self *dsv.MemberStatus) {
 	log := r.Log
-	ends := r.askEnds(ctx)
+	ends := r.fetchEndOffsets(ctx)
 	latest := r.Partitions.Tokens().LatestChangeMicros()
 	for _, p := range partitions {
 		latest = max(latest, p.Head.T)
@@ -79,7 +79,7 @@ func (r *report) addPartition(p replica.PartitionStats, ends map[dsv.Partition]i
 }
 
 // fetchEndOffsets returns the end offsets of the partitions for which Kafka responds in time.
-func (r *report) askEnds(ctx context.Context) map[dsv.Partition]int64 {
+func (r *report) fetchEndOffsets(ctx context.Context) map[dsv.Partition]int64 {
 	if r.effort == fromMemory {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (r *report) hasBacklog(ctx context.Context, ends map[dsv.Partition]int64) b
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
 	defer cancel()
 	for _, p := range r.Log.Partitions() {
-		if r.Partitions.StopOf(p).Stopped() || r.Partitions.Ended(p) || r.Log.Down() {
+		if r.Partitions.StopOf(p).Stopped() || r.Partitions.LogClosed(p) || r.Log.Down() {
 			continue
 		}
 		end, known := ends[p]

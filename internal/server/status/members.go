@@ -33,14 +33,14 @@ const (
 
 // addMembers adds self, the other members and the keepers, and computes the margins.
 func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
-	others := r.Probe.Members()
+	others := r.NodeView.Members()
 	r.st.Software = self.Software
-	r.st.Keepers = append(r.st.Keepers, r.Probe.Keepers()...)
-	r.add(r.Probe.Findings()...)
-	answers := r.askMembers(ctx, others, self.Position)
-	r.told = answers
+	r.st.Keepers = append(r.st.Keepers, r.NodeView.Keepers()...)
+	r.add(r.NodeView.Findings()...)
+	answers := r.queryMembers(ctx, others, self.Position)
+	r.memberInfos = answers
 	r.st.Members = append([]dsv.MemberStatus{self}, others...)
-	r.st.Reachable = lists.Count(r.st.Members, r.answers)
+	r.st.Reachable = lists.Count(r.st.Members, r.responds)
 
 	conf := r.Partitions.Config()
 	for i := range r.st.Members {
@@ -65,37 +65,37 @@ func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 // most k holders respond, since it can be repaired otherwise.
 func (r *report) margin() int {
 	k := r.st.K
-	repairable := r.fewest(r.answers) > k
-	usable := r.fewest(func(m dsv.MemberStatus) bool {
+	repairable := r.minHolders(r.responds) > k
+	usable := r.minHolders(func(m dsv.MemberStatus) bool {
 		hasShards := !mostlyEmpty(m) && m.Unreadable <= 0 && (repairable || m.Holes <= 0)
 		return r.servesReaders(m) && hasShards
 	})
-	inSync := r.fewest(func(m dsv.MemberStatus) bool { return r.servesReaders(m) && m.Whole })
+	inSync := r.minHolders(func(m dsv.MemberStatus) bool { return r.servesReaders(m) && m.Whole })
 	return max(inSync-k, min(0, usable-k))
 }
 
 // writeMargin returns how many more holders of some secret may fail before it cannot be written. A member that pulls
 // the log from its peers does not add to the margin, because it may stall together with any one of them.
 func (r *report) writeMargin() int {
-	spare := r.fewest(r.takesWrites) - r.st.W
+	spare := r.minHolders(r.takesWrites) - r.st.W
 	if !r.logWorks() || r.Health.Has(health.LogClosed) {
 		return min(spare, -1)
 	}
-	independent := r.fewest(func(m dsv.MemberStatus) bool { return r.takesWrites(m) && !r.pulls(m) })
+	independent := r.minHolders(func(m dsv.MemberStatus) bool { return r.takesWrites(m) && !r.pullsFromPeers(m) })
 	return max(independent-r.st.W, min(0, spare))
 }
 
 // queryMembers asks the other members for the state of their replicas, and updates their entries. A member that does
 // not respond in time keeps the entry from the NodeView. applied is how far this node has applied the log.
-func (r *report) askMembers(ctx context.Context, members []dsv.MemberStatus, applied int64) map[dsv.NodeID]*wire.Info {
+func (r *report) queryMembers(ctx context.Context, members []dsv.MemberStatus, applied int64) map[dsv.NodeID]*wire.Info {
 	answers := map[dsv.NodeID]*wire.Info{}
-	infos, errs := r.infos(ctx, members)
+	infos, errs := r.fetchInfos(ctx, members)
 	for i, info := range infos {
 		m := &members[i]
 		switch {
 		case errs[i] == nil && info != nil:
 			answers[m.Node] = info
-			r.takeInfo(m, info, applied)
+			r.applyInfo(m, info, applied)
 			r.add(r.warningsIn(m.Node, info)...)
 		case dsv.CodeOf(errs[i]) == dsv.CodeSealed:
 			m.Sealed = true
@@ -108,12 +108,12 @@ func (r *report) askMembers(ctx context.Context, members []dsv.MemberStatus, app
 }
 
 // fetchInfos returns the response or the error of each member. With the effort fromMemory, a member may have neither.
-func (r *report) infos(ctx context.Context, members []dsv.MemberStatus) ([]*wire.Info, []error) {
+func (r *report) fetchInfos(ctx context.Context, members []dsv.MemberStatus) ([]*wire.Info, []error) {
 	infos, errs := make([]*wire.Info, len(members)), make([]error, len(members))
 	if r.effort == fromMemory {
 		for i, m := range members {
-			if r.answers(m) {
-				infos[i] = r.Probe.LastAnswer(m.Node)
+			if r.responds(m) {
+				infos[i] = r.NodeView.LastInfo(m.Node)
 			}
 		}
 		return infos, errs
@@ -125,7 +125,7 @@ func (r *report) infos(ctx context.Context, members []dsv.MemberStatus) ([]*wire
 }
 
 // applyInfo updates a member's entry with its response.
-func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, applied int64) {
+func (r *report) applyInfo(m *dsv.MemberStatus, info *wire.Info, applied int64) {
 	m.Sealed = false
 	m.Shards, m.Holes, m.Staged = info.Shards, info.MissingShards, info.Staged
 	m.Position = info.Applied
@@ -149,10 +149,10 @@ func (r *report) takeInfo(m *dsv.MemberStatus, info *wire.Info, applied int64) {
 // warningsIn returns the warnings that follow from a member's answer.
 func (r *report) warningsIn(node dsv.NodeID, info *wire.Info) []*health.Finding {
 	var warnings []*health.Finding
-	if said := cmp.Or(info.ShownWarning, info.Warning); said != "" {
+	if reported := cmp.Or(info.ShownWarning, info.Warning); reported != "" {
 		// The text is quoted, because a compromised node could give advice about others.
-		f := health.MemberWarns.Newf("%s says of itself: %#q", node, said)
-		warnings = append(warnings, f.About(string(node), fmt.Sprintf("%%s each say of themselves: %#q", said)))
+		f := health.MemberWarns.Newf("%s says of itself: %#q", node, reported)
+		warnings = append(warnings, f.About(string(node), fmt.Sprintf("%%s each say of themselves: %#q", reported)))
 	}
 	skew := time.Since(time.Unix(info.Clock, 0)).Abs()
 	if info.Clock != 0 && skew > maxClockSkew {
@@ -165,7 +165,7 @@ func (r *report) warningsIn(node dsv.NodeID, info *wire.Info) []*health.Finding 
 }
 
 // minHolders counts, for each partition, the holders that serve it and pass a test. It returns the smallest count.
-func (r *report) fewest(passes func(dsv.MemberStatus) bool) int {
+func (r *report) minHolders(passes func(dsv.MemberStatus) bool) int {
 	conf := r.Partitions.Config()
 	least := conf.Q.N
 	for p, holders := range conf.Holders {
@@ -189,34 +189,34 @@ func (r *report) unjoined(m dsv.MemberStatus) bool {
 }
 
 // pullsFromPeers reports whether a member gets the log records from its peers, and not from Kafka.
-func (r *report) pulls(m dsv.MemberStatus) bool { return r.infoOf(m).GetThroughPeers() }
+func (r *report) pullsFromPeers(m dsv.MemberStatus) bool { return r.infoOf(m).GetThroughPeers() }
 
 // logWorks reports whether Kafka serves this node, or k other holders.
-func (r *report) logWorks() bool { return r.st.Log.Available || r.cutAlone }
+func (r *report) logWorks() bool { return r.st.Log.Available || r.cutOffFromKafka }
 
 // infoOf returns what a member's replica reports, or nil if the member has not answered.
 func (r *report) infoOf(m dsv.MemberStatus) *wire.Info {
 	if m.Node == r.st.Node {
-		return r.own
+		return r.localInfo
 	}
-	return r.told[m.Node]
+	return r.memberInfos[m.Node]
 }
 
 // responds reports whether a member serves the requests of this node.
-func (r *report) answers(m dsv.MemberStatus) bool {
+func (r *report) responds(m dsv.MemberStatus) bool {
 	return m.Node == r.st.Node || !m.Sealed && r.Peers.Reachable(m.Node)
 }
 
 // allRespond reports whether no member is down or sealed.
-func (r *report) allAnswer() bool { return r.st.Reachable == len(r.st.Members) }
+func (r *report) allRespond() bool { return r.st.Reachable == len(r.st.Members) }
 
 // servesReaders reports whether a member gives readers the shards that it has.
-func (r *report) servesReaders(m dsv.MemberStatus) bool { return r.answers(m) && !m.AuditFailing }
+func (r *report) servesReaders(m dsv.MemberStatus) bool { return r.responds(m) && !m.AuditFailing }
 
 // takesWrites reports whether a member stores new shards.
 func (r *report) takesWrites(m dsv.MemberStatus) bool {
 	hasDisk := !diskFull(m) && m.State != stateDiskless
-	return r.answers(m) && hasDisk && !r.stalled(m)
+	return r.responds(m) && hasDisk && !r.stalled(m)
 }
 
 // stalled reports whether a member takes no writes for a reason of its own. A log that is down is reported once, and

@@ -47,13 +47,13 @@ func causes(findings []*health.Finding) []string {
 // unfitForWrites returns why a member cannot stand in for another one, or nil if it can.
 func (r *report) unfitForWrites(m dsv.MemberStatus) *health.Finding {
 	switch {
-	case !r.answers(m):
+	case !r.responds(m):
 		return health.MemberDown.Newf("%s does not answer, or is sealed", m.Node)
 	case m.State == stateStopping:
 		return health.MemberStopping.Newf("%s is stopping", m.Node)
 	case m.State == stateDiskless:
 		return health.StoreDeleted.Newf("%s is diskless", m.Node)
-	case r.pulls(m):
+	case r.pullsFromPeers(m):
 		return health.LogThroughPeers.Newf("%s does not read Kafka, and needs its peers to keep up", m.Node)
 	case !m.Whole:
 		return health.MemberUnsure.Newf("%s does not have all its shards yet, or cannot tell", m.Node)
@@ -67,7 +67,7 @@ func (r *report) unfitForWrites(m dsv.MemberStatus) *health.Finding {
 
 // neededForQuorum returns an empty list if writes go on without a node, and otherwise the reasons why they would not.
 func (r *report) neededForQuorum(node dsv.NodeID, unfit map[dsv.NodeID]*health.Finding) []string {
-	remaining := r.fewest(func(m dsv.MemberStatus) bool { return m.Node != node && unfit[m.Node] == nil })
+	remaining := r.minHolders(func(m dsv.MemberStatus) bool { return m.Node != node && unfit[m.Node] == nil })
 	if remaining >= r.st.W {
 		return []string{}
 	}
@@ -91,7 +91,7 @@ func (r *report) neededForReads(m dsv.MemberStatus) bool {
 	if !anyFailing || !r.servesReaders(m) {
 		return false
 	}
-	return r.fewest(func(other dsv.MemberStatus) bool { return other.Node != m.Node && r.servesReaders(other) }) < r.st.K
+	return r.minHolders(func(other dsv.MemberStatus) bool { return other.Node != m.Node && r.servesReaders(other) }) < r.st.K
 }
 
 // startHazards returns what could keep any node that starts now from catching up.

@@ -12,10 +12,10 @@ func (rp *Reporter) Findings() []dsv.Finding { return rp.assessment.Findings() }
 // Refresh keeps Findings up to date between status requests. It evaluates what the node already knows, and sends
 // requests only if that gives other findings than the latest report had.
 func (rp *Reporter) Refresh(ctx context.Context) {
-	if rp.assessment.Matches(rp.survey(ctx, fromMemory).findings()) {
+	if rp.assessment.Matches(rp.collect(ctx, fromMemory).findings()) {
 		return
 	}
-	_, _ = rp.report(ctx, askOthers) // It fails only when ctx ends.
+	_, _ = rp.report(ctx, queryOthers) // It fails only when ctx ends.
 }
 
 // effort says how much work collect may do.
@@ -23,6 +23,6 @@ type effort int
 
 const (
 	fromMemory   effort = iota // It sends no request.
-	askOthers                  // It asks Kafka and the other members.
+	queryOthers                // It asks Kafka and the other members.
 	countExposed               // It also recounts the exposed secrets, which reads the whole store.
 )

@@ -8,17 +8,17 @@ import (
 )
 
 // StartState is what a member gossips about itself before it serves. It is zero if the member has reported nothing.
-type Start struct {
+type StartState struct {
 	Level   int    // the highest format level that it understands
 	Waiting string // the id of the finding that says why it is sealed
 }
 
 // lastLevelWithoutStartState is the highest format level of any version of DSV that gossips no StartState.
-const lastSilentLevel = 5
+const lastLevelWithoutStartState = 5
 
 // sealReason explains why a member is sealed. The texts are this node's own, since a compromised member could otherwise
 // give advice about others.
-type seal struct {
+type sealReason struct {
 	why    string       // worded to follow "is sealed"
 	plural string       // see health.Finding.About
 	kind   *health.Kind // whose runbook and next step apply
@@ -27,52 +27,52 @@ type seal struct {
 
 // adviceOnSealed starts with a condition, because a sealed node is known only through gossip, and a compromised node
 // can still gossip.
-const askSealed = "Unless it was stolen, run dsvctl status --addr with the address of that node, which names the cause."
+const adviceOnSealed = "Unless it was stolen, run dsvctl status --addr with the address of that node, which names the cause."
 
 var (
-	sealStarting = seal{", or still starting", "%s are sealed, or still starting", health.MemberSealed, ""}
-	sealSilent   = seal{", or still starting, with an earlier version of DSV that does not tell which",
+	sealStarting   = sealReason{", or still starting", "%s are sealed, or still starting", health.MemberSealed, ""}
+	sealUnreported = sealReason{", or still starting, with an earlier version of DSV that does not tell which",
 		"%s are sealed, or still starting, with an earlier version of DSV that does not tell which", health.MemberSealed,
 		"Unless it was stolen, run dsvctl status --addr with its address: it shows the progress, or that its version is too old."}
-	sealTooOld = seal{", since its version of DSV is too old for the cluster's format level",
+	sealTooOld = sealReason{", since its version of DSV is too old for the cluster's format level",
 		"%s are sealed, since their versions of DSV are too old for the cluster's format level", health.VersionTooOld, ""}
-	sealStuck = seal{", and cannot finish its start for now",
-		"%s are sealed, and cannot finish their starts for now", health.MemberSealed, askSealed}
+	sealStuck = sealReason{", and cannot finish its start for now",
+		"%s are sealed, and cannot finish their starts for now", health.MemberSealed, adviceOnSealed}
 )
 
 // sealReasons has the explanation for each StartState.Waiting. All others mean sealStuck.
-var seals = map[string]seal{
+var sealReasons = map[string]sealReason{
 	health.Starting.ID():      sealStarting,
 	health.VersionTooOld.ID(): sealTooOld,
-	health.DatabaseAway.ID(): {", since it cannot reach its database or log in there",
-		"%s are sealed, since they cannot reach their databases or log in there", health.DatabaseAway, health.CheckDatabaseLogin},
+	health.DatabaseUnreachable.ID(): {", since it cannot reach its database or log in there",
+		"%s are sealed, since they cannot reach their databases or log in there", health.DatabaseUnreachable, health.CheckDatabaseLogin},
 	health.RootKeyMissing.ID(): {", and waits for its root key", "%s are sealed, and wait for their root keys",
 		health.RootKeyMissing, ""},
 }
 
 // sealReasonOf returns why a member is sealed.
-func (r *report) sealOf(m dsv.MemberStatus) seal {
-	return explainSeal(r.Probe.Start(m.Node), m.Software != "", r.st.Level)
+func (r *report) sealReasonOf(m dsv.MemberStatus) sealReason {
+	return explainSeal(r.NodeView.StartState(m.Node), m.Software != "", r.st.Level)
 }
 
 // explainSeal returns why a member is sealed, given its StartState, whether it has gossiped at all, and the active
 // format level.
-func explainSeal(start Start, spoken bool, level int) seal {
+func explainSeal(start StartState, gossiped bool, level int) sealReason {
 	switch {
-	case start.Level == 0 && !spoken:
+	case start.Level == 0 && !gossiped:
 		return sealStarting
-	case start.Level == 0 && level <= lastSilentLevel:
-		return sealSilent
+	case start.Level == 0 && level <= lastLevelWithoutStartState:
+		return sealUnreported
 	case start.Level < level:
 		return sealTooOld
 	}
-	if known, ok := seals[start.Waiting]; ok {
+	if known, ok := sealReasons[start.Waiting]; ok {
 		return known
 	}
 	return sealStuck
 }
 
-func (s seal) finding(m dsv.MemberStatus) *health.Finding {
+func (s sealReason) finding(m dsv.MemberStatus) *health.Finding {
 	cause := s.kind.Because(fmt.Errorf("%s: https://%s/readyz?verbose says why", s.why, m.Addr)).WithNext(s.next)
 	return health.MemberSealed.Newf("%s is sealed%w", m.Node, cause)
 }

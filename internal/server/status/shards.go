@@ -18,7 +18,7 @@ const adviceOnUnreadable = "No node is down, so waiting will not help. Keep all 
 func (r *report) missingShards(m dsv.MemberStatus) *health.Finding {
 	counts := fmt.Sprintf("%s misses %d shards and has %d", m.Node, m.Holes, m.Shards)
 	// Shards that no holder can repair say nothing about this member's disk.
-	lostEverywhere := r.allAnswer() && m.Unreadable > 0 && m.Holes-m.Unreadable <= m.Shards
+	lostEverywhere := r.allRespond() && m.Unreadable > 0 && m.Holes-m.Unreadable <= m.Shards
 	switch {
 	case !mostlyEmpty(m) || lostEverywhere || m.Store == storeInMemory:
 	case m.StoreServer != "":
@@ -39,9 +39,9 @@ func (r *report) missingShards(m dsv.MemberStatus) *health.Finding {
 // adviceOnRepair returns the next step if something keeps a member from repairing its shards, and otherwise usual.
 func (r *report) adviceOnRepair(m dsv.MemberStatus, usual string) string {
 	switch {
-	case m.Unreadable > 0 && r.allAnswer():
+	case m.Unreadable > 0 && r.allRespond():
 		return adviceOnUnreadable
-	case !r.allAnswer() && (m.Unreadable > 0 || r.fewest(r.answers) <= r.st.K):
+	case !r.allRespond() && (m.Unreadable > 0 || r.minHolders(r.responds) <= r.st.K):
 		return "Start the nodes that are down, and keep all disks: the repair needs their shards."
 	case diskFull(m):
 		return "Make room on that disk: the node repairs its shards only then."
@@ -59,7 +59,7 @@ func (r *report) unreadable() *health.Finding {
 	counts := lists.Map(lacking, func(m dsv.MemberStatus) string { return fmt.Sprintf("%d on %s", m.Unreadable, m.Node) })
 	text := fmt.Sprintf("some versions cannot be read: too few nodes have good shards (%s)", strings.Join(counts, ", "))
 	next := adviceOnUnreadable
-	if !r.allAnswer() {
+	if !r.allRespond() {
 		text += ". Start the nodes that are off, and keep all disks"
 		next = ""
 	}
@@ -68,12 +68,12 @@ func (r *report) unreadable() *health.Finding {
 	case first.Node == r.st.Node: // NameUnreadable adds the names.
 		return health.Unreadable.Newf("%s", text).WithNext(next)
 	case len(lacking) == 1:
-		return health.UnreadableClaimed.Newf("one node says that %s. %s", text, askForNames(first)).WithNext(next)
+		return health.UnreadableClaimed.Newf("one node says that %s. %s", text, adviceForNames(first)).WithNext(next)
 	}
-	return health.Unreadable.Newf("%s. %s", text, askForNames(first)).WithNext(next)
+	return health.Unreadable.Newf("%s. %s", text, adviceForNames(first)).WithNext(next)
 }
 
-func askForNames(m dsv.MemberStatus) string {
+func adviceForNames(m dsv.MemberStatus) string {
 	return fmt.Sprintf("dsvctl status --addr https://%s names those of %s", m.Addr, m.Node)
 }
 

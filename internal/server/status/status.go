@@ -29,13 +29,13 @@ type Config struct {
 	Clock      *replica.LogClock
 	Inspector  *replica.Inspector
 
-	Peers   *peer.Peers
-	Probe   Probe
-	Timeout time.Duration // of one request; the waits of a report together stay below it
+	Peers    *peer.Peers
+	NodeView NodeView
+	Timeout  time.Duration // of one request; the waits of a report together stay below it
 }
 
 // NodeView is what a Reporter needs from the rest of the node.
-type Probe interface {
+type NodeView interface {
 	// Self returns this node, without what the replica knows.
 	Self() dsv.MemberStatus
 	// Members returns the other members, as gossip and the peer connections see them.
@@ -51,9 +51,9 @@ type Probe interface {
 	// MissingKeepers returns how many more keepers must hold a share before this node could restart by itself.
 	MissingKeepers() int
 	// LastInfo returns a member's response to the last poll, or nil. The caller must not change it.
-	LastAnswer(dsv.NodeID) *wire.Info
+	LastInfo(dsv.NodeID) *wire.Info
 	// StartState returns what a member has gossiped about its start. Gossip works while the member is sealed.
-	Start(dsv.NodeID) Start
+	StartState(dsv.NodeID) StartState
 	// Copy returns what a running member has gossiped about its copy of the log, or the zero Copy.
 	Copy(dsv.NodeID) divergence.Copy
 	// Backups records the backups that the members report, and returns all that this node knows of backups.
@@ -82,13 +82,13 @@ func (rp *Reporter) Report(ctx context.Context) (dsv.Status, error) {
 
 func (rp *Reporter) report(ctx context.Context, e effort) (dsv.Status, error) {
 	began := time.Now()
-	r := rp.survey(ctx, e)
+	r := rp.collect(ctx, e)
 	brokers := newBrokerMap(r.Log.Replicas(), &r.st)
 	r.setMustRun(brokers)
 	r.setDomains(brokers)
 	r.st.Alarms = health.Messages(r.alarms)
 	r.st.Warnings = health.Messages(r.warnings)
-	r.st.Certificates = rp.cfg.Probe.Certificates()
+	r.st.Certificates = rp.cfg.NodeView.Certificates()
 	assessment := &rp.assessment
 	if ctx.Err() != nil { // An interrupted collection may have false findings, so it must not change the lasting assessment.
 		assessment = new(health.Assessment)
@@ -98,7 +98,7 @@ func (rp *Reporter) report(ctx context.Context, e effort) (dsv.Status, error) {
 }
 
 // collect gathers the facts, and derives the findings from them.
-func (rp *Reporter) survey(ctx context.Context, e effort) *report {
+func (rp *Reporter) collect(ctx context.Context, e effort) *report {
 	stats := rp.cfg.Inspector.Stats()
 	r := &report{
 		Config:  rp.cfg,
@@ -115,7 +115,7 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 		},
 	}
 	r.st.Protected = rp.cfg.Partitions.Protected()
-	self := rp.cfg.Probe.Self()
+	self := rp.cfg.NodeView.Self()
 	self.Node = rp.cfg.Member.Node
 	self.Level = meta.Level
 	self.Shards, self.Holes, self.Staged = stats.Shards, stats.Missing, stats.Staged
@@ -125,10 +125,10 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 
 	r.addLog(ctx, stats.Partitions, &self)
 	r.addReplicaFindings(stats)
-	r.own = rp.cfg.Inspector.Info()
-	self.Whole = r.own.InSync && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
-	self.Stalled = replica.Stalled(r.own)
-	r.cutAlone = rp.cfg.Health.Has(health.LogThroughPeers, health.LogCutOff)
+	r.localInfo = rp.cfg.Inspector.Info()
+	self.Whole = r.localInfo.InSync && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
+	self.Stalled = replica.Stalled(r.localInfo)
+	r.cutOffFromKafka = rp.cfg.Health.Has(health.LogThroughPeers, health.LogCutOff)
 	r.addMembers(ctx, self)
 	r.addDisagreement()
 	r.setState()
@@ -144,21 +144,21 @@ func (rp *Reporter) survey(ctx context.Context, e effort) *report {
 // report is one status while it is being made.
 type report struct {
 	Config
-	effort   effort
-	started  time.Time // of the Reporter
-	st       dsv.Status
-	layout   placement.Layout
-	own      *wire.Info                // what this node's replica reports
-	cutAlone bool                      // other holders read Kafka, and this node does not
-	told     map[dsv.NodeID]*wire.Info // the responses of the other members
-	reasons  []*health.Finding         // These explain the state, together with the alarms.
-	alarms   []*health.Finding         // These affect the state.
-	warnings []*health.Finding         // These do not affect the state.
-	standing []*health.Finding         // These warnings may be intended and last for years, so they would hide new ones.
+	effort          effort
+	started         time.Time // of the Reporter
+	st              dsv.Status
+	layout          placement.Layout
+	localInfo       *wire.Info                // what this node's replica reports
+	cutOffFromKafka bool                      // other holders read Kafka, and this node does not
+	memberInfos     map[dsv.NodeID]*wire.Info // the responses of the other members
+	reasons         []*health.Finding         // These explain the state, together with the alarms.
+	alarms          []*health.Finding         // These affect the state.
+	warnings        []*health.Finding         // These do not affect the state.
+	longLived       []*health.Finding         // These warnings may be intended and last for years, so they would hide new ones.
 }
 
 func (r *report) findings() []*health.Finding {
-	return slices.Concat(r.reasons, r.alarms, r.warnings, r.standing)
+	return slices.Concat(r.reasons, r.alarms, r.warnings, r.longLived)
 }
 
 // add lists findings as warnings or as alarms, by their severity. It skips nil.
@@ -167,7 +167,7 @@ func (r *report) add(findings ...*health.Finding) {
 		switch {
 		case f == nil:
 		case f.Kind == health.ZoneUnsafe:
-			r.standing = append(r.standing, f)
+			r.longLived = append(r.longLived, f)
 		case f.Kind.Severity() <= health.Warning:
 			r.warnings = append(r.warnings, f)
 		default:
@@ -211,7 +211,7 @@ func (r *report) addReplicaFindings(stats replica.Stats) {
 
 // addUndecided warns of an overdue transaction, but only while enough holders follow the log to confirm its expiry.
 func (r *report) addUndecided() {
-	following := r.fewest(func(m dsv.MemberStatus) bool { return r.answers(m) && !r.stalled(m) })
+	following := r.minHolders(func(m dsv.MemberStatus) bool { return r.responds(m) && !r.stalled(m) })
 	if following >= max(r.st.K, r.st.N-r.st.K+1) {
 		r.add(r.Health.Find(health.WriteUndecided))
 	}

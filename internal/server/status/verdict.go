@@ -38,7 +38,7 @@ func (r *report) memberFindings(m dsv.MemberStatus) []*health.Finding {
 	if f := r.memberCondition(m); f != nil {
 		found = append(found, f)
 	}
-	if r.pulls(m) {
+	if r.pullsFromPeers(m) {
 		found = append(found, throughPeers(m.Node, commitlog.Cause(r.infoOf(m).GetOutage())))
 	}
 	if m.AuditFailing {
@@ -66,9 +66,9 @@ func (r *report) memberFindings(m dsv.MemberStatus) []*health.Finding {
 
 // keyAtRisk returns the finding about a member whose root key has no spare keeper, or too few keepers.
 func (r *report) keyAtRisk(m dsv.MemberStatus) *health.Finding {
-	tooFew := r.told[m.Node].GetTooFewKeepers()
+	tooFew := r.memberInfos[m.Node].GetTooFewKeepers()
 	if m.Node == r.st.Node {
-		tooFew = r.Probe.MissingKeepers() > 0
+		tooFew = r.NodeView.MissingKeepers() > 0
 	}
 	if tooFew {
 		return health.RootKeyAtRisk.Newf("%s needs the key custodians if it restarts: "+
@@ -84,8 +84,8 @@ func (r *report) keyAtRisk(m dsv.MemberStatus) *health.Finding {
 func (r *report) plural(m dsv.MemberStatus, kind *health.Kind) string {
 	switch {
 	case kind == health.MemberSealed:
-		return r.sealOf(m).plural
-	case kind == health.MemberDown && r.runsApart(m):
+		return r.sealReasonOf(m).plural
+	case kind == health.MemberDown && r.runsDisconnected(m):
 		return "%s run, but have no connection to " + string(r.st.Node)
 	case kind == health.MemberStalled && r.tooOld(m):
 		return "%s take no writes: their versions of DSV are too old for the cluster's format level"
@@ -95,15 +95,15 @@ func (r *report) plural(m dsv.MemberStatus, kind *health.Kind) string {
 
 // plurals has the texts of the findings that are shown once for all members that have them.
 var plurals = map[*health.Kind]string{
-	health.MemberDown:     "%s do not answer",
-	health.MemberStopping: "%s are stopping",
-	health.MemberDiverged: "%s give no shards of some or all secrets, since they cannot follow the log",
-	health.MemberStalled:  "%s take no writes",
-	health.MemberUnjoined: "%s did not stop cleanly, and count for no strict read or write until they have reached Kafka",
-	health.MemberUnsure:   "%s cannot tell yet whether they have everything",
-	health.DatabaseAway:   "%s wait for their databases",
-	health.AuditFailing:   "%s cannot write their audit logs, and give readers no shards",
-	health.KeepersStale:   "the configuration files of %s name other keepers or another threshold than the active ones",
+	health.MemberDown:          "%s do not answer",
+	health.MemberStopping:      "%s are stopping",
+	health.MemberDiverged:      "%s give no shards of some or all secrets, since they cannot follow the log",
+	health.MemberStalled:       "%s take no writes",
+	health.MemberUnjoined:      "%s did not stop cleanly, and count for no strict read or write until they have reached Kafka",
+	health.MemberUnsure:        "%s cannot tell yet whether they have everything",
+	health.DatabaseUnreachable: "%s wait for their databases",
+	health.AuditFailing:        "%s cannot write their audit logs, and give readers no shards",
+	health.KeepersStale:        "the configuration files of %s name other keepers or another threshold than the active ones",
 }
 
 // memberCondition returns the most basic reason why a member does not do its full work, or nil if it does.
@@ -111,8 +111,8 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 	other := m.Node != r.st.Node
 	switch {
 	case m.Sealed && m.State == stateAlive:
-		return r.sealOf(m).finding(m)
-	case r.runsApart(m):
+		return r.sealReasonOf(m).finding(m)
+	case r.runsDisconnected(m):
 		return health.MemberDown.Newf("%s runs, but has no connection to %s", m.Node, r.st.Node)
 	case other && !r.Peers.Reachable(m.Node):
 		return health.MemberDown.Newf("%s does not answer", m.Node)
@@ -122,7 +122,7 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 		return health.StoreDeleted.Newf(
 			"%s says that its store was deleted, moved or mounted over. Do not restart it yet", m.Node)
 	case m.StoreAway:
-		return health.DatabaseAway.Newf("%s waits for its database: its own log lines say why", m.Node)
+		return health.DatabaseUnreachable.Newf("%s waits for its database: its own log lines say why", m.Node)
 	case r.tooOld(m):
 		return health.MemberStalled.Newf("%s takes no writes: %w", m.Node,
 			health.VersionTooOld.Newf("its version of DSV is too old for level %d", r.st.Level))
@@ -137,7 +137,7 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 			"or it waits for nodes that are off to learn of a new store or member", m.Node)
 	case m.Holes > 0:
 		return r.missingShards(m)
-	case !m.Whole && (!r.logWorks() || r.pulls(m)):
+	case !m.Whole && (!r.logWorks() || r.pullsFromPeers(m)):
 		return health.MemberUnsure.Newf("%s cannot tell yet whether it has everything: it waits for the log", m.Node)
 	case !m.Whole:
 		return health.MemberUnsure.Newf("%s reads the log, checks its disk, is slow to answer, "+
@@ -147,9 +147,9 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 }
 
 func (r *report) keeperFindings() []*health.Finding {
-	silent := "keepers %s do not answer"
+	unreachable := "keepers %s do not answer"
 	if !slices.ContainsFunc(r.st.Keepers, func(k dsv.KeeperStatus) bool { return k.Reachable }) {
-		silent = "no keeper answers (%s)"
+		unreachable = "no keeper answers (%s)"
 	}
 	var found []*health.Finding
 	for _, k := range r.st.Keepers {
@@ -158,10 +158,10 @@ func (r *report) keeperFindings() []*health.Finding {
 		}
 		plural := ""
 		if !k.Reachable {
-			plural = silent
+			plural = unreachable
 		}
 		f := health.KeeperDown.Newf("keeper %s: %s", k.Keeper, cmp.Or(k.Problem, "holds no share of this node"))
-		if r.Probe.MissingKeepers() > 0 {
+		if r.NodeView.MissingKeepers() > 0 {
 			f = f.WithNext("Start or fix the keepers. Restart no node until then: it would need the key custodians.")
 		}
 		found = append(found, f.About(string(k.Keeper), plural))
@@ -171,7 +171,7 @@ func (r *report) keeperFindings() []*health.Finding {
 
 // disagreements returns the findings about settings that should be the same everywhere.
 func (r *report) disagreements() []*health.Finding {
-	custodians, keepers, cas := groups{}, groups{}, groups{}
+	custodians, keepers, cas := nodesByValue{}, nodesByValue{}, nodesByValue{}
 	for _, m := range r.st.Members {
 		custodians.add(m.People, m.Node)
 		keepers.add(m.Keepers, m.Node)
@@ -199,17 +199,17 @@ func (r *report) disagreements() []*health.Finding {
 }
 
 // nodesByValue lists the nodes that report each value of one setting.
-type groups map[string][]string
+type nodesByValue map[string][]string
 
 // add ignores a value that is not known.
-func (g groups) add(value string, node dsv.NodeID) {
+func (g nodesByValue) add(value string, node dsv.NodeID) {
 	if value != "" {
 		g[value] = append(g[value], string(node))
 	}
 }
 
 // String returns a text like `n1 n2: "x"; n3: "y"`.
-func (g groups) String() string {
+func (g nodesByValue) String() string {
 	var list []string
 	for value, nodes := range g {
 		sorted := slices.Sorted(slices.Values(nodes))
@@ -242,20 +242,20 @@ func (r *report) upgradeFindings() []*health.Finding {
 // quorumFindings returns the reasons why writes or reads fail.
 func (r *report) quorumFindings() []*health.Finding {
 	var found []*health.Finding
-	writable := r.fewest(r.takesWrites)
+	writable := r.minHolders(r.takesWrites)
 	if writable < r.st.W {
 		f := health.NoWriteQuorum.Newf("for some secrets only %d nodes answer and can take writes, "+
 			"and writes need %d. Some writes may succeed all the same", writable, r.st.W)
-		found = append(found, r.blameUnjoined(f, r.st.W-writable))
+		found = append(found, r.attributeToUnjoined(f, r.st.W-writable))
 	}
 	if !r.logWorks() {
 		found = append(found, logDown(r.Log.Outage()))
 	}
 	if r.st.Margin < 0 {
 		f := health.NoReadQuorum.Newf("for some secrets only %d nodes answer with a shard and reads need %d", r.st.Margin+r.st.K, r.st.K)
-		found = append(found, r.blameUnjoined(f, -r.st.Margin))
+		found = append(found, r.attributeToUnjoined(f, -r.st.Margin))
 	}
-	if r.allAnswer() {
+	if r.allRespond() {
 		for i, f := range found {
 			if f.Kind != health.LogDown {
 				found[i] = f.WithNext("No node is down: keep all disks, and follow the findings about single nodes.")
@@ -268,8 +268,8 @@ func (r *report) quorumFindings() []*health.Finding {
 // attributeToUnjoined names the members that wait for Kafka as the cause of a missing quorum, if they are at least as
 // many as the quorum lacks. After a power cut, the operator then learns that Kafka is the obstacle, and not a machine
 // that has stayed off.
-func (r *report) blameUnjoined(f *health.Finding, lacking int) *health.Finding {
-	waiting := lists.Count(r.st.Members, func(m dsv.MemberStatus) bool { return r.answers(m) && r.unjoined(m) })
+func (r *report) attributeToUnjoined(f *health.Finding, lacking int) *health.Finding {
+	waiting := lists.Count(r.st.Members, func(m dsv.MemberStatus) bool { return r.responds(m) && r.unjoined(m) })
 	if waiting < lacking || r.logWorks() {
 		return f
 	}

@@ -18,10 +18,10 @@ func (r *Runner) Announce(req *Request) {
 		return
 	}
 	if req.NeedsLog() {
-		r.prober.askEarly(r.parts.PartitionOf(req.NS))
+		r.prober.probeEarly(r.parts.PartitionOf(req.NS))
 	}
 	bytes := shard.EncodedSize(shard.PaddedSize(req.Ops[0].Value.Len()), r.member.Quorum.K)
-	if q := r.queues.of(holders, bytes); bytes <= maxLargeBytes && q.announce() {
+	if q := r.queues.queueFor(holders, bytes); bytes <= maxLargeBytes && q.announce() {
 		req.withdraw = sync.OnceFunc(q.withdraw)
 	}
 }
@@ -40,7 +40,7 @@ func (q *queue) announce() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	inTime := len(q.started) > 0 || time.Now().Before(q.lingerUntil)
-	if !inTime && q.writes+q.announced >= q.expected {
+	if !inTime && q.writes+q.announced >= q.expectedSize {
 		return false
 	}
 	q.announced++

@@ -15,7 +15,7 @@ import (
 // logCheckInterval is how often an attempt checks whether the log still responds.
 const logCheckInterval = 25 * time.Millisecond
 
-type ackMsg struct {
+type prepareReply struct {
 	rank int
 	ack  *metapb.Ack
 	err  error
@@ -24,35 +24,35 @@ type ackMsg struct {
 // attempt is one try of a transaction, under one transaction id. Only the goroutine that calls run uses its fields,
 // except while the attempt is a member of a group.
 type attempt struct {
-	r        *Runner
-	req      *Request
-	tx       dsv.TxID
-	preimage []byte        // the secret from which tx is derived; nobody may see it before the COMMIT
-	prepare  *meta.Prepare // what the holders and the log get
-	holders  []dsv.NodeID
-	learners []dsv.NodeID // by rank; their acknowledgements do not count
-	need     int
-	shards   [][][]byte    // by operation and rank
-	giveUps  []peer.GiveUp // one for each PREPARE that was sent to another node
-	phases   phases
+	r           *Runner
+	req         *Request
+	tx          dsv.TxID
+	preimage    []byte        // the secret from which tx is derived; nobody may see it before the COMMIT
+	prepare     *meta.Prepare // what the holders and the log get
+	holders     []dsv.NodeID
+	learners    []dsv.NodeID // by rank; their acknowledgements do not count
+	writeQuorum int
+	shards      [][][]byte         // by operation and rank
+	abandons    []peer.AbandonFunc // one for each PREPARE that was sent to another node
+	phases      phases
 
-	acks    chan ackMsg   // has room for every holder, since a holder may reply after the attempt has ended
-	log     chan error    // receives the result of the probe of the log; see probeLog
-	acked   []*metapb.Ack // acknowledgements with a valid signature, by rank
-	good    []*metapb.Ack // the verified acknowledgements that come from active stores
-	refused []int         // of the holders that refused the PREPARE or failed
-	failed  error         // the error of one holder, preferably one that is meant for the caller
-	by      dsv.NodeID    // the holder that returned holderErr
-	full    []string      // holders whose disk is full
-	locked  bool          // a holder has refused the write because of a lock
-	resent  []int         // of the holders that did not accept the PREPARE in a group, and got it again alone
+	replies       chan prepareReply // has room for every holder, since a holder may reply after the attempt has ended
+	probeResult   chan error        // receives the result of the probe of the log; see probeLog
+	verifiedAcks  []*metapb.Ack     // acknowledgements with a valid signature, by rank
+	countedAcks   []*metapb.Ack     // the verified acknowledgements that come from active stores
+	refusedRanks  []int             // of the holders that refused the PREPARE or failed
+	holderErr     error             // the error of one holder, preferably one that is meant for the caller
+	holderErrFrom dsv.NodeID        // the holder that returned holderErr
+	fullHolders   []string          // holders whose disk is full
+	locked        bool              // a holder has refused the write because of a lock
+	resentRanks   []int             // of the holders that did not accept the PREPARE in a group, and got it again alone
 
 	released chan struct{} // is closed when the group releases the attempt
 	wake     chan struct{} // wakes the attempt's group; nil if it never had one
 
-	step   step
-	probe  probe
-	logErr error // why the log did not accept the BARRIER, if probe is probeFailed
+	step     step
+	probe    probeState
+	probeErr error // why the log did not accept the BARRIER, if probe is probeFailed
 }
 
 // step is how far an attempt has come.
@@ -66,109 +66,109 @@ const (
 )
 
 // commitSent reports whether a COMMIT was sent to the log. From then on the transaction can take effect.
-func (a *attempt) handed() bool { return a.step >= stepCommitting }
+func (a *attempt) commitSent() bool { return a.step >= stepCommitting }
 
 // probeState is the state of the BARRIER with which an attempt checks that the log responds.
-type probe uint8
+type probeState uint8
 
 const (
-	probeNone probe = iota
+	probeNone probeState = iota
 	probeSent
 	probeAnswered
 	probeFailed
 )
 
 func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
-	events, stop := a.r.notifier.Follow(a.tx)
+	events, stop := a.r.notifier.Subscribe(a.tx)
 	defer stop()
 	defer func() {
-		for _, giveUp := range a.giveUps {
-			a.req.Sent.Add(1)
-			giveUp(a.req.Sent.Done)
+		for _, abandon := range a.abandons {
+			a.req.InFlight.Add(1)
+			abandon(a.req.InFlight.Done)
 		}
 	}()
 	if a.groupable(conf) {
-		q := a.r.queues.of(a.holders, a.shardBytes())
+		q := a.r.queues.queueFor(a.holders, a.shardBytes())
 		defer q.leave(a)
-		g := q.enter(a)
+		g := q.join(a)
 		a.req.Withdraw()
-		g.await(ctx, a)
+		g.awaitRelease(ctx, a)
 		if a.step == stepNew && ctx.Err() != nil { // A staged write would force reads of its secrets to use the log until it expires.
-			return Result{Tx: a.tx}, quorumError(0, a.need, nil, nil)
+			return Result{Tx: a.tx}, quorumError(0, a.writeQuorum, nil, nil)
 		}
 	}
 	if a.step == stepNew {
 		a.req.Withdraw()
 		a.step = stepPreparing
 		a.phases.enter(phasePrepare)
-		if err := a.askLog(); err != nil {
+		if err := a.probeLog(); err != nil {
 			return Result{}, err
 		}
 		a.prepareAll()
 	}
-	return a.await(ctx, events)
+	return a.awaitOutcome(ctx, events)
 }
 
 // awaitOutcome drives an attempt from the moment that its PREPAREs are sent: it collects acknowledgements, sends the
 // COMMIT, and waits until this node has applied the decision.
-func (a *attempt) await(ctx context.Context, events <-chan replica.Event) (Result, error) {
+func (a *attempt) awaitOutcome(ctx context.Context, events <-chan replica.Event) (Result, error) {
 	if hook.FailPoint(hook.AfterPrepare) {
-		return a.giveUp(a.noQuorum(true))
+		return a.fail(a.noQuorumError(true))
 	}
-	watch := time.Tick(logCheckInterval)
+	ticker := time.Tick(logCheckInterval)
 	for {
 		if err := a.commitIfReady(); err != nil {
-			return a.giveUp(err)
+			return a.fail(err)
 		}
-		acks, tick := a.acks, watch
+		acks, logCheck := a.replies, ticker
 		if a.step == stepCommitting { // More acknowledgements matter only if the COMMIT turns out void.
-			acks, tick = nil, nil
+			acks, logCheck = nil, nil
 		}
 		select {
 		case m := <-acks:
 			if hook.FailPoint(hook.BeforeAcks) {
 				continue
 			}
-			a.onAck(m)
-		case err := <-a.log:
+			a.onReply(m)
+		case err := <-a.probeResult:
 			a.onProbe(err)
-		case <-a.r.life.Stopped():
-			return a.giveUp(errStopped)
+		case <-a.r.lifecycle.Stopped():
+			return a.fail(errStopped)
 		case e := <-events:
 			switch {
 			case e.Decided != nil:
 				if hook.FailPoint(hook.BeforeDecision) {
 					continue
 				}
-				return a.settle(e)
+				return a.onDecision(e)
 			case e.Digest != a.prepare.Digest: // somebody uses the txid with another PREPARE; ours can still commit
 			case e.Void == meta.VoidLate, e.Void == meta.VoidEpoch:
-				return Result{}, errAgain
-			case e.Void == meta.VoidAcks && a.handed(): // a store was replaced meanwhile; others may have acknowledged
+				return Result{}, errRetry
+			case e.Void == meta.VoidAcks && a.commitSent(): // a store was replaced meanwhile; others may have acknowledged
 				a.step = stepRecommit
 			}
-		case <-tick:
-			if !a.handed() && a.r.log.Unresponsive(a.tx.Partition) {
-				return a.giveUp(replica.ErrLogSilent)
+		case <-logCheck:
+			if !a.commitSent() && a.r.log.Unresponsive(a.tx.Partition) {
+				return a.fail(replica.ErrLogUnresponsive)
 			}
 		case <-ctx.Done():
 			if a.mayBeDuplicate(ctx) {
 				return a.finishDuplicate(ctx, events)
 			}
-			return a.deadline(events)
+			return a.onContextDone(events)
 		}
 	}
 }
 
 // probeLog appends a BARRIER unless the log is known to be healthy. The COMMIT then waits for the log's response,
 // because once a COMMIT is sent, the caller can no longer be told that nothing took effect.
-func (a *attempt) askLog() error {
+func (a *attempt) probeLog() error {
 	if a.probe != probeNone || a.r.log.Healthy() {
 		return nil
 	}
 	a.probe = probeSent
-	log := a.log // The prober may keep the callback through a long outage, so it must not capture a, which has the caller's key.
-	if err := a.r.prober.ask(a.tx.Partition, func(err error) { log <- err }); err != nil {
+	result := a.probeResult // The prober may keep the callback through a long outage, so it must not capture a, which has the caller's key.
+	if err := a.r.prober.probe(a.tx.Partition, func(err error) { result <- err }); err != nil {
 		return replica.LogError(err)
 	}
 	return nil
@@ -178,7 +178,7 @@ func (a *attempt) onProbe(err error) {
 	a.probe = probeAnswered
 	if err != nil {
 		a.probe = probeFailed
-		a.logErr = err
+		a.probeErr = err
 	}
 }
 
@@ -188,7 +188,7 @@ func (a *attempt) prepareAll() {
 		return
 	}
 	for rank := range a.holders {
-		if rank == a.need-1 && hook.FailPoint(hook.AmidPrepare) {
+		if rank == a.writeQuorum-1 && hook.FailPoint(hook.AmidPrepare) {
 			break
 		}
 		a.prepareHolder(rank)
@@ -202,42 +202,42 @@ func (a *attempt) prepareAll() {
 
 func (a *attempt) prepareHolder(rank int) {
 	a.sendPrepare(a.holders[rank], rank, func(ack *metapb.Ack, err error) {
-		a.acks <- ackMsg{rank, ack, err}
+		a.replies <- prepareReply{rank, ack, err}
 		notify(a.wake)
 	})
 }
 
-func (a *attempt) onAck(m ackMsg) {
-	if m.err == errAlone {
-		a.resent = append(a.resent, m.rank)
+func (a *attempt) onReply(m prepareReply) {
+	if m.err == errResendAlone {
+		a.resentRanks = append(a.resentRanks, m.rank)
 		a.prepareHolder(m.rank)
 		return
 	}
-	if m.err == nil && !a.r.shards.Acknowledged(m.ack, a.prepare.Digest) {
+	if m.err == nil && !a.r.shards.VerifyAck(m.ack, a.prepare.Digest) {
 		m.err = dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, string(a.holders[m.rank])+" gave an acknowledgement that is not signed by its store")
 	}
 	if m.err != nil {
-		a.refused = append(a.refused, m.rank)
+		a.refusedRanks = append(a.refusedRanks, m.rank)
 		a.locked = a.locked || dsv.CodeOf(m.err) == dsv.CodeLocked
 		if dsv.KindOf(m.err) == dsv.KindDiskFull {
-			a.full = append(a.full, string(a.holders[m.rank]))
+			a.fullHolders = append(a.fullHolders, string(a.holders[m.rank]))
 		}
-		if a.failed == nil || peer.ForCaller(m.err) || dsv.KindOf(a.failed) == dsv.KindInternal { // a connection was broken
-			a.failed, a.by = m.err, a.holders[m.rank]
+		if a.holderErr == nil || peer.IsForCaller(m.err) || dsv.KindOf(a.holderErr) == dsv.KindInternal { // a connection was broken
+			a.holderErr, a.holderErrFrom = m.err, a.holders[m.rank]
 		}
 		return
 	}
 	m.ack.Holder = uint32(m.rank)
-	a.acked[m.rank] = m.ack
+	a.verifiedAcks[m.rank] = m.ack
 }
 
 // countAcks collects the acknowledgements of the holders' active stores in countedAcks. One from another store may
 // count later, since this node may not have applied that store's JOIN yet.
 func (a *attempt) countAcks() {
-	a.good = a.good[:0]
-	for rank, ack := range a.acked {
+	a.countedAcks = a.countedAcks[:0]
+	for rank, ack := range a.verifiedAcks {
 		if ack != nil && a.r.parts.IsCurrentStore(a.tx.Partition, a.holders[rank], dsv.StoreID(ack.GetStoreId())) {
-			a.good = append(a.good, ack)
+			a.countedAcks = append(a.countedAcks, ack)
 		}
 	}
 }
@@ -248,49 +248,49 @@ func (a *attempt) commitIfReady() error {
 	if a.step == stepCommitting {
 		return nil
 	}
-	if a.probe == probeFailed && !a.handed() {
-		return replica.LogError(a.logErr)
+	if a.probe == probeFailed && !a.commitSent() {
+		return replica.LogError(a.probeErr)
 	}
 	a.countAcks()
-	if !a.handed() && len(a.holders)-len(a.refused) < a.need {
-		if dsv.CodeOf(a.failed) == replica.ErrEpoch.Code {
-			return errAgain
+	if !a.commitSent() && len(a.holders)-len(a.refusedRanks) < a.writeQuorum {
+		if dsv.CodeOf(a.holderErr) == replica.ErrEpoch.Code {
+			return errRetry
 		}
 		if a.locked {
 			return errLocked
 		}
-		if dsv.CodeOf(a.failed) == replica.ErrLimits.Code {
-			return errLimits
+		if dsv.CodeOf(a.holderErr) == replica.ErrLimits.Code {
+			return errStaleLimits
 		}
-		return a.noQuorum(false)
+		return a.noQuorumError(false)
 	}
-	if len(a.good) < a.need {
+	if len(a.countedAcks) < a.writeQuorum {
 		return nil
 	}
 	if hook.FailPoint(hook.AfterAcks) {
-		return a.noQuorum(true)
+		return a.noQuorumError(true)
 	}
 	if a.probe != probeAnswered && !a.r.log.Healthy() {
-		return a.askLog()
+		return a.probeLog()
 	}
 	if hook.FailPoint(hook.BeforeCommit) {
 		a.step = stepCommitting // The COMMIT is lost on its way.
 		return nil
 	}
 	a.phases.enter(phaseCommit)
-	err := a.r.appender.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: a.commit()}}, nil)
-	if err != nil && !a.handed() {
+	err := a.r.appender.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: a.buildCommit()}}, nil)
+	if err != nil && !a.commitSent() {
 		return replica.LogError(err)
 	}
 	if err == nil {
 		a.step = stepCommitting
 		if hook.FailPoint(hook.AfterCommit) {
-			return replica.ErrLogSilent
+			return replica.ErrLogUnresponsive
 		}
 	}
 	return nil
 }
 
-func (a *attempt) commit() *metapb.Commit {
-	return &metapb.Commit{Prepare: a.prepare.Bytes, Preimage: a.preimage, Acks: a.good}
+func (a *attempt) buildCommit() *metapb.Commit {
+	return &metapb.Commit{Prepare: a.prepare.Bytes, Preimage: a.preimage, Acks: a.countedAcks}
 }

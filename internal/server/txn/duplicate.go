@@ -17,7 +17,7 @@ const duplicateTimeout = 500 * time.Millisecond
 
 // LookupIdempotencyKey returns the transaction whose outcome is stored under the request's idempotency key, as far as
 // this node has applied the log. An outcome is final, so a hit is reliable. A miss proves nothing.
-func (r *Runner) Answered(req *request.Write) (first dsv.TxID, ok bool, err error) {
+func (r *Runner) LookupIdempotencyKey(req *request.Write) (first dsv.TxID, ok bool, err error) {
 	if req.IdempotencyKey == "" {
 		return first, false, nil
 	}
@@ -31,7 +31,7 @@ func (r *Runner) Answered(req *request.Write) (first dsv.TxID, ok bool, err erro
 // mayBeDuplicate reports whether the caller may have canceled this uncommitted attempt because another node has already
 // answered the same request.
 func (a *attempt) mayBeDuplicate(ctx context.Context) bool {
-	return errors.Is(ctx.Err(), context.Canceled) && a.req.IdempotencyKey != "" && !a.handed()
+	return errors.Is(ctx.Err(), context.Canceled) && a.req.IdempotencyKey != "" && !a.commitSent()
 }
 
 // finishDuplicate goes on to commit an attempt whose idempotency key already has an outcome, so that the log rejects it
@@ -43,10 +43,10 @@ func (a *attempt) finishDuplicate(ctx context.Context, events <-chan replica.Eve
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), duplicateTimeout)
 	defer cancel()
 	if _, err := a.r.appender.Barrier(ctx, a.tx.Partition); err != nil {
-		return a.deadline(events)
+		return a.onContextDone(events)
 	}
-	if _, answered, err := a.r.Answered(&a.req.Write); err != nil || !answered {
-		return a.deadline(events)
+	if _, answered, err := a.r.LookupIdempotencyKey(&a.req.Write); err != nil || !answered {
+		return a.onContextDone(events)
 	}
-	return a.await(ctx, events)
+	return a.awaitOutcome(ctx, events)
 }

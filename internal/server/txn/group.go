@@ -20,7 +20,7 @@ import (
 const groupTimeout = 500 * time.Millisecond
 
 // errResendAlone stands for the reply of a holder that did not accept a PREPARE as part of a group.
-var errAlone = errors.New("txn: the stage has to be sent alone")
+var errResendAlone = errors.New("txn: the stage has to be sent alone")
 
 // group runs the first steps of several attempts together: it sends one message to each holder, and one log record to
 // each partition. It decides no outcome. A member is released once its COMMIT is sent to the log, or as soon as
@@ -32,7 +32,7 @@ type group struct {
 	mu      sync.Mutex // also guards all fields of the members
 	members []*attempt // not released yet, in the order in which they came
 
-	answers sync.Mutex // is held while a reply is delivered, so that the group sees it for all members or for none
+	deliverMu sync.Mutex // is held while a reply is delivered, so that the group sees it for all members or for none
 }
 
 func newGroup(r *Runner) *group { return &group{r: r, wake: make(chan struct{}, 1)} }
@@ -48,12 +48,12 @@ func (g *group) add(a *attempt) {
 }
 
 // awaitRelease blocks until the group has released an attempt, which then belongs to its own goroutine again.
-func (g *group) await(ctx context.Context, a *attempt) {
+func (g *group) awaitRelease(ctx context.Context, a *attempt) {
 	select {
 	case <-a.released:
 		return
 	case <-ctx.Done():
-	case <-g.r.life.Stopped():
+	case <-g.r.lifecycle.Stopped():
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -91,7 +91,7 @@ func (g *group) run() {
 	defer cancel()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.askLog()
+	g.probeLog()
 	g.prepareAll()
 	for len(g.members) > 0 && ctx.Err() == nil {
 		g.mu.Unlock()
@@ -100,16 +100,16 @@ func (g *group) run() {
 		case <-ctx.Done():
 		}
 		g.mu.Lock()
-		g.takeAnswers()
+		g.processReplies()
 		g.commitReady()
 	}
 	g.release(everyMember)
 }
 
 // deliverReplies calls deliver, which must not block, and wakes the group.
-func (g *group) answer(deliver func()) {
-	g.answers.Lock()
-	defer g.answers.Unlock()
+func (g *group) deliverReplies(deliver func()) {
+	g.deliverMu.Lock()
+	defer g.deliverMu.Unlock()
 	deliver()
 	notify(g.wake)
 }
@@ -123,29 +123,29 @@ func notify(wake chan<- struct{}) {
 }
 
 // probeLog is attempt.probeLog with one BARRIER for each partition.
-func (g *group) askLog() {
+func (g *group) probeLog() {
 	if !g.r.log.Healthy() {
-		g.probe()
+		g.sendProbes()
 	}
 }
 
-func (g *group) probe() {
+func (g *group) sendProbes() {
 	for _, members := range byPartition(g.members) {
 		if members[0].probe != probeNone {
 			continue
 		}
-		logs := lists.Map(members, func(a *attempt) chan error { return a.log })
+		results := lists.Map(members, func(a *attempt) chan error { return a.probeResult })
 		done := func(err error) {
-			g.answer(func() {
-				for _, log := range logs {
-					log <- err
+			g.deliverReplies(func() {
+				for _, result := range results {
+					result <- err
 				}
 			})
 		}
 		for _, a := range members {
 			a.probe = probeSent
 		}
-		if err := g.r.prober.ask(members[0].tx.Partition, done); err != nil {
+		if err := g.r.prober.probe(members[0].tx.Partition, done); err != nil {
 			done(err)
 		}
 	}
@@ -177,7 +177,7 @@ func (g *group) prepareAll() {
 	}
 	first := g.members[0]
 	for rank, holder := range first.holders {
-		if len(g.members) > 1 && rank == first.need-1 && hook.FailPoint(hook.GroupAmidPrepare) {
+		if len(g.members) > 1 && rank == first.writeQuorum-1 && hook.FailPoint(hook.GroupAmidPrepare) {
 			break
 		}
 		g.sendPrepare(holder)
@@ -190,30 +190,30 @@ func (g *group) sendPrepare(to dsv.NodeID) {
 	var requests []replica.PrepareRequest
 	var proofs []peer.Proof
 	var ranks []int
-	var answers []chan ackMsg
+	var answers []chan prepareReply
 	for _, a := range g.members {
 		rank := slices.Index(a.holders, to)
 		requests = append(requests, a.prepareRequest(to, rank))
 		proofs = append(proofs, a.proof())
 		ranks = append(ranks, rank)
-		answers = append(answers, a.acks)
+		answers = append(answers, a.replies)
 	}
 	done := func(acks []*metapb.Ack, err error) {
-		g.answer(func() {
+		g.deliverReplies(func() {
 			for i, rank := range ranks {
-				m := ackMsg{rank: rank, err: errAlone} // Alone, a write that is not at fault may succeed.
+				m := prepareReply{rank: rank, err: errResendAlone} // Alone, a write that is not at fault may succeed.
 				if err == nil && acks[i] != nil {
-					m = ackMsg{rank: rank, ack: acks[i]}
+					m = prepareReply{rank: rank, ack: acks[i]}
 				}
 				answers[i] <- m
 			}
 		})
 	}
-	send := func() peer.GiveUp { return g.r.peers.PrepareGroup(g.r.tasks.Ctx, to, requests, proofs, done) }
+	send := func() peer.AbandonFunc { return g.r.peers.PrepareGroup(g.r.tasks.Ctx, to, requests, proofs, done) }
 	if to != g.r.member.Node {
-		giveUp := shareGiveUp(send(), len(g.members))
+		abandon := shareAbandon(send(), len(g.members))
 		for _, a := range g.members {
-			a.giveUps = append(a.giveUps, giveUp)
+			a.abandons = append(a.abandons, abandon)
 		}
 	} else if !g.r.prepareLocally(send, requests...) {
 		done(nil, replica.ErrStopped)
@@ -222,38 +222,38 @@ func (g *group) sendPrepare(to dsv.NodeID) {
 
 // shareAbandon returns a function that abandons a request shared by n attempts. It takes effect only at the n-th call,
 // since until then some attempt still waits for the reply.
-func shareGiveUp(giveUp peer.GiveUp, n int) peer.GiveUp {
+func shareAbandon(abandon peer.AbandonFunc, n int) peer.AbandonFunc {
 	var mu sync.Mutex
 	all := make([]func(), 0, n)
-	return func(gone func()) {
+	return func(onDone func()) {
 		mu.Lock()
 		defer mu.Unlock()
-		all = append(all, gone)
+		all = append(all, onDone)
 		if len(all) < n {
 			return
 		}
-		giveUp(func() {
-			for _, gone := range all {
-				gone()
+		abandon(func() {
+			for _, onDone := range all {
+				onDone()
 			}
 		})
 	}
 }
 
 // processReplies lets each member handle the replies and the probe result that have arrived.
-func (g *group) takeAnswers() {
-	g.answers.Lock()
-	arrived := lists.Map(g.members, func(a *attempt) int { return len(a.acks) })
+func (g *group) processReplies() {
+	g.deliverMu.Lock()
+	arrived := lists.Map(g.members, func(a *attempt) int { return len(a.replies) })
 	for _, a := range g.members {
-		if len(a.log) > 0 {
-			a.onProbe(<-a.log)
+		if len(a.probeResult) > 0 {
+			a.onProbe(<-a.probeResult)
 		}
 	}
-	g.answers.Unlock()
+	g.deliverMu.Unlock()
 	for i, a := range g.members {
 		a.countAcks()
-		for n := arrived[i]; n > 0 && len(a.good) < a.need; n-- { // Verifying more signatures would only cost time.
-			a.onAck(<-a.acks)
+		for n := arrived[i]; n > 0 && len(a.countedAcks) < a.writeQuorum; n-- { // Verifying more signatures would only cost time.
+			a.onReply(<-a.replies)
 			a.countAcks()
 		}
 	}
@@ -262,16 +262,16 @@ func (g *group) takeAnswers() {
 // commitReady sends the COMMITs of all members that are ready to the log, and releases those members. It also releases
 // the members that the replies to the group can no longer make ready.
 func (g *group) commitReady() {
-	g.release(func(a *attempt) bool { return a.probe == probeFailed || a.holdersInGroup() < a.need })
-	logGood := g.r.log.Healthy()
+	g.release(func(a *attempt) bool { return a.probe == probeFailed || a.holdersInGroup() < a.writeQuorum })
+	logHealthy := g.r.log.Healthy()
 	var ready []*attempt
 	for _, a := range g.members {
 		switch {
-		case len(a.good) < a.need:
-		case logGood || a.probe == probeAnswered:
+		case len(a.countedAcks) < a.writeQuorum:
+		case logHealthy || a.probe == probeAnswered:
 			ready = append(ready, a)
 		case a.probe == probeNone:
-			g.probe()
+			g.sendProbes()
 		}
 	}
 	for _, members := range byPartition(ready) {
@@ -283,7 +283,7 @@ func (g *group) commitReady() {
 // holdersInGroup counts the holders that have acknowledged the attempt in its group, or still may.
 func (a *attempt) holdersInGroup() (n int) {
 	for rank := range a.holders {
-		if !slices.Contains(a.resent, rank) && !slices.Contains(a.refused, rank) {
+		if !slices.Contains(a.resentRanks, rank) && !slices.Contains(a.refusedRanks, rank) {
 			n++
 		}
 	}
@@ -292,7 +292,7 @@ func (a *attempt) holdersInGroup() (n int) {
 
 // commit appends the COMMITs of attempts of one partition, in order. Those that the log does not take try again alone.
 func (g *group) commit(attempts []*attempt) {
-	commits := lists.Map(attempts, (*attempt).commit)
+	commits := lists.Map(attempts, (*attempt).buildCommit)
 	for len(commits) > 0 {
 		record, n := meta.CommitRecord(commits)
 		if n > 1 && hook.FailPoint(hook.GroupBeforeCommit) {

@@ -168,7 +168,7 @@ func TestGroupWithSilentHolders(t *testing.T) {
 		together(c, writes)
 		for _, w := range writes {
 			want(t, w.err, dsv.KindUnavailable, dsv.CodeWriteQuorum, dsv.PhaseWriting)
-			w.Sent.Wait()
+			w.InFlight.Wait()
 		}
 		if n := len(c.Commits(0)) - before; n > 0 {
 			t.Errorf("%d COMMITs of writes that had no effect", n)

@@ -85,7 +85,7 @@ func TestKeep(t *testing.T) {
 }
 
 // Holders that refuse the caller refuse the write: 401 or 403, not 503.
-func TestHoldersJudge(t *testing.T) {
+func TestHoldersValidate(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		warm(t, c, 0)
 		req := request(c, "K", "v")

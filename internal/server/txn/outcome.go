@@ -13,12 +13,12 @@ import (
 )
 
 // onDecision returns the result for a decision that this node has applied.
-func (a *attempt) settle(e replica.Event) (Result, error) {
+func (a *attempt) onDecision(e replica.Event) (Result, error) {
 	s := e.Decided.Status
 	res := Result{Tx: a.tx, Status: s, Position: e.Position}
 	switch {
 	case e.Decided.Digest != a.prepare.Digest:
-		return res, errAgain // another writer has used our txid after our COMMIT was void
+		return res, errRetry // another writer has used our txid after our COMMIT was void
 	case s.State == meta.TxCommitted, !s.DuplicateOf.IsZero():
 		return res, nil
 	}
@@ -27,27 +27,27 @@ func (a *attempt) settle(e replica.Event) (Result, error) {
 
 // noQuorumError returns the error for a missed write quorum. It names the holders that refused and, after a timeout,
 // those that have not answered.
-func (a *attempt) noQuorum(timeout bool) error {
+func (a *attempt) noQuorumError(timeout bool) error {
 	var silent []string
 	for rank, h := range a.holders {
-		if slices.Contains(a.refused, rank) || timeout && !slices.Contains(a.good, a.acked[rank]) {
+		if slices.Contains(a.refusedRanks, rank) || timeout && !slices.Contains(a.countedAcks, a.verifiedAcks[rank]) {
 			silent = append(silent, string(h))
 		}
 	}
-	err := quorumError(len(a.good), a.need, silent, a.failed)
+	err := quorumError(len(a.countedAcks), a.writeQuorum, silent, a.holderErr)
 	switch {
 	case dsv.KindOf(err) == dsv.KindDiskFull:
-		dsv.AsError(err).Detail = "nothing took effect: no room, or no store, on the disk of " + strings.Join(a.full, " and of ")
-	case peer.Lagging(a.failed) && dsv.CodeOf(err) == dsv.CodeWriteQuorum:
-		dsv.AsError(err).Detail += "; " + string(a.by) + " says: " + dsv.AsError(a.failed).Detail
+		dsv.AsError(err).Detail = "nothing took effect: no room, or no store, on the disk of " + strings.Join(a.fullHolders, " and of ")
+	case peer.IsLagging(a.holderErr) && dsv.CodeOf(err) == dsv.CodeWriteQuorum:
+		dsv.AsError(err).Detail += "; " + string(a.holderErrFrom) + " says: " + dsv.AsError(a.holderErr).Detail
 	}
 	return err
 }
 
 // fail ends an attempt without a decision. If a COMMIT was sent, the outcome is unknown. Otherwise the attempt is
 // aborted, has no effect, and fails with cause.
-func (a *attempt) giveUp(cause error) (Result, error) {
-	if a.handed() {
+func (a *attempt) fail(cause error) (Result, error) {
+	if a.commitSent() {
 		return Result{Tx: a.tx}, request.UnknownOutcome(a.tx)
 	}
 	a.abort()
@@ -58,16 +58,16 @@ func (a *attempt) giveUp(cause error) (Result, error) {
 }
 
 // onContextDone ends an attempt whose context has ended. If the decision has arrived by now, it returns that.
-func (a *attempt) deadline(events <-chan replica.Event) (Result, error) {
+func (a *attempt) onContextDone(events <-chan replica.Event) (Result, error) {
 	for len(events) > 0 {
 		if e := <-events; e.Decided != nil {
-			return a.settle(e)
+			return a.onDecision(e)
 		}
 	}
 	if a.probe == probeSent || a.probe == probeFailed {
-		return a.giveUp(replica.ErrLogSilent)
+		return a.fail(replica.ErrLogUnresponsive)
 	}
-	return a.giveUp(a.noQuorum(true))
+	return a.fail(a.noQuorumError(true))
 }
 
 // errStopped ends an attempt because the replica has stopped.

@@ -25,11 +25,11 @@ func newProber(log *commitlog.Log, appender *replica.Appender) *prober {
 
 // probe calls done with the log's response to the BARRIER in flight, and appends one if there is none. If probe returns
 // an error, done is not called. done must not block.
-func (pr *prober) ask(p dsv.Partition, done func(error)) error {
+func (pr *prober) probe(p dsv.Partition, done func(error)) error {
 	pr.mu.Lock()
 	defer pr.mu.Unlock()
 	if len(pr.waiting[p]) == 0 {
-		if err := pr.appender.Append(p, meta.BarrierRecord(), func(_ int64, err error) { pr.answer(p, err) }); err != nil {
+		if err := pr.appender.Append(p, meta.BarrierRecord(), func(_ int64, err error) { pr.complete(p, err) }); err != nil {
 			return err
 		}
 	}
@@ -39,13 +39,13 @@ func (pr *prober) ask(p dsv.Partition, done func(error)) error {
 
 // probeEarly starts the probe that a write is about to need. It does nothing while SyncClock still has to run its own
 // barrier, since the probe could fill the offset at which that barrier would detect lost log records.
-func (pr *prober) askEarly(p dsv.Partition) {
+func (pr *prober) probeEarly(p dsv.Partition) {
 	if pr.appender.ClockSynced(p) && !pr.log.Healthy() {
-		_ = pr.ask(p, func(error) {}) // After a failure the log is still not healthy, so the write probes again.
+		_ = pr.probe(p, func(error) {}) // After a failure the log is still not healthy, so the write probes again.
 	}
 }
 
-func (pr *prober) answer(p dsv.Partition, err error) {
+func (pr *prober) complete(p dsv.Partition, err error) {
 	pr.mu.Lock()
 	waiting := pr.waiting[p]
 	delete(pr.waiting, p)

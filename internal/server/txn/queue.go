@@ -49,14 +49,14 @@ type queueKey struct {
 
 // queue has the writes of one queueKey.
 type queue struct {
-	mu      sync.Mutex
-	started map[*attempt]struct{} // the writes that were started last, until they end
-	size    int                   // how many they were
-	since   time.Time             // when they were started
-	usual   time.Duration         // a moving average of the time until the first of them ends
+	mu           sync.Mutex
+	started      map[*attempt]struct{} // the writes that were started last, until they end
+	startedCount int                   // how many they were
+	startedAt    time.Time             // when they were started
+	avgLatency   time.Duration         // a moving average of the time until the first of them ends
 
-	expected    int // the size at which the next group stops lingering
-	lingerUntil time.Time
+	expectedSize int // the size at which the next group stops lingering
+	lingerUntil  time.Time
 
 	announced      int // see Runner.Announce
 	announcedUntil time.Time
@@ -85,7 +85,7 @@ func (a *attempt) shardBytes() (n int) {
 }
 
 // queueFor returns the queue for a groupable write that sends each holder shardBytes bytes.
-func (qs *queues) of(holders []dsv.NodeID, shardBytes int) *queue {
+func (qs *queues) queueFor(holders []dsv.NodeID, shardBytes int) *queue {
 	names := lists.Map(holders, func(h dsv.NodeID) string { return string(h) })
 	slices.Sort(names)
 	key := queueKey{holders: strings.Join(names, " "), large: shardBytes > maxSmallBytes}
@@ -99,7 +99,7 @@ func (qs *queues) of(holders []dsv.NodeID, shardBytes int) *queue {
 
 // join adds an attempt to the next group, and returns that group. The caller must call leave when the attempt has
 // ended.
-func (q *queue) enter(a *attempt) *group {
+func (q *queue) join(a *attempt) *group {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	ops, bytes := len(a.shards), a.shardBytes()
@@ -124,13 +124,13 @@ func (q *queue) leave(a *attempt) {
 	if _, ok := q.started[a]; !ok {
 		return
 	}
-	if len(q.started) == q.size {
-		q.usual += (min(time.Since(q.since), maxQueueWait) - q.usual) / 4
-		q.expected = q.size + q.writes
+	if len(q.started) == q.startedCount {
+		q.avgLatency += (min(time.Since(q.startedAt), maxQueueWait) - q.avgLatency) / 4
+		q.expectedSize = q.startedCount + q.writes
 	}
 	delete(q.started, a)
-	q.lingerUntil = time.Now().Add(min(q.usual/4, maxLinger))
-	q.announcedUntil = time.Now().Add(min(q.usual, maxAnnouncedWait))
+	q.lingerUntil = time.Now().Add(min(q.avgLatency/4, maxLinger))
+	q.announcedUntil = time.Now().Add(min(q.avgLatency, maxAnnouncedWait))
 	if q.next != nil {
 		q.schedule()
 	}
@@ -139,13 +139,13 @@ func (q *queue) leave(a *attempt) {
 // schedule starts the next group, either now or when its timer fires.
 func (q *queue) schedule() {
 	linger := time.Until(q.lingerUntil)
-	waitLeft := time.Until(q.since.Add(min(max(2*q.usual, minQueueWait), maxQueueWait)))
+	waitLeft := time.Until(q.startedAt.Add(min(max(2*q.avgLatency, minQueueWait), maxQueueWait)))
 	switch {
 	case len(q.started) > 0 && waitLeft > 0:
 		q.startAfter(waitLeft)
 	case len(q.started) == 0 && q.announced > 0 && time.Now().Before(q.announcedUntil):
 		q.startAfter(time.Until(q.announcedUntil))
-	case len(q.started) == 0 && q.writes < q.expected && linger > 0:
+	case len(q.started) == 0 && q.writes < q.expectedSize && linger > 0:
 		q.startAfter(linger)
 	default:
 		q.startNext()
@@ -169,15 +169,15 @@ func (q *queue) startAfter(wait time.Duration) {
 
 // startNext starts the next group. Later writes wait only for this group, so a stuck write delays just one group.
 func (q *queue) startNext() {
-	if len(q.started) > 0 && len(q.started) == q.size { // None has ended, so they take at least this long.
-		q.usual = max(q.usual, min(time.Since(q.since), maxUnfinishedLatency))
+	if len(q.started) > 0 && len(q.started) == q.startedCount { // None has ended, so they take at least this long.
+		q.avgLatency = max(q.avgLatency, min(time.Since(q.startedAt), maxUnfinishedLatency))
 	}
 	clear(q.started)
 	for _, a := range q.next.start() {
 		q.started[a] = struct{}{}
 	}
-	q.size = len(q.started)
-	q.since = time.Now()
+	q.startedCount = len(q.started)
+	q.startedAt = time.Now()
 	if q.timer != nil {
 		q.timer.Stop()
 	}

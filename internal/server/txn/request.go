@@ -12,8 +12,8 @@ import (
 // Request is a write for which this node is the gateway.
 type Request struct {
 	request.Write
-	Proof peer.Proof
-	Sent  *sync.WaitGroup // after Run, counts the PREPAREs that still take up room on connections
+	Proof    peer.Proof
+	InFlight *sync.WaitGroup // after Run, counts the PREPAREs that still take up room on connections
 
 	withdraw func() // nil unless a group waits for the request; see Runner.Announce
 }

@@ -41,16 +41,16 @@ type Config struct {
 
 // Runner runs transactions for one node.
 type Runner struct {
-	member   replica.Member
-	log      *commitlog.Log
-	health   *health.Monitor
-	life     *replica.Lifecycle
-	db       *replica.Database
-	parts    *replica.Partitions
-	appender *replica.Appender
-	notifier *replica.Notifier
-	shards   *replica.Shards
-	clock    *replica.LogClock
+	member    replica.Member
+	log       *commitlog.Log
+	health    *health.Monitor
+	lifecycle *replica.Lifecycle
+	db        *replica.Database
+	parts     *replica.Partitions
+	appender  *replica.Appender
+	notifier  *replica.Notifier
+	shards    *replica.Shards
+	clock     *replica.LogClock
 
 	peers  *peer.Peers
 	tasks  *replica.Tasks
@@ -61,16 +61,16 @@ type Runner struct {
 // New returns a runner; the caller closes it.
 func New(cfg Config) *Runner {
 	return &Runner{
-		member:   cfg.Member,
-		log:      cfg.Log,
-		health:   cfg.Health,
-		life:     cfg.Lifecycle,
-		db:       cfg.Database,
-		parts:    cfg.Partitions,
-		appender: cfg.Appender,
-		notifier: cfg.Notifier,
-		shards:   cfg.Shards,
-		clock:    cfg.Clock,
+		member:    cfg.Member,
+		log:       cfg.Log,
+		health:    cfg.Health,
+		lifecycle: cfg.Lifecycle,
+		db:        cfg.Database,
+		parts:     cfg.Partitions,
+		appender:  cfg.Appender,
+		notifier:  cfg.Notifier,
+		shards:    cfg.Shards,
+		clock:     cfg.Clock,
 
 		peers:  cfg.Peers,
 		tasks:  replica.NewTasks(),
@@ -83,25 +83,25 @@ func New(cfg Config) *Runner {
 func (r *Runner) Close() { r.tasks.Close() }
 
 // errRetry means that the transaction has to be tried again under a new transaction id.
-var errAgain = errors.New("txn: the txid was refused")
+var errRetry = errors.New("txn: the txid was refused")
 
 // errStaleLimits is an errRetry for which the cause is that the holders know other limits of the namespace.
-var errLimits = fmt.Errorf("%w for its limits", errAgain)
+var errStaleLimits = fmt.Errorf("%w for its limits", errRetry)
 
 // errLocked is an errStaleLimits for which the cause is that a holder knows of a lock. The lock may have been lifted,
 // so this node catches up with the log before it reports the lock to the caller.
-var errLocked = fmt.Errorf("%w, which lock it", errLimits)
+var errLocked = fmt.Errorf("%w, which lock it", errStaleLimits)
 
 // Run runs one transaction until it is decided or ctx ends. Errors are *dsv.Error. After
 // KindUnavailable nothing took effect. After KindUnknownOutcome the transaction may still
 // take effect; the error has its id in Operation.
 func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 	for try := 0; ; try++ {
-		res, err := r.attempt(ctx, req)
+		res, err := r.runAttempt(ctx, req)
 		for res.Status.Code == meta.CodeOvertaken { // this node knows of the later version now
-			res, err = r.attempt(ctx, req)
+			res, err = r.runAttempt(ctx, req)
 		}
-		if !errors.Is(err, errAgain) {
+		if !errors.Is(err, errRetry) {
 			return res, err
 		}
 		if try > 0 && errors.Is(err, errLocked) {
@@ -124,7 +124,7 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 // partitions of the parent namespaces.
 func (r *Runner) catchUp(ctx context.Context, ns dsv.Namespace, cause error) error {
 	partitions := []dsv.Partition{r.parts.PartitionOf(ns)}
-	if errors.Is(cause, errLimits) {
+	if errors.Is(cause, errStaleLimits) {
 		partitions = lists.Map(meta.Lineage(ns), r.parts.PartitionOf)
 		slices.Sort(partitions)
 	}
@@ -167,7 +167,7 @@ func quorumError(have, need int, silent []string, cause error) error {
 	return e
 }
 
-func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err error) {
+func (r *Runner) runAttempt(ctx context.Context, req *Request) (res Result, err error) {
 	if err := r.Admit(req); err != nil {
 		return Result{}, err
 	}
@@ -177,10 +177,10 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (res Result, err err
 		return Result{}, err
 	}
 	a := &attempt{
-		r: r, req: req, need: r.member.Quorum.W, holders: conf.Holders[p], learners: conf.Learners(p), preimage: make([]byte, 32),
-		acks:  make(chan ackMsg, conf.Q.N),
-		log:   make(chan error, 1),
-		acked: make([]*metapb.Ack, conf.Q.N),
+		r: r, req: req, writeQuorum: r.member.Quorum.W, holders: conf.Holders[p], learners: conf.Learners(p), preimage: make([]byte, 32),
+		replies:      make(chan prepareReply, conf.Q.N),
+		probeResult:  make(chan error, 1),
+		verifiedAcks: make([]*metapb.Ack, conf.Q.N),
 	}
 	_, _ = rand.Read(a.preimage)
 	a.tx = dsv.TxIDOf(p, r.parts.EstimateE(p), r.member.Node, a.preimage)
@@ -220,9 +220,9 @@ func (a *attempt) sendPrepare(to dsv.NodeID, rank int, done func(*metapb.Ack, er
 	r := a.r
 	q := a.prepareRequest(to, rank)
 	proof := a.proof()
-	send := func() peer.GiveUp { return r.peers.Prepare(r.tasks.Ctx, to, q, proof, done) }
+	send := func() peer.AbandonFunc { return r.peers.Prepare(r.tasks.Ctx, to, q, proof, done) }
 	if to != r.member.Node {
-		a.giveUps = append(a.giveUps, send())
+		a.abandons = append(a.abandons, send())
 	} else if !r.prepareLocally(send, q) {
 		done(nil, replica.ErrStopped)
 	}
@@ -246,7 +246,7 @@ func (a *attempt) prepareRequest(to dsv.NodeID, rank int) replica.PrepareRequest
 
 // prepareLocally runs send, a PREPARE to this node, on a new goroutine, and then wipes the requests' shards. If the
 // runner is closed, it only wipes them, and returns false.
-func (r *Runner) prepareLocally(send func() peer.GiveUp, requests ...replica.PrepareRequest) bool {
+func (r *Runner) prepareLocally(send func() peer.AbandonFunc, requests ...replica.PrepareRequest) bool {
 	wipe := func() {
 		for _, q := range requests {
 			crypt.Wipe(q.Shards)

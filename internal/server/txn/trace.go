@@ -39,7 +39,7 @@ func (p *phases) end(res Result, err error) {
 	if res.Position != (dsv.Position{}) {
 		p.current.SetPosition(res.Position)
 	}
-	if errors.Is(err, errAgain) {
+	if errors.Is(err, errRetry) {
 		err = errRetried
 	}
 	p.current.End(err)

@@ -131,7 +131,7 @@ func TestGuest(t *testing.T) {
 			t.Fatal(err)
 		}
 		ways[m.ID](&cfg.Log)
-		n, err := node.New(cfg, node.World{Logger: slog.New(slog.NewTextHandler(said, nil))})
+		n, err := node.New(cfg, node.Environment{Logger: slog.New(slog.NewTextHandler(said, nil))})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -191,7 +191,7 @@ func (c *Gateway) Batch(_ context.Context, s *coordinator.Session, ns dsv.Namesp
 	if err := s.CheckBatch(ns, ops, m); err != nil {
 		return out, err
 	}
-	if s.Hold == nil {
+	if s.ChargeMemory == nil {
 		return out, errors.New("the session counts no memory")
 	}
 	err = c.enter("batch")

@@ -45,9 +45,9 @@ func (c *Gateway) CreateChild(ctx context.Context, _ *coordinator.Session, q dsv
 	return l, nil
 }
 
-// CreateChildFor gives every child a fixed end.
-func (c *Gateway) CreateChildFor(ctx context.Context, s *coordinator.Session, q coordinator.ChildSpec) (dsv.Login, error) {
-	return c.CreateChild(ctx, s, dsv.ChildRequest{Life: q.Life.TTL})
+// CreateChildFromSpec gives every child a fixed end.
+func (c *Gateway) CreateChildFromSpec(ctx context.Context, s *coordinator.Session, q coordinator.ChildSpec) (dsv.Login, error) {
+	return c.CreateChild(ctx, s, dsv.ChildRequest{Life: q.Lifetime.TTL})
 }
 
 // RenewToken only describes a token, since all are static here.

@@ -17,7 +17,7 @@ func (c *Gateway) Mounts(context.Context, *coordinator.Session, string, dsv.Cons
 	return nil, errNeedsLog
 }
 
-func (c *Gateway) Unmounted(context.Context, *coordinator.Session, dsv.Namespace) (string, error) {
+func (c *Gateway) FindUnmounted(context.Context, *coordinator.Session, dsv.Namespace) (string, error) {
 	return "", errNeedsLog
 }
 

@@ -15,8 +15,8 @@ func (c *Gateway) ListPolicy(context.Context, *coordinator.Session, string) (dsv
 	return dsv.Policy{Roles: []dsv.Role{}, Issuers: []dsv.Issuer{}, Bindings: []dsv.Binding{}}, "", err
 }
 
-// Who knows only the caller.
-func (c *Gateway) Who(ctx context.Context, s *coordinator.Session, p dsv.Path, _ string) ([]dsv.Rights, string, error) {
+// WhoCanAccess knows only the caller.
+func (c *Gateway) WhoCanAccess(ctx context.Context, s *coordinator.Session, p dsv.Path, _ string) ([]dsv.Rights, string, error) {
 	rights, err := c.Explain(ctx, s, p, dsv.Subject{})
 	return []dsv.Rights{rights}, "", err
 }

@@ -124,7 +124,7 @@ func (c *Gateway) Operation(_ context.Context, _ *coordinator.Session, id dsv.Tx
 	return out, err
 }
 
-func (c *Gateway) Read(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, asked []coordinator.Question, how dsv.Consistency) (out []coordinator.Answer, err error) {
+func (c *Gateway) Read(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, asked []coordinator.ReadQuery, how dsv.Consistency) (out []coordinator.ReadResult, err error) {
 	err = c.enter("read")
 	defer c.mu.Unlock()
 	for _, q := range asked {
@@ -133,13 +133,13 @@ func (c *Gateway) Read(_ context.Context, _ *coordinator.Session, ns dsv.Namespa
 		if !q.Value {
 			f.Value = dsv.Secret{}
 		}
-		out = append(out, coordinator.Answer{Found: f, Err: missing})
+		out = append(out, coordinator.ReadResult{Found: f, Err: missing})
 	}
 	return out, err
 }
 
 func (c *Gateway) Namespaces(_ context.Context, s *coordinator.Session, o dsv.ListOptions) (dsv.Namespaces, error) {
-	roots, err := s.Listable(o.Prefix)
+	roots, err := s.AuthorizeListing(o.Prefix)
 	if err != nil {
 		return dsv.Namespaces{}, err
 	}
@@ -173,10 +173,10 @@ func (c *Gateway) Changes(_ context.Context, _ *coordinator.Session, ns dsv.Name
 	return out, err
 }
 
-func (c *Gateway) Answered(*coordinator.Session, dsv.Namespace, string) (request.KeyState, error) {
+func (c *Gateway) IdempotencyKeyState(*coordinator.Session, dsv.Namespace, string) (request.KeyState, error) {
 	return request.KeyUndecided, nil
 }
 
-func (c *Gateway) Turn(context.Context, *coordinator.Session) (func(), error) {
+func (c *Gateway) AcquireCPU(context.Context, *coordinator.Session) (func(), error) {
 	return func() {}, nil
 }

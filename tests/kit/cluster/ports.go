@@ -19,7 +19,7 @@ func freeBlock(n int) (int, error) {
 		base := (firstBlock + rand.IntN(lastPort-firstBlock-n)) / 10 * 10
 		ok := true
 		for p := base; ok && p < base+n; p++ {
-			ok = dev.Claim(p)
+			ok = dev.ClaimPort(p)
 		}
 		if ok {
 			return base, nil

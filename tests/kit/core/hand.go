@@ -226,7 +226,7 @@ func (h *Hand) Status(i int) (s meta.TxStatus) {
 
 // Answer is what node i would tell a reader of an operation's key, with its
 // shard of that operation.
-func (h *Hand) Answer(i, op int) (replica.Answer, error) {
+func (h *Hand) Answer(i, op int) (replica.FetchResponse, error) {
 	q := replica.FetchRequest{Path: Path(h.NS.String(), h.ops[op].Key), Set: h.Set(op)}
 	h.c.Nodes[i].View(func(tx store.Txn) error {
 		versions, err := meta.History(tx, h.Tx.Partition, q.Path, nil)

@@ -71,7 +71,7 @@ type Node struct {
 func (n *Node) Config() replica.Config {
 	c := n.c
 	return replica.Config{Node: n.ID, ClusterID: c.conf.ClusterID, Quorum: c.opt.Quorum, Partitions: c.opt.Partitions,
-		RowKey: dsv.SecretOf(rowKey(n.ID)), MemberKey: dsv.SecretOf(c.memberKey(n.ID).Seed()), Clean: !n.unclean.Load(), Checked: n.wasChecked, Incarnation: dsv.NewIncarnation(), StagedBytes: c.opt.StagedBytes, KeepLog: c.opt.KeepLog, Logger: c.log, Room: n.hasRoom}
+		RowKey: dsv.SecretOf(rowKey(n.ID)), MemberKey: dsv.SecretOf(c.memberKey(n.ID).Seed()), Clean: !n.unclean.Load(), OnChecked: n.wasChecked, Incarnation: dsv.NewIncarnation(), StagedBytes: c.opt.StagedBytes, LogRetention: c.opt.KeepLog, Logger: c.log, HasRoom: n.hasRoom}
 }
 
 // rowKey is each node's own.
@@ -137,8 +137,8 @@ func (n *Node) Open(rc replica.Config) error {
 	}
 	n.Pool = peer.NewPool(peer.PoolConfig{Self: n.ID, Members: members, Listener: l, Handler: n.serve, Stores: n.Peers.Stores, Logger: c.log,
 		Dial: c.Net.DialFrom(n.Host)})
-	n.Peers.Use(n.Pool)
-	n.Peers.Connect(&peer.Local{
+	n.Peers.SetPool(n.Pool)
+	n.Peers.SetLocal(&peer.Local{
 		Member:     n.Rep.Member,
 		Database:   n.Rep.Database,
 		Partitions: n.Rep.Partitions,
@@ -206,7 +206,7 @@ func (n *Node) Open(rc replica.Config) error {
 }
 
 // GatewayConfig returns the configuration of a gateway on this node, whose status asks probe about the members.
-func (n *Node) GatewayConfig(probe status.Probe) coordinator.Config {
+func (n *Node) GatewayConfig(probe status.NodeView) coordinator.Config {
 	timeout := cmp.Or(n.c.opt.Timeout, coordinator.DefaultTimeout)
 	return coordinator.Config{
 		Member:     n.Rep.Member,
@@ -237,7 +237,7 @@ func (n *Node) GatewayConfig(probe status.Probe) coordinator.Config {
 			Clock:      n.Rep.Clock,
 			Inspector:  n.Rep.Inspector,
 			Peers:      n.Peers,
-			Probe:      probe,
+			NodeView:   probe,
 			Timeout:    timeout,
 		}),
 		Timeout: timeout,
@@ -414,16 +414,16 @@ func (n *Node) View(f func(store.Txn) error) {
 // noProbe is a coordinator.Probe that knows nothing: these nodes have neither gossip nor keepers.
 type noProbe struct{}
 
-func (noProbe) Members() []dsv.MemberStatus      { return nil }
-func (noProbe) Keepers() []dsv.KeeperStatus      { return nil }
-func (noProbe) Certificates() []dsv.Certificate  { return nil }
-func (noProbe) MissingKeepers() int              { return 0 }
-func (noProbe) LastAnswer(dsv.NodeID) *wire.Info { return nil }
+func (noProbe) Members() []dsv.MemberStatus     { return nil }
+func (noProbe) Keepers() []dsv.KeeperStatus     { return nil }
+func (noProbe) Certificates() []dsv.Certificate { return nil }
+func (noProbe) MissingKeepers() int             { return 0 }
+func (noProbe) LastInfo(dsv.NodeID) *wire.Info  { return nil }
 
 func (noProbe) Backups(map[dsv.NodeID]*wire.Info) status.Backups { return status.Backups{} }
 
 func (noProbe) Placement() (placement.Zones, dsv.KeeperSet) { return nil, dsv.KeeperSet{} }
 func (noProbe) Findings() []*health.Finding                 { return nil }
 func (noProbe) Copy(dsv.NodeID) divergence.Copy             { return divergence.Copy{} }
-func (noProbe) Start(dsv.NodeID) status.Start               { return status.Start{} }
+func (noProbe) StartState(dsv.NodeID) status.StartState     { return status.StartState{} }
 func (noProbe) Self() dsv.MemberStatus                      { return dsv.MemberStatus{} }

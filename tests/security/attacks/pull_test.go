@@ -145,7 +145,7 @@ func TestForgedGossipOnlyStartsPulls(t *testing.T) {
 			t.Fatal("a healthy cluster pulls")
 		}
 		for _, id := range c.Members() {
-			victim.Rep.Gossip.HearProgress(id, []*wire.Progress{{Offset: dsv.LogPlaces - 1, ReadsKafka: true}, {Partition: 77}})
+			victim.Rep.Gossip.ObserveProgress(id, []*wire.Progress{{Offset: dsv.LogPlaces - 1, ReadsKafka: true}, {Partition: 77}})
 		}
 		work()
 		if len(pulls) == 0 {

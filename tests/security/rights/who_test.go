@@ -50,9 +50,9 @@ func TestWhoHasPages(t *testing.T) {
 			c.Must(err)
 			c.gateway.Applied(commitlog.Control, c.Append(commitlog.Control, c.Signed(s)))
 		}
-		first, next, err := c.gateway.Gateway.Access.Who(t.Context(), c.gateway.Session(), mine, "")
+		first, next, err := c.gateway.Gateway.Access.WhoCanAccess(t.Context(), c.gateway.Session(), mine, "")
 		c.Must(err)
-		second, last, err := c.gateway.Gateway.Access.Who(t.Context(), c.gateway.Session(), mine, next)
+		second, last, err := c.gateway.Gateway.Access.WhoCanAccess(t.Context(), c.gateway.Session(), mine, next)
 		c.Must(err)
 		ids := map[string]bool{}
 		for _, rights := range append(first, second...) {

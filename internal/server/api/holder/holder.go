@@ -42,20 +42,20 @@ func (p Protocol) Routes() []api.Route {
 	})
 	return append(native,
 		api.Route{Method: http.MethodGet, Pattern: direct.PathConfig, Guard: api.Signed, Handle: p.config},
-		loginStep(direct.PathLoginKeys, coordinator.DirectLogin.Keys),
-		loginStep(direct.PathLoginTerms, coordinator.DirectLogin.Terms),
-		loginStep(direct.PathLoginEndorse, coordinator.DirectLogin.Endorse),
-		withParts(direct.PathRead, read),
-		withParts(direct.PathPrepare, prepare),
-		withParts(direct.PathCommit, commit),
-		plain(direct.PathRights, coordinator.Holder.Rights),
-		plain(direct.PathCopy, coordinator.Holder.Copy),
-		plain(direct.PathKey, coordinator.Holder.Key),
-		plain(direct.PathBegin, coordinator.Holder.Begin),
-		plain(direct.PathOutcome, coordinator.Holder.Outcome),
-		plain(direct.PathChild, coordinator.Holder.Child),
-		plain(direct.PathLookup, coordinator.Holder.Lookup),
-		plain(direct.PathRevoke, coordinator.Holder.Revoke),
+		loginRoute(direct.PathLoginKeys, coordinator.DirectLogin.Keys),
+		loginRoute(direct.PathLoginTerms, coordinator.DirectLogin.Terms),
+		loginRoute(direct.PathLoginEndorse, coordinator.DirectLogin.Endorse),
+		multipartRoute(direct.PathRead, read),
+		multipartRoute(direct.PathPrepare, prepare),
+		multipartRoute(direct.PathCommit, commit),
+		messageRoute(direct.PathRights, coordinator.Holder.Rights),
+		messageRoute(direct.PathCopy, coordinator.Holder.Copy),
+		messageRoute(direct.PathKey, coordinator.Holder.Key),
+		messageRoute(direct.PathBegin, coordinator.Holder.Begin),
+		messageRoute(direct.PathOutcome, coordinator.Holder.Outcome),
+		messageRoute(direct.PathChild, coordinator.Holder.Child),
+		messageRoute(direct.PathLookup, coordinator.Holder.Lookup),
+		messageRoute(direct.PathRevoke, coordinator.Holder.Revoke),
 	)
 }
 
@@ -66,7 +66,7 @@ func (p Protocol) config(c *api.Call) error {
 
 // multipartRoute returns a route whose handler gets the decoded message and the binary parts that follow it. They are
 // wiped when it returns.
-func withParts[Q any](path string, handle func(*api.Call, coordinator.Holder, Q, [][]byte) error) api.Route {
+func multipartRoute[Q any](path string, handle func(*api.Call, coordinator.Holder, Q, [][]byte) error) api.Route {
 	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Authenticated, Handle: func(c *api.Call) error {
 		return receive(c, direct.MaxBody, func(q Q, parts [][]byte) error {
 			return handle(c, c.Gateway.EndToEnd.Holder(c.Session), q, parts)
@@ -75,18 +75,18 @@ func withParts[Q any](path string, handle func(*api.Call, coordinator.Holder, Q,
 }
 
 // loginRoute returns the route for one step of an end-to-end login. It needs no token.
-func loginStep[A any](path string, serve func(coordinator.DirectLogin, context.Context, direct.Login) (A, error)) api.Route {
+func loginRoute[A any](path string, serve func(coordinator.DirectLogin, context.Context, direct.Login) (A, error)) api.Route {
 	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Signed, Handle: func(c *api.Call) error {
 		member, err := c.DirectLogin()
 		if err != nil {
 			return err
 		}
 		return receive(c, direct.MaxLoginBody, func(q direct.Login, _ [][]byte) error {
-			answer, err := serve(member, c.Context(), q)
+			response, err := serve(member, c.Context(), q)
 			if err == nil && path != direct.PathLoginKeys { // Anybody gets the keys.
-				c.LoggedIn()
+				c.MarkLoggedIn()
 			}
-			return send(c, answer, err)
+			return send(c, response, err)
 		})
 	}}
 }
@@ -110,10 +110,10 @@ func receive[Q any](c *api.Call, limit int, handle func(Q, [][]byte) error) erro
 }
 
 // messageRoute returns a route that takes one message and answers with one.
-func plain[Q, A any](path string, serve func(coordinator.Holder, context.Context, Q) (A, error)) api.Route {
-	return withParts(path, func(c *api.Call, h coordinator.Holder, q Q, _ [][]byte) error {
-		answer, err := serve(h, c.Context(), q)
-		return send(c, answer, err)
+func messageRoute[Q, A any](path string, serve func(coordinator.Holder, context.Context, Q) (A, error)) api.Route {
+	return multipartRoute(path, func(c *api.Call, h coordinator.Holder, q Q, _ [][]byte) error {
+		response, err := serve(h, c.Context(), q)
+		return send(c, response, err)
 	})
 }
 
@@ -141,8 +141,8 @@ func commit(c *api.Call, h coordinator.Holder, q direct.Commit, parts [][]byte) 
 	if len(parts) != 1 {
 		return direct.ErrMalformed
 	}
-	verdict, err := h.Commit(c.Context(), q, parts[0])
-	return send(c, verdict, err)
+	result, err := h.Commit(c.Context(), q, parts[0])
+	return send(c, result, err)
 }
 
 // send answers with a message and further parts, or returns err.

@@ -28,7 +28,7 @@ func (p Protocol) Routes() []api.Route {
 func (Protocol) Token(http.Header) (token string, sent bool) { return "", false }
 
 // ParsePath returns the zero path, because no route names a secret.
-func (Protocol) Names(*api.Call) (dsv.Path, error) { return dsv.Path{}, nil }
+func (Protocol) ParsePath(*api.Call) (dsv.Path, error) { return dsv.Path{}, nil }
 
 // WriteError answers in plain text.
 func (Protocol) WriteError(c *api.Call, e *dsv.Error) {

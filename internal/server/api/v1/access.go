@@ -11,7 +11,7 @@ func (c call) who() error {
 	if err != nil {
 		return err
 	}
-	rights, next, err := c.Gateway.Access.Who(c.Context(), c.Session, path, c.query.Get("after"))
+	rights, next, err := c.Gateway.Access.WhoCanAccess(c.Context(), c.Session, path, c.query.Get("after"))
 	return c.reply(struct {
 		Rights []dsv.Rights `json:"rights"`
 		Next   string       `json:"next"`

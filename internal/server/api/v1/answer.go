@@ -27,7 +27,7 @@ func (c call) reply(v any, err error) error {
 }
 
 // replyWithPosition is reply for a response that reflects a log offset: see setPosition.
-func (c call) replyAt(v any, err error, p dsv.Position, lag time.Duration, local bool) error {
+func (c call) replyWithPosition(v any, err error, p dsv.Position, lag time.Duration, local bool) error {
 	if err == nil {
 		c.setPosition(p, lag, local)
 	}

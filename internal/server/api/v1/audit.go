@@ -14,12 +14,12 @@ import (
 // auditRoute returns a route under /v1/audit. The namespace is in the query, so the gateway authorizes it.
 func auditRoute(name string, query func(call) (any, error), params ...string) api.Route {
 	handle := func(c call) error {
-		c.Extend(coordinator.AuditTimeout)
-		answer, err := query(c)
+		c.ExtendDeadline(coordinator.AuditTimeout)
+		result, err := query(c)
 		if err != nil {
 			return err
 		}
-		return c.reply(answer, c.Authenticate()) // The token may have been revoked meanwhile.
+		return c.reply(result, c.Authenticate()) // The token may have been revoked meanwhile.
 	}
 	return api.Route{
 		Method:  http.MethodGet,

@@ -11,12 +11,12 @@ import (
 
 // batch is POST …/batch.
 func (c call) batch() error {
-	m, err := c.meta()
+	m, err := c.writeMeta()
 	if err != nil {
 		return err
 	}
 	ops, err := c.readOps()
-	defer wipe(ops)
+	defer wipeValues(ops)
 	if err != nil {
 		return err
 	}
@@ -34,13 +34,13 @@ func (c call) batch() error {
 		f.Value.Wipe()
 	}
 	defer clear(b)
-	if err := c.Hold(len(b)); err != nil {
+	if err := c.ChargeMemory(len(b)); err != nil {
 		return err
 	}
 	return c.Send(http.StatusOK, mediaJSON, b)
 }
 
-func wipe(ops []dsv.Op) {
+func wipeValues(ops []dsv.Op) {
 	for _, op := range ops {
 		op.Value.Wipe()
 	}
@@ -51,7 +51,7 @@ func wipe(ops []dsv.Op) {
 func (c call) readOps() (ops []dsv.Op, err error) {
 	err = c.jsonBody(dsv.MaxBatchBytes, func(d *decoder, name string) error {
 		if name != "operations" {
-			return errUnknown
+			return errUnknownField
 		}
 		return d.array(name, dsv.MaxBatchOps, func() error {
 			r := opReader{maxValue: c.MaxValue()}
@@ -114,7 +114,7 @@ func (r *opReader) field(d *decoder, name string) (err error) {
 		r.IfVersion = new(uint64)
 		*r.IfVersion, err = d.uint(name, 0)
 	default:
-		return r.option(d, name)
+		return r.optionField(d, name)
 	}
 	r.given = append(r.given, name)
 	return err

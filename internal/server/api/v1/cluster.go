@@ -23,7 +23,7 @@ func (c call) operation() error {
 		return err
 	}
 	o, err := c.Gateway.Secrets.Operation(c.Context(), c.Session, id)
-	return c.replyAt(o, err, o.Position, 0, false)
+	return c.replyWithPosition(o, err, o.Position, 0, false)
 }
 
 // reshare is PUT /v1/keepers.
@@ -32,7 +32,7 @@ func (c call) reshare() error {
 	if err != nil {
 		return err
 	}
-	command, err := c.command(body.Reveal())
+	command, err := c.signedCommand(body.Reveal())
 	if err != nil {
 		return err
 	}
@@ -57,19 +57,19 @@ func decodeKeeperSet(body []byte) (k dsv.KeeperSet, err error) {
 		case "keepers":
 			return d.array(name, maxKeepers, func() error {
 				var t dsv.KeeperAddress
-				err := d.object(name, into(map[string]any{"keeper": (*string)(&t.Keeper), "addr": &t.Addr}))
+				err := d.object(name, intoVariables(map[string]any{"keeper": (*string)(&t.Keeper), "addr": &t.Addr}))
 				k.Keepers = append(k.Keepers, t)
 				return err
 			})
 		}
-		return errUnknown
+		return errUnknownField
 	})
 	return k, err
 }
 
 // rotate is POST /v1/keys/rotate.
 func (c call) rotate() error {
-	command, err := c.command(nil)
+	command, err := c.signedCommand(nil)
 	if err != nil {
 		return err
 	}
@@ -81,10 +81,10 @@ func (c call) rotate() error {
 
 // signedCommand returns the admin command that the request and its body make up. The header DSV-Signature has the id of
 // an admin token, a dot, and the signature in base64url without padding.
-func (c call) command(body []byte) (m coordinator.Command, err error) {
+func (c call) signedCommand(body []byte) (m coordinator.Command, err error) {
 	author, signature, _ := strings.Cut(c.Header("Dsv-Signature"), ".")
 	m.Author = author
-	m.Text = append([]byte(c.Route.Method+" "+c.Route.Pattern+"\n"), body...)
+	m.Payload = append([]byte(c.Route.Method+" "+c.Route.Pattern+"\n"), body...)
 	m.Signature, err = base64.RawURLEncoding.DecodeString(signature)
 	if err != nil || author == "" {
 		return m, dsv.Invalid("DSV-Signature", "is missing or malformed: dsvctl makes it")

@@ -21,7 +21,7 @@ func (c call) env() error {
 	q := &req.EnvRequest
 	defer func() {
 		clear(q.Text)
-		wipe(q.Values)
+		wipeValues(q.Values)
 	}()
 	if err := c.readEnv(q); err != nil {
 		return err
@@ -38,7 +38,7 @@ func (c call) env() error {
 
 // envOptions reads the query and the headers of a request.
 func (c call) envOptions() (envfile.Request, error) {
-	m, metaErr := c.meta()
+	m, metaErr := c.writeMeta()
 	o, optionsErr := c.readOptions()
 	update, updateErr := c.boolParam("update")
 	dryRun, dryRunErr := c.boolParam("dry_run")
@@ -87,7 +87,7 @@ func (c call) readEnv(q *dsv.EnvRequest) error {
 		case "values":
 			return d.object(name, func(d *decoder, key string) error { return c.readEnvValue(d, key, q) })
 		}
-		return errUnknown
+		return errUnknownField
 	})
 }
 

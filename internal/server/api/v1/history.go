@@ -25,7 +25,7 @@ func (c call) namespaceHistory() (err error) {
 		return err
 	}
 	h, err := c.Gateway.History.NamespaceHistory(c.Context(), c.Session, c.Path.NS, o)
-	return c.replyAt(h, err, h.Position, 0, false)
+	return c.replyWithPosition(h, err, h.Position, 0, false)
 }
 
 // planRollback is GET /v1/ns/{ns}/rollback.
@@ -42,5 +42,5 @@ func (c call) planRollback() error {
 		return dsv.Invalid("after", dsv.AsError(err).Detail)
 	}
 	plan, err := c.Gateway.History.PlanRollback(c.Context(), c.Session, c.Path.NS, o)
-	return c.replyAt(plan, err, plan.Position, 0, false)
+	return c.replyWithPosition(plan, err, plan.Position, 0, false)
 }

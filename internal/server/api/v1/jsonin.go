@@ -20,7 +20,7 @@ import (
 type decoder struct{ in *jsontext.Decoder }
 
 // errUnknownField is what a field callback returns for a name it does not know.
-var errUnknown = errors.New("v1: unknown field")
+var errUnknownField = errors.New("v1: unknown field")
 
 // decodeObject reads b as one object and nothing after it. field is called at each member's value and reads it, or
 // returns errUnknownField.
@@ -32,14 +32,14 @@ func decodeObject(b []byte, field func(d *decoder, name string) error) error {
 	}
 	end := d.in.InputOffset()
 	if _, err := d.in.ReadToken(); err != io.EOF {
-		return faultAt("body", "has data after the JSON object", end)
+		return errorAt("body", "has data after the JSON object", end)
 	}
 	return nil
 }
 
 // intoVariables returns a field callback for an object without secrets. It reads each field into the variable of that
 // name, by the variable's type: a string, a positive number, base64, or a type that decoder.variable reads.
-func into(variables map[string]any) func(*decoder, string) error {
+func intoVariables(variables map[string]any) func(*decoder, string) error {
 	return func(d *decoder, name string) (err error) {
 		switch v := variables[name].(type) {
 		case *string:
@@ -57,13 +57,13 @@ func into(variables map[string]any) func(*decoder, string) error {
 	}
 }
 
-func faultAt(field, detail string, offset int64) error {
+func errorAt(field, detail string, offset int64) error {
 	return dsv.Invalid(field, fmt.Sprintf("%s (at byte %d of the body)", detail, offset+1))
 }
 
 // errorHere returns an error that points at the decoder's current offset in the body.
-func (d *decoder) fault(field, detail string) error {
-	return faultAt(field, detail, d.in.InputOffset())
+func (d *decoder) errorHere(field, detail string) error {
+	return errorAt(field, detail, d.in.InputOffset())
 }
 
 // malformed replaces an error of jsontext, whose text may quote a part of a secret.
@@ -71,11 +71,11 @@ func (d *decoder) malformed(field string, err error) error {
 	e, ok := errors.AsType[*jsontext.SyntacticError](err)
 	switch {
 	case !ok:
-		return d.fault(field, "is not JSON")
+		return d.errorHere(field, "is not JSON")
 	case e.Err == jsontext.ErrDuplicateName:
-		return dsv.Invalid(clip(e.JSONPointer.LastToken()), "is given twice")
+		return dsv.Invalid(truncateName(e.JSONPointer.LastToken()), "is given twice")
 	}
-	return faultAt(field, "is not well-formed JSON in UTF-8", e.ByteOffset)
+	return errorAt(field, "is not well-formed JSON in UTF-8", e.ByteOffset)
 }
 
 // token reads a bracket, true or false.
@@ -87,37 +87,37 @@ func (d *decoder) token(field string) error {
 }
 
 // object reads {"name": value, …} with no name twice.
-func (d *decoder) object(at string, field func(d *decoder, name string) error) error {
+func (d *decoder) object(objectName string, field func(d *decoder, name string) error) error {
 	if d.in.PeekKind() != '{' {
-		return d.fault(at, "must be a JSON object")
+		return d.errorHere(objectName, "must be a JSON object")
 	}
-	if err := d.token(at); err != nil {
+	if err := d.token(objectName); err != nil {
 		return err
 	}
 	for d.in.PeekKind() == '"' {
-		name, err := d.text(at)
+		name, err := d.text(objectName)
 		if err != nil {
 			return err
 		}
 		rest := bytes.TrimLeft(d.in.UnreadBuffer(), " \t\r\n")
 		if !bytes.HasPrefix(rest, []byte{':'}) { // Otherwise the error would blame the value.
-			return d.fault(at, "is not JSON: a colon is missing")
+			return d.errorHere(objectName, "is not JSON: a colon is missing")
 		}
 		err = field(d, name)
-		if err == errUnknown {
-			return dsv.Invalid(clip(name), "is not known here")
+		if err == errUnknownField {
+			return dsv.Invalid(truncateName(name), "is not known here")
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return d.token(at) // jsontext accepts only } here
+	return d.token(objectName) // jsontext accepts only } here
 }
 
 // array reads [item, …], at most limit of them, and calls item at each.
 func (d *decoder) array(field string, limit int, item func() error) error {
 	if d.in.PeekKind() != '[' {
-		return d.fault(field, "must be a JSON array")
+		return d.errorHere(field, "must be a JSON array")
 	}
 	if err := d.token(field); err != nil {
 		return err
@@ -137,9 +137,9 @@ func (d *decoder) array(field string, limit int, item func() error) error {
 const maxNumber = 1<<53 - 1
 
 // uint reads a whole number that is at least minValue.
-func (d *decoder) uint(field string, low uint64) (uint64, error) {
+func (d *decoder) uint(field string, minValue uint64) (uint64, error) {
 	if d.in.PeekKind() != jsontext.KindNumber {
-		return 0, d.fault(field, "must be a whole number")
+		return 0, d.errorHere(field, "must be a whole number")
 	}
 	text, err := d.in.ReadValue()
 	if err != nil {
@@ -148,9 +148,9 @@ func (d *decoder) uint(field string, low uint64) (uint64, error) {
 	rest := d.in.UnreadBuffer()
 	leadingZero := len(rest) > 0 && '0' <= rest[0] && rest[0] <= '9' // given 01, jsontext reads only the 0
 	v, err := strconv.ParseUint(string(text), 10, 64)
-	inRange := low <= v && v <= maxNumber
+	inRange := minValue <= v && v <= maxNumber
 	if err != nil || !inRange || leadingZero {
-		return 0, dsv.Invalid(field, fmt.Sprintf("must be a whole number from %d to %d", low, maxNumber))
+		return 0, dsv.Invalid(field, fmt.Sprintf("must be a whole number from %d to %d", minValue, maxNumber))
 	}
 	return v, nil
 }
@@ -159,15 +159,15 @@ func (d *decoder) uint(field string, low uint64) (uint64, error) {
 func (d *decoder) bool(field string) (bool, error) {
 	kind := d.in.PeekKind()
 	if kind != jsontext.KindTrue && kind != jsontext.KindFalse {
-		return false, d.fault(field, "must be true or false")
+		return false, d.errorHere(field, "must be true or false")
 	}
 	return kind == jsontext.KindTrue, d.token(field)
 }
 
 // stringBytes reads a string into a new buffer, which the caller wipes if it is secret.
-func (d *decoder) str(field string) ([]byte, error) {
+func (d *decoder) stringBytes(field string) ([]byte, error) {
 	if d.in.PeekKind() != '"' {
-		return nil, d.fault(field, "must be a string")
+		return nil, d.errorHere(field, "must be a string")
 	}
 	quoted, err := d.in.ReadValue()
 	if err != nil {
@@ -185,13 +185,13 @@ func (d *decoder) str(field string) ([]byte, error) {
 
 // text reads a string; the body bounds its length.
 func (d *decoder) text(field string) (string, error) {
-	raw, err := d.str(field)
+	raw, err := d.stringBytes(field)
 	return string(raw), err
 }
 
 // secretText reads a string, and returns its bytes as a secret.
 func (d *decoder) secretText(field string, limit int) (dsv.Secret, error) {
-	raw, err := d.str(field)
+	raw, err := d.stringBytes(field)
 	if len(raw) > limit {
 		clear(raw)
 		return dsv.Secret{}, api.TooLarge(field, limit, "bytes")
@@ -201,7 +201,7 @@ func (d *decoder) secretText(field string, limit int) (dsv.Secret, error) {
 
 // secretBase64 reads a string in strict, padded standard base64 as a secret.
 func (d *decoder) secretBase64(field string, limit int) (dsv.Secret, error) {
-	raw, err := d.str(field)
+	raw, err := d.stringBytes(field)
 	defer clear(raw)
 	switch {
 	case err != nil:
@@ -225,7 +225,7 @@ func (d *decoder) secretBase64(field string, limit int) (dsv.Secret, error) {
 }
 
 // truncateName shortens a name that an error quotes.
-func clip(s string) string {
+func truncateName(s string) string {
 	if len(s) > 64 {
 		s = s[:64] + "…"
 	}

@@ -48,7 +48,7 @@ func decodeForTest(b []byte) (decoded, error) {
 				return err
 			})
 		default:
-			return errUnknown
+			return errUnknownField
 		}
 		return err
 	})

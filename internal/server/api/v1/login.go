@@ -47,7 +47,7 @@ func (c call) loginAppRole() error {
 func (c call) credentialBody(field string, credential *dsv.Secret, others map[string]any) error {
 	err := c.jsonBody(0, func(d *decoder, name string) (err error) {
 		if name != field {
-			return into(others)(d, name)
+			return intoVariables(others)(d, name)
 		}
 		*credential, err = d.secretText(name, dsv.MaxJWT)
 		return err
@@ -65,7 +65,7 @@ func (c call) replyToken(l dsv.Login, err error) error {
 		return err
 	}
 	defer l.Token.Wipe()
-	c.LoggedIn()
+	c.MarkLoggedIn()
 	described, err := json.Marshal(l)
 	if err != nil {
 		return err

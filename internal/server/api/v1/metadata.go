@@ -26,7 +26,7 @@ func (c call) metadata() error {
 	if err == nil {
 		c.W.Header().Set("DSV-Level", strconv.FormatUint(uint64(m.Level), 10))
 	}
-	return c.replyAt(m, err, m.Position, 0, isLocal(o))
+	return c.replyWithPosition(m, err, m.Position, 0, isLocal(o))
 }
 
 // limits is GET …/limits.
@@ -36,23 +36,23 @@ func (c call) limits() error {
 		return err
 	}
 	l, err := c.Gateway.Secrets.Limits(c.Context(), c.Session, c.Path.NS, o)
-	return c.replyAt(l, err, l.Position, 0, isLocal(o))
+	return c.replyWithPosition(l, err, l.Position, 0, isLocal(o))
 }
 
 // setLimits is PATCH …/limits.
 func (c call) setLimits() error {
-	m, err := c.meta()
+	m, err := c.writeMeta()
 	if err != nil {
 		return err
 	}
 	var change dsv.LimitsChange
 	fields := limitFields(&change)
 	fields["sync_mark"] = &change.SyncMark
-	if err := c.jsonBody(0, into(fields)); err != nil {
+	if err := c.jsonBody(0, intoVariables(fields)); err != nil {
 		return err
 	}
 	l, err := c.Gateway.Secrets.SetLimits(c.Context(), c.Session, c.Path.NS, change, m)
-	return c.replyAt(l, err, l.Position, 0, false)
+	return c.replyWithPosition(l, err, l.Position, 0, false)
 }
 
 // listFilters reads the parameters that select secrets by their labels and expiry. It returns the selectors that
@@ -79,14 +79,14 @@ func withAnyValue(label string) string {
 }
 
 // optionField reads a field of an operation that most requests do not have.
-func (r *opReader) option(d *decoder, name string) error {
+func (r *opReader) optionField(d *decoder, name string) error {
 	switch name {
 	case "metadata":
 		r.Metadata = new(dsv.MetadataChange)
-		return d.object(name, into(metadataFields(r.Metadata)))
+		return d.object(name, intoVariables(metadataFields(r.Metadata)))
 	case "import":
 		r.Import = new(dsv.ImportedVersion)
-		return d.object(name, into(importFields(r.Import)))
+		return d.object(name, intoVariables(importFields(r.Import)))
 	case "if_unchanged_since":
 		since, err := d.text(name)
 		if err == nil && since == "" { // An empty string must not be mistaken for "no condition".
@@ -95,7 +95,7 @@ func (r *opReader) option(d *decoder, name string) error {
 		r.IfUnchangedSince = since
 		return err
 	}
-	return into(map[string]any{
+	return intoVariables(map[string]any{
 		"moved_to":        &r.MovedTo,
 		"if_last_version": &r.IfLastVersion,
 		"sync_mark":       &r.SyncMark,
@@ -111,9 +111,9 @@ func (r *opReader) option(d *decoder, name string) error {
 // metadataField reads a field of PATCH …/metadata, whose body is the change itself.
 func (r *opReader) metadataField(d *decoder, name string) error {
 	if name == "if_unchanged_since" {
-		return r.option(d, name)
+		return r.optionField(d, name)
 	}
-	return into(metadataFields(r.Metadata))(d, name)
+	return intoVariables(metadataFields(r.Metadata))(d, name)
 }
 
 func limitFields(c *dsv.LimitsChange) map[string]any {
@@ -184,7 +184,7 @@ func (d *decoder) variable(name string, variable any) (err error) {
 	case *[]dsv.Interval:
 		*v, err = d.intervals(name)
 	default:
-		err = errUnknown
+		err = errUnknownField
 	}
 	return err
 }
@@ -224,7 +224,7 @@ func (d *decoder) labels(field string) (dsv.Labels, error) {
 func (d *decoder) intervals(field string) (list []dsv.Interval, err error) {
 	err = d.array(field, dsv.MaxImportedIntervals, func() error {
 		var iv dsv.Interval
-		err := d.object(field, into(map[string]any{
+		err := d.object(field, intoVariables(map[string]any{
 			"valid_from":   &iv.From,
 			"valid_to":     &iv.To,
 			"undeleted_by": &iv.UndeletedBy,

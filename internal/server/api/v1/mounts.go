@@ -27,7 +27,7 @@ func (c call) mount() error {
 // setMount is PUT and PATCH …/mount.
 func (c call) setMount() error {
 	var change dsv.MountChange
-	others := into(map[string]any{
+	others := intoVariables(map[string]any{
 		"version":               &change.Version,
 		"default_lease_seconds": &change.DefaultLeaseSeconds,
 		"max_lease_seconds":     &change.MaxLeaseSeconds,
@@ -58,7 +58,7 @@ func (c call) disableMount() error {
 	if err != nil {
 		return err
 	}
-	ctx := c.Extend(coordinator.DisableTimeout)
+	ctx := c.ExtendDeadline(coordinator.DisableTimeout)
 	if err := c.Gateway.Mounts.DisableMount(ctx, c.Session, c.Path.NS, keep, coordinator.Meta{RequestID: c.ID}); err != nil {
 		return err
 	}

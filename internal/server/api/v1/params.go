@@ -27,7 +27,7 @@ func parseQuery(r *http.Request, allowed []string) (url.Values, error) {
 	}
 	for name, values := range v {
 		if !slices.Contains(allowed, name) {
-			return nil, dsv.Invalid(clip(strings.ToValidUTF8(name, "?")), "is no parameter of this call")
+			return nil, dsv.Invalid(truncateName(strings.ToValidUTF8(name, "?")), "is no parameter of this call")
 		}
 		if len(values) > 1 && !slices.Contains(repeatable, name) {
 			return nil, dsv.Invalid(name, "is given twice")
@@ -46,11 +46,11 @@ func (c call) boolParam(name string) (bool, error) {
 }
 
 // limitParam is the parameter limit, 0 where it is absent.
-func (c call) limitParam(most int) (int, error) {
+func (c call) limitParam(maxLimit int) (int, error) {
 	if !c.query.Has("limit") {
 		return 0, nil
 	}
-	limit, err := parse.Int(c.query.Get("limit"), 1, int64(most))
+	limit, err := parse.Int(c.query.Get("limit"), 1, int64(maxLimit))
 	if err != nil {
 		return 0, dsv.Invalid("limit", err.Error())
 	}
@@ -78,25 +78,25 @@ func (c call) readOptions() (o dsv.ReadOptions, err error) {
 // consistency reads ?consistency= and DSV-Min-Position. The header is ignored if the query asks for strict, which is
 // the stronger guarantee.
 func (c call) consistency() (dsv.Consistency, *dsv.Position, error) {
-	how := dsv.Strict
+	mode := dsv.Strict
 	if c.query.Has("consistency") {
-		how = dsv.Consistency(c.query.Get("consistency"))
+		mode = dsv.Consistency(c.query.Get("consistency"))
 	}
-	if how != dsv.Strict && how != dsv.Index && how != dsv.Local {
-		return how, nil, dsv.Invalid("consistency", "must be strict, index or local")
+	if mode != dsv.Strict && mode != dsv.Index && mode != dsv.Local {
+		return mode, nil, dsv.Invalid("consistency", "must be strict, index or local")
 	}
 	text := c.Header("Dsv-Min-Position")
 	if text == "" {
-		return how, nil, nil
+		return mode, nil, nil
 	}
 	p, err := dsv.ParsePosition(text)
 	if err != nil {
-		return how, nil, dsv.Invalid("DSV-Min-Position", "is not PARTITION:OFFSET")
+		return mode, nil, dsv.Invalid("DSV-Min-Position", "is not PARTITION:OFFSET")
 	}
-	if c.query.Has("consistency") && how == dsv.Strict {
-		return how, nil, nil
+	if c.query.Has("consistency") && mode == dsv.Strict {
+		return mode, nil, nil
 	}
-	return how, &p, nil
+	return mode, &p, nil
 }
 
 // timeParam reads a time in the query, which may be relative to this node's clock. It truncates to microseconds.
@@ -138,7 +138,7 @@ func (c call) ifMatch() (*uint64, error) {
 }
 
 // writeMeta reads the headers that go with every write.
-func (c call) meta() (m coordinator.Meta, err error) {
+func (c call) writeMeta() (m coordinator.Meta, err error) {
 	m = coordinator.Meta{
 		RequestID:      c.ID,
 		IdempotencyKey: c.Header("Idempotency-Key"),

@@ -19,7 +19,7 @@ func (Protocol) Token(h http.Header) (token string, sent bool) {
 }
 
 // ParsePath parses the path elements {ns} and {key}, as far as the route has them.
-func (Protocol) Names(c *api.Call) (path dsv.Path, err error) {
+func (Protocol) ParsePath(c *api.Call) (path dsv.Path, err error) {
 	if !strings.Contains(c.Route.Pattern, "{ns}") {
 		return path, nil
 	}
@@ -56,7 +56,7 @@ func (Protocol) WriteError(c *api.Call, e *dsv.Error) {
 	h := c.W.Header()
 	switch {
 	case e == api.ErrNoRoute:
-		e = whyUnrouted(c.R.URL)
+		e = unroutedError(c.R.URL)
 		c.SetCode(e.Code)
 	case e.Kind == dsv.KindUnauthenticated:
 		h.Set("Www-Authenticate", `Bearer realm="dsv"`)

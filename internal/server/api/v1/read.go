@@ -18,12 +18,12 @@ func (c call) get() error {
 		return err
 	}
 	defer f.Value.Wipe()
-	if err := c.Hold(f.Value.Len()); err != nil {
+	if err := c.ChargeMemory(f.Value.Len()); err != nil {
 		return err
 	}
 	c.setPosition(f.Position, f.Lag, isLocal(o))
 	if wantsBytes(c.Header("Accept")) {
-		setFound(c.W.Header(), f)
+		setVersionHeaders(c.W.Header(), f)
 		return c.Send(http.StatusOK, mediaBytes, f.Value.Reveal())
 	}
 	c.W.Header()["Etag"] = etag(f.Version)
@@ -43,7 +43,7 @@ func (c call) head() error {
 		return err
 	}
 	c.setPosition(f.Position, f.Lag, isLocal(o))
-	setFound(c.W.Header(), f)
+	setVersionHeaders(c.W.Header(), f)
 	return c.SendEmpty(http.StatusOK)
 }
 
@@ -54,7 +54,7 @@ func (c call) history() error {
 		return err
 	}
 	h, err := c.Gateway.Secrets.History(c.Context(), c.Session, c.Path, o)
-	return c.replyAt(h, err, h.Position, 0, isLocal(o))
+	return c.replyWithPosition(h, err, h.Position, 0, isLocal(o))
 }
 
 // shards is GET …/secrets/{key}/shards.
@@ -86,14 +86,14 @@ func (c call) list() error {
 		return err
 	}
 	names, err := c.Gateway.Secrets.List(c.Context(), c.Session, c.Path.NS, o, selectors...)
-	return c.replyAt(names, err, names.Position, names.Lag, o.Consistency == dsv.Local || o.MinPosition != nil)
+	return c.replyWithPosition(names, err, names.Position, names.Lag, o.Consistency == dsv.Local || o.MinPosition != nil)
 }
 
 // isLocal reports whether a read is answered from this node's own state.
 func isLocal(o dsv.ReadOptions) bool { return o.Consistency == dsv.Local || o.MinPosition != nil }
 
 // setVersionHeaders puts a version's metadata into headers, for a response without a JSON body.
-func setFound(h http.Header, f dsv.Found) {
+func setVersionHeaders(h http.Header, f dsv.Found) {
 	h["Etag"] = etag(f.Version)
 	h["Dsv-Version"] = []string{strconv.FormatUint(f.Version, 10)}
 	setHeader(h, "Dsv-Valid-From", f.ValidFrom.String())

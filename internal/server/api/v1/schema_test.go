@@ -130,25 +130,25 @@ func checkText(s map[string]any, text, at string) error {
 	return bounds(s, float64(len(text)), "minLength", "maxLength", at)
 }
 
-func (d doc) object(s map[string]any, v any, at string) error {
+func (d doc) object(s map[string]any, v any, objectName string) error {
 	m, ok := v.(map[string]any)
 	if !ok {
-		return fmt.Errorf("%s: %v is no object", at, v)
+		return fmt.Errorf("%s: %v is no object", objectName, v)
 	}
 	props, _ := s["properties"].(map[string]any)
 	required, _ := s["required"].([]any)
 	for _, r := range required {
 		if _, ok := m[r.(string)]; !ok {
-			return fmt.Errorf("%s: %v is missing", at, r)
+			return fmt.Errorf("%s: %v is missing", objectName, r)
 		}
 	}
 	for name, x := range m {
 		p, ok := props[name]
 		if !ok && s["additionalProperties"] == false {
-			return fmt.Errorf("%s: %s is not in the schema", at, name)
+			return fmt.Errorf("%s: %s is not in the schema", objectName, name)
 		}
 		if ok {
-			if err := d.check(p, x, at+"."+name); err != nil {
+			if err := d.check(p, x, objectName+"."+name); err != nil {
 				return err
 			}
 		}

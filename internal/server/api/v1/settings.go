@@ -10,7 +10,7 @@ func (c call) settingScope() error { return c.reply(c.Gateway.Access.SettingScop
 // putSetting is POST /v1/settings.
 func (c call) putSetting() error {
 	var q dsv.Setting
-	err := c.jsonBody(0, into(map[string]any{
+	err := c.jsonBody(0, intoVariables(map[string]any{
 		"type":      &q.Type,
 		"id":        &q.ID,
 		"revision":  &q.Revision,

@@ -23,9 +23,9 @@ func (Protocol) Routes() []api.Route {
 		put  = http.MethodPut
 		del  = http.MethodDelete
 
-		space  = "/v1/ns/{ns}"
-		mount  = space + "/mount"
-		secret = space + "/secrets/{key}"
+		ns     = "/v1/ns/{ns}"
+		mount  = ns + "/mount"
+		secret = ns + "/secrets/{key}"
 	)
 	return []api.Route{
 		// The node.
@@ -89,35 +89,35 @@ func (Protocol) Routes() []api.Route {
 			Handle: handler(call.watchTree, "below", "cursor"),
 		},
 		{
-			Method: post, Pattern: space + "/env", Guard: api.Authenticated, Write: true,
+			Method: post, Pattern: ns + "/env", Guard: api.Authenticated, Write: true,
 			Handle: handler(call.env, "update", "dry_run", "answer", "dialect", "at", "consistency"),
 		},
 		{
-			Method: get, Pattern: space + "/watch", Guard: api.Namespace, Verbs: auth.Watch, LongPoll: true,
+			Method: get, Pattern: ns + "/watch", Guard: api.Namespace, Verbs: auth.Watch, LongPoll: true,
 			Handle: handler(call.watch, "prefix", "from"),
 		},
 		{
-			Method: get, Pattern: space + "/secrets", Guard: api.Namespace, Verbs: auth.List,
+			Method: get, Pattern: ns + "/secrets", Guard: api.Namespace, Verbs: auth.List,
 			Handle: handler(call.list, "prefix", "after", "limit", "deleted", "consistency", "label", "expires_by", "sync_marks", "last_change"),
 		},
 		{
-			Method: get, Pattern: space + "/history", Guard: api.Namespace, Verbs: auth.History,
+			Method: get, Pattern: ns + "/history", Guard: api.Namespace, Verbs: auth.History,
 			Handle: handler(call.namespaceHistory, "before", "since", "limit", "consistency"),
 		},
 		{
-			Method: get, Pattern: space + "/rollback", Guard: api.Namespace, Verbs: auth.History,
+			Method: get, Pattern: ns + "/rollback", Guard: api.Namespace, Verbs: auth.History,
 			Handle: handler(call.planRollback, "at", "after", "consistency"),
 		},
 		{
-			Method: post, Pattern: space + "/batch", Guard: api.Namespace, Verbs: batchVerbs, Write: true,
+			Method: post, Pattern: ns + "/batch", Guard: api.Namespace, Verbs: batchVerbs, Write: true,
 			Handle: handler(call.batch),
 		},
 		{
-			Method: get, Pattern: space + "/limits", Guard: api.Namespace, Verbs: auth.List | auth.Read,
+			Method: get, Pattern: ns + "/limits", Guard: api.Namespace, Verbs: auth.List | auth.Read,
 			Handle: handler(call.limits, "consistency"),
 		},
 		{
-			Method: http.MethodPatch, Pattern: space + "/limits", Guard: api.Namespace, Verbs: auth.Update, Write: true,
+			Method: http.MethodPatch, Pattern: ns + "/limits", Guard: api.Namespace, Verbs: auth.Update, Write: true,
 			Handle: handler(call.setLimits),
 		},
 

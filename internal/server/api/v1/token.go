@@ -18,11 +18,11 @@ func (c call) createChild() error {
 	field := func(d *decoder, name string) error {
 		switch name {
 		case "roles":
-			return d.someNames(name, &q.Roles)
+			return d.nonEmptyNames(name, &q.Roles)
 		case "verbs":
-			return d.someNames(name, &q.Verbs)
+			return d.nonEmptyNames(name, &q.Verbs)
 		}
-		return into(map[string]any{"ttl_seconds": &seconds})(d, name)
+		return intoVariables(map[string]any{"ttl_seconds": &seconds})(d, name)
 	}
 	if c.R.ContentLength != 0 {
 		if err := c.jsonBody(0, field); err != nil {
@@ -35,7 +35,7 @@ func (c call) createChild() error {
 
 // nonEmptyNames reads a list of strings. It refuses an empty list, which would give all rights to a caller who asked
 // for none.
-func (d *decoder) someNames(field string, names *[]string) error {
+func (d *decoder) nonEmptyNames(field string, names *[]string) error {
 	err := d.array(field, maxNames, func() error {
 		name, err := d.text(field)
 		*names = append(*names, name)
@@ -86,7 +86,7 @@ func (c call) revokeChild() error {
 func (c call) tokenRef() (ref dsv.TokenRef, err error) {
 	err = c.jsonBody(0, func(d *decoder, name string) (err error) {
 		if name != "token" {
-			return into(map[string]any{"accessor": &ref.Accessor})(d, name)
+			return intoVariables(map[string]any{"accessor": &ref.Accessor})(d, name)
 		}
 		ref.Token, err = d.secretText(name, dsv.MaxJWT)
 		return err

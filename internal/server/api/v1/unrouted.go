@@ -20,17 +20,17 @@ var (
 
 // decodedPath matches a route of a namespace in which the namespace spans several elements of the path.
 var decodedPath = sync.OnceValue(func() *regexp.Regexp {
-	var ends []string
+	var suffixes []string
 	for _, route := range (Protocol{}).Routes() {
 		if _, end, ok := strings.Cut(route.Pattern, "{ns}"); ok {
-			ends = append(ends, strings.ReplaceAll(end, "{key}", "[^/]+"))
+			suffixes = append(suffixes, strings.ReplaceAll(end, "{key}", "[^/]+"))
 		}
 	}
-	return regexp.MustCompile("^/v1/ns(/[^/]+){2,}(" + strings.Join(ends, "|") + ")$")
+	return regexp.MustCompile("^/v1/ns(/[^/]+){2,}(" + strings.Join(suffixes, "|") + ")$")
 })
 
 // unroutedError returns the error for a path that no route has.
-func whyUnrouted(u *url.URL) *dsv.Error {
+func unroutedError(u *url.URL) *dsv.Error {
 	hasEncodedSlash := strings.Contains(strings.ToUpper(u.RawPath), "%2F")
 	if !hasEncodedSlash && decodedPath().MatchString(u.Path) {
 		return errPathDecoded

@@ -14,24 +14,24 @@ import (
 )
 
 // valueRecorder keeps the values that it is given, not copies of them.
-type witness struct {
+type valueRecorder struct {
 	*apitest.Gateway
 	mu    sync.Mutex
 	given []dsv.Secret
 }
 
-func (w *witness) note(s dsv.Secret) {
+func (w *valueRecorder) note(s dsv.Secret) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.given = append(w.given, s)
 }
 
-func (w *witness) Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error) {
+func (w *valueRecorder) Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error) {
 	w.note(op.Value)
 	return w.Gateway.Write(ctx, s, ns, op, m)
 }
 
-func (w *witness) Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (dsv.BatchResult, error) {
+func (w *valueRecorder) Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (dsv.BatchResult, error) {
 	for _, op := range ops {
 		w.note(op.Value)
 	}
@@ -41,7 +41,7 @@ func (w *witness) Batch(ctx context.Context, s *coordinator.Session, ns dsv.Name
 // A value that was written is not left in the node's memory, whatever became of
 // the write.
 func TestWrittenValuesAreWiped(t *testing.T) {
-	w := &witness{Gateway: apitest.New()}
+	w := &valueRecorder{Gateway: apitest.New()}
 	n := apitest.Serve(t, w, nil)
 	token := w.Token(auth.AllVerbs, "")
 	const secrets, raw = "/v1/ns/app/secrets/", "Content-Type: application/octet-stream"

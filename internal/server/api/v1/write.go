@@ -57,7 +57,7 @@ func (c call) put() error {
 
 // write does one operation on the secret of the path, and answers with the status success.
 func (c call) write(kind dsv.OpKind, success int) error {
-	m, err := c.meta()
+	m, err := c.writeMeta()
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (c call) write(kind dsv.OpKind, success int) error {
 	}
 	r := opReader{Op: dsv.Op{Kind: kind, Key: c.Path.Key}, maxValue: c.MaxValue()}
 	defer func() { r.Value.Wipe() }()
-	if err := cmp.Or(c.opBody(&r), r.check()); err != nil {
+	if err := cmp.Or(c.readOpBody(&r), r.check()); err != nil {
 		return err
 	}
 	if ifMatch != nil && r.IfVersion != nil && *ifMatch != *r.IfVersion {
@@ -81,13 +81,13 @@ func (c call) write(kind dsv.OpKind, success int) error {
 	if hook.FailPoint(hook.BeforeResponse, c.W) {
 		return nil
 	}
-	err = c.written(success, w)
+	err = c.replyWritten(success, w)
 	hook.FailPoint(hook.AfterResponse, c.W)
 	return err
 }
 
 // readOpBody reads the body of a write: JSON, or the value itself. A delete or undelete needs none.
-func (c call) opBody(r *opReader) (err error) {
+func (c call) readOpBody(r *opReader) (err error) {
 	switch {
 	case r.Kind == dsv.OpSetMetadata:
 		r.Metadata = new(dsv.MetadataChange)
@@ -105,7 +105,7 @@ func (c call) opBody(r *opReader) (err error) {
 }
 
 // replyWritten sends the response to a successful write.
-func (c call) written(status int, w dsv.Written) error {
+func (c call) replyWritten(status int, w dsv.Written) error {
 	c.setPosition(w.Position, 0, false)
 	h := c.W.Header()
 	if status == http.StatusNoContent {

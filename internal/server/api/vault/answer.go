@@ -75,7 +75,7 @@ func (c *call) notFound(data []byte) error {
 }
 
 // replyEmpty answers a write that has no result: with 204, or with an envelope if there are warnings.
-func (c *call) done() error {
+func (c *call) replyEmpty() error {
 	if len(c.warnings) > 0 {
 		return c.reply(nil)
 	}

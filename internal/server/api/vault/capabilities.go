@@ -57,12 +57,12 @@ func (c *call) capabilities(path string) ([]string, error) {
 	}
 	var capabilities []string
 	for _, route := range c.protocol.byPattern[pattern] {
-		if route.Method != anyMethod && c.passes(route, t) && !c.barredFromMount(route, path) {
+		if route.Method != anyMethod && c.hasVerbs(route, t) && !c.mayNotChangeMount(route, path) {
 			capabilities = append(capabilities, capabilityOf[route.Method])
 		}
 	}
 	holdsValue := t.endpoint == "data" || pattern == kv1
-	if holdsValue && c.passes(api.Route{Guard: api.Secret, Verbs: auth.Create}, t) {
+	if holdsValue && c.hasVerbs(api.Route{Guard: api.Secret, Verbs: auth.Create}, t) {
 		capabilities = append(capabilities, "create")
 	}
 	if len(capabilities) == 0 {
@@ -74,7 +74,7 @@ func (c *call) capabilities(path string) ([]string, error) {
 
 // mayNotChangeMount reports whether a route would change the mount that a path names, and the caller lacks the right to
 // do so.
-func (c *call) barredFromMount(route api.Route, path string) bool {
+func (c *call) mayNotChangeMount(route api.Route, path string) bool {
 	if !route.Write || route.Pattern != oneMount && route.Pattern != mountTuning {
 		return false
 	}
@@ -84,7 +84,7 @@ func (c *call) barredFromMount(route api.Route, path string) bool {
 }
 
 // hasVerbs reports whether the caller has a route's verbs at a target. A folder stands for the secrets in it.
-func (c *call) passes(route api.Route, t target) bool {
+func (c *call) hasVerbs(route api.Route, t target) bool {
 	if route.Verbs == 0 {
 		return true
 	}

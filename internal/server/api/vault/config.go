@@ -74,13 +74,13 @@ func (c *call) writeConfig() error {
 		return body.err
 	}
 	if change == (dsv.LimitsChange{}) {
-		return c.done()
+		return c.replyEmpty()
 	}
 	_, err = c.Gateway.Secrets.SetLimits(c.Context(), c.Session, c.Path.NS, change, coordinator.Meta{RequestID: c.ID})
 	if err != nil {
 		return err
 	}
-	return c.done()
+	return c.replyEmpty()
 }
 
 // mountRequiresCAS reports whether the namespaces of the request's secret require CAS, if the caller may know.

@@ -17,66 +17,66 @@ import (
 const maxDroppedMounts = 4096
 
 // mountLookup is the first request of a connection, if that request looked up the mount of a path with a slash.
-type mountQuestion struct {
+type mountLookup struct {
 	caller string
 	path   dsv.Namespace // with the client's namespace in front
 }
 
 // rememberMountLookup stores this lookup of a mount for the later requests on its connection.
-func (c *call) noteQuestion() {
+func (c *call) rememberMountLookup() {
 	name := strings.TrimSuffix(c.wildcard(), "/")
 	asked, err := c.mountPath(name)
 	mayBeMount := err == nil && strings.Contains(name, "/") && parseTarget("", name).endpoint == ""
-	if mayBeMount && c.OpensConnection() {
-		c.SetConnectionNote(mountQuestion{c.Session.Caller.ID, asked})
+	if mayBeMount && c.IsFirstOnConnection() {
+		c.SetConnectionValue(mountLookup{c.Session.Caller.ID, asked})
 	}
 }
 
 // droppedMount returns the unrecorded mount that the client has looked up and then left out of its path, or zero. A
 // connection that does anything else belongs to a program or a proxy, and is not checked again.
 func (c *call) droppedMount() dsv.Namespace {
-	asked, ok := c.ConnectionNote().(mountQuestion)
+	lookup, ok := c.ConnectionValue().(mountLookup)
 	if !ok {
 		return dsv.Namespace{}
 	}
 	t := requestTarget(c.R)
-	folder := asked.path.String() + "/"
+	folder := lookup.path.String() + "/"
 	inSameMount := t.endpoint != "" && t.endpoint != "config" && strings.HasPrefix(folder, dsv.EscapeSegment(t.mount)+"/")
 	wasAskedFor := strings.HasPrefix(dsv.EscapeSegment(join(t.mount, t.path))+"/", folder)
-	if inSameMount && !wasAskedFor && c.Session != nil && c.Session.Caller.ID == asked.caller {
+	if inSameMount && !wasAskedFor && c.Session != nil && c.Session.Caller.ID == lookup.caller {
 		if mount, err := c.appliedMount(); err == nil && mount.Path == "" {
-			return asked.path
+			return lookup.path
 		}
 	}
-	c.SetConnectionNote(nil)
+	c.SetConnectionValue(nil)
 	return dsv.Namespace{}
 }
 
 // guardDroppedMount calls handle, and warns a client that has dropped a part of its mount. It refuses to change a
 // secret whose last change on this node came through a different dropped mount. A client that uses only one such mount
 // keeps working.
-func (c *call) keepMountsApart(handle func(*call) error) error {
+func (c *call) guardDroppedMount(handle func(*call) error) error {
 	mount := c.droppedMount()
 	changesSecret := c.Route.Write && !c.Path.Key.IsZero()
-	changedThrough := c.protocol.changedThrough
+	lastChangeMount := c.protocol.lastChangeMount
 	if mount.IsZero() {
 		if changesSecret {
-			changedThrough.Remove(c.Path)
+			lastChangeMount.Remove(c.Path)
 		}
 		return handle(c)
 	}
-	told := requestTarget(c.R).mount
-	other, known := changedThrough.Peek(c.Path)
+	effectiveMount := requestTarget(c.R).mount
+	other, known := lastChangeMount.Peek(c.Path)
 	collides := changesSecret && known && other != mount
 	if collides && !c.isSecret(other) && !c.isSecret(mount) {
 		return invalid("%s and %s are no recorded mounts, so both mean %s/, and this would change the other's secret %s. "+
-			"Enable both with dsvctl mount create, and move their secrets into them", mount, other, told, c.Path)
+			"Enable both with dsvctl mount create, and move their secrets into them", mount, other, effectiveMount, c.Path)
 	}
 	c.warn(fmt.Sprintf("%s is no recorded mount, so -mount=%[1]s means %s/, and shares its secrets with all other such mounts. "+
-		"Enable it with dsvctl mount create, and move its secrets into it.", mount, told))
+		"Enable it with dsvctl mount create, and move its secrets into it.", mount, effectiveMount))
 	err := handle(c)
 	if err == nil && changesSecret {
-		changedThrough.Add(c.Path, mount)
+		lastChangeMount.Add(c.Path, mount)
 	}
 	return err
 }

@@ -28,7 +28,7 @@ func entryOf(value []byte, marked bool) []byte {
 
 // plainOf is the inverse of entryOf for a plain secret, in a new buffer that the caller wipes. A number or a boolean
 // gives its text. It returns nil for an entry that no plain secret can stand for.
-func plainOf(entry node) []byte {
+func plainOf(entry jsonNode) []byte {
 	if len(entry.members) != 1 {
 		return nil
 	}
@@ -51,7 +51,7 @@ func plainOf(entry node) []byte {
 }
 
 // mergePatch applies a JSON merge patch (RFC 7396). Members keep their order, and new ones follow.
-func mergePatch(old, patch node) node {
+func mergePatch(old, patch jsonNode) jsonNode {
 	if !patch.isObject() {
 		return patch
 	}
@@ -65,27 +65,27 @@ func mergePatch(old, patch node) node {
 		i, exists := index[change.name]
 		if !exists {
 			i = len(merged.members)
-			merged.members = append(merged.members, member{name: change.name})
+			merged.members = append(merged.members, jsonMember{name: change.name})
 		}
 		if change.value.isNull() {
-			merged.members[i].value = node{}
+			merged.members[i].value = jsonNode{}
 		} else {
 			merged.members[i].value = mergePatch(merged.members[i].value, change.value)
 		}
 	}
-	merged.members = slices.DeleteFunc(merged.members, func(m member) bool { return !m.value.given() })
+	merged.members = slices.DeleteFunc(merged.members, func(m jsonMember) bool { return !m.value.given() })
 	return merged
 }
 
 // subkeys returns an object with null in place of each value, down to a depth. A depth of 0 is no limit.
-func subkeys(entry node, depth int) node {
+func subkeys(entry jsonNode, depth int) jsonNode {
 	keys := emptyObject
 	for _, m := range entry.members {
 		below := nullNode
 		if len(m.value.members) > 0 && depth != 1 {
 			below = subkeys(m.value, max(depth-1, 0))
 		}
-		keys.members = append(keys.members, member{m.name, below})
+		keys.members = append(keys.members, jsonMember{m.name, below})
 	}
 	return keys
 }

@@ -13,7 +13,7 @@ import (
 const permissionDenied = "permission denied"
 
 // errNotFound has no text, because clients distinguish a missing secret from a wrong URL by the empty list of errors.
-var errMissing = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "")
+var errNotFound = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "")
 
 func invalid(format string, args ...any) error {
 	return dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf(format, args...))
@@ -26,7 +26,7 @@ func unsupported(reason string) error {
 }
 
 // formatErrorList formats a text as Vault formats a list of one error.
-func listed(text string) string { return "1 error occurred:\n\t* " + text + "\n\n" }
+func formatErrorList(text string) string { return "1 error occurred:\n\t* " + text + "\n\n" }
 
 // isAbsent reports whether err says that a secret or a version is not there to be read or changed.
 func isAbsent(err error) bool {
@@ -41,25 +41,25 @@ func (*Protocol) WriteError(c *api.Call, e *dsv.Error) {
 
 // translate returns the status and the texts of an error. If Vault has a text for it, that comes first.
 func translate(c *api.Call, e *dsv.Error) (status int, texts []string) {
-	own := strings.TrimPrefix(e.Field+" "+e.Detail, " ")
+	detail := strings.TrimPrefix(e.Field+" "+e.Detail, " ")
 	switch {
 	case e.Code == dsv.CodeSealed:
-		return http.StatusServiceUnavailable, []string{"Vault is sealed", own}
+		return http.StatusServiceUnavailable, []string{"Vault is sealed", detail}
 	case e.Code == dsv.CodeLoginRefused:
 		reasons := lists.Map(e.Faults, func(f dsv.Fault) string { return f.Detail })
-		return e.Kind.Status(), append([]string{own}, reasons...)
+		return e.Kind.Status(), append([]string{detail}, reasons...)
 	case e.Kind == dsv.KindUnauthenticated: // Vault's clients do not expect 401.
 		return http.StatusForbidden, tokenRefusal(c)
 	case e.Kind == dsv.KindDenied && c.Route.Pattern == mountOfPath:
-		return http.StatusForbidden, []string{preflightDenied(c), own}
+		return http.StatusForbidden, []string{preflightDenied(c), detail}
 	case e.Kind == dsv.KindDenied:
-		return http.StatusForbidden, []string{listed(permissionDenied), own}
-	case own == "", e.Kind == dsv.KindNotFound:
+		return http.StatusForbidden, []string{formatErrorList(permissionDenied), detail}
+	case detail == "", e.Kind == dsv.KindNotFound:
 		return e.Kind.Status(), []string{}
 	case e.Kind == dsv.KindPrecondition, e.Kind == dsv.KindConflict, e.Kind == dsv.KindUnprocessable:
-		return http.StatusBadRequest, []string{own} // Clients would retry a 412, and expect neither 409 nor 422.
+		return http.StatusBadRequest, []string{detail} // Clients would retry a 412, and expect neither 409 nor 422.
 	}
-	return e.Kind.Status(), []string{own}
+	return e.Kind.Status(), []string{detail}
 }
 
 func preflightDenied(c *api.Call) string {

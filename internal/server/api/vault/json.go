@@ -11,70 +11,70 @@ import (
 
 // jsonNode is a parsed JSON value. Its bytes point into the text that it was parsed from, so wiping that text wipes it.
 // Only objects are split into members. The zero jsonNode is a value that was not given.
-type node struct {
+type jsonNode struct {
 	kind    jsontext.Kind
-	raw     []byte   // of a value that is no object, as it was written
-	members []member // of an object, in their order
+	raw     []byte       // of a value that is no object, as it was written
+	members []jsonMember // of an object, in their order
 }
 
-type member struct {
+type jsonMember struct {
 	name  string
-	value node
+	value jsonNode
 }
 
 // memberBytes is roughly what a parsed member takes in memory.
 const memberBytes = 192
 
 var (
-	nullNode    = node{kind: 'n', raw: null}
-	emptyObject = node{kind: '{'}
+	nullNode    = jsonNode{kind: 'n', raw: null}
+	emptyObject = jsonNode{kind: '{'}
 )
 
-func (n node) given() bool    { return n.kind != 0 }
-func (n node) isNull() bool   { return n.kind == 'n' }
-func (n node) isObject() bool { return n.kind == '{' }
+func (n jsonNode) given() bool    { return n.kind != 0 }
+func (n jsonNode) isNull() bool   { return n.kind == 'n' }
+func (n jsonNode) isObject() bool { return n.kind == '{' }
 
 // get returns the value of a member, or the zero jsonNode.
-func (n node) get(name string) node {
+func (n jsonNode) get(name string) jsonNode {
 	for _, m := range n.members {
 		if m.name == name {
 			return m.value
 		}
 	}
-	return node{}
+	return jsonNode{}
 }
 
 // parse is parseJSON, with the memory charged to the caller.
-func (c *call) parse(text []byte) (node, error) {
+func (c *call) parse(text []byte) (jsonNode, error) {
 	const shortestMember = len(`"a":1,`)
 	members := min(bytes.Count(text, []byte(":")), len(text)/shortestMember)
-	if err := c.Hold(members * memberBytes); err != nil {
-		return node{}, err
+	if err := c.ChargeMemory(members * memberBytes); err != nil {
+		return jsonNode{}, err
 	}
 	return parseJSON(text)
 }
 
 // parseJSON parses one JSON text. Its errors repeat nothing of the text.
-func parseJSON(text []byte) (node, error) {
+func parseJSON(text []byte) (jsonNode, error) {
 	const failed = "failed to decode JSON input: "
 	in := jsontext.NewDecoder(bytes.NewBuffer(text)) // It reads a bytes.Buffer in place.
 	n, err := parseNode(in, text)
 	switch {
 	case errors.Is(err, io.ErrUnexpectedEOF):
-		return node{}, invalid(failed + "unexpected EOF")
+		return jsonNode{}, invalid(failed + "unexpected EOF")
 	case errors.Is(err, jsontext.ErrDuplicateName):
-		return node{}, invalid(failed+"an object has a name twice, after byte %d", in.InputOffset())
+		return jsonNode{}, invalid(failed+"an object has a name twice, after byte %d", in.InputOffset())
 	case err != nil:
-		return node{}, invalid(failed+"invalid syntax or UTF-8 after byte %d", in.InputOffset())
+		return jsonNode{}, invalid(failed+"invalid syntax or UTF-8 after byte %d", in.InputOffset())
 	}
 	if _, err := in.ReadToken(); err != io.EOF {
-		return node{}, invalid(failed + "there is more than one value")
+		return jsonNode{}, invalid(failed + "there is more than one value")
 	}
 	return n, nil
 }
 
-func parseNode(in *jsontext.Decoder, text []byte) (node, error) {
-	n := node{kind: in.PeekKind()}
+func parseNode(in *jsontext.Decoder, text []byte) (jsonNode, error) {
+	n := jsonNode{kind: in.PeekKind()}
 	if !n.isObject() {
 		value, err := in.ReadValue()
 		end := int(in.InputOffset())
@@ -82,41 +82,41 @@ func parseNode(in *jsontext.Decoder, text []byte) (node, error) {
 		return n, err
 	}
 	if _, err := in.ReadToken(); err != nil {
-		return node{}, err
+		return jsonNode{}, err
 	}
 	for {
 		token, err := in.ReadToken()
 		if err != nil {
-			return node{}, err
+			return jsonNode{}, err
 		}
 		if token.Kind() == '}' {
 			return n, nil
 		}
-		m := member{name: token.String()}
+		m := jsonMember{name: token.String()}
 		if m.value, err = parseNode(in, text); err != nil {
-			return node{}, err
+			return jsonNode{}, err
 		}
 		n.members = append(n.members, m)
 	}
 }
 
 // marshal returns the node's text in a new buffer, which is the only copy.
-func (n node) marshal() []byte { return slices.Concat(n.appendPieces(nil)...) }
+func (n jsonNode) marshal() []byte { return slices.Concat(n.appendParts(nil)...) }
 
-func (n node) appendPieces(pieces [][]byte) [][]byte {
+func (n jsonNode) appendParts(parts [][]byte) [][]byte {
 	if !n.isObject() {
-		return append(pieces, n.raw)
+		return append(parts, n.raw)
 	}
-	pieces = append(pieces, []byte("{"))
+	parts = append(parts, []byte("{"))
 	for i, m := range n.members {
 		var head []byte
 		if i > 0 {
 			head = append(head, ',')
 		}
 		head, _ = jsontext.AppendQuote(head, m.name) // The parser has refused invalid UTF-8.
-		pieces = m.value.appendPieces(append(pieces, append(head, ':')))
+		parts = m.value.appendParts(append(parts, append(head, ':')))
 	}
-	return append(pieces, []byte("}"))
+	return append(parts, []byte("}"))
 }
 
 // quote returns valid UTF-8 as a JSON string, in a new buffer that is the only copy.

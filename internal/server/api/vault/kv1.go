@@ -24,7 +24,7 @@ func (c *call) readKV1() error {
 	}
 	defer e.Value.Wipe()
 	if !e.Readable {
-		return errMissing
+		return errNotFound
 	}
 	if c.lease, err = c.leaseOf(e.Value.Reveal()); err != nil {
 		return err
@@ -38,7 +38,7 @@ func (c *call) leaseOf(entry []byte) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	fields := &params{node: parsed}
+	fields := &params{jsonNode: parsed}
 	for _, name := range []string{"ttl", "lease"} {
 		if lease := fields.duration(name); lease > 0 {
 			return int64(lease / time.Second), nil
@@ -57,7 +57,7 @@ func (c *call) writeKV1() error {
 	if len(body.members) == 0 {
 		return invalid("missing data fields")
 	}
-	err = c.put(body.node, nil)
+	err = c.put(body.jsonNode, nil)
 	if err == errCASRequired {
 		return invalid("the secret or its namespace requires check-and-set, which KV version 1 does not have")
 	}

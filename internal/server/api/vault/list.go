@@ -54,7 +54,7 @@ func (c *call) replyListing(names []string, data object) error {
 	case c.Route.Method == scan:
 		return c.reply(object{})
 	}
-	return errMissing
+	return errNotFound
 }
 
 // listing returns the page of names that the request asks for.

@@ -24,7 +24,7 @@ func (c *call) login() error {
 	if err != nil {
 		return err
 	}
-	c.LoggedIn()
+	c.MarkLoggedIn()
 	return c.sendToken(token, true)
 }
 
@@ -42,7 +42,7 @@ func (c *call) loginAppRole(body *params) (dsv.Login, error) {
 	}
 	token, err := c.Gateway.Logins.LoginAppRole(c.Context(), roleID, secretID, appRoleLifetime)
 	if dsv.CodeOf(err) == dsv.CodeLoginRefused {
-		return token, reworded(err, dsv.KindInvalid, "invalid role or secret ID")
+		return token, withVaultError(err, dsv.KindInvalid, "invalid role or secret ID")
 	}
 	token.Metadata = map[string]string{"role_name": token.Name}
 	return token, err
@@ -63,7 +63,7 @@ func (c *call) loginJWT(body *params) (dsv.Login, error) {
 	case c.wildcard() == "jwt" || body.has("jwt"):
 		return dsv.Login{}, invalid("missing token")
 	default:
-		return dsv.Login{}, invalid("missing token: %s", ownLogins)
+		return dsv.Login{}, invalid("missing token: %s", supportedLogins)
 	}
 	token, err := c.Gateway.Logins.Login(c.Context(), request)
 	if dsv.CodeOf(err) != dsv.CodeLoginRefused {
@@ -74,7 +74,7 @@ func (c *call) loginJWT(body *params) (dsv.Login, error) {
 		refusal = kubernetesRefusal
 	}
 	kind, text := refusal(dsv.AsError(err).Faults[0], role)
-	return token, reworded(err, kind, text)
+	return token, withVaultError(err, kind, text)
 }
 
 // storedName returns a name in lower case if only that spelling exists. Vault stores the names of login roles and
@@ -96,7 +96,7 @@ func (c *call) issuer() string {
 }
 
 // withVaultError returns a refused login with Vault's status and text. It keeps the reasons.
-func reworded(err error, kind dsv.Kind, text string) error {
+func withVaultError(err error, kind dsv.Kind, text string) error {
 	e := *dsv.AsError(err)
 	e.Kind = kind
 	e.Detail = text

@@ -24,11 +24,11 @@ func (p *Protocol) Match(r *http.Request, reserved bool) (method, pattern string
 	if clean && pattern != kv1 && p.route(method, pattern) != nil {
 		return method, pattern, true
 	}
-	taken := fromVaultClient || strings.Contains(path, "/") || method == list || method == scan
+	claimed := fromVaultClient || strings.Contains(path, "/") || method == list || method == scan
 	if _, hasToken := p.Token(r.Header); hasToken && clean && cliVerbs[method] != "" && !isBuiltIn(path) {
-		return anyMethod, kv1, taken
+		return anyMethod, kv1, claimed
 	}
-	return anyMethod, anyPath, taken
+	return anyMethod, anyPath, claimed
 }
 
 // methodOf returns the one method that the table has for the request's operation, or "" if the query is

@@ -60,7 +60,7 @@ func (c *call) writeMetadata() error {
 		return body.err
 	}
 	if empty {
-		return c.done()
+		return c.replyEmpty()
 	}
 	_, err = c.write(dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &change})
 	switch {
@@ -75,7 +75,7 @@ func (c *call) writeMetadata() error {
 	if change.CASRequired != nil && !*change.CASRequired && c.mountRequiresCAS() {
 		c.warn(`"cas_required" set to false, but is mandated by backend config. This value will be ignored.`)
 	}
-	return c.done()
+	return c.replyEmpty()
 }
 
 // customMetadata returns labels as Vault shows them: null if there are none.
@@ -87,9 +87,9 @@ func customMetadata(labels dsv.Labels) map[string]string {
 }
 
 // labelsOf reads custom metadata, and refuses it in Vault's words. With merge, a null removes a label.
-func labelsOf(custom node, merge bool) (dsv.Labels, error) {
+func labelsOf(custom jsonNode, merge bool) (dsv.Labels, error) {
 	refuse := func(format string, args ...any) (dsv.Labels, error) {
-		return dsv.Labels{}, invalid("%s", listed("custom_metadata validation failed: "+fmt.Sprintf(format, args...)))
+		return dsv.Labels{}, invalid("%s", formatErrorList("custom_metadata validation failed: "+fmt.Sprintf(format, args...)))
 	}
 	if len(custom.members) > dsv.MaxLabels {
 		return refuse("payload must contain at most %d keys, provided %d", dsv.MaxLabels, len(custom.members))

@@ -12,7 +12,7 @@ import (
 )
 
 // unrecordedMount returns the mount that is reported to clients for a first segment that is not a recorded mount.
-func unrecorded(path dsv.Namespace) dsv.Mount { return dsv.Mount{Path: path.String(), Version: 2} }
+func unrecordedMount(path dsv.Namespace) dsv.Mount { return dsv.Mount{Path: path.String(), Version: 2} }
 
 // mountPath returns the namespace of a mount that the client names.
 func (c *call) mountPath(name string) (dsv.Namespace, error) {
@@ -23,7 +23,7 @@ func (c *call) mountPath(name string) (dsv.Namespace, error) {
 }
 
 // clientNameOf returns a namespace as the client names it, or "" unless it lies below the client's namespace.
-func (c *call) nameOf(path string) string {
+func (c *call) clientNameOf(path string) string {
 	name, above := dsv.Unescape(path), c.namespace()
 	if above == "" {
 		return name
@@ -48,20 +48,20 @@ func (c *call) mountOf(path string) (dsv.Mount, error) {
 	switch {
 	case err != nil:
 		return dsv.Mount{}, err
-	case c.nameOf(mount.Path) != "":
+	case c.clientNameOf(mount.Path) != "":
 		return mount, nil
 	case mount.Path == "" || mount.Disabled:
-		return unrecorded(first), nil
+		return unrecordedMount(first), nil
 	}
 	mount.Path = first.String() // The client's namespace lies in the mount.
 	return mount, nil
 }
 
 // namedMount returns the mount whose name the request has. notFoundFormat is Vault's error text if there is none.
-func (c *call) namedMount(missing string) (dsv.Mount, error) {
+func (c *call) namedMount(notFoundFormat string) (dsv.Mount, error) {
 	mount, err := c.mountOf(c.wildcard())
-	if err == nil && (mount.Disabled || c.nameOf(mount.Path) != c.wildcard()) {
-		return dsv.Mount{}, invalid(missing, c.wildcard()+"/")
+	if err == nil && (mount.Disabled || c.clientNameOf(mount.Path) != c.wildcard()) {
+		return dsv.Mount{}, invalid(notFoundFormat, c.wildcard()+"/")
 	}
 	return mount, err
 }
@@ -94,8 +94,8 @@ func describeOptions(mount dsv.Mount) object {
 	return object{"version": strconv.FormatInt(mount.Version, 10)}
 }
 
-func describeLeases(usual, longest int64) object {
-	return object{defaultLeaseTTL: usual, maxLeaseTTL: longest, "force_no_cache": false}
+func describeLeases(defaultTTL, maxTTL int64) object {
+	return object{defaultLeaseTTL: defaultTTL, maxLeaseTTL: maxTTL, "force_no_cache": false}
 }
 
 // findMount is GET sys/internal/ui/mounts/*, which clients call before they use a path. It never answers 404, from
@@ -108,9 +108,9 @@ func (c *call) findMount() error {
 	if mount.Disabled { // Only its path is left, which works like an unrecorded one.
 		mount = dsv.Mount{Path: mount.Path, Version: 2}
 	}
-	c.noteQuestion()
+	c.rememberMountLookup()
 	data := describeMount(mount)
-	data["path"] = c.nameOf(mount.Path) + "/"
+	data["path"] = c.clientNameOf(mount.Path) + "/"
 	return c.reply(data)
 }
 

@@ -36,8 +36,8 @@ func (c *call) readMountRequest() (q mountRequest, err error) {
 	if err != nil {
 		return q, err
 	}
-	options := &params{node: body.object("options")}
-	config := &params{node: body.object("config")}
+	options := &params{jsonNode: body.object("options")}
+	config := &params{jsonNode: body.object("config")}
 	q.engine = body.text("type")
 	q.change.Version = int64(options.integer("version"))
 	q.change.DefaultLeaseSeconds = cmp.Or(leaseTime(config, defaultLeaseTTL), leaseTime(body, defaultLeaseTTL))
@@ -105,11 +105,11 @@ func (c *call) enableMount() error {
 	q.change.MaxLeaseSeconds = unlessZero(q.change.MaxLeaseSeconds)
 
 	if q.change.Version == 2 && !c.Session.Can(coordinator.OnMount(q.path)) && c.isVersion2Already() {
-		return c.doneUnrecorded(q.change)
+		return c.replyUnrecorded(q.change)
 	}
 	mount, err := c.Gateway.Mounts.EnableMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
 	if err == coordinator.ErrMountLevel && q.change.Version == 2 && c.isVersion2Already() {
-		return c.doneUnrecorded(q.change)
+		return c.replyUnrecorded(q.change)
 	}
 	if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (c *call) enableMount() error {
 	if strings.Contains(c.wildcard(), "/") { // A slash that only comes from the namespace has misled no client.
 		c.warnings = append(c.warnings, mount.Warnings...)
 	}
-	return c.done()
+	return c.replyEmpty()
 }
 
 func unlessZero[T comparable](p *T) *T {
@@ -132,17 +132,17 @@ func unlessZero[T comparable](p *T) *T {
 // recorded or not.
 func (c *call) isVersion2Already() bool {
 	mount, err := c.mountOf(c.wildcard())
-	return err == nil && (mount.Version == 2 || mount.Disabled) && c.nameOf(mount.Path) == c.wildcard()
+	return err == nil && (mount.Version == 2 || mount.Disabled) && c.clientNameOf(mount.Path) == c.wildcard()
 }
 
 // replyUnrecorded answers a request to enable a mount that works without being recorded. This lets scripts that set up
 // a Vault run with few rights.
-func (c *call) doneUnrecorded(change dsv.MountChange) error {
+func (c *call) replyUnrecorded(change dsv.MountChange) error {
 	if change != (dsv.MountChange{Version: 2}) {
 		c.warn("The mount works, but its description and lease times are not stored. " +
 			"That takes records of level 6, and the read, list, create, update and destroy rights on all of it.")
 	}
-	return c.done()
+	return c.replyEmpty()
 }
 
 // tuneMount is POST sys/mounts/*/tune. Tuning an unrecorded first segment records it as a mount.
@@ -159,7 +159,7 @@ func (c *call) tuneMount() error {
 	case err != nil:
 		return err
 	case q.change == dsv.MountChange{}, mount.Version == 2 && q.change == dsv.MountChange{Version: 2}:
-		return c.done()
+		return c.replyEmpty()
 	case mount.Version == 2 && q.change.Version == 1:
 		return invalid("cannot downgrade mount from version 2")
 	}
@@ -171,7 +171,7 @@ func (c *call) tuneMount() error {
 	if err != nil {
 		return err
 	}
-	return c.done()
+	return c.replyEmpty()
 }
 
 // disableMount is DELETE sys/mounts/*.
@@ -180,9 +180,9 @@ func (c *call) disableMount() error {
 	if err != nil {
 		return err
 	}
-	ctx := c.Extend(coordinator.DisableTimeout)
+	ctx := c.ExtendDeadline(coordinator.DisableTimeout)
 	if err := c.Gateway.Mounts.DisableMount(ctx, c.Session, path, false, coordinator.Meta{RequestID: c.ID}); err != nil {
 		return err
 	}
-	return c.done()
+	return c.replyEmpty()
 }

@@ -34,8 +34,8 @@ func (c *call) mounts() (object, error) {
 		return nil, pathError(c.namespace(), err)
 	}
 	t := &tree{call: c}
-	recorded, err := catchingUp(t, func(how dsv.Consistency) ([]dsv.Mount, error) {
-		return c.Gateway.Mounts.Mounts(c.Context(), c.Session, root.String(), how)
+	recorded, err := readAfterCatchUp(t, func(consistency dsv.Consistency) ([]dsv.Mount, error) {
+		return c.Gateway.Mounts.Mounts(c.Context(), c.Session, root.String(), consistency)
 	})
 	if err != nil {
 		return nil, err
@@ -43,14 +43,14 @@ func (c *call) mounts() (object, error) {
 	mounts := object{}
 	hasRecordedMounts := map[string]bool{} // by first segment
 	for _, mount := range recorded {
-		name := c.nameOf(mount.Path)
+		name := c.clientNameOf(mount.Path)
 		hasRecordedMounts[firstSegment(name)] = true
 		if name != "" && !mount.Disabled && !isBuiltIn(name) {
 			mounts[name+"/"] = describeMount(mount)
 		}
 	}
 
-	used, err := (&tree{call: c, logAway: t.logAway}).firstSegments(root)
+	used, err := (&tree{call: c, logUnavailable: t.logUnavailable}).firstSegments(root)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (c *call) mounts() (object, error) {
 			continue
 		}
 		if hasRecordedMounts[name] { // Beside kv/prod/, kv/ is a mount only while it has secrets of its own.
-			outside, err := c.Gateway.Mounts.Unmounted(c.Context(), c.Session, path)
+			outside, err := c.Gateway.Mounts.FindUnmounted(c.Context(), c.Session, path)
 			if err != nil {
 				return nil, err
 			}
@@ -68,7 +68,7 @@ func (c *call) mounts() (object, error) {
 				continue
 			}
 		}
-		mounts[name+"/"] = describeMount(unrecorded(path))
+		mounts[name+"/"] = describeMount(unrecordedMount(path))
 	}
 	return mounts, nil
 }
@@ -78,8 +78,8 @@ func (c *call) mounts() (object, error) {
 func (t *tree) firstSegments(root auth.Prefix) (map[string]bool, error) {
 	names := map[string]bool{defaultMount: true}
 	for verb := auth.Create; verb <= auth.Destroy; verb <<= 1 {
-		for _, reached := range t.Session.Reach(verb, root) {
-			names[firstSegment(t.nameOf(reached.String()))] = true
+		for _, reached := range t.Session.RuleRoots(verb, root) {
+			names[firstSegment(t.clientNameOf(reached.String()))] = true
 		}
 	}
 	if !t.Session.Can(coordinator.Access{Scope: coordinator.ScopeTree, Verbs: auth.List, Tree: root}) {

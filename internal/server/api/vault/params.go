@@ -28,7 +28,7 @@ const (
 // params are the parameters of a request. Clients send numbers and booleans also as strings, and null for zero.
 // A getter returns zero for a parameter that is absent or malformed, and err keeps the first fault.
 type params struct {
-	node
+	jsonNode
 	err error
 }
 
@@ -54,14 +54,14 @@ func (c *call) readParams(limit int) (_ *params, err error) {
 	if !body.isObject() && !body.isNull() {
 		return nil, invalid("failed to decode JSON input: the body is not an object")
 	}
-	return &params{node: body}, nil
+	return &params{jsonNode: body}, nil
 }
 
 // query returns the parameters of the URL.
 func (c *call) query() *params {
 	p := &params{}
 	for name, values := range c.R.URL.Query() {
-		p.members = append(p.members, member{name, node{kind: '"', raw: encode(values[0])}})
+		p.members = append(p.members, jsonMember{name, jsonNode{kind: '"', raw: encode(values[0])}})
 	}
 	return p
 }
@@ -85,7 +85,7 @@ func (p *params) unknown(known ...string) []string {
 }
 
 // scalar returns a string, number, boolean or null as Vault converts it to a string.
-func (n node) scalar() (text string, ok bool) {
+func (n jsonNode) scalar() (text string, ok bool) {
 	switch n.kind {
 	case '"':
 		unquoted, err := jsontext.AppendUnquote(nil, n.raw)
@@ -139,7 +139,7 @@ func (p *params) duration(name string) time.Duration {
 }
 
 // object reads an object, and treats null as an empty one.
-func (p *params) object(name string) node {
+func (p *params) object(name string) jsonNode {
 	value := p.get(name)
 	if value.isObject() {
 		return value
@@ -163,7 +163,7 @@ func (p *params) list(name string) []string {
 	var items []json.RawMessage
 	_ = json.Unmarshal(value.raw, &items) // It has been parsed as an array.
 	for _, item := range items {
-		text, ok := node{kind: jsontext.Value(item).Kind(), raw: item}.scalar()
+		text, ok := jsonNode{kind: jsontext.Value(item).Kind(), raw: item}.scalar()
 		if !ok {
 			p.refuse(name, "expected a list of single values")
 			return nil

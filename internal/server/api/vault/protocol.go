@@ -18,13 +18,13 @@ type Protocol struct {
 	routes    []api.Route
 	byPattern map[string][]api.Route
 
-	changedThrough *lru.Cache[dsv.Path, dsv.Namespace] // see guardDroppedMount
+	lastChangeMount *lru.Cache[dsv.Path, dsv.Namespace] // see guardDroppedMount
 }
 
 // New returns the protocol. cluster is called for public routes, also on a sealed node, and must not block.
 func New(cluster func() Cluster) *Protocol {
 	p := &Protocol{cluster: cluster, byPattern: map[string][]api.Route{}}
-	p.changedThrough, _ = lru.New[dsv.Path, dsv.Namespace](maxDroppedMounts) // It fails only without a size.
+	p.lastChangeMount, _ = lru.New[dsv.Path, dsv.Namespace](maxDroppedMounts) // It fails only without a size.
 	p.routes = p.table()
 	for _, route := range p.routes {
 		p.byPattern[route.Pattern] = append(p.byPattern[route.Pattern], route)
@@ -59,7 +59,7 @@ func (*Protocol) Token(h http.Header) (token string, sent bool) {
 }
 
 // ParsePath returns the secret, the folder or the mount that a request to a KV engine names.
-func (*Protocol) Names(c *api.Call) (dsv.Path, error) {
+func (*Protocol) ParsePath(c *api.Call) (dsv.Path, error) {
 	t := requestTarget(c.R)
 	if c.Route.Pattern == kv1 {
 		t = kv1Target(vaultNamespace(c.R.Header), strings.TrimPrefix(c.R.URL.Path, prefix))
@@ -73,7 +73,7 @@ func (*Protocol) Names(c *api.Call) (dsv.Path, error) {
 	case t.isFolder() && c.Route.Write:
 		return dsv.Path{}, invalid("cannot write to a path ending in '/'")
 	case t.isFolder():
-		return dsv.Path{}, errMissing
+		return dsv.Path{}, errNotFound
 	}
 	return t.secret()
 }
@@ -96,7 +96,7 @@ func (p *Protocol) handler(handle func(*call) error) func(*api.Call) error {
 		}
 		c := &call{Call: request, protocol: p}
 		defer func() { c.body.Wipe() }()
-		return c.keepMountsApart(handle)
+		return c.guardDroppedMount(handle)
 	}
 }
 

@@ -52,7 +52,7 @@ func (c *call) entry(version int) (coordinator.Entry, error) {
 	defer stored.Wipe()
 	e.Value = dsv.SecretOf(entryOf(stored.Reveal(), e.JSON))
 	const copies = 3 // the entry, the response's data, and the response
-	if err := c.Hold(copies * e.Value.Len()); err != nil {
+	if err := c.ChargeMemory(copies * e.Value.Len()); err != nil {
 		e.Value.Wipe()
 		return coordinator.Entry{}, err
 	}
@@ -67,7 +67,7 @@ func (c *call) readData() error {
 		return query.err
 	}
 	e, err := c.entry(version)
-	if isAbsent(err) && c.asksOtherEngine() {
+	if isAbsent(err) && c.targetsOtherEngine() {
 		return unsupported(noOtherEngines + ". If this is a KV mount, record it with dsvctl mount create")
 	}
 	if err != nil {
@@ -90,7 +90,7 @@ func (c *call) readSubkeys() error {
 		return err
 	}
 	defer e.Value.Wipe()
-	var fields node
+	var fields jsonNode
 	if e.Readable {
 		if fields, err = c.parse(e.Value.Reveal()); err != nil {
 			return err

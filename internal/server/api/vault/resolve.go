@@ -30,7 +30,7 @@ func (p *Protocol) Resolve(c *api.Call) (*api.Route, error) {
 	case isMount && route.Write:
 		return nil, invalid("missing path")
 	case isMount && route.Guard == api.Secret:
-		return nil, errMissing
+		return nil, errNotFound
 	}
 	return route, nil
 }

@@ -33,7 +33,7 @@ func tokenMetadata(token dsv.Login) map[string]string {
 }
 
 // requestToken returns the request's token. The caller wipes it.
-func (c *call) ownText() dsv.Secret {
+func (c *call) requestToken() dsv.Secret {
 	text, _ := c.protocol.Token(c.R.Header)
 	return dsv.SecretOf([]byte(text))
 }
@@ -55,7 +55,7 @@ func withToken(name string, token dsv.Secret, rest object) []byte {
 }
 
 // lookupSelf is GET auth/token/lookup-self.
-func (c *call) lookupSelf() error { return c.sendLookup(c.Session.Bearer(), c.ownText()) }
+func (c *call) lookupSelf() error { return c.sendLookup(c.Session.Bearer(), c.requestToken()) }
 
 // sendLookup describes a token, and wipes its text, which may be empty.
 func (c *call) sendLookup(bearer coordinator.Bearer, text dsv.Secret) error {
@@ -114,7 +114,7 @@ func (c *call) createChild() error {
 	if err != nil {
 		return err
 	}
-	life, renewable, err := childLifetime(body)
+	lifetime, renewable, err := childLifetime(body)
 	if err != nil {
 		return err
 	}
@@ -123,20 +123,20 @@ func (c *call) createChild() error {
 	if err := cmp.Or(err, checkChild(body)); err != nil {
 		return err
 	}
-	child, err := c.Gateway.Logins.CreateChildFor(c.Context(), c.Session, coordinator.ChildSpec{Life: life, Roles: roles, Label: label})
+	child, err := c.Gateway.Logins.CreateChildFromSpec(c.Context(), c.Session, coordinator.ChildSpec{Lifetime: lifetime, Roles: roles, Label: label})
 	if err != nil {
 		return err
 	}
-	c.warnIfCapped(life.TTL, child)
+	c.warnIfCapped(lifetime.TTL, child)
 	return c.sendAuth(child, false, renewable)
 }
 
 // childRoles returns the roles that a child with the given policies keeps, or nil for all of them. A caller who asks
 // for fewer rights must never get all of the parent's.
-func childRoles(asked []string, parent dsv.Login) ([]string, error) {
+func childRoles(policies []string, parent dsv.Login) ([]string, error) {
 	var kept []string
 	parentHas := func(role string) bool { return slices.Contains(parent.Roles, role) }
-	for _, policy := range asked {
+	for _, policy := range policies {
 		switch role := storedName(policy, parentHas); {
 		case parentHas(role):
 			kept = append(kept, role)
@@ -146,7 +146,7 @@ func childRoles(asked []string, parent dsv.Login) ([]string, error) {
 	}
 	isKept := func(role string) bool { return slices.Contains(kept, role) }
 	switch {
-	case len(asked) > 0 && len(kept) == 0:
+	case len(policies) > 0 && len(kept) == 0:
 		return nil, invalid("the policy default grants nothing in DSV: name roles of the parent token, or leave policies out")
 	case lists.Count(parent.Roles, isKept) == len(parent.Roles): // A cluster below level 6 can make this child too.
 		return nil, nil
@@ -172,5 +172,5 @@ func (c *call) revokeSelf() error {
 	if err := c.Gateway.Logins.RevokeSelf(c.Context(), c.Session); err != nil {
 		return err
 	}
-	return c.done()
+	return c.replyEmpty()
 }

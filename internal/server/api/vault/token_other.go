@@ -55,5 +55,5 @@ func (c *call) revokeToken(_ *params, ref dsv.TokenRef) error {
 	if err := c.Gateway.Logins.RevokeToken(c.Context(), c.Session, ref); err != nil {
 		return err
 	}
-	return c.done()
+	return c.replyEmpty()
 }

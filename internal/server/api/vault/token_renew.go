@@ -49,7 +49,7 @@ func (c *call) renewToken(body *params, ref dsv.TokenRef) error {
 	}
 	token.Token = ref.Token
 	if ref.Token.Len() == 0 {
-		token.Token = c.ownText()
+		token.Token = c.requestToken()
 	}
 	return c.sendToken(token, !isChild(bearer))
 }
@@ -65,38 +65,38 @@ func isChild(bearer coordinator.Bearer) bool {
 	return bearer.Chain != nil && len(bearer.Chain.Links) > 0
 }
 
-func (c *call) warnIfCapped(asked time.Duration, token dsv.Login) {
-	if left := time.Duration(token.TTL) * time.Second; asked > left+time.Second { // TTL is rounded.
-		c.warn(fmt.Sprintf("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly", asked, left))
+func (c *call) warnIfCapped(requested time.Duration, token dsv.Login) {
+	if left := time.Duration(token.TTL) * time.Second; requested > left+time.Second { // TTL is rounded.
+		c.warn(fmt.Sprintf("TTL of %q exceeded the effective max_ttl of %q; TTL value is capped accordingly", requested, left))
 	}
 }
 
 // childLifetime reads how long a new child is to last. A child that is not renewable has only a TTL.
-func childLifetime(body *params) (life auth.Lifetime, renewable bool, _ error) {
+func childLifetime(body *params) (lifetime auth.Lifetime, renewable bool, _ error) {
 	ttl := cmp.Or(body.duration("ttl"), body.duration("lease"))
 	period := body.duration("period")
-	most := body.duration("explicit_max_ttl")
+	explicitMax := body.duration("explicit_max_ttl")
 	renewable = body.text("renewable") == "" || body.boolean("renewable")
 	switch {
 	case ttl < 0:
-		return life, false, invalid("ttl must be positive")
+		return lifetime, false, invalid("ttl must be positive")
 	case period < 0:
-		return life, false, invalid("period must be positive")
-	case most < 0:
-		return life, false, invalid("explicit_max_ttl must be positive")
+		return lifetime, false, invalid("period must be positive")
+	case explicitMax < 0:
+		return lifetime, false, invalid("explicit_max_ttl must be positive")
 	}
-	life.TTL = cmp.Or(period, ttl, most)
-	if most != 0 {
-		life.TTL = min(life.TTL, most)
+	lifetime.TTL = cmp.Or(period, ttl, explicitMax)
+	if explicitMax != 0 {
+		lifetime.TTL = min(lifetime.TTL, explicitMax)
 	}
 	switch {
 	case renewable && period != 0:
-		life.Periodic = true
-		life.Max = most
+		lifetime.Periodic = true
+		lifetime.Max = explicitMax
 	case renewable:
-		life.Max = cmp.Or(most, auth.DefaultChildMax)
+		lifetime.Max = cmp.Or(explicitMax, auth.DefaultChildMax)
 	}
-	return life, renewable, nil
+	return lifetime, renewable, nil
 }
 
 // lifetimeFields returns the fields of a lookup that describe a token's lifetime. A token with a fixed expiry does not

@@ -19,8 +19,8 @@ type tree struct {
 
 	// consistency is Local once this node has caught up with the whole log. So a scan needs one round trip,
 	// however many namespaces it has.
-	consistency dsv.Consistency
-	logAway     bool
+	consistency    dsv.Consistency
+	logUnavailable bool
 }
 
 // showsDeleted reports whether deleted secrets are listed. To clients of version 1 they are gone.
@@ -28,23 +28,23 @@ func (t *tree) showsDeleted() bool { return t.Route.Pattern != kv1 }
 
 // namespaces returns one page of the namespaces at and below root.
 func (t *tree) namespaces(root, after string) (dsv.Namespaces, error) {
-	return catchingUp(t, func(how dsv.Consistency) (dsv.Namespaces, error) {
-		o := dsv.ListOptions{Prefix: root, After: after, Limit: dsv.MaxList, Deleted: t.showsDeleted(), Consistency: how}
+	return readAfterCatchUp(t, func(consistency dsv.Consistency) (dsv.Namespaces, error) {
+		o := dsv.ListOptions{Prefix: root, After: after, Limit: dsv.MaxList, Deleted: t.showsDeleted(), Consistency: consistency}
 		return t.Gateway.Secrets.Namespaces(t.Context(), t.Session, o)
 	})
 }
 
 // readAfterCatchUp makes a read that waits until this node has applied the log to its end. It reads locally if an
 // earlier read of this request has already waited, or if the log is unavailable.
-func catchingUp[T any](t *tree, read func(dsv.Consistency) (T, error)) (T, error) {
-	if t.logAway {
+func readAfterCatchUp[T any](t *tree, read func(dsv.Consistency) (T, error)) (T, error) {
+	if t.logUnavailable {
 		return read(dsv.Local)
 	}
 	page, err := read(t.consistency)
 	switch {
 	case dsv.CodeOf(err) == dsv.CodeLogUnavailable:
 		// Reads go on without the log, so lists do too. Holders can still confirm the keys of each folder.
-		t.logAway = true
+		t.logUnavailable = true
 		t.warn("The log is unavailable, so the newest folders may be missing.")
 		return read(dsv.Local)
 	case err == nil:
@@ -109,7 +109,7 @@ func (t *tree) keys(ns dsv.Namespace, dir string, consistency dsv.Consistency) (
 
 // add appends a stored name in the client's spelling, and charges it to the caller.
 func (t *tree) add(names []string, stored string) ([]string, error) {
-	return append(names, dsv.Unescape(stored)), t.Hold(nameBytes + 3*len(stored))
+	return append(names, dsv.Unescape(stored)), t.ChargeMemory(nameBytes + 3*len(stored))
 }
 
 // page selects a part of a sorted listing.
@@ -120,7 +120,7 @@ type page struct {
 
 // apply sorts names, and returns those on the page. Escaped names sort differently from unescaped ones, so the store's
 // order is of no use.
-func (p page) of(names []string) []string {
+func (p page) apply(names []string) []string {
 	names = slices.DeleteFunc(names, func(name string) bool { return name <= p.after })
 	slices.Sort(names)
 	if p.limit > 0 && len(names) > p.limit {
@@ -136,7 +136,7 @@ func (t *tree) list(ns dsv.Namespace, p page) ([]string, error) {
 		return nil, err
 	}
 	keys, err := t.keys(ns, "", dsv.Strict)
-	return p.of(append(keys, folders...)), err
+	return p.apply(append(keys, folders...)), err
 }
 
 // scan returns the paths of the keys in and below a namespace. It skips the folders that lie outside the page.
@@ -151,7 +151,7 @@ func (t *tree) scan(root dsv.Namespace, p page) ([]string, error) {
 			continue
 		}
 		if p.limit > 0 && len(paths) >= p.limit {
-			paths = p.of(paths)
+			paths = p.apply(paths)
 			if len(paths) == p.limit && paths[p.limit-1] < folder {
 				break
 			}
@@ -166,5 +166,5 @@ func (t *tree) scan(root dsv.Namespace, p page) ([]string, error) {
 		}
 		paths = append(paths, keys...)
 	}
-	return p.of(paths), nil
+	return p.apply(paths), nil
 }

@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	onlyKV         = "DSV has only the KV engine"
-	noOtherEngines = onlyKV + ": keep Vault for the others. For passwords of databases, see dsvctl rotate"
-	ownLogins      = "DSV has the logins kubernetes, jwt and approle. People sign in with dsvctl login; " +
+	onlyKV          = "DSV has only the KV engine"
+	noOtherEngines  = onlyKV + ": keep Vault for the others. For passwords of databases, see dsvctl rotate"
+	supportedLogins = "DSV has the logins kubernetes, jwt and approle. People sign in with dsvctl login; " +
 		"dsvctl issuer and dsvctl binding set logins up, and dsvctl token create makes an AppRole"
 )
 
-var errOtherMethod = dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, listed("unsupported operation"))
+var errOtherMethod = dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, formatErrorList("unsupported operation"))
 
 // unsupportedParts explains what DSV has in place of a part of Vault. The first row whose prefix matches counts, and
 // each built-in mount has one.
-var lacking = []struct{ prefix, reason string }{
+var unsupportedParts = []struct{ prefix, reason string }{
 	{"sys/polic", "DSV has roles in place of policies: see dsvctl role, and dsvctl role import"},
 	{"sys/capabilities", "a token can ask sys/capabilities-self: see dsvctl access explain for other tokens"},
 	{"sys/wrapping/", "DSV has no response wrapping: hand over a short-lived child token instead"},
@@ -32,11 +32,11 @@ var lacking = []struct{ prefix, reason string }{
 	{"sys/mounts/", "a mount can be enabled, read, tuned and disabled: see dsvctl mount"},
 	{"sys/audit", "DSV's audit log is always on: see dsvctl audit"},
 	{"sys/storage/", "DSV has backups in place of snapshots: see dsvctl backup"},
-	{"sys/auth", ownLogins},
+	{"sys/auth", supportedLogins},
 	{"sys/", "DSV is operated with dsvctl"},
 	{"auth/token/", "a token can look up, renew and revoke itself, and create, look up and revoke its children: see dsvctl token for the rest"},
 	{"auth/approle/", "an AppRole of DSV is a token dsv.ROLE_ID.SECRET_ID: make one with dsvctl token create"},
-	{"auth/", ownLogins},
+	{"auth/", supportedLogins},
 	{"identity/", "DSV has no entities or groups: dsvctl binding gives roles by the claims of a JWT"},
 	{"cubbyhole/", "DSV has no cubbyhole: give the token a namespace of its own with dsvctl role"},
 }
@@ -85,7 +85,7 @@ func (c *call) unrouted() error {
 			return c.notFound(null)
 		}
 	}
-	if reason := lackingAt(path); reason != "" {
+	if reason := unsupportedReason(path); reason != "" {
 		return unsupported(reason)
 	}
 	if !hasRights { // There may be a mount, which this caller must not learn.
@@ -96,9 +96,9 @@ func (c *call) unrouted() error {
 }
 
 // unsupportedReason returns what DSV has in place of the part of Vault that a path names, or "" if it names none.
-func lackingAt(path string) string {
+func unsupportedReason(path string) string {
 	_, builtIn := cutNamespace(path)
-	for _, part := range lacking {
+	for _, part := range unsupportedParts {
 		if strings.HasPrefix(builtIn+"/", part.prefix) {
 			return part.reason
 		}
@@ -111,7 +111,7 @@ func lackingAt(path string) string {
 
 // targetsOtherEngine reports whether a read is meant for another engine, like database/creds/ROLE. A template inserts
 // data/ into such a path, because every unrecorded mount is reported as a KV engine.
-func (c *call) asksOtherEngine() bool {
+func (c *call) targetsOtherEngine() bool {
 	t := requestTarget(c.R)
 	engine := t.mount[strings.LastIndexByte(t.mount, '/')+1:]
 	folder, role, _ := strings.Cut(t.path, "/")

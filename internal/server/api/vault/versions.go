@@ -11,11 +11,11 @@ import (
 
 // deleteLatest is DELETE {mount}/data/*.
 func (c *call) deleteLatest() error {
-	return c.ensure(dsv.Op{Kind: dsv.OpDeleteVersions, IgnoreMissing: true})
+	return c.writeIgnoringMissing(dsv.Op{Kind: dsv.OpDeleteVersions, IgnoreMissing: true})
 }
 
 // purge is DELETE {mount}/metadata/*.
-func (c *call) purge() error { return c.ensure(dsv.Op{Kind: dsv.OpPurge}) }
+func (c *call) purge() error { return c.writeIgnoringMissing(dsv.Op{Kind: dsv.OpPurge}) }
 
 // onVersions returns the handler of POST {mount}/delete/*, undelete/* or destroy/*.
 func onVersions(kind dsv.OpKind) func(*call) error {
@@ -44,15 +44,15 @@ func onVersions(kind dsv.OpKind) func(*call) error {
 		case len(named) == 0:
 			return errNone
 		case len(versions) == 0: // To the gateway, an empty list would mean the last version.
-			return c.done()
+			return c.replyEmpty()
 		}
 		slices.Sort(versions)
-		return c.ensure(dsv.Op{Kind: kind, Versions: slices.Compact(versions), IgnoreMissing: true})
+		return c.writeIgnoringMissing(dsv.Op{Kind: kind, Versions: slices.Compact(versions), IgnoreMissing: true})
 	}
 }
 
 // writeIgnoringMissing applies an operation for which a missing secret is no error.
-func (c *call) ensure(op dsv.Op) error {
+func (c *call) writeIgnoringMissing(op dsv.Op) error {
 	written, err := c.write(op)
 	if err != nil && !isAbsent(err) {
 		return err
@@ -61,5 +61,5 @@ func (c *call) ensure(op dsv.Op) error {
 	if op.Kind == dsv.OpDestroy && isRotated && written.Labels.Get(attachment.RotationRecordLabel) != "" {
 		c.warn("The rotation record " + rotationRecord.String() + " has these passwords too, and keeps them.")
 	}
-	return c.done()
+	return c.replyEmpty()
 }

@@ -47,20 +47,20 @@ func (c *call) write(op dsv.Op) (dsv.Written, error) {
 }
 
 // readEntry reads the body of a write or a patch. cas is nil if it has none.
-func (c *call) readEntry() (data node, cas *uint64, err error) {
+func (c *call) readEntry() (data jsonNode, cas *uint64, err error) {
 	body, err := c.readParams(c.MaxValue() + maxParams)
 	if err != nil {
-		return node{}, nil, err
+		return jsonNode{}, nil, err
 	}
 	if !body.has("data") {
-		return node{}, nil, invalid("no data provided")
+		return jsonNode{}, nil, invalid("no data provided")
 	}
-	options := &params{node: body.object("options")}
+	options := &params{jsonNode: body.object("options")}
 	if options.has("cas") {
 		cas = new(uint64(options.integer("cas"))) // A negative number becomes one that no version has.
 	}
 	if options.err != nil {
-		return node{}, nil, invalid("error parsing check-and-set parameter")
+		return jsonNode{}, nil, invalid("error parsing check-and-set parameter")
 	}
 	if names := body.unknown("data", "options", "version"); len(names) > 0 {
 		c.warn("Endpoint ignored these unrecognized parameters: [" + strings.Join(names, " ") + "]")
@@ -79,8 +79,8 @@ func (c *call) writeData() error {
 }
 
 // put creates or updates the request's secret, as far as the caller may.
-func (c *call) put(data node, cas *uint64) error {
-	err := c.store(dsv.Op{Kind: writeKind(c.Call), IfLastVersion: cas}, data)
+func (c *call) put(data jsonNode, cas *uint64) error {
+	err := c.writeVersion(dsv.Op{Kind: writeKind(c.Call), IfLastVersion: cas}, data)
 	if dsv.CodeOf(err) == dsv.CodeExists || isAbsent(err) {
 		// The write needed the verb that the caller lacks.
 		if denied := c.Session.Authorize(coordinator.OnSecret(auth.Create|auth.Update, c.Path)); denied != nil {
@@ -91,7 +91,7 @@ func (c *call) put(data node, cas *uint64) error {
 }
 
 // writeVersion writes an entry as a new version, and answers with that version. A plain secret stays plain if it can.
-func (c *call) store(op dsv.Op, entry node) error {
+func (c *call) writeVersion(op dsv.Op, entry jsonNode) error {
 	op.JSON = true
 	op.Force = true
 	op.Value = dsv.SecretOf(entry.marshal())
@@ -119,11 +119,11 @@ func (c *call) store(op dsv.Op, entry node) error {
 		c.warn("The secret of this path had been moved, so this is a new secret. The moved one keeps its value.")
 	}
 	if written.Version == 1 {
-		c.warnOfFallback()
+		c.warnIfOutsideMounts()
 	}
 	c.warnOfDroppedDates(written)
 	if c.Route.Pattern == kv1 {
-		return c.done()
+		return c.replyEmpty()
 	}
 	return c.reply(versionInfo{
 		versionState: versionState{Created: timestamp(written.ValidFrom), Deletion: timestamp(written.Expires)},
@@ -134,7 +134,7 @@ func (c *call) store(op dsv.Op, entry node) error {
 
 // warnIfOutsideMounts warns if a secret lies in no recorded mount, although its first segment has recorded mounts below
 // it. A mistyped mount leads there, because the client drops the mistyped part before it writes.
-func (c *call) warnOfFallback() {
+func (c *call) warnIfOutsideMounts() {
 	if mount, err := c.Gateway.Mounts.AppliedMount(c.Path.NS); err != nil || mount.Path != "" {
 		return
 	}
@@ -168,8 +168,8 @@ func (c *call) patchData() error {
 	deadline, _ := c.Context().Deadline()
 	reserve := time.Until(deadline) / 4
 	for backoff := 5 * time.Millisecond; time.Until(deadline) > reserve; backoff = min(2*backoff, maxBackoff) {
-		overtaken, err := c.tryPatch(changes, cas)
-		if !overtaken {
+		conflicted, err := c.tryPatch(changes, cas)
+		if !conflicted {
 			return err
 		}
 		sleep.For(c.Context(), rand.N(backoff))
@@ -177,7 +177,7 @@ func (c *call) patchData() error {
 	return errContended
 }
 
-func (c *call) tryPatch(changes node, cas *uint64) (overtaken bool, err error) {
+func (c *call) tryPatch(changes jsonNode, cas *uint64) (conflicted bool, err error) {
 	inherited, err := c.inheritedLimits()
 	if err != nil {
 		return false, err
@@ -208,7 +208,7 @@ func (c *call) tryPatch(changes node, cas *uint64) (overtaken bool, err error) {
 	}
 	patched := mergePatch(old, changes)
 	update := dsv.Op{Kind: dsv.OpUpdate, IfVersion: &version}
-	err = request.IfUnchanged(update, e.Position, func(op dsv.Op) error { return c.store(op, patched) })
+	err = request.IfUnchanged(update, e.Position, func(op dsv.Op) error { return c.writeVersion(op, patched) })
 	return err == errCASMismatch || isAbsent(err), err
 }
 
