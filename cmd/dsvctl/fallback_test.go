@@ -90,7 +90,7 @@ func TestAnswersCarryTheFirstExpiry(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := e.Ask(t.Context(), c, t.Logf, e.Parsed.References())
+		got, err := e.FetchAnswer(t.Context(), c, t.Logf, e.Parsed.References())
 		if err != nil || !got.Expires.Equal(now.Add(life)) {
 			t.Errorf("%q expires at %s, %v", text, got.Expires, err)
 		}

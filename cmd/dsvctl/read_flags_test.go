@@ -18,7 +18,7 @@ func TestNotFinalIsReported(t *testing.T) {
 		root := newRoot(&cmdutil.App{Stdout: io.Discard, Stderr: printed, Getenv: getenv})
 		root.SetArgs(strings.Fields("secret " + command + " -n a --at 1h"))
 		err := root.ExecuteContext(t.Context())
-		if strings.Count(printed.String(), resolve.NotFinal) != 1 {
+		if strings.Count(printed.String(), resolve.NotFinalWarning) != 1 {
 			t.Errorf("%s: %v, and it says\n%s", command, err, printed)
 		}
 	}

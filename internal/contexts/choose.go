@@ -52,7 +52,7 @@ func (f File) Choose(r Request) (Choice, error) {
 		return Choice{}, err
 	case !c.Addr.Covers(given) && named == "":
 		return f.withoutCurrent(s, source), nil
-	case !c.Addr.Covers(given) && f.onlyPinIsIn(c):
+	case !c.Addr.Covers(given) && f.providesFingerprint(c):
 		return Choice{}, fmt.Errorf("the context %s is end-to-end, but %s names another address: leave out one of the two", name, source)
 	case !c.Addr.Covers(given):
 		return Choice{Note: fmt.Sprintf("the context %s is not used, because %s names another address", name, source)}, nil
@@ -66,7 +66,7 @@ func (f File) Choose(r Request) (Choice, error) {
 // withoutCurrent returns the choice for a command whose address comes from source, and not from the current context.
 // It has a note if that turns end-to-end mode off.
 func (f File) withoutCurrent(s Set, source string) Choice {
-	if !f.onlyPinIsIn(s.Contexts[s.Current]) {
+	if !f.providesFingerprint(s.Contexts[s.Current]) {
 		return Choice{}
 	}
 	return Choice{Note: fmt.Sprintf("this command is not end-to-end, because %s overrides the context %s", source, s.Current)}
@@ -74,13 +74,13 @@ func (f File) withoutCurrent(s Set, source string) Choice {
 
 // providesFingerprint reports whether only the context has a fingerprint, so that a command is end-to-end
 // with it, and not without it.
-func (f File) onlyPinIsIn(c Context) bool {
+func (f File) providesFingerprint(c Context) bool {
 	return c.Fingerprint != "" && f.getenv("DSV_FINGERPRINT") == ""
 }
 
 // ChildContext returns the DSV_CONTEXT for the programs that a command starts, or "" if they need none.
 // It keeps a nested dsvctl from using a context that the command has not used.
-func (f File) ForChildren(c Choice, project string) string {
+func (f File) ChildContext(c Choice, project string) string {
 	if c.Name != "" {
 		return c.Name
 	}

@@ -20,7 +20,7 @@ func (f File) AddDev(ctx context.Context, c Context) (name string, isCurrent boo
 		}
 		f.Put(s, name, c)
 		isCurrent = s.Current == name
-		_ = f.changeLearned(func(l learned) { // Another cluster may have had these ports. A faulty file has nothing to forget.
+		_ = f.updateLearned(func(l learnedState) { // Another cluster may have had these ports. A faulty file has nothing to forget.
 			for _, addr := range c.Addr.Canonical() {
 				delete(l.Protected, addr)
 			}

@@ -88,15 +88,15 @@ func (l *Login) check() error {
 	if l == nil {
 		return nil
 	}
-	isOdd := func(word string) bool { return !validWord().MatchString(word) }
+	isInvalid := func(word string) bool { return !validWord().MatchString(word) }
 	u, err := url.Parse(l.Provider)
 	isPlainURL := err == nil && u.Scheme == "https" && u.Host != "" && u.User == nil && u.RawQuery == "" && u.Fragment == ""
 	switch {
-	case !isPlainURL || isOdd(l.Provider):
+	case !isPlainURL || isInvalid(l.Provider):
 		return errors.New("login.provider must be a URL like https://login.example.com, without a user or a query")
-	case isOdd(l.ClientID):
+	case isInvalid(l.ClientID):
 		return errors.New("login.client_id must be one word of ASCII, without quotes")
-	case len(l.Scopes) > maxScopes || slices.ContainsFunc(l.Scopes, isOdd):
+	case len(l.Scopes) > maxScopes || slices.ContainsFunc(l.Scopes, isInvalid):
 		return fmt.Errorf("login.scopes must be up to %d words of ASCII, without quotes", maxScopes)
 	}
 	return nil

@@ -128,7 +128,7 @@ func (f File) update(change func(*Set) error) error {
 	if err := disk.WritePrivate(path, append([]byte(heading), text...)); err != nil {
 		return err
 	}
-	_ = f.changeLearned(func(l learned) { l.keepOnly(s) }) // If learned.yaml is faulty, the next command that needs it reports that.
+	_ = f.updateLearned(func(l learnedState) { l.keepOnly(s) }) // If learned.yaml is faulty, the next command that needs it reports that.
 	return nil
 }
 

@@ -18,7 +18,7 @@ import (
 
 // learnedState is what contexts have found out about their clusters.
 // It has a file of its own, because release 0.4 refuses unknown keys in contexts.yaml.
-type learned struct {
+type learnedState struct {
 	// Protected is keyed by canonical address, so that the contexts of one cluster share it.
 	Protected map[string]dsv.Protected `yaml:"protected,omitempty"`
 	Pins      map[string]pin           `yaml:"fingerprints,omitempty"` // by the name of the context
@@ -39,13 +39,13 @@ func (f File) LearnedPath() string {
 }
 
 // loadLearned skips the keys of later releases. The maps of its result are never nil.
-func (f File) loadLearned() (learned, error) {
-	var stored learned
+func (f File) loadLearned() (learnedState, error) {
+	var stored learnedState
 	text, err := textfile.Read(f.LearnedPath())
 	if err == nil {
 		err = yaml.Unmarshal(text, &stored)
 	}
-	l := learned{Protected: map[string]dsv.Protected{}, Pins: map[string]pin{}}
+	l := learnedState{Protected: map[string]dsv.Protected{}, Pins: map[string]pin{}}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return l, fmt.Errorf("%s cannot be read: delete it, and the contexts learn anew: %w", f.LearnedPath(), err)
 	}
@@ -55,7 +55,7 @@ func (f File) loadLearned() (learned, error) {
 }
 
 // updateLearned writes the file if change alters it. The caller holds the lock.
-func (f File) changeLearned(change func(learned)) error {
+func (f File) updateLearned(change func(learnedState)) error {
 	l, err := f.loadLearned()
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func (f File) changeLearned(change func(learned)) error {
 }
 
 // keepOnly drops what belongs to no context of a set.
-func (l learned) keepOnly(s Set) {
+func (l learnedState) keepOnly(s Set) {
 	maps.DeleteFunc(l.Protected, func(addr string, _ dsv.Protected) bool { return !s.hasAddr(addr) })
 	maps.DeleteFunc(l.Pins, func(name string, p pin) bool { return s.Contexts[name].Fingerprint != p.Saved })
 }
@@ -106,7 +106,7 @@ func (f File) LearnProtected(ctx context.Context, at Addrs, prefixes dsv.Protect
 		return nil
 	}
 	return f.locked(ctx, func() error {
-		return f.changeLearned(func(l learned) {
+		return f.updateLearned(func(l learnedState) {
 			for _, addr := range behind {
 				l.Protected[addr] = l.Protected[addr].With(prefixes...)
 			}
@@ -128,7 +128,7 @@ func (f File) AdvanceFingerprint(ctx context.Context, name, old, newer string) e
 		c.Fingerprint = newer
 		s.Contexts[name] = c
 		given := f.GivenFingerprint(name, old)
-		return f.changeLearned(func(l learned) { l.Pins[name] = pin{Given: given, Saved: newer} })
+		return f.updateLearned(func(l learnedState) { l.Pins[name] = pin{Given: given, Saved: newer} })
 	})
 }
 

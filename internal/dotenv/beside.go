@@ -12,10 +12,10 @@ import (
 
 // safeInText matches a secret that may be embedded in other text: it has only characters that no program treats specially.
 // Otherwise whoever may write that secret could change the rest: a host, another parameter, a command.
-var fitsText = regexp.MustCompile(`^\w[\w.-]*$`)
+var safeInText = regexp.MustCompile(`^\w[\w.-]*$`)
 
 // FitsAnywhere reports whether a value is safe to embed in any text.
-func FitsAnywhere(value []byte) bool { return fitsText.Match(value) }
+func FitsAnywhere(value []byte) bool { return safeInText.Match(value) }
 
 // urlencode() accepts any other secret too, but only as a whole part of a URL that programs decode: a user, a password,
 // a parameter or, in http, a segment of the path.
@@ -24,27 +24,27 @@ var (
 		`[a-z][a-z0-9+.-]*://(\x00(:[^/?#@]*)?|[^/?#:]*:\x00)@[^/?#@(]*([/?#].*)?|` +
 		`[a-z][a-z0-9+.-]*://[^?#]+\?([^#]*&)?[^&=#]+=\x00([&#].*)?|` +
 		`https?://[^/?#]+/([^?#]*/)?\x00([/?#].*)?)$`)
-	upward = regexp.MustCompile(`(^|[/\\])\.+([/\\]|$)`) // No escape makes that harmless in a path.
+	dotSegment = regexp.MustCompile(`(^|[/\\])\.+([/\\]|$)`) // No escape makes that harmless in a path.
 
 	// anyVariable matches a variable in any form that some program expands, in any quotes.
-	expanded = regexp.MustCompile(`\$(?:\{((\w+)[\w.-]*)[^${}]*\}?|(\w+))`)
+	anyVariable = regexp.MustCompile(`\$(?:\{((\w+)[\w.-]*)[^${}]*\}?|(\w+))`)
 )
 
 // A value that is longer than maxURL is not treated as a URL.
 const maxURL = 64 << 10
 
 func (f *File) fitsURL(secret, value []byte, at span) bool {
-	if len(secret) == 0 || !utf8.Valid(secret) || upward.Match(secret) || len(value) > maxURL {
+	if len(secret) == 0 || !utf8.Valid(secret) || dotSegment.Match(secret) || len(value) > maxURL {
 		return false
 	}
-	f.meter.pass(value, "$")
-	shape := expanded.ReplaceAllString(f.base(value[:at.from]), "x") + "\x00" + expanded.ReplaceAllString(string(value[at.to:]), "x")
+	f.meter.charge(value, "$")
+	shape := anyVariable.ReplaceAllString(f.withBaseURL(value[:at.from]), "x") + "\x00" + anyVariable.ReplaceAllString(string(value[at.to:]), "x")
 	return !strings.ContainsAny(shape, " \t\r\n\"'`<>\\;|") && inURL().MatchString(shape)
 }
 
 // withBaseURL returns text with its leading variable expanded, as in ${API_URL}/x, if exactly one line sets that variable.
-func (f *File) base(text []byte) string {
-	m := expanded.FindSubmatch(text)
+func (f *File) withBaseURL(text []byte) string {
+	m := anyVariable.FindSubmatch(text)
 	if m == nil || !bytes.HasPrefix(text, m[0]) {
 		return string(text)
 	}
@@ -58,39 +58,39 @@ func (f *File) base(text []byte) string {
 
 // embeddingFaults returns a fault for each line in which a secret, directly or through a variable, is not safe to embed
 // in the surrounding text.
-func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) {
+func (f *File) embeddingFaults(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) {
 	type use struct {
 		item  int
 		value []byte
 		at    span // of the variable in value
 	}
-	uses := map[string][]use{}  // by variable
-	odd := map[string]Ref{}     // by name: a secret in its value that is not safe in any text
-	misfits := map[int]string{} // by item
+	uses := map[string][]use{}     // by variable
+	unsafeRefs := map[string]Ref{} // by name: a secret in its value that is not safe in any text
+	advice := map[int]string{}     // by item
 	var next []string
 	spread := func(name string, r Ref) {
-		if _, known := odd[name]; !known {
-			odd[name] = r
+		if _, known := unsafeRefs[name]; !known {
+			unsafeRefs[name] = r
 			next = append(next, name)
 		}
 	}
 	for i, it := range f.items {
-		if it.alone || it.literal {
+		if it.nameOnly || it.literal {
 			continue
 		}
 		read, at := it.fill(f, func(int) []byte { return []byte{'x'} })
 		for n, r := range it.refs {
 			v, _ := lookup(r)
-			plain := r.AsFile || fitsText.Match(v.Reveal()) // The writer of a secret cannot choose the path of its file.
+			plain := r.AsFile || safeInText.Match(v.Reveal()) // The writer of a secret cannot choose the path of its file.
 			fits := plain && !r.Encoded || r.Encoded && f.fitsURL(v.Reveal(), read.value, at[n])
-			if !fits && !it.oneRef() && (r.Filter == "" || !f.fitsFiltered(r, read.value, at, it.refs, at[n])) {
-				misfits[i] = r.misfit(it.name, v.Reveal(), f.fitsURL(v.Reveal(), read.value, at[n]))
+			if !fits && !it.isSingleRef() && (r.Filter == "" || !f.fitsFiltered(r, read.value, at, it.refs, at[n])) {
+				advice[i] = r.embeddingAdvice(it.name, v.Reveal(), f.fitsURL(v.Reveal(), read.value, at[n]))
 			}
 			if !plain {
 				spread(it.name, r)
 			}
 		}
-		for _, m := range expanded.FindAllSubmatchIndex(read.value, -1) {
+		for _, m := range anyVariable.FindAllSubmatchIndex(read.value, -1) {
 			u := use{i, read.value, span{m[0], m[1]}}
 			for n := 2; n < len(m); n += 2 {
 				if m[n] >= 0 {
@@ -101,18 +101,18 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 		}
 	}
 	for len(next) > 0 {
-		r := odd[next[0]]
+		r := unsafeRefs[next[0]]
 		for _, u := range uses[next[0]] {
-			if misfits[u.item] == "" && (u.at.from > 0 || u.at.to < len(u.value) && !f.extendsURL(next[0], u.item, u.at.to, lookup)) {
+			if advice[u.item] == "" && (u.at.from > 0 || u.at.to < len(u.value) && !f.extendsURL(next[0], u.item, u.at.to, lookup)) {
 				v, _ := lookup(r)
-				misfits[u.item] = r.misfit(f.items[u.item].name, v.Reveal(), f.fitsURL(v.Reveal(), u.value, u.at))
-				f.meter.pass([]byte(misfits[u.item]), "") // The advice repeats text of another line.
+				advice[u.item] = r.embeddingAdvice(f.items[u.item].name, v.Reveal(), f.fitsURL(v.Reveal(), u.value, u.at))
+				f.meter.charge([]byte(advice[u.item]), "") // The advice repeats text of another line.
 			}
 			spread(f.items[u.item].name, r)
 		}
 		next = next[1:]
 	}
-	for i, why := range misfits {
+	for i, why := range advice {
 		faults = append(faults, invalid(f.items[i].line, f.items[i].name, why))
 	}
 	return byLine(faults)
@@ -130,7 +130,7 @@ func (f *File) extendsURL(name string, item, from int, lookup func(Ref) (dsv.Sec
 	more, _ := f.items[item].fill(f, x)
 	value := append(url.value, more.value[from:]...)
 	for n, r := range lines[0].refs {
-		if v, _ := lookup(r); !fitsText.Match(v.Reveal()) && !(r.Encoded && f.fitsURL(v.Reveal(), value, at[n])) {
+		if v, _ := lookup(r); !safeInText.Match(v.Reveal()) && !(r.Encoded && f.fitsURL(v.Reveal(), value, at[n])) {
 			return false
 		}
 	}
@@ -138,11 +138,11 @@ func (f *File) extendsURL(name string, item, from int, lookup func(Ref) (dsv.Sec
 }
 
 // percentEscape matches in a value that is already URL-encoded.
-var encoded = regexp.MustCompile(`%[0-9A-Fa-f]{2}`)
+var percentEscape = regexp.MustCompile(`%[0-9A-Fa-f]{2}`)
 
 // embeddingAdvice explains why a secret cannot be embedded, and what to do.
 // It suggests urlencode() only where that would be accepted.
-func (r Ref) misfit(name string, value []byte, encodable bool) string {
+func (r Ref) embeddingAdvice(name string, value []byte, encodable bool) string {
 	text := "has other text beside " + r.String()
 	again := r
 	again.Encoded = true
@@ -158,7 +158,7 @@ func (r Ref) misfit(name string, value []byte, encodable bool) string {
 		text += ", but it is a URL, so write that into the file, with a secret for its password alone; or "
 	case !encodable:
 		text += fits
-	case encoded.Match(value):
+	case percentEscape.Match(value):
 		text += fits + "write " + again.String() + ", and store " + r.Key.String() + " without %40 and the like; else "
 	default:
 		text += fits + "write " + again.String() + "; else "

@@ -35,16 +35,16 @@ func TestSecretsBesideText(t *testing.T) {
 		"T=secret(S)\nU=http://u:${T}@db/x", "U=http://u:$T@db/x\nT=secret(S)", "T=secret(S)\nV=${T}\nU='a ${V:-x}'", "U=a${T}\nT=${V}\nV=${W}\nW=secret(S)", "T=secret(S)\nU=${NO:-${T}}", "a.b=secret(S)\nU=x${a.b}"}
 	for _, text := range texts {
 		for _, value := range []string{"hunter2", "a", "_", "A.b-c_d--", "0"} {
-			if told := faultsWith(t, text, value); told != "" {
-				t.Errorf("%s with %q: %s", text, value, told)
+			if reported := faultsWith(t, text, value); reported != "" {
+				t.Errorf("%s with %q: %s", text, value, reported)
 			}
 		}
-		if told := faultsWith(t, text, "http://u:p@h"); !strings.Contains(told, "U has other text beside secret(S)") || !strings.Contains(told, "it is a URL, so write that into the file") || strings.Contains(told, "urlencode") {
-			t.Errorf("%s with a URL: %q", text, told)
+		if reported := faultsWith(t, text, "http://u:p@h"); !strings.Contains(reported, "U has other text beside secret(S)") || !strings.Contains(reported, "it is a URL, so write that into the file") || strings.Contains(reported, "urlencode") {
+			t.Errorf("%s with a URL: %q", text, reported)
 		}
 		for _, value := range []string{"", ".", "..", ".a", "-a", "~", "é", "a b", "a\n", "x@evil.example/", "a:b", "a%4", "a/b", `a"b`, "a'", "a;b", "a&b", "a=", "a,b", "$a", "a+b", "a*", `a\`} {
-			if told := faultsWith(t, text, value); !strings.Contains(told, "U has other text beside secret(S)") || !strings.HasSuffix(told, "store the whole value as one secret, and write U=secret(U)\n") {
-				t.Errorf("%s with %q: %q", text, value, told)
+			if reported := faultsWith(t, text, value); !strings.Contains(reported, "U has other text beside secret(S)") || !strings.HasSuffix(reported, "store the whole value as one secret, and write U=secret(U)\n") {
+				t.Errorf("%s with %q: %q", text, value, reported)
 			}
 			followed := strings.NewReplacer("T=secret(S)", "T=secret(S)", "secret(S)", "urlencode(S)", "${T}", "urlencode(S)", "$T", "urlencode(S)").Replace(text)
 			if strings.Contains(text, "${NO:-") || strings.Contains(text, "a${T}") { // no reference may stand there
@@ -56,8 +56,8 @@ func TestSecretsBesideText(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"U=secret(S)", `U="secret(S)"`, "T=secret(S)\nU=${T}", "T=secret(S)\nU='${T}'\nV=$U", "T=secret(S)\nU=${T:-x}", "T=urlencode(S)"} {
-		if told := faultsWith(t, text, "http://u:p@ss@h/x?a#b"); told != "" {
-			t.Errorf("%s: %s", text, told)
+		if reported := faultsWith(t, text, "http://u:p@ss@h/x?a#b"); reported != "" {
+			t.Errorf("%s: %s", text, reported)
 		}
 	}
 }
@@ -111,15 +111,15 @@ func TestEncodedSecrets(t *testing.T) {
 		"T=https://u:urlencode(S)@h\nU='{\"url\":\"${T}\",\"a\":1}'": false,
 	} {
 		for _, value := range []string{"p@ss/w:r?d#%+ &=;,[]\\é\n", "a/.b/..c"} {
-			told := faultsWith(t, text, value)
-			helps := strings.HasSuffix(told, "store the whole value as one secret, and write U=secret(U)\n") &&
-				(strings.Contains(told, "beside urlencode(S), which stands only") || strings.Contains(text, "${T}"))
-			if (told == "") != fits || !fits && !helps {
-				t.Errorf("%s with %q: %q", text, value, told)
+			reported := faultsWith(t, text, value)
+			helps := strings.HasSuffix(reported, "store the whole value as one secret, and write U=secret(U)\n") &&
+				(strings.Contains(reported, "beside urlencode(S), which stands only") || strings.Contains(text, "${T}"))
+			if (reported == "") != fits || !fits && !helps {
+				t.Errorf("%s with %q: %q", text, value, reported)
 			}
 		}
 		for _, value := range []string{"", ".", "..", "a/../b", `..\b`, "a/.", "\xff"} {
-			if told := faultsWith(t, text, value); told == "" {
+			if reported := faultsWith(t, text, value); reported == "" {
 				t.Errorf("%s takes %q", text, value)
 			}
 		}
@@ -128,8 +128,8 @@ func TestEncodedSecrets(t *testing.T) {
 
 // Who has written %40 in a password does not get %2540 by our advice.
 func TestEncodedBefore(t *testing.T) {
-	for value, told := range map[string]bool{"p%40ss": true, "p@ss": false, "100%": false} {
-		if got := strings.Contains(faultsWith(t, "PW=secret(S)\nU=http://u:${PW}@h/", value), "urlencode(S), and store S without"); got != told {
+	for value, reported := range map[string]bool{"p%40ss": true, "p@ss": false, "100%": false} {
+		if got := strings.Contains(faultsWith(t, "PW=secret(S)\nU=http://u:${PW}@h/", value), "urlencode(S), and store S without"); got != reported {
 			t.Errorf("%s: told %v", value, got)
 		}
 	}
@@ -143,8 +143,8 @@ func TestSecretsBehindManyVariables(t *testing.T) {
 		"B=${A}\nA=${B}\nA=secret(S)\nU=a${B}",
 		"U=a${A}\n" + strings.Repeat("A=${A}\n", 100_000) + "A=secret(S)",
 	} {
-		if told := faultsWith(t, text, "x@evil.example/"); !strings.Contains(told, "U has other text") {
-			t.Errorf("%.40s: %.100s", text, told)
+		if reported := faultsWith(t, text, "x@evil.example/"); !strings.Contains(reported, "U has other text") {
+			t.Errorf("%.40s: %.100s", text, reported)
 		}
 	}
 }

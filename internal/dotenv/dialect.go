@@ -18,34 +18,34 @@ type Dialect struct {
 
 // dialect describes how to write for one reader, and how that reader parses.
 type dialect struct {
-	name    string
-	read    func(text []byte) ([]entry, []dsv.Fault) // nil for a dialect that has write
-	forms   []form                                   // tried in this order for a whole value
-	escapes string                                   // the bytes that need a back-slash in "..."; "" if there are no such quotes
-	lineEnd bool                                     // "..." has \n and \r for line ends
-	folds   bool                                     // CR LF in quotes is read as LF
-	raw     bool                                     // quotes have no escapes, and hold everything but the quote itself
-	bare    func(value []byte, export bool) bool     // reports whether a value may stand without quotes
-	fills   string                                   // what begins an active part: any of these bytes, or "${" as a whole
-	alone   bool                                     // accepts a name without a value
-	exports bool                                     // accepts export before a name
-	utf8    bool                                     // refuses invalid UTF-8
-	write   func(name string, all []entry) []byte    // writes a document that is no .env file; name is that of a k8s Secret
-	names   func(string) bool                        // reports whether a name is allowed; nil allows all
+	name           string
+	read           func(text []byte) ([]entry, []dsv.Fault) // nil for a dialect that has write
+	quotings       []quoting                                // tried in this order for a whole value
+	escapes        string                                   // the bytes that need a back-slash in "..."; "" if there are no such quotes
+	lineEnd        bool                                     // "..." has \n and \r for line ends
+	foldsCRLF      bool                                     // CR LF in quotes is read as LF
+	raw            bool                                     // quotes have no escapes, and hold everything but the quote itself
+	canBeBare      func(value []byte, export bool) bool     // reports whether a value may stand without quotes
+	expandsOn      string                                   // what begins an active part: any of these bytes, or "${" as a whole
+	allowsNameOnly bool                                     // accepts a name without a value
+	exports        bool                                     // accepts export before a name
+	utf8           bool                                     // refuses invalid UTF-8
+	write          func(name string, all []entry) []byte    // writes a document that is no .env file; name is that of a k8s Secret
+	names          func(string) bool                        // reports whether a name is allowed; nil allows all
 }
 
 // quoting is one way to quote a value.
-type form struct {
+type quoting struct {
 	quote byte
 	clean bool // only where nothing but line ends would need an escape; they stay literal
 }
 
 // entry is one assignment as a dialect reads it.
 type entry struct {
-	reading
-	name  string
-	line  int
-	alone bool
+	parsedValue
+	name     string
+	line     int
+	nameOnly bool
 }
 
 const shellEscapes = "\\\"$`"
@@ -53,39 +53,39 @@ const shellEscapes = "\\\"$`"
 var (
 	smart = &dialect{
 		name: "smart", read: smartGrammar.entries,
-		forms:   []form{{}, {'"', true}, {'\'', false}, {'"', false}},
-		escapes: shellEscapes, lineEnd: true, folds: true, bare: safe, fills: "$`", alone: true, exports: true,
+		quotings: []quoting{{}, {'"', true}, {'\'', false}, {'"', false}},
+		escapes:  shellEscapes, lineEnd: true, foldsCRLF: true, canBeBare: isSafeBare, expandsOn: "$`", allowsNameOnly: true, exports: true,
 	}
 	compose = &dialect{
 		name: "compose", read: composeGrammar.entries,
-		forms:   []form{{}, {'"', true}, {'\'', false}, {'"', false}},
-		escapes: "\\\"$", lineEnd: true, bare: safe, fills: "$", alone: true, exports: true,
+		quotings: []quoting{{}, {'"', true}, {'\'', false}, {'"', false}},
+		escapes:  "\\\"$", lineEnd: true, canBeBare: isSafeBare, expandsOn: "$", allowsNameOnly: true, exports: true,
 	}
 	sh = &dialect{
 		name: "sh", read: readSh,
-		forms:   []form{{}, {'\'', false}, {'"', false}},
-		escapes: shellEscapes, bare: safe, fills: "$`~{", exports: true,
+		quotings: []quoting{{}, {'\'', false}, {'"', false}},
+		escapes:  shellEscapes, canBeBare: isSafeBare, expandsOn: "$`~{", exports: true,
 	}
 	systemd = &dialect{
 		name: "systemd", read: readSystemd,
-		forms:   []form{{}, {'"', false}},
-		escapes: shellEscapes, bare: safe, utf8: true,
+		quotings: []quoting{{}, {'"', false}},
+		escapes:  shellEscapes, canBeBare: isSafeBare, utf8: true,
 	}
 	docker = &dialect{
 		name: "docker", read: readDocker,
-		forms: []form{{}},
-		bare:  func([]byte, bool) bool { return true }, alone: true, utf8: true,
+		quotings:  []quoting{{}},
+		canBeBare: func([]byte, bool) bool { return true }, allowsNameOnly: true, utf8: true,
 	}
 	noBrackets = func(name string) bool { return !strings.ContainsAny(name, "[]") }
-	quotes     = []form{{}, {'\'', false}, {'`', false}, {'"', false}}
-	npm        = &dialect{name: "dotenv", read: jsGrammar{}.entries, names: noBrackets, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
-	node       = &dialect{name: "node", read: jsGrammar{node: true}.entries, names: noBrackets, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
-	next       = &dialect{name: "next", read: jsGrammar{next: true}.entries, names: noBrackets, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
-	dotenvx    = &dialect{name: "dotenvx", read: jsGrammar{fills: true}.entries, names: noBrackets, forms: quotes, raw: true, bare: plain, fills: "$`", exports: true, utf8: true}
+	quotes     = []quoting{{}, {'\'', false}, {'`', false}, {'"', false}}
+	npm        = &dialect{name: "dotenv", read: jsGrammar{}.entries, names: noBrackets, quotings: quotes, raw: true, canBeBare: isSafeOutsideShell, exports: true, utf8: true}
+	node       = &dialect{name: "node", read: jsGrammar{node: true}.entries, names: noBrackets, quotings: quotes, raw: true, canBeBare: isSafeOutsideShell, exports: true, utf8: true}
+	next       = &dialect{name: "next", read: jsGrammar{next: true}.entries, names: noBrackets, quotings: quotes, raw: true, canBeBare: isSafeOutsideShell, exports: true, utf8: true}
+	dotenvx    = &dialect{name: "dotenvx", read: jsGrammar{expands: true}.entries, names: noBrackets, quotings: quotes, raw: true, canBeBare: isSafeOutsideShell, expandsOn: "$`", exports: true, utf8: true}
 	python     = &dialect{
 		name: "python", read: readPython,
-		forms:   []form{{}, {'"', false}},
-		escapes: "\\\"", lineEnd: true, folds: true, bare: plain, fills: "${", alone: true, exports: true, utf8: true,
+		quotings: []quoting{{}, {'"', false}},
+		escapes:  "\\\"", lineEnd: true, foldsCRLF: true, canBeBare: isSafeOutsideShell, expandsOn: "${", allowsNameOnly: true, exports: true, utf8: true,
 	}
 	dialects = []*dialect{
 		smart, node, npm, next, dotenvx, python, docker, compose, systemd, sh,
@@ -121,7 +121,7 @@ func Dialects() []string {
 	return lists.Map(dialects, func(d *dialect) string { return d.name })
 }
 
-func (d Dialect) of() *dialect { return cmp.Or(d.d, smart) }
+func (d Dialect) resolved() *dialect { return cmp.Or(d.d, smart) }
 
 // subdomain matches a DNS-1123 subdomain, which the name of a Secret must be.
 var subdomain = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
@@ -129,12 +129,12 @@ var subdomain = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a
 // Read returns the variables of a .env file as the dialect's program reads them. It looks for no references.
 // A value in which that program would expand a variable is a fault. The dialect must be one of .env files.
 func (d Dialect) Read(text []byte) ([]Variable, []dsv.Fault) {
-	entries, faults := d.of().read(text)
+	entries, faults := d.resolved().read(text)
 	var out []Variable
 	for _, e := range entries {
-		if len(d.of().activeAt(e.reading)) > 0 {
+		if len(d.resolved().activeAt(e.parsedValue)) > 0 {
 			faults = append(faults, invalid(e.line, e.name, "is made of other variables: write its value out, or skip it with --except "+e.name))
-		} else if !e.alone {
+		} else if !e.nameOnly {
 			out = append(out, Variable{e.name, dsv.SecretOf(e.value)})
 		}
 	}

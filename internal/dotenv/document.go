@@ -15,12 +15,12 @@ import (
 // document writes all assignments as a json, yaml or k8s document, or as a script. Names without a value are left out.
 // Of several assignments to one name, the last counts.
 func (to Dialect) document(f *File) ([]byte, []dsv.Fault) {
-	d := to.of()
+	d := to.resolved()
 	all := f.filled()
 	defer wipe(all)
 	var faults []dsv.Fault
 	for _, e := range all {
-		if text := d.refuses(e.name, e.value); text != "" {
+		if text := d.rejectReason(e.name, e.value); text != "" {
 			faults = append(faults, cannotWrite(e.line, e.name, d, text))
 		}
 	}
@@ -126,13 +126,13 @@ func byLine(faults []dsv.Fault) []dsv.Fault {
 // referenceQuotes returns the quotes to put around a reference that replaces a plain value, and whether smart then
 // writes back the original bytes. If no quotes achieve that, it returns the fewest possible, and smart then chooses
 // what most readers agree on.
-func (f *File) reference(it *item, value []byte) (quotes string, exact bool) {
+func (f *File) referenceQuotes(it *item, value []byte) (quotes string, exact bool) {
 	was := it.all.of(f.text)
 	own := string(f.text[it.outer.from:it.value.from]) // the quote that it has, if any
 	for _, q := range [...]string{own, "", `"`, `'`} {
 		line := apply(was, []edit{{span{it.outer.from - it.all.from, it.outer.to - it.all.from}, []byte(q + "secret(X)" + q)}})
 		probe, faults := f.meter.Parse(line)
-		if faults != nil || len(probe.items) != 1 || !probe.items[0].oneRef() {
+		if faults != nil || len(probe.items) != 1 || !probe.items[0].isSingleRef() {
 			continue
 		}
 		probe.crlf = f.crlf

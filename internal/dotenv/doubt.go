@@ -13,36 +13,36 @@ import (
 )
 
 // ambiguity is one way in which readers disagree about a plain value.
-type doubt struct {
-	ways string // both readings, ours first
-	cure string // how the user can choose one
-	firm bool   // --literal does not resolve it
+type ambiguity struct {
+	readings       string // both readings, ours first
+	fix            string // how the user can choose one
+	ignoresLiteral bool   // --literal does not resolve it
 }
 
-const twoWaysText = "is read in two ways: "
+const ambiguousText = "is read in two ways: "
 
 // describeAmbiguities names the readings of all ambiguities of one value.
-func describe(doubts []doubt) string {
-	return twoWaysText + strings.Join(lists.Map(doubts, func(d doubt) string { return d.ways }), "; also ")
+func describeAmbiguities(ambiguities []ambiguity) string {
+	return ambiguousText + strings.Join(lists.Map(ambiguities, func(d ambiguity) string { return d.readings }), "; also ")
 }
 
 // ambiguities lists everything that readers disagree about in a plain value.
-func (f *File) doubts(it *item, read reading) (all []doubt) {
+func (f *File) ambiguities(it *item, read parsedValue) (all []ambiguity) {
 	raw := it.masked(f)
 	defer clear(raw)
 	has := func(text string) bool { return bytes.Contains(raw, []byte(text)) }
-	add := func(ways, cure string) { all = append(all, doubt{ways: ways, cure: cure}) }
+	add := func(readings, fix string) { all = append(all, ambiguity{readings: readings, fix: fix}) }
 	bare, single, double := it.quote == 0, it.quote == '\'', it.quote == '"'
 	ticks := bare && bytes.HasPrefix(raw, []byte("`"))
 	rest, _, _ := bytes.Cut(f.text[it.outer.to:], []byte{'\n'})
 
 	switch {
 	case ticks && bytes.ContainsRune(rest, '`'):
-		return []doubt{{"up to the #, or up to the second back-tick", "put the value in single quotes", true}}
+		return []ambiguity{{"up to the #, or up to the second back-tick", "put the value in single quotes", true}}
 	case single && bytes.HasSuffix(raw, []byte(`\`)) && bytes.ContainsRune(rest, '\''):
 		add(`up to the \', or with an apostrophe there`, "if it ends there, give --literal, else put the value in double quotes")
-	case byDotenvx().Match(raw):
-		return []doubt{{"as it is written, or as dotenvx decrypts it", "run dotenvx decrypt first", true}}
+	case dotenvxCiphertext().Match(raw):
+		return []ambiguity{{"as it is written, or as dotenvx decrypts it", "run dotenvx decrypt first", true}}
 	case ticks && bytes.ContainsRune(raw[1:], '`'):
 		add("with its back-ticks, or without them", "if they belong to the value, give --literal, else write single quotes in their place")
 	}
@@ -60,7 +60,7 @@ func (f *File) doubts(it *item, read reading) (all []doubt) {
 		add("literally, or with variables and commands expanded",
 			"if it is literal, use single quotes or --literal; if not, skip it with --except "+it.name)
 	}
-	if single && f.namesOther(it, raw) {
+	if single && f.refersToOtherLine(it, raw) {
 		add("as it is written, or with ${NAME} filled in, for which double quotes stand", "if it is meant as it is written, give --literal")
 	}
 	if bare && has("#") {
@@ -80,7 +80,7 @@ func (f *File) doubts(it *item, read reading) (all []doubt) {
 		add("with its ~, or with a home directory there, for which ${HOME} stands",
 			"if it is a ~, use single quotes or --literal; if not, write ${HOME} or the directory")
 	}
-	if bare && f.forShell(it, raw) {
+	if bare && f.isShellSyntax(it, raw) {
 		add("whole, or as a shell takes it: up to a blank or ;, and unquoted",
 			"if it is meant whole, give --literal; if not, write what the shell takes")
 	}
@@ -98,35 +98,35 @@ func (it *item) masked(f *File) []byte {
 
 // checkAmbiguity checks a value that is about to be moved out of the file, after which nobody can check its line again.
 // If readers disagree about the value, the result is a fault. If literal resolves the ambiguity, it is a note instead.
-func (f *File) judge(it *item, read reading, literal bool) (faults, settled []dsv.Fault) {
+func (f *File) checkAmbiguity(it *item, read parsedValue, literal bool) (faults, notes []dsv.Fault) {
 	raw := it.value.of(f.text)
-	doubts := f.doubts(it, read)
+	ambiguities := f.ambiguities(it, read)
 	if it.quote == '"' && anyEscape.Match(raw) && !isDocument(read.value) {
-		doubts = append(doubts, doubt{
-			ways: "with a back-slash as an escape, or as text",
-			cure: `--literal takes \" \$ \n \r as escapes, and \' \a \b \f \v as text; else write the value in single quotes`,
+		ambiguities = append(ambiguities, ambiguity{
+			readings: "with a back-slash as an escape, or as text",
+			fix:      `--literal takes \" \$ \n \r as escapes, and \' \a \b \f \v as text; else write the value in single quotes`,
 		})
 	}
-	if it.quote == 0 && isWrittenInOneLine(read.value) {
-		doubts = append(doubts, doubt{
-			ways: `with \n for two characters, or for a line end, as sops writes it`,
-			cure: "if it is a line end, put the value in double quotes, or import what sops -d --output-type json prints; if not, give --literal",
+	if it.quote == 0 && hasEscapedLineEnds(read.value) {
+		ambiguities = append(ambiguities, ambiguity{
+			readings: `with \n for two characters, or for a line end, as sops writes it`,
+			fix:      "if it is a line end, put the value in double quotes, or import what sops -d --output-type json prints; if not, give --literal",
 		})
 	}
-	if literal && read.expands() && f.namesOther(it, raw) { // The flag may be meant for another line.
-		doubts = []doubt{{
-			ways: "as it is written, or with ${NAME} filled in",
-			cure: "if it is meant as it is written, put it in single quotes; if not, keep the line readable with --except " + it.name,
-			firm: true,
+	if literal && read.expands() && f.refersToOtherLine(it, raw) { // The flag may be meant for another line.
+		ambiguities = []ambiguity{{
+			readings:       "as it is written, or with ${NAME} filled in",
+			fix:            "if it is meant as it is written, put it in single quotes; if not, keep the line readable with --except " + it.name,
+			ignoresLiteral: true,
 		}}
 	}
 	switch {
-	case len(doubts) == 0:
+	case len(ambiguities) == 0:
 		return nil, it.keptEscapes(raw)
-	case literal && !doubts[0].firm:
-		return nil, []dsv.Fault{invalid(it.line, it.name, describe(doubts)+". --literal takes the first reading")}
+	case literal && !ambiguities[0].ignoresLiteral:
+		return nil, []dsv.Fault{invalid(it.line, it.name, describeAmbiguities(ambiguities)+". --literal takes the first reading")}
 	}
-	return []dsv.Fault{invalid(it.line, it.name, describe(doubts)+"; "+doubts[0].cure)}, nil
+	return []dsv.Fault{invalid(it.line, it.name, describeAmbiguities(ambiguities)+"; "+ambiguities[0].fix)}, nil
 }
 
 // keptEscapes returns a note for a back-slash that this package and most readers keep, but that some take for an escape.
@@ -137,20 +137,20 @@ func (it *item) keptEscapes(raw []byte) []dsv.Fault {
 		return nil
 	case bare && bytes.Contains(raw, []byte(`\n`)) && !json.Valid(raw):
 		other = `with \n for a line end, as sops writes it`
-	case bare && !inWindows.Match(raw):
+	case bare && !windowsPath.Match(raw):
 		other = "without it, as a shell, systemd and Java read it"
 	case it.quote == '"' && unknownEscape.Match(raw):
 		other = "as an escape, as Ruby, PHP and Go read it"
-	case it.quote == '\'' && isWrittenInOneLine(raw):
+	case it.quote == '\'' && hasEscapedLineEnds(raw):
 		return []dsv.Fault{invalid(it.line, it.name, `is stored with \n for two characters. If those are line ends, put it in double quotes`)}
 	default:
 		return nil
 	}
-	return []dsv.Fault{invalid(it.line, it.name, twoWaysText+"with a back-slash as text, or "+other+". The first is stored, which single quotes make clear")}
+	return []dsv.Fault{invalid(it.line, it.name, ambiguousText+"with a back-slash as text, or "+other+". The first is stored, which single quotes make clear")}
 }
 
 // hasEscapedLineEnds reports whether value is a key or a JSON document that is valid only if each \n in it is a line end.
-func isWrittenInOneLine(value []byte) bool {
+func hasEscapedLineEnds(value []byte) bool {
 	lines := bytes.ReplaceAll(value, []byte(`\n`), []byte("\n"))
 	defer clear(lines)
 	return len(lines) < len(value) && !json.Valid(value) && isDocument(lines)
@@ -162,23 +162,23 @@ func isDocument(value []byte) bool {
 }
 
 // dotenvxCiphertext matches a value that dotenvx has encrypted. Even an empty value takes 97 bytes before base64.
-var byDotenvx = lazy.Regexp(`^encrypted:[A-Za-z0-9+/]{100}`)
+var dotenvxCiphertext = lazy.Regexp(`^encrypted:[A-Za-z0-9+/]{100}`)
 
 // shellSyntax and escaped match a value that was written for a shell: a ; at the end, another assignment, quotes inside
 // the first word, or a back-slash before a character that is special only to a shell. A shell accepts these silently.
 // Other values need no check, since a shell complains about My Shop, and sets no value at all for http://h/?a=1&b=2.
 var (
-	inShell   = regexp.MustCompile("^[^;]*;[ \t]*$|^\\S*[ \t;&]*[ \t][A-Z][A-Z0-9_]*=|[;&][ \t]*export[ \t]|^[ \t]*[^\\s\"'[{][^\\s\"']*(\"[^\"]*\"|'[^'\\s]*')")
-	escaped   = regexp.MustCompile("\\\\([ \t;&|<>()\"'#!*?~`]|$)|[\\w:]\\\\\\\\")
-	inWindows = regexp.MustCompile(`^([A-Za-z]:|\\)\\\w`) // C:\My Files\ or \\host\share
+	shellSyntax = regexp.MustCompile("^[^;]*;[ \t]*$|^\\S*[ \t;&]*[ \t][A-Z][A-Z0-9_]*=|[;&][ \t]*export[ \t]|^[ \t]*[^\\s\"'[{][^\\s\"']*(\"[^\"]*\"|'[^'\\s]*')")
+	escaped     = regexp.MustCompile("\\\\([ \t;&|<>()\"'#!*?~`]|$)|[\\w:]\\\\\\\\")
+	windowsPath = regexp.MustCompile(`^([A-Za-z]:|\\)\\\w`) // C:\My Files\ or \\host\share
 )
 
-func (f *File) forShell(it *item, raw []byte) bool {
+func (f *File) isShellSyntax(it *item, raw []byte) bool {
 	_, behind, _ := bytes.Cut(f.text[it.all.from:it.outer.to], []byte{'='})
 	if len(it.refs) > 0 && !it.literal {
 		behind = raw
 	}
-	return inShell.Match(behind) || escaped.Match(raw) && !inWindows.Match(raw) || it.export && bytes.ContainsAny(raw, " \t;")
+	return shellSyntax.Match(behind) || escaped.Match(raw) && !windowsPath.Match(raw) || it.export && bytes.ContainsAny(raw, " \t;")
 }
 
 // tilde matches where a shell would insert a home directory.
@@ -196,27 +196,27 @@ var (
 
 // refersToOtherLine reports whether raw has a ${NAME} whose NAME another line sets.
 // Half of the readers expand that even in single quotes.
-func (f *File) namesOther(it *item, raw []byte) bool {
-	return slices.ContainsFunc(written.FindAllSubmatch(raw, -1), func(m [][]byte) bool {
+func (f *File) refersToOtherLine(it *item, raw []byte) bool {
+	return slices.ContainsFunc(variableInText.FindAllSubmatch(raw, -1), func(m [][]byte) bool {
 		return string(m[1]) != it.name && f.assigned(string(m[1]))
 	})
 }
 
 // Ambiguous lists the values whose text outside of references is ambiguous. It leaves out a value if the reader of to
 // would parse the original line as this package does. Detail names both readings, and the one that the reader gets.
-func (f *File) TwoWays(to Dialect) (out []dsv.Fault) {
-	d := to.of()
+func (f *File) Ambiguous(to Dialect) (out []dsv.Fault) {
+	d := to.resolved()
 	for _, it := range f.items {
-		if it.alone || it.literal {
+		if it.nameOnly || it.literal {
 			continue
 		}
-		read := it.own(f)
+		read := it.withoutRefs(f)
 		rest := read
-		if vars := f.variables(it); len(vars) > 0 && !slices.ContainsFunc(vars, func(m [][]byte) bool { return !d.fillsIn(m[0]) }) {
+		if vars := f.variables(it); len(vars) > 0 && !slices.ContainsFunc(vars, func(m [][]byte) bool { return !d.expands(m[0]) }) {
 			rest.active = nil // d expands these variables itself.
 		}
-		if doubts := f.doubts(it, rest); len(doubts) > 0 && (rest.expands() || d.read == nil || !d.reads(f, it, edit{it.outer, it.outer.of(f.text)}, read)) {
-			out = append(out, invalid(it.line, it.name, describe(doubts)+f.which(it, rest, d)))
+		if ambiguities := f.ambiguities(it, rest); len(ambiguities) > 0 && (rest.expands() || d.read == nil || !d.roundTrips(f, it, edit{it.outer, it.outer.of(f.text)}, read)) {
+			out = append(out, invalid(it.line, it.name, describeAmbiguities(ambiguities)+f.explainReading(it, rest, d)))
 		}
 		clear(read.value)
 	}
@@ -224,10 +224,10 @@ func (f *File) TwoWays(to Dialect) (out []dsv.Fault) {
 }
 
 // explainReading says which of two readings d gets, and how to write the other.
-func (f *File) which(it *item, read reading, d *dialect) string {
+func (f *File) explainReading(it *item, read parsedValue, d *dialect) string {
 	const fill = `; "${NAME}" expands a variable`
 	switch {
-	case byDotenvx().Match(read.value):
+	case dotenvxCiphertext().Match(read.value):
 		return ". dsvctl does not decrypt it: run dotenvx decrypt first"
 	case read.expands() && len(d.activeAt(read)) > 0:
 		return ". The program gets the second; single quotes stand for the first"

@@ -10,7 +10,7 @@ import (
 // isSafeBare reports whether every reader takes b literally without quotes, including a shell that sources the file.
 // After export, a shell also expands braces and patterns.
 // zsh replaces "=ls" with the path of that command, also after a colon.
-func safe(b []byte, export bool) bool {
+func isSafeBare(b []byte, export bool) bool {
 	const patterns = "*?!{}[]"
 	if !utf8.Valid(b) || bytes.HasPrefix(b, []byte("=")) || bytes.Contains(b, []byte(":=")) || export && bytes.ContainsAny(b, patterns) {
 		return false
@@ -25,11 +25,13 @@ func safe(b []byte, export bool) bool {
 
 // isSafeOutsideShell is like isSafeBare for readers other than shells, to which an unquoted back-slash
 // is an ordinary character.
-func plain(b []byte, export bool) bool { return safe(bytes.ReplaceAll(b, []byte{'\\'}, nil), export) }
+func isSafeOutsideShell(b []byte, export bool) bool {
+	return isSafeBare(bytes.ReplaceAll(b, []byte{'\\'}, nil), export)
+}
 
 // append appends b, escaped for the quoting f. The active parts of b in keep stay as they are.
 // It returns false if the quoting cannot hold b.
-func (d *dialect) append(dst, b []byte, f form, keep []span, crlf bool) ([]byte, bool) {
+func (d *dialect) append(dst, b []byte, f quoting, keep []span, crlf bool) ([]byte, bool) {
 	if d.raw {
 		if f.quote != 0 && (bytes.IndexByte(b, f.quote) >= 0 || bytes.HasSuffix(b, []byte{'\\'}) || f.quote == '"' && bytes.IndexByte(b, '\\') >= 0) {
 			return dst, false
@@ -43,7 +45,7 @@ func (d *dialect) append(dst, b []byte, f form, keep []span, crlf bool) ([]byte,
 	if f.clean && (!bytes.Contains(b, []byte{'\n'}) || bytes.ContainsAny(b, d.escapes+"\r")) {
 		return dst, false
 	}
-	if f.quote == '\'' && (len(keep) > 0 || bytes.IndexByte(b, '\'') >= 0 || d.folds && bytes.IndexByte(b, '\r') >= 0) {
+	if f.quote == '\'' && (len(keep) > 0 || bytes.IndexByte(b, '\'') >= 0 || d.foldsCRLF && bytes.IndexByte(b, '\r') >= 0) {
 		return dst, false
 	}
 	kept := 0
@@ -61,7 +63,7 @@ func (d *dialect) append(dst, b []byte, f form, keep []span, crlf bool) ([]byte,
 				dst = append(dst, `""`...)
 			}
 			dst = append(dst, '\\', c)
-		case f.quote != 0 && c == '\n' && d.folds && crlf:
+		case f.quote != 0 && c == '\n' && d.foldsCRLF && crlf:
 			dst = append(dst, "\r\n"...)
 		default:
 			dst = append(dst, c)

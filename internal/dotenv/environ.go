@@ -32,13 +32,13 @@ func (f *File) Variables() (out []Variable, faults []dsv.Fault) {
 	return out, faults
 }
 
-var glued = regexp.MustCompile(`\w(secret|urlencode)\([\w./:@#%-]+( *\|[^)]*)?\)`)
+var gluedReference = regexp.MustCompile(`\w(secret|urlencode)\([\w./:@#%-]+( *\|[^)]*)?\)`)
 
 // GluedReferences lists text that looks like a reference but is none, because a letter, digit or _ precedes it.
 // In single quotes, that counts as intended.
-func (f *File) Glued() (out []dsv.Fault) {
+func (f *File) GluedReferences() (out []dsv.Fault) {
 	for _, it := range f.items {
-		if m := glued.Find(it.value.of(f.text)); m != nil && it.quote != '\'' && !it.literal {
+		if m := gluedReference.Find(it.value.of(f.text)); m != nil && it.quote != '\'' && !it.literal {
 			out = append(out, invalid(it.line, it.name, fmt.Sprintf("is not filled in: %s stands after a letter or digit, where it is text. Write X=%[1]s in a line above, and ${X} here", m[1:])))
 		}
 	}
@@ -51,10 +51,10 @@ func (f *File) filled() []entry {
 	var all []entry
 	places := make(map[string]int)
 	for _, it := range f.items {
-		if it.alone {
+		if it.nameOnly {
 			continue
 		}
-		e := entry{name: it.name, line: it.line, reading: it.filledIn(f, it.values())}
+		e := entry{name: it.name, line: it.line, parsedValue: it.filledIn(f, it.values())}
 		if at, twice := places[it.name]; twice {
 			clear(all[at].value)
 			all[at] = e
@@ -80,8 +80,8 @@ func (f *File) Only(names []string) *File {
 func (f *File) PlainValues() map[string][]byte {
 	out := map[string][]byte{}
 	for _, it := range f.items {
-		if !it.alone {
-			out[it.name] = it.own(f).value
+		if !it.nameOnly {
+			out[it.name] = it.withoutRefs(f).value
 		}
 	}
 	return out

@@ -37,11 +37,11 @@ type item struct {
 
 // Assignment is one line of a file that names something.
 type Assignment struct {
-	Name  string
-	Line  int
-	Alone bool // NAME without =
-	Plain bool // it has a value, and no reference in it
-	Own   bool // its whole value is one reference to its own name
+	Name     string
+	Line     int
+	NameOnly bool // NAME without =
+	Plain    bool // it has a value, and no reference in it
+	SelfRef  bool // its whole value is one reference to its own name
 }
 
 // Parse reads a file. Every fault is listed, by line; with a fault there is no
@@ -52,7 +52,7 @@ func Parse(text []byte) (*File, []dsv.Fault) { return Meter(nil).Parse(text) }
 // Parse is like the function Parse, but charges its work to m.
 // File.Template and Render also charge their work on the file to m.
 func (m Meter) Parse(text []byte) (*File, []dsv.Fault) {
-	m.pass(text, "\n(")
+	m.charge(text, "\n(")
 	statements, faults := templateGrammar.scan(text)
 	if i := bytes.IndexByte(text, 0); i >= 0 {
 		faults = append(faults, invalid(1+bytes.Count(text[:i], []byte{'\n'}), "", "has a NUL byte"))
@@ -80,17 +80,17 @@ func (m Meter) Parse(text []byte) (*File, []dsv.Fault) {
 // or base64 has wrapped. Every reader would cut the previous value off at its line end.
 func (st statement) continues(before statement, text []byte) bool {
 	long := before.value.of(text)
-	return st.line == before.line+1 && !before.alone && before.quote == 0 && !st.export &&
-		(!inherited.MatchString(st.name) || st.wraps(long)) &&
+	return st.line == before.line+1 && !before.nameOnly && before.quote == 0 && !st.export &&
+		(!conventionalName.MatchString(st.name) || st.wraps(long)) &&
 		(bytes.HasPrefix(long, []byte("-----BEGIN ")) || len(long) >= 60 && bytes.IndexByte(long, ' ') < 0) &&
-		(st.alone || st.quote == 0 && len(bytes.Trim(st.value.of(text), "=")) == 0 && (st.outer.to-st.all.from)%4 == 0) // base64 ends with = there
+		(st.nameOnly || st.quote == 0 && len(bytes.Trim(st.value.of(text), "=")) == 0 && (st.outer.to-st.all.from)%4 == 0) // base64 ends with = there
 }
 
 // wraps reports whether st, although it looks like a variable, could continue the value long: long has the line width
 // of xxd, openssl, base64 or base32, and st continues in the same alphabet.
 func (st statement) wraps(long []byte) bool {
 	const hex = "0123456789abcdefABCDEF"
-	if len(bytes.Trim(long, hex)) == 0 && (!st.alone || strings.Trim(st.name, hex) != "") {
+	if len(bytes.Trim(long, hex)) == 0 && (!st.nameOnly || strings.Trim(st.name, hex) != "") {
 		return false
 	}
 	return (len(long) == 60 || len(long) == 64 || len(long) == 76) && long[len(long)-1] != '=' && !strings.Contains(st.name, "_")
@@ -101,7 +101,7 @@ func (st statement) wraps(long []byte) bool {
 func crlf(text []byte, statements []statement) bool {
 	from := 0
 	for _, st := range statements {
-		if st.alone {
+		if st.nameOnly {
 			continue
 		}
 		if bytes.IndexByte(text[from:st.outer.from], '\n') >= 0 {
@@ -116,7 +116,7 @@ func crlf(text []byte, statements []statement) bool {
 func (f *File) item(st statement) (*item, []dsv.Fault) {
 	it := &item{statement: st}
 	line := st.line // a value begins on the line of its name
-	if st.alone {
+	if st.nameOnly {
 		return it, nil
 	}
 	if st.literal {
@@ -133,14 +133,14 @@ func (f *File) item(st statement) (*item, []dsv.Fault) {
 	}
 	it.refs = found
 	if len(faults) == 0 && slices.ContainsFunc(it.texts(f), func(text []byte) bool {
-		return inside.Match(text) || it.plain() && misspelt.Match(text)
+		return strayRef.Match(text) || it.isPlain() && misspeltRef.Match(text)
 	}) {
 		faults = append(faults, invalid(line, st.name, "has what is no reference: write secret(NAME), urlencode(NAME) or enc(NAME), in small letters"))
 	}
-	if wrapped.Match(st.value.of(f.text)) {
+	if bracedRef.Match(st.value.of(f.text)) {
 		return it, append(faults, invalid(line, st.name, "has a reference in braces, which would become part of the value: write secret(NAME) alone"))
 	}
-	for _, r := range it.swallowed(f) {
+	for _, r := range it.refsInExpansions(f) {
 		faults = append(faults, invalid(r.Line, st.name, r.String()+" stands inside a $ expansion, or behind a $ or back-tick: remove that or, if it is meant as text, store the whole value as one secret, and write "+st.name+"=secret("+st.name+")"))
 	}
 	return it, faults
@@ -148,9 +148,9 @@ func (f *File) item(st statement) (*item, []dsv.Fault) {
 
 // These match malformed references, which nobody means as a value or as part of one.
 var (
-	misspelt = regexp.MustCompile(`^((?i:enc|encrypt|secert)|secret )\([\w./:@#%-]+\)$`)
-	wrapped  = regexp.MustCompile(`(\$|\{)\{\s*(secret|urlencode|enc)\([\w./:@#%-]+( *\|[^)]*)?\)\s*\}`)
-	inside   = regexp.MustCompile(`(^|[^\w\s])(?i:secrets?|url_?encode)\([\w./:@#%-]+( *\|[^)]*)?\)`)
+	misspeltRef = regexp.MustCompile(`^((?i:enc|encrypt|secert)|secret )\([\w./:@#%-]+\)$`)
+	bracedRef   = regexp.MustCompile(`(\$|\{)\{\s*(secret|urlencode|enc)\([\w./:@#%-]+( *\|[^)]*)?\)\s*\}`)
+	strayRef    = regexp.MustCompile(`(^|[^\w\s])(?i:secrets?|url_?encode)\([\w./:@#%-]+( *\|[^)]*)?\)`)
 )
 
 // texts returns what is written before each reference, and after the last one. A literal has no such text.
@@ -167,15 +167,15 @@ func (it *item) texts(f *File) [][]byte {
 }
 
 // isSingleRef reports whether the value is one reference and nothing else. A literal does not count.
-func (it *item) oneRef() bool { return len(it.refs) == 1 && it.refs[0].at == it.value }
+func (it *item) isSingleRef() bool { return len(it.refs) == 1 && it.refs[0].at == it.value }
 
 // fill returns the value with the references replaced, with its active parts, and the spans of the replacements.
-func (it *item) fill(f *File, with func(n int) []byte) (reading, []span) {
+func (it *item) fill(f *File, with func(n int) []byte) (parsedValue, []span) {
 	var value []byte
 	var candidates []int
 	var filled []span
 	for n, text := range it.texts(f) {
-		f.meter.pass(text, "$`")
+		f.meter.charge(text, "$`")
 		lit, places := it.grammar().decode(text, it.quote)
 		for _, c := range places {
 			candidates = append(candidates, len(value)+c)
@@ -183,36 +183,36 @@ func (it *item) fill(f *File, with func(n int) []byte) (reading, []span) {
 		value = append(value, lit...)
 		if n < len(it.refs) {
 			v := with(n)
-			f.meter.pass(v, "")
+			f.meter.charge(v, "")
 			filled = append(filled, span{len(value), len(value) + len(v)})
 			value = append(value, v...)
 		}
 	}
-	return reading{value, expansions(value, candidates)}, filled
+	return parsedValue{value, expansions(value, candidates)}, filled
 }
 
 // values returns the value of each reference. It is valid after WithVariables.
 func (it *item) values() [][]byte { return lists.Map(it.refs, Ref.fill) }
 
 // withoutRefs returns the value with its references removed.
-func (it *item) own(f *File) reading {
+func (it *item) withoutRefs(f *File) parsedValue {
 	read, _ := it.fill(f, func(int) []byte { return nil })
 	return read
 }
 
 // expansionStart matches what turns the following text into a variable or a command if a program expands the value a
 // second time. For example, HOME after a $ does that, even in single quotes.
-var opens = regexp.MustCompile("(\\$[{(]?|`)$")
+var expansionStart = regexp.MustCompile("(\\$[{(]?|`)$")
 
 // refsInExpansions lists the references that are inside an expansion, or would become one.
-func (it *item) swallowed(f *File) (out []Ref) {
+func (it *item) refsInExpansions(f *File) (out []Ref) {
 	read, filled := it.fill(f, func(n int) []byte { return it.refs[n].at.of(f.text) })
 	active := read.active
 	for n, s := range filled {
 		for len(active) > 0 && active[0].to <= s.from {
 			active = active[1:]
 		}
-		if len(active) > 0 && active[0].from < s.to || opens.Match(read.value[max(0, s.from-2):s.from]) {
+		if len(active) > 0 && active[0].from < s.to || expansionStart.Match(read.value[max(0, s.from-2):s.from]) {
 			out = append(out, it.refs[n])
 		}
 	}
@@ -220,10 +220,10 @@ func (it *item) swallowed(f *File) (out []Ref) {
 }
 
 // isPlain reports whether the item has a value without references.
-func (it *item) plain() bool { return !it.alone && len(it.refs) == 0 }
+func (it *item) isPlain() bool { return !it.nameOnly && len(it.refs) == 0 }
 
 // read returns a copy of the value of a plain item.
-func (it *item) read(text []byte) reading {
+func (it *item) read(text []byte) parsedValue {
 	return it.grammar().read(it.value.of(text), it.quote)
 }
 
@@ -244,8 +244,8 @@ func (f *File) ReferenceCounts() map[string]int {
 // Assignments lists the lines that name something, in the order of the text.
 func (f *File) Assignments() []Assignment {
 	return lists.Map(f.items, func(it *item) Assignment {
-		return Assignment{Name: it.name, Line: it.line, Alone: it.alone, Plain: it.plain(),
-			Own: (it.literal || it.oneRef()) && it.refs[0].Key.String() == it.name}
+		return Assignment{Name: it.name, Line: it.line, NameOnly: it.nameOnly, Plain: it.isPlain(),
+			SelfRef: (it.literal || it.isSingleRef()) && it.refs[0].Key.String() == it.name}
 	})
 }
 

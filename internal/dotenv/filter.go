@@ -72,7 +72,7 @@ const maxFilters = 1024
 func (r *Ref) setFilters(match [][]byte) {
 	if quoted := match[1]; quoted != nil {
 		r.HasDefault = true
-		r.fallback = string(quoted[1 : len(quoted)-1])
+		r.defaultValue = string(quoted[1 : len(quoted)-1])
 	}
 	r.Filter = Filter(match[2])
 	if r.Filter == "shell" {
@@ -85,7 +85,7 @@ func (r *Ref) setFilters(match [][]byte) {
 // filters returns the filters of r as they are written in a file.
 func (r Ref) filters() (text string) {
 	if r.HasDefault {
-		text = fmt.Sprintf(" | default %q", r.fallback)
+		text = fmt.Sprintf(" | default %q", r.defaultValue)
 	}
 	if r.Filter != "" {
 		text += " | " + string(r.Filter)

@@ -89,7 +89,7 @@ func values(t testing.TB, text []byte) map[string]string {
 	}
 	out := make(map[string]string)
 	for _, e := range all {
-		if !e.alone {
+		if !e.nameOnly {
 			out[e.name] = string(e.value)
 		}
 	}
@@ -122,7 +122,7 @@ func TestFrameworks(t *testing.T) {
 			}
 			golden(t, "frameworks/"+name+".template", plan.Template)
 			left := new(bytes.Buffer)
-			for _, l := range marked.Left {
+			for _, l := range marked.Skipped {
 				fmt.Fprintf(left, "%d %s %s\n", l.Line, l.Name, l.Detail)
 			}
 			fmt.Fprintf(left, "requoted %s\n", strings.Join(marked.Requoted, " "))

@@ -10,11 +10,11 @@ import (
 
 // Marked is a plain file made ready to be stored.
 type Marked struct {
-	Text     []byte                // the file, the values of the marked assignments replaced by enc(NAME)
-	Values   map[string]dsv.Secret // of each, for Template or the request
-	Left     []dsv.Fault           // selected assignments that were left as they are, and why
-	Settled  []dsv.Fault           // ambiguous values that were taken as they are written
-	Requoted []string              // names whose value will be rendered with other quotes than the file had
+	Text         []byte                // the file, the values of the marked assignments replaced by enc(NAME)
+	Values       map[string]dsv.Secret // of each, for Template or the request
+	Skipped      []dsv.Fault           // selected assignments that were left as they are, and why
+	LiteralNotes []dsv.Fault           // ambiguous values that were taken as they are written
+	Requoted     []string              // names whose value will be rendered with other quotes than the file had
 }
 
 // Mark turns NAME=value into NAME=enc(NAME) for every assignment that pick selects (nil selects all), and
@@ -33,7 +33,7 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 	var faults []dsv.Fault
 	excepted := lists.Set(except)
 	for _, it := range f.items {
-		if !it.plain() || pick != nil && !pick(it.name) || excepted[it.name] {
+		if !it.isPlain() || pick != nil && !pick(it.name) || excepted[it.name] {
 			continue
 		}
 		read := it.read(f.text)
@@ -47,13 +47,13 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 			why = "is made of other variables"
 		}
 		if why != "" {
-			m.Left = append(m.Left, invalid(it.line, it.name, why))
+			m.Skipped = append(m.Skipped, invalid(it.line, it.name, why))
 			continue
 		}
-		doubted, settled := f.judge(it, read, literal)
-		m.Settled = append(m.Settled, settled...)
-		if len(doubted) > 0 {
-			faults = append(faults, doubted...)
+		ambiguous, notes := f.checkAmbiguity(it, read, literal)
+		m.LiteralNotes = append(m.LiteralNotes, notes...)
+		if len(ambiguous) > 0 {
+			faults = append(faults, ambiguous...)
 			continue
 		}
 		if before, ok := m.Values[it.name]; ok && !bytes.Equal(before.Reveal(), read.value) {
@@ -61,7 +61,7 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 			continue
 		}
 		m.Values[it.name] = dsv.SecretOf(read.value)
-		quotes, exact := f.reference(it, read.value)
+		quotes, exact := f.referenceQuotes(it, read.value)
 		if !exact {
 			m.Requoted = append(m.Requoted, it.name)
 		}
@@ -79,6 +79,6 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 
 // wholeVariable matches a text that is exactly one variable: ${NAME}, with an optional operator and default, or $NAME.
 // The form $NAME could also be part of a password, unless NAME is in the file or matches alwaysSet.
-var filledIn = regexp.MustCompile(`^\$(?:\{([A-Za-z_]\w*)(?:(:?[-=?+])([^{}]*))?\}|(\w+))$`)
+var wholeVariable = regexp.MustCompile(`^\$(?:\{([A-Za-z_]\w*)(?:(:?[-=?+])([^{}]*))?\}|(\w+))$`)
 
 var alwaysSet = regexp.MustCompile(`^(HOME|PWD|USER|npm_package_\w+)$`)

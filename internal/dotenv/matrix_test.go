@@ -88,7 +88,7 @@ func TestRealReaders(t *testing.T) {
 	}
 	t.Run("compose", func(t *testing.T) { matrix(t, "compose", shapes, 1000, readCompose) })
 	t.Run("godotenv", func(t *testing.T) { // it has no dialect: it gets the lines of which smart says nothing
-		r := untold(t, "")
+		r := unreported(t, "")
 		got, err := godotenv.UnmarshalBytes(r.text)
 		if err != nil {
 			t.Fatal(err)
@@ -106,15 +106,15 @@ func matrix(t *testing.T, dialect string, shapes []struct{ line, want string }, 
 	}
 	compare(t, dialect, r.want, read(t, r.text))
 	if dialect != "fish" { // it reads no .env file
-		r = untold(t, dialect)
+		r = unreported(t, dialect)
 		compare(t, "of smart, "+dialect, r.want, read(t, r.text))
 	}
 }
 
 // unreported are the nasty values in smart, without the lines for which Incompatible names reader; "" is any.
-func untold(t *testing.T, reader string) rendering {
+func unreported(t *testing.T, reader string) rendering {
 	r := renderAll(t, "smart", nasty(), contexts[:1])
-	for _, u := range Unlike(r.text) {
+	for _, u := range Incompatible(r.text) {
 		if regexp.MustCompile(`\b` + reader + `\b`).MatchString(u.Detail) {
 			delete(r.want, u.Name)
 		}

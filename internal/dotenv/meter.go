@@ -9,15 +9,15 @@ type Meter func(steps int) error
 
 // stepsPerToken is what a line, a reference or a variable costs in addition to its bytes, since each needs
 // its own data structures.
-const pieceSteps = 128
+const stepsPerToken = 128
 
-type stopped struct{ error }
+type meterAbort struct{ error }
 
 // Metered runs work with m. It returns the error of work, or the error with which m has aborted it.
 func Metered(work func(Meter) error, m Meter) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			stop, ours := p.(stopped)
+			stop, ours := p.(meterAbort)
 			if err = stop.error; !ours {
 				panic(p)
 			}
@@ -27,15 +27,15 @@ func Metered(work func(Meter) error, m Meter) (err error) {
 }
 
 // charge charges one scan of b, in which each of the bytes in starts may begin a token.
-func (m Meter) pass(b []byte, starts string) {
+func (m Meter) charge(b []byte, starts string) {
 	if m == nil {
 		return
 	}
-	steps := len(b) + pieceSteps/8
+	steps := len(b) + stepsPerToken/8
 	for _, c := range []byte(starts) {
-		steps += pieceSteps * bytes.Count(b, []byte{c})
+		steps += stepsPerToken * bytes.Count(b, []byte{c})
 	}
 	if err := m(steps); err != nil {
-		panic(stopped{err})
+		panic(meterAbort{err})
 	}
 }

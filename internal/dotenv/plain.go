@@ -13,18 +13,18 @@ import (
 )
 
 var (
-	comment   = regexp.MustCompile(`#[^\r\n]*`)
-	reference = regexp.MustCompile(`(secret|urlencode)\([\w./:@#%-]+( *\| *\w+)* *\)`)
-	disabled  = lazy.Regexp(`^[#\s]+(?:export\s+)?([A-Z][A-Z0-9_]*|[a-z][a-z_.]*)\s*=.*[\pL\pN]`)
-	word      = lazy.Regexp(`[\pL\pN]`)
-	inherited = regexp.MustCompile(`^(_?[A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$`) // how a name without a value is usually spelt
+	comment             = regexp.MustCompile(`#[^\r\n]*`)
+	reference           = regexp.MustCompile(`(secret|urlencode)\([\w./:@#%-]+( *\| *\w+)* *\)`)
+	commentedAssignment = lazy.Regexp(`^[#\s]+(?:export\s+)?([A-Z][A-Z0-9_]*|[a-z][a-z_.]*)\s*=.*[\pL\pN]`)
+	word                = lazy.Regexp(`[\pL\pN]`)
+	conventionalName    = regexp.MustCompile(`^(_?[A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$`) // how a name without a value is usually spelt
 )
 
 // ReadableParts lists, with their lines, what stays readable in the file: each comment, and each value that has text
 // besides references and variables. The user must decide whether any of that is secret.
-func (f *File) Plain() []string {
+func (f *File) ReadableParts() []string {
 	var out []string
-	tell := func(what string, line int) { out = append(out, fmt.Sprintf("%s (line %d)", what, line)) }
+	add := func(what string, line int) { out = append(out, fmt.Sprintf("%s (line %d)", what, line)) }
 	var commented [][2]int // the first and the last line of each run of comments
 	at := 0
 	line, counted := 1, 0
@@ -35,8 +35,8 @@ func (f *File) Plain() []string {
 			counted = at + c[0]
 			switch {
 			case !word().Match(text):
-			case disabled().Match(text): // an old password must not get lost among the headings
-				tell("#"+string(disabled().FindSubmatch(text)[1]), line)
+			case commentedAssignment().Match(text): // an old password must not get lost among the headings
+				add("#"+string(commentedAssignment().FindSubmatch(text)[1]), line)
 			case len(commented) > 0 && commented[len(commented)-1][1] == line-1:
 				commented[len(commented)-1][1] = line
 			default:
@@ -48,13 +48,13 @@ func (f *File) Plain() []string {
 		comments(it.all.from)
 		at = it.outer.to
 		switch {
-		case it.alone:
+		case it.nameOnly:
 			at = it.all.from
-			tell("a word", it.line) // the name of a variable, or a part of a value
-		case f.ownText(it):
-			tell(it.name, it.line)
-		case it.value.from == it.value.to && (!inherited.MatchString(it.name) || len(it.name) > 15 && !strings.Contains(it.name, "_")):
-			tell("a word", it.line) // base64 can end with one =
+			add("a word", it.line) // the name of a variable, or a part of a value
+		case f.hasLiteralText(it):
+			add(it.name, it.line)
+		case it.value.from == it.value.to && (!conventionalName.MatchString(it.name) || len(it.name) > 15 && !strings.Contains(it.name, "_")):
+			add("a word", it.line) // base64 can end with one =
 		}
 	}
 	comments(len(f.text))
@@ -73,12 +73,12 @@ func lineRange(run [2]int) string {
 
 // hasLiteralText reports whether a value has text besides references and variables, including text in
 // ${NAME:-text} or in a default.
-func (f *File) ownText(it *item) bool {
-	own := it.own(f)
+func (f *File) hasLiteralText(it *item) bool {
+	own := it.withoutRefs(f)
 	clear(own.value)
 	size := len(own.value)
 	for _, m := range f.variables(it) {
 		size -= len(m[0]) - len(m[3])
 	}
-	return size > 0 || slices.ContainsFunc(it.refs, func(r Ref) bool { return r.fallback != "" })
+	return size > 0 || slices.ContainsFunc(it.refs, func(r Ref) bool { return r.defaultValue != "" })
 }

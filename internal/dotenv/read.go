@@ -16,7 +16,7 @@ func (g grammar) entries(text []byte) ([]entry, []dsv.Fault) {
 	statements, faults := g.scan(text)
 	out := make([]entry, len(statements))
 	for i, st := range statements {
-		out[i] = entry{name: st.name, line: st.line, alone: st.alone, reading: g.read(st.value.of(text), st.quote)}
+		out[i] = entry{name: st.name, line: st.line, nameOnly: st.nameOnly, parsedValue: g.read(st.value.of(text), st.quote)}
 	}
 	return out, faults
 }
@@ -42,7 +42,7 @@ func readDocker(text []byte) (out []entry, faults []dsv.Fault) {
 		case bytes.ContainsAny(name, " \t"):
 			fault("blanks in a name, or export")
 		default:
-			out = append(out, entry{name: string(name), line: number, alone: !ok, reading: reading{value: bytes.Clone(value)}})
+			out = append(out, entry{name: string(name), line: number, nameOnly: !ok, parsedValue: parsedValue{value: bytes.Clone(value)}})
 		}
 	}
 	return out, faults
@@ -76,8 +76,8 @@ func lineEnd(c byte) bool { return c == '\n' || c == '\r' }
 // assignment reads NAME=value, or a name alone, which systemd ignores.
 func (r *systemdReader) assignment() entry {
 	name := r.word(func(c byte) bool { return c != '=' && !lineEnd(c) })
-	e := entry{name: strings.TrimRight(name, " \t"), line: r.line, alone: r.peek() != '='}
-	if !e.alone {
+	e := entry{name: strings.TrimRight(name, " \t"), line: r.line, nameOnly: r.peek() != '='}
+	if !e.nameOnly {
 		r.next()
 		e.value = r.value()
 	}
@@ -132,10 +132,10 @@ var shellName = regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString
 
 // These match what python-dotenv 1 reads: a blank or comment line, or an assignment.
 var (
-	pyNothing = regexp.MustCompile(`^[^\S\n]*(?:#[^\n]*)?(?:\n|$)`)
-	pyLine    = regexp.MustCompile(`^\s*(?:export[^\S\n]+)?(?:'([^']+)'|([^=#\s]+))[^\S\n]*(=[^\S\n]*(?:'((?:\\'|[^'])*)'|"((?:\\"|[^"])*)"|([^'"\n][^\n]*)?))?(?:[^\S\n]*#[^\n]*)?[^\S\n]*(?:\n|$)`)
-	pyComment = regexp.MustCompile(`\s+#.*`)
-	pyFills   = regexp.MustCompile(`\$\{[^}:]*(?::-[^}]*)?\}`) // in every kind of quotes
+	pyBlankLine = regexp.MustCompile(`^[^\S\n]*(?:#[^\n]*)?(?:\n|$)`)
+	pyLine      = regexp.MustCompile(`^\s*(?:export[^\S\n]+)?(?:'([^']+)'|([^=#\s]+))[^\S\n]*(=[^\S\n]*(?:'((?:\\'|[^'])*)'|"((?:\\"|[^"])*)"|([^'"\n][^\n]*)?))?(?:[^\S\n]*#[^\n]*)?[^\S\n]*(?:\n|$)`)
+	pyComment   = regexp.MustCompile(`\s+#.*`)
+	pyVariable  = regexp.MustCompile(`\$\{[^}:]*(?::-[^}]*)?\}`) // in every kind of quotes
 )
 
 // readPython reads as python-dotenv does.
@@ -143,7 +143,7 @@ func readPython(text []byte) ([]entry, []dsv.Fault) {
 	text = unixLines(text)
 	var out []entry
 	for line := 1; len(text) > 0; {
-		size := len(pyNothing.Find(text))
+		size := len(pyBlankLine.Find(text))
 		if size == 0 {
 			m := pyLine.FindSubmatch(text)
 			if m == nil {
@@ -153,7 +153,7 @@ func readPython(text []byte) ([]entry, []dsv.Fault) {
 				return out, []dsv.Fault{invalid(line, "", "a back-slash stands before the closing quote")}
 			}
 			size = len(m[0])
-			e := entry{name: string(m[1]) + string(m[2]), line: line, alone: m[3] == nil}
+			e := entry{name: string(m[1]) + string(m[2]), line: line, nameOnly: m[3] == nil}
 			switch {
 			case m[4] != nil:
 				e.value, _ = grammar{escapes: `\'`}.decode(m[4], '"') // single quotes work like double ones, with fewer escapes
@@ -162,7 +162,7 @@ func readPython(text []byte) ([]entry, []dsv.Fault) {
 			default:
 				e.value = bytes.Clone(bytes.TrimSpace(pyComment.ReplaceAll(m[6], nil)))
 			}
-			for _, at := range pyFills.FindAllIndex(e.value, -1) {
+			for _, at := range pyVariable.FindAllIndex(e.value, -1) {
 				e.active = append(e.active, span{at[0], at[1]})
 			}
 			out = append(out, e)
@@ -176,13 +176,13 @@ func readPython(text []byte) ([]entry, []dsv.Fault) {
 // jsGrammar reads as the npm packages do. util.parseEnv of node agrees on what the
 // dialects write.
 type jsGrammar struct {
-	node  bool // as node itself, to which \r is two characters
-	fills bool // as dotenvx, which expands $ everywhere but in single quotes
-	next  bool // as Next.js, which expands variables in any quotes and recursively, except after \$
+	node    bool // as node itself, to which \r is two characters
+	expands bool // as dotenvx, which expands $ everywhere but in single quotes
+	next    bool // as Next.js, which expands variables in any quotes and recursively, except after \$
 }
 
 var nextDollar = regexp.MustCompile(`\\?\$`)
-var lookedUp = regexp.MustCompile(`^(encrypted:|op://|bw://)`) // by dotenvx, which may then run what it finds
+var dotenvxLookup = regexp.MustCompile(`^(encrypted:|op://|bw://)`) // by dotenvx, which may then run what it finds
 
 // jsLine is the regular expression that dotenv 18 itself uses.
 var jsLine = regexp.MustCompile("(?m)^\\s*(?:export\\s+)?([\\w.-]+)(?:\\s*=\\s*?|:\\s+?)(\\s*'(?:\\\\'|[^'])*'|\\s*\"(?:\\\\\"|[^\"])*\"|\\s*`(?:\\\\`|[^`])*`|[^#\\r\\n]+)?\\s*(?:#.*)?$")
@@ -211,7 +211,7 @@ func (g jsGrammar) entries(text []byte) (out []entry, _ []dsv.Fault) {
 		if g.next {
 			e.value = nextDollar.ReplaceAllFunc(e.value, func(m []byte) []byte { return m[1:] }) // a bare $ is lost
 		}
-		if g.fills && quote != '\'' {
+		if g.expands && quote != '\'' {
 			e.value = bytes.ReplaceAll(e.value, []byte(`\$`), []byte{'$'})
 			var places []int
 			for i, c := range e.value {

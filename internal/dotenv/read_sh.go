@@ -37,15 +37,15 @@ func (r *shReader) statement() (e entry, fault string) {
 		r.blanks()
 		e.name = r.word(wordByte)
 	}
-	e.alone = r.peek() != '='
+	e.nameOnly = r.peek() != '='
 	switch {
 	case !shellName(e.name):
 		return e, "it has a name that no shell variable has, or none"
-	case e.alone && !export:
+	case e.nameOnly && !export:
 		return e, "a shell would run it as a command"
-	case !e.alone:
+	case !e.nameOnly:
 		r.next()
-		if e.reading, fault = r.value(export); fault != "" {
+		if e.parsedValue, fault = r.value(export); fault != "" {
 			return e, fault
 		}
 	}
@@ -58,7 +58,7 @@ func (r *shReader) statement() (e entry, fault string) {
 }
 
 // value reads a word: pieces with and without quotes.
-func (r *shReader) value(export bool) (reading, string) {
+func (r *shReader) value(export bool) (parsedValue, string) {
 	const unclosed = "it has a quote that is never closed"
 	value := []byte{}
 	var places []int    // of $ and back-ticks
@@ -78,15 +78,15 @@ func (r *shReader) value(export bool) (reading, string) {
 			r.next()
 			body, closed := r.through('\'')
 			if !closed {
-				return reading{}, unclosed
+				return parsedValue{}, unclosed
 			}
 			value = append(value, body...)
 		case strings.IndexByte(";&|<>()", c) >= 0:
-			return reading{}, "it has an operator of the shell without quotes"
+			return parsedValue{}, "it has an operator of the shell without quotes"
 		case c == '\\':
 			r.next()
 			if !r.more() {
-				return reading{}, "it ends with a back-slash"
+				return parsedValue{}, "it ends with a back-slash"
 			}
 			if c = r.next(); c != '\n' {
 				value = append(value, c)
@@ -99,11 +99,11 @@ func (r *shReader) value(export bool) (reading, string) {
 		}
 	}
 	if double {
-		return reading{}, unclosed
+		return parsedValue{}, unclosed
 	}
 	active := append(patterns, expansions(value, places)...)
 	slices.SortFunc(active, func(a, b span) int { return a.from - b.from })
-	return reading{value, active}, ""
+	return parsedValue{value, active}, ""
 }
 
 // expansion consumes a $ or back-tick and the expansion that it begins, unchanged. It ignores quotes inside.
@@ -122,16 +122,16 @@ func (r *shReader) expansion() []byte {
 
 // nestEnd returns the index after the bracket that closes the one at i, or the end.
 func nestEnd(b []byte, i int) int {
-	open, shut := b[i], byte(')')
+	open, closing := b[i], byte(')')
 	if open == '{' {
-		shut = '}'
+		closing = '}'
 	}
 	depth := 0
 	for ; i < len(b); i++ {
 		switch b[i] {
 		case open:
 			depth++
-		case shut:
+		case closing:
 			if depth--; depth == 0 {
 				return i + 1
 			}

@@ -28,22 +28,22 @@ const (
 // Ref is one reference. NS is zero for the request's own namespace, always so
 // for Enc and Literal. At most one of Version and At is set.
 type Ref struct {
-	Kind         Kind
-	Line         int // the line number, from 1
-	NS           dsv.Namespace
-	Key          dsv.Key
-	Version      uint64     // 0: not asked for
-	At           time.Time  // UTC, zero: not asked for
-	Back         uint64     // NAME@-1: so many versions before the one that is current, now or at the time that In sets
-	Field        string     // NAME#field: that field of a JSON object; "" for the whole value
-	AsFile       bool       // the program gets the path of a file with the value
-	Encoded      bool       // urlencode(...): its value as it stands in a URL
-	HasDefault   bool       // it has a value also if the secret does not exist
-	fallback     string     // that value
-	Filter       Filter     // applied before Encoded
-	ownNS, ownAt bool       // In has set NS, At
-	at           span       // in the text
-	value        dsv.Secret // set by WithVariables; a variable that is no secret has neither Kind nor Key
+	Kind                   Kind
+	Line                   int // the line number, from 1
+	NS                     dsv.Namespace
+	Key                    dsv.Key
+	Version                uint64     // 0: not asked for
+	At                     time.Time  // UTC, zero: not asked for
+	Back                   uint64     // NAME@-1: so many versions before the one that is current, now or at the time that In sets
+	Field                  string     // NAME#field: that field of a JSON object; "" for the whole value
+	AsFile                 bool       // the program gets the path of a file with the value
+	Encoded                bool       // urlencode(...): its value as it stands in a URL
+	HasDefault             bool       // it has a value also if the secret does not exist
+	defaultValue           string     // that value
+	Filter                 Filter     // applied before Encoded
+	implicitNS, implicitAt bool       // In has set NS, At
+	at                     span       // in the text
+	value                  dsv.Secret // set by WithVariables; a variable that is no secret has neither Kind nor Key
 }
 
 // ID returns the canonical name of the secret, like "ns:KEY@3", without the parts that are not given.
@@ -78,15 +78,15 @@ func (r Ref) Span() (from, to int) { return r.at.from, r.at.to }
 
 // String returns the reference as it is written in a file. A literal is shown as enc(NAME).
 func (r Ref) String() string {
-	if r.ownNS {
+	if r.implicitNS {
 		r.NS = dsv.Namespace{}
 	}
-	if r.ownAt {
+	if r.implicitAt {
 		r.At = time.Time{}
 	}
 	switch {
 	case r.Encoded && r.Filter == "" && !r.HasDefault:
-		return encodes + r.ValueID() + ")"
+		return urlencodePrefix + r.ValueID() + ")"
 	case r.Kind == Secret:
 		return "secret(" + r.ValueID() + r.filters() + ")"
 	}
@@ -106,12 +106,12 @@ func URLEncode(value []byte) []byte {
 	return []byte(strings.ReplaceAll(url.QueryEscape(string(value)), "+", "%20"))
 }
 
-const encodes = "urlencode("
+const urlencodePrefix = "urlencode("
 
 var (
 	// refStart matches a reference up to the end of the name in it. After a letter, digit or _, it is ordinary text.
 	refStart = regexp.MustCompile(`\b((?:secret|urlencode|enc)\()[\w./:@+#%-]*`)
-	heads    = map[string]Kind{"secret(": Secret, encodes: Secret, "enc(": Enc}
+	heads    = map[string]Kind{"secret(": Secret, urlencodePrefix: Secret, "enc(": Enc}
 )
 
 // refSyntax describes the references that one kind of file allows.
@@ -183,7 +183,7 @@ func (s refSyntax) refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault
 			continue
 		}
 		r.Line, r.at = line, span{at + from, at + pos}
-		r.Encoded = r.Encoded || head == encodes
+		r.Encoded = r.Encoded || head == urlencodePrefix
 		out = append(out, r)
 	}
 }

@@ -29,13 +29,13 @@ func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, [
 	}
 	full := f.WithVariables(func(r Ref) (dsv.Secret, bool) {
 		v, ok := lookup(r)
-		f.meter.pass(v.Reveal(), "")
+		f.meter.charge(v.Reveal(), "")
 		return v, ok
 	}, func(string) (string, bool) { return "", false })
-	if faults := full.Unfilled(); to.of().fills == "" && len(faults) > 0 {
+	if faults := full.UnexpandedFaults(); to.resolved().expandsOn == "" && len(faults) > 0 {
 		return nil, faults
 	}
-	if to.of() == python { // It fills in variables, but ends each at its first brace.
+	if to.resolved() == python { // It fills in variables, but ends each at its first brace.
 		if faults := full.defaultFaults(nested()); len(faults) > 0 {
 			return nil, faults
 		}
@@ -49,10 +49,10 @@ func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, [
 // write renders a file that WithVariables has returned.
 // First it removes from f the references for variables that the reader expands itself.
 func write(f *File, to Dialect) ([]byte, []dsv.Fault) {
-	d := to.of()
+	d := to.resolved()
 	variable := func(r Ref) bool { return f.text[r.at.from] == '$' }
 	ours := func(r Ref) bool { // We expand a variable that the reader does not expand, or expands wrongly, as dotenvx does by expanding its value again.
-		return variable(r) && (!d.fillsIn(r.at.of(f.text)) || d == dotenvx && bytes.ContainsRune(r.value.Reveal(), '$'))
+		return variable(r) && (!d.expands(r.at.of(f.text)) || d == dotenvx && bytes.ContainsRune(r.value.Reveal(), '$'))
 	}
 	for _, it := range f.items {
 		if !slices.ContainsFunc(it.refs, ours) {
@@ -69,10 +69,10 @@ func (d *dialect) render(f *File) ([]byte, []dsv.Fault) {
 	var edits []edit
 	var faults []dsv.Fault
 	for _, it := range f.items {
-		if it.alone && !d.alone && !(d == sh && it.export) {
+		if it.nameOnly && !d.allowsNameOnly && !(d == sh && it.export) {
 			faults = append(faults, cannotWrite(it.line, it.name, d, "it has a name and no value: remove the line"))
 		}
-		if it.alone || d.leaves(it) {
+		if it.nameOnly || d.skips(it) {
 			continue
 		}
 		e, fault := d.renderItem(f, it, it.values())
@@ -98,21 +98,21 @@ func (d *dialect) render(f *File) ([]byte, []dsv.Fault) {
 
 // skips reports whether a line stays untouched.
 // A line with \' never does: a shell would pair the quotes of all later lines wrongly, and run their values.
-func (d *dialect) leaves(it *item) bool { return d == smart && len(it.refs) == 0 && !it.apostrophes }
+func (d *dialect) skips(it *item) bool { return d == smart && len(it.refs) == 0 && !it.apostrophes }
 
 // renderItem returns the replacement of one value.
 func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fault) {
 	want := it.filledIn(f, values)
 	defer clear(want.value)
-	if text := d.refuses(it.name, want.value); text != "" {
+	if text := d.rejectReason(it.name, want.value); text != "" {
 		return edit{}, new(cannotWrite(it.line, it.name, d, text))
-	} else if d == dotenvx && len(it.refs) > 0 && lookedUp.Match(want.value) {
+	} else if d == dotenvx && len(it.refs) > 0 && dotenvxLookup.Match(want.value) {
 		return edit{}, new(cannotWrite(it.line, it.name, d, "it would decrypt this value, or look it up elsewhere"))
 	} else if d == smart && refStart.Match(want.value) { // Otherwise whoever writes one secret could make the file refer to others.
 		return edit{}, new(cannotWrite(it.line, it.name, d, "DSV would take this value for a reference, like secret(), on reading. If it is right, choose a --format and keep that file from DSV"))
 	}
 	for _, whole := range []bool{false, true} {
-		for _, write := range d.ways(f, it, values, want) {
+		for _, write := range d.encoders(f, it, values, want) {
 			with, ok := write()
 			// Not every reader finds the end of an empty value before a comment.
 			if !ok || whole && d == smart || !whole && len(with) == 0 && len(bytes.TrimSpace(f.text[it.outer.to:it.all.to])) > 0 {
@@ -120,10 +120,10 @@ func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fau
 			}
 			e := edit{it.outer, with}
 			if whole {
-				e = d.line(f, it, with)
+				e = d.rewriteLine(f, it, with)
 				clear(with)
 			}
-			if d.reads(f, it, e, want) {
+			if d.roundTrips(f, it, e, want) {
 				return e, nil
 			}
 			clear(e.with)
@@ -134,7 +134,7 @@ func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fau
 
 // rewriteLine rewrites the whole line, for readers that accept no blanks, export or comment in it.
 // A comment moves to a line of its own.
-func (d *dialect) line(f *File, it *item, value []byte) edit {
+func (d *dialect) rewriteLine(f *File, it *item, value []byte) edit {
 	rest := f.text[it.outer.to:it.all.to]
 	comment := bytes.TrimSpace(rest)
 	out := make([]byte, 0, it.all.to-it.all.from+len(value)+2)
@@ -152,13 +152,13 @@ func (d *dialect) line(f *File, it *item, value []byte) edit {
 }
 
 // filledIn returns the value with the references replaced by values.
-func (it *item) filledIn(f *File, values [][]byte) reading {
+func (it *item) filledIn(f *File, values [][]byte) parsedValue {
 	if it.literal {
-		return reading{value: bytes.Clone(values[0])}
+		return parsedValue{value: bytes.Clone(values[0])}
 	}
 	want, _ := it.fill(f, func(n int) []byte { return values[n] })
 	if len(want.active) > 0 {
-		own := it.own(f)
+		own := it.withoutRefs(f)
 		if !own.expands() {
 			want.active = nil // a password hash, which no reader may change
 		}
@@ -168,7 +168,7 @@ func (it *item) filledIn(f *File, values [][]byte) reading {
 }
 
 // rejectReason says why no quoting of the dialect can hold a name or value, or returns "".
-func (d *dialect) refuses(name string, value []byte) string {
+func (d *dialect) rejectReason(name string, value []byte) string {
 	switch {
 	case d.names != nil && !d.names(name):
 		return "it takes no such name"
@@ -187,17 +187,17 @@ func (d *dialect) refuses(name string, value []byte) string {
 }
 
 // encoders lists the ways to write the value: first in place, and then rewritten in each quoting.
-func (d *dialect) ways(f *File, it *item, values [][]byte, want reading) []func() ([]byte, bool) {
+func (d *dialect) encoders(f *File, it *item, values [][]byte, want parsedValue) []func() ([]byte, bool) {
 	out := []func() ([]byte, bool){func() ([]byte, bool) { return d.inPlace(f, it, values, want) }}
-	for _, form := range d.forms {
-		out = append(out, func() ([]byte, bool) { return d.whole(f, it, form, want) })
+	for _, form := range d.quotings {
+		out = append(out, func() ([]byte, bool) { return d.rewriteValue(f, it, form, want) })
 	}
 	return out
 }
 
 // inPlace replaces only the references. It keeps the quotes and the literal parts byte for byte.
-func (d *dialect) inPlace(f *File, it *item, values [][]byte, want reading) ([]byte, bool) {
-	how := form{quote: it.quote}
+func (d *dialect) inPlace(f *File, it *item, values [][]byte, want parsedValue) ([]byte, bool) {
+	how := quoting{quote: it.quote}
 	if it.literal || it.apostrophes || it.quote == '"' && d.escapes == "" || !d.endIsClear(how, want.value) {
 		return nil, false
 	}
@@ -206,7 +206,7 @@ func (d *dialect) inPlace(f *File, it *item, values [][]byte, want reading) ([]b
 	texts := it.texts(f)
 	for n, value := range values {
 		out = append(out, texts[n]...)
-		if it.quote == 0 && !d.bare(value, it.export) {
+		if it.quote == 0 && !d.canBeBare(value, it.export) {
 			return nil, false
 		}
 		var ok bool
@@ -219,8 +219,8 @@ func (d *dialect) inPlace(f *File, it *item, values [][]byte, want reading) ([]b
 }
 
 // rewriteValue rewrites the whole value in a quoting.
-func (d *dialect) whole(f *File, it *item, how form, want reading) ([]byte, bool) {
-	if !d.endIsClear(how, want.value) || how.quote == 0 && !d.bare(want.value, it.export) {
+func (d *dialect) rewriteValue(f *File, it *item, how quoting, want parsedValue) ([]byte, bool) {
+	if !d.endIsClear(how, want.value) || how.quote == 0 && !d.canBeBare(want.value, it.export) {
 		return nil, false
 	}
 	out := make([]byte, 0, 2*len(want.value)+2)
@@ -228,7 +228,7 @@ func (d *dialect) whole(f *File, it *item, how form, want reading) ([]byte, bool
 		out = append(out, how.quote)
 	}
 	keep := want.active
-	if d.fills == "" {
+	if d.expandsOn == "" {
 		keep = nil
 	}
 	out, ok := d.append(out, want.value, how, keep, f.crlf)
@@ -240,15 +240,15 @@ func (d *dialect) whole(f *File, it *item, how form, want reading) ([]byte, bool
 
 // endIsClear reports whether every reader of the dialect finds the end of the
 // value. Some do not after a back-slash before the closing quote.
-func (d *dialect) endIsClear(how form, value []byte) bool {
+func (d *dialect) endIsClear(how quoting, value []byte) bool {
 	return !bytes.HasSuffix(value, []byte{'\\'}) || !(how.quote == '\'' && d.lineEnd || how.quote == '"' && d == python)
 }
 
 // roundTrips reports whether the dialect parses the edited line to the intended value.
-func (d *dialect) reads(f *File, it *item, e edit, want reading) bool {
+func (d *dialect) roundTrips(f *File, it *item, e edit, want parsedValue) bool {
 	line := apply(it.all.of(f.text), []edit{{span{e.from - it.all.from, e.to - it.all.from}, e.with}})
 	defer clear(line)
-	f.meter.pass(line, "$")
+	f.meter.charge(line, "$")
 	got, faults := d.read(line)
 	defer wipe(got)
 	return len(faults) == 0 && len(got) == 1 && d.same(got[0], it, want)
@@ -256,22 +256,22 @@ func (d *dialect) reads(f *File, it *item, e edit, want reading) bool {
 
 // Incompatible lists the lines of smart's output that a common reader parses differently, or not at all.
 // Detail names these readers.
-func Unlike(text []byte) []dsv.Fault {
-	return unlike(text, node, npm, next, dotenvx, python, compose, sh)
+func Incompatible(text []byte) []dsv.Fault {
+	return incompatible(text, node, npm, next, dotenvx, python, compose, sh)
 }
 
 // IncompatibleInServices is like Incompatible for docker --env-file and systemd. Docker parses every quote differently.
-func UnlikeInServices(text []byte) []dsv.Fault { return unlike(text, docker, systemd) }
+func IncompatibleInServices(text []byte) []dsv.Fault { return incompatible(text, docker, systemd) }
 
 var variableName = regexp.MustCompile(`\w+`)
 
-func unlike(text []byte, readers ...*dialect) []dsv.Fault {
+func incompatible(text []byte, readers ...*dialect) []dsv.Fault {
 	dollars := map[string]bool{} // names whose value has a $
 	f := &File{text: text}
 	statements, _ := smartGrammar.scan(text) // not Parse: a value may look like a reference
 	var out []dsv.Fault
 	for _, st := range statements {
-		if st.alone {
+		if st.nameOnly {
 			continue
 		}
 		it := &item{statement: st}
@@ -285,10 +285,10 @@ func unlike(text []byte, readers ...*dialect) []dsv.Fault {
 			if d == next && want.expands() && !slices.ContainsFunc(want.active, func(a span) bool { return bytes.ContainsAny(a.of(want.value), ":-=?+`(") }) {
 				continue // Next.js expands ${NAME} too, but takes x for ${NAME:-x} even if the file sets NAME.
 			}
-			ignored := func(a span) bool { return !d.fillsIn(a.of(want.value)) }
-			if d == python && !d.endIsClear(form{quote: it.quote}, want.value) {
+			ignored := func(a span) bool { return !d.expands(a.of(want.value)) }
+			if d == python && !d.endIsClear(quoting{quote: it.quote}, want.value) {
 				who = append(who, "python: it may lose the next lines, too")
-			} else if want.expands() && slices.ContainsFunc(want.active, ignored) || d == dotenvx && again || !d.reads(f, it, edit{it.outer, it.outer.of(text)}, want) {
+			} else if want.expands() && slices.ContainsFunc(want.active, ignored) || d == dotenvx && again || !d.roundTrips(f, it, edit{it.outer, it.outer.of(text)}, want) {
 				who = append(who, d.name)
 			}
 		}
@@ -302,27 +302,27 @@ func unlike(text []byte, readers ...*dialect) []dsv.Fault {
 
 // same reports whether the parsed entry is what was to be written.
 // The same parts of the value must be active, which excludes any part of a filled-in value.
-func (d *dialect) same(got entry, it *item, want reading) bool {
-	return got.name == it.name && !got.alone && bytes.Equal(got.value, want.value) &&
-		slices.Equal(d.activeAt(got.reading), d.activeAt(want))
+func (d *dialect) same(got entry, it *item, want parsedValue) bool {
+	return got.name == it.name && !got.nameOnly && bytes.Equal(got.value, want.value) &&
+		slices.Equal(d.activeAt(got.parsedValue), d.activeAt(want))
 }
 
 // expands reports whether the dialect's reader expands variable correctly.
 // python-dotenv does so only for ${NAME}: in ${NAME:-x} it treats an empty variable as set.
-func (d *dialect) fillsIn(variable []byte) bool {
-	return d.fills != "" && (d.fills != "${" || bytes.HasPrefix(variable, []byte("${")) && !bytes.ContainsAny(variable, ":-=?+"))
+func (d *dialect) expands(variable []byte) bool {
+	return d.expandsOn != "" && (d.expandsOn != "${" || bytes.HasPrefix(variable, []byte("${")) && !bytes.ContainsAny(variable, ":-=?+"))
 }
 
 // activeAt returns the start of each part that is active in this dialect.
-func (d *dialect) activeAt(r reading) []int {
+func (d *dialect) activeAt(r parsedValue) []int {
 	return lists.FilterMap(r.active, func(a span) (int, bool) {
-		return a.from, strings.IndexByte(d.fills, r.value[a.from]) >= 0 && (d.fills != "${" || bytes.HasPrefix(r.value[a.from:], []byte(d.fills)))
+		return a.from, strings.IndexByte(d.expandsOn, r.value[a.from]) >= 0 && (d.expandsOn != "${" || bytes.HasPrefix(r.value[a.from:], []byte(d.expandsOn)))
 	})
 }
 
 // verify parses the whole output again, and checks that it has the intended values.
 func (d *dialect) verify(f *File, out []byte) []dsv.Fault {
-	f.meter.pass(out, "$")
+	f.meter.charge(out, "$")
 	got, faults := d.read(out)
 	defer wipe(got)
 	for i := range faults {
@@ -333,10 +333,10 @@ func (d *dialect) verify(f *File, out []byte) []dsv.Fault {
 		return byLine(faults)
 	}
 	for i, it := range f.items {
-		if i >= len(got) || got[i].name != it.name || got[i].alone != it.alone {
+		if i >= len(got) || got[i].name != it.name || got[i].nameOnly != it.nameOnly {
 			return []dsv.Fault{cannotWrite(it.line, it.name, d, "the line is read as another one")}
 		}
-		if it.alone || d.leaves(it) {
+		if it.nameOnly || d.skips(it) {
 			continue
 		}
 		want := it.filledIn(f, it.values())

@@ -141,9 +141,9 @@ func TestRenderRefuses(t *testing.T) {
 }
 
 // TestIncompatible checks that smart reports which hand-written lines not every program reads alike.
-func TestUnlike(t *testing.T) {
+func TestIncompatible(t *testing.T) {
 	var got []string
-	for _, u := range Unlike([]byte("A=1\nB='x y'\nC=a#b\nD=a b\nE=${A}\nF=\"a\\tb\"\nG=`x`\nI=${A:-x}\nJ=x$A\nK=\"a\\\\\"\nH")) {
+	for _, u := range Incompatible([]byte("A=1\nB='x y'\nC=a#b\nD=a b\nE=${A}\nF=\"a\\tb\"\nG=`x`\nI=${A:-x}\nJ=x$A\nK=\"a\\\\\"\nH")) {
 		got = append(got, fmt.Sprint(u.Line, " ", u.Name, ": ", u.Detail))
 	}
 	if diff := cmp.Diff([]string{"3 C: node, dotenv, next, dotenvx", "4 D: sh", "5 E: node, dotenv", "6 F: node, dotenv, next, dotenvx, sh", "7 G: node, dotenv, next, dotenvx, python", "8 I: node, dotenv, next, python",
@@ -217,7 +217,7 @@ func TestReadSystemd(t *testing.T) {
 		}
 		read := make(map[string]string)
 		for _, e := range got {
-			if !e.alone {
+			if !e.nameOnly {
 				read[e.name] = string(e.value)
 			}
 		}
@@ -282,7 +282,7 @@ func TestReadingCatchesABrokenEncoder(t *testing.T) {
 	for _, good := range []*dialect{smart, compose, sh} {
 		broken := *good
 		broken.escapes = `\"`
-		broken.bare = func([]byte, bool) bool { return true }
+		broken.canBeBare = func([]byte, bool) bool { return true }
 		for _, value := range []string{"'$(id)", "'${X}", "'$X", "'\n\"x\nB=1 $Y"} {
 			out, faults := quoted(parse(t, []byte("A=\"secret(S)\"\n")), lookup(secrets("S", value)), Dialect{d: &broken})
 			if faults == nil {
@@ -300,8 +300,8 @@ func TestReadersThatChangeValues(t *testing.T) {
 		t.Errorf("for dotenvx: %q, %v", out, faults)
 	}
 	out, _ := Render(f, lookup, Dialect{})
-	if told := Unlike(out); len(told) != 2 || !strings.Contains(told[1].Detail, "dotenvx") {
-		t.Errorf("of %q it tells %v", out, told)
+	if reported := Incompatible(out); len(reported) != 2 || !strings.Contains(reported[1].Detail, "dotenvx") {
+		t.Errorf("of %q it tells %v", out, reported)
 	}
 	// dotenvx loses the back-slash, decrypts, or asks 1Password.
 	is := func(value string) func(Ref) (dsv.Secret, bool) {
@@ -318,14 +318,14 @@ func TestReadersThatChangeValues(t *testing.T) {
 	if out, faults := Render(f, is("a\uffff"), Dialect{d: systemd}); len(faults) == 0 {
 		t.Errorf("systemd refuses the whole of %q", out)
 	}
-	if told := UnlikeInServices([]byte("A=1\nB='x!'\nC=80 # web\n")); len(told) != 2 || told[0].Detail != "docker" || told[1].Detail != "docker, systemd" {
-		t.Errorf("it tells %v", told)
+	if reported := IncompatibleInServices([]byte("A=1\nB='x!'\nC=80 # web\n")); len(reported) != 2 || reported[0].Detail != "docker" || reported[1].Detail != "docker, systemd" {
+		t.Errorf("it tells %v", reported)
 	}
 }
 
 func TestDotenvxIsNamedForEveryFormOfAVariable(t *testing.T) {
 	for _, form := range []string{"$P", "${P}", "${P:-z}", "${Q:-$P}"} {
-		if got := Unlike([]byte("P='pa$$word'\nK=\"" + form + "\"")); len(got) == 0 || got[len(got)-1].Name != "K" || !strings.Contains(got[len(got)-1].Detail, "dotenvx") {
+		if got := Incompatible([]byte("P='pa$$word'\nK=\"" + form + "\"")); len(got) == 0 || got[len(got)-1].Name != "K" || !strings.Contains(got[len(got)-1].Detail, "dotenvx") {
 			t.Errorf("%s: %+v", form, got)
 		}
 	}

@@ -15,10 +15,10 @@ import (
 // In returns r with the defaults of a request filled in: the namespace ns, and the time at, which is zero for now.
 func (r Ref) In(ns dsv.Namespace, at time.Time) Ref {
 	if r.NS.IsZero() {
-		r.NS, r.ownNS = ns, true
+		r.NS, r.implicitNS = ns, true
 	}
 	if r.Kind == Secret && r.Version == 0 && r.At.IsZero() {
-		r.At, r.ownAt = at, true
+		r.At, r.implicitAt = at, true
 	}
 	return r
 }
@@ -29,7 +29,7 @@ func Lookup(ns dsv.Namespace, at time.Time, known map[string]dsv.Secret) func(Re
 	return func(r Ref) (dsv.Secret, bool) {
 		v, ok := known[r.In(ns, at).ValueID()]
 		if !ok && r.HasDefault {
-			v, ok = dsv.SecretOf([]byte(r.fallback)), true
+			v, ok = dsv.SecretOf([]byte(r.defaultValue)), true
 		}
 		filtered, fits := r.Filter.Apply(v.Reveal())
 		return dsv.SecretOf(filtered), ok && fits
@@ -40,7 +40,7 @@ func Lookup(ns dsv.Namespace, at time.Time, known map[string]dsv.Secret) func(Re
 // Base64 is harmless except in a URL or path, where / and + have a meaning.
 // A JSON string is harmless where JSON expects a value.
 func (f *File) fitsFiltered(r Ref, value []byte, places []span, refs []Ref, at span) bool {
-	f.meter.pass(value, "")
+	f.meter.charge(value, "")
 	switch {
 	case r.Encoded:
 		return false
@@ -51,7 +51,7 @@ func (f *File) fitsFiltered(r Ref, value []byte, places []span, refs []Ref, at s
 	}
 	var edits []edit
 	for n, place := range places {
-		f.meter.pass(nil, "")
+		f.meter.charge(nil, "")
 		if refs[n].Filter == JSON {
 			edits = append(edits, edit{place, []byte(`"x"`)})
 		} else {
@@ -77,7 +77,7 @@ func RenderTemplate(template []byte, lookup func(Ref) (dsv.Secret, bool), to Dia
 
 // ReferencesOnly returns a file that has the references and nothing else, each on its original line.
 // A node needs no more, so it sees no comment and no plain value.
-func Names(refs []Ref) []byte {
+func ReferencesOnly(refs []Ref) []byte {
 	var text []byte
 	line := 0
 	for _, r := range refs {
@@ -93,15 +93,15 @@ func Names(refs []Ref) []byte {
 
 // ForEditing returns the text of f for the user to edit. Each line NAME=secret(NAME) shows its value, provided that
 // Mark would read the same value back. It also returns the names of these lines.
-func (f *File) Opened(lookup func(Ref) (dsv.Secret, bool)) (text []byte, names []string) {
+func (f *File) ForEditing(lookup func(Ref) (dsv.Secret, bool)) (text []byte, names []string) {
 	var edits []edit
 	for _, it := range f.items {
-		if !it.oneRef() || it.refs[0].String() != "secret("+it.name+")" || len(f.names[it.name]) > 1 {
+		if !it.isSingleRef() || it.refs[0].String() != "secret("+it.name+")" || len(f.names[it.name]) > 1 {
 			continue
 		}
 		v, _ := lookup(it.refs[0])
 		e, fault := smart.renderItem(f, it, [][]byte{v.Reveal()})
-		if again, _ := Parse(append([]byte(it.name+"="), e.with...)); fault == nil && again != nil && utf8.Valid(e.with) && !expanded.Match(e.with) {
+		if again, _ := Parse(append([]byte(it.name+"="), e.with...)); fault == nil && again != nil && utf8.Valid(e.with) && !anyVariable.Match(e.with) {
 			if m, _ := again.Mark(nil, false); v.Len() > 0 && m.Values[it.name].Equal(v) {
 				edits, names = append(edits, e), append(names, it.name)
 			}
@@ -116,10 +116,10 @@ const NothingStored = "nothing was stored or written"
 // Refusal returns one error for all faults of a file, each once and sorted by line. The most severe fault sets its
 // kind: first an invalid file, then missing rights, then a missing secret, then a secret that exists.
 func Refusal(name string, faults []dsv.Fault) *dsv.Error {
-	told := map[dsv.Fault]bool{}
+	seen := map[dsv.Fault]bool{}
 	faults = slices.DeleteFunc(slices.Clone(faults), func(f dsv.Fault) bool {
-		again := told[f]
-		told[f] = true
+		again := seen[f]
+		seen[f] = true
 		return again
 	})
 	e := &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: byLine(faults)}
@@ -127,7 +127,7 @@ func Refusal(name string, faults []dsv.Fault) *dsv.Error {
 	if len(faults) == 1 {
 		e.Detail = name + ": 1 fault; " + NothingStored
 	}
-	for _, grave := range []struct {
+	for _, severity := range []struct {
 		kind  dsv.Kind
 		codes []dsv.Code
 	}{
@@ -136,8 +136,8 @@ func Refusal(name string, faults []dsv.Fault) *dsv.Error {
 		{dsv.KindNotFound, []dsv.Code{dsv.CodeNotFound, dsv.CodeDestroyed, dsv.CodeExpired, dsv.CodeDeleted}},
 		{dsv.KindConflict, []dsv.Code{dsv.CodeExists, dsv.CodeVersionMismatch}},
 	} {
-		if i := slices.IndexFunc(faults, func(f dsv.Fault) bool { return slices.Contains(grave.codes, f.Code) }); i >= 0 {
-			e.Kind, e.Code = grave.kind, faults[i].Code
+		if i := slices.IndexFunc(faults, func(f dsv.Fault) bool { return slices.Contains(severity.codes, f.Code) }); i >= 0 {
+			e.Kind, e.Code = severity.kind, faults[i].Code
 			break
 		}
 	}

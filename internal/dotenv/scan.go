@@ -39,15 +39,15 @@ var (
 
 // statement is one NAME=value or NAME.
 type statement struct {
-	line   int    // of the name
-	all    span   // from the start of its line through its last line end
-	name   string // never empty
-	export bool
-	equals bool // it has a =
-	alone  bool // it has neither = nor a value
-	quote  byte // 0, ' or "
-	outer  span // the value with its quotes
-	value  span // the value without its quotes
+	line     int    // of the name
+	all      span   // from the start of its line through its last line end
+	name     string // never empty
+	export   bool
+	equals   bool // it has a =
+	nameOnly bool // it has neither = nor a value
+	quote    byte // 0, ' or "
+	outer    span // the value with its quotes
+	value    span // the value without its quotes
 	// literal means that the value is enc("..."). Then outer is all of that, and value and quote are those of the literal.
 	literal bool
 	// apostrophes means that the value has \' in single quotes, which is how python-dotenv writes an apostrophe.
@@ -198,7 +198,7 @@ func (s *scanner) assignment(st *statement) string {
 	s.blanks()
 	switch {
 	case s.atEnd() || s.peek() == '#' && s.pos > name:
-		st.alone = true
+		st.nameOnly = true
 		return ""
 	case s.peek() == ':':
 		return "has a colon: write NAME=value"

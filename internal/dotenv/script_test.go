@@ -72,7 +72,7 @@ func readGitHub(text []byte) (all []entry, ok bool) {
 		if !ok || !found {
 			return all, false
 		}
-		all, text = append(all, entry{name: string(name), reading: reading{value: bytes.Clone(value)}}), rest
+		all, text = append(all, entry{name: string(name), parsedValue: parsedValue{value: bytes.Clone(value)}}), rest
 	}
 	return all, true
 }

@@ -18,11 +18,11 @@ type Store struct {
 
 // Plan is what the enc()s of a file ask for.
 type Plan struct {
-	Stores   []Store     // one for each name, in the order of the file
-	Missing  []Ref       // the enc()s (first of each name) that no source has a plaintext for
-	Template []byte      // the file with only secret()s left; nil while something is missing
-	Settled  []dsv.Fault // as in Marked
-	Requoted []string    // assignments whose value will be rendered with other quotes than the file had
+	Stores       []Store     // one for each name, in the order of the file
+	Missing      []Ref       // the enc()s (first of each name) that no source has a plaintext for
+	Template     []byte      // the file with only secret()s left; nil while something is missing
+	LiteralNotes []dsv.Fault // as in Marked
+	Requoted     []string    // assignments whose value will be rendered with other quotes than the file had
 }
 
 // Wipe clears the plaintexts that were taken from the file.
@@ -132,20 +132,20 @@ func (t *templater) enc(r Ref) {
 func (t *templater) assignment(name string) (value []byte, ok bool) {
 	f := t.file
 	for _, it := range f.names[name] {
-		if !it.plain() {
+		if !it.isPlain() {
 			continue
 		}
 		read := it.read(f.text)
-		doubted, settled := f.judge(it, read, t.literal)
-		t.plan.Settled = append(t.plan.Settled, settled...)
+		ambiguous, notes := f.checkAmbiguity(it, read, t.literal)
+		t.plan.LiteralNotes = append(t.plan.LiteralNotes, notes...)
 		switch {
-		case len(doubted) > 0:
-			t.faults = append(t.faults, doubted...)
+		case len(ambiguous) > 0:
+			t.faults = append(t.faults, ambiguous...)
 		case ok && !bytes.Equal(value, read.value):
 			t.fault(it.line, name, "is assigned before with another value")
 		}
 		value, ok = read.value, true
-		quotes, exact := f.reference(it, value)
+		quotes, exact := f.referenceQuotes(it, value)
 		if !exact {
 			t.plan.Requoted = append(t.plan.Requoted, name)
 		}

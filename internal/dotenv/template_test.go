@@ -143,14 +143,14 @@ func TestMark(t *testing.T) {
 		t.Error(len(m.Values))
 	}
 	var left []string
-	for _, l := range m.Left {
+	for _, l := range m.Skipped {
 		left = append(left, fmt.Sprint(l.Line, l.Name))
 	}
 	if diff := cmp.Diff([]string{"5E", "6.F", "7G"}, left); diff != "" {
 		t.Error(diff)
 	}
-	if !strings.Contains(m.Left[1].Detail, "write enc(OTHER_NAME)") {
-		t.Error(m.Left[1].Detail)
+	if !strings.Contains(m.Skipped[1].Detail, "write enc(OTHER_NAME)") {
+		t.Error(m.Skipped[1].Detail)
 	}
 	if _, faults := parse(t, []byte("A=1\nB=2\nA=2\nB='2'\n")).Mark(nil, true); len(faults) != 1 || faults[0].Line != 3 {
 		t.Errorf("two values: %+v", faults)
@@ -182,9 +182,9 @@ var ordinary = []string{
 	`CORP\svc_app`, `C:\data\new`, `C:\My Files\`, `\\host\share`, `^\d+\.example$`, `{"a":true,"b":["c d"]}`, "['a','b']", "default-src 'self' 'unsafe-inline'", `%d{HH:mm} [%t] %msg%n`, "a=b,c:d@e/f?g*h%i+j!k[l]{m}",
 }
 
-// TestTwoWays: what two programs read as two values is stored only where somebody
+// TestAmbiguous: what two programs read as two values is stored only where somebody
 // said which one is meant.
-func TestTwoWays(t *testing.T) {
+func TestAmbiguous(t *testing.T) {
 	hash := "$2b$12$ZR/0./NJZNO6Ahd3VEsQIj94eEC/F/IvllT8Fmt26TQMsSz7v3goj"
 	all := func(string) bool { return true }
 	for line, want := range map[string]string{ // the value, if it is literal
@@ -234,12 +234,12 @@ func TestTwoWays(t *testing.T) {
 func TestWhatOnlyAShellFillsIn(t *testing.T) {
 	text := []byte("A=~/x\nB=a:~/b\nexport C={a,b}\nD='~/x'\n")
 	want := values(t, text)
-	if got := Unlike(text); len(got) != 3 || got[0].Detail != "sh" {
+	if got := Incompatible(text); len(got) != 3 || got[0].Detail != "sh" {
 		t.Errorf("smart tells %+v", got)
 	}
 	for _, name := range []string{"sh", "json"} {
 		d, _ := ParseDialect(name)
-		if got := parse(t, text).TwoWays(d); len(got) != 2 || !strings.Contains(got[0].Detail, "${HOME}") {
+		if got := parse(t, text).Ambiguous(d); len(got) != 2 || !strings.Contains(got[0].Detail, "${HOME}") {
 			t.Errorf("%s tells %+v", name, got)
 		}
 	}
@@ -247,8 +247,8 @@ func TestWhatOnlyAShellFillsIn(t *testing.T) {
 }
 
 // A value that looks like a broken reference does not silence the note.
-func TestUnlikeKnowsNoReferences(t *testing.T) {
-	if got := Unlike([]byte("A='secret(('\nB=\"a\\rb\"\n")); len(got) != 1 || got[0].Detail != "node, sh" {
+func TestIncompatibleKnowsNoReferences(t *testing.T) {
+	if got := Incompatible([]byte("A='secret(('\nB=\"a\\rb\"\n")); len(got) != 1 || got[0].Detail != "node, sh" {
 		t.Errorf("%+v", got)
 	}
 }
@@ -285,7 +285,7 @@ func TestNoValue(t *testing.T) {
 }
 
 // What stays and has text of its own is named, whatever it looks like.
-func TestPlain(t *testing.T) {
+func TestReadableParts(t *testing.T) {
 	for text, want := range map[string]string{
 		"APP=demo": "APP", "PORT=80": "PORT", "EMPTY=": "", "PW=secret(PW)": "", "ALONE": "a word", "hunter2": "a word", "MTIzMTM=": "a word", "JBSWY3DPEHPK3PX2A=": "a word", "http_proxy": "a word",
 		"URL=http://u:hunter2@h/secret(PW)": "URL", "DB=p://u:secret(PW)@h": "DB", "X='${A}'": "X", "X=$A$HOME": "", "X=\"${A}\"": "", "X=$ecret": "X",
@@ -296,11 +296,11 @@ func TestPlain(t *testing.T) {
 		if want != "" {
 			want += " (line 2)"
 		}
-		if got := strings.Join(parse(t, []byte("A=secret(A)\n"+text+"\n")).Plain(), " "); got != want {
+		if got := strings.Join(parse(t, []byte("A=secret(A)\n"+text+"\n")).ReadableParts(), " "); got != want {
 			t.Errorf("%s: %q", text, got)
 		}
 	}
-	if got := parse(t, []byte("#a\n#b\n#c\n\n#d\nA= # e\n\n\n#f")).Plain(); !slices.Equal(got, []string{"comments (line 1-3, 5-6, 9)"}) {
+	if got := parse(t, []byte("#a\n#b\n#c\n\n#d\nA= # e\n\n\n#f")).ReadableParts(); !slices.Equal(got, []string{"comments (line 1-3, 5-6, 9)"}) {
 		t.Errorf("%q", got)
 	}
 }
@@ -312,8 +312,8 @@ func TestMadeOfVariables(t *testing.T) {
 		"V=a$b": false, "V=$A$b": false, "V=$(cat x)": false,
 	} {
 		m, faults := parse(t, []byte("A=1\n"+line)).Mark(nil, false)
-		if left != (len(m.Left) == 1) || left != (faults == nil) {
-			t.Errorf("%s: %+v %+v", line, m.Left, faults)
+		if left != (len(m.Skipped) == 1) || left != (faults == nil) {
+			t.Errorf("%s: %+v %+v", line, m.Skipped, faults)
 		}
 	}
 }
@@ -339,8 +339,8 @@ func TestRoundTrip(t *testing.T) {
 				continue // behind export a shell may expand these
 			}
 			m, faults := parse(t, in).Mark(func(name string) bool { return name == "A" && value != `""` && value != `''` }, true)
-			if faults != nil || len(m.Left) > 0 && value != `""` && value != `''` {
-				t.Errorf("%q: %+v %+v", in, faults, m.Left)
+			if faults != nil || len(m.Skipped) > 0 && value != `""` && value != `''` {
+				t.Errorf("%q: %+v %+v", in, faults, m.Skipped)
 				continue
 			}
 			plan, faults := parse(t, m.Text).Template(m.Values, true)

@@ -9,7 +9,7 @@ import (
 )
 
 // parsedValue is a value as a reader parses it: its bytes, and its active parts, which are sorted and do not overlap.
-type reading struct {
+type parsedValue struct {
 	value  []byte
 	active []span
 }
@@ -52,9 +52,9 @@ func (g grammar) decode(raw []byte, quote byte) (value []byte, candidates []int)
 // controls are the bytes that stand for a control character after a back-slash. Others stand for themselves.
 var controls = map[byte]byte{'a': '\a', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
 
-func (g grammar) read(raw []byte, quote byte) reading {
+func (g grammar) read(raw []byte, quote byte) parsedValue {
 	value, candidates := g.decode(raw, quote)
-	return reading{value, expansions(value, candidates)}
+	return parsedValue{value, expansions(value, candidates)}
 }
 
 // expansions returns the parts of value that some reader would expand, given the offsets of each unprotected $ and
@@ -104,13 +104,13 @@ func expansionEnd(b []byte, i int) int {
 
 // passwordHash matches the start of a password hash, like $2b$12$…, $argon2id$… or Django's pbkdf2_sha256$…. Each $ in
 // it is literal, whatever follows.
-var hash = lazy.Regexp(`(^|[^\w$])((pbkdf2_sha\d+|bcrypt_sha256|argon2|scrypt)\$|\$(1|2[abxy]?|5|6|7|y|gy|md5|sha1|apr1|P|H|S|scrypt|argon2[a-z]*|bcrypt[a-z0-9-]*|pbkdf2[a-z0-9-]*)\$)`)
+var passwordHash = lazy.Regexp(`(^|[^\w$])((pbkdf2_sha\d+|bcrypt_sha256|argon2|scrypt)\$|\$(1|2[abxy]?|5|6|7|y|gy|md5|sha1|apr1|P|H|S|scrypt|argon2[a-z]*|bcrypt[a-z0-9-]*|pbkdf2[a-z0-9-]*)\$)`)
 
 // expands reports whether some reader expands a part of the value. A password hash does not count.
-func (r reading) expands() bool {
+func (r parsedValue) expands() bool {
 	if len(r.active) == 0 {
 		return false
 	}
-	m := hash().FindIndex(r.value)
+	m := passwordHash().FindIndex(r.value)
 	return m == nil || r.active[0].from < m[0]
 }

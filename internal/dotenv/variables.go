@@ -12,7 +12,7 @@ import (
 )
 
 // variableInText matches a variable in the text of a value, including one that a back-slash escapes.
-var written = regexp.MustCompile(`\\?\$(?:\{([A-Za-z_]\w*)(?:(:?[-=?+])([^{}]*))?\}|(\w+))`)
+var variableInText = regexp.MustCompile(`\\?\$(?:\{([A-Za-z_]\w*)(?:(:?[-=?+])([^{}]*))?\}|(\w+))`)
 
 // maxFilled limits the total size of all values with variables in one file.
 // It is more than an environment holds, and stops values that double from line to line.
@@ -31,7 +31,7 @@ func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(st
 	assigned := map[string]bool{}
 	for _, it := range out.items {
 		v.seen[it.name]++
-		if it.alone { // inherited
+		if it.nameOnly { // inherited
 			if value, ok := getenv(it.name); ok && !assigned[it.name] {
 				v.above[it.name] = []byte(value)
 			}
@@ -47,11 +47,11 @@ func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(st
 		slices.SortFunc(it.refs, func(a, b Ref) int { return a.at.from - b.at.from })
 		v.above[it.name] = append([]byte{}, it.filledIn(f, it.values()).value...)
 		delete(v.refs, it.name)
-		if it.oneRef() && it.refs[0].Kind == Secret {
+		if it.isSingleRef() && it.refs[0].Kind == Secret {
 			v.refs[it.name] = it.refs[0]
 		}
 	}
-	out.faults = f.beside(lookup)
+	out.faults = f.embeddingFaults(lookup)
 	return out
 }
 
@@ -92,14 +92,14 @@ func (f *File) Needs(names []string) []string {
 // part of a password instead. ${NAME} is certainly a variable, and so is $NAME if the file assigns NAME and no letter
 // or digit precedes the $.
 func (f *File) variables(it *item) [][][]byte {
-	own := it.own(f) // empty for a name alone, and for a literal
+	own := it.withoutRefs(f) // empty for a name alone, and for a literal
 	if !own.expands() {
 		return nil
 	}
 	var out [][][]byte
 	behind := 0 // the end of the previous variable
 	for _, a := range own.active {
-		m := filledIn.FindSubmatch(a.of(own.value))
+		m := wholeVariable.FindSubmatch(a.of(own.value))
 		if m == nil || len(m[4]) > 0 && (!f.assigned(string(m[4])) && !alwaysSet.Match(m[4]) || a.from > behind && wordByte(own.value[a.from-1]) && own.value[a.from-1] != '_') {
 			return nil
 		}
@@ -128,12 +128,12 @@ func (v *variables) find(it *item) (found []Ref, ok bool) {
 		return nil, false
 	}
 	v.left -= it.value.to - it.value.from
-	for _, m := range written.FindAllSubmatchIndex(it.value.of(v.text), -1) {
+	for _, m := range variableInText.FindAllSubmatchIndex(it.value.of(v.text), -1) {
 		at := span{it.value.from + m[0], it.value.from + m[1]}
 		if v.text[at.from] == '\\' {
 			continue
 		}
-		parts := written.FindSubmatch(at.of(v.text))
+		parts := variableInText.FindSubmatch(at.of(v.text))
 		name := string(parts[1]) + string(parts[4])
 		if len(found) == len(want) || name != string(want[len(found)][1])+string(want[len(found)][4]) {
 			return nil, false
@@ -153,11 +153,11 @@ func (v *variables) find(it *item) (found []Ref, ok bool) {
 
 // value looks up a variable of an item. operator and text are the parts of ${NAME:-text}. Of the shell's operators only
 // :- is supported, since other readers know no other.
-func (v *variables) value(it *item, name, or string, text []byte) (value []byte, ref Ref, ok bool) {
+func (v *variables) value(it *item, name, operator string, text []byte) (value []byte, ref Ref, ok bool) {
 	value, above := v.above[name]
 	switch {
-	case or != "" && (or != ":-" || v.assigned(name+or+string(text))): // ${my-var}, which a shell reads as "var"
-		if strings.HasSuffix(or, "=") {
+	case operator != "" && (operator != ":-" || v.assigned(name+operator+string(text))): // ${my-var}, which a shell reads as "var"
+		if strings.HasSuffix(operator, "=") {
 			v.above[name] = nil // a shell assigns it, others do not
 		}
 		return nil, Ref{}, false
@@ -171,7 +171,7 @@ func (v *variables) value(it *item, name, or string, text []byte) (value []byte,
 			value = []byte(s)
 		}
 	}
-	if or == "" || len(value) > 0 || above && !ok {
+	if operator == "" || len(value) > 0 || above && !ok {
 		return value, ref, ok
 	}
 	return text, Ref{}, !bytes.ContainsAny(text, "$`") && (it.quote != 0 || !bytes.ContainsAny(text, `"'\\`)) // Otherwise readers disagree.
@@ -179,7 +179,7 @@ func (v *variables) value(it *item, name, or string, text []byte) (value []byte,
 
 // UnexpandedFaults returns a fault for each value in which WithVariables has left a ${NAME}. A program would take
 // that text for the value.
-func (f *File) Unfilled() (faults []dsv.Fault) {
+func (f *File) UnexpandedFaults() (faults []dsv.Fault) {
 	for _, it := range f.items {
 		names := lists.FilterMap(f.variables(it), func(m [][]byte) (string, bool) { return string(m[1]), len(m[1]) > 0 })
 		if len(names) > 0 {
@@ -220,7 +220,7 @@ func (f *File) defaultFaults(form *regexp.Regexp) (faults []dsv.Fault) {
 		if !bytes.Contains(it.value.of(f.text), []byte("${")) {
 			continue
 		}
-		own := it.own(f)
+		own := it.withoutRefs(f)
 		hasDefault := slices.ContainsFunc(own.active, func(a span) bool { return form.Match(a.of(own.value)) })
 		if hasDefault && own.expands() && len(f.variables(it)) == 0 {
 			faults = append(faults, invalid(it.line, it.name, "has a nested variable, or a default among other special characters. "+
@@ -232,7 +232,7 @@ func (f *File) defaultFaults(form *regexp.Regexp) (faults []dsv.Fault) {
 }
 
 // ForwardReferenceFaults returns a fault for each variable that only a later line sets. Most readers expand it to nothing.
-func (f *File) TooEarly() (faults []dsv.Fault) {
+func (f *File) ForwardReferenceFaults() (faults []dsv.Fault) {
 	for _, it := range f.items {
 		for _, m := range f.variables(it) {
 			if set := f.names[string(m[1])]; len(set) > 0 && set[0].line > it.line {

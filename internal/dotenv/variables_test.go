@@ -75,8 +75,8 @@ func TestVariablesAreBounded(t *testing.T) {
 	if sum > maxFilled+len(text) {
 		t.Errorf("%d bytes", sum)
 	}
-	if told := full.TwoWays(Dialect{d: docker}); len(told) < 30 {
-		t.Errorf("told are only %v", told)
+	if reported := full.Ambiguous(Dialect{d: docker}); len(reported) < 30 {
+		t.Errorf("told are only %v", reported)
 	}
 }
 
@@ -88,7 +88,7 @@ func TestVariablesForPython(t *testing.T) {
 		t.Errorf("%s %v", text, faults)
 	}
 	full := f.WithVariables(lookup(nil), func(string) (string, bool) { return "", false })
-	if names := namesOf(full.TwoWays(python)); !slices.Equal(names, []string{"X"}) {
+	if names := namesOf(full.Ambiguous(python)); !slices.Equal(names, []string{"X"}) {
 		t.Errorf("told are %v", names)
 	}
 }
@@ -113,8 +113,8 @@ func TestHashesKeepTheirDollars(t *testing.T) {
 			t.Errorf("%s: %s %v", d.name, text, faults)
 		}
 	}
-	if told := Unlike([]byte("A=$2b$10$N9qo\nB='$2b$10$N9qo'\n")); len(told) != 2 || told[0].Detail != "next, dotenvx, compose, sh" || told[1].Detail != "next" {
-		t.Errorf("told is %v", told)
+	if reported := Incompatible([]byte("A=$2b$10$N9qo\nB='$2b$10$N9qo'\n")); len(reported) != 2 || reported[0].Detail != "next, dotenvx, compose, sh" || reported[1].Detail != "next" {
+		t.Errorf("told is %v", reported)
 	}
 }
 
@@ -126,19 +126,19 @@ func namesOf(faults []dsv.Fault) (out []string) {
 }
 
 // What the writer of a file may have meant in another way than the reader gets it.
-func TestLinesToTell(t *testing.T) {
+func TestLinesToReport(t *testing.T) {
 	f := parse(t, []byte("N=1\nPASSWORD=pa$N\nQ='pa$N'\nH=$2b$10$N\nW=x${N}\nC=$(date)\nS='x${N}'\nT=${N}-$NO\nD=\"C:\\temp\"\nF=a#b\nO=${N:+x}\nE=\"${N}\\t\"\nG=x y;z\nX=secret(S)&& export X\n"))
 	full := f.WithVariables(lookup(secrets("S", "x")), func(string) (string, bool) { return "", false })
 	for d, want := range map[*dialect]string{
 		dialects[12]: "PASSWORD C S T D F O E X", // json, and run
 		docker:       "PASSWORD C S T D O E X", next: "PASSWORD C S T D F O E X", sh: "PASSWORD C T D E X", python: "PASSWORD C S T O E X", node: "PASSWORD C T D F O E X",
 	} {
-		told := full.TwoWays(Dialect{d: d})
-		if got := strings.Join(namesOf(told), " "); got != want {
+		reported := full.Ambiguous(Dialect{d: d})
+		if got := strings.Join(namesOf(reported), " "); got != want {
 			t.Errorf("%s: %s", d.name, got)
 		}
-		if second := strings.Contains(told[0].Detail, "gets the second"); second != (d == sh) {
-			t.Errorf("%s: %s", d.name, told[0].Detail)
+		if second := strings.Contains(reported[0].Detail, "gets the second"); second != (d == sh) {
+			t.Errorf("%s: %s", d.name, reported[0].Detail)
 		}
 	}
 }

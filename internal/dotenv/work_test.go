@@ -84,7 +84,7 @@ func TestStepsBoundTimeAndMemory(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		looks, bytes := float64(took)/perByte/float64(steps), float64(after.TotalAlloc-before.TotalAlloc)/float64(steps)
 		if slowest, largest = max(slowest, looks), max(largest, bytes); looks > 10 || bytes > maxBytesPerStep {
-			t.Errorf("file %d for %s: a step takes %.1f looks at a byte, and allocates %.1f bytes: %.90q, %.20q", seed, to.of().name, looks, bytes, text, value)
+			t.Errorf("file %d for %s: a step takes %.1f looks at a byte, and allocates %.1f bytes: %.90q, %.20q", seed, to.resolved().name, looks, bytes, text, value)
 		}
 	}
 	t.Logf("%d rendered, %d ended; a step took %.0f ns and allocated %.1f bytes at most", rendered, ended, slowest*perByte, largest)

@@ -22,7 +22,7 @@ func (a *attempt) read(ctx context.Context) error {
 	for _, r := range a.refs {
 		named[r.ID()] = true
 	}
-	compares := a.compares()
+	compares := a.comparesValues()
 	questions := map[dsv.Namespace][]request.ReadQuery{}
 	for _, r := range a.refs {
 		r.Back = 0 // readEarlier counts back from the version that is found here.
@@ -61,7 +61,7 @@ func (a *attempt) mayRead(r dotenv.Ref, stored bool) bool {
 }
 
 func (a *attempt) readNamespace(ctx context.Context, ns dsv.Namespace, questions []request.ReadQuery) error {
-	answers, err := a.ask(ctx, ns, questions)
+	answers, err := a.query(ctx, ns, questions)
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ func (a *attempt) readEarlier(ctx context.Context) error {
 		}
 	}
 	for ns, list := range questions {
-		answers, err := a.ask(ctx, ns, list)
+		answers, err := a.query(ctx, ns, list)
 		if err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func (a *attempt) readEarlier(ctx context.Context) error {
 
 var errNoEarlier error = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the secret has no such earlier version")
 
-func (a *attempt) ask(ctx context.Context, ns dsv.Namespace, questions []request.ReadQuery) ([]request.ReadResult, error) {
+func (a *attempt) query(ctx context.Context, ns dsv.Namespace, questions []request.ReadQuery) ([]request.ReadResult, error) {
 	answers, err := a.secrets.Read(ctx, ns, questions, a.Consistency)
 	if errors.Is(err, context.DeadlineExceeded) && dsv.KindOf(err) == dsv.KindInternal {
 		err = request.ErrTimeout // Otherwise the API would report a write with an unknown outcome.

@@ -71,7 +71,7 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 	unreadable := old.Err == auth.ErrDenied
 	value, known := a.values[r.ID()]
 	missing := slices.ContainsFunc(a.plan.Missing, func(m dotenv.Ref) bool { return m.Key == r.Key })
-	given := a.given(r.Key)
+	given := a.givenOp(r.Key)
 	getsOptions := a.Update && lacksOptions(old.Found, given)
 	if exists && known && !missing && !getsOptions && old.Value.Equal(value) {
 		return dsv.RefSame
@@ -110,7 +110,7 @@ func lacksOptions(old dsv.Found, given dsv.Op) bool {
 }
 
 // givenOp returns the value and options that the request has for a key outside the file's text, or the zero Op.
-func (f *file) given(key dsv.Key) dsv.Op {
+func (f *file) givenOp(key dsv.Key) dsv.Op {
 	for _, op := range f.Values {
 		if op.Key == key {
 			return op

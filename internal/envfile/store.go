@@ -28,7 +28,7 @@ func (a *attempt) store(ctx context.Context) error {
 		return err
 	case committed && len(a.ops) == 0 && len(a.out.Faults) == 0:
 		return nil
-	case committed && a.compares(): // Otherwise the operations are the same as the first time.
+	case committed && a.comparesValues(): // Otherwise the operations are the same as the first time.
 		return errKeyUsed
 	case len(a.out.Faults) > 0:
 		return refusal(a.out.Faults)
@@ -37,7 +37,7 @@ func (a *attempt) store(ctx context.Context) error {
 	case len(a.ops) == 0:
 		return a.confirmUnchanged(ctx, m)
 	}
-	if a.compares() { // A write with preconditions cannot be replayed, and only a comparison makes a replay unnecessary.
+	if a.comparesValues() { // A write with preconditions cannot be replayed, and only a comparison makes a replay unnecessary.
 		m.Preconditions = a.preconditions
 	}
 	result, err := a.secrets.Batch(ctx, a.Namespace, a.ops, m)
@@ -103,7 +103,7 @@ func (a *attempt) nextKey(ctx context.Context) (key string, committed bool, err 
 		return "", false, nil
 	}
 	last := maxDerivedKeys
-	if !a.compares() { // Such a caller has one attempt, and its rejection is the answer.
+	if !a.comparesValues() { // Such a caller has one attempt, and its rejection is the answer.
 		last = 1
 	}
 	for n := 1; ; n++ {
@@ -120,8 +120,8 @@ func (a *attempt) nextKey(ctx context.Context) (key string, committed bool, err 
 func (a *attempt) writeError(err error) error {
 	code := dsv.CodeOf(err)
 	conflict := code == dsv.CodeExists || code == dsv.CodeNotFound || code == dsv.CodeExpired || code == dsv.CodeVersionMismatch
-	overtaken := code == dsv.CodeIdempotencyReuse // The same request was in progress at another node.
-	if (conflict || overtaken) && a.compares() {
+	concurrent := code == dsv.CodeIdempotencyReuse // The same request was in progress at another node.
+	if (conflict || concurrent) && a.comparesValues() {
 		return errChanged // The next attempt reads what has changed.
 	}
 	if !conflict {
@@ -141,6 +141,6 @@ func (f *file) can(verb auth.Verb, key dsv.Key) bool {
 // comparesValues reports whether the enc() values are compared with what is stored. That needs the verb read
 // on all of their keys: if only some were compared, a repeated request would have other operations than the
 // first, and be refused.
-func (f *file) compares() bool {
+func (f *file) comparesValues() bool {
 	return !slices.ContainsFunc(f.plan.Stores, func(st dotenv.Store) bool { return !f.can(auth.Read, st.Key) })
 }

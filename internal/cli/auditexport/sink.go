@@ -66,12 +66,12 @@ func Open(cfg Config) (*Sink, error) {
 func (s *Sink) Close() error { return s.unlock() }
 
 // NextCursor returns the cursor with which to request the next page.
-func (s *Sink) After() string { return s.Cursor }
+func (s *Sink) NextCursor() string { return s.Cursor }
 
 func (s *Sink) resume() error {
 	content, err := textfile.ReadBytes(s.cfg.CursorFile, textfile.MaxSize)
 	if errors.Is(err, fs.ErrNotExist) {
-		return s.begin()
+		return s.initCursorFile()
 	}
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (s *Sink) resume() error {
 }
 
 // initCursorFile stores the first cursor file. What the output already contains is not part of this export.
-func (s *Sink) begin() error {
+func (s *Sink) initCursorFile() error {
 	if info, err := os.Stat(s.cfg.File); err == nil {
 		*s.Size = info.Size()
 	}

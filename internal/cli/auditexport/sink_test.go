@@ -30,8 +30,8 @@ func run(t *testing.T, cfg Config, wantAfter, ids string, silent ...dsv.NodeID) 
 	t.Helper()
 	s, err := Open(cfg)
 	must(t, err)
-	if s.After() != wantAfter {
-		t.Fatalf("goes on after %q, want %q", s.After(), wantAfter)
+	if s.NextCursor() != wantAfter {
+		t.Fatalf("goes on after %q, want %q", s.NextCursor(), wantAfter)
 	}
 	page := dsv.AuditRecords{Cursor: ids, Silent: silent}
 	for _, id := range ids {

@@ -33,18 +33,18 @@ func (d Destination) Prepare(ctx context.Context, e *resolve.File, template []by
 		return nil, dsv.Invalid("", "standard input cannot be replaced in place: use --template-out")
 	case d.InPlace:
 		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
-			if now, err := textfile.ReadAtMost(name, resolve.MaxFile); err != nil || !bytes.Equal(now, textfile.Decode(e.Was)) {
+			if now, err := textfile.ReadAtMost(name, resolve.MaxFileSize); err != nil || !bytes.Equal(now, textfile.Decode(e.Original)) {
 				return nil, dsv.Invalid("", name+" was changed meanwhile: nothing was stored; run it again")
 			}
 		}
 		file, err := outfile.Prepare(ctx, name, len(template), 0)
 		if err == nil && file.Stream() != nil {
-			file.Drop()
+			file.Discard()
 			return nil, dsv.Invalid("", name+" is no file that can be replaced in place: use --template-out")
 		}
 		return file, err
 	case d.Out != "":
-		if err := d.mayReplace(e.Was, template); err != nil {
+		if err := d.checkReplace(e.Original, template); err != nil {
 			return nil, err
 		}
 		return outfile.Prepare(ctx, d.Out, len(template), 0)
@@ -54,13 +54,13 @@ func (d Destination) Prepare(ctx context.Context, e *resolve.File, template []by
 
 // checkReplace refuses to put readable values into the file of --template-out where that has references now.
 // It also refuses to replace a plain value there with a reference, unless the template's source has that value too.
-func (d Destination) mayReplace(source, template []byte) error {
+func (d Destination) checkReplace(source, template []byte) error {
 	name := d.Out
 	old := resolve.Peek(name)
 	was, _ := dotenv.Parse(source) // resolve.Parse has found no fault in it
 	next, _ := dotenv.Parse(template)
 	if old == nil || next == nil {
-		return d.LosesNothing(name, template, template)
+		return d.CheckNoLoss(name, template, template)
 	}
 	before, after := old.ReferenceCounts(), next.ReferenceCounts()
 	open := lists.FilterMap(next.Assignments(), func(x dotenv.Assignment) (string, bool) {
@@ -73,12 +73,12 @@ func (d Destination) mayReplace(source, template []byte) error {
 	replaced := lists.FilterMap(old.Assignments(), func(x dotenv.Assignment) (string, bool) {
 		return x.Name, x.Plain && len(there[x.Name]) > 0 && !bytes.Equal(there[x.Name], stored[x.Name]) && after[x.Name] > 0
 	})
-	return d.LosesNothing(name, template, template, replaced...)
+	return d.CheckNoLoss(name, template, template, replaced...)
 }
 
 // CheckNoLoss refuses to replace a .env file if its new text lacks some of its values or leaves them empty.
 // more names further values that would be lost. Somebody may have added them by hand, and have no other copy.
-func (d Destination) LosesNothing(name string, text, template []byte, more ...string) error {
+func (d Destination) CheckNoLoss(name string, text, template []byte, more ...string) error {
 	if lost := append(dotenv.Dropped(resolve.PeekText(name), text, template), more...); len(lost) > 0 && !d.Overwrite {
 		return dsv.Invalid("", name+" has values that would be lost: "+strings.Join(lost, ", ")+". Move what you need into the template, and store the secrets among it; then give --overwrite")
 	}

@@ -41,21 +41,21 @@ func (p *Planner) Edit(ctx context.Context, c *client.Client, e *resolve.File) (
 	}
 	for i, r := range e.Parsed.References() {
 		got.References[i].Reference = r.String() // as it is written, whichever layer has it
-		if e.Home(r.Key) != e.NS {
+		if e.LayerOf(r.Key) != e.NS {
 			got.References[i].Version = 0
 		}
 	}
 	ed := &Edit{planner: *p, c: c, old: e, read: got.References, offset: got.Position, since: map[dsv.Key]dsv.Position{}}
-	ed.planner.Deliberate = func(string) bool { return true } // The values come from the user's editor.
-	ed.Text, ed.opened = e.Parsed.Opened(e.Lookup)
+	ed.planner.IsExplicit = func(string) bool { return true } // The values come from the user's editor.
+	ed.Text, ed.opened = e.Parsed.ForEditing(e.Lookup)
 	return ed, nil
 }
 
 // ownReference returns what was read for the line name=secret(name), or nil if the old file has no such line.
-func (ed *Edit) own(name string) *dsv.Reference {
+func (ed *Edit) ownReference(name string) *dsv.Reference {
 	for _, x := range ed.old.Parsed.Assignments() {
 		for i, r := range ed.read {
-			if x.Name == name && x.Own && r.Line == x.Line && r.Reference == "secret("+name+")" {
+			if x.Name == name && x.SelfRef && r.Line == x.Line && r.Reference == "secret("+name+")" {
 				return &ed.read[i]
 			}
 		}
@@ -75,19 +75,19 @@ func (ed *Edit) plan(ctx context.Context, text []byte) (e *resolve.File, plan do
 	m, faults := e.Parsed.Mark(func(name string) bool { return !readable(name) }, ed.planner.Literal)
 	for _, x := range e.Parsed.Assignments() {
 		f := dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid}
-		if refs := ed.old.Parsed.Only([]string{x.Name}).References(); x.Plain && len(refs) > 0 && ed.own(x.Name) == nil {
+		if refs := ed.old.Parsed.Only([]string{x.Name}).References(); x.Plain && len(refs) > 0 && ed.ownReference(x.Name) == nil {
 			f.Detail = "had " + refs[0].String() + ", which is not changed from here: put that back, and use dsvctl secret update"
-		} else if ed.old.Made && !x.Plain && (!x.Own || ed.own(x.Name) == nil) {
+		} else if ed.old.Generated && !x.Plain && (!x.SelfRef || ed.ownReference(x.Name) == nil) {
 			f.Detail = "has no plain value, and there is no file to keep such a line in"
 		}
 		if f.Detail != "" {
 			faults = append(faults, f)
 		}
 	}
-	if faults = append(faults, m.Left...); len(faults) > 0 {
+	if faults = append(faults, m.Skipped...); len(faults) > 0 {
 		return nil, plan, dotenv.Refusal(e.Name, faults)
 	}
-	ed.planner.Note.Lines("note", m.Settled)
+	ed.planner.Note.Lines("note", m.LiteralNotes)
 	if e, err = resolve.Parse(e.Name, m.Text, e.Options); err == nil {
 		plan, err = ed.planner.Plan(ctx, e, m.Values)
 	}
@@ -97,8 +97,8 @@ func (ed *Edit) plan(ctx context.Context, text []byte) (e *resolve.File, plan do
 	for _, st := range plan.Stores {
 		ed.planner.Guard.WarnOfPointer(st.Key.String(), st.Value.Reveal())
 	}
-	e.Was = text
-	if faults = append(Unfit(e, plan.Template, false), ed.leaks(plan.Template, ed.old.Known(), e.Known())...); len(faults) > 0 {
+	e.Original = text
+	if faults = append(RunFaults(e, plan.Template, false), ed.leaks(plan.Template, ed.old.Known(), e.Known())...); len(faults) > 0 {
 		err = dotenv.Refusal(e.Name, faults)
 	}
 	return e, plan, err
@@ -109,13 +109,13 @@ func (ed *Edit) plan(ctx context.Context, text []byte) (e *resolve.File, plan do
 func (ed *Edit) leaks(template []byte, secrets ...iter.Seq2[string, dsv.Secret]) (faults []dsv.Fault) {
 	for _, known := range secrets {
 		for id, v := range known {
-			if !ed.old.Made && slices.ContainsFunc(strings.FieldsFunc(string(v.Reveal()), func(r rune) bool { return strings.ContainsRune("\r\n\"'\\$`", r) }), func(piece string) bool {
+			if !ed.old.Generated && slices.ContainsFunc(strings.FieldsFunc(string(v.Reveal()), func(r rune) bool { return strings.ContainsRune("\r\n\"'\\$`", r) }), func(piece string) bool {
 				pattern := regexp.QuoteMeta(strings.ToValidUTF8(piece, "?"))
 				if len(piece) < 6 {
 					pattern = `(?m)(=["']?|#.* )` + pattern + `["']?\s*$`
 				}
 				shows := regexp.MustCompile(pattern)
-				return len(shows.FindAll(template, -1)) > len(shows.FindAll(ed.old.Was, -1))
+				return len(shows.FindAll(template, -1)) > len(shows.FindAll(ed.old.Original, -1))
 			}) {
 				faults = append(faults, dsv.Fault{Name: id, Code: dsv.CodeInvalid, Detail: "would be readable in " + ed.old.Name + ": take its value out of the comment or plain line. History keeps old values"})
 			}
@@ -129,12 +129,12 @@ func (ed *Edit) keepsMark(ctx context.Context, update dsv.Op) (bool, error) {
 	if !dotenv.IsObject(update.Value) {
 		return false, nil
 	}
-	old, err := ed.c.Get(ctx, dsv.Path{NS: ed.old.Home(update.Key), Key: update.Key}, nil)
+	old, err := ed.c.Get(ctx, dsv.Path{NS: ed.old.LayerOf(update.Key), Key: update.Key}, nil)
 	old.Value.Wipe()
 	return old.JSON, err
 }
 
-const changedMeanwhile = "was changed by somebody else meanwhile: if you save it again, your value replaces theirs"
+const changedMeanwhileDetail = "was changed by somebody else meanwhile: if you save it again, your value replaces theirs"
 
 // store writes ops unless one of their secrets has changed.
 // After such a conflict, the next attempt accepts that secret as it was at the offset now.
@@ -145,7 +145,7 @@ func (ed *Edit) store(ctx context.Context, e *resolve.File, ops []dsv.Op, now ds
 	}
 	key := ops[max(dsv.AsError(err).Index, 1)-1].Key
 	ed.since[key] = now
-	return dotenv.Refusal(e.Name, []dsv.Fault{{Name: key.String(), Code: dsv.CodeVersionMismatch, Detail: changedMeanwhile}})
+	return dotenv.Refusal(e.Name, []dsv.Fault{{Name: key.String(), Code: dsv.CodeVersionMismatch, Detail: changedMeanwhileDetail}})
 }
 
 // unchanged returns the keys whose values are the same as when the editor was opened.
@@ -153,13 +153,13 @@ func (ed *Edit) unchanged(plan dotenv.Plan) map[dsv.Key]bool {
 	same := map[dsv.Key]bool{}
 	for _, st := range plan.Stores {
 		was, _ := ed.old.Lookup(dotenv.Ref{Kind: dotenv.Secret, Key: st.Key})
-		same[st.Key] = ed.own(st.Key.String()) != nil && was.Equal(st.Value)
+		same[st.Key] = ed.ownReference(st.Key.String()) != nil && was.Equal(st.Value)
 	}
 	return same
 }
 
 // reportStored prints what happened to each secret. before is the answer for e from before ops were written.
-func (ed *Edit) tellStored(ctx context.Context, e *resolve.File, ops []dsv.Op, before dsv.Env) {
+func (ed *Edit) reportStored(ctx context.Context, e *resolve.File, ops []dsv.Op, before dsv.Env) {
 	for _, op := range ops {
 		ed.planner.Note("%sd %s:%s", op.Kind, e.NS, op.Key)
 	}
@@ -167,11 +167,11 @@ func (ed *Edit) tellStored(ctx context.Context, e *resolve.File, ops []dsv.Op, b
 		w.Version = 0 // That is the number of the replaced version.
 		return w, !e.Unchanged[w.Key]
 	})
-	e.TellEffects(ctx, ed.c, ed.planner.Note, ed.Written)
+	e.ReportEffects(ctx, ed.c, ed.planner.Note, ed.Written)
 	for _, name := range ed.opened {
 		if _, kept := e.Parsed.PlainValues()[name]; !kept {
 			key, _ := dsv.ParseKey(name) // It was parsed before, in a secret().
-			ed.planner.Note("%s stays in %s: dsvctl secret delete %[2]s:%[1]s removes it", name, ed.old.Home(key))
+			ed.planner.Note("%s stays in %s: dsvctl secret delete %[2]s:%[1]s removes it", name, ed.old.LayerOf(key))
 		}
 	}
 }
@@ -192,7 +192,7 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 	var ops []dsv.Op
 	var faults []dsv.Fault
 	for _, st := range plan.Stores {
-		op, own := dsv.Op{Kind: dsv.OpCreate, Key: st.Key, Value: st.Value, IfVersion: new(uint64)}, ed.own(st.Key.String())
+		op, own := dsv.Op{Kind: dsv.OpCreate, Key: st.Key, Value: st.Value, IfVersion: new(uint64)}, ed.ownReference(st.Key.String())
 		if e.Unchanged[st.Key] {
 			continue
 		}
@@ -202,7 +202,7 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 			f.Detail = "exists already: write secret(" + f.Name + "), or take another name"
 			faults = append(faults, f)
 		case own != nil && own.Version != now.References[i].Version:
-			f.Detail = changedMeanwhile
+			f.Detail = changedMeanwhileDetail
 			own.Version = now.References[i].Version
 			ed.since[st.Key] = now.Position
 			faults = append(faults, f)
@@ -210,32 +210,32 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 			op.Kind, op.IfVersion = dsv.OpUpdate, &own.Version
 			ed.since[st.Key] = cmp.Or(ed.since[st.Key], ed.offset)
 			fallthrough
-		case own != nil && ed.old.Home(st.Key) != ed.old.NS:
+		case own != nil && ed.old.LayerOf(st.Key) != ed.old.NS:
 			if op.JSON, err = ed.keepsMark(ctx, op); err != nil {
 				return err
 			}
 		}
-		op.Due = lifetime.CertificateEnd(op.Value)
+		op.Due = lifetime.CertificateExpiry(op.Value)
 		ops = append(ops, op)
 	}
 	if len(faults) > 0 {
 		return dotenv.Refusal(e.Name, faults)
 	}
-	file, err := Destination{InPlace: !ed.old.Made}.Prepare(ctx, ed.old, plan.Template)
+	file, err := Destination{InPlace: !ed.old.Generated}.Prepare(ctx, ed.old, plan.Template)
 	if err != nil {
 		return err
 	}
-	defer file.Drop()
+	defer file.Discard()
 	if len(ops) > 0 {
 		if err := ed.store(ctx, e, ops, now.Position); err != nil {
 			return err
 		}
 	}
-	ed.tellStored(ctx, e, ops, now)
+	ed.reportStored(ctx, e, ops, now)
 	if file == nil {
-		TellCutOff(ed.planner.Note, plan.Template)
+		ReportCutOff(ed.planner.Note, plan.Template)
 		return nil
 	}
-	TellRest(ed.planner.Note, file.Name(), plan.Template, plan.Stores)
+	WarnOfReadable(ed.planner.Note, file.Name(), plan.Template, plan.Stores)
 	return commit(file, plan.Template)
 }

@@ -26,8 +26,8 @@ func (p *Planner) Mark(e *resolve.File, s Selection, values map[string]dsv.Secre
 	if s.IsEmpty() {
 		return e, nil
 	}
-	found, faults := named(e, "--only", s.Names)
-	except, more := named(e, "--except", s.Except)
+	found, faults := matchNames(e, "--only", s.Names)
+	except, more := matchNames(e, "--except", s.Except)
 	if faults = append(faults, more...); len(faults) > 0 {
 		return nil, dotenv.Refusal(e.Name, faults)
 	}
@@ -42,14 +42,14 @@ func (p *Planner) Mark(e *resolve.File, s Selection, values map[string]dsv.Secre
 	}
 	m, faults := e.Parsed.Mark(pick, p.Literal, except...)
 	if len(faults) == 0 {
-		faults = notStored(e, s.Names, found, m.Left)
+		faults = notStored(e, s.Names, found, m.Skipped)
 	}
 	if len(faults) > 0 {
-		return nil, dotenv.Refusal(e.Name, p.Guard.Blame(e.Parsed, faults))
+		return nil, dotenv.Refusal(e.Name, p.Guard.ExplainFaults(e.Parsed, faults))
 	}
-	p.Note.Lines("left as it is", m.Left)
-	p.Note.Lines("note", m.Settled)
-	p.tellRequoted(m.Requoted)
+	p.Note.Lines("left as it is", m.Skipped)
+	p.Note.Lines("note", m.LiteralNotes)
+	p.reportRequoted(m.Requoted)
 	for n, v := range m.Values {
 		if _, twice := values[n]; twice {
 			return nil, dsv.Invalid("", "value of "+n+" is given and stands in the file too")
@@ -58,14 +58,14 @@ func (p *Planner) Mark(e *resolve.File, s Selection, values map[string]dsv.Secre
 	}
 	marked, err := resolve.Parse(e.Name, m.Text, e.Options)
 	if err == nil {
-		marked.Was = e.Was
+		marked.Original = e.Original
 	}
 	return marked, err
 }
 
 // matchNames lists the names in e that have a value and match one of names, which may be patterns.
 // A name or pattern without a match is a fault.
-func named(e *resolve.File, flag string, names []string) (found []string, faults []dsv.Fault) {
+func matchNames(e *resolve.File, flag string, names []string) (found []string, faults []dsv.Fault) {
 	for _, n := range names {
 		before := len(found)
 		for _, x := range e.Parsed.Assignments() {
@@ -73,18 +73,18 @@ func named(e *resolve.File, flag string, names []string) (found []string, faults
 			if err != nil {
 				return nil, []dsv.Fault{{Name: n, Code: dsv.CodeInvalid, Detail: "is no pattern: write it like DB_*"}}
 			}
-			if match && !x.Alone {
+			if match && !x.NameOnly {
 				found = append(found, x.Name)
 			}
 		}
 		if len(found) == before {
-			faults = append(faults, dsv.Fault{Name: n, Code: dsv.CodeInvalid, Detail: "has no value in " + e.Name + ": check how the name is written" + withoutIt + flag})
+			faults = append(faults, dsv.Fault{Name: n, Code: dsv.CodeInvalid, Detail: "has no value in " + e.Name + ": check how the name is written" + leaveOutAdvice + flag})
 		}
 	}
 	return found, faults
 }
 
-const withoutIt = "; to go on without it, leave it out of "
+const leaveOutAdvice = "; to go on without it, leave it out of "
 
 // notStored returns a fault for each found name whose value would stay in the file, whole or in part. left lists the
 // plain values that cannot be stored. Such a value is no fault if only a pattern matched it and some other value can be
@@ -96,13 +96,13 @@ func notStored(e *resolve.File, names, found []string, left []dsv.Fault) []dsv.F
 	storable := slices.ContainsFunc(found, func(n string) bool { return !isLeft[n] })
 	for _, f := range left {
 		if slices.Contains(names, f.Name) || len(names) > 0 && !storable {
-			f.Detail += withoutIt + "--only"
+			f.Detail += leaveOutAdvice + "--only"
 			faults = append(faults, f)
 		}
 	}
 	for _, x := range e.Parsed.Assignments() {
-		if isFound[x.Name] && !x.Alone && !x.Plain && !x.Own {
-			faults = append(faults, dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "has a reference in its value: only a plain value can be stored" + withoutIt + "--only"})
+		if isFound[x.Name] && !x.NameOnly && !x.Plain && !x.SelfRef {
+			faults = append(faults, dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "has a reference in its value: only a plain value can be stored" + leaveOutAdvice + "--only"})
 		}
 	}
 	return faults

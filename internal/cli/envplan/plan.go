@@ -26,7 +26,7 @@ type Planner struct {
 
 	// IsExplicit reports whether the user has supplied a value separately.
 	// Such a value is stored even if it looks like ciphertext.
-	Deliberate func(name string) bool
+	IsExplicit func(name string) bool
 	// Missing gets the plaintext of an enc() that has none. found is false if there is no way to get it.
 	Missing func(ctx context.Context, key string) (value dsv.Secret, found bool, err error)
 }
@@ -56,7 +56,7 @@ func (p *Planner) Plan(ctx context.Context, e *resolve.File, values map[string]d
 	}
 	for _, st := range plan.Stores {
 		name := st.Key.String()
-		if p.Deliberate(name) {
+		if p.IsExplicit(name) {
 			continue
 		}
 		if detail := p.Guard.Fault(name, st.Value.Reveal()); detail != "" {
@@ -66,13 +66,13 @@ func (p *Planner) Plan(ctx context.Context, e *resolve.File, values map[string]d
 	if len(faults) > 0 {
 		return dotenv.Plan{}, dotenv.Refusal(e.Name, faults)
 	}
-	e.Expect(plan)
-	p.Note.Lines("note", plan.Settled)
-	p.tellRequoted(plan.Requoted)
-	return plan, p.fits(e, plan)
+	e.AddPlanned(plan)
+	p.Note.Lines("note", plan.LiteralNotes)
+	p.reportRequoted(plan.Requoted)
+	return plan, p.validate(e, plan)
 }
 
-func (p *Planner) tellRequoted(names []string) {
+func (p *Planner) reportRequoted(names []string) {
 	for _, name := range names {
 		p.Note("note: %s will be rendered with other quotes than it had", name)
 	}
@@ -80,7 +80,7 @@ func (p *Planner) tellRequoted(names []string) {
 
 // validate checks a plan before any request is sent. It refuses a plan that is too large for one batch, an empty value
 // without --allow-empty, and a value that equals its own name.
-func (p *Planner) fits(e *resolve.File, plan dotenv.Plan) error {
+func (p *Planner) validate(e *resolve.File, plan dotenv.Plan) error {
 	total := 0
 	var faults []dsv.Fault
 	for _, st := range plan.Stores {
@@ -106,9 +106,9 @@ const maxAdvised = 20
 
 // RunFaults returns a fault for each line that dsvctl run would refuse with the values that are to be stored.
 // all is true with --all.
-func Unfit(e *resolve.File, template []byte, every bool) []dsv.Fault {
+func RunFaults(e *resolve.File, template []byte, all bool) []dsv.Fault {
 	file, faults := dotenv.Parse(template)
-	was, _ := dotenv.Parse(e.Was)
+	was, _ := dotenv.Parse(e.Original)
 	if len(faults) > 0 || was == nil {
 		return faults
 	}
@@ -127,7 +127,7 @@ func Unfit(e *resolve.File, template []byte, every bool) []dsv.Fault {
 			create := "dsvctl secret create -n " + cmp.Or(e.NS.String(), "NAMESPACE") + " " + f.Name
 			faults[i].Detail += " (" + create + ")"
 			used := was.Needs([]string{f.Name})[1:]
-			if len(used) > 0 && every {
+			if len(used) > 0 && all {
 				faults[i].Detail = fmt.Sprintf("is made of %s: if none of that is secret, give --except %[1]s. "+
 					"Else run %s, and write %s=secret(%[3]s)", strings.Join(used, ","), create, f.Name)
 			}

@@ -12,7 +12,7 @@ import (
 )
 
 // WarnOfReadable warns of the values that stay readable in a template.
-func TellRest(note output.NoteFunc, name string, template []byte, stored []dotenv.Store) {
+func WarnOfReadable(note output.NoteFunc, name string, template []byte, stored []dotenv.Store) {
 	file, faults := dotenv.Parse(template)
 	if len(faults) > 0 {
 		return
@@ -30,7 +30,7 @@ func TellRest(note output.NoteFunc, name string, template []byte, stored []doten
 	if len(stored) > 0 && strings.HasPrefix(filepath.Base(name), ".env") && !slices.Contains([]string{".dsv", ".template", ".tpl", ".example"}, filepath.Ext(name)) {
 		note("WARNING: a program that reads %s by itself takes the text secret(NAME) for the value. Give the file a name that no program reads: mv %[1]s %[1]s.dsv", name)
 	}
-	if plain := file.Plain(); len(plain) > 0 {
+	if plain := file.ReadableParts(); len(plain) > 0 {
 		note("WARNING: check that none of this is secret, which stays readable in %s: %s. Store values with --only NAME, and remove secrets from comments", name, strings.Join(plain, ", "))
 	}
 }
@@ -39,7 +39,7 @@ var beforeComment = regexp.MustCompile(`(?m)=(?:enc|secret)\(([\w.-]+)\)[ \t]+#`
 
 // ReportCutOff names the values that are followed by a comment, which is not stored.
 // It is for a template that is not saved to a file.
-func TellCutOff(note output.NoteFunc, template []byte) {
+func ReportCutOff(note output.NoteFunc, template []byte) {
 	for _, m := range beforeComment.FindAllSubmatch(template, -1) {
 		note("note: the value of %s ends before its #, and the rest is not stored: in quotes it would be", m[1])
 	}

@@ -23,7 +23,7 @@ const (
 	// HedgeAfter lets a client reach a working node within that time, although some others hang.
 	HedgeAfter = 600 * time.Millisecond
 	// maxClockSkew is how far the clock may have been set back since the file was written.
-	clockSlack = time.Minute
+	maxClockSkew = time.Minute
 )
 
 // Options describe a fallback file.
@@ -39,7 +39,7 @@ type Options struct {
 }
 
 // FetchFunc reads from the cluster, as [resolve.Scope.FetchAnswer] does.
-type Ask func(context.Context) (resolve.Answer, error)
+type FetchFunc func(context.Context) (resolve.Answer, error)
 
 // File is a fallback file with its key. It is not safe for concurrent use. A nil File only reads from the cluster.
 type File struct {
@@ -64,19 +64,19 @@ func Open(o Options) (*File, error) {
 
 // Read fetches from the cluster, and saves the answer.
 // If the cluster is unavailable, it calls restore with the saved answer instead.
-func (f *File) Read(ctx context.Context, ask Ask, restore func(resolve.Answer) error) error {
+func (f *File) Read(ctx context.Context, fetch FetchFunc, restore func(resolve.Answer) error) error {
 	if f == nil {
-		return f.Renew(ctx, ask)
+		return f.Renew(ctx, fetch)
 	}
-	ctx, sawBadCertificate := noticeCertificates(ctx)
-	asking := ctx
+	ctx, sawBadCertificate := traceCertificateErrors(ctx)
+	fetchCtx := ctx
 	if f.isUsable() { // Without a usable file, it is better to keep waiting.
 		var cancel func()
-		asking, cancel = context.WithTimeout(ctx, f.Timeout)
+		fetchCtx, cancel = context.WithTimeout(ctx, f.Timeout)
 		defer cancel()
 	}
-	away, err := f.consult(ctx, asking, ask)
-	if !away || ctx.Err() != nil {
+	unavailable, err := f.fetchAndUpdate(ctx, fetchCtx, fetch)
+	if !unavailable || ctx.Err() != nil {
 		return err
 	}
 	c, unusable := f.loadUsable()
@@ -94,12 +94,12 @@ func (f *File) Read(ctx context.Context, ask Ask, restore func(resolve.Answer) e
 }
 
 // Renew is like Read for a caller that already has values, and so takes none from the file.
-func (f *File) Renew(ctx context.Context, ask Ask) error {
+func (f *File) Renew(ctx context.Context, fetch FetchFunc) error {
 	if f == nil {
-		_, err := ask(ctx)
+		_, err := fetch(ctx)
 		return err
 	}
-	_, err := f.consult(ctx, ctx, ask)
+	_, err := f.fetchAndUpdate(ctx, ctx, fetch)
 	if err == nil && f.inUse {
 		f.inUse = false
 		f.Note("dsvctl: the cluster answers again")
@@ -119,17 +119,17 @@ func (f *File) RenewEvery() time.Duration {
 }
 
 // fetchAndUpdate calls fetch with fetchCtx, and then writes or deletes the file according to the result.
-func (f *File) consult(ctx, asking context.Context, ask Ask) (away bool, _ error) {
+func (f *File) fetchAndUpdate(ctx, fetchCtx context.Context, fetch FetchFunc) (unavailable bool, _ error) {
 	began := time.Now()
-	answer, err := ask(asking)
-	verdict := err
+	answer, err := fetch(fetchCtx)
+	cause := err
 	if dsv.CodeOf(err) == client.CodeNoJWT {
-		verdict = f.probe(ctx)
+		cause = f.probe(ctx)
 		_, isTemporary := errors.AsType[net.Error](err)
 		switch {
-		case IsOutage(verdict):
-		case asking.Err() != nil && ctx.Err() == nil: // Only the identity provider is slow.
-			return f.consult(ctx, ctx, ask)
+		case IsOutage(cause):
+		case fetchCtx.Err() != nil && ctx.Err() == nil: // Only the identity provider is slow.
+			return f.fetchAndUpdate(ctx, ctx, fetch)
 		case isTemporary: // Nobody has refused the caller.
 			return false, err
 		}
@@ -138,12 +138,12 @@ func (f *File) consult(ctx, asking context.Context, ask Ask) (away bool, _ error
 		return false, nil
 	}
 	switch {
-	case refusesCaller(verdict):
+	case refusesCaller(cause):
 		f.remove("the cluster refuses the caller")
-	case saysGone(verdict) || f.isWithdrawnBy(answer):
+	case isSecretGone(cause) || f.isWithdrawnBy(answer):
 		f.remove("a secret is gone")
 	}
-	return IsOutage(verdict), err
+	return IsOutage(cause), err
 }
 
 func (f *File) probe(ctx context.Context) error {
@@ -186,12 +186,12 @@ func (f *File) loadUsable() (content, error) {
 	switch expires := c.Answer.Expires; {
 	case err != nil:
 		return c, err
-	case time.Until(c.Saved) > clockSlack:
-		return c, fmt.Errorf("it was written at %s, which is in the future: check the clock", output.When(dsv.Time{Time: c.Saved}))
+	case time.Until(c.Saved) > maxClockSkew:
+		return c, fmt.Errorf("it was written at %s, which is in the future: check the clock", output.FormatTime(dsv.Time{Time: c.Saved}))
 	case time.Since(c.Saved) > f.MaxStale:
 		return c, fmt.Errorf("it is %s old, and --max-stale is %s", c.age(), parse.FormatDuration(f.MaxStale))
 	case !expires.IsZero() && !expires.After(time.Now()):
-		return c, fmt.Errorf("one of its secrets expired at %s", output.When(dsv.Time{Time: expires}))
+		return c, fmt.Errorf("one of its secrets expired at %s", output.FormatTime(dsv.Time{Time: expires}))
 	}
 	return c, nil
 }

@@ -38,7 +38,7 @@ func answers(context.Context) (resolve.Answer, error) {
 	return resolve.Answer{Names: []string{"K"}, Values: values, Expires: time.Now().Add(90 * time.Minute)}, nil
 }
 
-func fails(err error) Ask {
+func fails(err error) FetchFunc {
 	return func(context.Context) (resolve.Answer, error) { return resolve.Answer{}, err }
 }
 
@@ -52,50 +52,50 @@ func written(t *testing.T) (*File, *strings.Builder) {
 	f, err := Open(Options{
 		Path: filepath.Join(dir, "a", "file"), KeyPath: filepath.Join(dir, "b", "key"), MaxStale: time.Hour,
 		Subject: Subject{Addr: []string{"n1:1", "n2:1"}, Namespaces: []string{"a", "b"}},
-		Note:    func(format string, list ...any) { fmt.Fprintf(&notes, format+"\n", list...) },
+		Note:    func(format string, args ...any) { fmt.Fprintf(&notes, format+"\n", args...) },
 	})
 	must(t, err)
 	must(t, f.Renew(t.Context(), answers))
 	return f, &notes
 }
 
-func isUsed(ctx context.Context, f *File, ask Ask) (used bool) {
-	err := f.Read(ctx, ask, func(a resolve.Answer) error {
+func isUsed(ctx context.Context, f *File, fetch FetchFunc) (used bool) {
+	err := f.Read(ctx, fetch, func(a resolve.Answer) error {
 		used = string(a.Values["a:K"]) == "hunter2"
 		return nil
 	})
 	return used && err == nil
 }
 
-func TestVerdicts(t *testing.T) {
-	status := func(code int) Ask { return fails(&dsv.Error{Err: &client.Answered{Status: code}}) }
+func TestErrorClassification(t *testing.T) {
+	status := func(code int) FetchFunc { return fails(&dsv.Error{Err: &client.Answered{Status: code}}) }
 	for name, c := range map[string]struct {
-		ask           Ask
+		fetch         FetchFunc
 		probe         error
 		used, deleted bool
 	}{
-		"an answer":         {ask: answers},
-		"unreachable":       {ask: fails(errAway), used: true},
-		"overloaded":        {ask: status(429), used: true},
-		"an empty balancer": {ask: status(502), used: true},
-		"a proxy's refusal": {ask: status(403)},
-		"an internal error": {ask: status(500)},
-		"refused":           {ask: fails(errRefused), deleted: true},
-		"a lesser fault":    {ask: fails(&dsv.Error{Kind: dsv.KindInvalid, Faults: []dsv.Fault{{Code: dsv.CodeDestroyed}}}), deleted: true},
-		"no network":        {ask: fails(noJWT(os.ErrDeadlineExceeded)), probe: errAway, used: true},
-		"no provider":       {ask: fails(noJWT(os.ErrDeadlineExceeded)), probe: errRefused},
-		"an ended login":    {ask: fails(noJWT(errors.New("ended"))), probe: errRefused, deleted: true},
-		"unlisted, then away": {deleted: true, ask: func(context.Context) (resolve.Answer, error) {
+		"an answer":         {fetch: answers},
+		"unreachable":       {fetch: fails(errAway), used: true},
+		"overloaded":        {fetch: status(429), used: true},
+		"an empty balancer": {fetch: status(502), used: true},
+		"a proxy's refusal": {fetch: status(403)},
+		"an internal error": {fetch: status(500)},
+		"refused":           {fetch: fails(errRefused), deleted: true},
+		"a lesser fault":    {fetch: fails(&dsv.Error{Kind: dsv.KindInvalid, Faults: []dsv.Fault{{Code: dsv.CodeDestroyed}}}), deleted: true},
+		"no network":        {fetch: fails(noJWT(os.ErrDeadlineExceeded)), probe: errAway, used: true},
+		"no provider":       {fetch: fails(noJWT(os.ErrDeadlineExceeded)), probe: errRefused},
+		"an ended login":    {fetch: fails(noJWT(errors.New("ended"))), probe: errRefused, deleted: true},
+		"unlisted, then away": {deleted: true, fetch: func(context.Context) (resolve.Answer, error) {
 			return resolve.Answer{Names: []string{"OTHER"}}, errAway
 		}},
-		"one bad certificate": {ask: func(ctx context.Context) (resolve.Answer, error) {
+		"one bad certificate": {fetch: func(ctx context.Context) (resolve.Answer, error) {
 			httptrace.ContextClientTrace(ctx).TLSHandshakeDone(tls.ConnectionState{}, &tls.CertificateVerificationError{})
 			return resolve.Answer{}, errAway
 		}},
 	} {
 		f, notes := written(t)
 		f.Probe = func(context.Context) error { return c.probe }
-		used := isUsed(t.Context(), f, c.ask)
+		used := isUsed(t.Context(), f, c.fetch)
 		if _, err := os.Stat(f.Path); used != c.used || (err != nil) != c.deleted {
 			t.Errorf("%s: used %t, %v\n%s", name, used, err, notes)
 		}
@@ -132,7 +132,7 @@ func TestWhenTheFileCounts(t *testing.T) {
 }
 
 func TestTimeout(t *testing.T) {
-	slow := func(cutOff error) Ask {
+	slow := func(cutOff error) FetchFunc {
 		return func(ctx context.Context) (resolve.Answer, error) {
 			select {
 			case <-ctx.Done():

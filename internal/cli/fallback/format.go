@@ -38,8 +38,8 @@ type content struct {
 func (c content) age() time.Duration { return max(time.Since(c.Saved), 0).Round(time.Second) }
 
 var (
-	errPlanted   = errors.New("it belongs to another user, in a directory where anybody can make files")
-	errOtherFile = errors.New("it exists, and is no fallback file: name another file, or delete it")
+	errUntrustedOwner = errors.New("it belongs to another user, in a directory where anybody can make files")
+	errOtherFile      = errors.New("it exists, and is no fallback file: name another file, or delete it")
 )
 
 func (f *File) aead() cipher.AEAD {
@@ -49,10 +49,10 @@ func (f *File) aead() cipher.AEAD {
 // locate returns the file's path with all links resolved.
 // It refuses anything but a fallback file, since that must not be replaced or deleted.
 func (f *File) locate() (string, error) {
-	path, ofProcess, foreign := outfile.Follow(f.Path)
+	path, ofProcess, untrusted := outfile.Resolve(f.Path)
 	switch info, err := os.Stat(path); {
-	case foreign:
-		return "", errPlanted
+	case untrusted:
+		return "", errUntrustedOwner
 	case errors.Is(err, fs.ErrNotExist):
 		return path, fs.ErrNotExist
 	case err != nil:

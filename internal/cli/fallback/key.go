@@ -25,14 +25,14 @@ var errBadKey = errors.New("is no fallback key")
 
 // loadKey derives the cipher's key from a file, which it creates if it is missing.
 func loadKey(name string) ([]byte, error) {
-	path, _, foreign := outfile.Follow(name)
-	if foreign {
-		return nil, fmt.Errorf("%s %w: %w", name, errBadKey, errPlanted)
+	path, _, untrusted := outfile.Resolve(name)
+	if untrusted {
+		return nil, fmt.Errorf("%s %w: %w", name, errBadKey, errUntrustedOwner)
 	}
 	saved, err := textfile.ReadBytes(name, maxKey)
 	if errors.Is(err, fs.ErrNotExist) {
 		if err := createKey(path); err != nil {
-			return nil, outfile.CannotWrite(name, err)
+			return nil, outfile.WriteError(name, err)
 		}
 		saved, err = textfile.ReadBytes(name, maxKey)
 	}

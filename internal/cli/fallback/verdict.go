@@ -32,7 +32,7 @@ func refusesCaller(err error) bool {
 	return kind == dsv.KindUnauthenticated || kind == dsv.KindDenied || hasFault(err, dsv.CodeDenied)
 }
 
-func saysGone(err error) bool {
+func isSecretGone(err error) bool {
 	kind := dsv.KindOf(err)
 	return kind == dsv.KindNotFound || kind == dsv.KindGone ||
 		hasFault(err, dsv.CodeNotFound, dsv.CodeDeleted, dsv.CodeDestroyed, dsv.CodeExpired)
@@ -45,7 +45,7 @@ func hasFault(err error, codes ...dsv.Code) bool {
 
 // traceCertificateErrors returns a context for calls, and a function that reports whether any attempt of those calls
 // has refused a certificate. A call's error does not show that if another address has answered.
-func noticeCertificates(ctx context.Context) (_ context.Context, sawBad func() bool) {
+func traceCertificateErrors(ctx context.Context) (_ context.Context, sawBad func() bool) {
 	var refused atomic.Bool
 	trace := &httptrace.ClientTrace{TLSHandshakeDone: func(_ tls.ConnectionState, err error) {
 		if _, isBad := errors.AsType[*tls.CertificateVerificationError](err); isBad {

@@ -18,18 +18,18 @@ type Remaining struct {
 
 // Compare returns what still has a value that one of the reads has exposed, in any namespace.
 func (r *Reader) Compare(ctx context.Context, reads []dsv.AuditUse) ([]Remaining, error) {
-	wanted, dormant := r.exposedVersions(reads)
-	exposed, err := r.each(ctx, wanted, r.get)
+	wanted, recoverable := r.exposedVersions(reads)
+	exposed, err := r.collect(ctx, wanted, r.get)
 	if err != nil || len(exposed) == 0 {
-		return dormant, err
+		return recoverable, err
 	}
-	live, err := r.Namespace(ctx, "", true, false)
+	live, err := r.ReadNamespace(ctx, "", true, false)
 	if err != nil {
 		return nil, err
 	}
 	// The exposed versions are among the candidates, since the token may read a secret that it may not list.
 	candidates := slices.DeleteFunc(slices.Concat(live, exposed), func(v Version) bool { return !v.Live })
-	return append(r.sharedParts(exposed, candidates), dormant...), nil
+	return append(r.sharedParts(exposed, candidates), recoverable...), nil
 }
 
 // sharedParts returns the values and parts of candidates that an exposed version has too.
@@ -58,8 +58,8 @@ func (r *Reader) sharedParts(exposed, candidates []Version) []Remaining {
 
 // exposedVersions returns each version that was read, under its current name.
 // recoverable are those that an undelete would bring back.
-func (r *Reader) exposedVersions(reads []dsv.AuditUse) (versions []Version, dormant []Remaining) {
-	dormant = []Remaining{}
+func (r *Reader) exposedVersions(reads []dsv.AuditUse) (versions []Version, recoverable []Remaining) {
+	recoverable = []Remaining{}
 	seen := map[string]bool{}
 	for _, read := range reads {
 		secret := cmp.Or(read.MovedTo, cmp.Or(read.Namespace, "*")+":"+cmp.Or(read.Key, "*"))
@@ -73,7 +73,7 @@ func (r *Reader) exposedVersions(reads []dsv.AuditUse) (versions []Version, dorm
 		v := Version{Path: path, Number: read.Version}
 		if read.State == string(dsv.CodeDeleted) || read.State == string(dsv.CodeExpired) {
 			source := v.source(match.Part{})
-			dormant = append(dormant, Remaining{source, source})
+			recoverable = append(recoverable, Remaining{source, source})
 		}
 		switch {
 		case read.Summed:
@@ -86,5 +86,5 @@ func (r *Reader) exposedVersions(reads []dsv.AuditUse) (versions []Version, dorm
 			versions = append(versions, v)
 		}
 	}
-	return versions, dormant
+	return versions, recoverable
 }

@@ -33,13 +33,13 @@ func WrittenBefore(at time.Time) Exposure {
 // StillExposed returns those of the secrets whose newest value equals that of an exposed version of any of them.
 // It reads values only if some are exposed and others may repeat them.
 // uncertain lists the secrets, other than those in Unread, that it can neither confirm nor rule out.
-func (r *Reader) StillExposed(ctx context.Context, secrets []dsv.Path, isExposed Exposure) (found map[dsv.Path]bool, doubts []Unread, _ error) {
+func (r *Reader) StillExposed(ctx context.Context, secrets []dsv.Path, isExposed Exposure) (found map[dsv.Path]bool, uncertain []Unread, _ error) {
 	histories, err := r.histories(ctx, secrets)
 	if err != nil {
 		return nil, nil, err
 	}
 	found = map[dsv.Path]bool{}
-	doubted := map[dsv.Path]string{}
+	reasons := map[dsv.Path]string{}
 	var exposed, others []Version
 	for _, path := range secrets {
 		var newest dsv.Version
@@ -60,7 +60,7 @@ func (r *Reader) StillExposed(ctx context.Context, secrets []dsv.Path, isExposed
 			others = append(others, Version{Path: path, Number: newest.Version})
 			isGone := func(v dsv.Version) bool { return v.State == dsv.VersionDestroyed && isExposed(v) }
 			if i := slices.IndexFunc(histories[path], isGone); i >= 0 {
-				doubted[path] = fmt.Sprintf("it may have the value of version %d, which was destroyed", histories[path][i].Version)
+				reasons[path] = fmt.Sprintf("it may have the value of version %d, which was destroyed", histories[path][i].Version)
 			}
 		}
 	}
@@ -74,11 +74,11 @@ func (r *Reader) StillExposed(ctx context.Context, secrets []dsv.Path, isExposed
 		if repeat.Source == repeat.whole() {
 			found[path] = true
 		} else { // A field such as a host name may legitimately stay the same.
-			doubted[path] = fmt.Sprintf("%s has the value of %s", repeat.Name(), repeat.Exposed.NameWithVersion())
+			reasons[path] = fmt.Sprintf("%s has the value of %s", repeat.Name(), repeat.Exposed.NameWithVersion())
 		}
 	}
 	return found, lists.FilterMap(secrets, func(path dsv.Path) (Unread, bool) {
-		return Unread{path.String(), doubted[path]}, doubted[path] != "" && !found[path]
+		return Unread{path.String(), reasons[path]}, reasons[path] != "" && !found[path]
 	}), nil
 }
 
@@ -87,7 +87,7 @@ func (r *Reader) histories(ctx context.Context, secrets []dsv.Path) (map[dsv.Pat
 	var mu sync.Mutex
 	histories := map[dsv.Path][]dsv.Version{}
 	all := lists.Map(secrets, func(path dsv.Path) Version { return Version{Path: path} })
-	_, err := r.each(ctx, all, func(ctx context.Context, secret Version) ([]Version, error) {
+	_, err := r.collect(ctx, all, func(ctx context.Context, secret Version) ([]Version, error) {
 		history, err := r.Client.History(ctx, secret.Path, nil)
 		if dsv.KindOf(err) == dsv.KindNotFound {
 			return nil, nil
@@ -109,10 +109,10 @@ func (r *Reader) repeats(ctx context.Context, exposed, others []Version) ([]Rema
 	if len(others) == 0 {
 		return nil, nil
 	}
-	exposed, err := r.each(ctx, exposed, r.get)
+	exposed, err := r.collect(ctx, exposed, r.get)
 	if err != nil || len(exposed) == 0 {
 		return nil, err
 	}
-	others, err = r.each(ctx, others, r.get)
+	others, err = r.collect(ctx, others, r.get)
 	return r.sharedParts(exposed, others), err
 }

@@ -43,7 +43,7 @@ type Reader struct {
 
 // ReadNamespace reads the live versions in a namespace. With old, it also reads all other versions that still have a value.
 // With below, it includes the namespaces below, and "" stands for all.
-func (r *Reader) Namespace(ctx context.Context, ns string, below, old bool) ([]Version, error) {
+func (r *Reader) ReadNamespace(ctx context.Context, ns string, below, old bool) ([]Version, error) {
 	listed, err := migrate.Cluster{Client: r.Client, Namespace: ns, Below: below}.List(ctx, dsv.ListOptions{Deleted: old})
 	if dsv.KindOf(err) == dsv.KindDenied {
 		r.Unread = append(r.Unread, Unread{namespaceName(ns), err.Error()})
@@ -62,13 +62,13 @@ func (r *Reader) Namespace(ctx context.Context, ns string, below, old bool) ([]V
 	wanted := lists.FilterMap(listed, func(l migrate.Listed) (Version, bool) { return Version{Path: l.Path}, !l.Deleted })
 	if old {
 		secrets := lists.Map(listed, func(l migrate.Listed) Version { return Version{Path: l.Path} })
-		earlier, err := r.each(ctx, secrets, r.oldVersions)
+		earlier, err := r.collect(ctx, secrets, r.oldVersions)
 		if err != nil {
 			return nil, err
 		}
 		wanted = append(wanted, earlier...)
 	}
-	return r.each(ctx, wanted, r.get)
+	return r.collect(ctx, wanted, r.get)
 }
 
 func namespaceName(ns string) string {
@@ -117,14 +117,14 @@ func (r *Reader) get(ctx context.Context, v Version) ([]Version, error) {
 
 // collect calls fetch for each version, and joins the results in order.
 // It stops early only after an error that all other calls would get too.
-func (r *Reader) each(ctx context.Context, all []Version, ask func(context.Context, Version) ([]Version, error)) ([]Version, error) {
+func (r *Reader) collect(ctx context.Context, all []Version, fetch func(context.Context, Version) ([]Version, error)) ([]Version, error) {
 	answers := make([][]Version, len(all))
 	errs := make([]error, len(all))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(8)
 	for i, v := range all {
 		group.Go(func() error {
-			answers[i], errs[i] = ask(ctx, v)
+			answers[i], errs[i] = fetch(ctx, v)
 			if dsv.KindOf(errs[i]) == dsv.KindUnauthenticated || dsv.CodeOf(errs[i]) == client.CodeUnreachable {
 				return errs[i]
 			}

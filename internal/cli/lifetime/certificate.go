@@ -12,7 +12,7 @@ import (
 
 // CertificateExpiry returns the earliest notAfter of the X.509 certificates in a value, or the zero Time if it has none.
 // They may be PEM among other text, PEM in the fields of a JSON object, or DER.
-func CertificateEnd(value dsv.Secret) dsv.Time {
+func CertificateExpiry(value dsv.Secret) dsv.Time {
 	found := certificates(value)
 	if len(found) == 0 {
 		return dsv.Time{}

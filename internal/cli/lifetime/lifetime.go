@@ -15,7 +15,7 @@ import (
 
 // ReportDropped names the dates that the replaced version had and the new version lacks.
 // It also warns if the write has reused the old name of a moved secret.
-func TellDropped(note output.NoteFunc, name string, w dsv.Written) {
+func ReportDropped(note output.NoteFunc, name string, w dsv.Written) {
 	if w.Replaced.Moved {
 		note("WARNING: %s had been moved, so this is a new secret. The moved one keeps its value", name)
 	}
@@ -24,40 +24,40 @@ func TellDropped(note output.NoteFunc, name string, w dsv.Written) {
 		if !old.After(time.Now()) {
 			tense = "had expired"
 		}
-		note("note: %s %s at %s; the new version does not expire", name, tense, output.When(old))
+		note("note: %s %s at %s; the new version does not expire", name, tense, output.FormatTime(old))
 	}
 	if old := w.Replaced.Due; !old.IsZero() && w.Due.IsZero() {
-		note("note: %s was due at %s; the new version has no due date, until dsvctl secret due sets one", name, output.When(old))
+		note("note: %s was due at %s; the new version has no due date, until dsvctl secret due sets one", name, output.FormatTime(old))
 	}
 }
 
 // IsDueUnsupported reports whether a request has failed because the cluster is too old for due dates.
-func RefusesDue(err error) bool {
+func IsDueUnsupported(err error) bool {
 	return dsv.KindOf(err) == dsv.KindInvalid && dsv.AsError(err).Field == "due"
 }
 
 // NoDueDatesWarning is the warning for values that are stored without their due dates after [IsDueUnsupported].
-const NoDueDates = "WARNING: no due date is stored, since the cluster has none before all nodes are upgraded and dsvctl log upgrade has run"
+const NoDueDatesWarning = "WARNING: no due date is stored, since the cluster has none before all nodes are upgraded and dsvctl log upgrade has run"
 
 // Env calls [client.Client.Env], and reports the dates that the stored values have dropped.
 // If the cluster has no due dates, it stores the values without them.
 func Env(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Namespace, q dsv.EnvRequest) (dsv.Env, error) {
 	got, err := c.Env(ctx, ns, q, nil)
-	if RefusesDue(err) {
+	if IsDueUnsupported(err) {
 		q.Values = withoutDue(q.Values)
 		got, err = c.Env(ctx, ns, q, nil)
 		if err == nil && !q.DryRun {
-			note(NoDueDates)
+			note(NoDueDatesWarning)
 		}
 	}
-	told := map[string]bool{}
+	reported := map[string]bool{}
 	for _, r := range got.References {
-		if r.Replaced == (dsv.Replaced{}) || told[r.Reference] {
+		if r.Replaced == (dsv.Replaced{}) || reported[r.Reference] {
 			continue
 		}
-		told[r.Reference] = true
+		reported[r.Reference] = true
 		if i := slices.IndexFunc(q.Values, func(op dsv.Op) bool { return r.Reference == "enc("+op.Key.String()+")" }); i >= 0 {
-			tellOf(note, ns, q.Values[i], dsv.Written{Expires: r.Expires, Due: r.Due, Replaced: r.Replaced})
+			reportWrite(note, ns, q.Values[i], dsv.Written{Expires: r.Expires, Due: r.Due, Replaced: r.Replaced})
 		}
 	}
 	return got, err
@@ -66,13 +66,13 @@ func Env(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Nam
 // Batch is like Env, for [client.Client.Batch].
 func Batch(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Namespace, ops []dsv.Op) error {
 	got, err := c.Batch(ctx, ns, ops, nil)
-	if RefusesDue(err) {
+	if IsDueUnsupported(err) {
 		if got, err = c.Batch(ctx, ns, withoutDue(ops), nil); err == nil {
-			note(NoDueDates)
+			note(NoDueDatesWarning)
 		}
 	}
 	for i, w := range got.Written {
-		tellOf(note, ns, ops[i], w)
+		reportWrite(note, ns, ops[i], w)
 	}
 	return err
 }
@@ -86,9 +86,9 @@ func withoutDue(ops []dsv.Op) []dsv.Op {
 }
 
 // reportWrite calls ReportDropped for one of many writes. It also prints a note if the secret is no longer a JSON object.
-func tellOf(note output.NoteFunc, ns dsv.Namespace, op dsv.Op, w dsv.Written) {
+func reportWrite(note output.NoteFunc, ns dsv.Namespace, op dsv.Op, w dsv.Written) {
 	name := dsv.Path{NS: ns, Key: op.Key}.String()
-	TellDropped(note, name, w)
+	ReportDropped(note, name, w)
 	if w.Replaced.JSON && !dotenv.IsObject(op.Value) {
 		note("note: %s was a JSON object; the new version has no fields", name)
 	}

@@ -12,7 +12,7 @@ import (
 
 // marginBytes are the bytes that may precede a line of a value: indentation, empty lines, and the marks of diffs,
 // comments and quotes.
-const margin = " \t\r\n+-#/>"
+const marginBytes = " \t\r\n+-#/>"
 
 // Finder finds what a Matcher does, and also values of several lines whose lines have a margin, as in YAML. For those
 // it searches a second copy of the stream, from which the margins are left out.
@@ -39,20 +39,20 @@ func NewFinder(values []Part) *Finder {
 }
 
 // streamPos is the position of a byte in a stream, and in the copy without margins.
-type place struct{ offset, lines, lineStart, bare int64 }
+type streamPos struct{ offset, lines, lineStart, bare int64 }
 
 // unindenter removes margins and carriage returns from a stream, and remembers where the other bytes were.
 type unindenter struct {
-	at     place
-	inLine bool    // the margin of this line has ended
-	runs   []place // of the first bytes of the runs that were kept
+	at     streamPos
+	inLine bool        // the margin of this line has ended
+	runs   []streamPos // of the first bytes of the runs that were kept
 }
 
 func (u *unindenter) next(text []byte) []byte {
 	bare := make([]byte, 0, len(text))
 	for len(text) > 0 {
 		n := 1
-		if text[0] != '\r' && (u.inLine || strings.IndexByte(margin, text[0]) < 0) {
+		if text[0] != '\r' && (u.inLine || strings.IndexByte(marginBytes, text[0]) < 0) {
 			n = runLength(text)
 			u.runs = append(u.runs, u.at)
 			bare = append(bare, text[:n]...)
@@ -88,7 +88,7 @@ func (u *unindenter) runOf(bare int64) int {
 }
 
 // posOf returns the position of a byte of the copy, or of the stream's end if that byte has not arrived yet.
-func (u *unindenter) placeOf(bare int64) place {
+func (u *unindenter) posOf(bare int64) streamPos {
 	if bare == u.at.bare {
 		return u.at
 	}
@@ -114,10 +114,10 @@ func (f *Finder) Search(report func(Match)) *Search {
 	}
 	s.exact = f.Scanner(func(m Match) { s.found = append(s.found, m) })
 	s.bare = f.unindented.Scanner(func(m Match) {
-		first := s.margins.placeOf(m.Start)
+		first := s.margins.posOf(m.Start)
 		s.found = append(s.found, Match{
 			Value: m.Value, Form: indented,
-			Start: first.offset, End: s.margins.placeOf(m.End-1).offset + 1,
+			Start: first.offset, End: s.margins.posOf(m.End-1).offset + 1,
 			Line: first.lines + 1, Column: first.offset - first.lineStart + 1,
 		})
 	})
@@ -145,7 +145,7 @@ func (s *Search) End() {
 
 // reportDecided reports the matches that begin before any match that a scanner may still find.
 func (s *Search) reportDecided() {
-	decided := min(s.exact.offset, s.margins.placeOf(s.bare.offset).offset)
+	decided := min(s.exact.offset, s.margins.posOf(s.bare.offset).offset)
 	s.margins.runs = slices.Delete(s.margins.runs, 0, max(0, s.margins.runOf(s.bare.offset)))
 	slices.SortStableFunc(s.found, func(a, b Match) int {
 		return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(b.End, a.End), cmp.Compare(a.rank(), b.rank()))

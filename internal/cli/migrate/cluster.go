@@ -65,17 +65,17 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 	}
 	metadata, err := c.Client.Metadata(ctx, p, nil)
 	if err != nil {
-		return History{Vacated: vacatedOf(err)}, unlessNotFound(err)
+		return History{Vacated: vacatedOf(err)}, ignoreNotFound(err)
 	}
 	stored, err := c.Client.History(ctx, p, nil)
-	if unlessNotFound(err) != nil {
+	if ignoreNotFound(err) != nil {
 		return History{}, err
 	}
 	h := History{
-		Labels: metadata.Labels,
-		Limits: metadata.Limits,
-		Keeps:  metadata.Effective.MaxVersions,
-		Origin: &Origin{Metadata: metadata, Arrived: metadata.Created},
+		Labels:       metadata.Labels,
+		Limits:       metadata.Limits,
+		VersionsKept: metadata.Effective.MaxVersions,
+		Origin:       &Origin{Metadata: metadata, Arrived: metadata.Created},
 	}
 	for i, v := range stored.Versions {
 		if v.Version != uint64(i+1) || len(v.Intervals) == 0 {
@@ -110,7 +110,7 @@ func (c Cluster) backdateRepeatedDestroy(ctx context.Context, p dsv.Path, metada
 	if mayHaveHadMark || err != nil && dsv.AsError(err).Gone == dsv.GoneDestroyed {
 		last.DestroyedAt = last.Intervals[len(last.Intervals)-1].To
 	}
-	return unlessNotFound(err)
+	return ignoreNotFound(err)
 }
 
 // Vacated returns a phrase such as "was purged" for a name whose secret was purged or moved away, and "" for any other.
@@ -127,7 +127,7 @@ func vacatedOf(err error) string {
 	return Vacated(e.Gone, e.MovedTo)
 }
 
-func unlessNotFound(err error) error {
+func ignoreNotFound(err error) error {
 	if dsv.CodeOf(err) == dsv.CodeNotFound {
 		return nil
 	}
@@ -150,7 +150,7 @@ func (c Cluster) reopenIfExpired(ctx context.Context, p dsv.Path, last *Version)
 		newest.To = dsv.Time{}
 		return nil
 	}
-	return unlessNotFound(err)
+	return ignoreNotFound(err)
 }
 
 // versionOf converts a stored version for an import.

@@ -63,18 +63,18 @@ func (c Cluster) List(ctx context.Context, o dsv.ListOptions) ([]Listed, error) 
 }
 
 func (c Cluster) list(ctx context.Context, o dsv.ListOptions) (all []Listed, err error) {
-	spaces := []string{c.Namespace}
+	namespaces := []string{c.Namespace}
 	if c.Below {
 		notLive := o.Deleted || !o.ExpiresBy.IsZero()
 		below := dsv.ListOptions{Prefix: c.Namespace, Deleted: notLive, SyncMarks: o.SyncMarks, Consistency: o.Consistency}
-		spaces, err = Namespaces(ctx, c.Client, below)
+		namespaces, err = Namespaces(ctx, c.Client, below)
 		if err != nil {
 			return nil, err
 		}
 	}
 	o.Limit = dsv.MaxList
-	for len(spaces) > 0 {
-		ns, err := dsv.ParseNamespace(spaces[0])
+	for len(namespaces) > 0 {
+		ns, err := dsv.ParseNamespace(namespaces[0])
 		if err != nil {
 			return nil, err
 		}
@@ -101,7 +101,7 @@ func (c Cluster) list(ctx context.Context, o dsv.ListOptions) (all []Listed, err
 		}
 		o.After = page.Next
 		if o.After == "" {
-			spaces = spaces[1:]
+			namespaces = namespaces[1:]
 		}
 	}
 	return all, nil

@@ -10,28 +10,28 @@ import (
 
 // Compare reads both sides again, with every value. It returns the first difference, or "" if there is none.
 func (s *Secret) Compare(ctx context.Context) (difference string, _ error) {
-	there, err := s.Source.History(ctx, s.Name)
+	source, err := s.Source.History(ctx, s.Name)
 	if err != nil {
 		return "", err
 	}
-	if len(there.Versions) == 0 && there.Origin == nil {
+	if len(source.Versions) == 0 && source.Origin == nil {
 		return "is gone at the source", nil
 	}
-	here, err := s.Target.History(ctx, s.Path, nil)
-	if unlessNotFound(err) != nil {
+	target, err := s.Target.History(ctx, s.Path, nil)
+	if ignoreNotFound(err) != nil {
 		return "", err
 	}
-	if last := there.last(); last != uint64(len(here.Versions)) {
-		return fmt.Sprintf("ends with version %d at the source, and with %d here", last, len(here.Versions)), nil
+	if last := source.last(); last != uint64(len(target.Versions)) {
+		return fmt.Sprintf("ends with version %d at the source, and with %d here", last, len(target.Versions)), nil
 	}
 	var clock timeline
-	for _, want := range there.Versions {
-		got := here.Versions[want.Version-1]
+	for _, want := range source.Versions {
+		got := target.Versions[want.Version-1]
 		what := differsIn(want, got)
-		if what == "" && there.Origin != nil {
+		if what == "" && source.Origin != nil {
 			what = differsInMarks(want, got)
 		}
-		if what == "" && !there.Undated && !clock.matches(want, got) {
+		if what == "" && !source.Undated && !clock.matches(want, got) {
 			what = "its times"
 		}
 		if what == "" && !want.Destroyed {
@@ -47,15 +47,15 @@ func (s *Secret) Compare(ctx context.Context) (difference string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	if s.Unlimited = there.MaxOfMount && there.Limits.MaxVersions > 0 && metadata.Limits.MaxVersions == 0; s.Unlimited {
-		there.Limits.MaxVersions = 0
+	if s.Unlimited = source.MaxOfMount && source.Limits.MaxVersions > 0 && metadata.Limits.MaxVersions == 0; s.Unlimited {
+		source.Limits.MaxVersions = 0
 	}
 	switch {
-	case metadata.Labels != there.Labels:
+	case metadata.Labels != source.Labels:
 		return "differs in its labels", nil
-	case metadata.Limits != there.Limits:
+	case metadata.Limits != source.Limits:
 		return fmt.Sprintf("differs in its limits. To take over those of the source, run dsvctl secret limits %s --max-versions %d --ttl %ds --cas-required=%t",
-			s.Path, there.Limits.MaxVersions, there.Limits.TTLSeconds, there.Limits.CASRequired), nil
+			s.Path, source.Limits.MaxVersions, source.Limits.TTLSeconds, source.Limits.CASRequired), nil
 	}
 	return "", nil
 }

@@ -134,21 +134,21 @@ func (l *Legacy) Close() {
 // Names implements Source.
 func (l *Legacy) Names(ctx context.Context) (names []string, _ error) {
 	const prepareField, namespaceField = 2, 4 // of the messages Record and Prepare
-	spaces := map[dsv.Namespace]bool{}
+	namespaces := map[dsv.Namespace]bool{}
 	err := l.log.Read(ctx, func(record []byte) {
 		if ns, err := dsv.ParseNamespace(string(protoField(protoField(record, prepareField), namespaceField))); err == nil {
-			spaces[ns] = true
+			namespaces[ns] = true
 		}
 	})
 	if err != nil {
-		return nil, l.failure(err)
+		return nil, l.wrapError(err)
 	}
-	for ns := range spaces { // A namespace whose writes were all rejected is empty.
+	for ns := range namespaces { // A namespace whose writes were all rejected is empty.
 		o := dsv.ListOptions{Deleted: true, Limit: dsv.MaxList}
 		for more := true; more; more = o.After != "" {
 			page, err := l.nodes.List(ctx, ns, &o)
 			if err != nil {
-				return nil, l.failure(err)
+				return nil, l.wrapError(err)
 			}
 			for _, n := range page.Names {
 				names = append(names, ns.String()+":"+n.Key)
@@ -190,7 +190,7 @@ func (l *Legacy) History(ctx context.Context, name string) (History, error) {
 			RequestedAt: v.RequestedAt,
 			Destroyed:   v.State == dsv.VersionDestroyed,
 		}}
-	})}, l.failure(err)
+	})}, l.wrapError(err)
 }
 
 // Value implements Source.
@@ -200,7 +200,7 @@ func (l *Legacy) Value(ctx context.Context, name string, version uint64) (dsv.Se
 		return dsv.Secret{}, err
 	}
 	found, err := l.nodes.Get(ctx, p, &dsv.ReadOptions{Version: version})
-	return found.Value, l.failure(err)
+	return found.Value, l.wrapError(err)
 }
 
 func legacyPath(name string) (dsv.Path, error) {
@@ -209,7 +209,7 @@ func legacyPath(name string) (dsv.Path, error) {
 }
 
 // wrapError marks an error as the old cluster's. It drops the error's code, whose advice would be about the new cluster.
-func (l *Legacy) failure(err error) error {
+func (l *Legacy) wrapError(err error) error {
 	if err == nil {
 		return nil
 	}

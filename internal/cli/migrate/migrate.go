@@ -30,8 +30,8 @@ type History struct {
 	JSON     bool       // the values are JSON objects
 	Undated  bool       // the source keeps no times, so those of Versions are the present
 
-	Keeps      int64 // how many versions the source keeps, by a limit or by default; 0 = all
-	MaxOfMount bool  // only the mount sets Limits.MaxVersions, so a token without the verb destroy may leave that out
+	VersionsKept int64 // how many versions the source keeps, by a limit or by default; 0 = all
+	MaxOfMount   bool  // only the mount sets Limits.MaxVersions, so a token without the verb destroy may leave that out
 
 	Origin  *Origin // nil unless the source is a Cluster that has the secret
 	Vacated string  // see [Vacated]; only a Cluster sets it
@@ -40,7 +40,7 @@ type History struct {
 // KeepsMoreThan reports whether writes under the limits of a namespace would destroy versions that the source keeps.
 func (h History) KeepsMoreThan(ns dsv.Limits) bool {
 	here := max(ns.MaxVersions, h.Limits.MaxVersions)
-	return here > 0 && (h.Keeps == 0 || here < h.Keeps)
+	return here > 0 && (h.VersionsKept == 0 || here < h.VersionsKept)
 }
 
 // LastsLongerThan reports whether new versions would expire sooner under the limits of a namespace than at the source.
@@ -60,10 +60,10 @@ type State string
 
 // These are the values of State.
 const (
-	New      State = "new"
-	Begun    State = "begun"
-	Imported State = "imported"
-	Taken    State = "taken" // the name has versions that were written here
+	New        State = "new"
+	InProgress State = "begun"
+	Imported   State = "imported"
+	Taken      State = "taken" // the name has versions that were written here
 )
 
 // Secret is one secret that is being imported.
@@ -87,22 +87,22 @@ func (s *Secret) Inspect(ctx context.Context) (err error) {
 	if s.History, err = s.Source.History(ctx, s.Name); err != nil {
 		return err
 	}
-	here, err := s.Target.History(ctx, s.Path, nil)
+	target, err := s.Target.History(ctx, s.Path, nil)
 	switch {
 	case err != nil && dsv.KindOf(err) != dsv.KindNotFound:
 		return err
-	case len(here.Versions) == 0:
+	case len(target.Versions) == 0:
 		s.State = New
 		s.Vacated = vacatedOf(err)
 		return nil
-	case here.Versions[0].ImportedAt.IsZero():
+	case target.Versions[0].ImportedAt.IsZero():
 		s.State = Taken
 		return nil
 	}
 	metadata, err := s.Target.Metadata(ctx, s.Path, nil)
 	s.State = Imported
 	if metadata.Importing {
-		s.State = Begun
+		s.State = InProgress
 	}
 	return err
 }
@@ -133,7 +133,7 @@ func (s *Secret) Copy(ctx context.Context) (int, error) {
 		}
 		ops = append(ops, op)
 	}
-	ops[0].Metadata = s.History.attaching()
+	ops[0].Metadata = s.History.attachChange()
 	last := &ops[len(ops)-1]
 	last.Metadata = s.History.metadata()
 	imported, err := s.Target.ImportHistory(ctx, s.Path, ops)
@@ -178,7 +178,7 @@ func (h History) metadata() *dsv.MetadataChange {
 
 // attachChange returns the change that attaches a rotation record, or nil for any other secret. It is sent with the
 // first version: versions can be read before an import is complete, so this label cannot wait for the others.
-func (h History) attaching() *dsv.MetadataChange {
+func (h History) attachChange() *dsv.MetadataChange {
 	return attachment.Under(h.Labels.Get(attachment.Label))
 }
 

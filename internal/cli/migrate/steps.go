@@ -9,12 +9,12 @@ import (
 )
 
 // maxVersionsPerDestroy is how many versions one destroy may name.
-const destroyedAtOnce = 1000
+const maxVersionsPerDestroy = 1000
 
 // isGone reports whether the version's value is lost for good.
-func (v Version) gone() bool { return v.Destroyed && !v.Recoverable }
+func (v Version) isGone() bool { return v.Destroyed && !v.Recoverable }
 
-func (v Version) open() bool { return v.Intervals[len(v.Intervals)-1].To.IsZero() }
+func (v Version) isOpen() bool { return v.Intervals[len(v.Intervals)-1].To.IsZero() }
 
 // Divergence explains why no Steps can bring a copy up to its source, or returns "" if they can.
 // Both histories come from a [Cluster].
@@ -33,9 +33,9 @@ func Divergence(source, copied History) string {
 		added := len(want.Intervals) - len(got.Intervals)
 		isFinal := i < have-1 || metadata.Importing
 		switch {
-		case got.gone() && !want.Destroyed:
+		case got.isGone() && !want.Destroyed:
 			return fmt.Sprintf("lacks the value of version %d, which the source has again", got.Version)
-		case added < 0, added > 0 && isFinal, added == 0 && want.open() && !got.open():
+		case added < 0, added > 0 && isFinal, added == 0 && want.isOpen() && !got.isOpen():
 			return fmt.Sprintf("has a change of version %d that the source has lost by a restore", got.Version)
 		}
 	}
@@ -48,7 +48,7 @@ func (h History) hasValue() bool {
 		return false
 	}
 	last := h.Versions[len(h.Versions)-1]
-	return last.open() && !last.Destroyed
+	return last.isOpen() && !last.Destroyed
 }
 
 // hasExpired reports whether the last version has expired.
@@ -75,13 +75,13 @@ func LossOf(source, copied History) (loss Loss) {
 		loss.Shortened = !want.IsZero() && !copied.hasExpired() && (got.IsZero() || want.Before(got.Time))
 	}
 	for i, got := range copied.Versions {
-		beyondLimit := source.Keeps > 0 && int64(got.Version) <= int64(len(source.Versions))-source.Keeps
+		beyondLimit := source.VersionsKept > 0 && int64(got.Version) <= int64(len(source.Versions))-source.VersionsKept
 		want := source.Versions[i]
 		if !got.Destroyed && !want.DeletedAt.IsZero() {
 			loss.Hidden = append(loss.Hidden, got.Version)
 		}
 		switch {
-		case got.gone(), !want.gone():
+		case got.isGone(), !want.isGone():
 		case beyondLimit:
 			loss.Trimmed = append(loss.Trimmed, got.Version)
 		default:
@@ -94,7 +94,7 @@ func LossOf(source, copied History) (loss Loss) {
 // Steps returns the operations that bring a copy without Divergence up to its source, still without keys and values.
 // The copy may be the zero History. If only some of them were applied, another call returns the rest.
 func Steps(source, copied History, mark Mark) []dsv.Op {
-	source = source.markingDelete(copied)
+	source = source.withDeleteMark(copied)
 	have, all := len(copied.Versions), len(source.Versions)
 	inUse := have > 0 && !copied.Origin.Metadata.Importing
 	var ops []dsv.Op
@@ -128,13 +128,13 @@ func Steps(source, copied History, mark Mark) []dsv.Op {
 	change := metadataChange(source, copied)
 	outdated := change != nil || copied.Origin == nil || copied.Origin.Metadata.SyncMark != mark.String()
 	if len(ops) == 0 && outdated {
-		add(source.restatement(), all)
+		add(source.noopOperation(), all)
 	}
 	if change != nil {
-		ops[0].Metadata = source.attaching()
+		ops[0].Metadata = source.attachChange()
 		ops[len(ops)-1].Metadata = change
 	}
-	for numbers := range slices.Chunk(destroyedSince(source, copied), destroyedAtOnce) {
+	for numbers := range slices.Chunk(destroyedSince(source, copied), maxVersionsPerDestroy) {
 		add(dsv.Op{Kind: dsv.OpDestroy, Versions: numbers}, all)
 	}
 	if len(ops) > 0 {
@@ -146,15 +146,15 @@ func Steps(source, copied History, mark Mark) []dsv.Op {
 // withDeleteMark returns h with its last version marked as deleted, if that version was deleted before it was
 // destroyed. The times of a copy that repeats the destroy would not show this, and it matters: only a deleted secret
 // falls through to a lower layer.
-func (h History) markingDelete(copied History) History {
+func (h History) withDeleteMark(copied History) History {
 	last := len(h.Versions) - 1
 	if last < 0 || last >= len(copied.Versions) {
 		return h
 	}
 	v, got := h.Versions[last], copied.Versions[last]
 	end := v.Intervals[len(v.Intervals)-1]
-	deletedFirst := v.gone() && v.DestroyedAt.After(end.To.Time) && !sameInstant(end.To, v.Expires)
-	arrivedDestroyed := got.gone() && got.DeletedAt.IsZero()
+	deletedFirst := v.isGone() && v.DestroyedAt.After(end.To.Time) && !sameInstant(end.To, v.Expires)
+	arrivedDestroyed := got.isGone() && got.DeletedAt.IsZero()
 	if !deletedFirst || arrivedDestroyed || !v.DeletedAt.IsZero() {
 		return h
 	}
@@ -170,7 +170,7 @@ func (h History) untilReplaced(i int, copied History) Version {
 	v := h.Versions[i]
 	canBeLive := !v.Destroyed
 	if i < len(copied.Versions) {
-		canBeLive = copied.Versions[i].open()
+		canBeLive = copied.Versions[i].isOpen()
 	}
 	if i == len(h.Versions)-1 || !canBeLive || !v.DeletedAt.IsZero() {
 		return v
@@ -194,15 +194,15 @@ func amendment(want, got Version) (_ dsv.Op, needed bool) {
 		DeletedBy: want.DeletedBy,
 		Exposure:  want.Exposure,
 	}
-	sameIntervals := len(in.Intervals) == 1 && want.open() == got.open()
-	sameDates := sameInstant(want.Expires, got.Expires) && (want.gone() || sameInstant(want.Due, got.Due))
-	asExposed := want.Exposure == "" || want.Exposure == got.Exposure || got.Exposure == dsv.ExposureRead || got.gone()
+	sameIntervals := len(in.Intervals) == 1 && want.isOpen() == got.isOpen()
+	sameDates := sameInstant(want.Expires, got.Expires) && (want.isGone() || sameInstant(want.Due, got.Due))
+	asExposed := want.Exposure == "" || want.Exposure == got.Exposure || got.Exposure == dsv.ExposureRead || got.isGone()
 	same := sameIntervals && asExposed && sameDates && want.DeletedAt.IsZero() == got.DeletedAt.IsZero()
 	return dsv.Op{Kind: dsv.OpImport, Import: in, Expires: want.Expires, Due: want.Due}, !same
 }
 
 // noopOperation returns an operation that changes no version, to carry a mark or metadata.
-func (h History) restatement() dsv.Op {
+func (h History) noopOperation() dsv.Op {
 	if len(h.Versions) == 0 {
 		return dsv.Op{Kind: dsv.OpSetMetadata, Metadata: new(dsv.MetadataChange)}
 	}
@@ -213,7 +213,7 @@ func (h History) restatement() dsv.Op {
 
 func destroyedSince(source, copied History) (numbers []uint64) {
 	for i, got := range copied.Versions {
-		if source.Versions[i].gone() && !got.gone() {
+		if source.Versions[i].isGone() && !got.isGone() {
 			numbers = append(numbers, got.Version)
 		}
 	}

@@ -38,7 +38,7 @@ type Config struct {
 }
 
 // defaultScopes are requested if the provider lists them.
-var usualScopes = []string{"email", "profile", "groups", "offline_access"}
+var defaultScopes = []string{"email", "profile", "groups", "offline_access"}
 
 // Tokens are the result of a flow.
 type Tokens struct {
@@ -87,7 +87,7 @@ func Discover(ctx context.Context, cfg Config) (*Provider, error) {
 	}
 	scopes := cfg.Scopes
 	if scopes == nil {
-		scopes = slices.DeleteFunc(doc.Scopes, func(s string) bool { return !slices.Contains(usualScopes, s) })
+		scopes = slices.DeleteFunc(doc.Scopes, func(s string) bool { return !slices.Contains(defaultScopes, s) })
 	}
 	endpoint := oauth2.Endpoint{AuthURL: doc.Authorization, DeviceAuthURL: doc.Device, TokenURL: doc.Token}
 	if cfg.ClientSecret == "" {

@@ -29,7 +29,7 @@ func OpenDirect(ctx context.Context, name string, stdout io.Writer) (*Direct, er
 		f, _ := stdout.(*os.File)
 		info, err := f.Stat()
 		if err != nil {
-			return nil, CannotWrite("standard output", err)
+			return nil, WriteError("standard output", err)
 		}
 		return &Direct{name: "standard output", f: f}, checkDirect("standard output", info, disk.PermOf(f, info), true)
 	}
@@ -39,7 +39,7 @@ func OpenDirect(ctx context.Context, name string, stdout io.Writer) (*Direct, er
 	if errors.Is(err, fs.ErrExist) {
 		d.f, err = openPipe(ctx, name)
 	} else {
-		err = CannotWrite(name, err)
+		err = WriteError(name, err)
 	}
 	if err != nil {
 		return nil, err
@@ -47,11 +47,11 @@ func OpenDirect(ctx context.Context, name string, stdout io.Writer) (*Direct, er
 	// A file system without modes makes a new file readable for all, and the name may refer to another file by now.
 	info, err := d.f.Stat()
 	if err == nil {
-		_, inherited, _ := Follow(name)
+		_, inherited, _ := Resolve(name)
 		err = checkDirect(name, info, disk.PermOf(d.f, info), inherited)
 	}
 	if err != nil {
-		d.Drop()
+		d.Discard()
 		return nil, err
 	}
 	return d, nil
@@ -62,12 +62,12 @@ func openPipe(ctx context.Context, name string) (*os.File, error) {
 	if err != nil || info.Mode()&fs.ModeNamedPipe == 0 {
 		return nil, dsv.Invalid("", name+" exists, and is no pipe: name a new file")
 	}
-	_, inherited, _ := Follow(name)
+	_, inherited, _ := Resolve(name)
 	if err := checkDirect(name, info, disk.Perm(name, info), inherited); err != nil {
 		return nil, err
 	}
 	f, err := waiting.Await(ctx, func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY, 0) }) // It waits for a reader.
-	return f, CannotWrite(name, err)
+	return f, WriteError(name, err)
 }
 
 // checkDirect refuses all but a private file or pipe.
@@ -97,11 +97,11 @@ func (d *Direct) Commit(ctx context.Context, b []byte) error {
 	if err == nil {
 		d.created = false
 	}
-	return CannotWrite(d.name, err)
+	return WriteError(d.name, err)
 }
 
 // Discard closes a file that OpenDirect has opened, and removes a new file unless it was committed.
-func (d *Direct) Drop() {
+func (d *Direct) Discard() {
 	if d.opened {
 		_ = d.f.Close()
 	}

@@ -61,7 +61,7 @@ func TestDirectWrites(t *testing.T) {
 	write := func(name string, stdout io.Writer) {
 		d, err := OpenDirect(t.Context(), name, stdout)
 		noError(t, err)
-		defer d.Drop()
+		defer d.Discard()
 		noError(t, d.Commit(t.Context(), []byte("value")))
 	}
 	has := func(got []byte, err error) {
@@ -92,7 +92,7 @@ func TestDirectWrites(t *testing.T) {
 	dir := t.TempDir()
 	dropped, err := OpenDirect(t.Context(), dir+"/dropped", nil)
 	noError(t, err)
-	dropped.Drop()
+	dropped.Discard()
 	write(dir+"/new", nil)
 	has(os.ReadFile(dir + "/new"))
 	entries, err := os.ReadDir(dir)

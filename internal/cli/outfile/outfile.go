@@ -21,12 +21,12 @@ import (
 // File is a file that is ready to be written: it is open, and its space is reserved, so that Commit is unlikely to fail.
 // Until Commit, the file keeps its old content.
 type File struct {
-	name string
-	temp *disk.Pending // is created beside the resolved file, and replaces it; nil if f is written in place
-	f    *os.File
-	size int64       // the original size of f; -1 for a device or a pipe
-	mode fs.FileMode // to set on f; 0 keeps its mode
-	seen fs.FileInfo // of name at the end of Prepare; nil if it did not exist
+	name         string
+	temp         *disk.Pending // is created beside the resolved file, and replaces it; nil if f is written in place
+	f            *os.File
+	size         int64       // the original size of f; -1 for a device or a pipe
+	mode         fs.FileMode // to set on f; 0 keeps its mode
+	preparedInfo fs.FileInfo // of name at the end of Prepare; nil if it did not exist
 }
 
 // Prepare opens the file name and reserves size bytes. If mode is 0, a new file gets 0600 and an
@@ -42,41 +42,41 @@ func Prepare(ctx context.Context, name string, size int, mode fs.FileMode) (*Fil
 	}
 	if room := int64(size) - t.size; t.size >= 0 && room > 0 {
 		if _, err := t.f.WriteAt(bytes.Repeat([]byte("\n"), int(room)), t.size); err != nil {
-			t.Drop()
-			return nil, CannotWrite(name, err)
+			t.Discard()
+			return nil, WriteError(name, err)
 		}
 	}
-	t.seen, _ = os.Stat(name)
+	t.preparedInfo, _ = os.Stat(name)
 	return t, nil
 }
 
 func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
-	path, process, foreign := Follow(name)
+	path, process, untrusted := Resolve(name)
 	t := &File{name: name}
 	was, err := os.Lstat(path) // Check the file that is written, since name may refer to another one by now.
 	if process {
 		was, err = stat(path)
 	}
 	switch {
-	case foreign || err == nil && !process && planted(path, was):
+	case untrusted || err == nil && !process && isUntrusted(path, was):
 		return nil, dsv.Invalid("", name+" belongs to another user, in a directory where anybody can make files: name another file")
 	case errors.Is(err, fs.ErrNotExist):
 		was = nil
 	case err != nil:
-		return nil, CannotWrite(name, err)
+		return nil, WriteError(name, err)
 	case was.IsDir():
 		return nil, dsv.Invalid("", name+" is a directory: name a file")
 	case was.Mode()&fs.ModeSymlink != 0:
-		return nil, CannotWrite(name, syscall.ELOOP)
+		return nil, WriteError(name, syscall.ELOOP)
 	case process || !was.Mode().IsRegular():
 		t.size = -1
 		// Opening it again would give us a separate file offset, and the shell's next write would overwrite ours.
-		if fd, ok := openHere(path); ok {
+		if fd, ok := ownDescriptor(path); ok {
 			t.f, err = duplicate(fd, name)
-			return t, CannotWrite(name, err)
+			return t, WriteError(name, err)
 		}
 		t.f, err = waiting.Await(ctx, func() (*os.File, error) { return os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0) }) // a named pipe waits for its reader
-		return t, CannotWrite(name, err)
+		return t, WriteError(name, err)
 	case mode == 0:
 		mode = disk.Perm(path, was)
 	}
@@ -91,7 +91,7 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 			_ = t.temp.Cleanup()
 			t.temp = nil
 		} else if was == nil {
-			return nil, CannotWrite(name, err)
+			return nil, WriteError(name, err)
 		}
 	}
 	// Write in place: the file has other hard links, is a mount point, or its directory or owner is not ours.
@@ -99,7 +99,7 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 		t.mode = mode
 	}
 	if t.f, err = openInPlace(path, mode); err != nil {
-		return nil, CannotWrite(name, err)
+		return nil, WriteError(name, err)
 	}
 	t.size = was.Size()
 	return t, nil
@@ -107,7 +107,7 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 
 // isUntrusted reports whether another user may have created a file or link in order to read what is written to it.
 // The rule is that of Linux's fs.protected_regular and fs.protected_symlinks.
-func planted(path string, file fs.FileInfo) bool {
+func isUntrusted(path string, file fs.FileInfo) bool {
 	dir, err := os.Stat(filepath.Dir(path))
 	if err != nil || dir.Mode()&fs.ModeSticky == 0 || dir.Mode()&0o002 == 0 {
 		return false
@@ -119,8 +119,8 @@ func planted(path string, file fs.FileInfo) bool {
 
 // CheckPrivate refuses an existing file that others can read, since secrets must not go into it.
 // unless is appended to the error, and says how to allow it anyway.
-func Private(name, unless string) error {
-	_, process, _ := Follow(name)
+func CheckPrivate(name, unless string) error {
+	_, process, _ := Resolve(name)
 	was, err := os.Stat(name)
 	if err != nil || process || !was.Mode().IsRegular() || disk.Perm(name, was)&0o044 == 0 {
 		return nil
@@ -136,7 +136,7 @@ func OthersCanRead(f *os.File) bool {
 }
 
 // WriteError converts an error of writing for the user, with the file name that they gave. It returns nil for nil.
-func CannotWrite(name string, err error) error {
+func WriteError(name string, err error) error {
 	if err == nil || errors.Is(err, waiting.ErrInterrupted) {
 		return err
 	}
@@ -160,21 +160,21 @@ func (t *File) keepOwner(was fs.FileInfo) bool {
 // Resolve returns the path of name with all links resolved, whether or not it exists.
 // process reports that it is an open file of a process, like /dev/stdout.
 // untrusted reports that another user may have planted it, or a link that leads to it.
-func Follow(name string) (path string, process, foreign bool) {
+func Resolve(name string) (path string, process, untrusted bool) {
 	path = absolute(name)
 	for range 40 { // as many as Linux follows
 		dir, base := filepath.Split(path)
 		if dir, err := filepath.EvalSymlinks(dir); err == nil {
 			path = filepath.Join(dir, base)
 		}
-		if isOfProcess(path) {
-			return path, true, foreign
+		if isProcessFile(path) {
+			return path, true, untrusted
 		}
 		link, err := os.Lstat(path)
 		if err != nil {
 			break
 		}
-		foreign = foreign || planted(path, link)
+		untrusted = untrusted || isUntrusted(path, link)
 		to, err := os.Readlink(path)
 		if err != nil {
 			break
@@ -184,7 +184,7 @@ func Follow(name string) (path string, process, foreign bool) {
 		}
 		path = to
 	}
-	return path, false, foreign
+	return path, false, untrusted
 }
 
 // Same reports whether two names refer to one file, whether or not it exists.
@@ -194,19 +194,19 @@ func Same(a, b string) bool {
 	if err1 == nil && err2 == nil {
 		return x.Mode().IsRegular() && os.SameFile(x, y)
 	}
-	p, _, _ := Follow(a)
-	q, _, _ := Follow(b)
+	p, _, _ := Resolve(a)
+	q, _, _ := Resolve(b)
 	between, _ := filepath.Rel(p, q) // It ignores case on Windows.
 	return between == "."
 }
 
 // Commit writes b as the whole content, and closes the file.
 func (t *File) Commit(b []byte) error {
-	defer t.Drop()
+	defer t.Discard()
 	var err error
 	if t.size < 0 {
 		_, err = t.f.Write(b)
-		return CannotWrite(t.name, errors.Join(err, t.f.Close()))
+		return WriteError(t.name, errors.Join(err, t.f.Close()))
 	}
 	if t.mode != 0 {
 		err = t.f.Chmod(t.mode)
@@ -222,13 +222,13 @@ func (t *File) Commit(b []byte) error {
 	} else if err == nil {
 		err = errors.Join(t.f.Sync(), t.f.Close())
 	}
-	return CannotWrite(t.name, err)
+	return WriteError(t.name, err)
 }
 
 // CommitUnlessChanged is Commit for a file that somebody may have saved since Prepare. Such a file stays as it was saved,
 // and changed is true.
 func (t *File) CommitUnlessChanged(b []byte) (changed bool, err error) {
-	if now, _ := os.Stat(t.name); t.size < 0 || now == nil || t.seen != nil && now.ModTime().Equal(t.seen.ModTime()) {
+	if now, _ := os.Stat(t.name); t.size < 0 || now == nil || t.preparedInfo != nil && now.ModTime().Equal(t.preparedInfo.ModTime()) {
 		return false, t.Commit(b)
 	}
 	t.size = -1 // Otherwise Discard would truncate what was saved.
@@ -248,7 +248,7 @@ func (t *File) Stream() *os.File {
 }
 
 // Discard leaves the file as it was, unless it was committed. t may be nil.
-func (t *File) Drop() {
+func (t *File) Discard() {
 	switch {
 	case t == nil:
 	case t.temp != nil:

@@ -25,12 +25,12 @@ func absolute(name string) string {
 	return name
 }
 
-func isOfProcess(path string) bool {
+func isProcessFile(path string) bool {
 	return strings.HasPrefix(path, "/proc/") || strings.HasPrefix(path, "/dev/fd/")
 }
 
 // ownDescriptor returns the file descriptor of this process that path stands for.
-func openHere(path string) (fd int, ok bool) {
+func ownDescriptor(path string) (fd int, ok bool) {
 	dir, base := filepath.Split(path)
 	fd, err := strconv.Atoi(base)
 	return fd, err == nil && (dir == "/dev/fd/" || dir == "/proc/"+strconv.Itoa(os.Getpid())+"/fd/")

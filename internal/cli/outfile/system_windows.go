@@ -16,7 +16,7 @@ import (
 func IsReserved(name string) bool { return !filepath.IsLocal(name) || strings.HasSuffix(name, ".") }
 
 // ownDescriptor returns the standard stream for its Unix name, since Windows has no names for them.
-func openHere(path string) (f *os.File, ok bool) {
+func ownDescriptor(path string) (f *os.File, ok bool) {
 	switch filepath.ToSlash(path) {
 	case "/dev/stdin":
 		return os.Stdin, true
@@ -28,20 +28,20 @@ func openHere(path string) (f *os.File, ok bool) {
 	return nil, false
 }
 
-func isOfProcess(path string) bool {
-	_, ok := openHere(path)
+func isProcessFile(path string) bool {
+	_, ok := ownDescriptor(path)
 	return ok
 }
 
 func stat(path string) (fs.FileInfo, error) {
-	if f, ok := openHere(path); ok {
+	if f, ok := ownDescriptor(path); ok {
 		return f.Stat()
 	}
 	return os.Stat(path)
 }
 
 func absolute(name string) string {
-	if isOfProcess(name) {
+	if isProcessFile(name) {
 		return name
 	}
 	return disk.Abs(name)

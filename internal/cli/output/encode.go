@@ -46,7 +46,7 @@ func yamlOf(b []byte) ([]byte, error) {
 	if err := yaml.Unmarshal(b, &n); err != nil {
 		return nil, err
 	}
-	plain(&n)
+	useBlockStyle(&n)
 	var out bytes.Buffer
 	e := yaml.NewEncoder(&out)
 	e.SetIndent(2)
@@ -61,7 +61,7 @@ func yamlOf(b []byte) ([]byte, error) {
 var oldYAML = regexp.MustCompile(`(?is)^(y|n|yes|no|on|off|[^a-z].*)$`)
 
 // useBlockStyle removes JSON's brackets and quotes wherever no version of YAML needs them.
-func plain(n *yaml.Node) {
+func useBlockStyle(n *yaml.Node) {
 	switch {
 	case n.Kind == yaml.ScalarNode && n.ShortTag() == "!!str" && oldYAML.MatchString(n.Value):
 		n.Style = yaml.DoubleQuotedStyle
@@ -69,6 +69,6 @@ func plain(n *yaml.Node) {
 		n.Style = 0
 	}
 	for _, c := range n.Content {
-		plain(c)
+		useBlockStyle(c)
 	}
 }

@@ -15,9 +15,9 @@ import (
 )
 
 // Note writes one message to w, without control characters, and without any token that is in it.
-func Note(w io.Writer, format string, list ...any) {
-	text := tokenText().ReplaceAllString(fmt.Sprintf(format, list...), "[a token: it belongs into a file, or into DSV_TOKEN]")
-	fmt.Fprintln(w, Shown(text))
+func Note(w io.Writer, format string, args ...any) {
+	text := tokenText().ReplaceAllString(fmt.Sprintf(format, args...), "[a token: it belongs into a file, or into DSV_TOKEN]")
+	fmt.Fprintln(w, Sanitize(text))
 }
 
 // HasToken reports whether a text has a token or a JWT in it.
@@ -27,7 +27,7 @@ func HasToken(text string) bool { return tokenText().MatchString(text) }
 var tokenText = lazy.Regexp(`(admin\.)?dsv\.[0-9a-f]{16}\.[\w-]+|dsv\.p\.[\w.-]{40,}|eyJ[\w-]+\.eyJ[\w-]+\.[\w-]+`)
 
 // Sanitize replaces control characters, which a terminal would obey. Some text comes from nodes, and a node may be hostile.
-func Shown(s string) string {
+func Sanitize(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) || r == '\n' {
 			return r
@@ -37,7 +37,7 @@ func Shown(s string) string {
 }
 
 // FormatCount returns n as text, or "?" for a negative n, which means unknown.
-func Count(n int64) string {
+func FormatCount(n int64) string {
 	if n < 0 {
 		return "?"
 	}
@@ -45,15 +45,15 @@ func Count(n int64) string {
 }
 
 // Pluralize returns a number with a noun, like "1 secret" or "2 secrets".
-func Some(n int, what string) string {
+func Pluralize(n int, noun string) string {
 	if n != 1 {
-		what += "s"
+		noun += "s"
 	}
-	return strconv.Itoa(n) + " " + what
+	return strconv.Itoa(n) + " " + noun
 }
 
 // FormatTime returns t in UTC to the second, or "-" for the zero time.
-func When(t dsv.Time) string {
+func FormatTime(t dsv.Time) string {
 	if t.IsZero() {
 		return "-"
 	}
@@ -69,7 +69,7 @@ func YesNo(b bool) string {
 }
 
 // NoteFunc prints a message for the user, apart from the result of a command. Libraries take one instead of a stream.
-type NoteFunc func(format string, list ...any)
+type NoteFunc func(format string, args ...any)
 
 // Lines prints a note for each line of a file that does not stop the command, but may not do what was meant.
 func (note NoteFunc) Lines(level string, lines []dsv.Fault) {

@@ -32,11 +32,11 @@ func (p Progress) left() time.Duration {
 }
 
 // ProgressOf returns the progress that the arguments of a note carry, if they do.
-func ProgressOf(list []any) (Progress, bool) {
-	if len(list) != 1 {
+func ProgressOf(args []any) (Progress, bool) {
+	if len(args) != 1 {
 		return Progress{}, false
 	}
-	p, ok := list[0].(Progress)
+	p, ok := args[0].(Progress)
 	return p, ok
 }
 
@@ -79,9 +79,9 @@ func (note NoteFunc) Countdown(verb string) func(left int) {
 
 // Meter shows progress as a bar or as plain lines. It is safe for concurrent use. The nil Meter shows nothing.
 type Meter struct {
-	mu   sync.Mutex
-	bar  *progressbar.ProgressBar // nil unless one is on the screen
-	told time.Time                // of the last plain line
+	mu         sync.Mutex
+	bar        *progressbar.ProgressBar // nil unless one is on the screen
+	lastLineAt time.Time                // of the last plain line
 }
 
 // Bar draws p on the current line of a terminal, and clears that line when the work is done.
@@ -111,17 +111,17 @@ func (m *Meter) Line(w io.Writer, p Progress) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if min(p.Elapsed, time.Since(m.told)) >= lineInterval {
-		m.told = time.Now()
+	if min(p.Elapsed, time.Since(m.lastLineAt)) >= lineInterval {
+		m.lastLineAt = time.Now()
 		Note(w, "%v", p)
 	}
 }
 
 // Clear takes the bar off the screen, so that other text can follow. The next progress draws it again.
-func (m *Meter) Clear() { m.Aside(func() {}) }
+func (m *Meter) Clear() { m.WithBarHidden(func() {}) }
 
 // WithBarHidden clears the bar, and keeps it hidden while write runs.
-func (m *Meter) Aside(write func()) {
+func (m *Meter) WithBarHidden(write func()) {
 	if m != nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()

@@ -35,7 +35,7 @@ var padding = regexp.MustCompile(`(?m) +$`)
 // Row writes one line of a table.
 func Row(w io.Writer, cells ...string) {
 	for i, c := range cells {
-		cells[i] = strings.ReplaceAll(Shown(c), "\n", " ")
+		cells[i] = strings.ReplaceAll(Sanitize(c), "\n", " ")
 	}
 	fmt.Fprintln(w, strings.Join(cells, "\t"))
 }
@@ -68,16 +68,16 @@ type table [][]string
 // fit wraps the widest columns.
 // The columns that do not fit even then follow in a second table, which repeats the first column.
 func (t table) fit(out *strings.Builder, width int) {
-	full, least := t.widths()
+	full, minimum := t.widths()
 	n := len(full)
-	for n > 2 && lineWidth(least[:n]) > width {
+	for n > 2 && lineWidth(minimum[:n]) > width {
 		n--
 	}
-	widths := shrink(full[:n], least, width)
+	widths := shrink(full[:n], minimum, width)
 	var rest table
 	for _, cells := range t {
 		if len(cells) > n && isRemark(cells) {
-			rest = append(rest, remarkBehind(cells, n))
+			rest = append(rest, moveRemark(cells, n))
 			continue
 		}
 		writeWrapped(out, cells[:min(n, len(cells))], widths)
@@ -96,7 +96,7 @@ func isRemark(cells []string) bool { return cells[0] == "" && cells[1] == "" }
 
 // moveRemark returns a whole remark as a row of the second table, which follows the first n columns.
 // A time that stayed in the first table without its words would seem to belong to the heading of its column.
-func remarkBehind(cells []string, n int) []string {
+func moveRemark(cells []string, n int) []string {
 	moved := slices.Concat(cells[:1], cells[n:])
 	last := len(moved) - 1
 	moved[last] = strings.Join(strings.Fields(moved[last]+" "+strings.Join(cells[:n], " ")), " ")
@@ -104,19 +104,19 @@ func remarkBehind(cells []string, n int) []string {
 }
 
 // widths returns the width of each column, unwrapped and fully wrapped.
-func (t table) widths() (full, least []int) {
+func (t table) widths() (full, minimum []int) {
 	for _, cells := range t {
 		for i, cell := range cells {
 			if i == len(full) {
-				full, least = append(full, 0), append(least, 0)
+				full, minimum = append(full, 0), append(minimum, 0)
 			}
 			full[i] = max(full[i], utf8.RuneCountInString(cell))
 			for _, line := range wrap(cell, wrappedWidth) {
-				least[i] = max(least[i], utf8.RuneCountInString(line))
+				minimum[i] = max(minimum[i], utf8.RuneCountInString(line))
 			}
 		}
 	}
-	return full, least
+	return full, minimum
 }
 
 func lineWidth(columns []int) int {
@@ -128,11 +128,11 @@ func lineWidth(columns []int) int {
 }
 
 // shrink narrows the widest columns until all fit, or until each is at its minimum.
-func shrink(widths, least []int, width int) []int {
+func shrink(widths, minimum []int, width int) []int {
 	for lineWidth(widths) > width {
 		widest := -1
 		for i, w := range widths {
-			if w > least[i] && (widest < 0 || w > widths[widest]) {
+			if w > minimum[i] && (widest < 0 || w > widths[widest]) {
 				widest = i
 			}
 		}

@@ -84,7 +84,7 @@ func (s BindingSpec) Item(path string) (Item, error) {
 	})
 	item.Warnings = warnings
 	item.defaultAudience = defaultAudience
-	return item.checked()
+	return item.validated()
 }
 
 // claims returns all bound claims, with the short forms written out.

@@ -17,59 +17,59 @@ import (
 )
 
 // pitfall is a form of value that users write with a meaning that a binding does not give it.
-type trap struct {
-	form func() *regexp.Regexp
-	why  string
+type pitfall struct {
+	pattern func() *regexp.Regexp
+	why     string
 }
 
-func newTrap(form, why string) trap { return trap{lazy.Regexp(form), why} }
+func newPitfall(form, why string) pitfall { return pitfall{lazy.Regexp(form), why} }
 
 var (
-	negation = newTrap(`^\s*!`, `would exclude nothing, since a binding only admits: list what it is to admit. `+
+	negation = newPitfall(`^\s*!`, `would exclude nothing, since a binding only admits: list what it is to admit. `+
 		`If the ! belongs to the name, write \!`)
-	asList     = newTrap(`[,|;]`, "is one value, and no list: repeat the flag, or write a YAML list")
-	asTemplate = newTrap(`\$[{(A-Z_]|\{\{`, "has a variable that nothing has filled in")
-	asPattern  = newTrap(`[?\[\]{}^]|\$$|\\\.|\.\+`, "is no glob and no regular expression: only a * at the start or the end is special")
-	blank      = newTrap(`\s`, "has white space")
+	asList     = newPitfall(`[,|;]`, "is one value, and no list: repeat the flag, or write a YAML list")
+	asTemplate = newPitfall(`\$[{(A-Z_]|\{\{`, "has a variable that nothing has filled in")
+	asPattern  = newPitfall(`[?\[\]{}^]|\$$|\\\.|\.\+`, "is no glob and no regular expression: only a * at the start or the end is special")
+	blank      = newPitfall(`\s`, "has white space")
 
-	refTraps = []trap{
+	refPitfalls = []pitfall{
 		asTemplate, asPattern, asList, blank,
-		newTrap(`^refs/`, "would be looked for below refs/heads/ or refs/tags/: give the name alone, like main"),
-		newTrap(`[~:\\]|\.\.|^/|/$`, "is no name that Git allows"),
+		newPitfall(`^refs/`, "would be looked for below refs/heads/ or refs/tags/: give the name alone, like main"),
+		newPitfall(`[~:\\]|\.\.|^/|/$`, "is no name that Git allows"),
 	}
-	repositoryTraps = []trap{
-		newTrap(`:|^(www\.)?git(hub|lab)\.com/|\.git$|^/|/$`, "is an address: give the path alone, like acme/shop"),
+	repositoryPitfalls = []pitfall{
+		newPitfall(`:|^(www\.)?git(hub|lab)\.com/|\.git$|^/|/$`, "is an address: give the path alone, like acme/shop"),
 		asTemplate, asPattern, asList, blank,
 	}
-	accountTraps = []trap{
+	accountPitfalls = []pitfall{
 		asTemplate, asPattern, asList,
-		newTrap(`^[^/]*\*`, "has a * in its namespace. For all namespaces, fill a variable: --var namespace="+auth.NamespaceClaim),
-		newTrap(`[^a-z0-9./*-]|/.*/`, "is no service account: write NAMESPACE/NAME, in lower case"),
+		newPitfall(`^[^/]*\*`, "has a * in its namespace. For all namespaces, fill a variable: --var namespace="+auth.NamespaceClaim),
+		newPitfall(`[^a-z0-9./*-]|/.*/`, "is no service account: write NAMESPACE/NAME, in lower case"),
 	}
-	emailTraps = []trap{
+	emailPitfalls = []pitfall{
 		asTemplate, asPattern, asList, blank,
-		newTrap(`^@|^[^@]*[^@*]$|[<>]|@$`, "is no address: write one like bea@example.com, or a whole domain like *@example.com"),
+		newPitfall(`^@|^[^@]*[^@*]$|[<>]|@$`, "is no address: write one like bea@example.com, or a whole domain like *@example.com"),
 	}
-	audienceTraps = []trap{newTrap(`\*`, "is compared as it is, since an audience has no wildcard: name each one")}
+	audiencePitfalls = []pitfall{newPitfall(`\*`, "is compared as it is, since an audience has no wildcard: name each one")}
 
 	// softPitfalls are for claims that can have any text. Such a value may be intended, so it gets only a warning.
-	doubts = []trap{
+	softPitfalls = []pitfall{
 		asTemplate, asPattern,
-		newTrap(`^[^=]*,[^=]*$`, asList.why), // The name of a group in LDAP has commas and equal signs.
-		newTrap(`^\s|\s$`, "begins or ends with white space"),
-		newTrap(`^["'].*["']$`, "is compared with its quotes"),
-		newTrap(`^[=~]`, "is compared with its first character, since the only test is NAME=VALUE"),
-		newTrap(`[/:]\.\*$|^\.\*`, asPattern.why),
+		newPitfall(`^[^=]*,[^=]*$`, asList.why), // The name of a group in LDAP has commas and equal signs.
+		newPitfall(`^\s|\s$`, "begins or ends with white space"),
+		newPitfall(`^["'].*["']$`, "is compared with its quotes"),
+		newPitfall(`^[=~]`, "is compared with its first character, since the only test is NAME=VALUE"),
+		newPitfall(`[/:]\.\*$|^\.\*`, asPattern.why),
 	}
 )
 
 // explainPitfall returns the message of the first pitfall that matches value, or "".
-func sprung(name, value string, traps ...trap) string {
-	i := slices.IndexFunc(traps, func(t trap) bool { return t.form().MatchString(value) })
+func explainPitfall(name, value string, pitfalls ...pitfall) string {
+	i := slices.IndexFunc(pitfalls, func(t pitfall) bool { return t.pattern().MatchString(value) })
 	if i < 0 {
 		return ""
 	}
-	return fmt.Sprintf("the %s %.100q %s", name, value, traps[i].why)
+	return fmt.Sprintf("the %s %.100q %s", name, value, pitfalls[i].why)
 }
 
 // valueCheck collects what is wrong or doubtful about the values of a spec.
@@ -80,13 +80,13 @@ type valueCheck struct {
 
 // check returns values without their escapes.
 // It refuses a value that matches one of pitfalls, and warns of one that matches one of soft.
-func (c *valueCheck) check(name string, values Values, traps, doubts []trap) (plain Values) {
+func (c *valueCheck) check(name string, values Values, pitfalls, soft []pitfall) (plain Values) {
 	for _, value := range values {
-		if fault := cmp.Or(sprung(name, value, negation), sprung(name, strings.TrimPrefix(value, `\!`), traps...)); fault != "" {
+		if fault := cmp.Or(explainPitfall(name, value, negation), explainPitfall(name, strings.TrimPrefix(value, `\!`), pitfalls...)); fault != "" {
 			c.refuse("%s", fault)
 		}
-		if doubt := sprung(name, value, doubts...); doubt != "" {
-			c.warnings = append(c.warnings, doubt)
+		if warning := explainPitfall(name, value, soft...); warning != "" {
+			c.warnings = append(c.warnings, warning)
 		}
 		if strings.HasPrefix(value, `\!`) {
 			value = value[1:]
@@ -114,20 +114,20 @@ func (c *valueCheck) checkClaimName(claim string) {
 // their author expects.
 func (s BindingSpec) checkValues() (_ BindingSpec, warnings []string, _ error) {
 	var c valueCheck
-	s.Repository = c.check("repository", s.Repository, repositoryTraps, nil)
-	s.Project = c.check("project", s.Project, repositoryTraps, nil)
-	s.Branch = c.check("branch", s.Branch, refTraps, doubts)
-	s.Tag = c.check("tag", s.Tag, refTraps, doubts)
-	s.ServiceAccount = c.check("service account", s.ServiceAccount, accountTraps, nil)
-	s.Email = c.check("email", s.Email, emailTraps, nil)
-	s.Audience = c.check("audience", s.Audience, audienceTraps, doubts)
-	s.Environment = c.check("environment", s.Environment, nil, doubts)
-	s.Subject = c.check("subject", s.Subject, nil, doubts)
-	s.Group = c.check("group", s.Group, nil, doubts)
+	s.Repository = c.check("repository", s.Repository, repositoryPitfalls, nil)
+	s.Project = c.check("project", s.Project, repositoryPitfalls, nil)
+	s.Branch = c.check("branch", s.Branch, refPitfalls, softPitfalls)
+	s.Tag = c.check("tag", s.Tag, refPitfalls, softPitfalls)
+	s.ServiceAccount = c.check("service account", s.ServiceAccount, accountPitfalls, nil)
+	s.Email = c.check("email", s.Email, emailPitfalls, nil)
+	s.Audience = c.check("audience", s.Audience, audiencePitfalls, softPitfalls)
+	s.Environment = c.check("environment", s.Environment, nil, softPitfalls)
+	s.Subject = c.check("subject", s.Subject, nil, softPitfalls)
+	s.Group = c.check("group", s.Group, nil, softPitfalls)
 	s.Claims = maps.Clone(s.Claims)
 	for _, claim := range slices.Sorted(maps.Keys(s.Claims)) {
 		c.checkClaimName(claim)
-		s.Claims[claim] = c.check("value of "+claim, s.Claims[claim], nil, doubts)
+		s.Claims[claim] = c.check("value of "+claim, s.Claims[claim], nil, softPitfalls)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Vars)) {
 		c.checkClaimName(s.Vars[name])
@@ -138,7 +138,7 @@ func (s BindingSpec) checkValues() (_ BindingSpec, warnings []string, _ error) {
 var storedNegation = regexp.MustCompile(`^(refs/(heads|tags)/)?!`)
 
 // negationWarnings warns of the values of a stored binding that look like exclusions, but are none.
-func falseExclusions(b dsv.Binding) (warnings []string) {
+func negationWarnings(b dsv.Binding) (warnings []string) {
 	for _, claim := range slices.Sorted(maps.Keys(b.Claims)) {
 		for _, value := range b.Claims[claim] {
 			if storedNegation.MatchString(value) {

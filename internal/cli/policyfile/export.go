@@ -36,7 +36,7 @@ func Export(current []Item, prefix auth.Prefix) (text []byte, notes []string, er
 			for _, role := range item.DeletedRoles {
 				notes = append(notes, fmt.Sprintf("the deleted role %s of the %v", role, item.Ref))
 			}
-			v = normalBinding(v, item.DeletedRoles)
+			v = normalizeBinding(v, item.DeletedRoles)
 			item = bindingItem(v)
 			doc.Bindings[item.Path] = bindingSpecOf(v)
 		}
@@ -66,8 +66,8 @@ func issuerSpecOf(i dsv.Issuer) IssuerSpec {
 	return spec
 }
 
-// normalBinding returns a binding without some roles, and with its lists in the order that a file gives them.
-func normalBinding(b dsv.Binding, deleted []string) dsv.Binding {
+// normalizeBinding returns a binding without some roles, and with its lists in the order that a file gives them.
+func normalizeBinding(b dsv.Binding, deleted []string) dsv.Binding {
 	b.Roles = slices.DeleteFunc(sortedSet(b.Roles), func(role string) bool { return slices.Contains(deleted, role) })
 	b.Audiences = sortedSet(b.Audiences)
 	claims := map[string][]string{}

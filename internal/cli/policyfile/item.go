@@ -31,7 +31,7 @@ type Item struct {
 
 	setting func(dsv.PolicyItem) (*auth.Setting, error)
 	// checkReplace, if set, returns an error if replacing last is probably a mistake.
-	mayReplace func(last Item) error
+	checkReplace func(last Item) error
 	// defaultAudience marks a wanted binding that names no audience.
 	defaultAudience bool
 }
@@ -56,7 +56,7 @@ func (i Item) Setting(last Item) (*auth.Setting, error) {
 }
 
 // SurvivesDelete reports whether a cluster's binding still admits logins after one of its Needs is deleted.
-func (i Item) Outlasts(deleted Ref) bool {
+func (i Item) SurvivesDelete(deleted Ref) bool {
 	isLeft := func(r Ref) bool {
 		return r.Type == auth.RoleType && r != deleted && !slices.Contains(i.DeletedRoles, r.Path)
 	}
@@ -64,7 +64,7 @@ func (i Item) Outlasts(deleted Ref) bool {
 }
 
 // validated returns the item, and an error if the log would refuse its content.
-func (i Item) checked() (Item, error) {
+func (i Item) validated() (Item, error) {
 	_, err := i.Setting(Item{})
 	return i, err
 }
@@ -84,7 +84,7 @@ func Items(p dsv.Policy) ([]Item, error) {
 		b.Role = auth.SoleElement(b.Roles) // What the node puts here for older clients is not the name of a role.
 		b.RoleID = auth.SoleElement(b.RoleIDs)
 		i := bindingItem(b)
-		i.Warnings = falseExclusions(b)
+		i.Warnings = negationWarnings(b)
 		for n, role := range b.Roles {
 			if n >= len(b.RoleIDs) || !exists[auth.RoleType+b.RoleIDs[n]] {
 				i.DeletedRoles = append(i.DeletedRoles, role)

@@ -41,7 +41,7 @@ func (all Issuers) Complete(item Item) Item {
 
 // Counterparts returns the names of the issuers through which the callers of one issuer log in in the other mode,
 // end-to-end or ordinary.
-func (all Issuers) Twins(name string) []string {
+func (all Issuers) Counterparts(name string) []string {
 	own := all.named(name)
 	if own == nil {
 		return nil
@@ -54,14 +54,14 @@ func (all Issuers) Twins(name string) []string {
 
 // PossibleCounterparts returns the issuers that would be counterparts if they had the same source of keys.
 // They may belong to another provider, since Kubernetes clusters often share their claim iss.
-func (all Issuers) PossibleTwins(name string) []string {
+func (all Issuers) PossibleCounterparts(name string) []string {
 	own := all.named(name)
 	if own == nil {
 		return nil
 	}
-	twins := all.Twins(name)
+	counterparts := all.Counterparts(name)
 	return lists.FilterMap(all, func(i *dsv.Issuer) (string, bool) {
-		return i.Name, i.EndToEnd != own.EndToEnd && i.Issuer == own.Issuer && !slices.Contains(twins, i.Name)
+		return i.Name, i.EndToEnd != own.EndToEnd && i.Issuer == own.Issuer && !slices.Contains(counterparts, i.Name)
 	})
 }
 

@@ -29,8 +29,8 @@ type Change struct {
 // Put returns the change that replaces last by item, or creates item if last is zero.
 // Of last, only the id and the revision get into the setting: an admin must not sign content that a node has supplied.
 func Put(item, last Item) (Change, error) {
-	if item.mayReplace != nil {
-		if err := item.mayReplace(last); err != nil {
+	if item.checkReplace != nil {
+		if err := item.checkReplace(last); err != nil {
 			return Change{}, err
 		}
 	}
@@ -73,10 +73,10 @@ func Plan(f *File, current []Item) ([]Change, error) {
 		}
 	}
 	existing := byRef(current)
-	if err := f.checkBorrowed(existing); err != nil {
+	if err := f.checkExternalNeeds(existing); err != nil {
 		return nil, err
 	}
-	after := With(f.Spares(current), f.Items)
+	after := Merge(f.KeptItems(current), f.Items)
 	if err := checkModes(after); err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func Plan(f *File, current []Item) ([]Change, error) {
 		differs := !exists || old.Orphan || len(old.DeletedRoles) > 0 || !old.hasValue(change.Setting.Value)
 		onlyLosesRules := item.Type == auth.RoleType && len(change.Added) == 0
 		risky[item.Ref] = differs && !onlyLosesRules
-		if old.mixesTerms(risky) {
+		if old.needsRecreate(risky) {
 			first = append(first, Remove(old))
 			differs = true
 			if change, err = Put(item, Item{}); err != nil {
@@ -109,7 +109,7 @@ func Plan(f *File, current []Item) ([]Change, error) {
 // needsRecreate reports whether more than one of a binding, its roles and its issuer are updated.
 // In either order of the updates, the old callers might get the new rights, or the new callers the old ones.
 // So the binding is deleted first, and created again afterwards.
-func (i Item) mixesTerms(risky map[Ref]bool) bool {
+func (i Item) needsRecreate(risky map[Ref]bool) bool {
 	updated := map[string]bool{} // by type, since several roles only add to each other's rights
 	for _, r := range append([]Ref{i.Ref}, i.Needs...) {
 		if risky[r] {

@@ -32,7 +32,7 @@ func JointWarnings(names []string, items []Item) []string {
 func SideEffects(current, wanted []Item) (warnings []string) {
 	replaced := byRef(wanted)
 	isReplaced := func(r Ref) bool { return replaced[r].Ref == r }
-	after := With(current, wanted)
+	after := Merge(current, wanted)
 	for _, item := range current {
 		if item.Orphan || isReplaced(item.Ref) || !slices.ContainsFunc(item.Needs, isReplaced) {
 			continue
@@ -48,7 +48,7 @@ func SideEffects(current, wanted []Item) (warnings []string) {
 }
 
 // Merge returns the wanted items, and those of current that they do not replace.
-func With(current, wanted []Item) []Item {
+func Merge(current, wanted []Item) []Item {
 	replaced := byRef(wanted)
 	isReplaced := func(i Item) bool { return replaced[i.Ref].Ref == i.Ref }
 	return append(slices.DeleteFunc(slices.Clone(current), isReplaced), wanted...)

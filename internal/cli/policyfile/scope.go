@@ -46,13 +46,13 @@ func (f *File) setOwners() error {
 func (f *File) governs(r Ref) bool { return f.owners[r.Owner()] }
 
 // KeptItems returns the cluster's items that the file does not delete.
-func (f *File) Spares(current []Item) []Item {
+func (f *File) KeptItems(current []Item) []Item {
 	wanted := byRef(f.Items)
 	return slices.DeleteFunc(slices.Clone(current), func(i Item) bool { return wanted[i.Ref].Ref != i.Ref && f.governs(i.Ref) })
 }
 
 // UngovernedPrefixes returns the sorted prefixes below the file's own that have items, and that the file does not govern.
-func (f *File) LeavesAlone(current []Item) []string {
+func (f *File) UngovernedPrefixes(current []Item) []string {
 	var prefixes []string
 	for _, item := range current {
 		if item.Within(f.prefix) && !f.governs(item.Ref) {
@@ -64,7 +64,7 @@ func (f *File) LeavesAlone(current []Item) []string {
 }
 
 // checkExternalNeeds refuses a binding whose issuer or role belongs to another file, and is missing in the cluster.
-func (f *File) checkBorrowed(existing map[Ref]Item) error {
+func (f *File) checkExternalNeeds(existing map[Ref]Item) error {
 	var faults []error
 	for _, item := range f.Items {
 		for _, needed := range item.Needs {

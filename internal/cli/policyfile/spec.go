@@ -48,7 +48,7 @@ func (s RoleSpec) Item(name string) (Item, error) {
 		}
 		role.Rules = append(role.Rules, dsv.Rule{Prefix: rule.Prefix, Verbs: ExpandVerbs(rule.Verbs)})
 	}
-	return roleItem(role).checked()
+	return roleItem(role).validated()
 }
 
 // IssuerTypes are the values of IssuerSpec.Type.
@@ -123,8 +123,8 @@ func (s IssuerSpec) Item(name string) (Item, error) {
 		return Item{}, err
 	}
 	item := issuerItem(issuer)
-	item.mayReplace = func(last Item) error { return s.checkDefaults(issuer, last) }
-	return item.checked()
+	item.checkReplace = func(last Item) error { return s.checkDefaults(issuer, last) }
+	return item.validated()
 }
 
 // checkDefaults refuses an update in which a default would change whose JWTs count. With a forgotten URL, the bindings

@@ -65,8 +65,8 @@ func (s Settings) Check() error {
 			return fmt.Errorf("%.80q: %v", name, err)
 		}
 	}
-	isOdd := func(r rune) bool { return r == '\\' || !unicode.IsPrint(r) }
-	isInside := filepath.IsLocal(s.EnvFile) && len(s.EnvFile) <= maxPath && !strings.ContainsFunc(s.EnvFile, isOdd)
+	isInvalid := func(r rune) bool { return r == '\\' || !unicode.IsPrint(r) }
+	isInside := filepath.IsLocal(s.EnvFile) && len(s.EnvFile) <= maxPath && !strings.ContainsFunc(s.EnvFile, isInvalid)
 	if s.EnvFile != "" && !isInside {
 		return errors.New("the .env file must be a path inside the project's directory, like config/.env.dsv")
 	}
@@ -80,7 +80,7 @@ type File struct {
 }
 
 // WorkingDir returns the working directory with links resolved, so that a project has one path.
-func Here() (string, error) {
+func WorkingDir() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
 		return "", err
@@ -92,7 +92,7 @@ func Here() (string, error) {
 }
 
 // FindFiles lists the project files in dir and its parents, the nearest first. It reads none.
-func Above(dir string) (paths []string) {
+func FindFiles(dir string) (paths []string) {
 	for {
 		for _, name := range []string{FileName, misspeltName} {
 			path := filepath.Join(dir, name)

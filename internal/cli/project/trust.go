@@ -44,7 +44,7 @@ func (t Trust) Accepts(f File) bool {
 
 // Accept lets a file take effect for as long as it has the settings of f.
 func (t Trust) Accept(ctx context.Context, f File) error {
-	return t.decide(ctx, f, "", forgottenSuffix)
+	return t.saveDecision(ctx, f, "", forgottenSuffix)
 }
 
 // forgottenSuffix marks the entry that Forget writes.
@@ -53,11 +53,11 @@ const forgottenSuffix = ".forgotten"
 
 // Forget undoes Accept, and records that the user wants commands to ignore the file.
 func (t Trust) Forget(ctx context.Context, path string) error {
-	return t.decide(ctx, File{Path: path}, forgottenSuffix, "")
+	return t.saveDecision(ctx, File{Path: path}, forgottenSuffix, "")
 }
 
 // saveDecision writes the entry with one suffix, and removes the entry of the opposite decision.
-func (t Trust) decide(ctx context.Context, f File, suffix, opposite string) error {
+func (t Trust) saveDecision(ctx context.Context, f File, suffix, opposite string) error {
 	path := t.entryPath(f.Path)
 	if path == "" {
 		return errors.New("there is no place to record whether " + f.Path + " is accepted: set HOME or XDG_STATE_HOME")
@@ -85,7 +85,7 @@ func exists(path string) bool {
 // Find returns the nearest accepted file in dir or above it, and the paths of nearer ones that are not accepted.
 // A file that has changed since is an error: without it, the user's commands would go to another cluster.
 func (t Trust) Find(dir string) (_ File, ignored []string, _ error) {
-	for _, path := range Above(dir) {
+	for _, path := range FindFiles(dir) {
 		if !exists(t.entryPath(path)) {
 			ignored = append(ignored, path)
 			continue

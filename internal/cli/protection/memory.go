@@ -25,27 +25,27 @@ var ErrNotSent = errors.New("the value was not sent")
 
 // Cache gives one client what the user's contexts know about its cluster, and saves what the client learns.
 // Its methods are hooks for [client.Config].
-type Memory struct {
+type Cache struct {
 	File contexts.File
 	Addr contexts.Addrs
-	Note func(format string, list ...any)
+	Note func(format string, args ...any)
 
-	Asks        bool   // query a gateway for the prefixes before the first value, at the cost of one request
-	Fingerprint string // of the client
-	PinnedBy    string // the context that has this fingerprint, or ""
+	QueriesGateway bool   // query a gateway for the prefixes before the first value, at the cost of one request
+	Fingerprint    string // of the client
+	PinnedBy       string // the context that has this fingerprint, or ""
 
-	mu       sync.Mutex
-	asked    time.Time
-	prefixes dsv.Protected
-	told     string // the last fingerprint that was reported to the user
-	saved    string // the one that the context has saved in place of Fingerprint
+	mu          sync.Mutex
+	refreshedAt time.Time
+	prefixes    dsv.Protected
+	reported    string // the last fingerprint that was reported to the user
+	saved       string // the one that the context has saved in place of Fingerprint
 }
 
 // BeforeValue refuses a namespace that is known to be protected.
-func (m *Memory) BeforeValue(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
+func (m *Cache) BeforeValue(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.asked) >= refreshInterval {
+	if time.Since(m.refreshedAt) >= refreshInterval {
 		if err := m.refresh(ctx, c, ns); err != nil {
 			return err
 		}
@@ -58,29 +58,29 @@ func (m *Memory) BeforeValue(ctx context.Context, c *client.Client, ns dsv.Names
 }
 
 // refresh reads the saved prefixes, and queries a gateway unless they already cover the namespace.
-func (m *Memory) refresh(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
+func (m *Cache) refresh(ctx context.Context, c *client.Client, ns dsv.Namespace) error {
 	known, err := m.File.Protected(m.Addr)
-	if err != nil && m.Asks { // A faulty file does not stop a command that uses no context.
+	if err != nil && m.QueriesGateway { // A faulty file does not stop a command that uses no context.
 		return err
 	}
 	m.prefixes = m.prefixes.With(known...)
 	if m.prefixes.Covers(ns.String()) {
 		return nil
 	}
-	if m.Asks {
-		view, err := Ask(ctx, c)
+	if m.QueriesGateway {
+		view, err := Fetch(ctx, c)
 		if err != nil {
 			return err
 		}
 		m.prefixes = m.prefixes.With(view.prefixes...)
 		m.Learn(view.prefixes)
 	}
-	m.asked = time.Now()
+	m.refreshedAt = time.Now()
 	return nil
 }
 
 // Learn saves prefixes for the contexts of the cluster.
-func (m *Memory) Learn(prefixes dsv.Protected) {
+func (m *Cache) Learn(prefixes dsv.Protected) {
 	ctx, cancel := context.WithTimeout(context.Background(), lockTimeout)
 	defer cancel()
 	_ = m.File.LearnProtected(ctx, m.Addr, prefixes) // If the directory is read-only, the gateway is still queried each time.
@@ -88,14 +88,14 @@ func (m *Memory) Learn(prefixes dsv.Protected) {
 
 // Confirmed saves a newer fingerprint in its context if the members or their keys have changed. Where it cannot, it
 // warns of the old one.
-func (m *Memory) Confirmed(c client.Confirmation) {
+func (m *Cache) Confirmed(c client.Confirmation) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.Learn(c.Protected)
-	if !c.MembersChanged || c.Fingerprint == m.told {
+	if !c.MembersChanged || c.Fingerprint == m.reported {
 		return
 	}
-	m.told = c.Fingerprint
+	m.reported = c.Fingerprint
 	if m.PinnedBy != "" {
 		ctx, cancel := context.WithTimeout(context.Background(), lockTimeout)
 		defer cancel()

@@ -50,7 +50,7 @@ func TestNoValueGoesToAKnownPrefix(t *testing.T) {
 	addr := contexts.Addrs{gateway.URL}
 	file := fileWith(t, contexts.Context{Addr: addr})
 	command := func() *client.Client {
-		memory := &Memory{File: file, Addr: addr, Asks: true}
+		memory := &Cache{File: file, Addr: addr, QueriesGateway: true}
 		roots := gateway.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
 		c, err := client.New(client.Config{Endpoints: addr, RootCAs: roots, BeforeValue: memory.BeforeValue})
 		must(t, err)
@@ -105,8 +105,8 @@ func TestAContextSavesOnlyItsOwnSuccessor(t *testing.T) {
 		{"first", client.Confirmation{Fingerprint: "second", MembersChanged: true, Gone: []dsv.NodeID{"n5"}}, "third", "is old"},
 	} {
 		var said string
-		note := func(format string, list ...any) { said += fmt.Sprintf(format, list...) }
-		memory := &Memory{File: file, Note: note, Fingerprint: step.has, PinnedBy: "prod"}
+		note := func(format string, args ...any) { said += fmt.Sprintf(format, args...) }
+		memory := &Cache{File: file, Note: note, Fingerprint: step.has, PinnedBy: "prod"}
 		memory.Confirmed(step.hears)
 		s, err := file.Load()
 		must(t, err)

@@ -21,7 +21,7 @@ type View struct {
 }
 
 // Fetch returns the view of a client. A node that is too old to answer protects nothing.
-func Ask(ctx context.Context, c *client.Client) (View, error) {
+func Fetch(ctx context.Context, c *client.Client) (View, error) {
 	me, err := c.WhoAmI(ctx)
 	if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 		return View{}, err
@@ -70,8 +70,8 @@ func (v View) Hidden(tree string) dsv.Protected {
 }
 
 // CheckNoneHidden refuses a command on whole trees of namespaces if it would miss protected secrets in them.
-func CheckWhole(ctx context.Context, c *client.Client, trees ...string) error {
-	view, err := Ask(ctx, c)
+func CheckNoneHidden(ctx context.Context, c *client.Client, trees ...string) error {
+	view, err := Fetch(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -20,24 +20,24 @@ var endToEndRoutes = map[string]route{
 	"POST /v1/ns/{ns}/env":          renderEnv,
 }
 
-func getSecret(c *client.Client, r *http.Request, _ []byte) (answer, error) {
+func getSecret(c *client.Client, r *http.Request, _ []byte) (response, error) {
 	if err := onlyParameters(r, "version"); err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	path, err := dsv.ParsePath(r.PathValue("ns"), r.PathValue("key"))
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	version, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("version"), "0"), 10, 64)
 	if err != nil {
-		return answer{}, dsv.Invalid("version", "is no number")
+		return response{}, dsv.Invalid("version", "is no number")
 	}
 	found, err := c.Get(r.Context(), path, &dsv.ReadOptions{Version: version})
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer found.Value.Wipe()
-	return answer{http.StatusOK, dsv.AppendWithValue(nil, found, found.Value), found.Position}, nil
+	return response{http.StatusOK, dsv.AppendWithValue(nil, found, found.Value), found.Position}, nil
 }
 
 // operation is a dsv.Op as the pages send it.
@@ -70,7 +70,7 @@ func (o operation) parse() (dsv.Op, error) {
 	return op, nil
 }
 
-func runBatch(c *client.Client, r *http.Request, body []byte) (answer, error) {
+func runBatch(c *client.Client, r *http.Request, body []byte) (response, error) {
 	var batch struct{ Operations []operation }
 	defer func() {
 		for _, o := range batch.Operations {
@@ -79,41 +79,41 @@ func runBatch(c *client.Client, r *http.Request, body []byte) (answer, error) {
 	}()
 	ns, err := readPost(r, body, &batch)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	ops := make([]dsv.Op, len(batch.Operations))
 	for i, o := range batch.Operations {
 		if ops[i], err = o.parse(); err != nil {
-			return answer{}, dsv.AtIndex(err, i+1)
+			return response{}, dsv.AtIndex(err, i+1)
 		}
 	}
 	result, err := c.Batch(r.Context(), ns, ops, &client.WriteOptions{IdempotencyKey: r.Header.Get("Idempotency-Key")})
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	if len(result.Found) == 0 {
 		text, err := json.Marshal(map[string][]dsv.Written{"results": result.Written})
-		return answer{http.StatusOK, text, result.Position}, err
+		return response{http.StatusOK, text, result.Position}, err
 	}
 	text := dsv.AppendList([]byte(`{"results":`), result.Found, func(f dsv.Found) dsv.Secret { return f.Value })
 	for _, f := range result.Found {
 		f.Value.Wipe()
 	}
-	return answer{http.StatusOK, append(text, '}'), result.Position}, nil
+	return response{http.StatusOK, append(text, '}'), result.Position}, nil
 }
 
-func renderEnv(c *client.Client, r *http.Request, body []byte) (answer, error) {
+func renderEnv(c *client.Client, r *http.Request, body []byte) (response, error) {
 	var file struct{ Text string }
 	ns, err := readPost(r, body, &file, "dialect")
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	env, err := c.Env(r.Context(), ns, dsv.EnvRequest{Text: []byte(file.Text), Dialect: r.URL.Query().Get("dialect")}, nil)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	text, err := json.Marshal(env)
-	return answer{http.StatusOK, text, env.Position}, err
+	return response{http.StatusOK, text, env.Position}, err
 }
 
 // readPost decodes a body, and returns the request's namespace.

@@ -22,12 +22,12 @@ import (
 const maxBody = 2 * dsv.MaxBatchBytes
 
 // forwarded are the routes that the pages use. None of them makes a token, which would outlive the relay.
-var forwarded = map[string]route{"GET /v1/": passOn, "POST /v1/ns/{ns}/batch": passOn, "POST /v1/ns/{ns}/env": passOn}
+var forwarded = map[string]route{"GET /v1/": proxy, "POST /v1/ns/{ns}/batch": proxy, "POST /v1/ns/{ns}/env": proxy}
 
 // route gets the cluster's response to a request of a tab that is signed in.
-type route func(c *client.Client, r *http.Request, body []byte) (answer, error)
+type route func(c *client.Client, r *http.Request, body []byte) (response, error)
 
-type answer struct {
+type response struct {
 	status int
 	body   []byte
 	offset dsv.Position
@@ -65,8 +65,8 @@ func New(host, name string, cluster *client.Client) *Relay {
 	if cluster.EndToEnd() {
 		maps.Copy(routes, endToEndRoutes)
 	}
-	for pattern, ask := range routes {
-		rl.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { rl.forward(w, r, ask) })
+	for pattern, handle := range routes {
+		rl.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { rl.forward(w, r, handle) })
 	}
 	return rl
 }
@@ -106,11 +106,11 @@ func (rl *Relay) signIn(w http.ResponseWriter, r *http.Request) {
 }
 
 func (rl *Relay) signOut(w http.ResponseWriter, r *http.Request) {
-	rl.sessions.end(bearer(r))
+	rl.sessions.remove(bearer(r))
 	w.WriteHeader(http.StatusNoContent)
 }
 
-func (rl *Relay) forward(w http.ResponseWriter, r *http.Request, ask route) {
+func (rl *Relay) forward(w http.ResponseWriter, r *http.Request, handle route) {
 	if !rl.sessions.has(bearer(r)) {
 		sendError(w, errNoSession)
 		return
@@ -121,7 +121,7 @@ func (rl *Relay) forward(w http.ResponseWriter, r *http.Request, ask route) {
 		sendError(w, errTooLarge)
 		return
 	}
-	got, err := ask(rl.cluster, r, body)
+	got, err := handle(rl.cluster, r, body)
 	if err != nil {
 		sendError(w, dsv.AsError(err))
 		return
@@ -134,7 +134,7 @@ func (rl *Relay) forward(w http.ResponseWriter, r *http.Request, ask route) {
 }
 
 // proxy forwards a request unchanged. An end-to-end client accepts only requests that read no value and need no gateway.
-func passOn(c *client.Client, r *http.Request, body []byte) (got answer, err error) {
+func proxy(c *client.Client, r *http.Request, body []byte) (got response, err error) {
 	got.status, got.body, err = c.Raw(r.Context(), client.RawRequest{
 		Method:         r.Method,
 		Path:           r.URL.RequestURI(),

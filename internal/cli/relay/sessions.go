@@ -53,7 +53,7 @@ func (s *sessions) has(key string) bool {
 	return s.keys[digestOf(key)]
 }
 
-func (s *sessions) end(key string) {
+func (s *sessions) remove(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.keys, digestOf(key))

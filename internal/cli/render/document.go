@@ -20,7 +20,7 @@ type document struct {
 	isEnv  bool // it is a .env file
 
 	language *language // nil if no parser reads the text
-	told     bool      // the language was detected from a name or the text, and not only from a filter
+	detected bool      // the language was detected from a name or the text, and not only from a filter
 	outline  string
 	fields   []*field
 }
@@ -32,8 +32,8 @@ const maxNesting = 4
 func (d *document) parse(h hints, refs []dotenv.Ref, depth int) error {
 	d.hints, d.nested = h, depth > 0
 	d.isEnv = !d.nested && h.isEnvFile(d.text)
-	told, suggested := h.candidates(d.text)
-	for _, l := range slices.Concat(told, suggested) {
+	detected, suggested := h.candidates(d.text)
+	for _, l := range slices.Concat(detected, suggested) {
 		s := scan{text: d.text}
 		err := l.scan(&s, h)
 		if errors.Is(err, errTooDeep) {
@@ -41,20 +41,20 @@ func (d *document) parse(h hints, refs []dotenv.Ref, depth int) error {
 		}
 		if err == nil {
 			d.language, d.outline = l, s.outline.String()
-			d.told = slices.Contains(told, l)
-			return d.adopt(s.fields, refs, depth)
+			d.detected = slices.Contains(detected, l)
+			return d.attachFields(s.fields, refs, depth)
 		}
 	}
 	return nil
 }
 
 // attachFields gives the fields their references, and parses the documents that are nested in them.
-func (d *document) adopt(fields []*field, refs []dotenv.Ref, depth int) error {
+func (d *document) attachFields(fields []*field, refs []dotenv.Ref, depth int) error {
 	hasFilter := func(p place) bool { return slices.Contains(d.language.filters, p.Filter) }
 	for _, f := range fields {
 		f.places = placesOf(f.text, refs)
 		// Nearly any text parses as a script, so | sh proves the language only for its own word.
-		unproven := d.language == &shellLanguage && !d.told && !slices.ContainsFunc(f.places, hasFilter)
+		unproven := d.language == &shellLanguage && !d.detected && !slices.ContainsFunc(f.places, hasFilter)
 		if unproven || len(f.places) == 0 {
 			continue
 		}
@@ -87,16 +87,16 @@ func (d *document) warnings() (all []dsv.Fault) {
 }
 
 // substitution is what one reference of a document is replaced with.
-type filling struct {
+type substitution struct {
 	place
-	value   string // of the secret, after | b64 and | urlencode
-	meant   string // what the document's parser is to read there
-	written string // the text that is written to achieve that
+	value    string // of the secret, after | b64 and | urlencode
+	intended string // what the document's parser is to read there
+	written  string // the text that is written to achieve that
 
-	quoted    string   // the filter's output, if this parser is the one that removes its quotes
-	usual     bool     // intended can be written here without an escape
-	unchecked bool     // it is left out when the result is parsed again
-	rewrite   *rewrite // replaces the whole field, so that written is not used
+	quoted        string   // the filter's output, if this parser is the one that removes its quotes
+	needsNoEscape bool     // intended can be written here without an escape
+	unchecked     bool     // it is left out when the result is parsed again
+	rewrite       *rewrite // replaces the whole field, so that written is not used
 }
 
 // rewrite replaces a span of a document, for a value that needs other quotes than the template has.
@@ -106,7 +106,7 @@ type rewrite struct {
 }
 
 // filtered returns the value as its filter writes it.
-func (f *filling) filtered() string {
+func (f *substitution) filtered() string {
 	if f.isEncoded() {
 		return f.value
 	}
@@ -115,18 +115,18 @@ func (f *filling) filtered() string {
 }
 
 // substitutions are in the order of their references.
-type fillings []*filling
+type substitutions []*substitution
 
 // of returns the substitution for the reference with that index, or nil.
-func (all fillings) of(index int) *filling {
-	if i, ok := slices.BinarySearchFunc(all, index, func(f *filling, index int) int { return f.index - index }); ok {
+func (all substitutions) of(index int) *substitution {
+	if i, ok := slices.BinarySearchFunc(all, index, func(f *substitution, index int) int { return f.index - index }); ok {
 		return all[i]
 	}
 	return nil
 }
 
 // in returns text with the marker of each of these substitutions replaced by what part returns. Other markers stay.
-func (all fillings) in(text string, part func(*filling) string) string {
+func (all substitutions) in(text string, part func(*substitution) string) string {
 	return substitute(text, func(index int) string {
 		if f := all.of(index); f != nil {
 			return part(f)
@@ -135,21 +135,21 @@ func (all fillings) in(text string, part func(*filling) string) string {
 	})
 }
 
-func meant(f *filling) string   { return f.meant }
-func written(f *filling) string { return f.written }
+func intended(f *substitution) string { return f.intended }
+func written(f *substitution) string  { return f.written }
 
 // fill computes the substitution for each reference. values has the values for the whole template.
-func (d *document) fill(values []string) (all fillings, faults []dsv.Fault) {
+func (d *document) fill(values []string) (all substitutions, faults []dsv.Fault) {
 	for _, p := range d.places {
-		all = append(all, &filling{place: p, value: values[p.index]})
+		all = append(all, &substitution{place: p, value: values[p.index]})
 		if d.isEnv && p.isMisreadInEnv(values[p.index]) {
 			faults = append(faults, p.fault(misreadInEnv+useEnvRender))
 		}
 	}
-	inField := make(map[*filling]bool, len(all))
+	inField := make(map[*substitution]bool, len(all))
 	for _, f := range d.fields {
-		own := lists.Map(f.places, func(p place) *filling { return all.of(p.index) })
-		if slices.ContainsFunc(own, func(x *filling) bool { return x == nil || inField[x] }) {
+		own := lists.Map(f.places, func(p place) *substitution { return all.of(p.index) })
+		if slices.ContainsFunc(own, func(x *substitution) bool { return x == nil || inField[x] }) {
 			continue // Escapes of the template have spelled a marker.
 		}
 		for _, x := range own {
@@ -172,7 +172,7 @@ func (d *document) fill(values []string) (all fillings, faults []dsv.Fault) {
 }
 
 // assemble returns the text with the chosen substitutions applied, and the markers of the others left in place.
-func (d *document) with(all fillings, chosen func(*filling) bool) string {
+func (d *document) assemble(all substitutions, chosen func(*substitution) bool) string {
 	var out strings.Builder
 	done := 0
 	for _, f := range all {
@@ -192,24 +192,24 @@ func (d *document) with(all fillings, chosen func(*filling) bool) string {
 
 // verify parses the result, whose outline must differ from the template's only in the values.
 // It returns a fault for the first reference that breaks this.
-func (d *document) verify(all fillings) []dsv.Fault {
+func (d *document) verify(all substitutions) []dsv.Fault {
 	if d.outline == "" {
 		return nil
 	}
 	brokenUpTo := func(last int) bool {
-		chosen := func(f *filling) bool {
+		chosen := func(f *substitution) bool {
 			if f.rewrite != nil {
 				return f.rewrite.from <= all[last].at
 			}
 			return !f.unchecked && f.at <= all[last].at
 		}
-		expected := all.in(d.outline, func(f *filling) string {
+		expected := all.in(d.outline, func(f *substitution) string {
 			if chosen(f) {
-				return f.meant
+				return f.intended
 			}
 			return marker(f.index)
 		})
-		s := scan{text: d.with(all, chosen)}
+		s := scan{text: d.assemble(all, chosen)}
 		return d.language.scan(&s, d.hints) != nil || s.outline.String() != asUTF8(expected)
 	}
 	last := len(all) - 1

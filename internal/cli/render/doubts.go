@@ -27,31 +27,31 @@ const (
 
 // ReaderWarnings lists the references whose values [Template.Render] writes, but which the reading program may change.
 // No warning contains a part of a value.
-func (t *Template) Doubts(values []string) []dsv.Fault { return t.root.doubts(values) }
+func (t *Template) ReaderWarnings(values []string) []dsv.Fault { return t.root.readerWarnings(values) }
 
-func (d *document) doubts(values []string) (all []dsv.Fault) {
+func (d *document) readerWarnings(values []string) (all []dsv.Fault) {
 	add := func(p place, detail string) {
 		isVouchedFor := p.Filter == dotenv.Raw || p.Filter == dotenv.Text
 		if detail != "" && !isVouchedFor {
 			all = append(all, p.fault(detail))
 		}
 	}
-	isMistaken := !d.told && d.hints.isNamed(otherLanguages())
+	isMistaken := !d.detected && d.hints.isNamed(otherLanguages())
 	parsed := map[int]bool{}
 	for _, f := range d.fields {
 		if f.inner != nil && !f.base64 && !isMistaken {
-			all = append(all, f.inner.doubts(values)...)
+			all = append(all, f.inner.readerWarnings(values)...)
 		}
 		for _, p := range f.places {
 			parsed[p.index] = !isMistaken
 			if !isMistaken {
-				add(p, f.doubt(p, values[p.index]))
+				add(p, f.readerWarning(p, values[p.index]))
 			}
 		}
 	}
 	for _, p := range d.places {
-		if !parsed[p.index] && !d.told && !d.knowsReader(p) {
-			add(p, p.doubtInUnknown(values[p.index]))
+		if !parsed[p.index] && !d.detected && !d.knowsReader(p) {
+			add(p, p.unknownReaderWarning(values[p.index]))
 		}
 	}
 	return all
@@ -59,26 +59,26 @@ func (d *document) doubts(values []string) (all []dsv.Fault) {
 
 // knowsReader reports whether the name of a file that no parser has read shows how its reader will treat this reference.
 func (d *document) knowsReader(p place) bool {
-	if d.isEnv || d.hints.isNamed(ownEscapes) {
+	if d.isEnv || d.hints.isNamed(customEscapeFiles) {
 		return p.addsQuotes() || p.Encoded
 	}
 	return d.hints.isNamed(yamlLanguage.files) || d.hints.isNamed(tomlLanguage.files) || d.hints.isNamed(jsonFiles)
 }
 
 // readerWarning says how the reader of the field may change the value at p, or returns "".
-func (f *field) doubt(p place, value string) string {
+func (f *field) readerWarning(p place, value string) string {
 	isUnknownFile := f.block && f.inner == nil && !f.isWhole() && (p.addsQuotes() || strings.Contains(f.name, "."))
 	switch {
 	case f.base64 && p.Filter != dotenv.Base64:
 		return decodedAsBase64
 	case isUnknownFile, f.anyINI && p.Encoded:
-		return p.doubtInUnknown(value)
+		return p.unknownReaderWarning(value)
 	}
 	return ""
 }
 
 // unknownReaderWarning says what an unknown reader may change in the value, or returns "".
-func (p place) doubtInUnknown(value string) string {
+func (p place) unknownReaderWarning(value string) string {
 	isComment := strings.HasPrefix(strings.TrimSpace(p.before), "# ")
 	switch {
 	case isComment, p.Encoded && !strings.Contains(value, "%"), ordinaryValue().MatchString(value):

@@ -27,8 +27,8 @@ func (h hints) isEnvFile(text string) bool {
 	if !h.isNamed(envFiles) || h.isNamed(codeFiles) {
 		return false
 	}
-	told, _ := h.candidates(text)
-	return len(told) == 0
+	detected, _ := h.candidates(text)
+	return len(detected) == 0
 }
 
 // isMisreadInEnv reports whether the filter puts double quotes around the value of a line like NAME=value, in which a

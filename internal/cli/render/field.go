@@ -28,7 +28,7 @@ type field struct {
 	anyINI          bool // It is an unknown reader of INI.
 
 	// write sets written or rewrite from intended. It returns why it cannot, or "".
-	write func(fillings) string
+	write func(substitutions) string
 
 	isComment     bool
 	closer        string // of a comment that does not end with its line
@@ -98,14 +98,14 @@ func (f *field) innerHints(outer *language) (h hints, ok bool) {
 }
 
 // fill computes the substitutions for the field's references. own has them, as elements of the substitutions of d.
-func (f *field) fill(d *document, own fillings, values []string) (faults []dsv.Fault) {
-	var inner fillings
+func (f *field) fill(d *document, own substitutions, values []string) (faults []dsv.Fault) {
+	var inner substitutions
 	if f.inner != nil {
 		if inner, faults = f.inner.fill(values); len(faults) > 0 {
 			return faults
 		}
 	}
-	var checked fillings
+	var checked substitutions
 	for i, x := range own {
 		var detail string
 		switch {
@@ -116,13 +116,13 @@ func (f *field) fill(d *document, own fillings, values []string) (faults []dsv.F
 		default:
 			checked = append(checked, x)
 			if inner != nil {
-				x.meant = inner[i].written
+				x.intended = inner[i].written
 			} else {
-				detail = f.mean(x, f.places[i], d.language)
+				detail = f.setIntended(x, f.places[i], d.language)
 			}
-			x.usual = x.takes(x.meant)
+			x.needsNoEscape = x.fitsUnescaped(x.intended)
 			if detail == "" {
-				detail = f.expanded(x, f.places[i], d.language)
+				detail = f.expansionFault(x, f.places[i], d.language)
 			}
 		}
 		if detail != "" {
@@ -137,7 +137,7 @@ func (f *field) fill(d *document, own fillings, values []string) (faults []dsv.F
 		detail = "has a value that needs other quotes than its string has: put that whole string in double quotes"
 	}
 	if detail != "" {
-		culprit := max(0, slices.IndexFunc(checked, func(x *filling) bool { return !x.usual }))
+		culprit := max(0, slices.IndexFunc(checked, func(x *substitution) bool { return !x.needsNoEscape }))
 		return []dsv.Fault{checked[culprit].fault(detail)}
 	}
 	return nil
@@ -145,8 +145,8 @@ func (f *field) fill(d *document, own fillings, values []string) (faults []dsv.F
 
 // setIntended sets what the parser of language l is to read for a reference at p in the field's text.
 // It returns why it cannot, or "".
-func (f *field) mean(x *filling, p place, l *language) string {
-	x.meant = x.value
+func (f *field) setIntended(x *substitution, p place, l *language) string {
+	x.intended = x.value
 	isOwn := slices.Contains(l.filters, p.Filter)
 	switch {
 	case p.Encoded, p.Filter == dotenv.Text:
@@ -156,19 +156,19 @@ func (f *field) mean(x *filling, p place, l *language) string {
 	case p.Filter == dotenv.Base64:
 		return ""
 	case p.Filter == "":
-		return f.misfit(x, p)
+		return f.embeddingFault(x, p)
 	case p.addsQuotes() && f.isBare(p):
 		x.quoted = x.filtered()
 		return ""
 	case f.innerReads(p, isOwn):
-		x.meant = x.filtered()
+		x.intended = x.filtered()
 		if p.addsQuotes() && p.quote != 0 {
 			return notInQuotes
 		}
 		return ""
 	case p.addsQuotes() && (!isOwn || f.block && !f.isWhole()):
 		return quotesStay
-	case !isOwn && !f.isWhole() && !p.takes(x.value) && (p.Filter != dotenv.XML || x.filtered() != x.value):
+	case !isOwn && !f.isWhole() && !p.fitsUnescaped(x.value) && (p.Filter != dotenv.XML || x.filtered() != x.value):
 		return "has a filter of another language than " + l.name + ": use | text"
 	case p.Filter != dotenv.XML && inURL(p) && !isUnreserved(x.value):
 		return needsURLEncode
@@ -206,7 +206,7 @@ var (
 	isUnreserved = regexp.MustCompile(`^[\w.~-]*$`).MatchString
 
 	// inertValue matches a value that has nothing which a shell or a list takes for syntax.
-	mild = lazy.Regexp(`^[\pL\pN_/+][\pL\pN_./+=:@!~^-]*$`)
+	inertValue = lazy.Regexp(`^[\pL\pN_/+][\pL\pN_./+=:@!~^-]*$`)
 )
 
 const needsURLEncode = "is a part of a URL, in which some of its characters mean something: use | urlencode, " +
@@ -216,16 +216,16 @@ func inURL(p place) bool { return urlBefore.MatchString(p.before) }
 
 // embeddingFault says why a value without a filter could change the rest of the field's text, or returns "".
 // That text may be a URL, a command or a connection string, whose syntax is unknown.
-func (f *field) misfit(x *filling, p place) string {
+func (f *field) embeddingFault(x *substitution, p place) string {
 	around := p.before + p.after
 	isAll := len(strings.TrimSuffix(f.text, "\n")) == len(around)+markerSize
 	sharesPunctuation := func(r rune) bool { return strings.ContainsRune("/+=:@!~^", r) && strings.ContainsRune(around, r) }
 	switch {
-	case f.isWhole(), x.takes(x.value):
+	case f.isWhole(), x.fitsUnescaped(x.value):
 		return ""
 	case inURL(p):
 		return needsURLEncode
-	case p.takes(x.value), mild().MatchString(x.value) && !strings.ContainsFunc(x.value, sharesPunctuation):
+	case p.fitsUnescaped(x.value), inertValue().MatchString(x.value) && !strings.ContainsFunc(x.value, sharesPunctuation):
 		return ""
 	case f.command != noCommand:
 		return "is a part of a command, which its value could change: use | sh, or | text if no shell reads it"
@@ -241,11 +241,11 @@ func (f *field) misfit(x *filling, p place) string {
 }
 
 // expansionFault says why the reading program may expand the value after parsing, or returns "".
-func (f *field) expanded(x *filling, p place, l *language) string {
+func (f *field) expansionFault(x *substitution, p place, l *language) string {
 	switch {
-	case (f.spring || f.compose) && openDefault.MatchString(p.before) && strings.ContainsAny(x.meant, "${}\n"):
+	case (f.spring || f.compose) && openDefault.MatchString(p.before) && strings.ContainsAny(x.intended, "${}\n"):
 		return "is the default of a variable, which cannot hold its value: write the reference alone"
-	case f.spring && springVariable.MatchString(x.meant):
+	case f.spring && springVariable.MatchString(x.intended):
 		return "has a value with ${...} or #{...}, which Spring expands, and has no escape for in all its versions: store another value"
 	case f.block && p.isMisreadInEnv(x.value) && hintsOf(nil, f.name).isEnvFile(f.text):
 		return misreadInEnv + "use | sh, whose single quotes Compose and a shell take literally"

@@ -64,7 +64,7 @@ var optionFiles = extension(`cnf`)
 
 // iniReaderOf returns the reader that a filter, a name or the text indicates, or nil.
 func iniReaderOf(text string, h hints) *iniReader {
-	for _, tells := range []func(iniReader) bool{
+	for _, matches := range []func(iniReader) bool{
 		func(r iniReader) bool { return h.uses(r.filter) },
 		func(r iniReader) bool { return h.isNamed(r.files) },
 		func(r iniReader) bool { return r.content != nil && r.content.MatchString(text) },
@@ -72,7 +72,7 @@ func iniReaderOf(text string, h hints) *iniReader {
 			return r.filter == dotenv.MySQL && h.isNamed(optionFiles) && strings.Contains(text, "[client]")
 		},
 	} {
-		if i := slices.IndexFunc(iniReaders, tells); i >= 0 {
+		if i := slices.IndexFunc(iniReaders, matches); i >= 0 {
 			return &iniReaders[i]
 		}
 	}
@@ -135,7 +135,7 @@ func (s *scan) addINI(from int, rest string, reader *iniReader) {
 		if reader.joins && !strings.ContainsAny(v.raw, `"'`) && strings.Count(v.raw, markerPrefix) == 1 {
 			f.bare = func(int) bool { return true }
 		}
-		f.write = func(all fillings) string { return reader.write(v, all) }
+		f.write = func(all substitutions) string { return reader.write(v, all) }
 	} else {
 		f.write = writeAnyINI
 		f.anyINI = true
@@ -146,17 +146,17 @@ func (s *scan) addINI(from int, rest string, reader *iniReader) {
 }
 
 // portableINIValue matches a value that no common reader of INI misreads. PHP reports a syntax error for some of them.
-var agreed = lazy.Regexp(`^[\pL\pN_/+@*.-]([\pL\pN_ ./+=:@!~*?<>-]*[\pL\pN_./+=:@!~*?<>-])?$`)
+var portableINIValue = lazy.Regexp(`^[\pL\pN_/+@*.-]([\pL\pN_ ./+=:@!~*?<>-]*[\pL\pN_./+=:@!~*?<>-])?$`)
 
 // writeAnyINI is field.write for an unknown reader.
-func writeAnyINI(all fillings) string {
+func writeAnyINI(all substitutions) string {
 	for _, f := range all {
-		f.written = f.meant
+		f.written = f.intended
 		switch {
 		case f.quoted != "" && f.onlyQuoted():
 			f.written = f.quoted
-		case f.quoted == "" && (f.usual || f.meant == "" || agreed().MatchString(f.meant)):
-		case f.Filter == dotenv.Text && isOneLine(f.meant) && strings.TrimSpace(f.meant) == f.meant:
+		case f.quoted == "" && (f.needsNoEscape || f.intended == "" || portableINIValue().MatchString(f.intended)):
+		case f.Filter == dotenv.Text && isOneLine(f.intended) && strings.TrimSpace(f.intended) == f.intended:
 		case f.Filter == dotenv.Text:
 			return "has a value that the rest of a line cannot hold: use | b64, or store another value"
 		default:
@@ -167,26 +167,26 @@ func writeAnyINI(all fillings) string {
 }
 
 // write leaves a value unchanged if the reader takes it literally, and otherwise puts it in the reader's quotes.
-func (r *iniReader) write(v iniValue, all fillings) string {
+func (r *iniReader) write(v iniValue, all substitutions) string {
 	first := all[0]
-	asItIs := true
+	unchanged := true
 	for _, f := range all {
-		if r.refuses.MatchString(f.meant) || r.filter == dotenv.ConfigParser && needsEscape(f.meant) {
+		if r.refuses.MatchString(f.intended) || r.filter == dotenv.ConfigParser && needsEscape(f.intended) {
 			return "has a value that " + r.name + " cannot read from a line of INI: use | b64, or store another value"
 		}
-		f.written = f.meant
-		asItIs = asItIs && f.usual && (f.quote == 0 || v.quote != "" || dotenv.FitsAnywhere([]byte(f.meant)))
+		f.written = f.intended
+		unchanged = unchanged && f.needsNoEscape && (f.quote == 0 || v.quote != "" || dotenv.FitsAnywhere([]byte(f.intended)))
 	}
 	isSpecial := func(raw string) bool { return r.special != nil && r.special.MatchString(raw) }
 	switch {
 	case first.quoted != "" && first.onlyQuoted() && strings.Contains(r.removes, first.quoted[:1]) && !isSpecial(first.quoted):
 		first.written = first.quoted
 		return ""
-	case asItIs && first.quoted == "" && !slices.ContainsFunc(all, func(f *filling) bool { return isSpecial(v.quote + f.meant + v.quote) }):
+	case unchanged && first.quoted == "" && !slices.ContainsFunc(all, func(f *substitution) bool { return isSpecial(v.quote + f.intended + v.quote) }):
 		return ""
 	}
 	for _, f := range all {
-		f.written = r.escape(f.meant)
+		f.written = r.escape(f.intended)
 	}
 	switch {
 	case v.quote == r.quote:

@@ -85,7 +85,7 @@ func (s *scan) addJSON(from int, raw string) {
 	if !isString {
 		text = raw
 	}
-	s.note(asUTF8(text))
+	s.addToOutline(asUTF8(text))
 	if !hasMarker(raw) || !isString && strings.ContainsAny(raw, `"'`) {
 		return
 	}

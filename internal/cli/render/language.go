@@ -52,7 +52,7 @@ type scan struct {
 }
 
 // addToOutline appends pieces to the outline.
-func (s *scan) note(pieces ...string) {
+func (s *scan) addToOutline(pieces ...string) {
 	for _, piece := range pieces {
 		s.outline.WriteByte(0)
 		s.outline.WriteString(piece)
@@ -85,27 +85,27 @@ func (h hints) isNamed(files *regexp.Regexp) bool {
 }
 
 // candidates lists the languages that are detected from a name or the text, and then those that only a filter suggests.
-func (h hints) candidates(text string) (told, suggested []*language) {
+func (h hints) candidates(text string) (detected, suggested []*language) {
 	for _, name := range h.names {
-		position := func(l *language) int { return append(l.files.FindStringIndex(name), -1)[0] }
-		last := slices.MaxFunc(languages, func(a, b *language) int { return position(a) - position(b) })
-		if position(last) >= 0 && !slices.Contains(told, last) {
-			told = append(told, last)
+		matchIndex := func(l *language) int { return append(l.files.FindStringIndex(name), -1)[0] }
+		last := slices.MaxFunc(languages, func(a, b *language) int { return matchIndex(a) - matchIndex(b) })
+		if matchIndex(last) >= 0 && !slices.Contains(detected, last) {
+			detected = append(detected, last)
 		}
 	}
-	if h.isNamed(ownEscapes) || len(told) > 0 && told[0] == &yamlLanguage { // Much of these would parse as a script.
-		return told, nil
+	if h.isNamed(customEscapeFiles) || len(detected) > 0 && detected[0] == &yamlLanguage { // Much of these would parse as a script.
+		return detected, nil
 	}
 	for _, l := range languages {
 		switch {
-		case slices.Contains(told, l):
+		case slices.Contains(detected, l):
 		case l.begins != nil && l.begins(text):
-			told = append(told, l)
+			detected = append(detected, l)
 		case slices.ContainsFunc(l.filters, h.uses):
 			suggested = append(suggested, l)
 		}
 	}
-	return told, suggested
+	return detected, suggested
 }
 
 // asUTF8 replaces each byte that is not UTF-8 by a letter, for a parser that would refuse it. Offsets stay.

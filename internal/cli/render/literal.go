@@ -24,25 +24,25 @@ type literal struct {
 var keptNumber = regexp.MustCompile(`^(true|false|0|-?[1-9][0-9]{0,17}|-?(0|[1-9][0-9]*)\.[0-9]+|[1-9](\.[0-9]+)?e-[0-9]+)$`)
 
 // write keeps the template's quotes if the values can be written in them, and else changes to double quotes.
-func (l literal) write(all fillings) string {
+func (l literal) write(all substitutions) string {
 	for _, f := range all {
-		if !utf8.ValidString(f.meant) {
+		if !utf8.ValidString(f.intended) {
 			return cannotHold(l.language)
 		}
 	}
 	first := all[0]
 	isBare := len(l.raw) == markerSize
 	if first.quoted != "" {
-		if got, ok := l.read(first.quoted); ok && got == first.meant {
+		if got, ok := l.read(first.quoted); ok && got == first.intended {
 			first.written = first.quoted
 			return ""
 		}
 	}
 	wantsString := isBare && (first.quoted != "" || first.Filter == dotenv.Text && !first.Encoded)
-	if !wantsString && (l.holds(all, nil) || l.escape != nil && l.holds(all, l.escape)) {
+	if !wantsString && (l.tryWrite(all, nil) || l.escape != nil && l.tryWrite(all, l.escape)) {
 		return ""
 	}
-	quoted := doubleQuoted(all.in(l.text, meant))
+	quoted := doubleQuoted(all.in(l.text, intended))
 	if isBare {
 		first.written = quoted
 		return ""
@@ -55,11 +55,11 @@ func (l literal) write(all fillings) string {
 }
 
 // tryWrite writes the values with that escape, or with none, and reports whether they are read back correctly.
-func (l literal) holds(all fillings, escape func(string) string) bool {
+func (l literal) tryWrite(all substitutions, escape func(string) string) bool {
 	for _, f := range all {
-		f.written = f.meant
+		f.written = f.intended
 		if escape != nil {
-			f.written = escape(f.meant)
+			f.written = escape(f.intended)
 		}
 		if needsEscape(f.written) {
 			return false
@@ -67,7 +67,7 @@ func (l literal) holds(all fillings, escape func(string) string) bool {
 	}
 	template, parsed := l.read(l.raw)
 	got, ok := l.read(all.in(l.raw, written))
-	return parsed && ok && got == all.in(template, meant)
+	return parsed && ok && got == all.in(template, intended)
 }
 
 // needsEscape reports whether a text has a character that parsers refuse, or differ about, unless it is escaped.

@@ -140,7 +140,7 @@ func (p place) fillsQuotes() bool {
 }
 
 // fitsUnescaped reports whether a value can be written here without an escape, and cannot break out in any common syntax.
-func (p place) takes(value string) bool {
+func (p place) fitsUnescaped(value string) bool {
 	switch {
 	case p.Encoded:
 		return true

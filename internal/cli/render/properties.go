@@ -35,7 +35,7 @@ func scanProperties(s *scan, h hints) error {
 			value, separated := line[len(key[0]):], key[1] != ""
 			s.fields = append(s.fields, &field{
 				text: value, bare: bareIfWhole(value), expands: bracedVariable, spring: spring,
-				write: func(all fillings) string { return writeProperties(all, separated) },
+				write: func(all substitutions) string { return writeProperties(all, separated) },
 			})
 		}
 	}
@@ -61,14 +61,14 @@ var propertyEscapes = map[rune]string{'\\': `\\`, '\n': `\n`, '\r': `\r`, '\t': 
 
 // writeProperties writes ASCII only, because some programs read these files as ISO 8859-1 and others as UTF-8.
 // Unless = or : has separated the key, a value must not begin with one.
-func writeProperties(all fillings, separated bool) string {
+func writeProperties(all substitutions, separated bool) string {
 	for _, f := range all {
-		if !utf8.ValidString(f.meant) {
+		if !utf8.ValidString(f.intended) {
 			return cannotHold("a properties file")
 		}
 		var out strings.Builder
-		for at, r := range f.meant {
-			atEdge := (at == 0 || at == len(f.meant)-1) && !f.usual
+		for at, r := range f.intended {
+			atEdge := (at == 0 || at == len(f.intended)-1) && !f.needsNoEscape
 			switch {
 			case propertyEscapes[r] != "":
 				out.WriteString(propertyEscapes[r])

@@ -16,7 +16,7 @@ type dialect struct {
 	file    string
 	filters []string // that a template may have, besides none
 	advice  string   // the filter that a refusal is to name, and that is right for this reader
-	spots   []spot
+	states  []spot
 
 	// cannotHold reports whether a refusal that advises | b64 or another value is right.
 	cannotHold func(value string) bool
@@ -26,11 +26,11 @@ func notUTF8(value string) bool { return !utf8.ValidString(value) }
 
 func notALine(value string) bool { return strings.ContainsAny(value, "\r\n") }
 
-func whole(texts ...string) (spots []spot) {
+func whole(texts ...string) (states []spot) {
 	for _, text := range texts {
-		spots = append(spots, spot{text, "VALUE"})
+		states = append(states, spot{text, "VALUE"})
 	}
-	return spots
+	return states
 }
 
 var (
@@ -82,10 +82,10 @@ var (
 	configParserDialect = dialect{"c.ini", nil, "configparser", iniSpots, func(v string) bool { return !isOneLine(v) || strings.TrimSpace(v) != v }}
 )
 
-func inService(spots ...spot) []spot { return behind("services:\n  s:\n    image: i\n    ", spots) }
+func inService(states ...spot) []spot { return behind("services:\n  s:\n    image: i\n    ", states) }
 
-func behind(prefix string, spots []spot) (out []spot) {
-	for _, s := range spots {
+func behind(prefix string, states []spot) (out []spot) {
+	for _, s := range states {
 		out = append(out, spot{prefix + s.text + "\n", s.want})
 	}
 	return out
@@ -119,7 +119,7 @@ type sample struct{ template, value, text, want string }
 // samples renders each value at each spot with each filter. After a refusal it does as that advises.
 func (d dialect) samples(t *testing.T, values []string) (all []sample) {
 	seen := map[string]bool{}
-	for _, s := range d.spots {
+	for _, s := range d.states {
 		for _, filter := range append([]string{""}, d.filters...) {
 			for _, value := range values {
 				if got, ok := d.follow(t, s, filter, value); ok && !seen[got.text+got.want] {

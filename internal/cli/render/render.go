@@ -90,12 +90,12 @@ func mark(text []byte, refs []dotenv.Ref) string {
 // References lists the references in the order of the text.
 func (t *Template) References() []dotenv.Ref { return slices.Clone(t.refs) }
 
-var glued = regexp.MustCompile(`\w(secret\([\w./:@#%-]+)[ |)]`)
+var gluedReference = regexp.MustCompile(`\w(secret\([\w./:@#%-]+)[ |)]`)
 
 // Warnings lists what is rendered as it is written, but may not be meant so.
 func (t *Template) Warnings() []dsv.Fault {
 	line, at := 1, 0
-	warnings := lists.FilterMap(glued.FindAllSubmatchIndex(t.text, dotenv.MaxSecret), func(m []int) (dsv.Fault, bool) {
+	warnings := lists.FilterMap(gluedReference.FindAllSubmatchIndex(t.text, dotenv.MaxSecret), func(m []int) (dsv.Fault, bool) {
 		_, filled := slices.BinarySearchFunc(t.refs, m[2], func(r dotenv.Ref, at int) int {
 			from, _ := r.Span()
 			return from - at
@@ -140,11 +140,11 @@ func (t *Template) Values(lookup func(dotenv.Ref) (dsv.Secret, bool)) (values []
 
 // Render returns the text with those values, or else faults.
 func (t *Template) Render(values []string) ([]byte, []dsv.Fault) {
-	fillings, faults := t.root.fill(values)
+	subs, faults := t.root.fill(values)
 	if len(faults) > 0 {
 		return nil, faults
 	}
-	return t.encode(t.root.with(fillings, func(*filling) bool { return true })), nil
+	return t.encode(t.root.assemble(subs, func(*substitution) bool { return true })), nil
 }
 
 func cannotHold(language string) string {

@@ -239,7 +239,7 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
-func TestDoubts(t *testing.T) {
+func TestReaderWarnings(t *testing.T) {
 	const secret = "apiVersion: v1\nkind: Secret\n"
 	const configMap = "apiVersion: v1\nkind: ConfigMap\n"
 	for _, c := range []struct{ name, text, value, want string }{
@@ -277,7 +277,7 @@ func TestDoubts(t *testing.T) {
 		template, _ := Parse([]byte(c.text), c.name)
 		values, _ := template.Values(func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte(c.value)), true })
 		got := ""
-		for _, doubt := range template.Doubts(values) {
+		for _, doubt := range template.ReaderWarnings(values) {
 			got += doubt.Detail
 		}
 		if got != c.want {
@@ -306,7 +306,7 @@ func TestXMLStaysInUTF16(t *testing.T) {
 func FuzzTemplate(f *testing.F) {
 	dialects := []dialect{yamlDialect, composeDialect, jsonDialect, tomlDialect, xmlDialect, propertiesDialect, shellDialect, mysqlDialect, phpDialect}
 	for i, d := range dialects {
-		for _, s := range d.spots {
+		for _, s := range d.states {
 			f.Add(uint8(i), strings.ReplaceAll(s.text, "REF", "secret(A | text)"), "a'\"\n$ #")
 		}
 	}

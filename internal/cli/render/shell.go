@@ -40,10 +40,10 @@ func (r shallowReader) Read(p []byte) (int, error) {
 // shellScan is the state of a scan of a script at one node.
 type shellScan struct {
 	*scan
-	word    *shellWord
-	quoting quoting
-	fragile bool // Backquotes or ${...} process the text before its quoting applies.
-	strict  bool // The text is a number, a pattern or a name.
+	word           *shellWord
+	quoting        quoting
+	isPreprocessed bool // Backquotes or ${...} process the text before its quoting applies.
+	strict         bool // The text is a number, a pattern or a name.
 
 	stmt     *syntax.Stmt
 	redirect *syntax.Redirect
@@ -52,9 +52,9 @@ type shellScan struct {
 
 // shellWord is a word while it is read.
 type shellWord struct {
-	node  *syntax.Word
-	text  strings.Builder // with an x for each variable and command
-	spots map[int]shellScan
+	node   *syntax.Word
+	text   strings.Builder // with an x for each variable and command
+	states map[int]shellScan
 }
 
 func scanShell(s *scan, _ hints) error {
@@ -93,7 +93,7 @@ func (s shellScan) enter(n syntax.Node) shellScan {
 		s.quoting = doubleQuotes
 		return s
 	case *syntax.SglQuoted:
-		s.fragile = s.fragile || s.quoting != unquoted
+		s.isPreprocessed = s.isPreprocessed || s.quoting != unquoted
 		s.quoting = singleQuotes
 		if n.Dollar {
 			s.quoting = dollarQuotes
@@ -104,7 +104,7 @@ func (s shellScan) enter(n syntax.Node) shellScan {
 		s.addText(n.Value)
 		return s
 	}
-	s.note(fmt.Sprintf("%T", n), "")
+	s.addToOutline(fmt.Sprintf("%T", n), "")
 	if s.word != nil {
 		s.word.text.WriteByte('x')
 		s.word = nil
@@ -117,10 +117,10 @@ func (s shellScan) enter(n syntax.Node) shellScan {
 	case *syntax.Redirect:
 		s.redirect = n
 	case *syntax.CmdSubst:
-		s.fragile = s.fragile || n.Backquotes
+		s.isPreprocessed = s.isPreprocessed || n.Backquotes
 	case *syntax.ParamExp:
 		isDefault := n.Exp != nil && n.Exp.Op <= syntax.AssignUnsetOrNull
-		s.fragile = s.fragile || s.quoting != unquoted
+		s.isPreprocessed = s.isPreprocessed || s.quoting != unquoted
 		s.strict = s.strict || !isDefault && (s.quoting != unquoted || n.Index != nil || n.Slice != nil)
 		s.redirect = nil
 	case *syntax.ArithmExp, *syntax.ArithmCmd, *syntax.LetClause, *syntax.CStyleLoop, *syntax.ExtGlob:
@@ -158,23 +158,23 @@ func (s shellScan) addText(raw string) {
 	}
 	s.word.text.WriteString(text)
 	for _, index := range markersIn(text) {
-		if s.word.spots == nil {
-			s.word.spots = map[int]shellScan{}
+		if s.word.states == nil {
+			s.word.states = map[int]shellScan{}
 		}
-		s.word.spots[index] = s
+		s.word.states[index] = s
 	}
 }
 
 func (s shellScan) addWord() {
-	spots := s.word.spots
-	if spots == nil {
+	states := s.word.states
+	if states == nil {
 		return
 	}
 	f := &field{text: s.word.text.String(), block: s.quoting == hereDocument || s.quoting == literalHereDocument}
-	f.bare = func(index int) bool { return spots[index].quoting == unquoted }
-	f.write = func(all fillings) string {
+	f.bare = func(index int) bool { return states[index].quoting == unquoted }
+	f.write = func(all substitutions) string {
 		for _, x := range all {
-			if detail := spots[x.index].write(x, f.isWhole()); detail != "" {
+			if detail := states[x.index].write(x, f.isWhole()); detail != "" {
 				return detail
 			}
 		}

@@ -72,21 +72,21 @@ func needsNoQuotes(before, value string) bool {
 }
 
 // write fills a reference that stands at this node. isWhole says that it is all of its word.
-func (s shellScan) write(f *filling, isWhole bool) string {
-	value := f.meant
+func (s shellScan) write(f *substitution, isWhole bool) string {
+	value := f.intended
 	f.written = s.quoting.escape(value)
 	inHereDocument := s.quoting == hereDocument || s.quoting == literalHereDocument
 	switch {
 	case strings.Contains(value, "\x00"):
 		return cannotHold("a shell")
-	case s.strict && !dotenv.FitsAnywhere([]byte(value)), s.fragile && strings.ContainsAny(value, "\\$`\"'}\n"):
+	case s.strict && !dotenv.FitsAnywhere([]byte(value)), s.isPreprocessed && strings.ContainsAny(value, "\\$`\"'}\n"):
 		return "stands in backquotes, arithmetic or ${...}, which would change its value: assign it to a variable first"
 	case inHereDocument && s.breaksHereDocument(value):
 		return "has a value that would end its here-document, or lose a tab there: assign it to a variable first"
 	case s.quoting != unquoted:
 	case f.quoted != "" && (f.Filter == dotenv.Shell || readsAs(f.quoted, value)):
 		f.written = f.quoted
-	case f.quoted == "" && (f.usual || s.strict) && needsNoQuotes(f.before, value) && (value != "" || !isWhole):
+	case f.quoted == "" && (f.needsNoEscape || s.strict) && needsNoQuotes(f.before, value) && (value != "" || !isWhole):
 		f.written = value
 	}
 	return ""

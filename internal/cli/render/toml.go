@@ -35,18 +35,18 @@ func (s *scan) addTOML(n *unstable.Node, key string) {
 				key = string(parts.Node().Data)
 			}
 		}
-		s.note(n.Kind.String())
+		s.addToOutline(n.Kind.String())
 		for children := n.Children(); children.Next(); {
 			s.addTOML(children.Node(), key)
 		}
-		s.note("end")
+		s.addToOutline("end")
 	case unstable.Key: // A value may hold several parts of a dotted key.
 		s.outline.WriteString("." + text)
 		if raw != text {
 			s.addTOMLString(from, raw, text, "")
 		}
 	default:
-		s.note(text)
+		s.addToOutline(text)
 		s.addTOMLString(from, raw, text, key)
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 var (
 	// customEscapeFiles matches the names of files that accept the quotes of JSON, but not its escapes.
-	ownEscapes = regexp.MustCompile(`^nginx\.conf(\.|$)`)
+	customEscapeFiles = regexp.MustCompile(`^nginx\.conf(\.|$)`)
 
 	// startsValue is what stands before a whole value of YAML, or of an assignment in one of its blocks.
 	startsValue = regexp.MustCompile(`(^\s*|[:?=-]\s+|["\]]:|[\[,{(]\s*)$`)
@@ -24,8 +24,8 @@ const (
 )
 
 // fillUnparsed fills a reference that lies in no parsed field, judging by its line alone. It returns why it cannot, or "".
-func (d *document) fillUnparsed(f *filling) string {
-	f.meant, f.written = f.value, f.filtered()
+func (d *document) fillUnparsed(f *substitution) string {
+	f.intended, f.written = f.value, f.filtered()
 	f.unchecked = f.Filter == dotenv.Raw || f.addsQuotes()
 	inYAML := d.hints.isNamed(yamlLanguage.files)
 	isComment := f.commented && (inYAML && d.language == nil || d.language == &yamlLanguage)
@@ -38,7 +38,7 @@ func (d *document) fillUnparsed(f *filling) string {
 		return joinedBase64
 	case f.addsQuotes():
 		return d.misquoted(f, inYAML)
-	case f.Filter == dotenv.XML, f.takes(f.value):
+	case f.Filter == dotenv.XML, f.fitsUnescaped(f.value):
 		return ""
 	case f.value == "":
 		return "is empty: put it in quotes, or quote it with a filter"
@@ -65,7 +65,7 @@ func notParsed(language string, filter dotenv.Filter) string {
 }
 
 // misquoted says why the quotes of a filter would not give the value, or returns "".
-func (d *document) misquoted(f *filling, inYAML bool) string {
+func (d *document) misquoted(f *substitution, inYAML bool) string {
 	switch {
 	case f.quote != 0:
 		return notInQuotes
@@ -76,7 +76,7 @@ func (d *document) misquoted(f *filling, inYAML bool) string {
 			"make it a whole value, as in NAME: secret(KEY | yaml)"
 	case d.hints.isNamed(composeFiles) && composeVariable.MatchString(f.value):
 		return "has a $, which Compose expands, in a file that does not parse as YAML: mend the file"
-	case d.hints.isNamed(ownEscapes) && !f.onlyQuoted():
+	case d.hints.isNamed(customEscapeFiles) && !f.onlyQuoted():
 		return "has a value that its filter cannot quote for nginx, which would read another: " +
 			"write the quotes that your program needs, with | raw between them, or store a value of letters and digits"
 	}
@@ -84,14 +84,14 @@ func (d *document) misquoted(f *filling, inYAML bool) string {
 }
 
 // onlyQuoted reports whether the filter adds nothing but two quotes, between which no variable can begin.
-func (f *filling) onlyQuoted() bool {
+func (f *substitution) onlyQuoted() bool {
 	return len(f.filtered()) == len(f.value)+len(`""`) && !strings.ContainsAny(f.value, `$\`)
 }
 
 const endsComment = "stands in a comment, and its value would end that comment: remove the line"
 
 // fillComment fills a reference in a comment that ends with closer, or with its line if that is empty.
-func fillComment(f *filling, closer string) string {
+func fillComment(f *substitution, closer string) string {
 	f.written, f.unchecked = f.filtered(), true
 	closes := strings.Contains(f.written, "\n")
 	if closer != "" {

@@ -71,7 +71,7 @@ func scanXML(s *scan, _ hints) error {
 	text := asUTF8(s.text[len(declaration):]) // Go's parser knows neither other encodings nor version 1.1.
 	d := xml.NewDecoder(strings.NewReader(text))
 	d.Strict = false // for the entities of a DTD
-	s.note(declaration)
+	s.addToOutline(declaration)
 	for {
 		from := d.InputOffset()
 		token, err := d.RawToken()
@@ -87,15 +87,15 @@ func scanXML(s *scan, _ hints) error {
 			s.outline.Write(token)
 			x.add(string(token), strings.HasPrefix(text[from:], "<![CDATA["), nil)
 		case xml.StartElement:
-			s.note("<", token.Name.Space, token.Name.Local)
+			s.addToOutline("<", token.Name.Space, token.Name.Local)
 			bare := bareAttributes(text[from:d.InputOffset()])
 			for _, a := range token.Attr {
-				s.note(a.Name.Space, a.Name.Local, a.Value)
+				s.addToOutline(a.Name.Space, a.Name.Local, a.Value)
 				x.add(a.Value, false, bare)
 			}
-			s.note(">")
+			s.addToOutline(">")
 		default:
-			s.note(fmt.Sprintf("%T%s", token, token), "")
+			s.addToOutline(fmt.Sprintf("%T%s", token, token), "")
 		}
 	}
 }
@@ -123,24 +123,24 @@ func (x xmlScan) add(text string, inCDATA bool, bare map[int]bool) {
 	if !hasMarker(text) {
 		return
 	}
-	write := func(all fillings) string {
-		closesCDATA := inCDATA && strings.Contains(all.in(text, meant), "]]>")
+	write := func(all substitutions) string {
+		closesCDATA := inCDATA && strings.Contains(all.in(text, intended), "]]>")
 		for _, f := range all {
-			escaped, representable := x.escape(f.meant)
-			holdsItself := !strings.ContainsFunc(f.meant, x.needsReference) && !strings.Contains(f.meant, "\r")
+			escaped, representable := x.escape(f.intended)
+			holdsItself := !strings.ContainsFunc(f.intended, x.needsReference) && !strings.Contains(f.intended, "\r")
 			switch {
 			case !representable:
 				return cannotHold("XML")
-			case bare[f.index] && f.quoted != "" && f.onlyQuoted() && escaped == f.meant:
+			case bare[f.index] && f.quoted != "" && f.onlyQuoted() && escaped == f.intended:
 				f.written = f.quoted
 			case bare[f.index]:
 				f.written = `"` + escaped + `"`
 			case inCDATA && holdsItself && !closesCDATA:
-				f.written = f.meant
+				f.written = f.intended
 			case inCDATA:
 				f.written = "]]>" + escaped + "<![CDATA["
-			case f.usual && holdsItself && f.Filter != dotenv.XML && (bare != nil || !strings.Contains(f.meant, "]]>")):
-				f.written = f.meant
+			case f.needsNoEscape && holdsItself && f.Filter != dotenv.XML && (bare != nil || !strings.Contains(f.intended, "]]>")):
+				f.written = f.intended
 			default:
 				f.written = escaped
 			}

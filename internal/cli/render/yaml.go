@@ -85,7 +85,7 @@ func scanYAML(s *scan, h hints) error {
 }
 
 func (y yamlScan) walk(n *yaml.Node) {
-	y.note(strconv.Itoa(int(n.Kind)), strconv.Itoa(len(n.Content)), strconv.FormatBool(isConverted(n)), n.Value)
+	y.addToOutline(strconv.Itoa(int(n.Kind)), strconv.Itoa(len(n.Content)), strconv.FormatBool(isConverted(n)), n.Value)
 	// Any prose parses as one scalar, so that proves nothing.
 	isProse := y.depth == 0 && n.Style == 0 && len(n.Value) != markerSize
 	if n.Kind == yaml.ScalarNode && hasMarker(n.Value) && !isProse {

@@ -144,13 +144,13 @@ func (y yamlScan) setReader(f *field) {
 
 // doublingDollars wraps a field's write for a reader that expands what variable matches, so that each $ becomes $$. A
 // value with a filter stays as it is if no variable can begin in it.
-func doublingDollars(f *field, variable *regexp.Regexp) func(fillings) string {
+func doublingDollars(f *field, variable *regexp.Regexp) func(substitutions) string {
 	write := f.write
-	return func(all fillings) string {
+	return func(all substitutions) string {
 		for _, x := range all {
-			mayJoin := strings.HasSuffix(x.meant, "$") && !f.isWhole()
-			if x.Filter == "" || mayJoin || variable.MatchString(x.meant) {
-				x.meant = strings.ReplaceAll(x.meant, "$", "$$")
+			mayJoin := strings.HasSuffix(x.intended, "$") && !f.isWhole()
+			if x.Filter == "" || mayJoin || variable.MatchString(x.intended) {
+				x.intended = strings.ReplaceAll(x.intended, "$", "$$")
 			}
 		}
 		return write(all)

@@ -24,35 +24,35 @@ type Answer struct {
 
 // FetchAnswer reads the values of refs, as [Scope.Fetch] does. The answer shares them with s, so [Scope.Wipe] wipes both.
 // After an error, the answer has what the cluster had returned until then, which is enough for [Answer.Withdraws].
-func (s *Scope) Ask(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) (Answer, error) {
+func (s *Scope) FetchAnswer(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) (Answer, error) {
 	s.absent = nil
 	got, err := s.Fetch(ctx, c, note, refs, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues})
 	for i, answer := range got.References {
 		if answer.State == dsv.RefDefault {
-			s.absent = append(s.absent, s.placed(refs[i]).In(s.NS, s.At).ID())
+			s.absent = append(s.absent, s.withLayer(refs[i]).In(s.NS, s.At).ID())
 		}
 	}
 	if err == nil && len(s.InUse) > 0 {
 		err = s.checkInUse(ctx, c, refs)
 	}
 	a := Answer{Homes: map[string]string{}, Values: map[string][]byte{}, absent: s.absent}
-	if s.Made {
+	if s.Generated {
 		for _, r := range refs {
 			a.Names = append(a.Names, r.Key.String())
 		}
 	}
 	if err != nil {
-		s.Forget()
+		s.Wipe()
 		return a, err
 	}
-	for key, ns := range s.homes {
+	for key, ns := range s.keyLayers {
 		a.Homes[key.String()] = ns.String()
 	}
 	for id, value := range s.known {
 		a.Values[id] = value.Reveal()
 	}
 	for i, answer := range got.References {
-		r := s.placed(refs[i]).In(s.NS, s.At)
+		r := s.withLayer(refs[i]).In(s.NS, s.At)
 		outlivesExpiry := r.Version != 0 || !r.At.IsZero() // The cluster serves these after an expiry too.
 		if answer.Expires.IsZero() || outlivesExpiry {
 			continue
@@ -66,14 +66,14 @@ func (s *Scope) Ask(ctx context.Context, c *client.Client, note output.NoteFunc,
 
 // Restore copies the values of an earlier answer into s, where Lookup finds them.
 func (s *Scope) Restore(a Answer) error {
-	s.Forget()
-	s.homes = map[dsv.Key]dsv.Namespace{}
+	s.Wipe()
+	s.keyLayers = map[dsv.Key]dsv.Namespace{}
 	for key, ns := range a.Homes {
 		home, err := dsv.ParsePath(ns, key)
 		if err != nil {
 			return err
 		}
-		s.homes[home.Key] = home.NS
+		s.keyLayers[home.Key] = home.NS
 	}
 	for id, value := range a.Values {
 		s.known[id] = dsv.SecretOf(bytes.Clone(value))

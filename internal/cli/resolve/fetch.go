@@ -25,13 +25,13 @@ func (s *Scope) Fetch(
 	if err := dotenv.CheckLimits(refs); err != nil {
 		return dsv.Env{}, err
 	}
-	if err := s.findHomes(ctx, c, note, refs); err != nil {
+	if err := s.findLayers(ctx, c, note, refs); err != nil {
 		return dsv.Env{}, err
 	}
-	refs = lists.Map(refs, s.placed)
-	q.Text, q.At, q.Consistency, q.Update = dotenv.Names(refs), s.At, s.Consistency, s.Update
+	refs = lists.Map(refs, s.withLayer)
+	q.Text, q.At, q.Consistency, q.Update = dotenv.ReferencesOnly(refs), s.At, s.Consistency, s.Update
 	q.Values = lists.Map(plan.Stores, func(st dotenv.Store) dsv.Op {
-		return dsv.Op{Key: st.Key, Value: st.Value, IfVersion: s.previewed[st.Key], Due: lifetime.CertificateEnd(st.Value)}
+		return dsv.Op{Key: st.Key, Value: st.Value, IfVersion: s.previewed[st.Key], Due: lifetime.CertificateExpiry(st.Value)}
 	})
 	got, err := lifetime.Env(ctx, c, note, cmp.Or(s.NS, refs[0].NS), q)
 	switch failed := dsv.AsError(err); {
@@ -39,7 +39,7 @@ func (s *Scope) Fetch(
 		return dsv.Env{}, ErrOtherFile
 	case err == nil:
 	case failed.Kind == dsv.KindUnknownOutcome && failed.Operation != "" && len(plan.Stores) > 0 && !q.DryRun:
-		return got, settle(ctx, c, note, failed)
+		return got, awaitOutcome(ctx, c, note, failed)
 	case len(failed.Faults) == 0:
 		return got, err
 	default:
@@ -73,7 +73,7 @@ func (s *Scope) Fetch(
 		return got, s.Refuse(got.Faults)
 	}
 	if slices.ContainsFunc(got.References, func(r dsv.Reference) bool { return r.NotFinal }) {
-		note(NotFinal)
+		note(NotFinalWarning)
 	}
 	return got, nil
 }
@@ -82,10 +82,10 @@ func (s *Scope) Fetch(
 var ErrOtherFile = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node has answered for another file")
 
 // NotFinalWarning is the warning for a value that was read as of an instant for which the result may still change.
-const NotFinal = "warning: the log's time has not passed the instant asked for, or its clock is wrong (see dsvctl status): this may not be the value of that instant"
+const NotFinalWarning = "warning: the log's time has not passed the instant asked for, or its clock is wrong (see dsvctl status): this may not be the value of that instant"
 
 // ReportStored prints how many of the enc() values were new, changed or unchanged.
-func TellStored(note output.NoteFunc, refs []dsv.Reference, where string) {
+func ReportStored(note output.NoteFunc, refs []dsv.Reference, where string) {
 	for _, state := range [][2]string{{dsv.RefSame, "%s had this value in %s already"}, {dsv.RefNew, "stored %s in %s"}, {dsv.RefChanged, "updated %s in %s"}} {
 		names := map[string]bool{}
 		for _, r := range refs {
@@ -94,7 +94,7 @@ func TellStored(note output.NoteFunc, refs []dsv.Reference, where string) {
 			}
 		}
 		if len(names) > 0 {
-			note(state[1], output.Some(len(names), "secret"), where)
+			note(state[1], output.Pluralize(len(names), "secret"), where)
 		}
 	}
 }
@@ -105,7 +105,7 @@ const outcomeTimeout = 25 * time.Second
 
 // awaitOutcome waits for the outcome of a write that has timed out, because a file must be rewritten if its secrets
 // were stored. It returns the error unknown if the outcome stays unknown.
-func settle(ctx context.Context, c *client.Client, note output.NoteFunc, unknown *dsv.Error) error {
+func awaitOutcome(ctx context.Context, c *client.Client, note output.NoteFunc, unknown *dsv.Error) error {
 	id, err := dsv.ParseTxID(unknown.Operation)
 	if err != nil {
 		return unknown

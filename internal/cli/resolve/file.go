@@ -14,14 +14,14 @@ import (
 )
 
 // MaxFileSize bounds the size of a .env file.
-const MaxFile = 16 << 20
+const MaxFileSize = 16 << 20
 
 // File is a .env file that was read without a fault.
 type File struct {
 	Scope
-	Was    []byte // the text that was read
-	Parsed *dotenv.File
-	Only   []string // the names to pass on, or nil for all; Parsed also has the names that they refer to
+	Original []byte // the text that was read
+	Parsed   *dotenv.File
+	Only     []string // the names to pass on, or nil for all; Parsed also has the names that they refer to
 }
 
 // Parse reads the text of a .env file, or refuses it with all its faults.
@@ -34,13 +34,13 @@ func Parse(name string, text []byte, o Options) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &File{Scope: s, Was: text, Parsed: file}, nil
+	return &File{Scope: s, Original: text, Parsed: file}, nil
 }
 
 // Keep drops all lines but those of these names, and those that they need. A name without a value is a fault.
 func (e *File) Keep(only []string) error {
 	faults := lists.FilterMap(only, func(n string) (dsv.Fault, bool) {
-		missing := !slices.ContainsFunc(e.Parsed.Assignments(), func(x dotenv.Assignment) bool { return x.Name == n && !x.Alone })
+		missing := !slices.ContainsFunc(e.Parsed.Assignments(), func(x dotenv.Assignment) bool { return x.Name == n && !x.NameOnly })
 		return dsv.Fault{Name: n, Code: dsv.CodeInvalid, Detail: "has no value in " + e.Name + ": check how the name is written"}, missing
 	})
 	if len(faults) > 0 {
@@ -70,8 +70,8 @@ func (e *File) Resolve(ctx context.Context, c *client.Client, note output.NoteFu
 
 // PeekText reads a .env file other than the one being processed. It returns nil for a pipe, or on any error.
 func PeekText(name string) (text []byte) {
-	if st, err := os.Stat(name); err == nil && st.Mode().IsRegular() && st.Size() <= MaxFile {
-		text, _ = textfile.ReadAtMost(name, MaxFile)
+	if st, err := os.Stat(name); err == nil && st.Mode().IsRegular() && st.Size() <= MaxFileSize {
+		text, _ = textfile.ReadAtMost(name, MaxFileSize)
 	}
 	return text
 }

@@ -18,7 +18,7 @@ type Sources map[dsv.Path]dsv.Path
 func (s *Scope) Sources(refs []dotenv.Ref) Sources {
 	sources := Sources{}
 	for _, r := range refs {
-		read := s.placed(r).In(s.NS, s.At)
+		read := s.withLayer(r).In(s.NS, s.At)
 		if _, found := s.known[read.ID()]; found {
 			sources[dsv.Path{NS: r.NS, Key: r.Key}] = dsv.Path{NS: read.NS, Key: r.Key}
 		}
@@ -66,7 +66,7 @@ func (s *Scope) lost(refs []dotenv.Ref) map[dsv.Namespace][]dsv.Key {
 }
 
 func (s *Scope) faultOfLost(path dsv.Path, state dsv.Reference) (dsv.Fault, bool) {
-	overridesNothing := s.Made && path.NS == s.layers()[0]
+	overridesNothing := s.Generated && path.NS == s.layers()[0]
 	switch {
 	case state.State == dsv.RefFound && slices.Contains(s.absent, path.String()):
 		return dsv.Fault{Name: path.String(), Code: dsv.CodeVersionMismatch, Detail: "has changed while it was read, and is read again"}, true

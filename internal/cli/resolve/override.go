@@ -16,7 +16,7 @@ type Override struct {
 
 // CheckFallThrough decides whether the value of an earlier layer may be used although later layers once had overrides.
 // Only a delete shows that this is intended. So it prints a note after a move or a purge, and fails after a destroy.
-func GiveWay(note output.NoteFunc, overrides []Override, to dsv.Namespace) error {
+func CheckFallThrough(note output.NoteFunc, overrides []Override, to dsv.Namespace) error {
 	for _, o := range overrides {
 		switch o.Gone {
 		case dsv.GoneDestroyed:
@@ -33,7 +33,7 @@ func GiveWay(note output.NoteFunc, overrides []Override, to dsv.Namespace) error
 }
 
 // ReportLeftOut names the secrets that a read of whole namespaces lacks because they are gone.
-func TellLeftOut(note output.NoteFunc, missing ...Override) {
+func ReportLeftOut(note output.NoteFunc, missing ...Override) {
 	for _, o := range missing {
 		if o.Gone != "" {
 			note("WARNING: %s is left out: it %s", o.Path, o.Gone.Phrase(o.MovedTo))

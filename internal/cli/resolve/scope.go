@@ -29,15 +29,15 @@ type Options struct {
 // Scope says where and when the references of a template are looked up, and holds what was found.
 type Scope struct {
 	Options
-	Name string        // of the template
-	Made bool          // dsvctl generated the template from the names in its namespaces
-	NS   dsv.Namespace // for references that name no namespace; zero if all name one
+	Name      string        // of the template
+	Generated bool          // dsvctl generated the template from the names in its namespaces
+	NS        dsv.Namespace // for references that name no namespace; zero if all name one
 
 	InUse     Sources          // of the values that a watcher has passed on; see checkInUse
 	Unchanged map[dsv.Key]bool // the keys whose enc() will not be written, and so overrides no layer
 
-	homes map[dsv.Key]dsv.Namespace // of the keys that come from a fallback
-	known map[string]dsv.Secret     // values that were read or are to be stored; see dotenv.Lookup
+	keyLayers map[dsv.Key]dsv.Namespace // of the keys that come from a fallback
+	known     map[string]dsv.Secret     // values that were read or are to be stored; see dotenv.Lookup
 
 	absent    []string            // as in Answer
 	previewed map[dsv.Key]*uint64 // the versions that [File.Preview] has seen
@@ -57,11 +57,11 @@ func (s *Scope) layers() []dsv.Namespace { return append(slices.Clip(s.Fallbacks
 
 // findLayers finds the last layer that has each key.
 // Only a secret that does not exist falls through to an earlier layer: one that may not be read, for example, is a fault.
-func (s *Scope) findHomes(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) error {
+func (s *Scope) findLayers(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) error {
 	if len(s.Fallbacks) == 0 {
 		return nil
 	}
-	s.homes = map[dsv.Key]dsv.Namespace{}
+	s.keyLayers = map[dsv.Key]dsv.Namespace{}
 	stored := lists.Set(lists.FilterMap(refs, func(r dotenv.Ref) (dsv.Key, bool) { return r.Key, r.Kind != dotenv.Secret }))
 	sought := lists.FilterMap(refs, func(r dotenv.Ref) (dsv.Key, bool) {
 		getsValue := stored[r.Key] && !s.Unchanged[r.Key] // The last layer is about to have it.
@@ -87,14 +87,14 @@ func (s *Scope) findHomes(ctx context.Context, c *client.Client, note output.Not
 				o := Override{dsv.Path{NS: ns, Key: key}, states[i].Gone, states[i].MovedTo}
 				overrides[key] = slices.Compact(append(overrides[key], o))
 			} else if ns != s.NS {
-				if err := GiveWay(note, overrides[key], ns); err != nil {
+				if err := CheckFallThrough(note, overrides[key], ns); err != nil {
 					refusal = err
 				}
 				delete(overrides, key)
-				s.homes[key] = ns
+				s.keyLayers[key] = ns
 			}
 		}
-		if len(missing) == len(sought) && !s.Made && len(stored) == 0 { // It may be misspelt.
+		if len(missing) == len(sought) && !s.Generated && len(stored) == 0 { // It may be misspelt.
 			note("note: no secret of %s comes from %s", s.Name, ns)
 		}
 		sought = missing
@@ -108,7 +108,7 @@ func (s *Scope) statesIn(ctx context.Context, c *client.Client, ns dsv.Namespace
 	for i, key := range keys {
 		refs[i] = dotenv.Ref{Kind: dotenv.Secret, Line: i + 1, Key: key}
 	}
-	q := dsv.EnvRequest{Text: dotenv.Names(refs), Answer: dsv.AnswerNothing, DryRun: true, At: s.At, Consistency: s.Consistency}
+	q := dsv.EnvRequest{Text: dotenv.ReferencesOnly(refs), Answer: dsv.AnswerNothing, DryRun: true, At: s.At, Consistency: s.Consistency}
 	got, err := c.Env(ctx, ns, q, nil)
 	if err == nil && len(got.References) != len(keys) {
 		return nil, ErrOtherFile
@@ -117,42 +117,42 @@ func (s *Scope) statesIn(ctx context.Context, c *client.Client, ns dsv.Namespace
 }
 
 // LayerOf returns the layer from which the last read has taken a key.
-func (s *Scope) Home(key dsv.Key) dsv.Namespace { return cmp.Or(s.homes[key], s.NS) }
+func (s *Scope) LayerOf(key dsv.Key) dsv.Namespace { return cmp.Or(s.keyLayers[key], s.NS) }
 
 // withLayer returns r with the namespace of the fallback layer that its secret comes from, if it comes from one.
-func (s *Scope) placed(r dotenv.Ref) dotenv.Ref {
+func (s *Scope) withLayer(r dotenv.Ref) dotenv.Ref {
 	if r.NS.IsZero() && r.Kind == dotenv.Secret {
-		r.NS = s.homes[r.Key]
+		r.NS = s.keyLayers[r.Key]
 	}
 	return r
 }
 
 // Lookup finds the value of a reference.
 func (s *Scope) Lookup(r dotenv.Ref) (dsv.Secret, bool) {
-	return dotenv.Lookup(s.NS, s.At, s.known)(s.placed(r))
+	return dotenv.Lookup(s.NS, s.At, s.known)(s.withLayer(r))
 }
 
 // Namespaces lists the namespaces in which a change can affect refs.
 func (s *Scope) Namespaces(refs []dotenv.Ref) []dsv.Namespace {
-	spaces := map[dsv.Namespace]bool{}
+	namespaces := map[dsv.Namespace]bool{}
 	for _, r := range refs {
-		spaces[r.NS] = true
+		namespaces[r.NS] = true
 	}
 	for _, ns := range s.layers() {
-		spaces[ns] = spaces[ns] || spaces[dsv.Namespace{}]
+		namespaces[ns] = namespaces[ns] || namespaces[dsv.Namespace{}]
 	}
-	maps.DeleteFunc(spaces, func(ns dsv.Namespace, used bool) bool { return ns.IsZero() || !used })
-	return slices.Collect(maps.Keys(spaces))
+	maps.DeleteFunc(namespaces, func(ns dsv.Namespace, used bool) bool { return ns.IsZero() || !used })
+	return slices.Collect(maps.Keys(namespaces))
 }
 
 // Secrets lists the secrets that refs may stand for, in any layer.
 func (s *Scope) Secrets(refs []dotenv.Ref) (paths []dsv.Path) {
 	for _, r := range refs {
-		spaces := []dsv.Namespace{r.NS}
+		namespaces := []dsv.Namespace{r.NS}
 		if r.NS.IsZero() {
-			spaces = s.layers()
+			namespaces = s.layers()
 		}
-		for _, ns := range spaces {
+		for _, ns := range namespaces {
 			paths = append(paths, dsv.Path{NS: ns, Key: r.Key})
 		}
 	}
@@ -163,14 +163,14 @@ func (s *Scope) Secrets(refs []dotenv.Ref) (paths []dsv.Path) {
 func (s *Scope) Known() iter.Seq2[string, dsv.Secret] { return maps.All(s.known) }
 
 // AddPlanned makes Lookup find the values that a plan is about to store.
-func (s *Scope) Expect(plan dotenv.Plan) {
+func (s *Scope) AddPlanned(plan dotenv.Plan) {
 	for _, st := range plan.Stores {
 		s.known[dotenv.Ref{NS: s.NS, Key: st.Key}.ID()] = st.Value
 	}
 }
 
 // Wipe wipes and forgets the values that were read.
-func (s *Scope) Forget() {
+func (s *Scope) Wipe() {
 	for _, value := range s.known {
 		value.Wipe()
 	}
@@ -188,7 +188,7 @@ func (s *Scope) lacksField(r dotenv.Ref) bool {
 // Refuse returns the error for the faults of the template.
 func (s *Scope) Refuse(faults []dsv.Fault) error {
 	for i := range faults {
-		if s.Made {
+		if s.Generated {
 			faults[i].Line = 0 // The user has never seen the generated template.
 		}
 	}

@@ -57,30 +57,30 @@ func (e *File) Store(ctx context.Context, c *client.Client, note output.NoteFunc
 	if err != nil {
 		return nil, err
 	}
-	TellStored(note, got.References, e.NS.String())
+	ReportStored(note, got.References, e.NS.String())
 	if got.References == nil { // The answer was lost, and only the outcome of the whole write is known.
 		got.References = lists.Map(e.Parsed.References(), func(r dotenv.Ref) dsv.Reference {
 			return dsv.Reference{Line: r.Line, State: dsv.RefFound}
 		})
 	}
 	writes := e.Writes(got)
-	e.TellEffects(ctx, c, note, writes)
+	e.ReportEffects(ctx, c, note, writes)
 	return writes, nil
 }
 
 // ReportEffects names the writes that recreate a purged or moved name, and those that override an earlier layer.
-func (s *Scope) TellEffects(ctx context.Context, c *client.Client, note output.NoteFunc, writes []Write) {
+func (s *Scope) ReportEffects(ctx context.Context, c *client.Client, note output.NoteFunc, writes []Write) {
 	for _, w := range writes {
 		if w.Gone == dsv.GonePurged || w.Gone == dsv.GoneMoved {
 			note("WARNING: %s:%s %s, and this creates it again", s.NS, w.Key, w.Gone.Phrase(w.MovedTo))
 		}
 	}
 	keys := lists.FilterMap(writes, func(w Write) (dsv.Key, bool) { return w.Key, w.State != dsv.RefSame })
-	s.TellOverrides(ctx, c, note, keys)
+	s.ReportOverrides(ctx, c, note, keys)
 }
 
 // ReportOverrides names those of the written keys that an earlier layer has too. It reads no value.
-func (s *Scope) TellOverrides(ctx context.Context, c *client.Client, note output.NoteFunc, keys []dsv.Key) {
+func (s *Scope) ReportOverrides(ctx context.Context, c *client.Client, note output.NoteFunc, keys []dsv.Key) {
 	for _, ns := range slices.Backward(s.Fallbacks) {
 		if len(keys) == 0 || ns == s.NS {
 			continue

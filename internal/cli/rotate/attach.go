@@ -22,7 +22,7 @@ func (e *Entry) labels() dsv.Labels {
 
 // ensureAttached attaches a rotation record that an earlier release has written, whether or not the job succeeded.
 // This creates no version, so it does not disturb a rotation that is under way.
-func (j *job) keepAttached(ctx context.Context) {
+func (j *job) ensureAttached(ctx context.Context) {
 	if j.Target == nil || j.changesNothing() {
 		return
 	}

@@ -27,19 +27,19 @@ const (
 	defaultWait        = 24 * time.Hour
 	defaultGrace       = time.Hour
 	defaultTimeout     = 30 * time.Second
-	longestTime        = 10 * 365 * 24 * time.Hour
+	maxDuration        = 10 * 365 * 24 * time.Hour
 )
 
 // Entry is one secret of a rotation file.
 type Entry struct {
-	Secret  dsv.Path
-	Record  dsv.Path
-	Target  target.Target // nil for a random value, which needs no rotation record either
-	Every   time.Duration // from one publication to the next rotation
-	Wait    time.Duration // for callers that still use the password which a rotation revokes
-	Grace   time.Duration // after that, until the secret is overdue
-	Timeout time.Duration // of each step at the target
-	Shape   Shape
+	Secret         dsv.Path
+	Record         dsv.Path
+	Target         target.Target // nil for a random value, which needs no rotation record either
+	Every          time.Duration // from one publication to the next rotation
+	Wait           time.Duration // for callers that still use the password which a rotation revokes
+	Grace          time.Duration // after that, until the secret is overdue
+	Timeout        time.Duration // of each step at the target
+	PasswordFormat PasswordFormat
 }
 
 // dueDate returns the time by which a running worker will have replaced a password that was published at the given time.
@@ -82,15 +82,15 @@ type spec struct {
 }
 
 // targetConfig is the block of a rotation file that configures a target.
-type block interface {
+type targetConfig interface {
 	target.Target
 	Complete(dir string) error
 }
 
 // targets returns the target blocks that are set in s, by their YAML keys. The block of a random value is nil.
-func (s *spec) targets() map[string]block {
-	given := map[string]block{}
-	add := func(key string, isGiven bool, b block) {
+func (s *spec) targets() map[string]targetConfig {
+	given := map[string]targetConfig{}
+	add := func(key string, isGiven bool, b targetConfig) {
 		if isGiven {
 			given[key] = b
 		}
@@ -162,19 +162,19 @@ func valueOr[T any](given *T, otherwise T) T { return *cmp.Or(given, &otherwise)
 // entry validates s and converts it. An error is a *dsv.Error whose Field is the invalid key.
 func (s *spec) entry(secret dsv.Path, records dsv.Namespace, dir string) (Entry, error) {
 	e := Entry{
-		Secret:  secret,
-		Every:   s.Every,
-		Wait:    valueOr(s.Wait, min(defaultWait, s.Every)),
-		Grace:   valueOr(s.Grace, defaultGrace),
-		Timeout: valueOr(s.Timeout, defaultTimeout),
-		Shape:   Shape{Length: valueOr(s.Length, defaultLength), Symbols: s.Symbols},
+		Secret:         secret,
+		Every:          s.Every,
+		Wait:           valueOr(s.Wait, min(defaultWait, s.Every)),
+		Grace:          valueOr(s.Grace, defaultGrace),
+		Timeout:        valueOr(s.Timeout, defaultTimeout),
+		PasswordFormat: PasswordFormat{Length: valueOr(s.Length, defaultLength), Symbols: s.Symbols},
 	}
 	err := cmp.Or(
-		checkTime("every", e.Every, time.Second),
-		checkTime("wait", e.Wait, 0),
-		checkTime("grace", e.Grace, time.Second),
-		checkTime("timeout", e.Timeout, time.Second),
-		e.Shape.check(),
+		checkDuration("every", e.Every, time.Second),
+		checkDuration("wait", e.Wait, 0),
+		checkDuration("grace", e.Grace, time.Second),
+		checkDuration("timeout", e.Timeout, time.Second),
+		e.PasswordFormat.check(),
 	)
 	if err != nil {
 		return e, err
@@ -203,8 +203,8 @@ func (s *spec) entry(secret dsv.Path, records dsv.Namespace, dir string) (Entry,
 	return e, nil
 }
 
-func checkTime(key string, d, shortest time.Duration) error {
-	if d < shortest || d > longestTime {
+func checkDuration(key string, d, shortest time.Duration) error {
+	if d < shortest || d > maxDuration {
 		return dsv.Invalid(key, fmt.Sprintf("must be a time from %v to 10 years, like 30d", shortest))
 	}
 	return nil

@@ -114,7 +114,7 @@ func TestTheExamplesOfTheManual(t *testing.T) {
 func TestAPasswordHasEveryClass(t *testing.T) {
 	seen := map[string]bool{}
 	for range 500 {
-		password := Shape{Length: minLength, Symbols: "-"}.draw()
+		password := PasswordFormat{Length: minLength, Symbols: "-"}.generate()
 		for _, pattern := range []string{`^[a-zA-Z0-9-]{16}$`, `[a-z]`, `[A-Z]`, `\d`, `-`} {
 			if matches, _ := regexp.MatchString(pattern, password); !matches || seen[password] {
 				t.Fatalf("%q is a repetition, or does not match %s", password, pattern)

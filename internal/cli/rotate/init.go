@@ -20,10 +20,10 @@ type InitOptions struct {
 // If a database refuses some, the Result has the statements that make them work. Init can be repeated.
 // It revokes passwords itself only in the reset of a command target.
 func Init(ctx context.Context, c *client.Client, entries []Entry, o InitOptions) (Report, error) {
-	p := &pass{client: c}
+	p := &runner{client: c}
 	return p.each(ctx, entries, func(j *job, ctx context.Context) error {
 		if j.Target == nil {
-			j.pass = &pass{client: c, Options: Options{DryRun: true}}
+			j.runner = &runner{client: c, Options: Options{DryRun: true}}
 			return j.rotateRandom(ctx)
 		}
 		if err := j.refuseTTL(ctx); err != nil {
@@ -32,7 +32,7 @@ func Init(ctx context.Context, c *client.Client, entries []Entry, o InitOptions)
 		if _, isDatabase := j.Target.(target.Database); o.Reset && !isDatabase {
 			return j.resetCommand(ctx)
 		}
-		return j.untilSettled(ctx, func(s *state) error { return j.setUp(ctx, s, o) })
+		return j.retryOnConflict(ctx, func(s *state) error { return j.setUp(ctx, s, o) })
 	})
 }
 
@@ -50,7 +50,7 @@ func Servers(entries []Entry) (addresses []string) {
 // One rotation revokes one password, so two are needed if both passwords still work.
 // A refused password is not passed to the command, which may make its change conditional on it.
 func (j *job) resetCommand(ctx context.Context) error {
-	s, err := j.look(ctx)
+	s, err := j.loadState(ctx)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (j *job) resetCommand(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	working, err := j.workingOf(ctx, s.published, s.record.To, s.record.From, s.record.revoked())
+	working, err := j.acceptedCredentials(ctx, s.published, s.record.To, s.record.From, s.record.revoked())
 	if err != nil {
 		return err
 	}
@@ -70,19 +70,19 @@ func (j *job) resetCommand(ctx context.Context) error {
 			r.Old = c.Password
 		}
 	}
-	if err := j.store(ctx, s, r); err != nil {
+	if err := j.storeRecord(ctx, s, r); err != nil {
 		return err
 	}
 	if err := j.rotate(ctx); err != nil {
 		return err
 	}
 	if !r.From.IsZero() {
-		j.pass = &pass{client: j.client, Options: Options{Now: true}}
+		j.runner = &runner{client: j.client, Options: Options{Now: true}}
 		if err := j.rotate(ctx); err != nil {
 			return err
 		}
 	}
-	if working, err = j.workingOf(ctx, working...); len(working) > 0 {
+	if working, err = j.acceptedCredentials(ctx, working...); len(working) > 0 {
 		return errors.New("it has a new password, but the command test still accepts an earlier one: end that at the target")
 	}
 	return err
@@ -90,9 +90,9 @@ func (j *job) resetCommand(ctx context.Context) error {
 
 // acceptedCredentials returns the credentials that belong to the target's users and that the target
 // accepts, without duplicates.
-func (j *job) workingOf(ctx context.Context, all ...target.Credential) (working []target.Credential, _ error) {
+func (j *job) acceptedCredentials(ctx context.Context, all ...target.Credential) (working []target.Credential, _ error) {
 	for i, c := range all {
-		if !j.isOurs(c) || slices.Contains(all[:i], c) {
+		if !j.isManaged(c) || slices.Contains(all[:i], c) {
 			continue
 		}
 		switch err := j.test(ctx, c); {
@@ -106,11 +106,11 @@ func (j *job) workingOf(ctx context.Context, all ...target.Credential) (working 
 }
 
 // checkKeptPassword fails if a setup that keeps the published password would go wrong.
-func (j *job) checkKept(ctx context.Context, s *state) error {
+func (j *job) checkKeptPassword(ctx context.Context, s *state) error {
 	if isDeleted := s.secret.Version > 0 && !s.secret.isLive; isDeleted && !s.record.To.IsZero() && !s.isPending() {
 		return errDeleted // New passwords would revoke those that running programs use.
 	}
-	if err := j.followEdits(ctx, s); err != nil || !j.isOurs(s.published) {
+	if err := j.followEdits(ctx, s); err != nil || !j.isManaged(s.published) {
 		return err
 	}
 	return s.refuseCopies()
@@ -118,7 +118,7 @@ func (j *job) checkKept(ctx context.Context, s *state) error {
 
 func (j *job) setUp(ctx context.Context, s *state, o InitOptions) error {
 	if !o.Reset {
-		if err := j.checkKept(ctx, s); err != nil {
+		if err := j.checkKeptPassword(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -128,7 +128,7 @@ func (j *job) setUp(ctx context.Context, s *state, o InitOptions) error {
 	if keepsRecord := !o.Reset && (s.isFinished() || s.isPending() && !o.Abandon); !keepsRecord {
 		r, err := j.firstRecord(ctx, s, o.Reset)
 		if err == nil {
-			err = j.store(ctx, s, r)
+			err = j.storeRecord(ctx, s, r)
 		}
 		if err != nil {
 			return err
@@ -139,7 +139,7 @@ func (j *job) setUp(ctx context.Context, s *state, o InitOptions) error {
 		return j.finish(ctx, s)
 	}
 	valid := s.record.valid()
-	refused, err := j.refusedOf(ctx, valid)
+	refused, err := j.refusedCredentials(ctx, valid)
 	if err == nil && s.isPending() && !s.record.Setup && slices.Equal(refused, []target.Credential{s.record.To}) {
 		// The rotation may merely have been interrupted, and then needs no administrator.
 		if err = j.finish(ctx, s); !errors.Is(err, target.ErrRefused) {
@@ -155,7 +155,7 @@ func (j *job) setUp(ctx context.Context, s *state, o InitOptions) error {
 	case isDatabase && len(refused) > 0:
 		j.result.State = NeedsSetup
 		j.result.Statements = db.Statements(target.Setup{
-			Valid: valid, Refused: refused, KeepOthers: s.record.Setup && !s.record.Reset, First: !j.isOurs(s.published),
+			Valid: valid, Refused: refused, KeepOthers: s.record.Setup && !s.record.Reset, First: !j.isManaged(s.published),
 		})
 		if db, ok := db.(target.Hashing); ok && db.SendsPassword() {
 			j.warn("the statements have passwords: send them over TLS, and keep no copy")
@@ -174,11 +174,11 @@ func (j *job) setUp(ctx context.Context, s *state, o InitOptions) error {
 		return err
 	}
 	j.result.Next = dsv.Time{Time: published.Add(j.Every)}
-	j.keepDueDate(ctx, s.secret, published)
+	j.updateDueDate(ctx, s.secret, published)
 	return nil
 }
 
-func (j *job) refusedOf(ctx context.Context, all []target.Credential) (refused []target.Credential, _ error) {
+func (j *job) refusedCredentials(ctx context.Context, all []target.Credential) (refused []target.Credential, _ error) {
 	for _, c := range all {
 		switch err := j.test(ctx, c); {
 		case errors.Is(err, target.ErrRefused):
@@ -201,7 +201,7 @@ func (j *job) firstRecord(ctx context.Context, s *state, reset bool) (rotationRe
 	case !errors.Is(err, target.ErrRefused):
 		return r, err
 	}
-	if !reset && j.isOurs(s.published) {
+	if !reset && j.isManaged(s.published) {
 		r.To = s.published
 		r.Base--
 		if err := j.findPrevious(ctx, s, &r); err != nil {

@@ -21,25 +21,25 @@ func (j *job) inspect(ctx context.Context, s *state, isSetup bool) error {
 	}
 	in := target.Inspection{
 		Next: s.record.To, Current: s.record.From, Until: j.dueDate(j.dueDate(time.Now())),
-		Setup: isSetup, First: !j.isOurs(s.published), DryRun: j.changesNothing(),
-		Legacy: s.record.isLegacy(), Proven: s.record.isLegacy() && (!s.record.Setup || s.record.Reset),
+		Setup: isSetup, First: !j.isManaged(s.published), DryRun: j.changesNothing(),
+		Legacy: s.record.isLegacy(), BothUsed: s.record.isLegacy() && (!s.record.Setup || s.record.Reset),
 	}
 	if s.isFinished() {
 		in.Next = s.record.From
 		in.Current = s.record.To
 	}
 	if in.First {
-		in.Stranger = s.published.Username
+		in.OriginalUser = s.published.Username
 	}
 	var found target.Findings
-	ask := func(ctx context.Context) (err error) {
+	inspectTarget := func(ctx context.Context) (err error) {
 		found, err = db.Inspect(ctx, in)
 		return err
 	}
-	err := j.atTarget(ctx, ask)
+	err := j.withTimeout(ctx, inspectTarget)
 	if errors.Is(err, target.ErrRefused) && !s.isFinished() { // Programs that are locked out need the next user urgently, so go on.
 		in.Current = target.Credential{}
-		err = j.atTarget(ctx, ask)
+		err = j.withTimeout(ctx, inspectTarget)
 	}
 	if err != nil {
 		return err
@@ -49,34 +49,34 @@ func (j *job) inspect(ctx context.Context, s *state, isSetup bool) error {
 
 // report turns findings into warnings, and those that block into one error.
 func (j *job) report(db target.Database, found target.Findings) error {
-	var causes, cure []string
+	var causes, fix []string
 	for _, f := range found {
 		if !f.Blocks {
-			j.warn("%s", advice(f.Cause, ". To change that, run: ", f.Cure))
+			j.warn("%s", advice(f.Cause, ". To change that, run: ", f.Fix))
 			continue
 		}
 		causes = append(causes, f.Cause)
-		for _, statement := range f.Cure {
-			if !slices.Contains(cure, statement) {
-				cure = append(cure, statement)
+		for _, statement := range f.Fix {
+			if !slices.Contains(fix, statement) {
+				fix = append(fix, statement)
 			}
 		}
 	}
 	if causes == nil {
 		return nil
 	}
-	if cure != nil {
-		j.result.Statements = strings.Join(cure, "\n") + "\n"
+	if fix != nil {
+		j.result.Statements = strings.Join(fix, "\n") + "\n"
 		j.result.Servers = db.Endpoints()
 	}
-	return failAs(NeedsSetup, "nothing is published: %s", advice(strings.Join(causes, "; "), ". Have an administrator run: ", cure))
+	return failAs(NeedsSetup, "nothing is published: %s", advice(strings.Join(causes, "; "), ". Have an administrator run: ", fix))
 }
 
-func advice(cause, lead string, cure []string) string {
-	if len(cure) == 0 {
+func advice(cause, lead string, fix []string) string {
+	if len(fix) == 0 {
 		return cause
 	}
-	return cause + lead + strings.Join(cure, " ")
+	return cause + lead + strings.Join(fix, " ")
 }
 
 // checkSaving fails if a server that keeps its users in memory cannot save them.

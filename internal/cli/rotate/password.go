@@ -19,12 +19,12 @@ const (
 )
 
 // PasswordFormat describes new passwords. Without symbols they need no escapes in a URL or a file.
-type Shape struct {
+type PasswordFormat struct {
 	Length  int
 	Symbols string // beside letters and digits
 }
 
-func (s Shape) check() error {
+func (s PasswordFormat) check() error {
 	switch {
 	case s.Length < minLength || s.Length > maxLength:
 		return dsv.Invalid("length", fmt.Sprintf("must be from %d to %d", minLength, maxLength))
@@ -35,7 +35,7 @@ func (s Shape) check() error {
 }
 
 // generate returns a random password that has a character of each class, as password policies demand.
-func (s Shape) draw() string {
+func (s PasswordFormat) generate() string {
 	classes := []string{"abcdefghijklmnopqrstuvwxyz", "ABCDEFGHIJKLMNOPQRSTUVWXYZ", "0123456789", s.Symbols}
 	alphabet := strings.Join(classes, "")
 	password := make([]byte, s.Length)

@@ -14,13 +14,13 @@ func (j *job) rotateRandom(ctx context.Context) error {
 	found, err := j.client.Head(ctx, j.Secret, nil)
 	secret, err := j.currentOf(ctx, found, err)
 	var begin bool
-	var toRevoke versions
+	var toRevoke versionRange
 	switch {
 	case err != nil:
 	case secret.JSON:
 		err = errors.New("it has fields, which a random value would replace: rotate another secret")
 	case secret.isLive:
-		toRevoke = versions{secret.Version - 1, secret.Version - 1}
+		toRevoke = versionRange{secret.Version - 1, secret.Version - 1}
 		var published time.Time
 		if published, err = j.inspectRandom(ctx, secret); err == nil {
 			begin, err = j.mayBegin(ctx, secret, published, toRevoke)
@@ -45,7 +45,7 @@ func (j *job) rotateRandom(ctx context.Context) error {
 }
 
 // findSuccessor reads the secret again, and fails unless another worker has just given it a new value.
-func (j *job) findSuccessor(ctx context.Context, last current) error {
+func (j *job) findSuccessor(ctx context.Context, last currentVersion) error {
 	found, err := j.client.Head(ctx, j.Secret, nil)
 	if isAbsent(err) {
 		return errDeleted

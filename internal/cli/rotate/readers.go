@@ -18,12 +18,12 @@ const (
 )
 
 // versionRange is the versions of a secret from first to last. It is empty if first is 0.
-type versions struct{ first, last uint64 }
+type versionRange struct{ first, last uint64 }
 
 // mayBreakReaders adds to the result the callers whose newest read is of a version in toRevoke.
 // It reports whether the rotation should wait, either for those callers or for an audit log that does not answer.
 // A problem that waiting cannot solve is only a warning.
-func (j *job) mayBreakReaders(ctx context.Context, toRevoke versions, timeout time.Duration) bool {
+func (j *job) mayBreakReaders(ctx context.Context, toRevoke versionRange, timeout time.Duration) bool {
 	if toRevoke.first == 0 {
 		return false
 	}
@@ -48,7 +48,7 @@ func (j *job) mayBreakReaders(ctx context.Context, toRevoke versions, timeout ti
 	}
 }
 
-func (j *job) findReaders(ctx context.Context, toRevoke versions) error {
+func (j *job) findReaders(ctx context.Context, toRevoke versionRange) error {
 	since, err := j.writtenAt(ctx, toRevoke.first)
 	if err != nil {
 		return err

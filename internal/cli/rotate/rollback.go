@@ -79,9 +79,9 @@ func (b Rollback) requireRecent(ctx context.Context, count uint64, reason string
 	return b.refusal("%s", reason)
 }
 
-func (b Rollback) refusal(format string, list ...any) error {
+func (b Rollback) refusal(format string, args ...any) error {
 	return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
-		"version %d of %s %s. To publish it anyway, give --allow-ended", b.Old.Version, b.Secret, fmt.Sprintf(format, list...)))
+		"version %d of %s %s. To publish it anyway, give --allow-ended", b.Old.Version, b.Secret, fmt.Sprintf(format, args...)))
 }
 
 // credentialIn parses a value without a rotation file, which would say whether the target has users.

@@ -22,7 +22,7 @@ import (
 )
 
 // maxConcurrentJobs is how many secrets a run works on at a time.
-const atOnce = 32
+const maxConcurrentJobs = 32
 
 // The states of a Result.
 const (
@@ -69,12 +69,12 @@ type Options struct {
 
 // Run processes each entry once. If a secret fails, its Result has the cause, and the others continue.
 func Run(ctx context.Context, c *client.Client, entries []Entry, o Options) (Report, error) {
-	p := &pass{Options: o, client: c}
+	p := &runner{Options: o, client: c}
 	return p.each(ctx, entries, (*job).rotate)
 }
 
 // runner holds what the jobs of one Run or Init share.
-type pass struct {
+type runner struct {
 	Options
 	client     *client.Client
 	view       protection.View
@@ -82,27 +82,27 @@ type pass struct {
 	mayDetach  atomic.Bool // The cluster is below meta.AttachedLevel.
 }
 
-func (p *pass) changesNothing() bool { return p.DryRun || p.Check }
+func (p *runner) changesNothing() bool { return p.DryRun || p.Check }
 
-func (p *pass) each(ctx context.Context, entries []Entry, do func(*job, context.Context) error) (Report, error) {
+func (p *runner) each(ctx context.Context, entries []Entry, do func(*job, context.Context) error) (Report, error) {
 	// This call also keeps each secret from waiting in turn for a cluster that is down.
 	var err error
-	if p.view, err = protection.Ask(ctx, p.client); err != nil {
+	if p.view, err = protection.Fetch(ctx, p.client); err != nil {
 		return Report{}, err
 	}
 	report := Report{Secrets: make([]Result, len(entries))}
 	var jobs errgroup.Group
-	jobs.SetLimit(atOnce)
+	jobs.SetLimit(maxConcurrentJobs)
 	for i := range entries {
 		jobs.Go(func() error {
-			j := &job{pass: p, Entry: &entries[i], result: &report.Secrets[i]}
+			j := &job{runner: p, Entry: &entries[i], result: &report.Secrets[i]}
 			*j.result = Result{Secret: j.Secret.String(), State: Current}
 			err := j.checkProtection()
 			if err == nil {
 				err = do(j, ctx)
 			}
-			j.keepAttached(ctx)
-			j.conclude(err)
+			j.ensureAttached(ctx)
+			j.setError(err)
 			return nil
 		})
 	}
@@ -120,7 +120,7 @@ func (p *pass) each(ctx context.Context, entries []Entry, do func(*job, context.
 
 // job is the work of one run on one secret.
 type job struct {
-	*pass
+	*runner
 	*Entry
 	result    *Result
 	passwords []string // all that the job has seen, to mask them in errors
@@ -134,12 +134,12 @@ type stateError struct {
 
 func (e stateError) Unwrap() error { return e.error }
 
-func failAs(state, format string, list ...any) error {
-	return stateError{state, fmt.Errorf(format, list...)}
+func failAs(state, format string, args ...any) error {
+	return stateError{state, fmt.Errorf(format, args...)}
 }
 
 // setError puts an error into the result. It masks all passwords in it, since a server or a command may echo its input.
-func (j *job) conclude(err error) {
+func (j *job) setError(err error) {
 	if err == nil {
 		return
 	}
@@ -156,15 +156,15 @@ func (j *job) conclude(err error) {
 	}
 }
 
-func (j *job) warn(format string, list ...any) {
-	if warning := fmt.Sprintf(format, list...); !slices.Contains(j.result.Warnings, warning) {
+func (j *job) warn(format string, args ...any) {
+	if warning := fmt.Sprintf(format, args...); !slices.Contains(j.result.Warnings, warning) {
 		j.result.Warnings = append(j.result.Warnings, warning)
 	}
 }
 
 // newPassword generates a password, and remembers it for masking.
 func (j *job) newPassword() string {
-	password := j.Shape.draw()
+	password := j.PasswordFormat.generate()
 	j.passwords = append(j.passwords, password)
 	return password
 }

@@ -13,21 +13,21 @@ import (
 // mayBegin reports whether to begin a rotation that revokes the password of some versions.
 // Only stored times count, so a restart neither advances nor delays a rotation.
 // The period starts at the last publication, so even a late rotation leaves programs a whole period before the next.
-func (j *job) mayBegin(ctx context.Context, secret current, published time.Time, toRevoke versions) (bool, error) {
+func (j *job) mayBegin(ctx context.Context, secret currentVersion, published time.Time, toRevoke versionRange) (bool, error) {
 	now := time.Now()
 	next := published.Add(j.Every)
 	j.result.Next = dsv.Time{Time: next}
 	if !secret.Expires.IsZero() {
-		j.warn("it expires at %s, and its readers fail then unless it has rotated", output.When(secret.Expires))
+		j.warn("it expires at %s, and its readers fail then unless it has rotated", output.FormatTime(secret.Expires))
 	}
 	switch {
 	case j.Check && now.After(j.dueDate(published)):
-		return false, failAs(Overdue, "it should have rotated at %s: check that a worker runs, and what it prints", output.When(j.result.Next))
+		return false, failAs(Overdue, "it should have rotated at %s: check that a worker runs, and what it prints", output.FormatTime(j.result.Next))
 	case j.Now:
 	case meta.IsAhead(published.UnixMicro(), now.UnixMicro()):
 		return false, request.ClockAheadError("the age of the value is not known, unless this machine's clock is behind")
 	case now.Before(next):
-		j.keepDueDate(ctx, secret, published)
+		j.updateDueDate(ctx, secret, published)
 		return false, nil
 	case j.Check:
 		j.result.State = Due
@@ -35,7 +35,7 @@ func (j *job) mayBegin(ctx context.Context, secret current, published time.Time,
 	case j.mayBreakReaders(ctx, toRevoke, auditTimeout) && now.Before(next.Add(j.Wait)):
 		j.result.State = Waiting
 		j.result.Next = dsv.Time{Time: next.Add(j.Wait)}
-		j.keepDueDate(ctx, secret, published)
+		j.updateDueDate(ctx, secret, published)
 		return false, nil
 	}
 	return j.mayWrite(ctx)

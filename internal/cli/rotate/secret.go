@@ -14,7 +14,7 @@ import (
 const dueTolerance = time.Minute
 
 // currentVersion is the last version of a rotated secret. Its Version is 0 if there has never been one.
-type current struct {
+type currentVersion struct {
 	dsv.Found
 	isLive bool
 }
@@ -27,23 +27,23 @@ func ifVersion(version uint64) *client.WriteOptions { return &client.WriteOption
 
 // currentOf converts the results of a read.
 // It distinguishes a secret that was deleted or moved from one that has never existed.
-func (j *job) currentOf(ctx context.Context, found dsv.Found, err error) (current, error) {
+func (j *job) currentOf(ctx context.Context, found dsv.Found, err error) (currentVersion, error) {
 	if !isAbsent(err) {
 		found.Value = dsv.Secret{}
 		j.result.Version = found.Version
-		return current{found, true}, err
+		return currentVersion{found, true}, err
 	}
 	history, err := j.client.History(ctx, j.Secret, nil)
 	if e := dsv.AsError(err); e != nil && e.Gone == dsv.GoneMoved {
-		return current{}, failAs(Stuck, "it %s: change its name in the file, or put a value under this name", e.Gone.Phrase(e.MovedTo))
+		return currentVersion{}, failAs(Stuck, "it %s: change its name in the file, or put a value under this name", e.Gone.Phrase(e.MovedTo))
 	}
 	if isAbsent(err) || len(history.Versions) == 0 && err == nil {
-		return current{}, nil
+		return currentVersion{}, nil
 	}
 	if err != nil {
-		return current{}, err
+		return currentVersion{}, err
 	}
-	return current{Found: dsv.Found{Version: history.Versions[len(history.Versions)-1].Version, Position: history.Position}}, nil
+	return currentVersion{Found: dsv.Found{Version: history.Versions[len(history.Versions)-1].Version, Position: history.Position}}, nil
 }
 
 // writtenAt returns when a version first became current.
@@ -102,7 +102,7 @@ func (j *job) limitsOf(ctx context.Context, p dsv.Path) (dsv.Limits, error) {
 
 // publish writes the version after last, unless another worker has done so.
 // It omits the options that the cluster's format level does not support.
-func (j *job) publish(ctx context.Context, last current, value dsv.Secret, isJSON bool) error {
+func (j *job) publish(ctx context.Context, last currentVersion, value dsv.Secret, isJSON bool) error {
 	defer value.Wipe()
 	bare := ifVersion(0)
 	if last.isLive {
@@ -135,7 +135,7 @@ func (j *job) publish(ctx context.Context, last current, value dsv.Secret, isJSO
 }
 
 // updateDueDate corrects a secret's due date to that of its schedule, after an upgrade, an edit or a change of the file.
-func (j *job) keepDueDate(ctx context.Context, secret current, published time.Time) {
+func (j *job) updateDueDate(ctx context.Context, secret currentVersion, published time.Time) {
 	due := j.dueDate(published)
 	isRight := secret.Due.Sub(due).Abs() <= dueTolerance
 	if isRight || j.changesNothing() || j.noDueDates.Load() {

@@ -49,14 +49,14 @@ func (r rotationRecord) revoked() target.Credential {
 }
 
 // versionsToRevoke returns the versions whose password the rotation after r revokes.
-func (r rotationRecord) versionsToRevoke() versions { return versions{r.Since, r.Base} }
+func (r rotationRecord) versionsToRevoke() versionRange { return versionRange{r.Since, r.Base} }
 
 // state is a secret and its rotation record, as one call of loadState has read them.
 type state struct {
 	record rotationRecord // zero if there is none that fits the file
 	stored dsv.Found      // the rotation record's version, without its value
 
-	secret    current
+	secret    currentVersion
 	published target.Credential
 	fields    map[string]json.RawMessage // of the secret, which a rotation keeps
 }
@@ -74,7 +74,7 @@ func (s *state) sameAs(other *state) bool {
 }
 
 // loadState reads the rotation record, and then the secret.
-func (j *job) look(ctx context.Context) (s *state, err error) {
+func (j *job) loadState(ctx context.Context) (s *state, err error) {
 	s = &state{}
 	if s.record, s.stored, err = j.readRecord(ctx); err != nil {
 		return nil, err
@@ -105,13 +105,13 @@ func (j *job) readRecord(ctx context.Context) (r rotationRecord, found dsv.Found
 		return rotationRecord{}, found, fmt.Errorf("a later release has written the record %s: upgrade dsvctl", j.Record)
 	}
 	j.passwords = append(j.passwords, r.From.Password, r.To.Password, r.Old)
-	if !j.isOurs(r.To) || !r.From.IsZero() && r.From.Username != j.userAfter(r.To.Username) {
+	if !j.isManaged(r.To) || !r.From.IsZero() && r.From.Username != j.userAfter(r.To.Username) {
 		return rotationRecord{}, found, nil
 	}
 	return r, found, nil
 }
 
-func (j *job) isOurs(c target.Credential) bool {
+func (j *job) isManaged(c target.Credential) bool {
 	users := j.Target.Users()
 	return !c.IsZero() && (slices.Contains(users, c.Username) || len(users) == 0 && c.Username == "")
 }
@@ -126,7 +126,7 @@ func (j *job) userAfter(user string) string {
 }
 
 // storeRecord writes the next rotation record, unless another worker has written one since s was read.
-func (j *job) store(ctx context.Context, s *state, r rotationRecord) error {
+func (j *job) storeRecord(ctx context.Context, s *state, r rotationRecord) error {
 	r.Format = recordFormat
 	value := dsv.SecretOf(encode(r))
 	defer value.Wipe()
@@ -167,7 +167,7 @@ func (j *job) followEdits(ctx context.Context, s *state) error {
 		s.record = r
 		return nil
 	}
-	return j.store(ctx, s, r)
+	return j.storeRecord(ctx, s, r)
 }
 
 // credentialOf reads a version of the secret. The result is zero if that is gone, or is a value of another form.

@@ -14,16 +14,16 @@ import (
 
 const (
 	// maxAttempts bounds how often a job starts over because other workers have written meanwhile.
-	maxLooks = 6
+	maxAttempts = 6
 	// minBackoff is the delay between the first two tests of a new password.
 	// The delay then doubles, since failed logins can lock a user.
 	minBackoff = 250 * time.Millisecond
 )
 
 var (
-	errNoRecord  = failAs(NeedsSetup, "it has no record for these users: run dsvctl rotate init")
-	errDeleted   = failAs(Stuck, "it is deleted or has expired: undelete it, or take it out of the file")
-	errOvertaken = errors.New("another worker has begun a later rotation")
+	errNoRecord   = failAs(NeedsSetup, "it has no record for these users: run dsvctl rotate init")
+	errDeleted    = failAs(Stuck, "it is deleted or has expired: undelete it, or take it out of the file")
+	errSuperseded = errors.New("another worker has begun a later rotation")
 )
 
 func (j *job) rotate(ctx context.Context) error {
@@ -31,8 +31,8 @@ func (j *job) rotate(ctx context.Context) error {
 		return j.rotateRandom(ctx)
 	}
 	var first *state
-	var toRevoke versions
-	err := j.untilSettled(ctx, func(s *state) error {
+	var toRevoke versionRange
+	err := j.retryOnConflict(ctx, func(s *state) error {
 		if first == nil {
 			first = new(*s)
 		}
@@ -65,17 +65,17 @@ func (j *job) rotate(ctx context.Context) error {
 // retryOnConflict runs step, and repeats it with fresh state if it fails while others are writing.
 // Their writes can explain a failed condition, a revoked password, or a rotation record that does not match its secret.
 // A write of our own with an unknown outcome is detected in the same way.
-func (j *job) untilSettled(ctx context.Context, step func(*state) error) error {
-	s, err := j.look(ctx)
-	for looks := 1; err == nil; looks++ {
-		if err = step(s); err == nil || looks == maxLooks {
+func (j *job) retryOnConflict(ctx context.Context, step func(*state) error) error {
+	s, err := j.loadState(ctx)
+	for attempts := 1; err == nil; attempts++ {
+		if err = step(s); err == nil || attempts == maxAttempts {
 			break
 		}
-		again, lookErr := j.look(ctx)
-		if lookErr != nil || again.sameAs(s) && dsv.CodeOf(err) != dsv.CodeVersionMismatch { // A new label or date creates no version.
+		reloaded, loadErr := j.loadState(ctx)
+		if loadErr != nil || reloaded.sameAs(s) && dsv.CodeOf(err) != dsv.CodeVersionMismatch { // A new label or date creates no version.
 			break
 		}
-		s = again
+		s = reloaded
 		err = nil
 		j.result.Warnings = nil
 		j.result.Statements = ""
@@ -91,7 +91,7 @@ func (j *job) beginIfDue(ctx context.Context, s *state) error {
 		return err
 	}
 	if err := j.checkFinished(ctx, s); err != nil {
-		j.keepDueDate(ctx, s.secret, published) // The alert must fire if this lasts.
+		j.updateDueDate(ctx, s.secret, published) // The alert must fire if this lasts.
 		return err
 	}
 	begin, err := j.mayBegin(ctx, s.secret, published, s.record.versionsToRevoke())
@@ -103,7 +103,7 @@ func (j *job) beginIfDue(ctx context.Context, s *state) error {
 	case !begin:
 		return explainRefusal(err)
 	case err != nil && !errors.Is(err, target.ErrRefused):
-		j.keepDueDate(ctx, s.secret, published)
+		j.updateDueDate(ctx, s.secret, published)
 		return err
 	}
 	next := rotationRecord{
@@ -115,7 +115,7 @@ func (j *job) beginIfDue(ctx context.Context, s *state) error {
 
 		Strict: s.record.Strict,
 	}
-	if err := j.store(ctx, s, next); err != nil {
+	if err := j.storeRecord(ctx, s, next); err != nil {
 		return err
 	}
 	return j.finish(ctx, s)
@@ -168,11 +168,11 @@ func explainRefusal(err error) error {
 }
 
 func (j *job) test(ctx context.Context, c target.Credential) error {
-	return j.atTarget(ctx, func(ctx context.Context) error { return j.Target.Test(ctx, c) })
+	return j.withTimeout(ctx, func(ctx context.Context) error { return j.Target.Test(ctx, c) })
 }
 
 // withTimeout runs a step at the target with the entry's timeout.
-func (j *job) atTarget(ctx context.Context, step func(context.Context) error) error {
+func (j *job) withTimeout(ctx context.Context, step func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, j.Timeout)
 	defer cancel()
 	err := step(limited)
@@ -187,7 +187,7 @@ func (j *job) resume(ctx context.Context, s *state) error {
 	j.result.State = Unfinished
 	switch {
 	case j.Check && time.Since(s.stored.ValidFrom.Time) > j.Grace:
-		return failAs(Stuck, "a rotation began at %s and is not finished: see what dsvctl rotate prints", output.When(s.stored.ValidFrom))
+		return failAs(Stuck, "a rotation began at %s and is not finished: see what dsvctl rotate prints", output.FormatTime(s.stored.ValidFrom))
 	case j.changesNothing():
 		return nil
 	}
@@ -237,11 +237,11 @@ func (j *job) apply(ctx context.Context, r rotationRecord) error {
 		// Compare the values, since version numbers are reused after a restore.
 		stored, _, err := j.readRecord(ctx)
 		if err == nil && stored != r {
-			return errOvertaken
+			return errSuperseded
 		}
 		return err
 	}
-	err := j.atTarget(ctx, func(ctx context.Context) error { return j.Target.Set(ctx, change) })
+	err := j.withTimeout(ctx, func(ctx context.Context) error { return j.Target.Set(ctx, change) })
 	_, isSQL := j.Target.(target.Hashing)
 	switch {
 	case errors.Is(err, target.ErrRefused): // Another worker has set it, or the target has lost both passwords.
@@ -249,7 +249,7 @@ func (j *job) apply(ctx context.Context, r rotationRecord) error {
 			return err
 		}
 		err = nil
-	case err != nil && isSQL && !errors.Is(err, errOvertaken): // A proxy may report a refusal with another error.
+	case err != nil && isSQL && !errors.Is(err, errSuperseded): // A proxy may report a refusal with another error.
 		if j.test(ctx, r.To) == nil {
 			return nil
 		}
@@ -257,17 +257,17 @@ func (j *job) apply(ctx context.Context, r rotationRecord) error {
 	if err != nil {
 		return fmt.Errorf("the new password is not set: %w", err)
 	}
-	if err := j.atTarget(ctx, func(ctx context.Context) error { return j.await(ctx, change) }); err != nil {
+	if err := j.withTimeout(ctx, func(ctx context.Context) error { return j.waitUntilAccepted(ctx, change) }); err != nil {
 		return fmt.Errorf("the new password does not work yet: %w", err)
 	}
 	return nil
 }
 
 // waitUntilAccepted tests the new password until the change has reached every replica and proxy.
-func (j *job) await(ctx context.Context, c target.Change) error {
+func (j *job) waitUntilAccepted(ctx context.Context, c target.Change) error {
 	for backoff := minBackoff; ; backoff *= 2 {
 		err := j.Target.Test(ctx, c.To)
-		if err == nil || !sleep.For(ctx, backoff) || errors.Is(c.Wanted(ctx), errOvertaken) {
+		if err == nil || !sleep.For(ctx, backoff) || errors.Is(c.Wanted(ctx), errSuperseded) {
 			return err
 		}
 	}

@@ -16,16 +16,16 @@ var (
 	urlStart = lazy.Regexp(`^[a-zA-Z][a-zA-Z0-9+.:-]*://`)
 	// keyValuePattern matches a name with a value, as in YAML, a .env file or a connection string, but not
 	// the padding of base64.
-	setting = lazy.Regexp(`(^|[;\s])[\w.-]+ *[:=] *[^=\s]`)
+	keyValuePattern = lazy.Regexp(`(^|[;\s])[\w.-]+ *[:=] *[^=\s]`)
 )
 
 // refuseStructure fails if the readers of a value expect more of it than random characters.
-func (s Shape) refuseStructure(value dsv.Secret) error {
+func (s PasswordFormat) refuseStructure(value dsv.Secret) error {
 	isForeign := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune(s.Symbols, r)
 	}
-	mayBeDrawn := value.Len() == s.Length && !bytes.ContainsFunc(value.Reveal(), isForeign)
-	if structure := structureOf(value.Reveal()); structure != "" && !mayBeDrawn {
+	mayBeGenerated := value.Len() == s.Length && !bytes.ContainsFunc(value.Reveal(), isForeign)
+	if structure := structureOf(value.Reveal()); structure != "" && !mayBeGenerated {
 		return fmt.Errorf("it %s, which a random value would replace: rotate another secret, or first put a plain value", structure)
 	}
 	return nil
@@ -45,7 +45,7 @@ func structureOf(value []byte) string {
 		return "is XML"
 	case urlStart().Match(text):
 		return "is a URL"
-	case text[0] == '{' && json.Valid(text), len(setting().FindAllIndex(text, 2)) == 2:
+	case text[0] == '{' && json.Valid(text), len(keyValuePattern().FindAllIndex(text, 2)) == 2:
 		return "has fields"
 	}
 	return ""

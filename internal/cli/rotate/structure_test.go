@@ -7,7 +7,7 @@ import (
 )
 
 func TestWhatARandomValueMayReplace(t *testing.T) {
-	shape := Shape{Length: 7, Symbols: "=;"}
+	shape := PasswordFormat{Length: 7, Symbols: "=;"}
 	for value, want := range map[string]bool{
 		"": true, "hunter2": true, "12345": true, "{brace": true, "correct horse battery": true, "base64:YWJj==": true,
 		"YWJjZA\nYWJjZA==\n": true, "\xff\x00 a=b c=d": true, "a=b;c=d": true,

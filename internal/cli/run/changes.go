@@ -60,12 +60,12 @@ type Watcher struct {
 	// OnHidden is called, only with Below, whenever the set of protected prefixes that the watch leaves out has changed.
 	OnHidden func(view protection.View, tree string)
 
-	hidden  dsv.Protected
-	askedAt time.Time // when findHidden last queried the protected prefixes
+	hidden          dsv.Protected
+	hiddenCheckedAt time.Time // when findHidden last queried the protected prefixes
 
-	cursor    string       // of the last answer
-	isOldNode bool         // the node can watch only one namespace, and reports a secret that has no value yet as removed
-	before    *dsv.Changes // from such a node
+	cursor       string       // of the last answer
+	isOldNode    bool         // the node can watch only one namespace, and reports a secret that has no value yet as removed
+	lastResponse *dsv.Changes // from such a node
 }
 
 // Start sets the point from which changes are reported.
@@ -75,7 +75,7 @@ func (w *Watcher) Start(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		w.before = &first
+		w.lastResponse = &first
 	}
 	_, err := w.poll(ctx)
 	if err == nil {
@@ -94,7 +94,7 @@ func (w *Watcher) Start(ctx context.Context) error {
 // Each calls handle for each change in order, until ctx is done, handle fails, or the cluster refuses the caller.
 // It waits out an outage, and then resumes where it stopped.
 func (w *Watcher) Each(ctx context.Context, handle func(Change) error) error {
-	var away, missed bool
+	var unreachable, missed bool
 	for ctx.Err() == nil {
 		changes, err := w.poll(ctx)
 		switch kind := dsv.KindOf(err); {
@@ -104,25 +104,25 @@ func (w *Watcher) Each(ctx context.Context, handle func(Change) error) error {
 		case kind == dsv.KindDenied, kind == dsv.KindUnauthenticated, kind == dsv.KindInvalid:
 			return err
 		case kind == dsv.KindGone && !missed:
-			w.before = nil
+			w.lastResponse = nil
 			w.cursor = ""
 			missed = true
 			continue
 		default:
-			if !away {
+			if !unreachable {
 				w.Note("dsvctl: %v; trying again", err)
 			}
-			away = true
+			unreachable = true
 			sleep.For(ctx, time.Second)
 			continue
 		}
-		if away {
+		if unreachable {
 			w.Note("dsvctl: watching again")
 		}
 		if missed { // The new watch has already begun, so a caller that now reads all secrets misses no further change.
 			changes = append(changes, Change{Time: dsv.Time{Time: time.Now()}, Event: Missed, Namespace: w.Namespace.String()})
 		}
-		away, missed = false, false
+		unreachable, missed = false, false
 		for _, change := range changes {
 			if err := handle(change); err != nil || ctx.Err() != nil {
 				return err
@@ -135,11 +135,11 @@ func (w *Watcher) Each(ctx context.Context, handle func(Change) error) error {
 
 // findHidden queries the protected prefixes from time to time, since a node silently drops them from a watch.
 func (w *Watcher) findHidden(ctx context.Context) error {
-	if !w.Below || time.Since(w.askedAt) < RetryInterval {
+	if !w.Below || time.Since(w.hiddenCheckedAt) < RetryInterval {
 		return nil
 	}
-	w.askedAt = time.Now()
-	view, err := protection.Ask(ctx, w.Client)
+	w.hiddenCheckedAt = time.Now()
+	view, err := protection.Fetch(ctx, w.Client)
 	if err != nil {
 		return err
 	}
@@ -161,11 +161,11 @@ func (w *Watcher) poll(ctx context.Context) ([]Change, error) {
 		isUnwanted := func(n dsv.Name) bool { return !w.Below && n.Namespace != w.Namespace.String() }
 		return changesOf(slices.DeleteFunc(got.Changes, isUnwanted))
 	}
-	got, err := w.Client.Watch(ctx, w.Namespace, "", w.before)
+	got, err := w.Client.Watch(ctx, w.Namespace, "", w.lastResponse)
 	if err != nil {
 		return nil, err
 	}
-	w.before = &got
+	w.lastResponse = &got
 	for i := range got.Changes {
 		got.Changes[i].Namespace = w.Namespace.String()
 	}

@@ -41,7 +41,7 @@ func PrivateDir(getenv func(string) string, parent, prefix string) (string, erro
 		return "", err
 	}
 	dir, err := disk.MkdirPrivate(parent, prefix)
-	return dir, outfile.CannotWrite(parent, err)
+	return dir, outfile.WriteError(parent, err)
 }
 
 // CleanupCommand is the command of this program that must call [Cleanup] with its one argument.
@@ -58,7 +58,7 @@ func FileDir(getenv func(string) string, parent string, note output.NoteFunc) (d
 	}
 	cleaner := exec.Command(self, CleanupCommand, dir)
 	cleaner.Env = []string{} // It needs no token.
-	cleaner.SysProcAttr = detached()
+	cleaner.SysProcAttr = detachedProcAttr()
 	alive, err := cleaner.StdinPipe()
 	if err == nil {
 		err = cleaner.Start()
@@ -101,17 +101,17 @@ func writeFiles(files map[string]string) error {
 	for path, value := range files {
 		f, err := disk.NewPending(path, 0o600)
 		if err != nil {
-			return outfile.CannotWrite(path, err)
+			return outfile.WriteError(path, err)
 		}
 		defer f.Cleanup()
 		if _, err := f.WriteString(value); err != nil {
-			return outfile.CannotWrite(path, err)
+			return outfile.WriteError(path, err)
 		}
 		pending[path] = f
 	}
 	for path, f := range pending {
 		if err := f.CloseAtomicallyReplace(); err != nil {
-			return outfile.CannotWrite(path, err)
+			return outfile.WriteError(path, err)
 		}
 	}
 	return nil

@@ -20,34 +20,34 @@ const RetryInterval = 5 * time.Second
 
 // Follower keeps a value that is built from secrets up to date: a program's environment, or a rendered file.
 type Follower[T any] struct {
-	Current T
-	Secrets []dsv.Path // that Current is made of at the start
-	Read    func(ctx context.Context, notes io.Writer) (T, error)
-	Equal   func(a, b T) bool
-	Splay   time.Duration // a change is passed on after a random part of this time
-	Stale   string        // tells the user the consequence if Read fails
-	Note    output.NoteFunc
-	Report  func(context.Context, error) // shows why Read has failed
+	Current   T
+	Secrets   []dsv.Path // that Current is made of at the start
+	Read      func(ctx context.Context, notes io.Writer) (T, error)
+	Equal     func(a, b T) bool
+	Splay     time.Duration // a change is passed on after a random part of this time
+	StaleNote string        // tells the user the consequence if Read fails
+	Note      output.NoteFunc
+	Report    func(context.Context, error) // shows why Read has failed
 
 	// Fallback is the file that Read renews, or nil. With one, the watch can begin during an outage.
 	Fallback *fallback.File
 
-	notes  string // of the last read, so that none is repeated
-	failed error  // of the last read
+	notes   string // of the last read, so that none is repeated
+	lastErr error  // of the last read
 }
 
 // Start watches the namespaces, and sends each result of Read that differs from the previous one.
 // It runs until stop is called, even after ctx is done, because a program may outlive Ctrl-C.
-func (f *Follower[T]) Start(ctx context.Context, c *client.Client, spaces []dsv.Namespace) (_ <-chan T, stop func(), _ error) {
+func (f *Follower[T]) Start(ctx context.Context, c *client.Client, namespaces []dsv.Namespace) (_ <-chan T, stop func(), _ error) {
 	offsets := map[dsv.Namespace]*dsv.Changes{}
-	isAway := f.Fallback.InUse()
-	for _, ns := range spaces {
+	unreachable := f.Fallback.InUse()
+	for _, ns := range namespaces {
 		offsets[ns] = nil
-		if isAway {
+		if unreachable {
 			continue
 		}
 		got, err := c.Watch(ctx, ns, "", nil)
-		if isAway = f.Fallback != nil && fallback.IsOutage(err); isAway {
+		if unreachable = f.Fallback != nil && fallback.IsOutage(err); unreachable {
 			continue
 		}
 		if dsv.CodeOf(err) == dsv.CodeDenied {
@@ -59,20 +59,20 @@ func (f *Follower[T]) Start(ctx context.Context, c *client.Client, spaces []dsv.
 		offsets[ns] = &got
 	}
 	covered := newCoverage(c, f.Secrets)
-	if !isAway {
+	if !unreachable {
 		if err := covered.check(ctx); err != nil {
 			return nil, nil, err
 		}
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	due := make(chan error, 1)
-	due <- nil // Something may have changed since it was read.
+	events := make(chan error, 1)
+	events <- nil // Something may have changed since it was read.
 	changes := make(chan T)
 	var running sync.WaitGroup
 	for ns, from := range offsets {
-		running.Go(func() { watchNamespace(ctx, c, ns, from, due) })
+		running.Go(func() { watchNamespace(ctx, c, ns, from, events) })
 	}
-	running.Go(func() { f.follow(ctx, covered, due, changes) })
+	running.Go(func() { f.follow(ctx, covered, events, changes) })
 	return changes, func() {
 		cancel()
 		running.Wait()
@@ -80,11 +80,11 @@ func (f *Follower[T]) Start(ctx context.Context, c *client.Client, spaces []dsv.
 }
 
 // watchNamespace sends nil whenever the namespace may have changed, and each error of the watch.
-func watchNamespace(ctx context.Context, c *client.Client, ns dsv.Namespace, from *dsv.Changes, due chan<- error) {
+func watchNamespace(ctx context.Context, c *client.Client, ns dsv.Namespace, from *dsv.Changes, events chan<- error) {
 	for ctx.Err() == nil {
 		got, err := c.Watch(ctx, ns, "", from)
 		if err != nil || from == nil || len(got.Changes) > 0 {
-			deliver(ctx, due, err)
+			deliver(ctx, events, err)
 		}
 		from = &got
 		if err != nil {
@@ -101,7 +101,7 @@ func deliver[T any](ctx context.Context, to chan<- T, v T) {
 	}
 }
 
-func (f *Follower[T]) follow(ctx context.Context, covered *coverage, due <-chan error, changes chan<- T) {
+func (f *Follower[T]) follow(ctx context.Context, covered *coverage, events <-chan error, changes chan<- T) {
 	renew := time.Tick(f.Fallback.RenewEvery())
 	review := time.Tick(coverageInterval)
 	for retry := time.Tick(RetryInterval); ; {
@@ -114,10 +114,10 @@ func (f *Follower[T]) follow(ctx context.Context, covered *coverage, due <-chan 
 			}
 		case <-renew:
 		case <-retry:
-			if f.failed == nil {
+			if f.lastErr == nil {
 				continue
 			}
-		case err := <-due:
+		case err := <-events:
 			if err != nil && dsv.KindOf(err) != dsv.KindGone {
 				f.setFailed(ctx, err)
 				continue
@@ -164,10 +164,10 @@ func (f *Follower[T]) reread(ctx context.Context) (_ T, changed bool) {
 
 // setFailed reports a failure, unless the one before was of the same kind.
 func (f *Follower[T]) setFailed(ctx context.Context, err error) {
-	isNew := dsv.CodeOf(err) != dsv.CodeOf(f.failed) || dsv.KindOf(err) != dsv.KindOf(f.failed)
+	isNew := dsv.CodeOf(err) != dsv.CodeOf(f.lastErr) || dsv.KindOf(err) != dsv.KindOf(f.lastErr)
 	if err != nil && ctx.Err() == nil && isNew {
-		f.Note("dsvctl: %s:", f.Stale)
+		f.Note("dsvctl: %s:", f.StaleNote)
 		f.Report(ctx, err)
 	}
-	f.failed = err
+	f.lastErr = err
 }

@@ -127,16 +127,16 @@ func (j job) release() {
 // WithDescendants runs a command that has a context.
 // When the context is done, it kills the command and all its descendants.
 func WithDescendants(cmd *exec.Cmd) error {
-	family, err := newJob()
+	tree, err := newJob()
 	if err != nil {
 		return err
 	}
-	defer family.release()
+	defer tree.release()
 	cmd.Cancel = func() error {
 		_ = cmd.Process.Kill() // It may not be in the job yet.
-		return family.kill()
+		return tree.kill()
 	}
-	if err := family.start(cmd); err != nil {
+	if err := tree.start(cmd); err != nil {
 		return err
 	}
 	return cmd.Wait()

@@ -12,7 +12,7 @@ import (
 
 // loaderVariables are the environment variables that make a program, a shell or a language runtime load or run other code.
 // Someone who may write a secret must not get a shell through them, nor a token through DSV_ADDR.
-const loaders = ` PATH GCONV_PATH GLIBC_TUNABLES LOCPATH OPENSSL_CONF OPENSSL_MODULES OPENSSL_ENGINES
+const loaderVariables = ` PATH GCONV_PATH GLIBC_TUNABLES LOCPATH OPENSSL_CONF OPENSSL_MODULES OPENSSL_ENGINES
  BASH_ENV SHELLOPTS BASHOPTS PROMPT_COMMAND PS4 ZDOTDIR FPATH
  NODE_OPTIONS NODE_PATH NODE_REPL_EXTERNAL_MODULE PYTHONPATH PYTHONHOME PYTHONSTARTUP PYTHONINSPECT PYTHONBREAKPOINT PYTHONWARNINGS
  PERL5OPT PERL5LIB PERLLIB PERL5DB RUBYOPT RUBYLIB GEM_PATH GEM_HOME BUNDLE_GEMFILE PHPRC PHP_INI_SCAN_DIR LUA_PATH LUA_CPATH
@@ -23,16 +23,16 @@ const loaders = ` PATH GCONV_PATH GLIBC_TUNABLES LOCPATH OPENSSL_CONF OPENSSL_MO
  GIT_ASKPASS SSH_ASKPASS SUDO_ASKPASS RSYNC_RSH SVN_SSH TAR_OPTIONS GNUMAKEFLAGS MAKEFILES HOME XDG_CONFIG_HOME PYTHONUSERBASE
  CC CXX SHELL BUN_OPTIONS YARN_YARN_PATH PYTEST_ADDOPTS PYTEST_PLUGINS PYTHONPLATLIBDIR GUNICORN_CMD_ARGS CATALINA_OPTS `
 
-func loader(name string) bool {
+func isLoaderVariable(name string) bool {
 	prefixes := []string{"DSV_", "LD_", "DYLD_", "BASH_FUNC_", "LUA_INIT", "CORECLR_", "COR_", "GIT_CONFIG", "NPM_CONFIG_"}
-	return slices.Contains(strings.Fields(loaders+systemLoaders), foldName(name)) ||
+	return slices.Contains(strings.Fields(loaderVariables+systemLoaders), foldName(name)) ||
 		slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(strings.ToUpper(name), p) })
 }
 
 // loaderFaults returns a fault for each loader variable of e that allow does not name.
 func loaderFaults(e *resolve.File, allow []string) []dsv.Fault {
 	return lists.FilterMap(e.Parsed.Assignments(), func(x dotenv.Assignment) (dsv.Fault, bool) {
-		refused := !x.Alone && loader(x.Name) && !slices.Contains(allow, x.Name) && (e.Only == nil || slices.Contains(e.Only, x.Name))
+		refused := !x.NameOnly && isLoaderVariable(x.Name) && !slices.Contains(allow, x.Name) && (e.Only == nil || slices.Contains(e.Only, x.Name))
 		return dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "can make programs run other code, or give away their token: if it is meant, give --allow " + x.Name}, refused
 	})
 }

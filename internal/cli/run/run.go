@@ -14,7 +14,7 @@ import (
 )
 
 // KeepsValuesNote tells the user what happens to a program if its new values cannot be read or written.
-const KeepsValues = "the program goes on with the values that it has"
+const KeepsValuesNote = "the program goes on with the values that it has"
 
 // Streams are the standard input, output and error of a program.
 type Streams struct {
@@ -32,10 +32,10 @@ type Program struct {
 
 // Find looks up the program of a command line in the PATH that the program will get.
 // The zero Inputs means our own PATH. An error is a [*StartError].
-func Find(argv []string, s Supply) (Program, error) {
+func Find(argv []string, s Inputs) (Program, error) {
 	path, err := lookPath(argv[0], s.env)
 	if err != nil {
-		return Program{}, notRun(argv[0], err)
+		return Program{}, newStartError(argv[0], err)
 	}
 	return Program{path, argv}, nil
 }
@@ -54,12 +54,12 @@ func lookPath(name string, env []string) (string, error) {
 
 // Replace replaces this process with the program, as exec(2) does. It returns only on failure, with a [*StartError].
 // s must have no files.
-func (p Program) Replace(s Supply) error {
+func (p Program) Replace(s Inputs) error {
 	err := syscall.Exec(p.path, p.argv, s.env)
 	if err == syscall.ENOENT {
 		err = errors.New("is there, but not what runs it: look at its first line, like #!/bin/sh")
 	}
-	return notRun(p.argv[0], err)
+	return newStartError(p.argv[0], err)
 }
 
 // StartError says why a program did not start.
@@ -71,7 +71,7 @@ type StartError struct {
 func (e *StartError) Error() string { return e.text }
 
 // newStartError returns a [*StartError] that explains err to the user.
-func notRun(program string, err error) error {
+func newStartError(program string, err error) error {
 	missing := false
 	switch {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
@@ -82,7 +82,7 @@ func notRun(program string, err error) error {
 	case errors.Is(err, exec.ErrDot):
 		err = fmt.Errorf("is in the current folder: if that one is meant, write .%c%s", os.PathSeparator, program)
 	case errors.Is(err, syscall.E2BIG):
-		err = errors.New("the values are " + tooLarge)
+		err = errors.New("the values are " + tooLargeDetail)
 	case errors.Is(err, syscall.ENOEXEC):
 		err = errors.New("is no program: does a script lack its first line, like #!/bin/sh?")
 	}

@@ -16,8 +16,8 @@ import (
 type Supervisor struct {
 	Program Program
 	Streams Streams
-	Supply  Supply
-	Changes <-chan Supply  // nil without --watch
+	Inputs  Inputs
+	Changes <-chan Inputs  // nil without --watch
 	Reload  syscall.Signal // that the program gets after a change; 0 restarts it
 	Grace   time.Duration  // between SIGTERM and SIGKILL in a restart
 	Mask    bool           // replace the secrets in the output
@@ -49,24 +49,24 @@ func (s *Supervisor) Run(ctx context.Context) (int, error) {
 }
 
 // prepareInputs registers the current secrets for masking, and writes their files.
-func (s *Supervisor) provide() error {
+func (s *Supervisor) prepareInputs() error {
 	if s.Mask {
-		s.masked.add(s.Supply.secrets, s.Note)
+		s.masked.add(s.Inputs.secrets, s.Note)
 	}
-	return writeFiles(s.Supply.files)
+	return writeFiles(s.Inputs.files)
 }
 
 // supervise runs the program, and starts it again for each restart.
 func (s *Supervisor) supervise(streams Streams) (int, error) {
 	for {
-		if err := s.provide(); err != nil {
+		if err := s.prepareInputs(); err != nil {
 			return 0, err
 		}
-		child := &exec.Cmd{Path: s.Program.path, Args: s.Program.argv, Env: s.Supply.env}
+		child := &exec.Cmd{Path: s.Program.path, Args: s.Program.argv, Env: s.Inputs.env}
 		streams.connect(child)
 		code, restart, err := s.runOnce(child)
 		if err != nil {
-			return 0, notRun(s.Program.argv[0], err)
+			return 0, newStartError(s.Program.argv[0], err)
 		}
 		if !restart {
 			return code, nil

@@ -29,9 +29,9 @@ func (s *Supervisor) runOnce(child *exec.Cmd) (code int, restart bool, err error
 	if err := child.Start(); err != nil {
 		return 0, false, err
 	}
-	ending, restart := s.attend(child)
+	ending, restart := s.monitor(child)
 	if len(ending) > 0 {
-		s.awaitEnd(ending)
+		s.awaitExit(ending)
 		s.tty.reclaim(ending)
 	}
 	status := child.ProcessState.Sys().(syscall.WaitStatus)
@@ -43,7 +43,7 @@ func (s *Supervisor) runOnce(child *exec.Cmd) (code int, restart bool, err error
 
 // monitor forwards signals and changes until the child has exited.
 // It returns the processes to which a restart has sent SIGTERM.
-func (s *Supervisor) attend(child *exec.Cmd) (ending []int, restart bool) {
+func (s *Supervisor) monitor(child *exec.Cmd) (ending []int, restart bool) {
 	ended := make(chan error, 1)
 	go func() { ended <- child.Wait() }()
 	var kill, resume <-chan time.Time // kill ends a restart's grace period, and resume the pause after a signal.
@@ -57,21 +57,21 @@ func (s *Supervisor) attend(child *exec.Cmd) (ending []int, restart bool) {
 			if typed {
 				resume = time.After(s.Grace)
 			}
-			if !typed || !s.tty.isOurs() { // Otherwise the terminal has sent it to both.
+			if !typed || !s.tty.isForeground() { // Otherwise the terminal has sent it to both.
 				_ = child.Process.Signal(sig)
 			}
 		case <-resume:
 			changes = s.Changes
-		case s.Supply = <-changes:
+		case s.Inputs = <-changes:
 			if s.Reload != 0 {
-				s.tell(child.Process)
+				s.reload(child.Process)
 			} else if !restart {
 				s.Note(restartNote)
 				ending = terminate(child.Process.Pid)
 				restart, kill = true, time.After(s.Grace)
 			}
 		case <-kill:
-			send(append(family(child.Process.Pid), ending...), unix.SIGKILL)
+			signalRunning(append(processTree(child.Process.Pid), ending...), unix.SIGKILL)
 		case <-ended:
 			return ending, restart
 		}
@@ -79,9 +79,9 @@ func (s *Supervisor) attend(child *exec.Cmd) (ending []int, restart bool) {
 }
 
 // reload rewrites the program's files, and sends it the signal of --signal.
-func (s *Supervisor) tell(program *os.Process) {
-	if err := s.provide(); err != nil {
-		s.Note("dsvctl: %s: %v", KeepsValues, err)
+func (s *Supervisor) reload(program *os.Process) {
+	if err := s.prepareInputs(); err != nil {
+		s.Note("dsvctl: %s: %v", KeepsValuesNote, err)
 		return
 	}
 	s.Note("dsvctl: a secret has changed; the program gets %s", unix.SignalName(s.Reload))
@@ -90,23 +90,23 @@ func (s *Supervisor) tell(program *os.Process) {
 
 // terminate sends SIGTERM to a process and its descendants, and returns them.
 func terminate(pid int) []int {
-	send([]int{pid}, unix.SIGSTOP) // Otherwise it could start a process after we have listed them.
-	all := family(pid)
-	send(all, unix.SIGTERM)
-	send(all, unix.SIGCONT)
+	signalRunning([]int{pid}, unix.SIGSTOP) // Otherwise it could start a process after we have listed them.
+	all := processTree(pid)
+	signalRunning(all, unix.SIGTERM)
+	signalRunning(all, unix.SIGCONT)
 	return all
 }
 
 // awaitExit waits for processes, which may hold a port, and kills those that outlast --grace.
-func (s *Supervisor) awaitEnd(pids []int) {
-	for end := time.Now().Add(s.Grace); len(pids) > 0 && time.Now().Before(end); pids = send(pids, 0) {
+func (s *Supervisor) awaitExit(pids []int) {
+	for end := time.Now().Add(s.Grace); len(pids) > 0 && time.Now().Before(end); pids = signalRunning(pids, 0) {
 		time.Sleep(20 * time.Millisecond)
 	}
-	send(pids, unix.SIGKILL)
+	signalRunning(pids, unix.SIGKILL)
 }
 
 // processTree returns a process and all its descendants.
-func family(pid int) []int {
+func processTree(pid int) []int {
 	all, parent := []int{pid}, parents()
 	for i := 0; i < len(all); i++ {
 		for child, of := range parent {
@@ -119,7 +119,7 @@ func family(pid int) []int {
 }
 
 // signalRunning sends a signal to those processes that still run, and returns them.
-func send(pids []int, s syscall.Signal) []int {
+func signalRunning(pids []int, s syscall.Signal) []int {
 	running := parents()
 	return slices.DeleteFunc(slices.Clone(pids), func(pid int) bool { _, runs := running[pid]; return !runs || unix.Kill(pid, s) != nil })
 }

@@ -39,12 +39,12 @@ func (s *Supervisor) runOnce(child *exec.Cmd) (code int, restart bool, err error
 	if err := wrapBatchFile(child); err != nil {
 		return 0, false, err
 	}
-	family, err := newJob()
+	tree, err := newJob()
 	if err != nil {
 		return 0, false, err
 	}
-	defer family.release()
-	if err := family.start(child); err != nil {
+	defer tree.release()
+	if err := tree.start(child); err != nil {
 		return 0, false, err
 	}
 	ended := make(chan error, 1)
@@ -59,11 +59,11 @@ func (s *Supervisor) runOnce(child *exec.Cmd) (code int, restart bool, err error
 			resume = time.After(s.Grace)
 		case <-resume:
 			changes = s.Changes
-		case s.Supply = <-changes:
+		case s.Inputs = <-changes:
 			s.Note(restartNote)
-			_ = family.kill()
+			_ = tree.kill()
 			<-ended
-			family.awaitEmpty(s.Grace)
+			tree.awaitEmpty(s.Grace)
 			s.tty.reclaim()
 			return child.ProcessState.ExitCode(), len(s.signals) == 0, nil
 		case <-ended:

@@ -19,7 +19,7 @@ import (
 )
 
 // Inputs are the environment and the files that a program gets.
-type Supply struct {
+type Inputs struct {
 	env   []string
 	files map[string]string // the value for each path
 
@@ -27,37 +27,37 @@ type Supply struct {
 }
 
 // Equal reports whether a program would get the same from both.
-func (s Supply) Equal(other Supply) bool {
+func (s Inputs) Equal(other Inputs) bool {
 	return slices.Equal(s.env, other.env) && maps.Equal(s.files, other.files)
 }
 
 // maxVariable is what Linux takes for one NAME=value.
 const maxVariable = 128 << 10
 
-const tooLarge = "too large for an environment, which takes 128 KiB each: pass some with --only, and large ones as files, with secret(NAME | file)"
+const tooLargeDetail = "too large for an environment, which takes 128 KiB each: pass some with --only, and large ones as files, with secret(NAME | file)"
 
 // isTooLargeAfter reports whether the environment may be too large to start a program that could start with
 // the environment before.
-func (s Supply) outgrows(before []string) bool {
-	most := max(1<<20, len(strings.Join(before, ""))+1<<16) // Linux takes 2 MiB.
-	return len(strings.Join(s.env, "")) > most ||
+func (s Inputs) isTooLargeAfter(before []string) bool {
+	limit := max(1<<20, len(strings.Join(before, ""))+1<<16) // Linux takes 2 MiB.
+	return len(strings.Join(s.env, "")) > limit ||
 		slices.ContainsFunc(s.env, func(v string) bool { return len(v) >= maxVariable && !slices.Contains(before, v) })
 }
 
 // CheckAfter returns an error if a program that could start with the inputs before may fail to start with s.
-func (s Supply) CheckAfter(before Supply) error {
-	if s.outgrows(before.env) {
-		return dsv.Invalid("", "the new values are "+tooLarge)
+func (s Inputs) CheckAfter(before Inputs) error {
+	if s.isTooLargeAfter(before.env) {
+		return dsv.Invalid("", "the new values are "+tooLargeDetail)
 	}
 	return nil
 }
 
 // withoutDSVVariables removes the variables of dsvctl, which may hold its token, from an environment.
-func withoutOurs(env []string) []string {
-	return slices.DeleteFunc(env, isOurs)
+func withoutDSVVariables(env []string) []string {
+	return slices.DeleteFunc(env, isDSVVariable)
 }
 
-func isOurs(variable string) bool {
+func isDSVVariable(variable string) bool {
 	name, _, _ := strings.Cut(foldName(variable), "=")
 	return strings.HasPrefix(name, "DSV_") && name != contextVariable && name != fingerprintVariable
 }
@@ -71,11 +71,11 @@ const (
 
 // PassContext sets DSV_CONTEXT and DSV_FINGERPRINT for all programs that are started from now on. "" unsets one.
 func PassContext(name, fingerprint string) {
-	pass(contextVariable, name)
-	pass(fingerprintVariable, fingerprint)
+	setOrUnset(contextVariable, name)
+	setOrUnset(fingerprintVariable, fingerprint)
 }
 
-func pass(variable, value string) {
+func setOrUnset(variable, value string) {
 	if value == "" {
 		_ = os.Unsetenv(variable)
 		return
@@ -86,13 +86,13 @@ func pass(variable, value string) {
 // inherited looks a variable up as the program would inherit it.
 func inherited(name string) (string, bool) {
 	value, ok := os.LookupEnv(name)
-	return value, ok && !isOurs(name)
+	return value, ok && !isDSVVariable(name)
 }
 
 // Faults lists what run refuses in a file, whatever its secrets are.
 func Faults(e *resolve.File, allow []string) []dsv.Fault {
 	anyValue := func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("x")), true }
-	faults := append(loaderFaults(e, allow), e.Parsed.WithVariables(anyValue, inherited).Unfilled()...)
+	faults := append(loaderFaults(e, allow), e.Parsed.WithVariables(anyValue, inherited).UnexpandedFaults()...)
 	for _, r := range e.Parsed.References() {
 		if r.Kind != dotenv.Secret {
 			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "is not stored yet: run dsvctl env encrypt"})
@@ -102,27 +102,27 @@ func Faults(e *resolve.File, allow []string) []dsv.Fault {
 }
 
 // DryRun takes all steps that precede the start of a program, but writes no file and prints no note.
-func Try(ctx context.Context, c *client.Client, e *resolve.File, allow []string) error {
+func DryRun(ctx context.Context, c *client.Client, e *resolve.File, allow []string) error {
 	if faults := Faults(e, allow); len(faults) > 0 {
 		return e.Refuse(faults)
 	}
 	silent := func(string, ...any) {}
-	if _, err := Ask(ctx, c, silent, e, allow); err != nil {
+	if _, err := Fetch(ctx, c, silent, e, allow); err != nil {
 		return err
 	}
-	s, err := Fill(silent, e, "/")
-	if s.outgrows(os.Environ()) {
-		return dsv.Invalid("", "the values are "+tooLarge)
+	s, err := BuildInputs(silent, e, "/")
+	if s.isTooLargeAfter(os.Environ()) {
+		return dsv.Invalid("", "the values are "+tooLargeDetail)
 	}
 	return err
 }
 
 // Fetch reads the secrets of e. A variable that can make programs run other code is refused, unless allow names it.
-func Ask(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, allow []string) (resolve.Answer, error) {
+func Fetch(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, allow []string) (resolve.Answer, error) {
 	if err := check(e, allow); err != nil {
 		return resolve.Answer{}, err
 	}
-	return e.Ask(ctx, c, note, e.Parsed.References())
+	return e.FetchAnswer(ctx, c, note, e.Parsed.References())
 }
 
 // Restore is like Fetch, but takes the values from an earlier answer instead of the cluster.
@@ -134,7 +134,7 @@ func Restore(e *resolve.File, allow []string, earlier resolve.Answer) error {
 }
 
 func check(e *resolve.File, allow []string) error {
-	if e.Made && len(e.Parsed.References()) == 0 {
+	if e.Generated && len(e.Parsed.References()) == 0 {
 		return &dsv.Error{Kind: dsv.KindNotFound, Code: dsv.CodeNotFound, Detail: "there is no secret in " + e.NS.String() + ": check the namespace"}
 	}
 	if faults := loaderFaults(e, allow); len(faults) > 0 {
@@ -145,8 +145,8 @@ func check(e *resolve.File, allow []string) error {
 
 // BuildInputs builds the inputs for e after Fetch or Restore, and wipes the values in e.
 // The environment is ours without DSV_*, plus the variables of e. The paths of the files are in dir.
-func Fill(note output.NoteFunc, e *resolve.File, dir string) (Supply, error) {
-	defer e.Forget()
+func BuildInputs(note output.NoteFunc, e *resolve.File, dir string) (Inputs, error) {
+	defer e.Wipe()
 	files := map[string]string{}
 	file := e.Parsed.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
 		value, ok := e.Lookup(r)
@@ -161,42 +161,42 @@ func Fill(note output.NoteFunc, e *resolve.File, dir string) (Supply, error) {
 		file = file.Only(e.Only)
 	}
 	variables, faults := file.Variables()
-	if faults = slices.Concat(faults, file.Unfilled(), systemFaults(variables)); len(faults) > 0 {
-		return Supply{}, e.Refuse(faults)
+	if faults = slices.Concat(faults, file.UnexpandedFaults(), systemFaults(variables)); len(faults) > 0 {
+		return Inputs{}, e.Refuse(faults)
 	}
 	plain, _ := dotenv.ParseDialect("json") // Like an environment, JSON expands no variables.
-	note.Lines("note", file.TwoWays(plain))
-	note.Lines("WARNING", file.Glued())
-	tellReplaced(note, e, variables)
-	if names := spoiltByNext(e.Name, variables); len(names) > 0 {
+	note.Lines("note", file.Ambiguous(plain))
+	note.Lines("WARNING", file.GluedReferences())
+	reportOverridden(note, e, variables)
+	if names := changedByNextJS(e.Name, variables); len(names) > 0 {
 		note("WARNING: Next.js reads %s too, and then puts something else in the place of the $ in %s: give the file a name that it does not read, like .env.dsv", e.Name, strings.Join(names, ", "))
 	}
-	env := slices.DeleteFunc(withoutOurs(os.Environ()), func(s string) bool {
+	env := slices.DeleteFunc(withoutDSVVariables(os.Environ()), func(s string) bool {
 		name, _, _ := strings.Cut(s, "=")
 		return slices.ContainsFunc(variables, func(v dotenv.Variable) bool { return foldName(v.Name) == foldName(name) })
 	})
 	env = append(env, lists.Map(variables, func(v dotenv.Variable) string { return v.Name + "=" + string(v.Value.Reveal()) })...)
-	return Supply{env, files, secretsOf(e)}, nil
+	return Inputs{env, files, secretsOf(e)}, nil
 }
 
 // reportOverridden names the variables that the program would otherwise get with another value: from the environment,
 // or from a file like .env.test, which frameworks let the environment override.
-func tellReplaced(note output.NoteFunc, e *resolve.File, variables []dotenv.Variable) {
-	tell := func(where, todo string, get func(string) (string, bool)) {
+func reportOverridden(note output.NoteFunc, e *resolve.File, variables []dotenv.Variable) {
+	report := func(where, advice string, get func(string) (string, bool)) {
 		names := lists.FilterMap(variables, func(v dotenv.Variable) (string, bool) {
 			old, ok := get(v.Name)
 			return v.Name, ok && old != string(v.Value.Reveal())
 		})
 		if len(names) > 0 {
-			note("note: the program gets %s from %s, not from %s%s", strings.Join(names, ", "), e.Name, where, todo)
+			note("note: the program gets %s from %s, not from %s%s", strings.Join(names, ", "), e.Name, where, advice)
 		}
 	}
-	tell("the environment", "", os.LookupEnv)
+	report("the environment", "", os.LookupEnv)
 	others, _ := filepath.Glob(".env.*") // fails for a bad pattern only
 	for _, name := range others {
-		if f := resolve.Peek(name); f != nil && readByNext.MatchString(name) && !outfile.Same(name, e.Name) {
+		if f := resolve.Peek(name); f != nil && readByNextJS.MatchString(name) && !outfile.Same(name, e.Name) {
 			plain := f.PlainValues()
-			tell(name, ". To let that file decide, pass the secrets alone, with --only", func(n string) (string, bool) {
+			report(name, ". To let that file decide, pass the secrets alone, with --only", func(n string) (string, bool) {
 				v, ok := plain[n]
 				return string(v), ok
 			})
@@ -207,14 +207,14 @@ func tellReplaced(note output.NoteFunc, e *resolve.File, variables []dotenv.Vari
 // readByNextJS matches the files that Next.js and other frameworks look for. For each name in them, Next.js expands
 // variables in the value from the environment. expandedByNextJS matches the values that this changes.
 var (
-	readByNext = regexp.MustCompile(`^\.env(\.(development|production|test))?(\.local)?$`)
-	nextFills  = regexp.MustCompile(`\$\{?\w|\\\$`)
+	readByNextJS     = regexp.MustCompile(`^\.env(\.(development|production|test))?(\.local)?$`)
+	expandedByNextJS = regexp.MustCompile(`\$\{?\w|\\\$`)
 )
 
 // changedByNextJS lists the variables that Next.js would change, if it is installed beside the file.
-func spoiltByNext(file string, variables []dotenv.Variable) []string {
-	if _, err := os.Stat(filepath.Join(filepath.Dir(file), "node_modules/@next/env")); err != nil || !readByNext.MatchString(filepath.Base(file)) {
+func changedByNextJS(file string, variables []dotenv.Variable) []string {
+	if _, err := os.Stat(filepath.Join(filepath.Dir(file), "node_modules/@next/env")); err != nil || !readByNextJS.MatchString(filepath.Base(file)) {
 		return nil
 	}
-	return lists.FilterMap(variables, func(v dotenv.Variable) (string, bool) { return v.Name, nextFills.Match(v.Value.Reveal()) })
+	return lists.FilterMap(variables, func(v dotenv.Variable) (string, bool) { return v.Name, expandedByNextJS.Match(v.Value.Reveal()) })
 }

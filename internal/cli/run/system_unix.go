@@ -51,7 +51,7 @@ func WithDescendants(cmd *exec.Cmd) error {
 }
 
 // detachedProcAttr returns the attributes of a process that outlasts the terminal.
-func detached() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
+func detachedProcAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
 
 func editorCommand(editor, path string) *exec.Cmd {
 	return exec.Command("sh", "-c", "trap : INT; "+cmp.Or(editor, "vi")+` "$1"`, "sh", path)

@@ -34,7 +34,7 @@ func SystemShell(ctx context.Context, line string) *exec.Cmd {
 func asParent() *syscall.SysProcAttr { return nil }
 
 // detachedProcAttr returns the attributes of a process that outlasts the console.
-func detached() *syscall.SysProcAttr {
+func detachedProcAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS}
 }
 

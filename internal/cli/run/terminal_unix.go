@@ -28,7 +28,7 @@ func (t sharedTerminal) foreground() int {
 	return group
 }
 
-func (t sharedTerminal) isOurs() bool { return t.foreground() == unix.Getpgrp() }
+func (t sharedTerminal) isForeground() bool { return t.foreground() == unix.Getpgrp() }
 
 // reclaim restores the terminal, which the terminated processes had no time to do. A shell, for example, makes a
 // foreground group of its own, and turns the echo off. A dsvctl in the background leaves the terminal alone.
@@ -37,7 +37,7 @@ func (t sharedTerminal) reclaim(ended []int) {
 	if group > 0 && (slices.Contains(ended, group) || unix.Kill(-group, 0) == unix.ESRCH) {
 		withoutSIGTTOU(func() { _ = unix.IoctlSetPointerInt(int(t.tty.Fd()), unix.TIOCSPGRP, unix.Getpgrp()) })
 	}
-	if t.mode != nil && t.isOurs() {
+	if t.mode != nil && t.isForeground() {
 		_ = term.Restore(int(t.tty.Fd()), t.mode)
 	}
 }

@@ -14,10 +14,10 @@ var ownCredentials = []string{"DSV_TOKEN", "DSV_ADMIN_TOKEN", "DSV_JWT"}
 
 // VariablesWithToken lists the variables whose values contain the client's token, or another credential of dsvctl.
 // The zero Inputs means the environment that a shell command inherits.
-func (s Supply) WithToken(c *client.Client) []string {
+func (s Inputs) VariablesWithToken(c *client.Client) []string {
 	env := s.env
 	if env == nil {
-		env = withoutOurs(os.Environ())
+		env = withoutDSVVariables(os.Environ())
 	}
 	return lists.FilterMap(env, func(variable string) (string, bool) {
 		name, value, _ := strings.Cut(variable, "=")

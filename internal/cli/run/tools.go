@@ -20,13 +20,13 @@ func Shell(ctx context.Context, line string, stdout, stderr io.Writer) error {
 // ShellCommand returns a shell command that does not get dsvctl's variables.
 func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	shell := SystemShell(ctx, line)
-	shell.Env = withoutOurs(os.Environ())
+	shell.Env = withoutDSVVariables(os.Environ())
 	shell.SysProcAttr = cmp.Or(shell.SysProcAttr, asParent())
 	return shell
 }
 
 // OpenEditor opens a file in the user's editor, and waits until the editor exits.
-func Editor(getenv func(string) string, path string, streams Streams) error {
+func OpenEditor(getenv func(string) string, path string, streams Streams) error {
 	editor := editorCommand(cmp.Or(getenv("VISUAL"), getenv("EDITOR")), path)
 	streams.connect(editor)
 	return editor.Run()
@@ -38,7 +38,7 @@ func SurviveSignals() {
 }
 
 // OpenBrowser shows a URL or a file, if this machine has a browser.
-func Browser(getenv func(string) string, url string) {
+func OpenBrowser(getenv func(string) string, url string) {
 	if program := getenv("BROWSER"); program != "" {
 		startBrowser(program, url)
 		return

@@ -46,12 +46,12 @@ func (s *Entry) setLogin(login dsv.Login) {
 type File struct {
 	path string // "" if the user has no home directory
 	addr []string
-	note func(format string, list ...any)
+	note func(format string, args ...any)
 }
 
 // For returns the file for the cluster at these addresses.
 // It lies in $XDG_STATE_HOME, and not beside the configuration file, which users copy and publish. note gets the warnings.
-func For(addr []string, getenv func(string) string, note func(format string, list ...any)) File {
+func For(addr []string, getenv func(string) string, note func(format string, args ...any)) File {
 	return File{path: userdir.State(getenv, "logins.json"), addr: addr, note: note}
 }
 
@@ -96,17 +96,17 @@ func (f File) Load() (Entry, bool) {
 
 // Save replaces the cluster's entry by a new login. entry says how that login was obtained.
 // Save returns the old entry so that its tokens can be revoked, without a refresh token that is still in use.
-func (f File) Save(ctx context.Context, way Entry, login dsv.Login) (replaced Entry, err error) {
-	way.Addr = f.addr
-	way.JWTFile = lastingPath(way.JWTFile)
-	way.Provider.CAFile = lastingPath(way.Provider.CAFile)
-	way.setLogin(login)
+func (f File) Save(ctx context.Context, entry Entry, login dsv.Login) (replaced Entry, err error) {
+	entry.Addr = f.addr
+	entry.JWTFile = persistentPath(entry.JWTFile)
+	entry.Provider.CAFile = persistentPath(entry.Provider.CAFile)
+	entry.setLogin(login)
 	err = f.update(ctx, func(saved *Entry) error {
 		replaced = *saved
-		*saved = way
+		*saved = entry
 		return nil
 	})
-	if replaced.RefreshToken == way.RefreshToken {
+	if replaced.RefreshToken == entry.RefreshToken {
 		replaced.RefreshToken = ""
 	}
 	return replaced, err
@@ -142,9 +142,9 @@ func (f File) SetFirstProvider(ctx context.Context, provider oidc.Config) (isSet
 }
 
 // persistentPath returns the path by which a later command finds a file, or "" for a pipe, standard input and the like.
-func lastingPath(name string) string {
+func persistentPath(name string) string {
 	info, err := os.Stat(name)
-	if _, ofProcess, _ := outfile.Follow(name); err != nil || !info.Mode().IsRegular() || ofProcess {
+	if _, ofProcess, _ := outfile.Resolve(name); err != nil || !info.Mode().IsRegular() || ofProcess {
 		return ""
 	}
 	return disk.Abs(name)
@@ -219,12 +219,12 @@ func (f File) AutoLogin(saved Entry) *client.AutoLogin {
 }
 
 // saveRenewed saves a login that a command has requested for a binding, unless the saved login is for another binding.
-func (f File) saveRenewed(login dsv.Login, asked string) {
+func (f File) saveRenewed(login dsv.Login, binding string) {
 	ctx, cancel := context.WithTimeout(context.Background(), client.DefaultAttemptTimeout)
 	defer cancel()
 	err := f.update(ctx, func(saved *Entry) error {
 		// The user may have logged out meanwhile, or logged in as somebody else.
-		if saved.Login.Name == login.Name && saved.Login.Issuer == login.Issuer && saved.serves(asked) {
+		if saved.Login.Name == login.Name && saved.Login.Issuer == login.Issuer && saved.matchesBinding(binding) {
 			saved.setLogin(login)
 		}
 		return nil
@@ -238,10 +238,10 @@ var errOtherBinding = errors.New("which is not what the saved login went through
 
 // refresh gets a user's next ID token.
 // It holds the file's lock, because a provider may terminate the whole session if a refresh token is used twice.
-func (f File) refresh(ctx context.Context, asked string) (dsv.Secret, error) {
+func (f File) refresh(ctx context.Context, binding string) (dsv.Secret, error) {
 	var tokens oidc.Tokens
 	err := f.update(ctx, func(saved *Entry) error {
-		if saved.RefreshToken == "" && saved.Token != "" && !saved.serves(asked) {
+		if saved.RefreshToken == "" && saved.Token != "" && !saved.matchesBinding(binding) {
 			return errOtherBinding
 		}
 		if saved.RefreshToken == "" {
@@ -257,7 +257,7 @@ func (f File) refresh(ctx context.Context, asked string) (dsv.Secret, error) {
 	})
 	if errors.Is(err, errOtherBinding) {
 		return dsv.Secret{}, fmt.Errorf("DSV_BINDING is %s, %w: unset it, run dsvctl login %[1]s, "+
-			"or log in with --scope email,groups,offline_access", asked, err)
+			"or log in with --scope email,groups,offline_access", binding, err)
 	}
 	if err != nil {
 		return dsv.Secret{}, fmt.Errorf("%w; run dsvctl login", err)
@@ -267,11 +267,11 @@ func (f File) refresh(ctx context.Context, asked string) (dsv.Secret, error) {
 
 // ForBinding returns the saved login for a command that may request a binding, as ISSUER/NAME or ISSUER. The saved
 // token is left out if it has the rights of another binding.
-func (s Entry) Through(binding string) Entry {
+func (s Entry) ForBinding(binding string) Entry {
 	if binding == "" || binding == s.Login.Issuer {
 		return s
 	}
-	if !s.serves(binding) {
+	if !s.matchesBinding(binding) {
 		s.setLogin(dsv.Login{})
 	}
 	s.Binding = binding
@@ -279,7 +279,7 @@ func (s Entry) Through(binding string) Entry {
 }
 
 // matchesBinding reports whether the saved token is right for a login that requests a binding, or none with "".
-func (s Entry) serves(binding string) bool {
+func (s Entry) matchesBinding(binding string) bool {
 	isOnlyOne := len(s.Login.Bindings) <= 1 && binding == auth.BindingPath(s.Login.Issuer, s.Login.Binding)
 	return binding == s.Binding || isOnlyOne
 }

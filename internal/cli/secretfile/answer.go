@@ -12,15 +12,15 @@ import (
 )
 
 // toolOutput is a document that another tool has printed, in one of the shapes.
-type answer struct {
+type toolOutput struct {
 	*shape
 	items    []member // only those of a keyed shape have names
 	envelope *yaml.Node
-	holder   string // the member of the envelope that has the items
+	itemsKey string // the member of the envelope that has the items
 }
 
 // lookup returns the value at a path in an object, or nil. It follows no merge keys, since tools print none.
-func at(n *yaml.Node, path string) *yaml.Node {
+func lookup(n *yaml.Node, path string) *yaml.Node {
 	for name := range strings.SplitSeq(path, "/") {
 		if n == nil || n.Kind != yaml.MappingNode || name == "" {
 			return nil
@@ -42,18 +42,18 @@ func isGiven(n *yaml.Node) bool {
 }
 
 // toolOutputOf returns a document as the output of a tool, or nil if it has none of the shapes.
-func answerOf(root *yaml.Node) *answer {
+func toolOutputOf(root *yaml.Node) *toolOutput {
 	for _, s := range shapes {
 		standsAlone := !s.inList || root.Kind == yaml.SequenceNode
 		if items := s.itemsOf(root); items != nil && standsAlone {
-			return &answer{shape: s, items: items}
+			return &toolOutput{shape: s, items: items}
 		}
 		for _, name := range s.envelopes {
-			items := s.itemsOf(at(root, name))
+			items := s.itemsOf(lookup(root, name))
 			// A file that only names secrets of the tool, among members of its own, is not the tool's output.
-			isListing := items != nil && hasOnly(root, append(slices.Clip(s.beside), name))
+			isListing := items != nil && hasOnly(root, append(slices.Clip(s.envelopeMembers), name))
 			if isListing || slices.ContainsFunc(items, s.hasValue) || s.isEmptyEnvelope(root, name) {
-				return &answer{shape: s, items: items, envelope: root, holder: name}
+				return &toolOutput{shape: s, items: items, envelope: root, itemsKey: name}
 			}
 		}
 	}
@@ -63,12 +63,12 @@ func answerOf(root *yaml.Node) *answer {
 // isEmptyEnvelope reports whether a document is an envelope whose list of that name is empty, or is replaced
 // by a list of errors.
 func (s *shape) isEmptyEnvelope(root *yaml.Node, name string) bool {
-	items := at(root, name)
-	list := cmp.Or(items, at(root, "Errors"), at(root, "InvalidParameters"))
+	items := lookup(root, name)
+	list := cmp.Or(items, lookup(root, "Errors"), lookup(root, "InvalidParameters"))
 	if isGiven(items) || list == nil || list.Kind != yaml.SequenceNode {
 		return false
 	}
-	return hasOnly(root, append(slices.Clip(s.beside), name))
+	return hasOnly(root, append(slices.Clip(s.envelopeMembers), name))
 }
 
 func hasOnly(object *yaml.Node, names []string) bool {
@@ -105,24 +105,24 @@ func (s *shape) itemsOf(n *yaml.Node) (items []member) {
 }
 
 func (s *shape) hasValue(item member) bool {
-	return isGiven(at(item.value, s.value)) || isGiven(at(item.value, s.base64)) || isGiven(at(item.value, s.fields))
+	return isGiven(lookup(item.value, s.value)) || isGiven(lookup(item.value, s.base64)) || isGiven(lookup(item.value, s.fields))
 }
 
 func (s *shape) fits(item *yaml.Node) bool {
-	if slices.ContainsFunc(s.has, func(path string) bool { return at(item, path) == nil }) {
+	if slices.ContainsFunc(s.has, func(path string) bool { return lookup(item, path) == nil }) {
 		return false
 	}
 	if s.only != nil && !hasOnly(item, s.only) {
 		return false
 	}
-	sign := at(item, s.sign)
-	return s.sign == "" || sign != nil && s.pattern().MatchString(sign.Value)
+	signature := lookup(item, s.signature)
+	return s.signature == "" || signature != nil && s.pattern().MatchString(signature.Value)
 }
 
 // toolOutputsOf returns nil unless each document is the output of a tool.
-func answersOf(roots []*yaml.Node) (all []*answer) {
+func toolOutputsOf(roots []*yaml.Node) (all []*toolOutput) {
 	for _, root := range roots {
-		a := answerOf(root)
+		a := toolOutputOf(root)
 		if a == nil {
 			return nil
 		}
@@ -132,8 +132,8 @@ func answersOf(roots []*yaml.Node) (all []*answer) {
 }
 
 // readToolOutputs reads the secrets of each output. advice is appended to the note that names the tool.
-func (w *walker) answers(all []*answer, advice string) {
-	told := map[string]bool{}
+func (w *walker) readToolOutputs(all []*toolOutput, advice string) {
+	noted := map[string]bool{}
 	for _, a := range all {
 		note := "this is what " + a.tool + " prints, so only its secrets are taken" + advice
 		loose := w.format.Syntax() + looseSuffix
@@ -147,12 +147,12 @@ func (w *walker) answers(all []*answer, advice string) {
 				"If they are the secrets themselves, --format "+string(loose)+" takes them anyway"+advice)
 			return
 		}
-		if !told[note] {
-			told[note] = true
+		if !noted[note] {
+			noted[note] = true
 			w.Notes = append(w.Notes, note)
 		}
-		for _, name := range incomplete {
-			if n := at(a.envelope, name); isGiven(n) {
+		for _, name := range incompleteMembers {
+			if n := lookup(a.envelope, name); isGiven(n) {
 				w.Notes = append(w.Notes, fmt.Sprintf("line %d: %s says that there are secrets which this answer lacks or keeps apart", n.Line, name))
 			}
 		}
@@ -166,7 +166,7 @@ func (w *walker) answers(all []*answer, advice string) {
 func (w *walker) item(s *shape, item member, advice string) {
 	lacksValue := "has no value in this answer of " + s.tool + ": import what " + cmp.Or(s.get, "the tool") + " prints"
 	if s.fields != "" {
-		if fields := at(item.value, s.fields); fields != nil && fields.Kind == yaml.MappingNode {
+		if fields := lookup(item.value, s.fields); fields != nil && fields.Kind == yaml.MappingNode {
 			first := len(w.Fields)
 			w.object(fields, nil)
 			for i := first; i < len(w.Fields); i++ { // The user cannot change the names in a tool's output.
@@ -177,21 +177,21 @@ func (w *walker) item(s *shape, item member, advice string) {
 		}
 		return
 	}
-	if name := at(item.value, s.name); name != nil {
+	if name := lookup(item.value, s.name); name != nil {
 		item.name = name.Value
 	} else if !s.keyed {
-		item.name = s.pattern().FindStringSubmatch(at(item.value, s.sign).Value)[1]
+		item.name = s.pattern().FindStringSubmatch(lookup(item.value, s.signature).Value)[1]
 	}
 	f := Field{Line: item.line, Fault: lacksValue}
-	plain, encoded := at(item.value, s.value), at(item.value, s.base64)
-	switch hidden := at(item.value, "secretValueHidden"); {
+	plain, encoded := lookup(item.value, s.value), lookup(item.value, s.base64)
+	switch hidden := lookup(item.value, "secretValueHidden"); {
 	case hidden != nil && hidden.Value == "true": // Infisical puts a text of its own in the value's place.
 	case isGiven(plain):
 		f = member{line: item.line, value: plain}.field(nil)
 		f.Note = ""
 		f.Attributes.JSON = s.objects && isJSONObject(f.Value)
 	case isGiven(encoded):
-		f = decoded(member{line: item.line, value: encoded}.field(nil), at(item.value, s.checksum))
+		f = decoded(member{line: item.line, value: encoded}.field(nil), lookup(item.value, s.checksum))
 	}
 	if s.refine != nil && f.Fault == "" {
 		s.refine(&f, item.value)

@@ -44,7 +44,7 @@ func (e *encryption) hasValueIn(name string, text []byte) bool {
 // Guard keeps what another tool has encrypted from being stored as if it were plaintext.
 type Guard struct {
 	Allow bool                             // store ciphertext anyway
-	Note  func(format string, list ...any) // gets the warnings
+	Note  func(format string, args ...any) // gets the warnings
 }
 
 // CheckFile refuses a file of names and values that is encrypted as a whole. A sops file counts as such, whichever
@@ -103,7 +103,7 @@ func (g Guard) Fault(name string, value []byte) string {
 }
 
 // ExplainFaults rewrites each fault that is about an encrypted value, to name the encryption as its cause.
-func (g Guard) Blame(file *dotenv.File, faults []dsv.Fault) []dsv.Fault {
+func (g Guard) ExplainFaults(file *dotenv.File, faults []dsv.Fault) []dsv.Fault {
 	values := file.PlainValues()
 	for i, f := range faults {
 		faults[i].Detail = cmp.Or(g.Fault(f.Name, values[f.Name]), f.Detail)

@@ -136,13 +136,13 @@ func (h *csvHeader) field(line int, name, value string) Field {
 	case strings.ContainsFunc(name, unicode.IsControl):
 		f.Fault = "has a line end or another control character in its name: check the quotes of the row"
 	case htmlEntity().MatchString(value) && column(h.titles, lastPassTitles) >= 0:
-		f.Doubt = "is read in two ways: with &amp; and the like as text, or for the one character that LastPass may have written so"
+		f.Ambiguity = "is read in two ways: with &amp; and the like as text, or for the one character that LastPass may have written so"
 	case strings.Contains(value, `\\`) && column(h.titles, keePassTitles) >= 0:
-		f.Doubt = `is read in two ways: with \\ for two characters, or for the one \ that KeePass writes so`
+		f.Ambiguity = `is read in two ways: with \\ for two characters, or for the one \ that KeePass writes so`
 	case strings.Contains(value, `\n`) && !isJSONObject(value): // Infisical writes a line end so.
-		f.Doubt = `is read in two ways: with \n for two characters, or for a line end`
+		f.Ambiguity = `is read in two ways: with \n for two characters, or for a line end`
 	case strings.TrimSpace(value) != value && !strings.Contains(value, "\n"):
-		f.Doubt = "is read in two ways: with the blanks at its beginning or end, or without them"
+		f.Ambiguity = "is read in two ways: with the blanks at its beginning or end, or without them"
 	}
 	return f
 }

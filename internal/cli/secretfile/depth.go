@@ -10,21 +10,21 @@ import (
 const maxNesting = 1000
 
 // delimiters describes how one kind of string or comment begins and ends.
-type enclosure struct {
+type delimiters struct {
 	open, close string
 	escapes     bool
 }
 
 // delimitersOf has the delimiters of each format, with the longer of two similar ones first.
 // YAML is missing because its parser bounds the depth by itself.
-var enclosures = map[Format][]enclosure{
+var delimitersOf = map[Format][]delimiters{
 	JSON: {{`"`, `"`, true}, {"//", "\n", false}, {"/*", "*/", false}},
 	TOML: {{`"""`, `"""`, true}, {"'''", "'''", false}, {`"`, `"`, true}, {"'", "'", false}, {"#", "\n", false}},
 }
 
 // checkDepth counts the brackets, and the dots of a key, outside strings and comments. The text may be cut off or malformed.
 func checkDepth(text []byte, format Format) error {
-	kinds, isNested := enclosures[format.Syntax()]
+	kinds, isNested := delimitersOf[format.Syntax()]
 	if !isNested {
 		return nil
 	}
@@ -32,7 +32,7 @@ func checkDepth(text []byte, format Format) error {
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
 		case '"', '\'', '/', '#':
-			i += enclosed(text[i:], kinds) - 1
+			i += delimitedLength(text[i:], kinds) - 1
 		case '[', '{':
 			brackets++
 		case ']', '}':
@@ -51,7 +51,7 @@ func checkDepth(text []byte, format Format) error {
 
 // delimitedLength returns the length of the string or comment with which a text begins, without a line end that closes it.
 // It returns 1 if there is none.
-func enclosed(text []byte, kinds []enclosure) int {
+func delimitedLength(text []byte, kinds []delimiters) int {
 	for _, e := range kinds {
 		if !bytes.HasPrefix(text, []byte(e.open)) {
 			continue

@@ -58,7 +58,7 @@ func Detect(name string, text []byte) (Format, error) {
 	hint := Hint(name)
 	start := text[len(comments.Find(text)):]
 	start = start[:min(len(start), headSize)]
-	if err := hasNoFormat(start, hint); err != nil {
+	if err := checkKnownUnsupported(start, hint); err != nil {
 		return "", err
 	}
 	switch {
@@ -81,7 +81,7 @@ func Detect(name string, text []byte) (Format, error) {
 }
 
 // checkKnownUnsupported returns an error with advice for a text that is clearly not a file of names and values.
-func hasNoFormat(start []byte, hint Format) error {
+func checkKnownUnsupported(start []byte, hint Format) error {
 	const whole = "store it whole with dsvctl secret put KEY @FILE"
 	switch {
 	case bytes.HasPrefix(start, []byte("```")):
@@ -146,8 +146,8 @@ func hintOrEnv(text []byte, hint Format) Format {
 		return hint
 	}
 	content, err := Read(text, hint)
-	hasDoubt := slices.ContainsFunc(content.Fields, func(f Field) bool { return f.Doubt != "" })
-	if err != nil || onlyEnv().Match(text) || hasDoubt && !likeINI().Match(text) {
+	isAmbiguous := slices.ContainsFunc(content.Fields, func(f Field) bool { return f.Ambiguity != "" })
+	if err != nil || onlyEnv().Match(text) || isAmbiguous && !likeINI().Match(text) {
 		return Env
 	}
 	return hint
@@ -179,7 +179,7 @@ func hasSectionOutsideValues(text []byte) bool {
 // IsEnv reports whether a text is also a well-formed .env file.
 func IsEnv(text []byte) bool {
 	file, faults := dotenv.Parse(text)
-	isSection := func(x dotenv.Assignment) bool { return x.Alone && x.Name[0] == '[' }
+	isSection := func(x dotenv.Assignment) bool { return x.NameOnly && x.Name[0] == '[' }
 	return len(faults) == 0 && !slices.ContainsFunc(file.Assignments(), isSection)
 }
 

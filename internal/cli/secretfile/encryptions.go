@@ -23,12 +23,12 @@ type encryption struct {
 }
 
 // valuePattern returns the pattern for a value that begins with expr, alone or after its name.
-func whole(expr string) func() *regexp.Regexp {
+func valuePattern(expr string) func() *regexp.Regexp {
 	return lazy.Regexp(`(?:^|[=:])\s*["'` + "`" + `]?(?:` + expr + `)`)
 }
 
 // filePattern returns the pattern for a file that begins with expr.
-func beginning(expr string) func() *regexp.Regexp { return lazy.Regexp(`^\s*(?:` + expr + `)`) }
+func filePattern(expr string) func() *regexp.Regexp { return lazy.Regexp(`^\s*(?:` + expr + `)`) }
 
 const b64 = `[A-Za-z0-9+/]`
 
@@ -41,7 +41,7 @@ var sops = &encryption{
 
 var encryptions = []*encryption{
 	sops,
-	{tool: "dotenvx", decrypt: "dotenvx decrypt -f FILE", mark: "encrypted:", value: whole(`encrypted:` + b64 + `{40}`)},
+	{tool: "dotenvx", decrypt: "dotenvx decrypt -f FILE", mark: "encrypted:", value: valuePattern(`encrypted:` + b64 + `{40}`)},
 	{tool: "dotenv-vault", decrypt: "dotenv-vault decrypt KEY", name: lazy.Regexp(`^DOTENV_VAULT_\w+$`), value: lazy.Regexp(`^` + b64 + `{38}`)},
 	{tool: "Ansible Vault", decrypt: "ansible-vault decrypt FILE", mark: "$ANSIBLE_VAULT;", value: lazy.Regexp(`\$ANSIBLE_VAULT;\d\.\d;`)},
 	{tool: "eyaml", decrypt: "eyaml decrypt -e FILE", mark: "ENC[", value: lazy.Regexp(`ENC\[(?:PKCS7|GPG|KMS|GKMS|VAULT),\s*` + b64)},
@@ -50,34 +50,34 @@ var encryptions = []*encryption{
 		name: lazy.Regexp(`:encrypted_data$`), value: lazy.Regexp(`^` + b64 + `{20}`)},
 	{tool: "Pulumi or Travis CI", decrypt: "pulumi config --show-secrets --json; Travis CI gives no value back",
 		name: lazy.Regexp(`(?:^|:)secure$`), value: lazy.Regexp(`^(?:v1:` + b64 + `{16}:|` + b64 + `{40})`)},
-	{tool: "Pulumi", decrypt: "pulumi config --show-secrets --json", mark: "v1:", value: whole(`v1:` + b64 + `{16}:` + b64 + `{22}`)},
+	{tool: "Pulumi", decrypt: "pulumi config --show-secrets --json", mark: "v1:", value: valuePattern(`v1:` + b64 + `{16}:` + b64 + `{22}`)},
 	{tool: "Doppler", decrypt: "doppler secrets download --no-file --format json", mark: "-",
-		file: beginning(`(?:\d+:)?(?:base64|hex):(?:\d+:)?[A-Za-z0-9+/=]{8,}-` + b64 + `{16,24}-|[0-9a-f]{16}-[0-9a-f]{24}-[0-9a-f]{32}`)},
+		file: filePattern(`(?:\d+:)?(?:base64|hex):(?:\d+:)?[A-Za-z0-9+/=]{8,}-` + b64 + `{16,24}-|[0-9a-f]{16}-[0-9a-f]{24}-[0-9a-f]{32}`)},
 	{tool: "Rails", decrypt: "bin/rails credentials:show", mark: "==",
-		file: beginning(`[A-Za-z0-9+/=]+--` + b64 + `{16}--` + b64 + `{22}==\s*$`)},
-	{tool: "Laravel", decrypt: "php artisan env:decrypt, or Crypt::decryptString", mark: "eyJpdiI6I", value: whole(`eyJpdiI6I` + b64 + `{40}`)},
+		file: filePattern(`[A-Za-z0-9+/=]+--` + b64 + `{16}--` + b64 + `{22}==\s*$`)},
+	{tool: "Laravel", decrypt: "php artisan env:decrypt, or Crypt::decryptString", mark: "eyJpdiI6I", value: valuePattern(`eyJpdiI6I` + b64 + `{40}`)},
 	{tool: "Symfony", decrypt: "bin/console secrets:decrypt-to-local", mark: "<?php //",
-		file: beginning(`<\?php // [\w-]+\.\w+\.[0-9a-f]{6} on `)},
-	{tool: "Jasypt", decrypt: "mvn jasypt:decrypt", mark: "ENC(", value: whole(`ENC\([A-Za-z0-9+/=]{16,}\)`)},
-	{tool: "Spring Cloud Config", decrypt: "POST it to /decrypt of the config server", mark: "{cipher}", value: whole(`\{cipher\}\S`)},
+		file: filePattern(`<\?php // [\w-]+\.\w+\.[0-9a-f]{6} on `)},
+	{tool: "Jasypt", decrypt: "mvn jasypt:decrypt", mark: "ENC(", value: valuePattern(`ENC\([A-Za-z0-9+/=]{16,}\)`)},
+	{tool: "Spring Cloud Config", decrypt: "POST it to /decrypt of the config server", mark: "{cipher}", value: valuePattern(`\{cipher\}\S`)},
 	{tool: "Quarkus", decrypt: "take the value from the running application", mark: "${aes-gcm-nopadding::", value: lazy.Regexp(`\$\{aes-gcm-nopadding::`)},
-	{tool: "Mule", decrypt: "use its secure properties tool", mark: "![", value: whole(`!\[[A-Za-z0-9+/=]{12,}\]`)},
-	{tool: "WebLogic or WebSphere", decrypt: "use the server's own tools", mark: "{", value: whole(`\{(?:AES|AES256|3DES|aes|xor)\}[A-Za-z0-9+/=]{8}`)},
+	{tool: "Mule", decrypt: "use its secure properties tool", mark: "![", value: valuePattern(`!\[[A-Za-z0-9+/=]{12,}\]`)},
+	{tool: "WebLogic or WebSphere", decrypt: "use the server's own tools", mark: "{", value: valuePattern(`\{(?:AES|AES256|3DES|aes|xor)\}[A-Za-z0-9+/=]{8}`)},
 	{tool: "Jenkins", decrypt: "hudson.util.Secret.decrypt in its script console", mark: "{AQAAAB", value: lazy.Regexp(`\{AQAAAB[A-Za-z0-9+/=]{30,}\}`)},
-	{tool: ".NET's data protection", decrypt: "func settings decrypt, or the application's Unprotect", mark: "CfDJ8", value: whole(`CfDJ8[\w+/-]{60}`)},
-	{tool: "Windows (DPAPI)", decrypt: "decrypt it as the user who made it", mark: "AQAAANCMnd8B", value: whole(`AQAAANCMnd8BFdERjHoAwE`)},
-	{tool: "PowerShell", decrypt: "ConvertFrom-SecureString -AsPlainText", mark: "01000000d08c9ddf", value: whole(`01000000d08c9ddf0115d1118c7a00c04fc297eb`)},
-	{tool: "AWS KMS", decrypt: "aws ssm get-parameter --with-decryption, or aws kms decrypt", mark: "CAH", value: whole(`AQ[IE]CAH[g-j]` + b64 + `{40}`)},
-	{tool: "Vault's transit engine", decrypt: "bao write transit/decrypt/KEY", mark: "vault:v", value: whole(`vault:v\d+:` + b64 + `{38}`)},
-	{tool: "Bitwarden", decrypt: "bw export --format json", mark: "==|", value: whole(`2\.` + b64 + `{22}==\|[A-Za-z0-9+/=]{24,}\|`)},
-	{tool: "Sealed Secrets", decrypt: "kubectl get secret NAME -o yaml", mark: "Ag", value: whole(`Ag[A-D]` + b64 + `{700}`)},
+	{tool: ".NET's data protection", decrypt: "func settings decrypt, or the application's Unprotect", mark: "CfDJ8", value: valuePattern(`CfDJ8[\w+/-]{60}`)},
+	{tool: "Windows (DPAPI)", decrypt: "decrypt it as the user who made it", mark: "AQAAANCMnd8B", value: valuePattern(`AQAAANCMnd8BFdERjHoAwE`)},
+	{tool: "PowerShell", decrypt: "ConvertFrom-SecureString -AsPlainText", mark: "01000000d08c9ddf", value: valuePattern(`01000000d08c9ddf0115d1118c7a00c04fc297eb`)},
+	{tool: "AWS KMS", decrypt: "aws ssm get-parameter --with-decryption, or aws kms decrypt", mark: "CAH", value: valuePattern(`AQ[IE]CAH[g-j]` + b64 + `{40}`)},
+	{tool: "Vault's transit engine", decrypt: "bao write transit/decrypt/KEY", mark: "vault:v", value: valuePattern(`vault:v\d+:` + b64 + `{38}`)},
+	{tool: "Bitwarden", decrypt: "bw export --format json", mark: "==|", value: valuePattern(`2\.` + b64 + `{22}==\|[A-Za-z0-9+/=]{24,}\|`)},
+	{tool: "Sealed Secrets", decrypt: "kubectl get secret NAME -o yaml", mark: "Ag", value: valuePattern(`Ag[A-D]` + b64 + `{700}`)},
 	{tool: "git-crypt", decrypt: "git-crypt unlock", mark: "GITCRYPT", file: lazy.Regexp(`^\x00GITCRYPT\x00`)},
-	{tool: "strongbox", decrypt: "strongbox -decrypt", mark: "STRONGBOX", file: beginning(`# STRONGBOX ENCRYPTED RESOURCE`)},
+	{tool: "strongbox", decrypt: "strongbox -decrypt", mark: "STRONGBOX", file: filePattern(`# STRONGBOX ENCRYPTED RESOURCE`)},
 	{tool: "age", decrypt: "age -d -i KEY FILE", generalPurpose: true,
-		file: beginning(`age-encryption\.org/v1|YWdlLWVuY3J5cHRpb24ub3JnL3Yx|-----BEGIN AGE ENCRYPTED FILE-----`)},
-	{tool: "PGP", decrypt: "gpg -d FILE", generalPurpose: true, mark: "PGP MESSAGE", file: beginning(`-----BEGIN PGP MESSAGE-----`)},
-	{tool: "OpenSSL", decrypt: "openssl enc -d", generalPurpose: true, file: beginning(`Salted__|U2FsdGVkX1`)},
-	{tool: "Fernet", decrypt: "Fernet(key).decrypt in Python", generalPurpose: true, mark: "gAAAAA", file: beginning(`gAAAAA[\w-]{90}`)},
+		file: filePattern(`age-encryption\.org/v1|YWdlLWVuY3J5cHRpb24ub3JnL3Yx|-----BEGIN AGE ENCRYPTED FILE-----`)},
+	{tool: "PGP", decrypt: "gpg -d FILE", generalPurpose: true, mark: "PGP MESSAGE", file: filePattern(`-----BEGIN PGP MESSAGE-----`)},
+	{tool: "OpenSSL", decrypt: "openssl enc -d", generalPurpose: true, file: filePattern(`Salted__|U2FsdGVkX1`)},
+	{tool: "Fernet", decrypt: "Fernet(key).decrypt in Python", generalPurpose: true, mark: "gAAAAA", file: filePattern(`gAAAAA[\w-]{90}`)},
 }
 
 // binaryPGP has no magic number, so it is assumed only for a file that should have been text.

@@ -46,11 +46,11 @@ func readINI(text []byte) (c Content, _ error) {
 			return Content{}, &Error{number, "the line is not like name = value or [section]"}
 		}
 		indentAbove = indent
-		var doubts []string
+		var ambiguities []string
 		if len(path) > 0 && strings.Contains(assignment[1], ":") { // Python reads no file without sections.
-			doubts = append(doubts, "with a colon in its name, as in .NET, or with a value that begins at that colon, as in Python")
+			ambiguities = append(ambiguities, "with a colon in its name, as in .NET, or with a value that begins at that colon, as in Python")
 		}
-		f := iniValue(assignment[2], doubts)
+		f := iniValue(assignment[2], ambiguities)
 		f.Line = number
 		f.Path = append(slices.Clip(path), assignment[1])
 		c.Fields = append(c.Fields, f)
@@ -59,33 +59,33 @@ func readINI(text []byte) (c Content, _ error) {
 }
 
 // iniValue reads a value, and adds its ambiguities to those of its name.
-func iniValue(written string, doubts []string) Field {
+func iniValue(written string, ambiguities []string) Field {
 	f := Field{Value: written}
 	if quoted := iniQuoted.FindStringSubmatch(written); quoted != nil {
 		f.Value = quoted[1] + quoted[2]
 		f.Note = "is stored without its quotes, which Python's configparser would keep"
 	} else {
 		if strings.IndexAny(written, "\"'`") == 0 {
-			doubts = append(doubts, "with its quotes, or without them")
+			ambiguities = append(ambiguities, "with its quotes, or without them")
 		}
 		if strings.TrimSpace(written) != written {
-			doubts = append(doubts, "with an invisible blank at its beginning or end, like a no-break space, or without it")
+			ambiguities = append(ambiguities, "with an invisible blank at its beginning or end, like a no-break space, or without it")
 		}
 		if strings.ContainsAny(written, "#;") {
-			doubts = append(doubts, "whole, or only up to the # or ;")
+			ambiguities = append(ambiguities, "whole, or only up to the # or ;")
 		}
 	}
 	if strings.Contains(f.Value, `\`) {
-		doubts = append(doubts, "with a back-slash as text, or as an escape")
+		ambiguities = append(ambiguities, "with a back-slash as text, or as an escape")
 	}
 	if iniVariable.MatchString(f.Value) {
-		doubts = append(doubts, "literally, or with variables expanded")
+		ambiguities = append(ambiguities, "literally, or with variables expanded")
 	}
 	if isCutPEM(f.Value) {
 		f.Fault = "is only the first line of a key: store that with dsvctl secret put, and take it out of the file"
 	}
-	if doubts != nil {
-		f.Doubt = "is read in two ways: " + strings.Join(doubts, "; also ")
+	if ambiguities != nil {
+		f.Ambiguity = "is read in two ways: " + strings.Join(ambiguities, "; also ")
 	}
 	return f
 }

@@ -31,7 +31,7 @@ func readJSON(text []byte, format Format) (Content, error) {
 	if err != nil {
 		return Content{}, err
 	}
-	if len(roots) > 1 && (format == PlainJSON || answersOf(roots) == nil) {
+	if len(roots) > 1 && (format == PlainJSON || toolOutputsOf(roots) == nil) {
 		return Content{}, &Error{roots[1].Line, textFollows}
 	}
 	return readDocuments(roots, len(text), format)

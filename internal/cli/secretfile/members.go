@@ -56,9 +56,9 @@ func unknownMember(object *yaml.Node, prefix string, known []string) *yaml.Node 
 
 // firstUnknown returns the first part of an output that its tool does not print, with a description, or else nil.
 // It skips items without a value, which have a clearer fault.
-func (w *walker) firstUnknown(a *answer) (_ *yaml.Node, what string) {
+func (w *walker) firstUnknown(a *toolOutput) (_ *yaml.Node, what string) {
 	if a.envelope != nil {
-		if name := unknownMember(a.envelope, "", append(slices.Clip(a.beside), a.holder)); name != nil {
+		if name := unknownMember(a.envelope, "", append(slices.Clip(a.envelopeMembers), a.itemsKey)); name != nil {
 			return name, w.describeMember(name)
 		}
 	}
@@ -69,7 +69,7 @@ func (w *walker) firstUnknown(a *answer) (_ *yaml.Node, what string) {
 		if name := unknownMember(item.value, "", a.members); name != nil {
 			return name, w.describeMember(name)
 		}
-		if kind := at(item.value, a.kind); isGiven(kind) && !a.kinds().MatchString(kind.Value) {
+		if kind := lookup(item.value, a.kind); isGiven(kind) && !a.kinds().MatchString(kind.Value) {
 			return kind, "the type of an item"
 		}
 	}
@@ -87,7 +87,7 @@ func (w *walker) describeMember(name *yaml.Node) string {
 
 // refineInfisical refuses a personal override, which only the exporting user has.
 func refineInfisical(f *Field, item *yaml.Node) {
-	if kind := at(item, "type"); kind != nil && kind.Value == "personal" {
+	if kind := lookup(item, "type"); kind != nil && kind.Value == "personal" {
 		f.Fault = "is a personal override, and not the shared value: run infisical export with --secret-overriding=false"
 	}
 }
@@ -95,12 +95,12 @@ func refineInfisical(f *Field, item *yaml.Node) {
 // refineKeyVault makes a due date of the expiry, since Key Vault goes on serving an expired secret. It also notes a
 // value that az keyvault secret download would convert.
 func refineKeyVault(f *Field, item *yaml.Node) {
-	if encoding := at(item, "tags/file-encoding"); isGiven(encoding) && encoding.Value != "utf-8" && encoding.Value != "ascii" {
+	if encoding := lookup(item, "tags/file-encoding"); isGiven(encoding) && encoding.Value != "utf-8" && encoding.Value != "ascii" {
 		f.Note = fmt.Sprintf("has the file-encoding %.20q, and is stored as it is shown. "+
 			"For the file itself, store what az keyvault secret download writes", encoding.Value)
 	}
 	for _, path := range []string{"attributes/expires", "attributes/exp"} { // The REST API has the second, in seconds.
-		expires := at(item, path)
+		expires := lookup(item, path)
 		if !isGiven(expires) {
 			continue
 		}

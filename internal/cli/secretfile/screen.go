@@ -18,11 +18,11 @@ const (
 
 // CheckingReader returns a reader that reads from r, and fails as soon as it is clear that the file is too deep, or too
 // large for its format. The caller applies MaxSize. name is that of the file, and format is "" if it is to be detected.
-func Screen(r io.Reader, name string, format Format) io.Reader {
-	return &screen{source: r, name: name, format: format, head: make([]byte, 0, headSize)}
+func CheckingReader(r io.Reader, name string, format Format) io.Reader {
+	return &checkingReader{source: r, name: name, format: format, head: make([]byte, 0, headSize)}
 }
 
-type screen struct {
+type checkingReader struct {
 	source  io.Reader
 	name    string
 	format  Format
@@ -31,13 +31,13 @@ type screen struct {
 	isSmall bool // the limit is maxOtherSize
 }
 
-func (s *screen) Read(p []byte) (int, error) {
+func (s *checkingReader) Read(p []byte) (int, error) {
 	n, err := s.source.Read(p)
 	s.passed += n
 	if len(s.head) < headSize {
 		s.head = append(s.head, p[:min(n, headSize-len(s.head))]...)
 		if len(s.head) == headSize {
-			err = cmp.Or(s.judgeHead(), err)
+			err = cmp.Or(s.checkHead(), err)
 		}
 	}
 	if len(s.head) == headSize || err != nil {
@@ -49,7 +49,7 @@ func (s *screen) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (s *screen) judgeHead() error {
+func (s *checkingReader) checkHead() error {
 	head := bytes.ReplaceAll(s.head, []byte{0}, nil) // That leaves the ASCII characters of UTF-16, wherever it is cut off.
 	defer clear(head)
 	if len(head) == 0 {

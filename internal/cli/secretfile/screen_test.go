@@ -16,7 +16,7 @@ func (e endless) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestScreenEndsAnInputEarly(t *testing.T) {
+func TestCheckingReaderEndsAnInputEarly(t *testing.T) {
 	const enough = maxOtherSize + 2*headSize
 	for _, c := range []struct {
 		start string
@@ -33,7 +33,7 @@ func TestScreenEndsAnInputEarly(t *testing.T) {
 		{"\xff\xfea\x00:\x00 \x00", 'y', enough, ""},
 	} {
 		input := io.LimitReader(io.MultiReader(strings.NewReader(c.start), c.rest), enough)
-		n, err := io.Copy(io.Discard, Screen(input, "-", ""))
+		n, err := io.Copy(io.Discard, CheckingReader(input, "-", ""))
 		if n > c.most || (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%q and %q: %v after %d bytes, want %q", c.start, c.rest, err, n, c.want)
 		}

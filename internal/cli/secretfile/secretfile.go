@@ -68,12 +68,12 @@ func (f Format) String() string {
 
 // Field is one value of a file.
 type Field struct {
-	Line  int
-	Path  []string // the names of the objects or sections around it, and then its own
-	Value string
-	Fault string // why it cannot be stored; like the next two, it continues a sentence about the field
-	Doubt string // how programs disagree about it; Value is as it is written
-	Note  string // what was done to it that the user may not expect
+	Line      int
+	Path      []string // the names of the objects or sections around it, and then its own
+	Value     string
+	Fault     string // why it cannot be stored; like the next two, it continues a sentence about the field
+	Ambiguity string // how programs disagree about it; Value is as it is written
+	Note      string // what was done to it that the user may not expect
 
 	Attributes Attributes
 }

@@ -75,7 +75,7 @@ func TestDetectAndRead(t *testing.T) {
 				value := "=" + f.Value
 				if f.Fault != "" {
 					value = "!"
-				} else if f.Doubt != "" {
+				} else if f.Ambiguity != "" {
 					value = "?"
 				}
 				got = append(got, strings.Join(f.Path, "/")+value)

@@ -14,14 +14,14 @@ type shape struct {
 	tool string
 	get  string // the command that prints the values
 
-	has       []string // paths that each item has, which distinguish it from the user's own objects
-	only      []string // if it is set, an item has no other members
-	sign      string   // one more such path, whose text must match pattern
-	pattern   func() *regexp.Regexp
-	inList    bool     // an item counts only in a list or an envelope, since it is too generic to recognize by itself
-	keyed     bool     // the items are the members of an object, and have their names from that
-	envelopes []string // members of a document that hold the items
-	beside    []string // what else an envelope may have
+	has             []string // paths that each item has, which distinguish it from the user's own objects
+	only            []string // if it is set, an item has no other members
+	signature       string   // one more such path, whose text must match pattern
+	pattern         func() *regexp.Regexp
+	inList          bool     // an item counts only in a list or an envelope, since it is too generic to recognize by itself
+	keyed           bool     // the items are the members of an object, and have their names from that
+	envelopes       []string // members of a document that hold the items
+	envelopeMembers []string // what else an envelope may have
 
 	members []string // the paths of all that the tool prints in an item with a value
 	kind    string   // the path of an item's type, whose text must match kinds if it is there
@@ -39,52 +39,52 @@ type shape struct {
 }
 
 var (
-	parameterType = lazy.Regexp(`^(?:String|SecureString|StringList)$`)
-	infisicalType = lazy.Regexp(`^(?:shared|personal|)$`)
-	besideAWS     = []string{"NextToken", "Errors", "InvalidParameters", "ResponseMetadata"}
+	parameterType      = lazy.Regexp(`^(?:String|SecureString|StringList)$`)
+	infisicalType      = lazy.Regexp(`^(?:shared|personal|)$`)
+	awsEnvelopeMembers = []string{"NextToken", "Errors", "InvalidParameters", "ResponseMetadata"}
 
 	// incompleteMembers are the members of an envelope that indicate that secrets are missing from it.
-	incomplete = []string{"NextToken", "nextLink", "nextPageToken", "Errors", "InvalidParameters", "imports"}
+	incompleteMembers = []string{"NextToken", "nextLink", "nextPageToken", "Errors", "InvalidParameters", "imports"}
 )
 
 // shapes are tried in this order.
 var shapes = []*shape{
 	{
 		tool: "AWS Secrets Manager", get: "aws secretsmanager get-secret-value or batch-get-secret-value",
-		has: []string{"Name"}, sign: "ARN", pattern: lazy.Regexp(`^arn:aws[\w-]*:secretsmanager:`),
-		envelopes: []string{"SecretValues", "SecretList"}, beside: besideAWS,
+		has: []string{"Name"}, signature: "ARN", pattern: lazy.Regexp(`^arn:aws[\w-]*:secretsmanager:`),
+		envelopes: []string{"SecretValues", "SecretList"}, envelopeMembers: awsEnvelopeMembers,
 		name: "Name", value: "SecretString", base64: "SecretBinary", objects: true, members: awsSecretMembers,
 	},
 	{
 		tool: "AWS Secrets Manager", has: []string{"Name", "SecretString"}, // as --query leaves it
-		envelopes: []string{"SecretValues"}, beside: besideAWS,
+		envelopes: []string{"SecretValues"}, envelopeMembers: awsEnvelopeMembers,
 		name: "Name", value: "SecretString", objects: true, members: awsSecretMembers,
 	},
 	{
 		tool: "AWS Parameter Store", get: "aws ssm get-parameters-by-path --with-decryption",
-		has: []string{"Name"}, sign: "Type", pattern: parameterType, inList: true,
-		envelopes: []string{"Parameter", "Parameters"}, beside: besideAWS,
+		has: []string{"Name"}, signature: "Type", pattern: parameterType, inList: true,
+		envelopes: []string{"Parameter", "Parameters"}, envelopeMembers: awsEnvelopeMembers,
 		name: "Name", value: "Value", members: awsParameterMembers,
 	},
 	{
-		tool: "AWS Parameter Store", has: []string{"Name", "Value"}, sign: "Type", pattern: parameterType, // as --query leaves it
+		tool: "AWS Parameter Store", has: []string{"Name", "Value"}, signature: "Type", pattern: parameterType, // as --query leaves it
 		name: "Name", value: "Value", members: awsParameterMembers,
 	},
 	{
 		tool: "AWS Parameter Store", has: []string{"Name", "Value"}, inList: true, // as --query leaves it
-		envelopes: []string{"Parameter", "Parameters"}, beside: besideAWS,
+		envelopes: []string{"Parameter", "Parameters"}, envelopeMembers: awsEnvelopeMembers,
 		name: "Name", value: "Value", members: awsParameterMembers, kind: "Type", kinds: parameterType,
 	},
 	{
 		tool: "Google Secret Manager", get: "gcloud secrets versions access latest --secret NAME --format json",
-		sign: "name", pattern: lazy.Regexp(`^projects/[^/]+/(?:locations/[^/]+/)?secrets/([^/]+)(?:/versions/[^/]+)?$`),
-		envelopes: []string{"secrets", "versions"}, beside: []string{"nextPageToken", "totalSize"},
+		signature: "name", pattern: lazy.Regexp(`^projects/[^/]+/(?:locations/[^/]+/)?secrets/([^/]+)(?:/versions/[^/]+)?$`),
+		envelopes: []string{"secrets", "versions"}, envelopeMembers: []string{"nextPageToken", "totalSize"},
 		base64: "payload/data", checksum: "payload/dataCrc32c", members: googleMembers,
 	},
 	{
 		tool: "Azure Key Vault", get: "az keyvault secret show --vault-name VAULT --name NAME",
-		sign: "id", pattern: lazy.Regexp(`^https://[^/]+\.vault\.[^/]+/secrets/([^/]+)(?:/[^/]*)?$`),
-		envelopes: []string{"value"}, beside: []string{"nextLink"},
+		signature: "id", pattern: lazy.Regexp(`^https://[^/]+\.vault\.[^/]+/secrets/([^/]+)(?:/[^/]*)?$`),
+		envelopes: []string{"value"}, envelopeMembers: []string{"nextLink"},
 		value: "value", members: keyVaultMembers, refine: refineKeyVault,
 	},
 	{
@@ -95,12 +95,12 @@ var shapes = []*shape{
 	{
 		tool: "Doppler", get: "doppler secrets download --no-file --format json",
 		has: []string{"computed", "computedVisibility"}, keyed: true,
-		envelopes: []string{"secrets"}, beside: []string{"success"},
+		envelopes: []string{"secrets"}, envelopeMembers: []string{"success"},
 		value: "computed", members: dopplerMembers,
 	},
 	{
 		tool: "Doppler", has: []string{"computed"}, only: []string{"computed", "raw", "note"}, keyed: true, // older releases
-		envelopes: []string{"secrets"}, beside: []string{"success"},
+		envelopes: []string{"secrets"}, envelopeMembers: []string{"success"},
 		value: "computed", members: dopplerMembers,
 	},
 	{
@@ -112,7 +112,7 @@ var shapes = []*shape{
 	{
 		tool: "Infisical", get: "infisical export --format json",
 		has: []string{"secretKey", "secretValue"}, inList: true,
-		envelopes: []string{"secrets"}, beside: []string{"imports"},
+		envelopes: []string{"secrets"}, envelopeMembers: []string{"imports"},
 		name: "secretKey", value: "secretValue", members: infisicalAPIMembers,
 		kind: "type", kinds: infisicalType, refine: refineInfisical,
 	},

@@ -28,9 +28,9 @@ type walker struct {
 func readDocuments(roots []*yaml.Node, size int, format Format) (Content, error) {
 	w := &walker{format: format, budget: aliasBudget + size*fieldCost/2}
 	isPlain := format == format.Syntax()+plainSuffix
-	switch answers := answersOf(roots); {
-	case !isPlain && answers != nil:
-		w.answers(answers, plainAdvice(roots, format.Syntax()))
+	switch outputs := toolOutputsOf(roots); {
+	case !isPlain && outputs != nil:
+		w.readToolOutputs(outputs, plainAdvice(roots, format.Syntax()))
 	case !isPlain && slices.ContainsFunc(roots, w.isManifest):
 		w.manifests(roots)
 	default:

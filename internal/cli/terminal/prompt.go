@@ -15,11 +15,11 @@ import (
 
 // Prompt asks for one secret on a terminal.
 type Prompt struct {
-	Terminal *os.File
-	Out      io.Writer // gets the question
-	Question string
-	Instead  string // how else the value can be given, for errors
-	Dumb     bool   // the terminal does not support bracketed paste
+	Terminal    *os.File
+	Out         io.Writer // gets the question
+	Question    string
+	Alternative string // how else the value can be given, for errors
+	Dumb        bool   // the terminal does not support bracketed paste
 }
 
 // Ask returns the answer, which may be empty. The terminal is raw meanwhile: nothing is shown, and Ctrl-C arrives as a key.
@@ -39,10 +39,10 @@ func (p Prompt) Ask(ctx context.Context) (dsv.Secret, error) {
 	}
 	io.WriteString(p.Out, p.Question)
 	return waiting.Await(ctx, func() (dsv.Secret, error) {
-		value, err := typed(p.Terminal, p.Instead)
+		value, err := readLine(p.Terminal, p.Alternative)
 		value = dsv.SecretOf(bytes.TrimPrefix(value.Reveal(), []byte("\ufeff")))
-		if moreTyped(p.Terminal) && err == nil {
-			err = dsv.Invalid("", manyLines+p.Instead)
+		if drainInput(p.Terminal) && err == nil {
+			err = dsv.Invalid("", manyLines+p.Alternative)
 		}
 		if err != nil {
 			value.Wipe()
@@ -53,11 +53,11 @@ func (p Prompt) Ask(ctx context.Context) (dsv.Secret, error) {
 
 // MayHaveCut reports whether a text that was read from a terminal has a line so long that the terminal may have dropped its end.
 func MayHaveCut(text []byte) bool {
-	return slices.ContainsFunc(bytes.Split(text, []byte("\n")), func(line []byte) bool { return len(line) >= maxTyped-1 })
+	return slices.ContainsFunc(bytes.Split(text, []byte("\n")), func(line []byte) bool { return len(line) >= maxLineLength-1 })
 }
 
 // maxLineLength bounds an answer, as terminals bound a line.
-const maxTyped = 4 << 10
+const maxLineLength = 4 << 10
 
 const (
 	pasteBegins, pasteEnds = "\x1b[200~", "\x1b[201~"
@@ -66,10 +66,10 @@ const (
 
 // readLine reads the keys of one answer from a raw terminal. A bracketed paste is read to its end, however long it stalls.
 // alternative is as in Prompt.
-func typed(keys io.Reader, instead string) (dsv.Secret, error) {
-	line := make([]byte, 0, maxTyped) // it never grows, which would leave a copy
-	var bad error                     // It is returned only after Enter, so that further typing does not reach the shell.
-	noText := dsv.Invalid("", "the answer has a key that is no text, such as an arrow: type it again, or give "+instead)
+func readLine(keys io.Reader, alternative string) (dsv.Secret, error) {
+	line := make([]byte, 0, maxLineLength) // it never grows, which would leave a copy
+	var bad error                          // It is returned only after Enter, so that further typing does not reach the shell.
+	noText := dsv.Invalid("", "the answer has a key that is no text, such as an arrow: type it again, or give "+alternative)
 	mark, pasting, entered := "", false, false // entered: the paste had a line end
 	for key := make([]byte, 1); ; {
 		if n, err := keys.Read(key); n == 0 || err != nil {
@@ -99,7 +99,7 @@ func typed(keys io.Reader, instead string) (dsv.Secret, error) {
 			return dsv.Secret{}, waiting.ErrInterrupted
 		case mark != "": // more of it is to come
 		case entered:
-			bad = dsv.Invalid("", manyLines+instead)
+			bad = dsv.Invalid("", manyLines+alternative)
 		case control == 'U':
 			line = line[:0]
 		case control == 'W': // the last word, with the blanks after it
@@ -109,8 +109,8 @@ func typed(keys io.Reader, instead string) (dsv.Secret, error) {
 			line = line[:len(line)-size]
 		case key[0] < ' ' && key[0] != '\t':
 			bad = noText
-		case len(line) == maxTyped:
-			bad = dsv.Invalid("", "the answer is longer than 4 KiB: give "+instead)
+		case len(line) == maxLineLength:
+			bad = dsv.Invalid("", "the answer is longer than 4 KiB: give "+alternative)
 		default:
 			line = append(line, key[0])
 		}

@@ -18,10 +18,10 @@ func TestSlowPaste(t *testing.T) {
 	if _, err := control.WriteString("one\rtwo"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := typed(tty, ""); err != nil {
+	if _, err := readLine(tty, ""); err != nil {
 		t.Fatal(err)
 	}
-	if begin := time.Now(); !moreTyped(tty) || time.Since(begin) < 900*time.Millisecond {
+	if begin := time.Now(); !drainInput(tty) || time.Since(begin) < 900*time.Millisecond {
 		t.Error("it does not wait for the rest")
 	}
 }

@@ -28,13 +28,13 @@ func makeRaw(fd int) (restore func(), err error) {
 
 // drainInput drops what follows an answer on a raw terminal, until nothing has arrived for 0.1 s, or for 1 s after
 // text: a paste arrives in pieces over a slow line. It reports whether there was text.
-func moreTyped(tty *os.File) (more bool) {
+func drainInput(tty *os.File) (more bool) {
 	state, err := unix.IoctlGetTermios(int(tty.Fd()), ttyGet)
 	if err != nil {
 		return false
 	}
 	state.Cc[unix.VMIN], state.Cc[unix.VTIME] = 0, 1 // in tenths of a second
-	b := make([]byte, maxTyped)
+	b := make([]byte, maxLineLength)
 	defer clear(b)
 	for unix.IoctlSetTermios(int(tty.Fd()), ttySet, state) == nil {
 		n, err := tty.Read(b)

@@ -37,7 +37,7 @@ type inputRecord struct {
 
 // drainInput drops what follows an answer, until no text has arrived for 0.1 s, or for 1 s after some did. It reports
 // whether there was text. It reads events, because releasing a key ends a wait, but would leave a read of text blocked.
-func moreTyped(console *os.File) (more bool) {
+func drainInput(console *os.File) (more bool) {
 	deadline := time.Now().Add(100 * time.Millisecond)
 	for {
 		timeout := max(time.Until(deadline).Milliseconds(), 0)

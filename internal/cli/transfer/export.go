@@ -38,7 +38,7 @@ func (all Secrets) Encode(asYAML bool) ([]byte, error) {
 }
 
 // EncodeWithAttributes is like Encode for YAML, but also writes the attributes of each secret.
-func (all Secrets) EncodeWith(attrs map[string]Attributes) (text []byte) {
+func (all Secrets) EncodeWithAttributes(attrs map[string]Attributes) (text []byte) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		text = secretfile.AppendYAML(text, name, all[name].Reveal(), attrs[name])
 	}
@@ -78,11 +78,11 @@ func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
 }
 
 // CountDated counts the secrets whose expiry or due date an export of only the values would lose.
-func (all Secrets) Dated(attrs map[string]Attributes) (count int) {
+func (all Secrets) CountDated(attrs map[string]Attributes) (count int) {
 	for name, value := range all {
 		with := attrs[name]
 		ownExpiry := !with.Expires.IsZero() && with.TTLSeconds == 0
-		if ownExpiry || !with.Due.IsZero() && !with.Due.Equal(lifetime.CertificateEnd(value).Time) {
+		if ownExpiry || !with.Due.IsZero() && !with.Due.Equal(lifetime.CertificateExpiry(value).Time) {
 			count++
 		}
 	}
@@ -90,7 +90,7 @@ func (all Secrets) Dated(attrs map[string]Attributes) (count int) {
 }
 
 // CountJSONObjects counts the secrets that are marked as JSON objects. An export of only the values loses that mark.
-func (all Secrets) Objects(attrs map[string]Attributes) (count int) {
+func (all Secrets) CountJSONObjects(attrs map[string]Attributes) (count int) {
 	for name := range all {
 		if attrs[name].JSON {
 			count++
@@ -114,7 +114,7 @@ func (all Secrets) WriteFolder(dir string, note output.NoteFunc) error {
 	}
 	temp, err := disk.MkdirPrivate(filepath.Dir(dir), ".dsv-export-")
 	if err != nil {
-		return outfile.CannotWrite(dir, err)
+		return outfile.WriteError(dir, err)
 	}
 	defer disk.RemoveAll(temp)
 	for name, v := range all {
@@ -124,12 +124,12 @@ func (all Secrets) WriteFolder(dir string, note output.NoteFunc) error {
 			return dsv.Invalid("", name+" would be in a hidden folder, could make one a git repository, or has the name of another secret or namespace: export to a file")
 		}
 		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-			return outfile.CannotWrite(filepath.Join(dir, name), err)
+			return outfile.WriteError(filepath.Join(dir, name), err)
 		}
 		if err := os.WriteFile(file, v.Reveal(), 0o600); err != nil {
-			return outfile.CannotWrite(filepath.Join(dir, name), err)
+			return outfile.WriteError(filepath.Join(dir, name), err)
 		}
 	}
-	note("exporting %s", output.Some(len(all), "secret"))
-	return outfile.CannotWrite(dir, os.Rename(temp, dir))
+	note("exporting %s", output.Pluralize(len(all), "secret"))
+	return outfile.WriteError(dir, os.Rename(temp, dir))
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-func faultOf(p dsv.Path, code dsv.Code, format string, list ...any) *dsv.Fault {
-	return &dsv.Fault{Name: p.String(), Code: code, Detail: fmt.Sprintf(format, list...)}
+func faultOf(p dsv.Path, code dsv.Code, format string, args ...any) *dsv.Fault {
+	return &dsv.Fault{Name: p.String(), Code: code, Detail: fmt.Sprintf(format, args...)}
 }
 
 // collectFaults is like forEach, but continues after an item has a fault, and returns all faults.
@@ -43,7 +43,7 @@ func refusal(faults []dsv.Fault, outcome string) error {
 }
 
 // requireVerbs returns a fault unless the caller has all the verbs on a secret.
-func lacks(me *auth.Caller, verbs auth.Verb, p dsv.Path) *dsv.Fault {
+func requireVerbs(me *auth.Caller, verbs auth.Verb, p dsv.Path) *dsv.Fault {
 	if me.Allow(verbs, p.NS, p.Key) == nil {
 		return nil
 	}
@@ -52,7 +52,7 @@ func lacks(me *auth.Caller, verbs auth.Verb, p dsv.Path) *dsv.Fault {
 
 // requireListAll returns an error if the caller's rules may hide secrets from a list.
 // A command would skip those secrets without knowing it.
-func mayListAll(me *auth.Caller, ns dsv.Namespace, below bool) error {
+func requireListAll(me *auth.Caller, ns dsv.Namespace, below bool) error {
 	denied := me.AllowNamespace(auth.List, ns)
 	if below {
 		denied = me.AllowTree(auth.List, auth.PrefixOf(ns))

@@ -25,7 +25,7 @@ func FuzzFiles(f *testing.F) {
 			return
 		}
 		for name := range in.all {
-			if _, err := Under("a", name); err != nil {
+			if _, err := ResolveName("a", name); err != nil {
 				t.Fatalf("%q: %v", name, err)
 			}
 		}

@@ -90,9 +90,9 @@ func (t syncs) renamedSource() {
 	} {
 		from, to := t.copied()
 		t.must(nil, change(to))
-		outside, _ := Under(from.NS.String()+"-outside", "K")
-		renamed, _ := Under(from.NS.String(), "K2")
-		itsCopy, _ := Under(to.NS.String(), "K2")
+		outside, _ := ResolveName(from.NS.String()+"-outside", "K")
+		renamed, _ := ResolveName(from.NS.String(), "K2")
+		itsCopy, _ := ResolveName(to.NS.String(), "K2")
 		t.must(nil, t.mover().move(ctx, from, outside))
 		t.must(nil, t.mover().move(ctx, outside, renamed))
 		t.refuses(text, renamed, itsCopy, Sync{Prune: true})
@@ -140,8 +140,8 @@ func (t syncs) lockedCopies() {
 func (t syncs) exposedVersions() {
 	ctx := t.Context()
 	_, first := t.secret()
-	moved, _ := Under(first.NS.String()+"-moved", "K")
-	copied, _ := Under(first.NS.String()+"-copied", "K")
+	moved, _ := ResolveName(first.NS.String()+"-moved", "K")
+	copied, _ := ResolveName(first.NS.String()+"-copied", "K")
 	want := []dsv.Exposure{"", dsv.ExposureRead, dsv.ExposureNear}
 	var ops []dsv.Op
 	for i, exposure := range want {
@@ -187,9 +187,9 @@ func (t syncs) destroyedValues() {
 			t.must(nil, t.changes()["label"](from))
 			t.follows(changes, from, to, Sync{Verify: true})
 			want := gone(from)
-			moved, _ := Under(from.NS.String()+"-moved", "K")
+			moved, _ := ResolveName(from.NS.String()+"-moved", "K")
 			t.must(nil, t.mover().move(ctx, from, moved))
-			movedCopy, _ := Under(to.NS.String()+"-moved", "K")
+			movedCopy, _ := ResolveName(to.NS.String()+"-moved", "K")
 			got := []dsv.Gone{gone(moved), gone(to)}
 			if followsEach { // A label of its own takes the sync mark from the copy.
 				labels, _ := dsv.LabelsOf(map[string]string{"set": "here"})
@@ -215,7 +215,7 @@ func (t syncs) destroysByHand() {
 	t.must(t.c.Destroy(ctx, from, []uint64{last.Version}, nil))
 	t.follows("destroy", from, to, Sync{Prune: true})
 	t.must(t.c.Destroy(ctx, to, []uint64{1}, nil))
-	moved, _ := Under(to.NS.String()+"-moved", "K")
+	moved, _ := ResolveName(to.NS.String()+"-moved", "K")
 	got := []dsv.Gone{dsv.AsError(errOf(t.c.Get(ctx, to, nil))).Gone}
 	t.must(nil, t.mover().move(ctx, to, moved))
 	got = append(got, dsv.AsError(errOf(t.c.Get(ctx, moved, nil))).Gone)
@@ -265,7 +265,7 @@ func (t syncs) lateDeletes() {
 	if len(r.Steps) != 1 || r.Steps[0].Reason != dsv.ObstacleImported {
 		t.Errorf("the rollback does not name the copy: %+v", r.Steps)
 	}
-	later, _ := Under(to.NS.String(), "LATER")
+	later, _ := ResolveName(to.NS.String(), "LATER")
 	written, err := t.c.Put(ctx, later, dsv.SecretOf([]byte("v")), nil)
 	t.must(written, err)
 	r.At = written.ValidFrom.Time

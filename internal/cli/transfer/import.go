@@ -23,7 +23,7 @@ type Importer struct {
 	Note       output.NoteFunc
 
 	all        Secrets
-	objects    map[string]Attributes // only for the secrets that have attributes
+	attrs      map[string]Attributes // only for the secrets that have attributes
 	matcher    *patterns             // set on the first call of except
 	vault      *vault.Source         // that ReadVault has read, or nil
 	mount      vault.Mount           // of the source, if that is Vault
@@ -41,7 +41,7 @@ func (in *Importer) Result(from string) (Secrets, map[string]Attributes, error) 
 	case len(in.all) == 0:
 		return nil, nil, nothingToImport(from)
 	}
-	return in.all, in.objects, nil
+	return in.all, in.attrs, nil
 }
 
 func nothingToImport(from string) error {
@@ -61,7 +61,7 @@ func (in *Importer) shownName(name string) string {
 }
 
 // addFault records a fault. line is 0 if the fault has no line in a file.
-func (in *Importer) fault(line int, name, detail string) {
+func (in *Importer) addFault(line int, name, detail string) {
 	if line > 0 {
 		name = in.shownName(name)
 	}
@@ -76,19 +76,19 @@ func (in *Importer) except() *patterns {
 	return in.matcher
 }
 
-const tooLarge = "is larger than 1 MiB, the limit for a secret: split it, or leave it out with --except"
+const tooLargeDetail = "is larger than 1 MiB, the limit for a secret: split it, or leave it out with --except"
 
 func (in *Importer) add(line int, name string, value []byte) {
 	_, twice := in.all[name]
-	switch _, err := Under(in.Namespace, name); {
+	switch _, err := ResolveName(in.Namespace, name); {
 	case err != nil:
-		in.fault(line, name, "cannot be stored: "+err.Error())
+		in.addFault(line, name, "cannot be stored: "+err.Error())
 	case twice:
-		in.fault(line, name, "is there twice")
+		in.addFault(line, name, "is there twice")
 	case len(value) > dsv.MaxValue:
-		in.fault(line, name, tooLarge)
+		in.addFault(line, name, tooLargeDetail)
 	case len(textfile.WithoutLineEnd(value)) == 0 && !in.AllowEmpty:
-		in.fault(line, name, "is empty: give --allow-empty if that is meant")
+		in.addFault(line, name, "is empty: give --allow-empty if that is meant")
 	}
 	if in.all == nil {
 		in.all = Secrets{}
@@ -100,7 +100,7 @@ func (in *Importer) add(line int, name string, value []byte) {
 func (in *Importer) refusesCiphertext(line int, name string, value []byte) bool {
 	detail := in.Guard.Fault(name, value)
 	if detail != "" {
-		in.fault(line, name, detail)
+		in.addFault(line, name, detail)
 	}
 	return detail != ""
 }

@@ -71,7 +71,7 @@ func TestAzuresExpiryBecomesADueDate(t *testing.T) {
 	for _, expiry := range []string{`"expires": "2030-01-01T01:00:00+01:00"`, `"exp": 1893456000`} {
 		in := Importer{Namespace: "a", Note: t.Logf}
 		err := in.ReadFile("-", []byte(keyVaultItem+`"attributes": {`+expiry+`}}`))
-		if got := in.objects["A"]; err != nil || !got.Due.Time.Equal(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)) || !got.Expires.IsZero() {
+		if got := in.attrs["A"]; err != nil || !got.Due.Time.Equal(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)) || !got.Expires.IsZero() {
 			t.Errorf("%s gives %+v, %v", expiry, got, err)
 		}
 	}

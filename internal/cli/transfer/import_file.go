@@ -52,7 +52,7 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 	for _, note := range content.Notes {
 		in.Note("note: %s", note)
 	}
-	in.objects = map[string]Attributes{}
+	in.attrs = map[string]Attributes{}
 	in.hidesNames = format.Syntax() != secretfile.JSON && format != secretfile.TOML
 	isAlsoEnv := (format == secretfile.TOML || format == secretfile.INI) && secretfile.IsEnv(text)
 	for _, f := range content.Fields {
@@ -84,26 +84,26 @@ func (in *Importer) skipsField(path []string) bool {
 func (in *Importer) addField(f secretfile.Field, leavesOutEmpty bool) {
 	name := fieldName(f.Path)
 	before, isKnown := in.all[name]
-	isRepeated := isKnown && f.Doubt == "" && f.Value != "" && string(before.Reveal()) == f.Value && in.objects[name] == f.Attributes
+	isRepeated := isKnown && f.Ambiguity == "" && f.Value != "" && string(before.Reveal()) == f.Value && in.attrs[name] == f.Attributes
 	switch {
 	case in.skipsField(f.Path), in.refusesCiphertext(f.Line, name, []byte(f.Value)):
 	case f.Fault != "":
-		in.fault(f.Line, name, f.Fault)
+		in.addFault(f.Line, name, f.Fault)
 	case isRepeated:
 	case f.Value == "" && leavesOutEmpty && !in.AllowEmpty:
 		in.Note("left out: line %d: %s is empty; --allow-empty stores it", f.Line, in.shownName(name))
-	case f.Doubt != "" && !in.Literal:
-		in.fault(f.Line, name, f.Doubt+"; if it is meant as it is written, give --literal")
+	case f.Ambiguity != "" && !in.Literal:
+		in.addFault(f.Line, name, f.Ambiguity+"; if it is meant as it is written, give --literal")
 	default:
-		if f.Doubt != "" {
-			in.Note("note: line %d: %s %s. --literal takes the first reading", f.Line, in.shownName(name), f.Doubt)
+		if f.Ambiguity != "" {
+			in.Note("note: line %d: %s %s. --literal takes the first reading", f.Line, in.shownName(name), f.Ambiguity)
 		}
 		if f.Note != "" {
 			in.Note("note: line %d: %s %s", f.Line, in.shownName(name), f.Note)
 		}
 		in.add(f.Line, name, []byte(f.Value))
 		if f.Attributes != (Attributes{}) {
-			in.objects[name] = f.Attributes
+			in.attrs[name] = f.Attributes
 		}
 	}
 }
@@ -111,7 +111,7 @@ func (in *Importer) addField(f secretfile.Field, leavesOutEmpty bool) {
 // readDotenv reads a .env file, and accepts only values that all programs interpret the same way.
 func (in *Importer) readDotenv(name string, text []byte) error {
 	const advice = "note: --format env:python, env:dotenv (Node), env:docker or env:compose reads a .env file as that program does"
-	if len(text) > resolve.MaxFile {
+	if len(text) > resolve.MaxFileSize {
 		return dsv.Invalid("", output.InputName(name)+" is larger than 16 MiB, the limit for a .env file: split it")
 	}
 	file, faults := dotenv.Parse(text)
@@ -130,20 +130,20 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 	m, faults := file.Mark(nil, in.Literal, except...)
 	if len(faults) > 0 {
 		in.Note(advice)
-		in.faults = in.Guard.Blame(file, faults)
+		in.faults = in.Guard.ExplainFaults(file, faults)
 		return nil
 	}
 	for _, x := range file.Assignments() {
-		if x.Alone { // It may be a part of a value, so it is not shown.
+		if x.NameOnly { // It may be a part of a value, so it is not shown.
 			in.Note("left out: line %d has no =; if it begins a section, give --format ini", x.Line)
 		}
 	}
 	in.all = m.Values
-	for _, left := range m.Left {
+	for _, left := range m.Skipped {
 		empty := len(values[left.Name]) == 0
 		switch {
 		case empty && in.all[left.Name].Len() > 0:
-			in.fault(left.Line, left.Name, "is assigned before with another value: remove one of them")
+			in.addFault(left.Line, left.Name, "is assigned before with another value: remove one of them")
 		case empty && in.AllowEmpty:
 			in.add(left.Line, left.Name, nil)
 		case empty:
@@ -152,12 +152,12 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 			in.Note.Lines("left out", []dsv.Fault{left})
 		}
 	}
-	in.Note.Lines("note", m.Settled)
-	envplan.TellCutOff(in.Note, m.Text)
+	in.Note.Lines("note", m.LiteralNotes)
+	envplan.ReportCutOff(in.Note, m.Text)
 	for _, name := range slices.Sorted(maps.Keys(in.all)) {
 		value := in.all[name].Reveal()
 		if len(value) > dsv.MaxValue {
-			in.fault(0, name, tooLarge)
+			in.addFault(0, name, tooLargeDetail)
 			continue
 		}
 		if !in.refusesCiphertext(0, name, value) && !utf8.Valid(value) {

@@ -16,16 +16,16 @@ import (
 // ReadFolder takes each file of a folder as a secret, and each folder in it as a namespace.
 func (in *Importer) ReadFolder(dir string) error { return in.readFolder(dir, "") }
 
-var hidden = regexp.MustCompile(`/\.[^.]`) // Kubernetes' own entries, such as ..data, do not match.
+var hiddenPath = regexp.MustCompile(`/\.[^.]`) // Kubernetes' own entries, such as ..data, do not match.
 
 // readFolder follows links, as Kubernetes mounts secrets with them.
 func (in *Importer) readFolder(dir, sub string) error {
 	entries, err := os.ReadDir(filepath.Join(dir, sub))
 	for _, entry := range entries {
-		file, name := filepath.Join(dir, sub, entry.Name()), nameIn(sub, entry.Name())
+		file, name := filepath.Join(dir, sub, entry.Name()), joinName(sub, entry.Name())
 		var b []byte
-		top, _, _ := outfile.Follow(dir)
-		target, _, _ := outfile.Follow(file)
+		top, _, _ := outfile.Resolve(dir)
+		target, _, _ := outfile.Resolve(file)
 		below, isInside := strings.CutPrefix(filepath.ToSlash(target), filepath.ToSlash(top)+"/")
 		switch info, bad := os.Stat(file); {
 		case in.except().match(name):
@@ -34,12 +34,12 @@ func (in *Importer) readFolder(dir, sub string) error {
 		case bad != nil:
 			err = bad
 		case info.IsDir() && in.except().matchTree(path.Join(sub, entry.Name())):
-		case !isInside || hidden.MatchString("/"+below):
-			in.fault(0, file, "is a link out of the folder, or to something hidden: copy that file into it")
+		case !isInside || hiddenPath.MatchString("/"+below):
+			in.addFault(0, file, "is a link out of the folder, or to something hidden: copy that file into it")
 		case info.IsDir() && strings.Count(sub, "/") < dsv.MaxSegments:
 			err = in.readFolder(dir, path.Join(sub, entry.Name()))
 		case !info.Mode().IsRegular() || info.Size() > dsv.MaxValue:
-			in.fault(0, file, "is no file of 1 MiB at most: leave it out with --except")
+			in.addFault(0, file, "is no file of 1 MiB at most: leave it out with --except")
 		default:
 			b, err = os.ReadFile(file)
 			if in.refusesCiphertext(0, file, b) {

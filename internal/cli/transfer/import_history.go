@@ -48,7 +48,7 @@ func (h *HistoryImport) Copy(ctx context.Context) error {
 		h.in.Note("%d of %d are done before this. Run the same command again: it goes on from here", done.Load(), len(h.Secrets))
 		return err
 	}
-	h.in.Note("imported %s", output.Some(int(versions.Load()), "version"))
+	h.in.Note("imported %s", output.Pluralize(int(versions.Load()), "version"))
 	return h.compare(ctx)
 }
 
@@ -59,10 +59,10 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 	}
 	var all []*migrate.Secret
 	for _, name := range h.listed {
-		switch p, err := Under(h.in.Namespace, name); {
+		switch p, err := ResolveName(h.in.Namespace, name); {
 		case h.in.except().match(name):
 		case err != nil:
-			h.in.fault(0, name, "cannot be stored: "+err.Error())
+			h.in.addFault(0, name, "cannot be stored: "+err.Error())
 		default:
 			all = append(all, &migrate.Secret{Source: h.source, Name: name, Target: c, Path: p})
 		}
@@ -71,8 +71,8 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 	if err != nil {
 		return err
 	}
-	arrivalOf := func(s *migrate.Secret) arrival { return arrival{to: s.Path, vacated: s.Vacated} }
-	if err := check.admit(lists.Map(all, arrivalOf)...); err != nil {
+	pendingWriteOf := func(s *migrate.Secret) pendingWrite { return pendingWrite{to: s.Path, vacated: s.Vacated} }
+	if err := check.validate(lists.Map(all, pendingWriteOf)...); err != nil {
 		return err
 	}
 	h.in.faults = append(h.in.faults, h.in.except().unmatched()...)
@@ -100,7 +100,7 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 	if len(h.Secrets) == 0 {
 		return nothingToImport(h.from)
 	}
-	check.warn(h.in.Note, lists.Map(h.Secrets, arrivalOf))
+	check.warn(h.in.Note, lists.Map(h.Secrets, pendingWriteOf))
 	return h.in.warnOfLimits(ctx, c, h.Secrets, nil)
 }
 
@@ -130,9 +130,9 @@ func (h *HistoryImport) compare(ctx context.Context) error {
 	}
 	if len(differences) > 0 {
 		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeVersionMismatch, Faults: differences,
-			Detail: "the two sides differ in " + output.Some(len(differences), "secret") +
+			Detail: "the two sides differ in " + output.Pluralize(len(differences), "secret") +
 				". If the source is right, remove each here with dsvctl secret purge, and run the command again"}
 	}
-	h.in.Note("compared %s: both sides have the same versions, times and values", output.Some(len(h.Secrets), "secret"))
+	h.in.Note("compared %s: both sides have the same versions, times and values", output.Pluralize(len(h.Secrets), "secret"))
 	return nil
 }

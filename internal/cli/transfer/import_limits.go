@@ -17,7 +17,7 @@ import (
 
 // warnOfLimits warns of each namespace limit that would destroy or expire versions sooner than the source does.
 // loadHistories, which may be nil, sets the secrets' History. It is called only if a namespace has such a limit.
-func (in *Importer) warnOfLimits(ctx context.Context, c *client.Client, secrets []*migrate.Secret, describe func() error) error {
+func (in *Importer) warnOfLimits(ctx context.Context, c *client.Client, secrets []*migrate.Secret, loadHistories func() error) error {
 	below := map[string][]*migrate.Secret{}
 	for _, s := range secrets {
 		for ns := s.Path.NS.String(); ns != "."; ns = path.Dir(ns) {
@@ -40,8 +40,8 @@ func (in *Importer) warnOfLimits(ctx context.Context, c *client.Client, secrets 
 		return err
 	}
 	takesVersions := func(l dsv.NamespaceLimits) bool { return l.Effective.MaxVersions > 0 || l.Effective.TTLSeconds > 0 }
-	if describe != nil && slices.ContainsFunc(got, takesVersions) {
-		if err := describe(); err != nil {
+	if loadHistories != nil && slices.ContainsFunc(got, takesVersions) {
+		if err := loadHistories(); err != nil {
 			return err
 		}
 	}
@@ -53,18 +53,18 @@ func (in *Importer) warnOfLimits(ctx context.Context, c *client.Client, secrets 
 		}
 	}
 	for _, ns := range names {
-		most, ttl := own[ns].MaxVersions, own[ns].TTLSeconds
-		trimmed := someOf(below[ns], func(s *migrate.Secret) bool {
+		maxVersions, ttl := own[ns].MaxVersions, own[ns].TTLSeconds
+		trimmed := sampleNames(below[ns], func(s *migrate.Secret) bool {
 			limits := effective[s.Path.NS.String()]
-			return limits.MaxVersions == most && s.History.KeepsMoreThan(limits)
+			return limits.MaxVersions == maxVersions && s.History.KeepsMoreThan(limits)
 		})
-		expiring := someOf(below[ns], func(s *migrate.Secret) bool {
+		expiring := sampleNames(below[ns], func(s *migrate.Secret) bool {
 			limits := effective[s.Path.NS.String()]
 			return limits.TTLSeconds == ttl && s.History.LastsLongerThan(limits)
 		})
 		if trimmed != "" {
 			in.Note("WARNING: the namespace %s has max-versions %d, so writes will destroy versions that the source would keep, of %s. "+
-				"Raise it with dsvctl ns limits", ns, most, trimmed)
+				"Raise it with dsvctl ns limits", ns, maxVersions, trimmed)
 		}
 		if expiring != "" {
 			in.Note("WARNING: the namespace %s has a ttl of %v, so new versions will expire sooner than at the source, of %s. "+
@@ -75,11 +75,11 @@ func (in *Importer) warnOfLimits(ctx context.Context, c *client.Client, secrets 
 }
 
 // sampleNames lists the first few secrets for which picked is true. It returns "" if there is none.
-func someOf(all []*migrate.Secret, picked func(*migrate.Secret) bool) string {
+func sampleNames(all []*migrate.Secret, picked func(*migrate.Secret) bool) string {
 	const shown = 3
 	keys := lists.FilterMap(all, func(s *migrate.Secret) (string, bool) { return s.Path.String(), picked(s) })
 	if len(keys) > shown {
-		keys = append(keys[:shown], "and "+output.Some(len(keys)-shown, "other"))
+		keys = append(keys[:shown], "and "+output.Pluralize(len(keys)-shown, "other"))
 	}
 	return strings.Join(keys, ", ")
 }

@@ -94,7 +94,7 @@ func (m *MountImport) check(ctx context.Context, c *client.Client) error {
 }
 
 // Create creates the mount in DSV, as an adopted mount. With dryRun it only prints a note.
-func (m *MountImport) Record(ctx context.Context, c *client.Client, dryRun bool, note func(string, ...any)) error {
+func (m *MountImport) Create(ctx context.Context, c *client.Client, dryRun bool, note func(string, ...any)) error {
 	if dryRun {
 		note("would record the mount %s, of KV version %d", m.path, m.settings.Version)
 		return nil

@@ -29,10 +29,10 @@ func (in *Importer) ReadVault(ctx context.Context, c *vault.Client, path string)
 	if err != nil {
 		return err
 	}
-	in.objects = map[string]Attributes{}
+	in.attrs = map[string]Attributes{}
 	for _, name := range names {
 		if value, live := values[name]; live {
-			in.objects[name] = Attributes{Properties: carried.Properties{JSON: true}}
+			in.attrs[name] = Attributes{Properties: carried.Properties{JSON: true}}
 			in.add(0, name, value.Reveal())
 		} else {
 			in.Note("left out: the newest version of %s is deleted", name)
@@ -53,10 +53,10 @@ func (in *Importer) WarnOfLimits(ctx context.Context, c *client.Client) {
 		return
 	}
 	secrets := lists.FilterMap(slices.Sorted(maps.Keys(in.all)), func(name string) (*migrate.Secret, bool) {
-		p, err := Under(in.Namespace, name)
+		p, err := ResolveName(in.Namespace, name)
 		return &migrate.Secret{Name: name, Path: p}, err == nil
 	})
-	describe := func(ctx context.Context, i int) error {
+	loadHistory := func(ctx context.Context, i int) error {
 		h, err := in.vault.History(ctx, secrets[i].Name)
 		h.Limits.MaxVersions = 0 // This import does not copy the limit to the secret.
 		secrets[i].History = h
@@ -69,7 +69,7 @@ func (in *Importer) WarnOfLimits(ctx context.Context, c *client.Client) {
 		if err := in.vault.ReadLimits(ctx); err != nil {
 			return err
 		}
-		return forEach(ctx, in.Note, "compared the limits of", len(secrets), describe)
+		return forEach(ctx, in.Note, "compared the limits of", len(secrets), loadHistory)
 	})
 	if err != nil {
 		in.Note("note: the limits of the namespaces are not compared with Vault's: %v", err)
@@ -92,6 +92,6 @@ func (in *Importer) VaultHistory(ctx context.Context, c *vault.Client, path stri
 }
 
 func (in *Importer) vaultSelection(path string) vault.Selection {
-	fault := func(name, detail string) { in.fault(0, name, detail) }
+	fault := func(name, detail string) { in.addFault(0, name, detail) }
 	return vault.Selection{Path: strings.Trim(path, "/"), Skip: in.except().match, Fault: fault}
 }

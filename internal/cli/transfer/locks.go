@@ -16,32 +16,32 @@ import (
 // locks finds the locked namespaces of a cluster, so that a command can refuse before its first write.
 // The holders enforce the locks in any case. It is not safe for concurrent use.
 type locks struct {
-	client *client.Client
-	over   map[dsv.Namespace]string
+	client   *client.Client
+	lockedBy map[dsv.Namespace]string
 }
 
 func locksOf(c *client.Client) locks { return locks{c, map[dsv.Namespace]string{}} }
 
 // lockingNamespace returns the namespace whose lock covers ns, or "".
-func (l locks) lockOver(ctx context.Context, ns dsv.Namespace) (string, error) {
-	if by, known := l.over[ns]; known {
+func (l locks) lockingNamespace(ctx context.Context, ns dsv.Namespace) (string, error) {
+	if by, known := l.lockedBy[ns]; known {
 		return by, nil
 	}
 	limits, err := l.client.Limits(ctx, ns, nil)
 	if err != nil && dsv.KindOf(err) != dsv.KindNotFound { // A node without that route has no locks.
 		return "", err
 	}
-	l.over[ns] = limits.LockedBy
+	l.lockedBy[ns] = limits.LockedBy
 	return limits.LockedBy, nil
 }
 
 // requireUnlocked returns an error that names each lock which covers one of the secrets.
 // It is for secrets that are about to lose versions.
-func (l locks) refuse(ctx context.Context, secrets []dsv.Path, outcome string) error {
+func (l locks) requireUnlocked(ctx context.Context, secrets []dsv.Path, outcome string) error {
 	var faults []dsv.Fault
 	named := map[string]bool{"": true}
 	for _, p := range secrets {
-		by, err := l.lockOver(ctx, p.NS)
+		by, err := l.lockingNamespace(ctx, p.NS)
 		if err != nil {
 			return err
 		}
@@ -58,7 +58,7 @@ func (l locks) refuse(ctx context.Context, secrets []dsv.Path, outcome string) e
 }
 
 // CountDueForTrimming counts the versions in and below a namespace that the next write of each secret will destroy.
-func DueForTrimming(ctx context.Context, c *client.Client, me *auth.Caller, ns dsv.Namespace, note output.NoteFunc) (int, error) {
+func CountDueForTrimming(ctx context.Context, c *client.Client, me *auth.Caller, ns dsv.Namespace, note output.NoteFunc) (int, error) {
 	if err := me.AllowTree(auth.List|auth.History, auth.PrefixOf(ns)); err != nil {
 		return 0, dsv.E(dsv.KindDenied, dsv.CodeDenied, "counting them needs the list and history rights on all of "+ns.String())
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // moveStep is one step of a move, for one secret. A fault concerns only that secret, whereas an error stops the whole move.
-type moveStep func(context.Context, *Moved) (*dsv.Fault, error)
+type moveStep func(context.Context, *MovedSecret) (*dsv.Fault, error)
 
 // Run moves what Plan has found. It purges no secret before all are copied and compared.
 func (m *Move) Run(ctx context.Context) error {
@@ -25,13 +25,13 @@ func (m *Move) Run(ctx context.Context) error {
 	if faults, err = rotationRecordsFirst(ctx, m.Note, "moved", m.Secrets, m.numRotationRecords, purgeSource); err != nil {
 		return m.interrupted(err)
 	}
-	if len(faults) == 0 && m.isWhole() {
+	if len(faults) == 0 && m.movesNamespace() {
 		if faults, err = leftBehind(ctx, m.source(), true); err != nil {
 			return m.interrupted(err)
 		}
 	}
 	if len(faults) > 0 {
-		return refusal(faults, "the move is not complete for "+output.Some(len(faults), "secret"))
+		return refusal(faults, "the move is not complete for "+output.Pluralize(len(faults), "secret"))
 	}
 	return nil
 }
@@ -41,9 +41,9 @@ func (m *Move) interrupted(err error) error {
 	return err
 }
 
-const keepOne = "See dsvctl secret history of both, purge the outdated one, and run the command again"
+const keepOneAdvice = "See dsvctl secret history of both, purge the outdated one, and run the command again"
 
-func copyAndCompare(ctx context.Context, s *Moved) (*dsv.Fault, error) {
+func copyAndCompare(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
 	// The user may have taken long to confirm the plan, and an outdated copy would be live under the new name.
 	now, err := s.Source.History(ctx, s.Name)
 	if err != nil {
@@ -63,7 +63,7 @@ func copyAndCompare(ctx context.Context, s *Moved) (*dsv.Fault, error) {
 	if err != nil || difference == "" {
 		return nil, err
 	}
-	return faultOf(s.Path, dsv.CodeVersionMismatch, "is not the same as %s: %s. %s", s.From, difference, keepOne), nil
+	return faultOf(s.Path, dsv.CodeVersionMismatch, "is not the same as %s: %s. %s", s.From, difference, keepOneAdvice), nil
 }
 
 func sameHistory(a, b migrate.History) bool {
@@ -72,8 +72,8 @@ func sameHistory(a, b migrate.History) bool {
 
 // purgeSource purges the old name.
 // The purge is conditional, so the log rejects it if the secret has changed since the plan.
-func purgeSource(ctx context.Context, s *Moved) (*dsv.Fault, error) {
-	there, err := s.atTarget(ctx)
+func purgeSource(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
+	there, err := s.targetHistory(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func purgeSource(ctx context.Context, s *Moved) (*dsv.Fault, error) {
 	_, err = s.Target.Purge(ctx, s.From, options)
 	switch dsv.CodeOf(err) {
 	case dsv.CodeVersionMismatch:
-		return faultOf(s.From, dsv.CodeVersionMismatch, "has changed since it was copied to %s, so both stay. %s", s.Path, keepOne), nil
+		return faultOf(s.From, dsv.CodeVersionMismatch, "has changed since it was copied to %s, so both stay. %s", s.Path, keepOneAdvice), nil
 	case dsv.CodeNotFound:
 		return faultOf(s.From, dsv.CodeVersionMismatch, "was purged or moved by somebody else meanwhile. Its copy %s stays", s.Path), nil
 	}

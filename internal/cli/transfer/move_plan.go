@@ -29,7 +29,7 @@ type Move struct {
 	Note        output.NoteFunc
 
 	// Plan sets these.
-	Secrets        []*Moved
+	Secrets        []*MovedSecret
 	Warnings       []string // what will be different under the new names
 	ReadersUnknown bool     // the Observer could not query who gains access
 
@@ -37,7 +37,7 @@ type Move struct {
 }
 
 // MovedSecret is one secret of a Move.
-type Moved struct {
+type MovedSecret struct {
 	migrate.Secret
 	From dsv.Path
 }
@@ -46,13 +46,13 @@ func (m *Move) source() migrate.Cluster {
 	return migrate.Cluster{Client: m.Client, Namespace: m.From.NS.String(), Below: m.Below}
 }
 
-func (m *Move) isWhole() bool { return m.From.Key.IsZero() }
+func (m *Move) movesNamespace() bool { return m.From.Key.IsZero() }
 
 // Plan finds the secrets, and refuses the whole move if one of them cannot move. It reads no value, and writes nothing.
 // It succeeds with no secrets if the source names rotation records that have already moved with their secrets.
 func (m *Move) Plan(ctx context.Context) error {
 	err := m.plan(ctx)
-	isMissing := dsv.KindOf(err) == dsv.KindNotFound && (!m.isWhole() || len(m.Secrets) == 0)
+	isMissing := dsv.KindOf(err) == dsv.KindNotFound && (!m.movesNamespace() || len(m.Secrets) == 0)
 	if isMissing && m.noteMovedRotationRecords(ctx) {
 		m.Secrets = nil
 		m.Warnings = nil
@@ -77,15 +77,15 @@ func (m *Move) plan(ctx context.Context) error {
 	}
 	m.numRotationRecords = len(records)
 	m.Secrets = append(records, m.Secrets...)
-	sources := lists.Map(m.Secrets, func(s *Moved) dsv.Path { return s.From })
-	if err := locksOf(m.Client).refuse(ctx, sources, "nothing was moved"); err != nil {
+	sources := lists.Map(m.Secrets, func(s *MovedSecret) dsv.Path { return s.From })
+	if err := locksOf(m.Client).requireUnlocked(ctx, sources, "nothing was moved"); err != nil {
 		return err
 	}
 	return m.findWarnings(ctx)
 }
 
 // check returns an error unless all the given secrets can move.
-func (m *Move) check(ctx context.Context, secrets []*Moved) error {
+func (m *Move) check(ctx context.Context, secrets []*MovedSecret) error {
 	if err := m.checkTarget(ctx, secrets); err != nil {
 		return err
 	}
@@ -104,20 +104,20 @@ func (m *Move) check(ctx context.Context, secrets []*Moved) error {
 func (m *Move) findSecrets(ctx context.Context) error {
 	source := m.source()
 	add := func(name string, from, to dsv.Path) {
-		m.Secrets = append(m.Secrets, &Moved{From: from, Secret: migrate.Secret{Source: source, Name: name, Target: m.Client, Path: to}})
+		m.Secrets = append(m.Secrets, &MovedSecret{From: from, Secret: migrate.Secret{Source: source, Name: name, Target: m.Client, Path: to}})
 	}
 	if m.From == m.To {
 		return dsv.Invalid("", "the old and the new name are the same")
 	}
-	if !m.isWhole() {
+	if !m.movesNamespace() {
 		add(m.From.Key.String(), m.From, m.To)
 		return nil
 	}
-	if err := mayListAll(m.Rights, m.From.NS, m.Below); err != nil {
+	if err := requireListAll(m.Rights, m.From.NS, m.Below); err != nil {
 		return err
 	}
 	if m.Below {
-		if err := protection.CheckWhole(ctx, m.Client, source.Namespace); err != nil {
+		if err := protection.CheckNoneHidden(ctx, m.Client, source.Namespace); err != nil {
 			return err
 		}
 	}
@@ -133,7 +133,7 @@ func (m *Move) findSecrets(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		to, err := Under(m.To.NS.String(), name)
+		to, err := ResolveName(m.To.NS.String(), name)
 		if err != nil {
 			return dsv.Invalid("", fmt.Sprintf("%s cannot have a name in %s: %v", from, m.To.NS, err))
 		}
@@ -145,28 +145,28 @@ func (m *Move) findSecrets(ctx context.Context) error {
 	return nil
 }
 
-func (m *Move) checkTarget(ctx context.Context, secrets []*Moved) error {
+func (m *Move) checkTarget(ctx context.Context, secrets []*MovedSecret) error {
 	check, err := newTargetCheck(ctx, m.Client)
 	if err != nil {
 		return err
 	}
-	arrivals := lists.Map(secrets, func(s *Moved) arrival { return arrival{from: s.From.NS, to: s.Path} })
-	if err := check.admit(arrivals...); err != nil {
+	writes := lists.Map(secrets, func(s *MovedSecret) pendingWrite { return pendingWrite{from: s.From.NS, to: s.Path} })
+	if err := check.validate(writes...); err != nil {
 		return err
 	}
-	m.Warnings = append(m.Warnings, check.warnings(arrivals)...)
+	m.Warnings = append(m.Warnings, check.warnings(writes)...)
 	return nil
 }
 
-func (m *Move) checkRights(_ context.Context, s *Moved) (*dsv.Fault, error) {
-	if fault := lacks(m.Rights, auth.Read|auth.History|auth.Destroy, s.From); fault != nil {
+func (m *Move) checkRights(_ context.Context, s *MovedSecret) (*dsv.Fault, error) {
+	if fault := requireVerbs(m.Rights, auth.Read|auth.History|auth.Destroy, s.From); fault != nil {
 		return fault, nil
 	}
-	return lacks(m.Rights, auth.Read|auth.History|auth.Import, s.Path), nil
+	return requireVerbs(m.Rights, auth.Read|auth.History|auth.Import, s.Path), nil
 }
 
 // inspect loads the history of a secret, and checks both its old and its new name.
-func (m *Move) inspect(ctx context.Context, s *Moved) (_ *dsv.Fault, err error) {
+func (m *Move) inspect(ctx context.Context, s *MovedSecret) (_ *dsv.Fault, err error) {
 	if s.History, err = s.Source.History(ctx, s.Name); err != nil {
 		return nil, err
 	}
@@ -185,7 +185,7 @@ func (m *Move) inspect(ctx context.Context, s *Moved) (_ *dsv.Fault, err error) 
 		return faultOf(s.From, dsv.CodeDeleted, "has the deleted %s, which nobody can read: run dsvctl secret undelete --versions, "+
 			"or accept the loss with --drop-deleted-versions", versionList(hidden)), nil
 	}
-	if secret, isRecord := attachment.SecretOf(s.From, s.History.Labels); isRecord && lacks(m.Rights, auth.Read, secret) != nil {
+	if secret, isRecord := attachment.SecretOf(s.From, s.History.Labels); isRecord && requireVerbs(m.Rights, auth.Read, secret) != nil {
 		return faultOf(s.From, dsv.CodeDenied, "has the passwords of %s, which this token may not read", secret), nil
 	}
 	verbs := auth.Import
@@ -195,20 +195,20 @@ func (m *Move) inspect(ctx context.Context, s *Moved) (_ *dsv.Fault, err error) 
 	if len(s.History.Versions) == 0 {
 		verbs |= auth.Update
 	}
-	if fault := lacks(m.Rights, verbs, s.Path); fault != nil {
+	if fault := requireVerbs(m.Rights, verbs, s.Path); fault != nil {
 		return fault, nil
 	}
 	return s.inspectTarget(ctx)
 }
 
 // targetHistory returns the current history of the new name.
-func (s *Moved) atTarget(ctx context.Context) (migrate.History, error) {
+func (s *MovedSecret) targetHistory(ctx context.Context) (migrate.History, error) {
 	return migrate.Cluster{Client: s.Target, Namespace: s.Path.NS.String()}.History(ctx, s.Path.Key.String())
 }
 
 // inspectTarget accepts a new name that is free, or that holds a copy from an earlier run.
-func (s *Moved) inspectTarget(ctx context.Context) (*dsv.Fault, error) {
-	there, err := s.atTarget(ctx)
+func (s *MovedSecret) inspectTarget(ctx context.Context) (*dsv.Fault, error) {
+	there, err := s.targetHistory(ctx)
 	switch {
 	case err != nil:
 		return nil, err
@@ -217,7 +217,7 @@ func (s *Moved) inspectTarget(ctx context.Context) (*dsv.Fault, error) {
 	case !mayBeCopy(there, s.History):
 		return faultOf(s.Path, dsv.CodeExists, "exists, or has a history: choose another name, or remove it with dsvctl secret purge"), nil
 	case there.Origin.Metadata.Importing:
-		s.State = migrate.Begun
+		s.State = migrate.InProgress
 	default:
 		s.State = migrate.Imported
 	}
@@ -234,9 +234,9 @@ func mayBeCopy(there, source migrate.History) bool {
 	if len(there.Versions) == 0 || len(source.Versions) == 0 {
 		return len(there.Versions) == len(source.Versions) && there.Labels == source.Labels && there.Limits == source.Limits
 	}
-	return there.Origin.Imported && there.Versions[0].Author == source.Versions[0].Author && beganAlike(there.Versions[0], source.Versions[0])
+	return there.Origin.Imported && there.Versions[0].Author == source.Versions[0].Author && sameStartTime(there.Versions[0], source.Versions[0])
 }
 
-func beganAlike(a, b migrate.Version) bool {
+func sameStartTime(a, b migrate.Version) bool {
 	return len(a.Intervals) > 0 && len(b.Intervals) > 0 && a.Intervals[0].From.Equal(b.Intervals[0].From.Time)
 }

@@ -20,8 +20,8 @@ func (m *Move) warnOfReaders(ctx context.Context) error {
 		return nil
 	}
 	var mu sync.Mutex
-	gained := map[*Moved][]string{}
-	_, err := collectFaults(ctx, m.Note, "checked", m.Secrets[m.numRotationRecords:], func(ctx context.Context, s *Moved) (*dsv.Fault, error) {
+	gained := map[*MovedSecret][]string{}
+	_, err := collectFaults(ctx, m.Note, "checked", m.Secrets[m.numRotationRecords:], func(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
 		readers, err := m.newReaders(ctx, s)
 		mu.Lock()
 		defer mu.Unlock()
@@ -39,7 +39,7 @@ func (m *Move) warnOfReaders(ctx context.Context) error {
 	}
 	for _, reader := range slices.Sorted(maps.Keys(secrets)) {
 		m.warn("%s gains access to %s, with all versions. If that is not meant, first change the rule that dsvctl access who shows",
-			reader, someOf(secrets[reader], func(*migrate.Secret) bool { return true }))
+			reader, sampleNames(secrets[reader], func(*migrate.Secret) bool { return true }))
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func (m *Move) mayObserve(ctx context.Context) bool {
 	return err == nil && auth.CallerWith(me.Rules).AllowObserve() == nil
 }
 
-func (m *Move) newReaders(ctx context.Context, s *Moved) (names []string, _ error) {
+func (m *Move) newReaders(ctx context.Context, s *MovedSecret) (names []string, _ error) {
 	before, err := m.Observer.Who(ctx, s.From)
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func (m *Move) newReaders(ctx context.Context, s *Moved) (names []string, _ erro
 	if err != nil {
 		return nil, err
 	}
-	return gainers(readersOf(before), readersOf(after)), nil
+	return addedReaders(readersOf(before), readersOf(after)), nil
 }
 
 // reader is a token, or those logins of a binding that meet a condition.
@@ -86,7 +86,7 @@ func readersOf(all []dsv.Rights) map[reader]bool {
 	return readers
 }
 
-func gainers(before, after map[reader]bool) []string {
+func addedReaders(before, after map[reader]bool) []string {
 	names := map[string]bool{}
 	for r := range after {
 		if !before[r] && !before[reader{name: r.name}] {

@@ -12,7 +12,7 @@ func TestOtherLoginsOfABindingGainAccess(t *testing.T) {
 		return readersOf([]dsv.Rights{{Kind: "binding", Name: "k8s/apps", Rules: []dsv.RuleEffect{rule}}})
 	}
 	for conditions, want := range map[[2]string]int{{"a", "a"}: 0, {"", "a"}: 0, {"a", "b"}: 1, {"a", ""}: 1} {
-		if got := gainers(logins(conditions[0]), logins(conditions[1])); len(got) != want {
+		if got := addedReaders(logins(conditions[0]), logins(conditions[1])); len(got) != want {
 			t.Errorf("%q: %v", conditions, got)
 		}
 	}

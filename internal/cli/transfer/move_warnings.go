@@ -17,8 +17,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/migrate"
 )
 
-func (m *Move) warn(format string, list ...any) {
-	m.Warnings = append(m.Warnings, fmt.Sprintf(format, list...))
+func (m *Move) warn(format string, args ...any) {
+	m.Warnings = append(m.Warnings, fmt.Sprintf(format, args...))
 }
 
 func (m *Move) findWarnings(ctx context.Context) error {
@@ -103,7 +103,7 @@ func (m *Move) warnOfLimits(ctx context.Context) error {
 		}
 	}
 	for _, change := range slices.Sorted(maps.Keys(affected)) {
-		m.warn("for %s, %s. To keep it, first run dsvctl ns limits", someOf(affected[change], func(*migrate.Secret) bool { return true }), change)
+		m.warn("for %s, %s. To keep it, first run dsvctl ns limits", sampleNames(affected[change], func(*migrate.Secret) bool { return true }), change)
 	}
 	return nil
 }

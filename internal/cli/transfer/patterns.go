@@ -24,14 +24,14 @@ type patterns struct {
 // match reports whether a pattern names a secret, which is given as KEY or sub/namespace:KEY.
 func (p *patterns) match(name string) bool {
 	sub := subNamespace(name)
-	return p.record(func(pattern string) bool {
+	return p.markMatches(func(pattern string) bool {
 		return p.coversTree(pattern, sub) || matchesAny(pattern, p.spellings(pattern, name))
 	})
 }
 
 // matchTree reports whether a pattern names all in and below a sub-namespace.
 func (p *patterns) matchTree(sub string) bool {
-	return p.record(func(pattern string) bool { return p.coversTree(pattern, sub) })
+	return p.markMatches(func(pattern string) bool { return p.coversTree(pattern, sub) })
 }
 
 // unmatched returns a fault for each pattern that has matched nothing so far.
@@ -46,7 +46,7 @@ func (p *patterns) unmatched() (faults []dsv.Fault) {
 }
 
 // markMatches remembers each pattern that matches, and reports whether any does.
-func (p *patterns) record(matches func(pattern string) bool) (found bool) {
+func (p *patterns) markMatches(matches func(pattern string) bool) (found bool) {
 	if p.matched == nil {
 		p.matched = map[string]bool{}
 	}
@@ -75,7 +75,7 @@ func (p *patterns) spellings(pattern, name string) []string {
 	key := name[strings.LastIndexByte(name, ':')+1:]
 	switch {
 	case !p.fromCluster:
-		full, _ := Under(p.target, name) // A name that cannot be stored is matched as the source has it.
+		full, _ := ResolveName(p.target, name) // A name that cannot be stored is matched as the source has it.
 		return []string{key, dsv.Unescape(full.Key.String()), name, dsv.Unescape(name), full.String()}
 	case strings.Contains(pattern, ":"):
 		full := path.Join(p.target, subNamespace(name)) + ":" + key

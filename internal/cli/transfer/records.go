@@ -52,7 +52,7 @@ func (r RotationRecords) find(ctx context.Context, secret dsv.Path, labels dsv.L
 	case isDenied && labels.Get(attachment.RotationRecordLabel) != "":
 		return nil, faultOf(path, dsv.CodeDenied, "has the passwords of %s too, and takes a token with the same rights", secret), nil
 	case isDenied:
-		r.noteUnseen(secret, path)
+		r.noteUnreadable(secret, path)
 		return nil, nil, nil
 	case record == nil:
 		return nil, nil, err
@@ -64,16 +64,16 @@ func (r RotationRecords) find(ctx context.Context, secret dsv.Path, labels dsv.L
 	return record, nil, nil
 }
 
-func (r RotationRecords) noteUnseen(secret, record dsv.Path) {
+func (r RotationRecords) noteUnreadable(secret, record dsv.Path) {
 	r.Note("note: if %s has a rotation record, such as %s, that keeps its passwords. This token cannot tell", secret, record)
 }
 
 // findByPath is like find, but first reads the secret's labels.
-func (r RotationRecords) of(ctx context.Context, secret dsv.Path) (*migrate.Listed, *dsv.Fault, error) {
+func (r RotationRecords) findByPath(ctx context.Context, secret dsv.Path) (*migrate.Listed, *dsv.Fault, error) {
 	own, err := r.describe(ctx, secret)
 	if dsv.KindOf(err) == dsv.KindDenied {
 		if usual, err := attachment.RotationRecordUnder(attachment.DefaultRoot, secret); err == nil {
-			r.noteUnseen(secret, usual)
+			r.noteUnreadable(secret, usual)
 		}
 		return nil, nil, nil
 	}
@@ -92,9 +92,9 @@ func (r RotationRecords) IsWithheld(ctx context.Context, p dsv.Path) bool {
 
 // WarnBeforeDestroy warns that the rotation record of a secret keeps the passwords of the versions that
 // are to be destroyed.
-func (r RotationRecords) Tell(ctx context.Context, secret dsv.Path) error {
+func (r RotationRecords) WarnBeforeDestroy(ctx context.Context, secret dsv.Path) error {
 	const warning = "WARNING: the rotation record %s has these passwords too, and keeps them: see dsvctl secret history %[1]s"
-	record, fault, err := r.of(ctx, secret)
+	record, fault, err := r.findByPath(ctx, secret)
 	switch {
 	case record != nil:
 		r.Note(warning, record.Path)
@@ -108,7 +108,7 @@ func (r RotationRecords) Tell(ctx context.Context, secret dsv.Path) error {
 // It fails if that record cannot be purged.
 func (r RotationRecords) ToPurge(ctx context.Context, secret dsv.Path) (dsv.Path, error) {
 	const outcome = "nothing was purged"
-	record, fault, err := r.of(ctx, secret)
+	record, fault, err := r.findByPath(ctx, secret)
 	if fault != nil {
 		return dsv.Path{}, refusal([]dsv.Fault{*fault}, outcome)
 	}
@@ -119,10 +119,10 @@ func (r RotationRecords) ToPurge(ctx context.Context, secret dsv.Path) (dsv.Path
 	if err != nil {
 		return dsv.Path{}, err
 	}
-	if fault := lacks(auth.CallerWith(me.Rules), auth.Destroy, record.Path); fault != nil {
+	if fault := requireVerbs(auth.CallerWith(me.Rules), auth.Destroy, record.Path); fault != nil {
 		return dsv.Path{}, refusal([]dsv.Fault{*fault}, outcome+", since its rotation record would stay")
 	}
-	if err := locksOf(r.Client).refuse(ctx, []dsv.Path{record.Path}, outcome); dsv.CodeOf(err) != dsv.CodeDenied {
+	if err := locksOf(r.Client).requireUnlocked(ctx, []dsv.Path{record.Path}, outcome); dsv.CodeOf(err) != dsv.CodeDenied {
 		return record.Path, err
 	}
 	return record.Path, nil // This token may not query locks, which the holders enforce anyway.
@@ -182,7 +182,7 @@ func rotationRecordsFirst[T any](
 }
 
 // findRotationRecords returns a move for the rotation record of each inspected secret that has one.
-func (m *Move) findRotationRecords(ctx context.Context) (records []*Moved, _ error) {
+func (m *Move) findRotationRecords(ctx context.Context) (records []*MovedSecret, _ error) {
 	var faults []dsv.Fault
 	for _, s := range m.Secrets {
 		record, fault, err := RotationRecords{m.Client, m.Note}.find(ctx, s.From, s.History.Labels)
@@ -200,11 +200,11 @@ func (m *Move) findRotationRecords(ctx context.Context) (records []*Moved, _ err
 		switch {
 		case err != nil:
 			faults = append(faults, *faultOf(from, dsv.CodeInvalid, "is the rotation record of %s, and cannot follow it: its new %v", s.From, err))
-		case slices.ContainsFunc(m.Secrets, func(other *Moved) bool { return other.From == from }):
+		case slices.ContainsFunc(m.Secrets, func(other *MovedSecret) bool { return other.From == from }):
 			faults = append(faults, *faultOf(from, dsv.CodeInvalid, "is the rotation record of %s, and lies in the source too: first move that secret alone", s.From))
 		default:
 			source := migrate.Cluster{Client: m.Client, Namespace: from.NS.String()}
-			records = append(records, &Moved{From: from, Secret: migrate.Secret{Source: source, Name: from.Key.String(), Target: m.Client, Path: to}})
+			records = append(records, &MovedSecret{From: from, Secret: migrate.Secret{Source: source, Name: from.Key.String(), Target: m.Client, Path: to}})
 		}
 	}
 	if len(faults) > 0 {
@@ -217,7 +217,7 @@ func (m *Move) findRotationRecords(ctx context.Context) (records []*Moved, _ err
 // the target, and reports whether it found any. Scripts for release 0.4 move a rotation record in a separate
 // step, after its secret.
 func (m *Move) noteMovedRotationRecords(ctx context.Context) (found bool) {
-	if !m.isWhole() {
+	if !m.movesNamespace() {
 		return m.noteIfRotationRecordMoved(ctx, m.From, m.To)
 	}
 	target := migrate.Cluster{Client: m.Client, Namespace: m.To.NS.String(), Below: m.Below}

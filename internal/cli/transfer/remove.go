@@ -46,10 +46,10 @@ func (r *Removal) Outcome() string {
 // Plan finds the secrets, and refuses the whole removal if the token's rights or a lock protect one of them.
 // It writes nothing.
 func (r *Removal) Plan(ctx context.Context) error {
-	if err := mayListAll(r.Rights, r.Namespace, true); err != nil {
+	if err := requireListAll(r.Rights, r.Namespace, true); err != nil {
 		return err
 	}
-	if err := protection.CheckWhole(ctx, r.Client, r.Namespace.String()); err != nil {
+	if err := protection.CheckNoneHidden(ctx, r.Client, r.Namespace.String()); err != nil {
 		return err
 	}
 	listed, err := r.tree().List(ctx, dsv.ListOptions{Deleted: true})
@@ -74,7 +74,7 @@ func (r *Removal) Plan(ctx context.Context) error {
 			continue
 		}
 		r.Secrets = append(r.Secrets, l)
-		if fault := lacks(r.Rights, verb, l.Path); fault != nil {
+		if fault := requireVerbs(r.Rights, verb, l.Path); fault != nil {
 			faults = append(faults, *fault)
 		}
 	}
@@ -87,7 +87,7 @@ func (r *Removal) Plan(ctx context.Context) error {
 	if !r.Purge {
 		return nil
 	}
-	return locksOf(r.Client).refuse(ctx, lists.Map(r.Secrets, func(l migrate.Listed) dsv.Path { return l.Path }), "nothing was purged")
+	return locksOf(r.Client).requireUnlocked(ctx, lists.Map(r.Secrets, func(l migrate.Listed) dsv.Path { return l.Path }), "nothing was purged")
 }
 
 // Run removes what Plan has found. A secret that was written since then stays, and makes it fail.
@@ -100,7 +100,7 @@ func (r *Removal) Run(ctx context.Context) error {
 		case err != nil && dsv.CodeOf(err) != dsv.CodeNotFound:
 			return nil, err
 		case err == nil && !r.Purge && !l.Deleted: // The interval of an expired secret has ended earlier.
-			r.noteDelete(written.PreviousValidTo)
+			r.updateSince(written.PreviousValidTo)
 		}
 		done.Add(1)
 		return nil, nil
@@ -113,7 +113,7 @@ func (r *Removal) Run(ctx context.Context) error {
 		return err
 	}
 	if len(faults) > 0 {
-		return refusal(faults, fmt.Sprintf("%s %s, and left %d", r.Outcome(), output.Some(int(done.Load()), "secret"), len(faults)))
+		return refusal(faults, fmt.Sprintf("%s %s, and left %d", r.Outcome(), output.Pluralize(int(done.Load()), "secret"), len(faults)))
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func (r *Removal) remove(ctx context.Context, l migrate.Listed) (dsv.Written, er
 	return remove(ctx, l.Path, byVersion)
 }
 
-func (r *Removal) noteDelete(at dsv.Time) {
+func (r *Removal) updateSince(at dsv.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.Since.IsZero() || at.Before(r.Since.Time) {

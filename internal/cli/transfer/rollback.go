@@ -40,7 +40,7 @@ func (r *Rollback) Plan(ctx context.Context) (err error) {
 	if !slices.ContainsFunc(r.Steps, isRestore) {
 		return nil
 	}
-	view, err := protection.Ask(ctx, r.Client)
+	view, err := protection.Fetch(ctx, r.Client)
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (r *Rollback) Plan(ctx context.Context) (err error) {
 	if err := r.readOldValues(ctx); err != nil {
 		return err
 	}
-	return r.dropNeedless(ctx)
+	return r.dropUnchanged(ctx)
 }
 
 func isRestore(s Step) bool { return s.Action == dsv.StepRestore }
@@ -70,7 +70,7 @@ func (r *Rollback) fetch(ctx context.Context) (steps []Step, _ error) {
 				return nil, err
 			}
 			if !r.except.match(step.Key) {
-				steps = append(steps, Step{Path: dsv.Path{NS: r.Namespace, Key: key}, RollbackStep: step, seen: page.Position})
+				steps = append(steps, Step{Path: dsv.Path{NS: r.Namespace, Key: key}, RollbackStep: step, plannedAt: page.Position})
 			}
 		}
 		if page.Next <= o.After {
@@ -95,21 +95,21 @@ func (r *Rollback) checkNames(ctx context.Context) error {
 	for _, l := range listed {
 		r.except.match(l.Key)
 	}
-	return misspelt(r.except.unmatched())
+	return unmatchedError(r.except.unmatched())
 }
 
 // valueRead is the read of one version whose value a step needs.
-type reading struct {
+type valueRead struct {
 	step    *Step
 	version uint64
 }
 
 // readOldValues reads the values to restore. It marks a step as blocked if its value cannot be read.
 func (r *Rollback) readOldValues(ctx context.Context) error {
-	var wanted []reading
+	var wanted []valueRead
 	for i, s := range r.Steps {
 		if isRestore(s) {
-			wanted = append(wanted, reading{&r.Steps[i], s.Version})
+			wanted = append(wanted, valueRead{&r.Steps[i], s.Version})
 		}
 	}
 	return r.read(ctx, "read", wanted, func(s *Step, value dsv.Secret, err *dsv.Error) {
@@ -125,11 +125,11 @@ func (r *Rollback) readOldValues(ctx context.Context) error {
 
 // dropUnchanged removes the steps of secrets whose current value equals the old one.
 // If the current value cannot be read, the step stays.
-func (r *Rollback) dropNeedless(ctx context.Context) error {
-	var wanted []reading
+func (r *Rollback) dropUnchanged(ctx context.Context) error {
+	var wanted []valueRead
 	for i, s := range r.Steps {
 		if isRestore(s) && s.Compare {
-			wanted = append(wanted, reading{&r.Steps[i], s.Current})
+			wanted = append(wanted, valueRead{&r.Steps[i], s.Current})
 		}
 	}
 	same := map[string]bool{}
@@ -145,10 +145,10 @@ func (r *Rollback) dropNeedless(ctx context.Context) error {
 }
 
 // read calls got with each value, or with an error that concerns only that value.
-func (r *Rollback) read(ctx context.Context, verb string, wanted []reading, got func(*Step, dsv.Secret, *dsv.Error)) error {
+func (r *Rollback) read(ctx context.Context, verb string, wanted []valueRead, got func(*Step, dsv.Secret, *dsv.Error)) error {
 	count := r.Note.Counter(verb, len(wanted))
-	get := func(w reading) dsv.Op { return dsv.Op{Kind: dsv.OpGet, Key: w.step.Path.Key, Version: w.version} }
-	for _, batch := range inBatches(wanted, func(w reading) (dsv.Namespace, int) { return r.Namespace, w.step.PaddedSize }) {
+	get := func(w valueRead) dsv.Op { return dsv.Op{Kind: dsv.OpGet, Key: w.step.Path.Key, Version: w.version} }
+	for _, batch := range inBatches(wanted, func(w valueRead) (dsv.Namespace, int) { return r.Namespace, w.step.PaddedSize }) {
 		size := len(batch)
 		for len(batch) > 0 {
 			result, err := r.Client.Batch(ctx, r.Namespace, lists.Map(batch, get), nil)

@@ -18,11 +18,11 @@ func (s Selection) Filter(ns string, names []string) ([]string, error) {
 		isWanted := only.match(name) || len(s.Only) == 0
 		return except.match(name) || !isWanted
 	})
-	return names, misspelt(append(only.unmatched(), except.unmatched()...))
+	return names, unmatchedError(append(only.unmatched(), except.unmatched()...))
 }
 
 // unmatchedError returns the error for patterns that match nothing, or nil if there are none.
-func misspelt(faults []dsv.Fault) error {
+func unmatchedError(faults []dsv.Fault) error {
 	if len(faults) == 0 {
 		return nil
 	}
@@ -35,7 +35,7 @@ func misspelt(faults []dsv.Fault) error {
 func (t Target) Missing(ctx context.Context, names []string) (missing []string, kept []dsv.Reference, _ error) {
 	rows := make([]dsv.Reference, len(names))
 	err := forEach(ctx, t.Note, "checked", len(names), func(ctx context.Context, i int) error {
-		p, err := Under(t.Namespace, names[i])
+		p, err := ResolveName(t.Namespace, names[i])
 		if err != nil {
 			return err
 		}

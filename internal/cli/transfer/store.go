@@ -32,12 +32,12 @@ type Target struct {
 type Plan struct {
 	Rows []dsv.Reference // for each secret, whether it is new, changed or the same
 
-	target Target
-	parts  []*part
+	target   Target
+	requests []*planRequest
 }
 
 // planRequest is one request of a plan.
-type part struct {
+type planRequest struct {
 	dsv.EnvRequest
 	ns      dsv.Namespace
 	size    int
@@ -55,18 +55,18 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	if err != nil {
 		return nil, err
 	}
-	var parts []*part
-	var arrivals []arrival
-	open := map[dsv.Namespace]*part{}
+	var parts []*planRequest
+	var writes []pendingWrite
+	open := map[dsv.Namespace]*planRequest{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		a, err := t.arrivalOf(name)
+		a, err := t.pendingWriteOf(name)
 		if err != nil {
 			return nil, err
 		}
-		if err := check.admit(a); err != nil { // Even the dry run would show the values to a gateway.
+		if err := check.validate(a); err != nil { // Even the dry run would show the values to a gateway.
 			return nil, err
 		}
-		arrivals = append(arrivals, a)
+		writes = append(writes, a)
 		p := a.to
 		q := open[p.NS]
 		with := attrs[name]
@@ -78,7 +78,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 		hasRoom := q != nil && len(q.Values) < dsv.MaxBatchOps && q.labeled < dsv.MaxLabeledOps &&
 			q.size+op.Value.Len() <= dsv.MaxBatchBytes
 		if !hasRoom {
-			q = &part{EnvRequest: dsv.EnvRequest{Update: t.Update, Answer: dsv.AnswerNothing}, ns: p.NS}
+			q = &planRequest{EnvRequest: dsv.EnvRequest{Update: t.Update, Answer: dsv.AnswerNothing}, ns: p.NS}
 			open[p.NS], parts = q, append(parts, q)
 		}
 		q.Text, q.size = append(q.Text, "_=enc("+p.Key.String()+")\n"...), q.size+all[name].Len()
@@ -122,11 +122,11 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	if len(faults) > 0 {
 		return nil, dotenv.Refusal(from, faults)
 	}
-	for i, a := range arrivals {
-		arrivals[i].vacated = vacated[a.to]
+	for i, a := range writes {
+		writes[i].vacated = vacated[a.to]
 	}
-	check.warn(t.Note, arrivals)
-	return &Plan{Rows: rows, target: t, parts: parts}, nil
+	check.warn(t.Note, writes)
+	return &Plan{Rows: rows, target: t, requests: parts}, nil
 }
 
 // advice suggests flags for a secret that already exists. update describes what --update would do with it.
@@ -137,13 +137,13 @@ func (t Target) advice(update string) string {
 	return "--update " + update
 }
 
-func (t Target) arrivalOf(name string) (arrival, error) {
-	to, err := Under(t.Namespace, name)
+func (t Target) pendingWriteOf(name string) (pendingWrite, error) {
+	to, err := ResolveName(t.Namespace, name)
 	if err != nil || t.CopiedFrom == "" {
-		return arrival{to: to}, err
+		return pendingWrite{to: to}, err
 	}
-	from, err := Under(strings.Trim(t.CopiedFrom, "/"), name)
-	return arrival{from: from.NS, to: to}, err
+	from, err := ResolveName(strings.Trim(t.CopiedFrom, "/"), name)
+	return pendingWrite{from: from.NS, to: to}, err
 }
 
 // withoutRenewer returns the labels for a copy. The program that renews the original knows nothing of the copy, whose
@@ -161,7 +161,7 @@ func withoutRenewer(labels dsv.Labels) dsv.Labels {
 func (p *Plan) Store(ctx context.Context) error {
 	t := p.target
 	count, done := t.Note.Counter("stored", len(p.Rows)), 0
-	for _, q := range p.parts {
+	for _, q := range p.requests {
 		stored, err := lifetime.Env(ctx, t.Client, t.Note, q.ns, q.EnvRequest)
 		if err != nil {
 			t.Note("%d of %d are done before this. Run the same command again: it goes on from here", done, len(p.Rows))
@@ -173,8 +173,8 @@ func (p *Plan) Store(ctx context.Context) error {
 		done += len(q.Values)
 		count(len(q.Values))
 	}
-	resolve.TellStored(t.Note, p.Rows, cmp.Or(t.Namespace, "/"))
-	p.tellKeptExpiries()
+	resolve.ReportStored(t.Note, p.Rows, cmp.Or(t.Namespace, "/"))
+	p.reportKeptExpiries()
 	return nil
 }
 
@@ -182,11 +182,11 @@ func (p *Plan) Store(ctx context.Context) error {
 func storeOp(note output.NoteFunc, p dsv.Path, value dsv.Secret, with Attributes) dsv.Op {
 	op := with.Apply(dsv.Op{Key: p.Key, Value: value})
 	if op.Due.IsZero() {
-		op.Due = lifetime.CertificateEnd(value)
+		op.Due = lifetime.CertificateExpiry(value)
 	}
 	if !with.Expires.IsZero() && !with.Expires.After(time.Now()) {
 		op.Expires = dsv.Time{}
-		note("WARNING: the value for %s has expired at %s, and the copy does not take over that expiry", p, output.When(with.Expires))
+		note("WARNING: the value for %s has expired at %s, and the copy does not take over that expiry", p, output.FormatTime(with.Expires))
 	}
 	if !with.Labels.IsZero() {
 		op.Metadata = &dsv.MetadataChange{Labels: with.Labels}

@@ -18,7 +18,7 @@ func (t Target) restartTTLs(ctx context.Context, attrs map[string]Attributes) (m
 	paths := make([]dsv.Path, len(names))
 	inNamespace := map[dsv.Namespace]bool{}
 	for i, name := range names {
-		p, err := Under(t.Namespace, name)
+		p, err := ResolveName(t.Namespace, name)
 		if err != nil {
 			return nil, err
 		}
@@ -55,10 +55,10 @@ func (t Target) restartTTLs(ctx context.Context, attrs map[string]Attributes) (m
 }
 
 // reportKeptExpiries prints how many of the stored values have kept their expiry from the source.
-func (p *Plan) tellKeptExpiries() {
+func (p *Plan) reportKeptExpiries() {
 	var kept []time.Time
 	row := 0
-	for _, q := range p.parts {
+	for _, q := range p.requests {
 		for _, op := range q.Values {
 			if !op.Expires.IsZero() && p.Rows[row].State != dsv.RefSame {
 				kept = append(kept, op.Expires.Time)
@@ -68,6 +68,6 @@ func (p *Plan) tellKeptExpiries() {
 	}
 	if len(kept) > 0 {
 		first := dsv.Time{Time: slices.MinFunc(kept, time.Time.Compare)}
-		p.target.Note("note: the expiry of the source was kept for %s; the first is at %s", output.Some(len(kept), "secret"), output.When(first))
+		p.target.Note("note: the expiry of the source was kept for %s; the first is at %s", output.Pluralize(len(kept), "secret"), output.FormatTime(first))
 	}
 }

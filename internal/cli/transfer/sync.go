@@ -113,7 +113,7 @@ func (s *side) list(ctx context.Context) (listing, error) {
 func (s *side) listsAll() bool { return s.rights.AllowTree(auth.List, s.tree) == nil }
 
 // sourceError marks an error as coming from the source cluster.
-func atSource(err error) error {
+func sourceError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -135,8 +135,8 @@ func (s *Sync) Run(ctx context.Context) error {
 	if err := s.checkLocks(ctx, work); err != nil {
 		return err
 	}
-	s.warn()
-	s.check.warn(s.Note, lists.FilterMap(work, s.arrivalOf))
+	s.noteOldSource()
+	s.check.warn(s.Note, lists.FilterMap(work, s.pendingWriteOf))
 	faults, err := collectFaults(ctx, s.Note, "checked", work, s.syncSecret)
 	s.Changes = lists.FilterMap(work, func(p *pair) (SyncChange, bool) { return p.change, p.change.State != "" })
 	if err != nil {
@@ -153,7 +153,7 @@ func (s *Sync) Run(ctx context.Context) error {
 	if err := s.warnOfRotationRecords(ctx); err != nil {
 		return err
 	}
-	s.tellDifferences(work)
+	s.reportDifferences(work)
 	s.summarize(len(work))
 	if !s.source.listsAll() {
 		faults = append(faults, dsv.Fault{Name: cmp.Or(s.From, "/"), Code: dsv.CodeVersionMismatch,
@@ -169,7 +169,7 @@ func (s *Sync) open(ctx context.Context) error {
 	s.except = patterns{list: s.Except, target: s.To, fromCluster: true}
 	s.revive = patterns{list: s.Revive, target: s.To, fromCluster: true}
 	if err := s.source.open(ctx, s.Source, s.From); err != nil {
-		return atSource(err)
+		return sourceError(err)
 	}
 	if err := s.target.open(ctx, s.Target, s.To); err != nil {
 		return err
@@ -229,24 +229,24 @@ func (s *Sync) pairOf(name string) (*pair, *dsv.Fault) {
 	if err != nil {
 		return nil, faultOf(original.Path, dsv.CodeOf(err), "cannot be stored: %v", err)
 	}
-	switch err := s.check.admit(arrival{from: original.Path.NS, to: path}); {
+	switch err := s.check.validate(pendingWrite{from: original.Path.NS, to: path}); {
 	case dsv.CodeOf(err) == dsv.CodeDestroyed:
 		return nil, faultOf(path, dsv.CodeDestroyed, "was purged or moved here: leave it out with --except, or bring it back with --revive %s", path)
 	case err != nil:
 		return nil, faultOf(original.Path, dsv.CodeOf(err), "cannot come: %s", dsv.AsError(err).Detail)
 	}
 	p := &pair{name: name, path: path, mark: migrate.MarkOf(s.source.id, original)}
-	if here, exists := s.target.secrets[name]; exists && !p.owns(here.SyncMark) {
-		return nil, p.writtenHere()
+	if here, exists := s.target.secrets[name]; exists && !p.isCopy(here.SyncMark) {
+		return nil, p.conflictFault()
 	}
 	if fault := s.checkFormerNames(p); fault != nil {
 		return nil, fault
 	}
-	if fault := lacks(s.source.rights, auth.Read|auth.History, original.Path); fault != nil {
+	if fault := requireVerbs(s.source.rights, auth.Read|auth.History, original.Path); fault != nil {
 		fault.Detail += " at the source"
 		return nil, fault
 	}
-	return p, lacks(s.target.rights, auth.List|auth.Read|auth.History|auth.Import, path)
+	return p, requireVerbs(s.target.rights, auth.List|auth.Read|auth.History|auth.Import, path)
 }
 
 // checkFormerNames keeps a rename at the source from undoing what the target has done to the secret under an earlier name.
@@ -279,11 +279,11 @@ func (s *Sync) orphans() (found []*pair) {
 			continue
 		}
 		original, err := s.source.Path(name)
-		if err != nil || lacks(s.source.rights, auth.List, original) != nil {
+		if err != nil || requireVerbs(s.source.rights, auth.List, original) != nil {
 			continue
 		}
 		p := &pair{name: name, path: here.Path, mark: migrate.MarkOf(s.source.id, migrate.Listed{Path: original})}
-		if p.owns(here.SyncMark) {
+		if p.isCopy(here.SyncMark) {
 			found = append(found, p)
 		}
 	}
@@ -291,7 +291,7 @@ func (s *Sync) orphans() (found []*pair) {
 	return found
 }
 
-func (s *Sync) warn() {
+func (s *Sync) noteOldSource() {
 	for _, l := range s.source.secrets {
 		if l.Changed == 0 {
 			s.Note("note: the source's release does not tell what has changed, so each secret is looked at. Upgrade its nodes for faster runs")
@@ -308,7 +308,7 @@ func (s *Sync) checkLocks(ctx context.Context, work []*pair) error {
 		if _, exists := s.target.secrets[p.name]; !exists || !s.Prune {
 			continue
 		}
-		by, err := locks.lockOver(ctx, p.path.NS)
+		by, err := locks.lockingNamespace(ctx, p.path.NS)
 		if err != nil {
 			return err
 		}
@@ -321,11 +321,11 @@ func (s *Sync) checkLocks(ctx context.Context, work []*pair) error {
 	if _, err := collectFaults(ctx, s.Note, "checked", locked, trial.syncSecret); err != nil {
 		return err
 	}
-	return locks.refuse(ctx, lists.FilterMap(locked, func(p *pair) (dsv.Path, bool) { return p.path, p.change.Destroys() }), "nothing was imported")
+	return locks.requireUnlocked(ctx, lists.FilterMap(locked, func(p *pair) (dsv.Path, bool) { return p.path, p.change.Destroys() }), "nothing was imported")
 }
 
 // reportDifferences names the copies that still differ from their originals after a successful run.
-func (s *Sync) tellDifferences(work []*pair) {
+func (s *Sync) reportDifferences(work []*pair) {
 	for _, p := range work {
 		if len(p.kept) > 0 {
 			s.Note("note: %s keeps %s, beyond the source's max-versions: --prune destroys such versions", p.path, versionList(p.kept))
@@ -337,9 +337,9 @@ func (s *Sync) tellDifferences(work []*pair) {
 }
 
 // pendingWriteOf returns the write for a pair. It reports false for a copy whose original is gone.
-func (s *Sync) arrivalOf(p *pair) (arrival, bool) {
+func (s *Sync) pendingWriteOf(p *pair) (pendingWrite, bool) {
 	original, exists := s.source.secrets[p.name]
-	a := arrival{from: original.Path.NS, to: p.path}
+	a := pendingWrite{from: original.Path.NS, to: p.path}
 	if s.target.purged[p.name] {
 		a.vacated = "was purged or moved here"
 	}
@@ -353,7 +353,7 @@ func (s *Sync) changedMeanwhile(ctx context.Context) ([]dsv.Fault, error) {
 	}
 	now, err := s.source.list(ctx)
 	if err != nil {
-		return nil, atSource(err)
+		return nil, sourceError(err)
 	}
 	all := maps.Clone(now.secrets)
 	maps.Copy(all, s.source.secrets)
@@ -366,7 +366,7 @@ func (s *Sync) changedMeanwhile(ctx context.Context) ([]dsv.Fault, error) {
 	if len(changed) == 0 {
 		return nil, nil
 	}
-	detail := fmt.Sprintf("has changed at the source meanwhile (%s in all): run the command again", output.Some(len(changed), "secret"))
+	detail := fmt.Sprintf("has changed at the source meanwhile (%s in all): run the command again", output.Pluralize(len(changed), "secret"))
 	return []dsv.Fault{{Name: slices.Min(changed), Code: dsv.CodeVersionMismatch, Detail: detail}}, nil
 }
 
@@ -379,15 +379,15 @@ func (s *Sync) summarize(checked int) {
 		case change.State == syncPurged, change.State == syncReplaced:
 			s.Note("%s %s", change.State, change.Secret)
 		case change.Destroyed > 0:
-			s.Note("destroyed %s of %s", output.Some(change.Destroyed, "version"), change.Secret)
+			s.Note("destroyed %s of %s", output.Pluralize(change.Destroyed, "version"), change.Secret)
 		case change.State == syncDeleted:
 			s.Note("deleted %s", change.Secret)
 		}
 	}
-	s.Note("%s at the source, %d looked at: %d new, %d changed, %d deleted, %d replaced, %d purged", output.Some(len(s.source.secrets), "secret"),
+	s.Note("%s at the source, %d looked at: %d new, %d changed, %d deleted, %d replaced, %d purged", output.Pluralize(len(s.source.secrets), "secret"),
 		checked, count[syncNew], count[syncChanged], count[syncDeleted], count[syncReplaced], count[syncPurged])
 	if n := lists.Count(slices.Collect(maps.Keys(s.source.secrets)), s.except.match); n > 0 {
-		s.Note("left out by --except: %s", output.Some(n, "secret"))
+		s.Note("left out by --except: %s", output.Pluralize(n, "secret"))
 	}
 	var own []string
 	for name, l := range s.target.secrets {
@@ -396,6 +396,6 @@ func (s *Sync) summarize(checked int) {
 		}
 	}
 	if len(own) > 0 {
-		s.Note("written here, and not at the source: %s, such as %s", output.Some(len(own), "secret"), slices.Min(own))
+		s.Note("written here, and not at the source: %s, such as %s", output.Pluralize(len(own), "secret"), slices.Min(own))
 	}
 }

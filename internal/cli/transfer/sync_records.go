@@ -21,7 +21,7 @@ func (s *Sync) warnOfRotationRecords(ctx context.Context) error {
 			continue
 		}
 		root := attachment.RootOf(record, secret.Path)
-		wanted, err := Under(path.Join(root, s.To), name)
+		wanted, err := ResolveName(path.Join(root, s.To), name)
 		if err == nil && s.handlesRotationRecord(record, wanted) {
 			continue
 		}
@@ -58,7 +58,7 @@ func (s *Sync) isRotationRecordBehind(ctx context.Context, name string, wanted d
 	secret := s.source.secrets[name]
 	original, unreachable, err := RotationRecords{s.Source, s.Note}.find(ctx, secret.Path, secret.Labels)
 	if original == nil {
-		return unreachable != nil, atSource(err)
+		return unreachable != nil, sourceError(err)
 	}
 	if wanted == (dsv.Path{}) {
 		return true, nil

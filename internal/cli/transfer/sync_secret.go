@@ -32,9 +32,9 @@ type pair struct {
 }
 
 // isCopy reports whether a secret with this sync mark is an unmodified copy of the pair's original.
-func (p *pair) owns(mark string) bool { return migrate.ParseMark(mark).Source == p.mark.Source }
+func (p *pair) isCopy(mark string) bool { return migrate.ParseMark(mark).Source == p.mark.Source }
 
-func (p *pair) writtenHere() *dsv.Fault {
+func (p *pair) conflictFault() *dsv.Fault {
 	return faultOf(p.path, dsv.CodeExists, "was written on both sides: keep this one with --except, or purge it here and name it with --revive")
 }
 
@@ -59,13 +59,13 @@ func (s *Sync) catchUp(ctx context.Context, p *pair) (*dsv.Fault, error) {
 	_, wasListed := s.target.secrets[p.name]
 	switch {
 	case err != nil:
-		return nil, atSource(err)
+		return nil, sourceError(err)
 	case source.Origin == nil && copied.Origin == nil:
 		return nil, nil
 	case copied.Origin == nil && wasListed:
 		return faultOf(p.path, dsv.CodeVersionMismatch, "was purged here meanwhile: run the command again"), nil
-	case copied.Origin != nil && !p.owns(copied.Origin.Metadata.SyncMark):
-		return p.writtenHere(), nil
+	case copied.Origin != nil && !p.isCopy(copied.Origin.Metadata.SyncMark):
+		return p.conflictFault(), nil
 	case source.Origin != nil && source.Origin.Metadata.Importing:
 		return faultOf(p.path, dsv.CodeImporting, "is not complete at the source: first finish the import or the move that brings it there"), nil
 	}
@@ -75,7 +75,7 @@ func (s *Sync) catchUp(ctx context.Context, p *pair) (*dsv.Fault, error) {
 	}
 	loss := divergence
 	if loss == "" {
-		loss = removal(source, copied)
+		loss = describeRemoval(source, copied)
 	}
 	if loss != "" && !s.Prune {
 		return faultOf(p.path, dsv.CodeVersionMismatch, "%s: give --prune to follow the source, or keep it with --except", loss), nil
@@ -108,7 +108,7 @@ func addsVersion(op dsv.Op) bool { return op.Import != nil && !op.Import.Amend }
 
 // describeRemoval describes what a copy would lose by following its source, or returns "".
 // Such a loss needs Prune, since it may be only the clean-up of a cluster that its users have left.
-func removal(source, copied migrate.History) string {
+func describeRemoval(source, copied migrate.History) string {
 	switch loss := migrate.LossOf(source, copied); {
 	case len(loss.Destroyed) > 0:
 		return "has " + versionList(loss.Destroyed) + " destroyed at the source"
@@ -187,7 +187,7 @@ func (s *Sync) checkSteps(p *pair, source migrate.History, ops []dsv.Op) *dsv.Fa
 		return faultOf(p.path, dsv.CodeDeleted, "has the deleted %s at the source, which nobody can read: run dsvctl secret undelete --versions there, "+
 			"or accept the loss with --drop-deleted-versions", versionList(hidden))
 	}
-	return lacks(s.target.rights, verbs, p.path)
+	return requireVerbs(s.target.rights, verbs, p.path)
 }
 
 // apply writes the steps. It reads all values before the first step, which may be a purge.
@@ -200,7 +200,7 @@ func (s *Sync) apply(ctx context.Context, p *pair, copied migrate.History, ops [
 		}
 		value, err := s.source.Value(ctx, p.name, op.Import.Version)
 		if err != nil {
-			return atSource(err)
+			return sourceError(err)
 		}
 		defer value.Wipe()
 		ops[i].Value = value

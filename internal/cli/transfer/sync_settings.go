@@ -17,13 +17,13 @@ import (
 func (s *Sync) syncSettings(ctx context.Context) (faults []dsv.Fault, _ error) {
 	mounts, err := s.Source.Mounts(ctx, s.From)
 	if err != nil && dsv.KindOf(err) != dsv.KindNotFound { // An older release has no mounts.
-		return nil, atSource(err)
+		return nil, sourceError(err)
 	}
 	wanted := slices.DeleteFunc(slices.Clone(mounts), func(m dsv.Mount) bool {
 		return s.except.matchTree(strings.TrimPrefix(strings.TrimPrefix(m.Path, s.From), "/"))
 	})
 	for _, from := range s.namespaces(wanted) {
-		if faults, err = withRefusal(faults, "the limits of "+from, s.syncLimits(ctx, from)); err != nil {
+		if faults, err = appendSettingFault(faults, "the limits of "+from, s.syncLimits(ctx, from)); err != nil {
 			return nil, err
 		}
 	}
@@ -32,7 +32,7 @@ func (s *Sync) syncSettings(ctx context.Context) (faults []dsv.Fault, _ error) {
 			s.Note("note: the mount %s does not come in end-to-end mode, since it serves only Vault's clients", mount.Path)
 			continue
 		}
-		if faults, err = withRefusal(faults, "the mount "+mount.Path, s.syncMount(ctx, mount)); err != nil {
+		if faults, err = appendSettingFault(faults, "the mount "+mount.Path, s.syncMount(ctx, mount)); err != nil {
 			return nil, err
 		}
 	}
@@ -40,7 +40,7 @@ func (s *Sync) syncSettings(ctx context.Context) (faults []dsv.Fault, _ error) {
 }
 
 // appendSettingFault appends err to faults if it concerns only one limit or mount. It returns any other error.
-func withRefusal(faults []dsv.Fault, name string, err error) ([]dsv.Fault, error) {
+func appendSettingFault(faults []dsv.Fault, name string, err error) ([]dsv.Fault, error) {
 	switch dsv.KindOf(err) {
 	case dsv.KindDenied, dsv.KindConflict, dsv.KindInvalid:
 		return append(faults, dsv.Fault{Name: name, Code: dsv.CodeOf(err), Detail: "cannot come: " + err.Error()}), nil
@@ -89,7 +89,7 @@ func (s *Sync) syncLimits(ctx context.Context, name string) error {
 		return nil
 	}
 	if err != nil {
-		return atSource(err)
+		return sourceError(err)
 	}
 	got, err := s.Target.Limits(ctx, to, nil)
 	mark := migrate.MarkOf(s.source.id, migrate.Listed{Path: dsv.Path{NS: from}}).String()
@@ -104,7 +104,7 @@ func (s *Sync) syncLimits(ctx context.Context, name string) error {
 	case setHere:
 		return dsv.E(dsv.KindConflict, dsv.CodeExists, to.String()+" has other limits, which stay. With dsvctl ns limits, make both sides alike, "+
 			"or remove these so that imports set them from now on")
-	case s.hasOwnSecrets(to):
+	case s.hasLocalSecrets(to):
 		return dsv.E(dsv.KindConflict, dsv.CodeExists, "they would also govern secrets that were written here. Set them with dsvctl ns limits")
 	case s.DryRun:
 		s.Note("would set the limits of %s", to)
@@ -137,13 +137,13 @@ func (s *Sync) setLimits(ctx context.Context, ns dsv.Namespace, change dsv.Limit
 }
 
 // hasLocalSecrets reports whether the target has, or may hide, secrets in or below a namespace that are not copies.
-func (s *Sync) hasOwnSecrets(ns dsv.Namespace) bool {
+func (s *Sync) hasLocalSecrets(ns dsv.Namespace) bool {
 	for _, l := range s.target.secrets {
 		if l.SyncMark == "" && auth.PrefixOf(ns).Covers(l.Path.NS) {
 			return true
 		}
 	}
-	return mayListAll(s.target.rights, ns, true) != nil
+	return requireListAll(s.target.rights, ns, true) != nil
 }
 
 // settingsOf returns the settings that create a mount like m. The new mount is adopted, so disabling it destroys no copy.
@@ -172,7 +172,7 @@ func (s *Sync) syncMount(ctx context.Context, want dsv.Mount) error {
 	switch {
 	case exists && reflect.DeepEqual(settingsOf(got), settingsOf(want)):
 		return nil
-	case changesRoutes && s.hasOwnSecrets(to):
+	case changesRoutes && s.hasLocalSecrets(to):
 		return dsv.E(dsv.KindConflict, dsv.CodeExists, "it would change the KV version of secrets that were written here. Record it with dsvctl mount")
 	case s.DryRun:
 		s.Note("would record the mount %s, of KV version %d", to, want.Version)

@@ -246,7 +246,7 @@ func (t syncs) forgottenWriter() {
 
 func (t syncs) except() {
 	from, to := t.secret()
-	deep, _ := Under(from.NS.String(), "shop/a/b:K")
+	deep, _ := ResolveName(from.NS.String(), "shop/a/b:K")
 	t.must(nil, t.put(deep, "1", nil))
 	s := t.between(from, to, Sync{Except: []string{"shop/"}})
 	if err := s.Run(t.Context()); err != nil || len(s.Changes) != 1 {

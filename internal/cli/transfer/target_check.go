@@ -11,7 +11,7 @@ import (
 )
 
 // pendingWrite is a secret that a transfer is about to write.
-type arrival struct {
+type pendingWrite struct {
 	from dsv.Namespace // It is zero unless the source is a cluster.
 	to   dsv.Path
 
@@ -30,12 +30,12 @@ type targetCheck struct {
 
 // newTargetCheck returns the check for secrets that come from the client's own cluster, or from no cluster.
 func newTargetCheck(ctx context.Context, c *client.Client) (targetCheck, error) {
-	view, err := protection.Ask(ctx, c)
+	view, err := protection.Fetch(ctx, c)
 	return targetCheck{source: view, target: view}, err
 }
 
 // validate returns the error for the first secret that must not be written. The error for a purged name has CodeDestroyed.
-func (c targetCheck) admit(all ...arrival) error {
+func (c targetCheck) validate(all ...pendingWrite) error {
 	for _, a := range all {
 		if err := c.checkProtection(a); err != nil {
 			return err
@@ -47,7 +47,7 @@ func (c targetCheck) admit(all ...arrival) error {
 	return nil
 }
 
-func (c targetCheck) checkProtection(a arrival) error {
+func (c targetCheck) checkProtection(a pendingWrite) error {
 	if a.from.IsZero() {
 		return c.target.CheckWrite(a.to.NS)
 	}
@@ -55,7 +55,7 @@ func (c targetCheck) checkProtection(a arrival) error {
 }
 
 // warnings returns what the user must know before secrets of one source are written.
-func (c targetCheck) warnings(all []arrival) []string {
+func (c targetCheck) warnings(all []pendingWrite) []string {
 	entering := lists.Count(all, c.entersProtection)
 	if entering == 0 {
 		return nil
@@ -64,11 +64,11 @@ func (c targetCheck) warnings(all []arrival) []string {
 	if all[0].from.IsZero() {
 		advice = "If a node or another server has seen the values, replace them afterwards"
 	}
-	return []string{output.Some(entering, "secret") + " will be protected, and out of reach of ordinary tokens and Vault's clients. " + advice}
+	return []string{output.Pluralize(entering, "secret") + " will be protected, and out of reach of ordinary tokens and Vault's clients. " + advice}
 }
 
 // warn shows the warnings as notes, and names each secret that comes back after a purge or a move.
-func (c targetCheck) warn(note output.NoteFunc, all []arrival) {
+func (c targetCheck) warn(note output.NoteFunc, all []pendingWrite) {
 	for _, a := range all {
 		if a.vacated != "" {
 			note("WARNING: %s %s, and this creates it again", a.to, a.vacated)
@@ -79,7 +79,7 @@ func (c targetCheck) warn(note output.NoteFunc, all []arrival) {
 	}
 }
 
-func (c targetCheck) entersProtection(a arrival) bool {
+func (c targetCheck) entersProtection(a pendingWrite) bool {
 	wasProtected := !a.from.IsZero() && c.source.Protects(a.from)
 	return c.target.Protects(a.to.NS) && !wasProtected
 }

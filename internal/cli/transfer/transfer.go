@@ -30,7 +30,7 @@ func AttributesOf(f dsv.Found) Attributes {
 }
 
 // ResolveName returns the path for a name of Secrets that is relative to ns.
-func Under(ns, name string) (dsv.Path, error) {
+func ResolveName(ns, name string) (dsv.Path, error) {
 	return migrate.Cluster{Namespace: ns}.Path(name)
 }
 
@@ -81,7 +81,7 @@ func Gather(ctx context.Context, note output.NoteFunc, names []string, get func(
 }
 
 // joinName returns the name in Secrets of a key in a sub-namespace.
-func nameIn(sub, key string) string {
+func joinName(sub, key string) string {
 	if sub != "" && strings.Contains(key, ":") {
 		return sub + "/" + key
 	}
@@ -93,6 +93,6 @@ func nameIn(sub, key string) string {
 func fieldName(names []string) string {
 	last := len(names) - 1
 	folder := strings.Trim(path.Join(names[:last]...), "/")
-	name := nameIn(folder, names[last])
+	name := joinName(folder, names[last])
 	return strings.Replace(name, ":", "/", strings.Count(name, ":")-1)
 }

@@ -25,15 +25,15 @@ type Undeletion struct {
 
 	// Plan sets these.
 	Deletes map[dsv.Path]dsv.LastChange // the delete that each step undoes
-	Others  int                         // secrets that are not live, and have no step
+	Skipped int                         // secrets that are not live, and have no step
 }
 
 // Plan sets the steps, and refuses all if the token lacks the right for one of them. It writes nothing.
 func (u *Undeletion) Plan(ctx context.Context) error {
-	if err := mayListAll(u.Rights, u.Namespace, true); err != nil {
+	if err := requireListAll(u.Rights, u.Namespace, true); err != nil {
 		return err
 	}
-	if err := protection.CheckWhole(ctx, u.Client, u.Namespace.String()); err != nil {
+	if err := protection.CheckNoneHidden(ctx, u.Client, u.Namespace.String()); err != nil {
 		return err
 	}
 	listed, err := migrate.Cluster{Client: u.Client, Namespace: u.Namespace.String(), Below: true}.List(ctx, dsv.ListOptions{Deleted: true})
@@ -67,11 +67,11 @@ func (u *Undeletion) Plan(ctx context.Context) error {
 	for _, l := range listed {
 		step, isChosen := chosen[l.Path]
 		if !isChosen {
-			u.Others++
+			u.Skipped++
 			continue
 		}
-		u.Steps = append(u.Steps, Step{Path: l.Path, RollbackStep: step, seen: l.Position})
-		if fault := lacks(u.Rights, auth.Undelete, l.Path); fault != nil && step.Op != nil {
+		u.Steps = append(u.Steps, Step{Path: l.Path, RollbackStep: step, plannedAt: l.Position})
+		if fault := requireVerbs(u.Rights, auth.Undelete, l.Path); fault != nil && step.Op != nil {
 			faults = append(faults, *fault)
 		}
 	}

@@ -20,8 +20,8 @@ type Step struct {
 	Path dsv.Path
 	dsv.RollbackStep
 
-	seen  dsv.Position // the offset of the state from which the step was planned
-	value dsv.Secret   // to restore
+	plannedAt dsv.Position // the offset of the state from which the step was planned
+	value     dsv.Secret   // to restore
 }
 
 func (s Step) isBlocked() bool { return s.Op == nil && s.Action != dsv.StepSkip }
@@ -75,7 +75,7 @@ func (u *Undo) Refusal() error {
 	}
 	keys := lists.FilterMap(u.Steps, func(s Step) (string, bool) { return s.Key, s.isBlocked() })
 	detail := fmt.Sprintf("nothing was changed, because %s cannot be restored. To roll back the rest, add --except %s",
-		output.Some(len(faults), "secret"), strings.Join(keys, ","))
+		output.Pluralize(len(faults), "secret"), strings.Join(keys, ","))
 	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeUnprocessable, Faults: faults, Detail: detail}
 }
 
@@ -98,7 +98,7 @@ func (u *Undo) Run(ctx context.Context) error {
 		count(len(steps))
 	}
 	if u.shortened > 0 {
-		u.Note("WARNING: a TTL limit has set a new expiry on %s: dsvctl secret list shows when", output.Some(u.shortened, "secret"))
+		u.Note("WARNING: a TTL limit has set a new expiry on %s: dsvctl secret list shows when", output.Pluralize(u.shortened, "secret"))
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (u *Undo) commit(ctx context.Context, steps []Step) error {
 		op := *s.Op
 		op.Value = s.value
 		ops = append(ops, op)
-		seen[op.Key] = s.seen
+		seen[op.Key] = s.plannedAt
 	}
 	var result dsv.BatchResult
 	err := unchanged.Batch(seen, ops, func(ops []dsv.Op) (err error) {

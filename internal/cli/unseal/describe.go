@@ -9,7 +9,7 @@ import (
 
 // MemberNotes says how the members differ from the nodes in a key's file, and what the custodian needs.
 func MemberNotes(s people.Survey) []string {
-	const ask = "Ask the operators for the present people/cluster.yaml, and give it with --cluster."
+	const advice = "Ask the operators for the present people/cluster.yaml, and give it with --cluster."
 	var notes []string
 	for _, id := range s.Removed {
 		notes = append(notes, fmt.Sprintf("the members have changed: %s was removed, and gets no share", id))
@@ -21,11 +21,11 @@ func MemberNotes(s people.Survey) []string {
 		notes = append(notes, fmt.Sprintf("the members have changed: %s is asked at its new address", id))
 	}
 	for _, id := range s.Unconfirmed {
-		notes = append(notes, fmt.Sprintf("the members may have changed: too few nodes confirm %s, so it is not asked. %s", id, ask))
+		notes = append(notes, fmt.Sprintf("the members may have changed: too few nodes confirm %s, so it is not asked. %s", id, advice))
 	}
 	reached := lists.Count(s.Nodes, func(l people.NodeStatus) bool { return l.Reached })
 	if len(notes) == 0 && 2*reached <= len(s.Nodes) {
-		notes = append(notes, "too few nodes answer. If they are not just off, the members may have changed. "+ask)
+		notes = append(notes, "too few nodes answer. If they are not just off, the members may have changed. "+advice)
 	}
 	return notes
 }

@@ -19,19 +19,19 @@ const maxBackoff = time.Minute
 // half each time that a node needs it. So a KMS records each use, and can refuse it.
 type Service struct {
 	Key      KeySource
-	Note     func(format string, list ...any) // gets each change of a node's state
+	Note     func(format string, args ...any) // gets each change of a node's state
 	Interval time.Duration                    // between two polls of the nodes
 
-	watcher *people.Key  // nil until a fetch has succeeded
-	waiting []dsv.NodeID // the nodes that lacked this custodian's share at the last poll
-	told    []string     // the lines that describe the last poll
+	watcher  *people.Key  // nil until a fetch has succeeded
+	waiting  []dsv.NodeID // the nodes that lacked this custodian's share at the last poll
+	reported []string     // the lines that describe the last poll
 }
 
 // Run serves until ctx is done. It fails only at its start, for a problem with the key that retrying cannot solve.
 func (s *Service) Run(ctx context.Context) error {
 	backoff := s.Interval
 	for {
-		settled, err := s.round(ctx)
+		settled, err := s.poll(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -53,7 +53,7 @@ func (s *Service) Run(ctx context.Context) error {
 
 // poll queries the nodes once, and gives the share to those that need it.
 // settled is false if the key was needed and has not helped.
-func (s *Service) round(ctx context.Context) (settled bool, err error) {
+func (s *Service) poll(ctx context.Context) (settled bool, err error) {
 	if s.watcher == nil {
 		k, err := s.Key.Fetch(ctx)
 		if err != nil {
@@ -66,7 +66,7 @@ func (s *Service) round(ctx context.Context) (settled bool, err error) {
 	if ctx.Err() != nil {
 		return false, ctx.Err()
 	}
-	s.tell(found)
+	s.reportChanges(found)
 
 	// Every node is sealed for a moment when it starts. Its keepers get until the next poll to unseal it.
 	before := s.waiting
@@ -85,13 +85,13 @@ func (s *Service) round(ctx context.Context) (settled bool, err error) {
 			s.Note("%s: gave it the share of %s", l.Node, k.Name)
 		}
 	}
-	s.tell(found)
+	s.reportChanges(found)
 	s.waiting = waitingNodes(found)
 	return len(s.waiting) == 0, nil
 }
 
 // reportChanges prints what has changed since the last call.
-func (s *Service) tell(found people.Survey) {
+func (s *Service) reportChanges(found people.Survey) {
 	lines := MemberNotes(found)
 	for _, l := range found.Nodes {
 		state := State(l)
@@ -101,11 +101,11 @@ func (s *Service) tell(found people.Survey) {
 		lines = append(lines, string(l.Node)+": "+state)
 	}
 	for _, line := range lines {
-		if !slices.Contains(s.told, line) {
+		if !slices.Contains(s.reported, line) {
 			s.Note("%s", line)
 		}
 	}
-	s.told = lines
+	s.reported = lines
 }
 
 // waitingNodes returns the sealed nodes that know this custodian and lack the share.

@@ -47,7 +47,7 @@ func (t *translation) addAppRole(about, token string, role appRole) {
 		t.omit(about, "no token, since its policies grant no right to a secret")
 		return
 	}
-	command := fmt.Sprintf("dsvctl token create %s --role %s --ttl %s --out %[1]s.token", token, strings.Join(roles, " --role "), role.life())
+	command := fmt.Sprintf("dsvctl token create %s --role %s --ttl %s --out %[1]s.token", token, strings.Join(roles, " --role "), role.ttlFlag())
 	t.Tokens = append(t.Tokens, Finding{About: about, Detail: command})
 	for _, difference := range role.differences() {
 		t.note(about, "%s", difference)
@@ -55,12 +55,12 @@ func (t *translation) addAppRole(about, token string, role appRole) {
 }
 
 // ttlFlag formats the lifetime of a secret_id for --ttl, where 0d also means no limit.
-func (r appRole) life() string {
+func (r appRole) ttlFlag() string {
 	const day = 24 * 60 * 60
 	if r.SecretTTL%day == 0 {
 		return fmt.Sprintf("%dd", r.SecretTTL/day)
 	}
-	return shortest(r.SecretTTL).String()
+	return minLimit(r.SecretTTL).String()
 }
 
 // differences names the settings of the role that a token of DSV cannot have.
@@ -82,7 +82,7 @@ func (r appRole) differences() (all []string) {
 
 // tokenName returns a name that is not taken, and that a shell reads as one word.
 func tokenName(role string, taken map[string]bool) string {
-	stem := fmt.Sprintf("%.*s", longestStem, cmp.Or(asName(strings.ToLower(role)), "approle"))
+	stem := fmt.Sprintf("%.*s", maxStemLength, cmp.Or(asName(strings.ToLower(role)), "approle"))
 	name := stem
 	for n := 2; taken[name]; n++ {
 		name = fmt.Sprintf("%s-%d", stem, n)

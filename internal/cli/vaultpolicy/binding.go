@@ -113,7 +113,7 @@ func (t *translation) addBinding(path string, m method, issuer policyfile.Issuer
 		t.note(about, "%s", note)
 	}
 	if m.isKubernetes() {
-		t.exceed(excessKubernetes, about, "pods in "+strings.Join(role.Namespaces, ", "))
+		t.addExcess(excessKubernetes, about, "pods in "+strings.Join(role.Namespaces, ", "))
 	}
 	t.checkIdentities(about, policies, vars)
 	return nil

@@ -8,17 +8,17 @@ import (
 )
 
 // addExtra records a request that a verb allows, and the policies do not.
-func (r *rights) gain(verb auth.Verb, format string, args ...any) {
+func (r *rights) addExtra(verb auth.Verb, format string, args ...any) {
 	r.extras = append(r.extras, Finding{Kind: verb.String(), Detail: fmt.Sprintf(format, args...)})
 }
 
 // comparePatch records where read and update together allow a PATCH that the policies do not.
 func (r *rights) comparePatch(allowed regions, granted map[auth.Verb]regions) {
-	for _, updated := range granted[auth.Update].beyond(allowed) {
+	for _, updated := range granted[auth.Update].notCoveredBy(allowed) {
 		for _, read := range granted[auth.Read] {
 			both, some := updated.base.Overlap(read.base)
 			if some && !allowed.covers(region{both, slices.Concat(updated.except, read.except)}) {
-				r.gain(auth.Update, "%v also takes PATCH, without the capability patch", both)
+				r.addExtra(auth.Update, "%v also takes PATCH, without the capability patch", both)
 			}
 		}
 	}
@@ -33,11 +33,11 @@ func (r *rights) compareConfig(patterns []*pattern, mount Mount, granted map[aut
 	}
 	for _, verb := range []auth.Verb{auth.Read, auth.List} {
 		if granted[verb].touches(top) && !allows(canRead) {
-			r.gain(verb, "%s/config may also be read", mount.Path)
+			r.addExtra(verb, "%s/config may also be read", mount.Path)
 		}
 	}
 	if granted[auth.Update].covers(region{base: top}) && !allows(canUpdate) {
-		r.gain(auth.Update, "%s/config may also be written", mount.Path)
+		r.addExtra(auth.Update, "%s/config may also be written", mount.Path)
 	}
 }
 
@@ -49,15 +49,15 @@ func (r *rights) compareLists(patterns []*pattern, mount Mount, op operation, gr
 		first = append(first, p.foldersWithoutSlash(mount, op)...)
 	}
 	inVault := new(rights).allowedBy(append(matchesOf(patterns, mount, op), first...), mount, op)
-	wider := granted.beyond(inVault)
-	narrower := inVault.beyond(granted)
+	wider := granted.notCoveredBy(inVault)
+	narrower := inVault.notCoveredBy(granted)
 	for _, m := range first {
 		isNarrowed := func(lost region) bool { return lost.base == m.secrets }
-		switch allows := m.allows&^m.bars&canList != 0; {
+		switch allows := m.allows&^m.forbids&canList != 0; {
 		case !allows && wider.touches(m.secrets):
-			r.gain(auth.List, "path %.200q forbids a list in Vault that OpenBao and this role allow", m.path)
+			r.addExtra(auth.List, "path %.200q forbids a list in Vault that OpenBao and this role allow", m.path)
 		case allows && slices.ContainsFunc(narrower, isNarrowed):
-			r.lose("path %.200q may list a folder in Vault that another path closes in OpenBao and in the role", m.path)
+			r.addLoss("path %.200q may list a folder in Vault that another path closes in OpenBao and in the role", m.path)
 		}
 	}
 }

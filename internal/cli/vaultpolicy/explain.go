@@ -24,7 +24,7 @@ func (t *translation) explain(policy string, patterns []*pattern) {
 	for _, p := range patterns {
 		mounts := slices.DeleteFunc(slices.Clone(t.mounts), func(m Mount) bool { return m.filter([]*pattern{p}) == nil })
 		if len(mounts) == 0 {
-			if p.allows != 0 && !slices.Contains(freePaths, p.path) && !isStock(policy, p) {
+			if p.allows != 0 && !slices.Contains(freePaths, p.path) && !isBuiltIn(policy, p) {
 				foreign = append(foreign, fmt.Sprintf("%.200q", p.path))
 			}
 			continue
@@ -40,7 +40,7 @@ func (t *translation) explain(policy string, patterns []*pattern) {
 		if strings.Contains(strings.TrimSuffix(p.path, "*"), "*") {
 			t.note(about, "path %.200q has a * before its end, which matches only itself, as in Vault", p.path)
 		}
-		if p.bars != 0 && len(t.source.Policies) > 1 {
+		if p.forbids != 0 && len(t.source.Policies) > 1 {
 			t.note(about, "what it forbids, another role can allow. For a token with more policies, give --set %s,OTHER", policy)
 		}
 	}
@@ -53,7 +53,7 @@ func (t *translation) explain(policy string, patterns []*pattern) {
 func (p *pattern) hasWildcardIn(mount Mount) bool { return p.wildcardAt[0] < len(mount.segments()) }
 
 // isBuiltIn reports whether a path is of the kind that Vault itself puts into the default policy.
-func isStock(policy string, p *pattern) bool {
+func isBuiltIn(policy string, p *pattern) bool {
 	return policy == defaultPolicy && slices.Contains([]string{"sys", "identity", "cubbyhole"}, p.parts[0].text)
 }
 

@@ -20,12 +20,12 @@ func (t *translation) reportIdentities() {
 			t.omit(i.Name, "no binding gives its policies %s: bind their roles to its claims", strings.Join(i.Policies, ", "))
 		}
 		if i.Disabled && hasLogins {
-			t.exceed(excessIdentity, i.Name, "it is disabled, and a binding may admit it")
+			t.addExcess(excessIdentity, i.Name, "it is disabled, and a binding may admit it")
 		}
 	}
 	if hasLogins {
 		for _, name := range t.source.mfa {
-			t.exceed(excessIdentity, "login enforcement "+name, "no binding asks for a second factor")
+			t.addExcess(excessIdentity, "login enforcement "+name, "no binding asks for a second factor")
 		}
 	}
 }
@@ -43,6 +43,6 @@ func (t *translation) checkIdentities(binding string, policies []string, vars va
 		return t.source.unreadable[other] == nil && joint.includes(alone)
 	})
 	if len(restricting) > 0 {
-		t.exceed(excessIdentity, binding, "Vault restricts those whose entity or group has the policy "+strings.Join(restricting, " or "))
+		t.addExcess(excessIdentity, binding, "Vault restricts those whose entity or group has the policy "+strings.Join(restricting, " or "))
 	}
 }

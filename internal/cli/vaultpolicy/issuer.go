@@ -100,7 +100,7 @@ func (t *translation) addMethod(m method) error {
 		}
 	}
 	if m.config.DefaultRole != "" && len(others) > 0 {
-		t.exceed(excessDefaultRole, about, fmt.Sprintf("its clients must name the role %s, or they may also get %s",
+		t.addExcess(excessDefaultRole, about, fmt.Sprintf("its clients must name the role %s, or they may also get %s",
 			m.config.DefaultRole, strings.Join(others, ", ")))
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 )
 
 // maxLoginSeconds is the highest max_ttl of a binding.
-const longestLogin = 10 * 365 * 24 * 60 * 60
+const maxLoginSeconds = 10 * 365 * 24 * 60 * 60
 
 // lifetimes says how long the tokens of a login role last, in seconds. 0 is no limit.
 type lifetimes struct {
@@ -30,7 +30,7 @@ type tuning struct {
 
 // apply gives a binding lifetimes that are no longer than Vault's, and returns a note where they are shorter.
 func (l lifetimes) apply(binding *policyfile.BindingSpec, mount tuning) (notes []string) {
-	step := shortest(cmp.Or(l.Period, l.TTL, mount.TTL), l.MaxTTL, l.ExplicitMaxTTL, mount.MaxTTL)
+	step := minLimit(cmp.Or(l.Period, l.TTL, mount.TTL), l.MaxTTL, l.ExplicitMaxTTL, mount.MaxTTL)
 	if step > auth.MaxTTL {
 		notes = append(notes, fmt.Sprintf("its clients must renew or log in again within %.0fh, where Vault gives %.0fh",
 			auth.MaxTTL.Hours(), step.Hours()))
@@ -42,11 +42,11 @@ func (l lifetimes) apply(binding *policyfile.BindingSpec, mount tuning) (notes [
 	case l.Period > 0:
 		binding.Period = step
 		if l.ExplicitMaxTTL > 0 {
-			binding.MaxTTL = shortest(l.ExplicitMaxTTL)
+			binding.MaxTTL = minLimit(l.ExplicitMaxTTL)
 		}
 	default:
 		binding.TTL = step
-		binding.MaxTTL = shortest(l.MaxTTL, l.ExplicitMaxTTL, mount.MaxTTL)
+		binding.MaxTTL = minLimit(l.MaxTTL, l.ExplicitMaxTTL, mount.MaxTTL)
 	}
 	return notes
 }
@@ -63,8 +63,8 @@ func (l lifetimes) isBatch(mount tuning) bool {
 }
 
 // minLimit returns the lowest of the limits that are set, and at most maxLoginSeconds.
-func shortest(limits ...int64) time.Duration {
-	seconds := int64(longestLogin)
+func minLimit(limits ...int64) time.Duration {
+	seconds := int64(maxLoginSeconds)
 	for _, limit := range limits {
 		if limit > 0 {
 			seconds = min(seconds, limit)

@@ -27,11 +27,11 @@ type match struct {
 
 // restricts reports whether m keeps another match from giving a capability where both apply.
 func (m match) restricts(other match, c capability) bool {
-	if m.allows&^m.bars&c != 0 {
+	if m.allows&^m.forbids&c != 0 {
 		return false
 	}
 	order := cmp.Or(cmp.Compare(m.stage, other.stage), m.comparePriority(other.pattern))
-	return order > 0 || order == 0 && m.bars&c != 0
+	return order > 0 || order == 0 && m.forbids&c != 0
 }
 
 // matches returns the secrets of a mount that a pattern matches in an operation.
@@ -49,7 +49,7 @@ func (p *pattern) matches(mount Mount, op operation) []match {
 	if p.glob && last.text == "" {
 		return p.at(mount, folder, "", 0)
 	}
-	found := p.at(mount, folder, spell(last, dsv.EscapeKey), 0)
+	found := p.at(mount, folder, formatPart(last, dsv.EscapeKey), 0)
 	if p.glob {
 		found = append(found, p.at(mount, rest, "", 0)...)
 	}
@@ -59,7 +59,7 @@ func (p *pattern) matches(mount Mount, op operation) []match {
 // folders returns the keys of the folders whose lists a pattern matches, with or without their final slash.
 func (p *pattern) folders(mount Mount, rest []part) []match {
 	withSlash, withoutSlash := wildcardWithSlash, wildcardWithoutSlash
-	if p.wildcardAt == nowhere {
+	if p.wildcardAt == noWildcard {
 		withSlash, withoutSlash = exactWithSlash, exactWithoutSlash
 	}
 	last := len(rest) - 1
@@ -79,7 +79,7 @@ func (p *pattern) folders(mount Mount, rest []part) []match {
 func (p *pattern) foldersWithoutSlash(mount Mount, op operation) []match {
 	route := mount.route(op)
 	switch rest, ok := p.below(route); {
-	case !ok || p.wildcardAt == nowhere:
+	case !ok || p.wildcardAt == noWildcard:
 		return nil
 	case !p.glob:
 		return p.at(mount, rest, "*", wildcardWithoutSlashInVault)
@@ -98,7 +98,7 @@ func (p *pattern) at(mount Mount, folder []part, key string, stage int) []match 
 		if !isName(segment) {
 			return nil
 		}
-		segments = append(segments, spell(segment, dsv.EscapeSegment))
+		segments = append(segments, formatPart(segment, dsv.EscapeSegment))
 	}
 	return []match{{p, auth.NewGlob(strings.Join(segments, "/"), key), stage}}
 }
@@ -106,7 +106,7 @@ func (p *pattern) at(mount Mount, folder []part, key string, stage int) []match 
 func isName(p part) bool { return p.open || p.text != "" && p.text != "." && p.text != ".." }
 
 // formatPart returns a part as it is written in a rule.
-func spell(p part, escape func(string) string) string {
+func formatPart(p part, escape func(string) string) string {
 	switch {
 	case p.variable != "":
 		return "{" + p.variable + "}"

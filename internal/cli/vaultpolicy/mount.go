@@ -71,7 +71,7 @@ func (m Mount) route(op operation) []string {
 }
 
 // assignNamespaces gives each mount its namespace below that of Vault. Like Vault, it refuses a mount inside another.
-func placeMounts(mounts []Mount, vaultNamespace string) (placed []Mount, _ error) {
+func assignNamespaces(mounts []Mount, vaultNamespace string) (placed []Mount, _ error) {
 	for _, m := range mounts {
 		m.Path = strings.Trim(m.Path, "/")
 		m.namespace = dsv.EscapeSegment(inNamespace(vaultNamespace, m.Path))

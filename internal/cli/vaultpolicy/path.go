@@ -43,11 +43,11 @@ type pattern struct {
 }
 
 // noWildcard is the wildcardAt of a path without a wildcard.
-var nowhere = [2]int{math.MaxInt, 0}
+var noWildcard = [2]int{math.MaxInt, 0}
 
 func newPattern(b block, vars variables) *pattern {
 	path, glob := strings.CutSuffix(b.path, "*")
-	p := &pattern{block: b, glob: glob, wildcardAt: nowhere}
+	p := &pattern{block: b, glob: glob, wildcardAt: noWildcard}
 	countsPlus := path == "+" || strings.HasPrefix(path, "+/") || strings.Contains(path, "/+")
 	segments := splitPath(path)
 	for i, segment := range segments {
@@ -58,7 +58,7 @@ func newPattern(b block, vars variables) *pattern {
 			p.pluses++
 		}
 		switch plus := strings.Index(segment, "+"); {
-		case p.wildcardAt != nowhere:
+		case p.wildcardAt != noWildcard:
 		case countsPlus && plus >= 0:
 			p.wildcardAt = [2]int{i, plus}
 		case endsInGlob && next.template != "":

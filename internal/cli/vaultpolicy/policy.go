@@ -72,7 +72,7 @@ type block struct {
 	path   string
 	allows capability
 	// forbids are the capabilities that the block also removes from other blocks with the same path.
-	bars       capability
+	forbids    capability
 	constraint string // one of its keys that is in constraints
 	expires    bool
 }
@@ -161,7 +161,7 @@ func parseBlock(item *ast.ObjectItem) (block, error) {
 		}
 	}
 	if b.allows&denied != 0 {
-		return block{path: b.path, bars: everything}, nil
+		return block{path: b.path, forbids: everything}, nil
 	}
 	return b, nil
 }
@@ -183,7 +183,7 @@ func (b *block) set(key string, value ast.Node) error {
 	case key == "expiration":
 		b.expires = true
 	case constraints[key] != 0:
-		b.bars |= constraints[key]
+		b.forbids |= constraints[key]
 		b.constraint = key
 	case !slices.Contains(harmlessKeys, key):
 		return fmt.Errorf("the key %.60q is unknown", key)

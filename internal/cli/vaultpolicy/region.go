@@ -39,12 +39,12 @@ func (r *region) subtract(g auth.Glob) {
 type regions []region
 
 // maxCoverDepth bounds how many regions in a row may make up for each other's exceptions in covers.
-const maxPatches = 3
+const maxCoverDepth = 3
 
 // covers reports whether rs has every secret of r. If it cannot decide, it returns false.
-func (rs regions) covers(r region) bool { return rs.coversPart(r, r.base, maxPatches) }
+func (rs regions) covers(r region) bool { return rs.coversPart(r, r.base, maxCoverDepth) }
 
-func (rs regions) coversPart(r region, part auth.Glob, patches int) bool {
+func (rs regions) coversPart(r region, part auth.Glob, depth int) bool {
 	if r.excludes(part) {
 		return true
 	}
@@ -66,8 +66,8 @@ func (rs regions) coversPart(r region, part auth.Glob, patches int) bool {
 			fewest = gaps
 		}
 	}
-	isOpen := func(gap auth.Glob) bool { return !rs.coversPart(r, gap, patches-1) }
-	return fewest != nil && patches > 0 && !slices.ContainsFunc(fewest, isOpen)
+	isOpen := func(gap auth.Glob) bool { return !rs.coversPart(r, gap, depth-1) }
+	return fewest != nil && depth > 0 && !slices.ContainsFunc(fewest, isOpen)
 }
 
 // touches reports whether rs has a secret of g. If it cannot decide, it returns true.
@@ -79,7 +79,7 @@ func (rs regions) touches(g auth.Glob) bool {
 }
 
 // notCoveredBy returns the regions of rs that others do not cover.
-func (rs regions) beyond(others regions) regions {
+func (rs regions) notCoveredBy(others regions) regions {
 	return slices.DeleteFunc(slices.Clone(rs), others.covers)
 }
 

@@ -54,20 +54,20 @@ func (r *Report) note(about, format string, args ...any) {
 	r.Notes = append(r.Notes, Finding{About: about, Detail: fmt.Sprintf(format, args...)})
 }
 
-func (r *Report) exceed(kind, about, detail string) {
+func (r *Report) addExcess(kind, about, detail string) {
 	r.Excesses = append(r.Excesses, Finding{kind, about, detail})
 }
 
 // sorted returns the report with each finding once.
 func (r *Report) sorted() Report {
-	tidy := func(findings []Finding) []Finding {
+	normalize := func(findings []Finding) []Finding {
 		findings = append([]Finding{}, findings...) // JSON gets a list even if it is empty.
 		slices.SortFunc(findings, func(a, b Finding) int {
 			return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.About, b.About), cmp.Compare(a.Detail, b.Detail))
 		})
 		return slices.Compact(findings)
 	}
-	return Report{tidy(r.Omitted), tidy(r.Notes), tidy(r.Excesses), tidy(r.Tokens)}
+	return Report{normalize(r.Omitted), normalize(r.Notes), normalize(r.Excesses), normalize(r.Tokens)}
 }
 
 // Kinds returns the kinds of the excesses, sorted.

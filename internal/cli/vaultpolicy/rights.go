@@ -12,16 +12,16 @@ import (
 
 // rights is what some policies allow together, in DSV's verbs.
 type rights struct {
-	earning map[operation]regions // where Vault allows each operation that is not minor
-	granted map[auth.Verb]regions
-	excess  map[auth.Verb]regions // where a verb does more than the policies allow
-	lost    []string              // what the policies allow, and no verb does
+	byOperation map[operation]regions // where Vault allows each operation that is not minor
+	granted     map[auth.Verb]regions
+	excess      map[auth.Verb]regions // where a verb does more than the policies allow
+	lost        []string              // what the policies allow, and no verb does
 
 	extras []Finding // single requests that a verb allows beyond the policies; About is not set
 }
 
 func rightsOf(patterns []*pattern, mounts []Mount) *rights {
-	r := &rights{earning: map[operation]regions{}, granted: map[auth.Verb]regions{}, excess: map[auth.Verb]regions{}}
+	r := &rights{byOperation: map[operation]regions{}, granted: map[auth.Verb]regions{}, excess: map[auth.Verb]regions{}}
 	for _, mount := range mounts {
 		if inMount := mount.filter(patterns); len(inMount) > 0 {
 			r.add(inMount, mount)
@@ -51,7 +51,7 @@ func (r *rights) add(patterns []*pattern, mount Mount) {
 			r.compareLists(patterns, mount, op, allowed[op])
 		}
 		if op.minor == "" {
-			r.earning[op] = append(r.earning[op], allowed[op]...)
+			r.byOperation[op] = append(r.byOperation[op], allowed[op]...)
 			granted[op.verbs] = append(granted[op.verbs], allowed[op]...).compact()
 		}
 	}
@@ -62,9 +62,9 @@ func (r *rights) add(patterns []*pattern, mount Mount) {
 		case verb&(auth.Read|auth.List|auth.Update) != 0: // No capability of Vault does all that these do.
 			r.excess[verb] = append(r.excess[verb], granted[verb]...)
 		case verb == auth.Create && mount.Version == 2:
-			r.excess[verb] = append(r.excess[verb], granted[verb].beyond(granted[auth.Update])...)
+			r.excess[verb] = append(r.excess[verb], granted[verb].notCoveredBy(granted[auth.Update])...)
 		default:
-			r.excess[verb] = append(r.excess[verb], granted[verb].beyond(allowed[op])...)
+			r.excess[verb] = append(r.excess[verb], granted[verb].notCoveredBy(allowed[op])...)
 		}
 	}
 	if mount.Version == 2 {
@@ -104,9 +104,9 @@ func (r *rights) allowedBy(matches []match, mount Mount, op operation) (where re
 			continue
 		}
 		if len(next.except) > auth.MaxExceptions {
-			r.lose("path %.200q does not grant %v: that would take more than %d exceptions", m.path, op.verbs, auth.MaxExceptions)
+			r.addLoss("path %.200q does not grant %v: that would take more than %d exceptions", m.path, op.verbs, auth.MaxExceptions)
 		} else if _, err := auth.ParsePattern(next.String()); err != nil {
-			r.lose("path %.200q does not grant %v, since its rule would be invalid: %v", m.path, op.verbs, err)
+			r.addLoss("path %.200q does not grant %v, since its rule would be invalid: %v", m.path, op.verbs, err)
 		} else {
 			where = append(where, next)
 		}
@@ -120,21 +120,21 @@ func (r *rights) noteLoss(op operation, allowed regions, granted map[auth.Verb]r
 		if !op.verbs.Has(verb) {
 			continue
 		}
-		for _, lost := range allowed.compact().beyond(where) {
-			r.lose("%s in %v works only where the role has %s", op.minor, lost.base, strings.Join(op.verbs.Names(), " and "))
+		for _, lost := range allowed.compact().notCoveredBy(where) {
+			r.addLoss("%s in %v works only where the role has %s", op.minor, lost.base, strings.Join(op.verbs.Names(), " and "))
 		}
 	}
 }
 
-func (r *rights) lose(format string, args ...any) {
+func (r *rights) addLoss(format string, args ...any) {
 	r.lost = append(r.lost, fmt.Sprintf(format, args...))
 }
 
 // includes reports whether r allows all that other does. It compares operations and not verbs: a verb that has lost one
 // of its two operations is still granted, only with an excess.
 func (r *rights) includes(other *rights) bool {
-	for op, where := range other.earning {
-		if len(where.beyond(r.earning[op])) > 0 {
+	for op, where := range other.byOperation {
+		if len(where.notCoveredBy(r.byOperation[op])) > 0 {
 			return false
 		}
 	}

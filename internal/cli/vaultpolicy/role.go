@@ -66,7 +66,7 @@ func (t *translation) addRole(policies []string, vars variables) []string {
 		return names
 	}
 	var names []string
-	for _, spec := range divide(rules) {
+	for _, spec := range splitRules(rules) {
 		name := t.freeName(policies)
 		t.File.Roles[name] = spec
 		names = append(names, name)
@@ -94,18 +94,18 @@ func (t *translation) reportRole(policies, names []string, r *rights) {
 		t.omit(origin, "%s", lost)
 	}
 	for _, extra := range r.extras {
-		t.exceed(extra.Kind, role, extra.Detail)
+		t.addExcess(extra.Kind, role, extra.Detail)
 	}
 	for verb, where := range r.excess {
 		if len(where) > 0 {
 			bases := sortedSet(lists.Map(where, func(r region) string { return r.base.String() }))
-			t.exceed(verb.String(), role, strings.Join(bases, ", "))
+			t.addExcess(verb.String(), role, strings.Join(bases, ", "))
 		}
 	}
 }
 
 // splitRules splits valid rules into roles that keep to the limits.
-func divide(rules []policyfile.RuleSpec) (roles []policyfile.RoleSpec) {
+func splitRules(rules []policyfile.RuleSpec) (roles []policyfile.RoleSpec) {
 	for len(rules) > 0 {
 		n := min(len(rules), auth.MaxRules)
 		for ; n > 1; n-- {
@@ -122,7 +122,7 @@ func divide(rules []policyfile.RuleSpec) (roles []policyfile.RoleSpec) {
 var notInName = regexp.MustCompile(`[^a-z0-9._-]+`)
 
 // maxStemLength leaves room for a number in a name.
-const longestStem = 58
+const maxStemLength = 58
 
 // asName returns a text without the characters that no name may have.
 func asName(text string) string {
@@ -142,7 +142,7 @@ func (t *translation) freeName(policies []string) string {
 		if !isRole && !isOthers && auth.CheckName("name", name) == nil {
 			return name
 		}
-		name = fmt.Sprintf("%.*s-%d", longestStem, stem, n)
+		name = fmt.Sprintf("%.*s-%d", maxStemLength, stem, n)
 	}
 }
 

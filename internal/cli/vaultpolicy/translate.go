@@ -57,7 +57,7 @@ type translation struct {
 // Translate makes a role of each policy and of each set whose policies restrict each other, an issuer of each mount for
 // JWT or Kubernetes logins, and a binding of each of its roles. It fails only for a fault in the mounts or options.
 func Translate(source *Source, options Options) (*Result, error) {
-	mounts, err := placeMounts(source.Mounts, source.Namespace)
+	mounts, err := assignNamespaces(source.Mounts, source.Namespace)
 	if err != nil {
 		return nil, err
 	}

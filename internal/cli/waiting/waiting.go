@@ -16,34 +16,34 @@ const noticeDelay = 800 * time.Millisecond
 type Notice struct {
 	mu    sync.Mutex
 	timer *time.Timer
-	over  bool
+	done  bool
 }
 
 type noticeKey struct{}
 
 // Start starts the timer, and calls notify if the command takes long.
 // The context that it returns carries the notice to [Await] and [Pause].
-func Start(ctx context.Context, say func()) (context.Context, *Notice) {
+func Start(ctx context.Context, notify func()) (context.Context, *Notice) {
 	w := &Notice{}
 	w.timer = time.AfterFunc(noticeDelay, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if !w.over {
-			w.over = true
-			say()
+		if !w.done {
+			w.done = true
+			notify()
 		}
 	})
 	return context.WithValue(ctx, noticeKey{}, w), w
 }
 
 // Stop cancels the notice, because the command has its result, or hands over to a program.
-func (w *Notice) End() {
+func (w *Notice) Stop() {
 	if w == nil {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.over = true
+	w.done = true
 	w.timer.Stop()
 }
 

@@ -68,7 +68,7 @@ func everywhere(t *testing.T, test func(*site)) {
 			s.top.Keepers.Keepers, _ = setup.ParseKeepers("k1=f,k2=g,k3=h")
 			s.must(s.top.Check())
 			s.keys = setup.NewKeys(&s.top)
-			s.must(s.top.Found(s.keys))
+			s.must(s.top.SignFirstConfig(s.keys))
 			test(s)
 		})
 	}

@@ -58,7 +58,7 @@ func TestTheFingerprintRefusesForgedBackups(t *testing.T) {
 		fingerprint := meta.Fingerprints(all)[1]
 		foreign := s.top
 		foreignKeys := setup.NewKeys(&foreign)
-		s.must(foreign.Found(foreignKeys))
+		s.must(foreign.SignFirstConfig(foreignKeys))
 		// graft signs the document that has replaced the key, which is public, into a cluster of the same age.
 		his, doc := newest(chain(foreign), foreign.Cluster.ID), all[1].GetDocument()
 		graft, err := proto.Marshal(&metapb.Config{Document: doc,

@@ -7,8 +7,8 @@ import (
 	"github.com/dsvault/dsv/internal/placement"
 )
 
-// JudgeDomains returns a result for each failure domain, or one for the error of finding them.
-func JudgeDomains(domains []dsv.Domain, err error) []Result {
+// EvaluateDomains returns a result for each failure domain, or one for the error of finding them.
+func EvaluateDomains(domains []dsv.Domain, err error) []Result {
 	if err != nil {
 		return []Result{Domains.warn("they are not known: %v", err)}
 	}
@@ -41,5 +41,5 @@ func (n *node) checkDomains(context.Context) []Result {
 		return []Result{Domains.ok("all nodes and keepers have a zone: dsvctl status says what the loss of each costs")}
 	}
 	layout.Holders = [][]dsv.NodeID{nodes}
-	return JudgeDomains(layout.Assess(placement.Faults{}), nil)
+	return EvaluateDomains(layout.Assess(placement.Faults{}), nil)
 }

@@ -44,7 +44,7 @@ func (m *Machine) HasBrokerPackage() bool { return exists(m.Path("/usr/bin", bro
 func (m *Machine) startBroker(ctx context.Context, manifest bundle.Manifest) error {
 	unit := Services[bundle.Broker].Unit
 	if !m.Live {
-		m.Say("%s is not enabled: install again when the machine runs", unit)
+		m.Printf("%s is not enabled: install again when the machine runs", unit)
 		return nil
 	}
 	output, err := m.Run(ctx, brokerTool, "state")
@@ -58,7 +58,7 @@ func (m *Machine) startBroker(ctx context.Context, manifest bundle.Manifest) err
 	case !disk.Empty():
 		return m.start(ctx, unit)
 	case disk == DiskNew && manifest.Hold != "":
-		m.Say("%s is not started: dsvctl install --dir DIR, without a HOST, formats the brokers of a new cluster. "+
+		m.Printf("%s is not started: dsvctl install --dir DIR, without a HOST, formats the brokers of a new cluster. "+
 			"Without SSH, run %s format %s, and install again", unit, brokerTool, manifest.KafkaID)
 		return nil
 	}
@@ -71,7 +71,7 @@ func (m *Machine) printBrokerAdvice(kafkaID string) {
 	if exists(m.Path(bundle.BrokerDataDir, "meta.properties")) {
 		return
 	}
-	m.Say("the package dsv-kafka is not installed. Before the first start of a Kafka of your own, run as the user %s: kafka-storage.sh format -t %s -c %s",
+	m.Printf("the package dsv-kafka is not installed. Before the first start of a Kafka of your own, run as the user %s: kafka-storage.sh format -t %s -c %s",
 		Services[bundle.Broker].User, kafkaID, filepath.Join(bundle.BrokerFolder, bundle.PropertiesFile))
 }
 

@@ -58,7 +58,7 @@ func (m *Machine) addUser(ctx context.Context, name string) (Owner, error) {
 	if _, err := m.Run(ctx, "systemd-sysusers", args...); err != nil {
 		return Owner{}, err
 	}
-	m.Say("created the user %s", name)
+	m.Printf("created the user %s", name)
 	return m.User(name)
 }
 

@@ -69,7 +69,7 @@ func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) erro
 	}
 	if b.Folders[bundle.Node] != nil {
 		if _, err := m.NodeConfig(); err != nil {
-			m.Say("nothing is started, because the node would refuse its files")
+			m.Printf("nothing is started, because the node would refuse its files")
 			return err
 		}
 	}
@@ -80,11 +80,11 @@ func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) erro
 		case c.role == bundle.Broker && !m.HasBrokerPackage():
 			m.printBrokerAdvice(b.KafkaID)
 		case o.NoStart:
-			m.Say("%s is not started, as asked", unit)
+			m.Printf("%s is not started, as asked", unit)
 		case c.role == bundle.Broker:
 			brokerErr = m.startBroker(ctx, b.Manifest)
 		case c.role == bundle.Node && b.Hold != "":
-			m.Say("%s is not started: %s", unit, b.Hold)
+			m.Printf("%s is not started: %s", unit, b.Hold)
 		default:
 			if err := m.start(ctx, unit); err != nil {
 				return err
@@ -239,15 +239,15 @@ func (m *Machine) apply(ctx context.Context, c *change, manifest bundle.Manifest
 	if err := writeFolder(c.dir, c.files, c.installed[bundle.KeyFile], owner); err != nil {
 		return err
 	}
-	m.Say("%s has its files in %s", c.who, c.dir)
+	m.Printf("%s has its files in %s", c.who, c.dir)
 	if len(c.replaced) > 0 {
-		m.Say("replaced %s; no process is restarted", strings.Join(c.replaced, ", "))
+		m.Printf("replaced %s; no process is restarted", strings.Join(c.replaced, ", "))
 	}
 	if c.slowFailover {
-		m.Say("the broker has Kafka's slow timeouts: add --replace %s, and restart one broker at a time", bundle.PropertiesFile)
+		m.Printf("the broker has Kafka's slow timeouts: add --replace %s, and restart one broker at a time", bundle.PropertiesFile)
 	}
 	if len(c.kept) > 0 {
-		m.Say("kept the machine's own %s", strings.Join(c.kept, ", "))
+		m.Printf("kept the machine's own %s", strings.Join(c.kept, ", "))
 	}
 
 	switch c.role {

@@ -52,7 +52,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t}
-	f.Machine = &Machine{Root: t.TempDir(), Live: true, Say: t.Logf, Run: func(_ context.Context, _ string, args ...string) (string, error) {
+	f.Machine = &Machine{Root: t.TempDir(), Live: true, Printf: t.Logf, Run: func(_ context.Context, _ string, args ...string) (string, error) {
 		unit := args[len(args)-1]
 		if slices.Contains(args, "--now") {
 			f.started = append(f.started, unit)

@@ -37,8 +37,8 @@ type Machine struct {
 	Live bool
 	// Run runs dsv-kafka or one of systemd's tools, and returns its output.
 	Run func(ctx context.Context, tool string, args ...string) (string, error)
-	// Say reports a step.
-	Say func(format string, a ...any)
+	// Printf reports a step.
+	Printf func(format string, a ...any)
 }
 
 // At returns the machine whose files are below root.
@@ -50,7 +50,7 @@ func At(root string, say func(format string, a ...any)) (*Machine, error) {
 	if _, err := os.ReadDir(root); err != nil {
 		return nil, err
 	}
-	return &Machine{Root: root, Live: root == "/" && exists("/run/systemd/system"), Run: runTool, Say: say}, nil
+	return &Machine{Root: root, Live: root == "/" && exists("/run/systemd/system"), Run: runTool, Printf: say}, nil
 }
 
 func runTool(ctx context.Context, tool string, args ...string) (string, error) {

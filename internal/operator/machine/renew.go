@@ -50,7 +50,7 @@ func (m *Machine) planRenewal(b *bundle.Bundle) ([]*change, error) {
 		case b.Folders[role] == nil:
 			continue
 		case dir == "" && role == bundle.Broker && len(b.Folders) > 1:
-			m.Say("WARNING: the broker has no files in %s: give it the folder broker by hand", bundle.BrokerFolder)
+			m.Printf("WARNING: the broker has no files in %s: give it the folder broker by hand", bundle.BrokerFolder)
 			continue
 		case dir == "":
 			return nil, refusal("no %s is installed in %s. Run dsvctl install", role, m.Path(Services[role].Folder))
@@ -101,7 +101,7 @@ func (m *Machine) renewalOwner(c *change) (Owner, error) {
 func (m *Machine) awaitReload(ctx context.Context, c *change, manifest bundle.Manifest) error {
 	until := c.leaf().NotAfter.UTC().Format(time.DateOnly)
 	if c.role == bundle.Broker {
-		m.Say("the broker has a certificate until %s. Kafka reads it at its start: restart one broker at a time, as docs/operate/brokers.md shows", until)
+		m.Printf("the broker has a certificate until %s. Kafka reads it at its start: restart one broker at a time, as docs/operate/brokers.md shows", until)
 		return nil
 	}
 	listen, err := m.listenerOf(c.role, manifest)
@@ -109,7 +109,7 @@ func (m *Machine) awaitReload(ctx context.Context, c *change, manifest bundle.Ma
 		return err
 	}
 	if listen == "" {
-		m.Say("%s has a certificate until %s, and takes its identity from SPIFFE", c.who, until)
+		m.Printf("%s has a certificate until %s, and takes its identity from SPIFFE", c.who, until)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, reloadTime)
@@ -118,10 +118,10 @@ func (m *Machine) awaitReload(ctx context.Context, c *change, manifest bundle.Ma
 		chain, err := Shown(ctx, config.Loopback(listen))
 		switch {
 		case errors.Is(err, syscall.ECONNREFUSED):
-			m.Say("%s does not run, and has a certificate until %s for its next start", c.who, until)
+			m.Printf("%s does not run, and has a certificate until %s for its next start", c.who, until)
 			return nil
 		case err == nil && chain[0].Equal(c.leaf()):
-			m.Say("%s serves with a certificate until %s", c.who, until)
+			m.Printf("%s serves with a certificate until %s", c.who, until)
 			return nil
 		}
 		if !sleep.For(ctx, time.Second) {

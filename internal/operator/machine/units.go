@@ -126,7 +126,7 @@ func (m *Machine) writePublic(path string, text []byte) error {
 	if err := identity.WriteAtomic(path, text, 0o644); err != nil {
 		return err
 	}
-	m.Say("wrote %s", path)
+	m.Printf("wrote %s", path)
 	return nil
 }
 
@@ -139,19 +139,19 @@ func (m *Machine) Enabled(ctx context.Context, unit string) bool {
 // start enables a unit and starts it. It leaves an enabled unit alone, which may be stopped for a reason.
 func (m *Machine) start(ctx context.Context, unit string) error {
 	if m.Enabled(ctx, unit) {
-		m.Say("%s is enabled already, and is left as it is", unit)
+		m.Printf("%s is enabled already, and is left as it is", unit)
 		return nil
 	}
 	if !m.Live {
 		if _, err := m.Run(ctx, "systemctl", "--root="+m.Root, "enable", unit); err != nil {
 			return err
 		}
-		m.Say("%s is enabled, and starts when systemd does", unit)
+		m.Printf("%s is enabled, and starts when systemd does", unit)
 		return nil
 	}
 	if _, err := m.Run(ctx, "systemctl", "enable", "--now", unit); err != nil {
 		return err
 	}
-	m.Say("%s is enabled and started", unit)
+	m.Printf("%s is enabled and started", unit)
 	return nil
 }

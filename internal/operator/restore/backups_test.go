@@ -36,7 +36,7 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 	}
 	was := shape(3)
 	keys := setup.NewKeys(&was)
-	if err := was.Found(keys); err != nil {
+	if err := was.SignFirstConfig(keys); err != nil {
 		t.Fatal(err)
 	}
 	first, err := base64.StdEncoding.DecodeString(was.Config)

@@ -22,7 +22,7 @@ func (r *Restore) check(ctx context.Context, stage Stage) (map[string]machine.In
 	if err := r.checkChoices(); err != nil {
 		return nil, err
 	}
-	r.Say("checking the machines")
+	r.Printf("checking the machines")
 	answers := make([]machine.Inspection, len(r.Hosts))
 	errs := make([]error, len(r.Hosts))
 	lists.Parallel(r.Hosts, func(i int, h Host) { answers[i], errs[i] = r.inspect(ctx, h) })
@@ -43,7 +43,7 @@ func (r *Restore) check(ctx context.Context, stage Stage) (map[string]machine.In
 			obstacles += fmt.Sprintf("\n  %s: %s", h.Name, obstacle)
 		}
 		for _, file := range in.Kept {
-			r.Say("%s: keeps its own %q", h.Name, file)
+			r.Printf("%s: keeps its own %q", h.Name, file)
 		}
 	}
 	switch {
@@ -54,7 +54,7 @@ func (r *Restore) check(ctx context.Context, stage Stage) (map[string]machine.In
 		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 			"no machine was changed, because not all could be checked. Each needs SSH, and the package of this version of DSV:"+failures)
 	case len(r.Rollout.Brokers) == 0 && stage == BeforeLog:
-		r.Say("checking Kafka")
+		r.Printf("checking Kafka")
 		return found, r.Directory.CheckKafka(ctx)
 	}
 	return found, nil

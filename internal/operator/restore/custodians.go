@@ -59,7 +59,7 @@ func (r *Restore) awaitCustodians(ctx context.Context) error {
 		}
 		starting := len(states.in(NodeSilent)) > 0 && time.Since(began) < startTime
 		if !starting && !invited && len(states.in(NodeSealed)) > 0 {
-			r.Say("\nNow enough key custodians each run this, with the key that they had when the backups were made:\n  %s\n"+
+			r.Printf("\nNow enough key custodians each run this, with the key that they had when the backups were made:\n  %s\n"+
 				"That file is not secret. This command waits for them; if you stop it, run it again later.\n"+
 				"A node that was unsealed once, and has lost its power since, needs their new keys instead.", r.Files.UnsealLine())
 			invited = true
@@ -68,7 +68,7 @@ func (r *Restore) awaitCustodians(ctx context.Context) error {
 		if !starting && isNews {
 			printed = states.String()
 			printedAt = time.Now()
-			r.Say("%s", printed)
+			r.Printf("%s", printed)
 		}
 		if !sleep.For(ctx, pollInterval) {
 			return ctx.Err()
@@ -86,7 +86,7 @@ func (r *Restore) awaitUnsealed(ctx context.Context) error {
 			return err
 		}
 		if !time.Now().Before(nextCall) {
-			r.Say("\nStill sealed: %s. Enough key custodians each run this, with their NEW key from %s:\n  dsvctl unseal KEY_FILE",
+			r.Printf("\nStill sealed: %s. Enough key custodians each run this, with their NEW key from %s:\n  dsvctl unseal KEY_FILE",
 				strings.Join(sealed, ", "), filepath.Dir(r.Files.Custodians()))
 			nextCall = time.Now().Add(reminderInterval)
 		}

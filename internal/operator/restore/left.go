@@ -11,7 +11,7 @@ import (
 // printRemainingSteps lists what only the operator can do, the most urgent first.
 func (r *Restore) printRemainingSteps(protection protect.Status) {
 	if r.Practice {
-		r.Say("\nThis was a practice. The cluster has all secrets, so give its keys to nobody, and wipe its disks, its Kafka and %s afterwards.",
+		r.Printf("\nThis was a practice. The cluster has all secrets, so give its keys to nobody, and wipe its disks, its Kafka and %s afterwards.",
 			r.Files.Dir)
 		return
 	}
@@ -19,7 +19,7 @@ func (r *Restore) printRemainingSteps(protection protect.Status) {
 	if len(protection.Prefixes) > 0 {
 		clients += " End-to-end clients need the fingerprint " + protection.Fingerprint + "."
 	}
-	r.Say("\nLeft to do (docs/operate/restore.md#after-the-restore):")
+	r.Printf("\nLeft to do (docs/operate/restore.md#after-the-restore):")
 	for i, item := range []string{
 		"Give the key custodians their NEW keys from " + filepath.Dir(r.Files.Custodians()) + ". Only these work after the next power cut.",
 		"Repeat what you did after the backups: replaced operator keys first, then destroys, purges, moves and logouts.",
@@ -28,6 +28,6 @@ func (r *Restore) printRemainingSteps(protection protect.Status) {
 		"Rotate the root keys. Then make new backups, and new copies of the cluster directory.",
 		"Check the restored passwords before you start dsvctl rotate again.",
 	} {
-		r.Say("%d. %s", i+1, item)
+		r.Printf("%d. %s", i+1, item)
 	}
 }

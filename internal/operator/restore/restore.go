@@ -64,7 +64,7 @@ type Restore struct {
 	Rollout rollout.Rollout
 	// Confirm is called before the first machine is changed.
 	Confirm func() error
-	Say     func(format string, a ...any)
+	Printf  func(format string, a ...any)
 }
 
 // Run carries the restore out. It can be repeated after an error, and after its end.
@@ -80,12 +80,12 @@ func (r *Restore) Run(ctx context.Context) error {
 		}
 	}
 	if stage == LogDone {
-		r.Say("The log of %s is rebuilt already, so no backup is read again.", r.Files.Dir)
+		r.Printf("The log of %s is rebuilt already, so no backup is read again.", r.Files.Dir)
 	} else if err := r.rebuildLog(ctx); err != nil {
 		return err
 	}
 	if r.Directory.Stage() != LogDone {
-		r.Say("The log is not rebuilt yet. To go on, repeat this command with --keep-token ID,ID or --keep-token %s.", rebuild.KeepNone)
+		r.Printf("The log is not rebuilt yet. To go on, repeat this command with --keep-token ID,ID or --keep-token %s.", rebuild.KeepNone)
 		return nil
 	}
 	return r.finish(ctx)
@@ -108,14 +108,14 @@ func (r *Restore) setUp(ctx context.Context, found map[string]machine.Inspection
 	if err := r.sendBackups(ctx, found); err != nil {
 		return err
 	}
-	r.Say("starting the nodes")
+	r.Printf("starting the nodes")
 	return r.Machines.StartNodes(ctx, r.hosts(func(h Host) bool { return h.Node != "" }))
 }
 
 // install starts the keepers and the brokers of the package dsv-kafka, but no node.
 func (r *Restore) install(ctx context.Context) error {
 	hosts := r.hosts(func(h Host) bool { return h.RunsDSV })
-	r.Say("setting up %s", strings.Join(hosts, ", "))
+	r.Printf("setting up %s", strings.Join(hosts, ", "))
 	packaged, err := r.Rollout.Create(ctx, hosts)
 	if err == nil && !packaged {
 		err = r.Rollout.Deliver(ctx, hosts, true)
@@ -124,7 +124,7 @@ func (r *Restore) install(ctx context.Context) error {
 		return err
 	}
 	if !packaged {
-		r.Say("The package dsv-kafka is not installed, so start the brokers yourself: see docs/install/bundles.md")
+		r.Printf("The package dsv-kafka is not installed, so start the brokers yourself: see docs/install/bundles.md")
 	}
 	return r.Directory.CheckKafka(ctx) // Brokers with the new certificates could not be asked earlier.
 }
@@ -136,7 +136,7 @@ func (r *Restore) sendBackups(ctx context.Context, found map[string]machine.Insp
 		return h, r.backupOf(h) != nil && !arrived
 	})
 	for _, h := range missing {
-		r.Say("%s: sending %s", h.Name, r.backupOf(h).File)
+		r.Printf("%s: sending %s", h.Name, r.backupOf(h).File)
 	}
 	failures := make([]string, len(missing))
 	lists.Parallel(missing, func(i int, h Host) {
@@ -169,7 +169,7 @@ func (r *Restore) finish(ctx context.Context) error {
 	if err := r.awaitUnsealed(ctx); err != nil {
 		return err
 	}
-	r.Say("waiting up to %s for the nodes without a backup to repair their shards", r.Rollout.Timeout)
+	r.Printf("waiting up to %s for the nodes without a backup to repair their shards", r.Rollout.Timeout)
 	ctx, cancel := context.WithTimeout(ctx, r.Rollout.Timeout)
 	defer cancel()
 	err = r.Rollout.AwaitHealthy(ctx)

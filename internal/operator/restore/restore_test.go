@@ -76,11 +76,11 @@ func (s *site) restore() *Restore {
 		Directory: s,
 		Machines:  s,
 		Rollout: rollout.Rollout{
-			Stage: setup.Restoring, Machines: s, Kafka: s, Deliver: s.deliver, Timeout: time.Minute, Say: say,
+			Stage: setup.Restoring, Machines: s, Kafka: s, Deliver: s.deliver, Timeout: time.Minute, Printf: say,
 			AwaitHealthy: func(context.Context) error { return s.step("healthy") },
 		},
 		Confirm: func() error { return nil },
-		Say:     say,
+		Printf:  say,
 	}
 	for _, node := range []dsv.NodeID{"a", "b"} {
 		r.Backups = append(r.Backups, backupset.Backup{SHA256: "sum of " + string(node), Header: recovery.Header{Node: node}})

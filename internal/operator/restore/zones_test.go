@@ -20,7 +20,7 @@ func zonedRestore(t *testing.T) Options {
 	was := setuptest.Zoned("2+2+2")
 	was.Protected = []string{"pay"}
 	setuptest.Must(t, was.Check())
-	setuptest.Must(t, was.Found(setup.NewKeys(&was)))
+	setuptest.Must(t, was.SignFirstConfig(setup.NewKeys(&was)))
 	first, err := base64.StdEncoding.DecodeString(was.Config)
 	setuptest.Must(t, err)
 	o := Options{Options: setup.Options{Dir: t.TempDir(), Topology: setuptest.Zoned("2+2+2")}}
@@ -94,7 +94,7 @@ func TestARepeatedRestoreStaysAPractice(t *testing.T) {
 func TestRestoreOntoOtherZonesKeepsTheQuorum(t *testing.T) {
 	was := setuptest.Zoned("1+1+1+1")
 	setuptest.Must(t, was.Check())
-	setuptest.Must(t, was.Found(setup.NewKeys(&was)))
+	setuptest.Must(t, was.SignFirstConfig(setup.NewKeys(&was)))
 	first, err := base64.StdEncoding.DecodeString(was.Config)
 	setuptest.Must(t, err)
 	o := Options{Options: setup.Options{Dir: t.TempDir(), Topology: setuptest.Zoned("2+1+1"), Offline: true}}

@@ -60,7 +60,7 @@ type Rollout struct {
 	// AwaitHealthy waits until the nodes call the cluster healthy.
 	AwaitHealthy func(ctx context.Context) error
 	Timeout      time.Duration
-	Say          func(format string, a ...any)
+	Printf       func(format string, a ...any)
 
 	// Unasked says that Create has left the brokers alone because none of their machines answered.
 	Unasked bool
@@ -76,7 +76,7 @@ func (r *Rollout) Create(ctx context.Context, hosts []string) (bool, error) {
 	if !disks.packaged() {
 		r.Unasked = len(disks) > 0 && len(disks.in(unknown)) == len(disks)
 		for _, d := range disks.in(unknown) {
-			r.Say("%s: the broker is left to you: %q", d.Host, d.err)
+			r.Printf("%s: the broker is left to you: %q", d.Host, d.err)
 		}
 		return false, nil
 	}
@@ -105,7 +105,7 @@ func (r *Rollout) Create(ctx context.Context, hosts []string) (bool, error) {
 	if err := r.Deliver(ctx, hosts, true); err != nil {
 		return true, err
 	}
-	r.Say("waiting for the nodes, for up to %s", r.Timeout)
+	r.Printf("waiting for the nodes, for up to %s", r.Timeout)
 	return true, r.within(ctx, r.AwaitHealthy)
 }
 
@@ -126,7 +126,7 @@ func (r *Rollout) Repair(ctx context.Context) error {
 		}
 		if !sleep.For(ctx, time.Second) {
 			// The machines are installed, and that may be the very step that brings Kafka back.
-			r.Say("WARNING: the ACLs and topics were not checked, because Kafka does not answer. Run this again once it does")
+			r.Printf("WARNING: the ACLs and topics were not checked, because Kafka does not answer. Run this again once it does")
 			return nil
 		}
 	}
@@ -144,16 +144,16 @@ func (r *Rollout) Format(ctx context.Context, hosts []string) error {
 		return err
 	}
 	for _, host := range named.in(machine.DiskUsed).hosts() {
-		r.Say("%s: the broker's disk has data, and is not formatted", host)
+		r.Printf("%s: the broker's disk has data, and is not formatted", host)
 	}
 	if err := r.bringUp(ctx, empty, hosts); err != nil {
 		return err
 	}
 	switch {
 	case r.Stage != setup.InService:
-		r.Say("To go on, run dsvctl install again, without --format-broker and hosts.")
+		r.Printf("To go on, run dsvctl install again, without --format-broker and hosts.")
 	case len(disks.in(machine.DiskUsed, machine.DiskUnmanaged, unknown)) == 0:
-		r.Say("This Kafka is empty. Give it the log with dsvctl log rebuild, or with dsvctl log move if another Kafka has it.")
+		r.Printf("This Kafka is empty. Give it the log with dsvctl log rebuild, or with dsvctl log move if another Kafka has it.")
 	}
 	return nil
 }
@@ -172,7 +172,7 @@ func (r *Rollout) checkFormat(ctx context.Context, all, empty disks) error {
 	case len(empty) == 0:
 		return nil
 	}
-	r.Say("checking that the other brokers have every record, for up to %s", r.Timeout)
+	r.Printf("checking that the other brokers have every record, for up to %s", r.Timeout)
 	if err := r.awaitInSync(ctx, blank.ids()...); err != nil {
 		return refusal("an empty broker could make Kafka lose records now, because %v. Mend that, and run this again", err)
 	}
@@ -190,7 +190,7 @@ func (r *Rollout) bringUp(ctx context.Context, empty disks, hosts []string) erro
 		if err := r.Machines.FormatBroker(ctx, host, r.Kafka.ID()); err != nil {
 			return unfinished("the broker on %s was not formatted: %v", host, err)
 		}
-		r.Say("%s: formatted the broker's disk", host)
+		r.Printf("%s: formatted the broker's disk", host)
 	}
 	if err := r.Deliver(ctx, hosts, true); err != nil {
 		return err
@@ -217,17 +217,17 @@ func (r *Rollout) Restart(ctx context.Context, hosts []string) error {
 		if err := r.Machines.RestartBroker(ctx, host); err != nil {
 			return unfinished("the broker on %s was not restarted: %v", host, err)
 		}
-		r.Say("%s: restarted the broker", host)
+		r.Printf("%s: restarted the broker", host)
 	}
 	return r.awaitAll(ctx)
 }
 
 func (r *Rollout) awaitAll(ctx context.Context) error {
-	r.Say("waiting for the brokers, for up to %s", r.Timeout)
+	r.Printf("waiting for the brokers, for up to %s", r.Timeout)
 	if err := r.awaitInSync(ctx); err != nil {
 		return unfinished("the brokers are not in sync: %v. See journalctl -u dsv-kafka on their machines", err)
 	}
-	r.Say("all brokers are in sync")
+	r.Printf("all brokers are in sync")
 	return nil
 }
 

@@ -37,7 +37,7 @@ func newSite(stage setup.Stage, states string) *site {
 }
 
 func (s *site) rollout() *Rollout {
-	r := &Rollout{Stage: s.stage, Machines: s, Kafka: s, Deliver: s.deliver, Timeout: DefaultTimeout, Say: func(string, ...any) {}}
+	r := &Rollout{Stage: s.stage, Machines: s, Kafka: s, Deliver: s.deliver, Timeout: DefaultTimeout, Printf: func(string, ...any) {}}
 	r.AwaitHealthy = func(context.Context) error { return s.step("healthy") }
 	for i, host := range s.hosts {
 		r.Brokers = append(r.Brokers, Broker{ID: int32(i + 1), Host: host})
@@ -244,7 +244,7 @@ func TestRepairSaysThatKafkaDoesNotAnswer(t *testing.T) {
 		s.lagging = true
 		r := s.rollout()
 		var said string
-		r.Say = func(format string, _ ...any) { said += format }
+		r.Printf = func(format string, _ ...any) { said += format }
 		if err := r.Repair(t.Context()); err != nil || !strings.Contains(said, "were not checked") {
 			t.Errorf("%v after %q", err, said)
 		}

@@ -49,7 +49,7 @@ func TestInitLogWithoutFiles(t *testing.T) {
 	}
 	keys := setup.NewKeys(&o.Topology)
 	o.Operator = setuptest.Signer(keys.Operators[1])
-	if err := o.Topology.Found(keys); err != nil {
+	if err := o.Topology.SignFirstConfig(keys); err != nil {
 		t.Fatal(err)
 	}
 	text, _, err := setup.InitLog(t.Context(), o)

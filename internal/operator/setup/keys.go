@@ -44,9 +44,9 @@ func signer(seed dsv.Secret) ed25519.PrivateKey { return ed25519.NewKeyFromSeed(
 
 func public(seed dsv.Secret) []byte { return signer(seed).Public().(ed25519.PublicKey) }
 
-// Found makes the first CONFIG, which names the public keys and is signed by the first
+// SignFirstConfig makes the first CONFIG, which names the public keys and is signed by the first
 // operator's, and gives the topology the cluster id that follows from it.
-func (t *Topology) Found(k Keys) error {
+func (t *Topology) SignFirstConfig(k Keys) error {
 	c := meta.Config{Cluster: t.Cluster.Name, Members: t.Members(), Q: t.Quorum, Partitions: t.Log.Partitions, Software: version.Software()}
 	c.MemberKeys = lists.Map(c.Members, func(m dsv.NodeID) []byte { return public(k.Members[m]) })
 	c.Operators = lists.Map(k.Operators[:], public)

@@ -214,7 +214,7 @@ func (m *maker) ensureFirstConfig() (err error) {
 			return err
 		}
 	}
-	if err := m.dir.Topology.Found(k); err != nil {
+	if err := m.dir.Topology.SignFirstConfig(k); err != nil {
 		return err
 	} else if err := m.dir.WriteTopology(); err != nil {
 		return err

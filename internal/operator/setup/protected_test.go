@@ -17,7 +17,7 @@ func TestTheFirstConfigProtectsWhatTheTopologyLists(t *testing.T) {
 	}
 	top.Protected = []string{"pay/eu", "pay", "bank"}
 	setuptest.Must(t, top.Check())
-	setuptest.Must(t, top.Found(setup.NewKeys(&top)))
+	setuptest.Must(t, top.SignFirstConfig(setup.NewKeys(&top)))
 	_, first, err := setup.FirstConfig(&top)
 	if err != nil || first.Protected.String() != "bank, pay" {
 		t.Errorf("%v is protected: %v", first.Protected, err)

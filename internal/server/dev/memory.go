@@ -31,7 +31,7 @@ func (c *Cluster) prepareMemory(ctx context.Context) (err error) {
 	}
 	m := &memory{keys: setup.NewKeys(&c.topo), logKey: identity.NewKey(), gossipKey: identity.NewKey()}
 	c.mem = m
-	if err := c.topo.Found(m.keys); err != nil {
+	if err := c.topo.SignFirstConfig(m.keys); err != nil {
 		return err
 	}
 	if m.ca, err = identity.NewCA(c.topo.Cluster.Name, setup.DefaultCertificateLife); err != nil {

@@ -69,7 +69,7 @@ func workerOn(s *site) *worker {
 	w := &worker{site: s, accounts: &accounts{passwords: map[string]string{}}, api: s.clientOf(s.token)}
 	w.entry = rotate.Entry{
 		Secret: s.secret, Record: s.record, Target: w.accounts,
-		Every: time.Hour, Wait: time.Hour, Grace: time.Hour, Timeout: patience, Shape: rotate.Shape{Length: 32},
+		Every: time.Hour, Wait: time.Hour, Grace: time.Hour, Timeout: patience, PasswordFormat: rotate.PasswordFormat{Length: 32},
 	}
 	return w
 }

@@ -37,12 +37,12 @@ func applyFile(a *cmdutil.App, cmd *cobra.Command, c *client.Client, name, prefi
 	if err != nil {
 		return err
 	}
-	warnOfChange(a, file.Spares(current), file.Items...)
+	warnOfChange(a, file.KeptItems(current), file.Items...)
 	changes, err := policyfile.Plan(file, current)
 	if err != nil {
 		return err
 	}
-	if others := file.LeavesAlone(current); len(others) > 0 {
+	if others := file.UngovernedPrefixes(current); len(others) > 0 {
 		a.Note("left alone: the roles and bindings of %.500s. Their own files change them, with --prefix", strings.Join(others, ", "))
 	}
 	if err := confirmDeletions(ctx, q, observer, current, changes...); err != nil {

@@ -111,7 +111,7 @@ func explanation(w io.Writer, p dsv.Path, r dsv.Rights, lacking []string) {
 		output.Row(w, ruleText(e), verbsText(e), effectText(e))
 	}
 	if r.Omitted > 0 {
-		output.Row(w, "and "+output.Some(r.Omitted, "rule")+" about other secrets")
+		output.Row(w, "and "+output.Pluralize(r.Omitted, "rule")+" about other secrets")
 	}
 }
 

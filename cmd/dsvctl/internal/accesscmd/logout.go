@@ -94,10 +94,10 @@ func logOutAtTwins(ctx context.Context, a *cmdutil.App, done auth.LogoutTarget, 
 		return nil
 	}
 	issuers := policyfile.IssuersIn(items)
-	for _, other := range issuers.PossibleTwins(done.Issuer) {
+	for _, other := range issuers.PossibleCounterparts(done.Issuer) {
 		a.Note("warning: logins through %s go on, since its keys are set differently. If it is the same provider, repeat this with --issuer %[1]s", other)
 	}
-	for _, twin := range issuers.Twins(done.Issuer) {
+	for _, twin := range issuers.Counterparts(done.Issuer) {
 		target := auth.LogoutTarget{Issuer: twin, Name: done.Name}
 		s, err := auth.LogoutSetting(target, 0)
 		if err == nil {

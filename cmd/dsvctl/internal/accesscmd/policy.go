@@ -117,7 +117,7 @@ func (n policyKind) delete(a *cmdutil.App) *cobra.Command {
 		for _, other := range all {
 			switch {
 			case !slices.Contains(other.Needs, item.Ref):
-			case other.Outlasts(item.Ref):
+			case other.SurvivesDelete(item.Ref):
 				a.Note("the %v goes on with its other roles", other.Ref)
 			default:
 				a.Note("the %v admits nobody now: update or delete it", other.Ref)
@@ -165,7 +165,7 @@ func (n policyKind) show(a *cmdutil.App) *cobra.Command {
 			}
 			output.Row(w, "id", item.ID)
 			output.Row(w, "revision", strconv.FormatUint(item.Revision, 10))
-			output.Row(w, "updated", output.When(item.Updated)+" by "+item.UpdatedBy)
+			output.Row(w, "updated", output.FormatTime(item.Updated)+" by "+item.UpdatedBy)
 		})
 	}
 	return &cobra.Command{Use: "show " + n.arg, Short: "Show " + n.one, Args: cmdutil.Args(1, 1), RunE: run}
@@ -173,7 +173,7 @@ func (n policyKind) show(a *cmdutil.App) *cobra.Command {
 
 // warnOfChange is warnOfItem for the wanted items, and for the cluster's other bindings whose roles they change.
 func warnOfChange(a *cmdutil.App, current []policyfile.Item, wanted ...policyfile.Item) {
-	after := policyfile.With(current, wanted)
+	after := policyfile.Merge(current, wanted)
 	for _, item := range wanted {
 		warnOfItem(a, item, after)
 	}

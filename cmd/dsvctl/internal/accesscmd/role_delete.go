@@ -43,7 +43,7 @@ func confirmDeletions(
 			affected := lists.FilterMap(tokens, func(t dsv.Token) (string, bool) { return display.Token(t), usesRole(t, c.Path) })
 			if len(affected) > 0 {
 				q.App.Note("warning: these tokens lose the role %s for good, even if you create it again:\n  %s", c.Path, strings.Join(affected, "\n  "))
-				users = append(users, output.Some(len(affected), "token"))
+				users = append(users, output.Pluralize(len(affected), "token"))
 			}
 		}
 		if len(users) > 0 {

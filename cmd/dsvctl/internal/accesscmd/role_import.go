@@ -162,11 +162,11 @@ func (o *roleImport) write(ctx context.Context, a *cmdutil.App, result *vaultpol
 	if err != nil {
 		return err
 	}
-	defer file.Drop()
+	defer file.Discard()
 	if err := file.Commit(text); err != nil {
 		return err
 	}
-	a.Note("%s has %s, %s and %s. Next: dsvctl access apply %[1]s --dry-run", o.out, output.Some(len(result.File.Roles), "role"),
-		output.Some(len(result.File.Issuers), "issuer"), output.Some(len(result.File.Bindings), "binding"))
+	a.Note("%s has %s, %s and %s. Next: dsvctl access apply %[1]s --dry-run", o.out, output.Pluralize(len(result.File.Roles), "role"),
+		output.Pluralize(len(result.File.Issuers), "issuer"), output.Pluralize(len(result.File.Bindings), "binding"))
 	return nil
 }

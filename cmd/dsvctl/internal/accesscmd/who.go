@@ -159,7 +159,7 @@ func whoNote(r dsv.Rights, e dsv.RuleEffect) string {
 		notes = append(notes, e.Detail)
 	}
 	if !r.Expires.IsZero() {
-		notes = append(notes, "until "+output.When(r.Expires))
+		notes = append(notes, "until "+output.FormatTime(r.Expires))
 	}
 	return strings.Join(append(notes, r.Notes...), "; ")
 }

@@ -168,7 +168,7 @@ The token needs the audit right.
 func eventTable(w io.Writer, events []dsv.AuditEvent) {
 	output.Row(w, "TIME", "CALLER", "OPERATION", "SECRET", "VERSION", "OUTCOME", "COUNT", "FROM", "NODE", "NOTE")
 	for _, e := range events {
-		output.Row(w, output.When(e.Time), display.Caller(e.Caller, e.CallerName), string(e.Operation),
+		output.Row(w, output.FormatTime(e.Time), display.Caller(e.Caller, e.CallerName), string(e.Operation),
 			secretText(e.Namespace, e.Key, e.Summed), display.Version(e.Version), e.Outcome, strconv.FormatUint(e.Count, 10),
 			cmp.Or(e.Address, "-"), string(e.Gateway), cmp.Or(markText(e.Mark, e.Summed), e.Detail))
 	}

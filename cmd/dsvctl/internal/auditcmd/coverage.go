@@ -67,7 +67,7 @@ func union[T comparable](a, b []T) []T {
 func reportCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error {
 	if isComplete(c) {
 		if c.CompleteSince.After(since) {
-			a.Note("complete since %s", output.When(c.CompleteSince))
+			a.Note("complete since %s", output.FormatTime(c.CompleteSince))
 		}
 		return nil
 	}
@@ -84,7 +84,7 @@ func reportCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error 
 	case c.ReadsCompleteSince.IsZero():
 		a.Note("WARNING: the records of too many nodes are missing, so reads may be missing too")
 	default:
-		a.Note("WARNING: reads are known only since %s: look for earlier ones in your export", output.When(c.ReadsCompleteSince))
+		a.Note("WARNING: reads are known only since %s: look for earlier ones in your export", output.FormatTime(c.ReadsCompleteSince))
 	}
 	if !c.CompleteSince.IsZero() {
 		a.Note("nothing is missing with --since %s", c.CompleteSince.Add(time.Second).UTC().Format(time.RFC3339))
@@ -97,7 +97,7 @@ func warnOfGaps(a *cmdutil.App, gaps []dsv.AuditGap) {
 	expired := lists.FilterMap(gaps, func(g dsv.AuditGap) (time.Time, bool) { return g.Until.Time, g.Kind == dsv.AuditExpired })
 	if len(expired) > 0 {
 		until := dsv.Time{Time: slices.MaxFunc(expired, time.Time.Compare)}
-		a.Note("WARNING: records before %s have expired (audit.keep)", output.When(until))
+		a.Note("WARNING: records before %s have expired (audit.keep)", output.FormatTime(until))
 	}
 	causes := map[string]string{
 		dsv.AuditEnded:   "a disk was lost or set back, or the cluster was restored",
@@ -118,10 +118,10 @@ func warnOfGaps(a *cmdutil.App, gaps []dsv.AuditGap) {
 
 func periodText(g dsv.AuditGap) (text string) {
 	if !g.From.IsZero() {
-		text = " from " + output.When(g.From)
+		text = " from " + output.FormatTime(g.From)
 	}
 	if !g.Until.IsZero() {
-		text += " until " + output.When(g.Until)
+		text += " until " + output.FormatTime(g.Until)
 	}
 	return text
 }

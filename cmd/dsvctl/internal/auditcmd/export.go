@@ -57,7 +57,7 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 			return err
 		}
 		defer sink.Close()
-		if sink.After() != "" { // A time like 7d moves on, and would leave a gap after a long pause.
+		if sink.NextCursor() != "" { // A time like 7d moves on, and would leave a gap after a long pause.
 			f.Since = time.Time{}
 		}
 		e := &exporter{app: a, client: c, filter: f, sink: sink}
@@ -91,11 +91,11 @@ type exporter struct {
 // catchUp writes all audit records that the nodes have.
 func (e *exporter) catchUp(ctx context.Context) error {
 	for {
-		page, err := e.client.AuditRecords(ctx, e.filter, e.sink.After(), dsv.MaxList)
+		page, err := e.client.AuditRecords(ctx, e.filter, e.sink.NextCursor(), dsv.MaxList)
 		if err != nil {
 			return err
 		}
-		e.app.Waiting.End()
+		e.app.Waiting.Stop()
 		for _, gap := range page.Gaps {
 			e.lost = true
 			e.app.Note("WARNING: the export may lack records of %s. %s", gap.Node, problemText(gap))

@@ -114,7 +114,7 @@ func exposedTable(w io.Writer, reads []dsv.AuditUse) {
 			replace = "yes"
 		}
 		output.Row(w, secretText(r.Namespace, r.Key, r.Summed), display.Version(r.Version), cmp.Or(r.State, "unknown"),
-			replace, strconv.FormatUint(r.Count, 10), output.When(r.Last), cmp.Or(r.Caller, "-"), useNote(r))
+			replace, strconv.FormatUint(r.Count, 10), output.FormatTime(r.Last), cmp.Or(r.Caller, "-"), useNote(r))
 	}
 }
 

@@ -55,7 +55,7 @@ func readersTable(w io.Writer, reads []dsv.AuditUse) {
 			note = "read as " + r.Namespace + ":" + r.Key + ", " + note
 		}
 		output.Row(w, display.Caller(r.Caller, r.CallerName), display.Version(r.Version), strconv.FormatUint(r.Count, 10),
-			output.When(r.First), output.When(r.Last), note)
+			output.FormatTime(r.First), output.FormatTime(r.Last), note)
 	}
 }
 
@@ -165,7 +165,7 @@ start, and a new secret is listed until its first read.
 		err = a.Print(answer, func(w io.Writer) {
 			output.Row(w, "SECRET", "VERSION", "LAST READ")
 			for _, s := range unused {
-				output.Row(w, s.Namespace+":"+s.Key, display.Version(s.Version), output.When(s.LastRead))
+				output.Row(w, s.Namespace+":"+s.Key, display.Version(s.Version), output.FormatTime(s.LastRead))
 			}
 		})
 		if len(unused) > 0 {
@@ -176,7 +176,7 @@ start, and a new secret is listed until its first read.
 			return cmp.Or(err, incomplete)
 		}
 		if coverage.ReadsCompleteSince.After(since) {
-			a.Note("the records begin at %s", output.When(coverage.ReadsCompleteSince))
+			a.Note("the records begin at %s", output.FormatTime(coverage.ReadsCompleteSince))
 		}
 		return err
 	})

@@ -40,7 +40,7 @@ checked. The token needs the audit right for all namespaces.`,
 		if err := a.Print(result, func(w io.Writer) { chainTable(w, result.Chains) }); err != nil || problems == 0 {
 			return err
 		}
-		a.Note("%s: see docs/runbooks/audit-chain-broken.md", output.Some(problems, "problem"))
+		a.Note("%s: see docs/runbooks/audit-chain-broken.md", output.Pluralize(problems, "problem"))
 		return exit.Error(exit.Degraded)
 	})
 	cmd.Flags().Var(&since, "since", "ignore problems of older records, such as those of a disk that was lost")
@@ -51,7 +51,7 @@ func chainTable(w io.Writer, chains []dsv.AuditChain) {
 	output.Row(w, "NODE", "RECORDS", "SINCE", "WITNESSES", "RESULT")
 	for _, c := range chains {
 		line := func(result string) {
-			output.Row(w, string(c.Node), strconv.FormatUint(c.Records, 10), output.When(c.Since), cmp.Or(nodesText(c.Witnesses), "-"), result)
+			output.Row(w, string(c.Node), strconv.FormatUint(c.Records, 10), output.FormatTime(c.Since), cmp.Or(nodesText(c.Witnesses), "-"), result)
 		}
 		if len(c.Problems) == 0 {
 			line("ok")
@@ -67,5 +67,5 @@ func problemText(p dsv.AuditProblem) string {
 	if p.Time.IsZero() {
 		return text
 	}
-	return text + " (up to " + output.When(p.Time) + ")"
+	return text + " (up to " + output.FormatTime(p.Time) + ")"
 }

@@ -89,7 +89,7 @@ func (o *extractOptions) run(cmd *cobra.Command, list []string) error {
 		if err != nil {
 			return err
 		}
-		defer out.Drop()
+		defer out.Discard()
 	}
 	set, err := o.backupSet(ctx, backups)
 	defer func() {
@@ -100,7 +100,7 @@ func (o *extractOptions) run(cmd *cobra.Command, list []string) error {
 	if err != nil {
 		return err
 	}
-	o.app.Waiting.End() // The progress takes its place.
+	o.app.Waiting.Stop() // The progress takes its place.
 	if o.check {
 		return o.runCheck(ctx, set, sel)
 	}
@@ -228,13 +228,13 @@ func writeCheck(w io.Writer, r extract.Report) {
 		output.Row(w, "VERSION", "STATE", "FROM", "REBUILT")
 	}
 	for _, v := range r.History {
-		output.Row(w, fmt.Sprint(v.Version), v.State, output.When(v.ValidFrom), output.YesNo(v.Rebuilt))
+		output.Row(w, fmt.Sprint(v.Version), v.State, output.FormatTime(v.ValidFrom), output.YesNo(v.Rebuilt))
 	}
 	for _, f := range r.Findings {
 		output.Row(w, findingLine(f))
 	}
 	fmt.Fprintf(w, "rebuilt %s of %s, as of %s; %d lost\n",
-		output.Some(r.Rebuilt, "version"), output.Some(r.Secrets, "secret"), output.When(r.AsOf), r.Lost)
+		output.Pluralize(r.Rebuilt, "version"), output.Pluralize(r.Secrets, "secret"), output.FormatTime(r.AsOf), r.Lost)
 }
 
 func findingLine(f extract.Finding) string {
@@ -252,7 +252,7 @@ func (o *extractOptions) writeValues(ctx context.Context, set extract.Set, sel e
 	for _, s := range secrets {
 		defer s.Value.Wipe()
 		if !s.Expires.IsZero() && s.Expires.Before(time.Now()) {
-			o.app.Note("warning: version %d of %s has expired at %s", s.Version, s.Path, output.When(s.Expires))
+			o.app.Note("warning: version %d of %s has expired at %s", s.Version, s.Path, output.FormatTime(s.Expires))
 		}
 	}
 
@@ -264,11 +264,11 @@ func (o *extractOptions) writeValues(ctx context.Context, set extract.Set, sel e
 	if err := out.Commit(ctx, text.Reveal()); err != nil {
 		return err
 	}
-	what := output.Some(len(secrets), "secret") + " of " + sel.Namespace.String()
+	what := output.Pluralize(len(secrets), "secret") + " of " + sel.Namespace.String()
 	if !sel.Key.IsZero() {
 		what = fmt.Sprintf("version %d of %s", secrets[0].Version, sel)
 	}
-	o.app.Note("wrote %s, as of %s", what, output.When(r.AsOf))
+	o.app.Note("wrote %s, as of %s", what, output.FormatTime(r.AsOf))
 	// A version that is asked for by its number does not claim to be the newest.
 	if r.Has(extract.Lost, extract.Changed) || r.Has(extract.Behind) && o.version == 0 {
 		o.app.Note("WARNING: this may be incomplete or outdated: see the lines above")

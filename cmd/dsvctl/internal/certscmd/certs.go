@@ -28,7 +28,7 @@ func New(a *cmdutil.App) *cobra.Command {
 			return a.Print(list, func(w io.Writer) {
 				output.Row(w, "CERTIFICATE", "STATE", "ENDS", "FILE")
 				for _, c := range list {
-					output.Row(w, c.Who, c.State, output.When(c.Expires), c.Path)
+					output.Row(w, c.Who, c.State, output.FormatTime(c.Expires), c.Path)
 				}
 			})
 		})

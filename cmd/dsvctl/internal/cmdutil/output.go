@@ -10,7 +10,7 @@ import (
 
 // Write writes to standard output, after it has cleared the progress bar and ended the wait notice.
 func (a *App) Write(b []byte) error {
-	a.Waiting.End()
+	a.Waiting.Stop()
 	a.meter.Clear()
 	if _, err := a.Stdout.Write(b); err != nil {
 		return Usage("standard output: " + err.Error())
@@ -22,9 +22,9 @@ func (a *App) Write(b []byte) error {
 func (a *App) Note(format string, list ...any) {
 	switch p, isProgress := output.ProgressOf(list); {
 	case !isProgress:
-		a.meter.Aside(func() { output.Note(a.Stderr, format, list...) })
+		a.meter.WithBarHidden(func() { output.Note(a.Stderr, format, list...) })
 	case a.DrawsBars():
-		a.Waiting.End()
+		a.Waiting.Stop()
 		a.meter.Bar(a.Stderr, p)
 	default:
 		a.meter.Line(a.Stderr, p)

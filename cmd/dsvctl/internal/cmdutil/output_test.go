@@ -29,7 +29,7 @@ func TestJSONHasNoControlCharacters(t *testing.T) {
 		a.Settings.Output = form
 		const text = "a\u009b2J\x7f\u0085é"
 		var back string
-		if err := a.Print(text, nil); err != nil || output.Shown(out.String()) != out.String() {
+		if err := a.Print(text, nil); err != nil || output.Sanitize(out.String()) != out.String() {
 			t.Errorf("%s: %q, %v", form, &out, err)
 		} else if err := yaml.Unmarshal([]byte(out.String()), &back); back != text {
 			t.Errorf("%s is read back as %q, %v", form, back, err)

@@ -181,7 +181,7 @@ func (a *App) Client() (*client.Client, error) {
 	if showsWaitNotes(a) {
 		var noted sync.Once
 		cfg.Waiting = func(err error) {
-			a.Waiting.End()
+			a.Waiting.Stop()
 			noted.Do(func() { a.Note("%v\ntrying again; Ctrl-C ends it", err) })
 		}
 	}

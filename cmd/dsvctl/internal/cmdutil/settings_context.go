@@ -27,7 +27,7 @@ func loadContext(a *App, file Options) Options {
 	a.Getenv = s.Context.Env(a.Getenv)
 	s.CheckContext = sync.OnceValue(func() error {
 		noteIgnoredSettings(a)
-		run.PassContext(contexts.For(a.Getenv).ForChildren(s.Context, s.Project.Context), a.Getenv("DSV_FINGERPRINT"))
+		run.PassContext(contexts.For(a.Getenv).ChildContext(s.Context, s.Project.Context), a.Getenv("DSV_FINGERPRINT"))
 		return cmp.Or(projectErr, contextErr)
 	})
 
@@ -41,11 +41,11 @@ func loadContext(a *App, file Options) Options {
 }
 
 // ProtectionMemory returns the store in which the contexts remember this cluster's fingerprint and protected prefixes.
-func ProtectionMemory(a *App) *protection.Memory {
+func ProtectionMemory(a *App) *protection.Cache {
 	s := &a.Settings
-	return &protection.Memory{
+	return &protection.Cache{
 		File: contexts.For(a.Getenv), Addr: slices.Concat(s.Addr, s.Context.Addr), Note: a.Note,
-		Asks: s.Context.Name != "", Fingerprint: s.Fingerprint, PinnedBy: s.PinnedBy,
+		QueriesGateway: s.Context.Name != "", Fingerprint: s.Fingerprint, PinnedBy: s.PinnedBy,
 	}
 }
 

@@ -38,7 +38,7 @@ func loadLogin(a *App, file loginOptions) {
 	}
 	if saved := a.SavedLogins(); !a.NamesJWT() {
 		if login, found := saved.Load(); found {
-			s.AutoLogin = saved.AutoLogin(login.Through(a.Getenv("DSV_BINDING")))
+			s.AutoLogin = saved.AutoLogin(login.ForBinding(a.Getenv("DSV_BINDING")))
 			return
 		}
 	}

@@ -31,7 +31,7 @@ type projectSettings struct {
 // findProject reads the project file of the working directory.
 func (p *projectSettings) findProject(getenv func(string) string) (err error) {
 	p.trust = project.TrustOf(getenv)
-	if p.workDir, err = project.Here(); err != nil {
+	if p.workDir, err = project.WorkingDir(); err != nil {
 		return nil // A directory that was removed is in no project.
 	}
 	p.Project, p.ignored, err = p.trust.Find(p.workDir)
@@ -77,7 +77,7 @@ func (p *projectSettings) CheckTemplate(name string) error {
 	if p.explicit || name == "" || name == "-" {
 		return nil
 	}
-	other := p.trust.OtherOwner(p.workDir, name)
+	other := p.trust.OtherProject(p.workDir, name)
 	if other == "" {
 		return nil
 	}

@@ -129,7 +129,7 @@ func (d *contextAdder) checkSeparate(s *contexts.Set, e contexts.Export) error {
 }
 
 func (d *contextAdder) confirmTrust(ctx context.Context, e contexts.Export) error {
-	d.app.Waiting.End()
+	d.app.Waiting.Stop()
 	d.app.Note("%s", describeExport(e))
 	if !d.question.IsDue() {
 		return nil

@@ -125,7 +125,7 @@ func contextOfFlags(a *cmdutil.App, c contexts.Context, mode modeFlags) (context
 		if err != nil {
 			return c, err
 		}
-		if _, ofProcess, _ := outfile.Follow(*path); ofProcess || !info.Mode().IsRegular() {
+		if _, ofProcess, _ := outfile.Resolve(*path); ofProcess || !info.Mode().IsRegular() {
 			return c, cmdutil.Usage(*path + " is no file that a later command could read")
 		}
 		*path = disk.Abs(*path)

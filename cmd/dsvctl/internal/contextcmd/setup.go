@@ -57,11 +57,11 @@ func (s *setupRun) run(ctx context.Context) error {
 	if len(s.app.Flags.Addr) > 0 || s.app.Flags.CA != "" || s.app.Flags.TokenFile != "" {
 		return cmdutil.Usage("a project file holds no address, CA or token: save these with dsvctl context add, and give --context")
 	}
-	dir, err := project.Here()
+	dir, err := project.WorkingDir()
 	if err != nil {
 		return err
 	}
-	nearest := cmp.Or(project.Above(dir)...)
+	nearest := cmp.Or(project.FindFiles(dir)...)
 	hasSettings := cmp.Or(s.app.Flags.ContextFlag(), s.app.Flags.Namespace, s.envFile) != ""
 	trust := project.TrustOf(s.app.Getenv)
 	var f project.File
@@ -116,7 +116,7 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 	if err != nil {
 		return f, err
 	}
-	if other := trust.OtherOwner(dir, template); other != "" {
+	if other := trust.OtherProject(dir, template); other != "" {
 		return f, cmdutil.Usage(f.EnvFile + " belongs to the project " + other + ", so it cannot be the template of " + f.Path)
 	}
 	if s.app.Flags.ContextFlag() != "" {
@@ -152,7 +152,7 @@ func (s *setupRun) confirm(ctx context.Context, f project.File) error {
 	if s.yes {
 		return nil
 	}
-	s.app.Waiting.End()
+	s.app.Waiting.Stop()
 	s.app.Note("%s", output.Table(0, func(w io.Writer) { s.rows(w, f) }))
 	if !terminal.Is(s.app.Stdin) {
 		return cmdutil.Usage("to accept these settings, give --yes")

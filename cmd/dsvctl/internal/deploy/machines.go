@@ -32,7 +32,7 @@ func SSHFlag(a *cmdutil.App, c *cobra.Command) func() machine.SSH {
 // ThisMachine returns the machine below root, which reports its steps on standard output.
 func ThisMachine(a *cmdutil.App, root string) (*machine.Machine, error) {
 	return machine.At(root, func(format string, list ...any) {
-		fmt.Fprintln(a.Steps(), output.Shown(fmt.Sprintf(format, list...)))
+		fmt.Fprintln(a.Steps(), output.Sanitize(fmt.Sprintf(format, list...)))
 	})
 }
 
@@ -93,7 +93,7 @@ func (d Delivery) advice(failed []string) string {
 
 // Deliver sends to all machines at once, and continues if some fail. It sends nothing unless each has an archive.
 func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.Machine) error {
-	a.Waiting.End()
+	a.Waiting.Stop()
 	var archives [][]byte
 	for _, m := range machines {
 		archive, err := d.Archive(m)
@@ -114,7 +114,7 @@ func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.M
 			out = nil
 		}
 		for line := range strings.Lines(string(out)) {
-			fmt.Fprintf(a.Steps(), "%s: %s\n", m.Host, output.Shown(strings.TrimSpace(line)))
+			fmt.Fprintf(a.Steps(), "%s: %s\n", m.Host, output.Sanitize(strings.TrimSpace(line)))
 		}
 		if err != nil {
 			a.Note("%s: FAILED: %v", m.Host, err)
@@ -125,7 +125,7 @@ func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.M
 		return ctx.Err()
 	}
 
-	a.Note("%d of %s failed. Mend that, and %s", len(failed), output.Some(len(machines), "machine"), d.advice(failed))
+	a.Note("%d of %s failed. Mend that, and %s", len(failed), output.Pluralize(len(machines), "machine"), d.advice(failed))
 	if len(failed) == len(machines) {
 		return exit.Error(exit.Unavailable)
 	}

@@ -46,7 +46,7 @@ func Token(t dsv.Token) string {
 	if t.Expires.IsZero() {
 		return fmt.Sprintf("token %s (%s), which never expires", t.Name, t.ID)
 	}
-	return fmt.Sprintf("token %s (%s), until %s", t.Name, t.ID, output.When(t.Expires))
+	return fmt.Sprintf("token %s (%s), until %s", t.Name, t.ID, output.FormatTime(t.Expires))
 }
 
 // IdentityRows writes a caller's identity and rules as the rows of a table.
@@ -76,7 +76,7 @@ func Expiry(t dsv.Time) string {
 	if t.IsZero() {
 		return "never"
 	}
-	return output.When(t) + " (in " + parse.FormatDuration(time.Until(t.Time).Round(time.Second)) + ")"
+	return output.FormatTime(t) + " (in " + parse.FormatDuration(time.Until(t.Time).Round(time.Second)) + ")"
 }
 
 // DomainLines says what the loss of each failure domain would cost.

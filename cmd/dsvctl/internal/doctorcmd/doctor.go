@@ -76,7 +76,7 @@ func checkCluster(ctx context.Context, a *cmdutil.App, dir string, hosts []strin
 	}
 	reports := doctor.Cluster(ctx, r.OperatorConfig(), ssh, deploy.HostsOf(machines))
 	workstation := &reports[0]
-	workstation.Results = append(workstation.Results, doctor.JudgeDomains(r.Domains())...)
+	workstation.Results = append(workstation.Results, doctor.EvaluateDomains(r.Domains())...)
 	return reports, nil
 }
 
@@ -139,7 +139,7 @@ func printReports(a *cmdutil.App, reports []doctor.Report, verbose bool) error {
 				}
 			}
 		}
-		output.Row(w, output.Some(len(failures), "failure")+", "+output.Some(len(warnings), "warning"))
+		output.Row(w, output.Pluralize(len(failures), "failure")+", "+output.Pluralize(len(warnings), "warning"))
 	})
 	if err == nil && len(failures) > 0 {
 		return exit.Error(exit.Degraded)

@@ -52,12 +52,12 @@ access is denied; 5 a secret exists already.`,
 			return err
 		}
 		if o.strict && err == nil {
-			err = secretio.WithOutcome(run.Try(cmd.Context(), c, e, o.allow), "dsvctl run would refuse it")
+			err = secretio.WithOutcome(run.DryRun(cmd.Context(), c, e, o.allow), "dsvctl run would refuse it")
 		} else {
 			a.NoteLines("WARNING: dsvctl run would refuse", run.Faults(e, o.allow))
 			warnOfUncheckedLines(a, e.Parsed)
 		}
-		a.NoteLines("WARNING", e.Parsed.Glued())
+		a.NoteLines("WARNING", e.Parsed.GluedReferences())
 		printErr := a.Print(map[string]any{"references": append([]dsv.Reference{}, got.References...)}, func(out io.Writer) {
 			output.Row(out, "LINE", "REFERENCE", "STATE", "VERSION")
 			for _, r := range got.References {

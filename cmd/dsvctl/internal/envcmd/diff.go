@@ -108,7 +108,7 @@ func (o *diffOptions) sides(ctx context.Context, a *cmdutil.App, c *client.Clien
 	case len(next.file.Parsed.References()) == 0:
 		err = cmdutil.Usage(next.file.Name + " has no secret(), so it was the same at any time: name a template before it")
 	default:
-		old.file, err = resolve.Parse(next.file.Name, next.file.Was, next.file.Options)
+		old.file, err = resolve.Parse(next.file.Name, next.file.Original, next.file.Options)
 	}
 	if err != nil {
 		return nil, nil, err

@@ -54,7 +54,7 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.` + storingL
 		if err != nil {
 			return err
 		}
-		a.Waiting.End()
+		a.Waiting.Stop()
 		run.SurviveSignals() // The folder must be removed in any case.
 		dir, err := run.PrivateDir(a.Getenv, o.tempDir, "dsv-")
 		if err != nil {
@@ -67,7 +67,7 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.` + storingL
 		}
 		commit := func(file *outfile.File, template []byte) error { return commitTemplate(a, file, template) }
 		for {
-			err := run.Editor(a.Getenv, path, a.Streams())
+			err := run.OpenEditor(a.Getenv, path, a.Streams())
 			text, unread := textfile.Read(path)
 			ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // an earlier Ctrl-C was meant for the editor
 			defer stop()

@@ -108,7 +108,7 @@ func (o *encryptOptions) encrypt(cmd *cobra.Command, a *cmdutil.App, c *client.C
 	default:
 		a.Note("nothing is stored: %s has no enc(), and plain values are stored only with --all or --only", e.Name)
 	}
-	if faults := envplan.Unfit(e, plan.Template, cmd.Flags().Changed("all")); len(faults) > 0 {
+	if faults := envplan.RunFaults(e, plan.Template, cmd.Flags().Changed("all")); len(faults) > 0 {
 		return dotenv.Refusal(e.Name, faults)
 	}
 	if err := o.approve(cmd.Context(), a, c, e, plan); err != nil {
@@ -118,7 +118,7 @@ func (o *encryptOptions) encrypt(cmd *cobra.Command, a *cmdutil.App, c *client.C
 	if err != nil {
 		return err
 	}
-	defer file.Drop()
+	defer file.Discard()
 	writes, err := e.Store(cmd.Context(), c, a.Note, plan)
 	if err != nil {
 		return err
@@ -127,8 +127,8 @@ func (o *encryptOptions) encrypt(cmd *cobra.Command, a *cmdutil.App, c *client.C
 	if file != nil {
 		name = file.Name()
 	}
-	envplan.TellRest(a.Note, name, plan.Template, plan.Stores)
-	if e.Name != "-" && !outfile.Same(name, e.Name) && !bytes.Equal(plan.Template, e.Was) {
+	envplan.WarnOfReadable(a.Note, name, plan.Template, plan.Stores)
+	if e.Name != "-" && !outfile.Same(name, e.Name) && !bytes.Equal(plan.Template, e.Original) {
 		a.Note("%s was not changed, and the values in it can still be read: --in-place changes it", e.Name)
 	}
 	if file == nil {

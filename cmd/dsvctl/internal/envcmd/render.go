@@ -118,11 +118,13 @@ func (o *envRenderOptions) fetch(ctx context.Context, a *cmdutil.App, c *client.
 		_, err := e.Resolve(ctx, c, a.Note, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: true})
 		return err
 	}
-	file, err := o.offline.Open(a, &o.ReadOptions, fallback.Subject{Template: e.Was}, e.Name, o.out.Name, o.template.Out)
+	file, err := o.offline.Open(a, &o.ReadOptions, fallback.Subject{Template: e.Original}, e.Name, o.out.Name, o.template.Out)
 	if err != nil {
 		return err
 	}
-	fetch := func(ctx context.Context) (resolve.Answer, error) { return e.Ask(ctx, c, a.Note, e.Parsed.References()) }
+	fetch := func(ctx context.Context) (resolve.Answer, error) {
+		return e.FetchAnswer(ctx, c, a.Note, e.Parsed.References())
+	}
 	return file.Read(ctx, fetch, e.Restore)
 }
 
@@ -149,7 +151,7 @@ func (o *envRenderOptions) render(
 		return dotenv.Refusal(e.Name, faults)
 	}
 	defer clear(rendered)
-	if err := o.template.LosesNothing(o.out.Name, rendered, plan.Template); err != nil {
+	if err := o.template.CheckNoLoss(o.out.Name, rendered, plan.Template); err != nil {
 		return err
 	}
 	if err := o.approve(cmd.Context(), a, c, e, plan); err != nil {
@@ -159,19 +161,19 @@ func (o *envRenderOptions) render(
 	if err != nil {
 		return err
 	}
-	defer template.Drop()
+	defer template.Discard()
 	file, err := o.out.Prepare(cmd.Context(), len(rendered))
 	if err != nil {
 		return err
 	}
-	defer file.Drop()
+	defer file.Discard()
 	if e.Stores() { // only now that all else is known to work
 		if _, err := e.Store(cmd.Context(), c, a.Note, plan); err != nil {
 			return err
 		}
 	}
 	if template != nil {
-		envplan.TellRest(a.Note, template.Name(), plan.Template, plan.Stores)
+		envplan.WarnOfReadable(a.Note, template.Name(), plan.Template, plan.Stores)
 		if err := commitTemplate(a, template, plan.Template); err != nil {
 			return err
 		}
@@ -201,9 +203,9 @@ func warnOfRenderedLines(a *cmdutil.App, e *resolve.File, rendered []byte, to do
 	if to == (dotenv.Dialect{}) {
 		secretio.NoteAmbiguousLines(a, rendered)
 	} else {
-		a.NoteLines("note", full.TwoWays(to))
+		a.NoteLines("note", full.Ambiguous(to))
 	}
-	a.NoteLines("WARNING", append(full.Glued(), e.Parsed.TooEarly()...))
+	a.NoteLines("WARNING", append(full.GluedReferences(), e.Parsed.ForwardReferenceFaults()...))
 }
 
 // maskResolved tells the runner of GitHub Actions to hide the values in its log, which else shows

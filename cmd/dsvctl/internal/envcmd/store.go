@@ -59,7 +59,7 @@ func (s *storeOptions) planner(a *cmdutil.App) *envplan.Planner {
 		return dsv.Secret{}, false, nil
 	}
 	return &envplan.Planner{
-		Literal: s.literal, AllowEmpty: s.AllowEmpty, Guard: s.Guard(a), Note: a.Note, Deliberate: s.isGivenByFlag, Missing: missing,
+		Literal: s.literal, AllowEmpty: s.AllowEmpty, Guard: s.Guard(a), Note: a.Note, IsExplicit: s.isGivenByFlag, Missing: missing,
 	}
 }
 
@@ -83,7 +83,7 @@ func (s *storeOptions) approve(ctx context.Context, a *cmdutil.App, c *client.Cl
 	if err != nil || len(replaced) < 2 {
 		return err
 	}
-	a.Waiting.End()
+	a.Waiting.Stop()
 	return s.question.Ask(e.NS.String(), "this replaces %d values in %s of %s: %s", len(replaced), e.NS, a.ClusterName(), strings.Join(replaced, ", "))
 }
 

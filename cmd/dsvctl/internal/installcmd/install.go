@@ -75,7 +75,7 @@ machines have failed; 7 all have, or the brokers are not ready.`,
 }
 
 func installHere(ctx context.Context, a *cmdutil.App, file, root string, o machine.Options) error {
-	a.Waiting.End()
+	a.Waiting.Stop()
 	b, err := waiting.Await(ctx, func() (*bundle.Bundle, error) { return deploy.ReadBundle(a, file) })
 	if err != nil {
 		return err

@@ -51,7 +51,7 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	if err != nil {
 		return err
 	}
-	in.app.Waiting.End()
+	in.app.Waiting.Stop()
 	hosts := deploy.HostsOf(machines)
 	switch {
 	case (in.formatBroker || in.restartBrokers) && len(steps.Brokers) == 0:
@@ -119,6 +119,6 @@ func (in *remoteInstall) rollout(r *setup.Directory) (*rollout.Rollout, error) {
 		},
 		AwaitHealthy: func(ctx context.Context) error { return rollout.AwaitHealthy(ctx, r, logStep) },
 		Timeout:      cmp.Or(in.app.Flags.Timeout, rollout.DefaultTimeout),
-		Say:          logStep,
+		Printf:       logStep,
 	}, nil
 }

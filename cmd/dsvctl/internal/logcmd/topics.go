@@ -34,7 +34,7 @@ brokers run.`,
 	}
 	newest := c.Flags().Bool("newest", false, "if nothing proves which broker is right, take the one that has followed the later leader")
 	clusterdir.Command(a, c, func(r *setup.Directory, _ []string) error {
-		a.Waiting.End()
+		a.Waiting.Stop()
 		ctx, cancel := context.WithTimeout(c.Context(), cmp.Or(a.Flags.Timeout, logadmin.ElectionTimeout))
 		defer cancel()
 		return logadmin.Elect(ctx, r, *newest)

@@ -67,7 +67,7 @@ func (p jwtPart) write(w io.Writer, title string) {
 		value := string(p[name])
 		seconds, err := strconv.ParseInt(value, 10, 64)
 		if err == nil && slices.Contains([]string{"exp", "iat", "nbf"}, name) {
-			value = output.When(dsv.Time{Time: time.Unix(seconds, 0)})
+			value = output.FormatTime(dsv.Time{Time: time.Unix(seconds, 0)})
 		}
 		output.Row(w, "  "+name, value)
 	}

@@ -150,7 +150,7 @@ func (l *loginRun) revokeReplaced(ctx context.Context, old savedlogin.Entry) {
 			err = c.RevokeSelf(ctx)
 		}
 		if err != nil && dsv.KindOf(err) != dsv.KindUnauthenticated {
-			l.app.Note("WARNING: the earlier login is not revoked, so a copy of its token works until %s: %v", output.When(old.Login.Expires), err)
+			l.app.Note("WARNING: the earlier login is not revoked, so a copy of its token works until %s: %v", output.FormatTime(old.Login.Expires), err)
 		}
 	}
 	if err := l.app.SavedLogins().RevokeRefreshToken(ctx, old); err != nil {
@@ -164,7 +164,7 @@ func describeLogin(l dsv.Login) string {
 	if len(l.Roles) > 1 {
 		roles = "the roles " + strings.Join(l.Roles, ", ")
 	}
-	return "as " + l.Name + " through " + strings.Join(paths, " and ") + ", with " + roles + " until " + output.When(l.Expires)
+	return "as " + l.Name + " through " + strings.Join(paths, " and ") + ", with " + roles + " until " + output.FormatTime(l.Expires)
 }
 
 // chooseMethod takes what the flags leave open from the configuration, and then from the last login. The provider never
@@ -242,7 +242,7 @@ func (l *loginRun) loginAtProvider(ctx context.Context) (dsv.Secret, error) {
 	if !l.explain && !l.printToken {
 		l.app.SavedLogins().RevokeBeforeLogin(ctx, l.method.Provider.URL)
 	}
-	l.app.Waiting.End() // From here on, the command waits for the user.
+	l.app.Waiting.Stop() // From here on, the command waits for the user.
 	var tokens oidc.Tokens
 	if l.device {
 		tokens, err = provider.Device(ctx, func(url, code string) {
@@ -258,5 +258,5 @@ func (l *loginRun) loginAtProvider(ctx context.Context) (dsv.Secret, error) {
 
 func (l *loginRun) openBrowser(url string) {
 	l.app.Note("Log in at\n  %s\nIf this machine has no browser, use dsvctl login --device", url)
-	run.Browser(l.app.Getenv, url)
+	run.OpenBrowser(l.app.Getenv, url)
 }

@@ -70,7 +70,7 @@ func OnlyToken(name string, ids []string) (string, error) {
 	case 1:
 		return ids[0], nil
 	}
-	return "", cmdutil.Usage(output.Some(len(ids), "token") + " are named " + name + ": name one by its id: " + strings.Join(ids, ", "))
+	return "", cmdutil.Usage(output.Pluralize(len(ids), "token") + " are named " + name + ": name one by its id: " + strings.Join(ids, ", "))
 }
 
 // HasExpired reports whether a token has expired by this machine's clock.

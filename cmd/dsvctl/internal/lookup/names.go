@@ -70,7 +70,7 @@ func WarnOfHidden(a *cmdutil.App, view protection.View, tree string) {
 func OnlyLive(a *cmdutil.App, names []dsv.Name) []dsv.Name {
 	return slices.DeleteFunc(names, func(n dsv.Name) bool {
 		if n.Deleted && !n.Expires.IsZero() {
-			a.Note("WARNING: %s:%s is left out: it has expired at %s", n.Namespace, n.Key, output.When(n.Expires))
+			a.Note("WARNING: %s:%s is left out: it has expired at %s", n.Namespace, n.Key, output.FormatTime(n.Expires))
 		}
 		return n.Deleted
 	})

@@ -210,7 +210,7 @@ func confirmMountPurge(ctx context.Context, a *cmdutil.App, c *client.Client, pa
 	if err != nil {
 		return err
 	}
-	a.Note("this purges %s in and below %s, whichever API wrote them; --keep-secrets purges none", output.Some(len(shown), "secret"), path)
+	a.Note("this purges %s in and below %s, whichever API wrote them; --keep-secrets purges none", output.Pluralize(len(shown), "secret"), path)
 	if err := prompt.ConfirmLoss(ctx, a, "purging the secrets of a mount", path, yes); err != nil || yes {
 		return err
 	}

@@ -111,7 +111,7 @@ shards that a node is missing.`,
 		return a.Print(s.Members, func(w io.Writer) {
 			output.Row(w, "NODE", "STATE", "PARTITIONS", "TAKES OVER", "SHARDS", "MISSING", "ADDR")
 			for _, m := range s.Members {
-				output.Row(w, string(m.Node), m.State, fmt.Sprint(m.Owns), fmt.Sprint(m.Inherits), output.Count(m.Shards), output.Count(m.Holes), m.Addr)
+				output.Row(w, string(m.Node), m.State, fmt.Sprint(m.Owns), fmt.Sprint(m.Inherits), output.FormatCount(m.Shards), output.FormatCount(m.Holes), m.Addr)
 			}
 			display.DomainLines(w, s.Domains)
 			for _, warning := range s.Warnings {

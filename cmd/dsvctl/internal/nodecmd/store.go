@@ -87,7 +87,7 @@ func verificationTable(w io.Writer, all []verification) {
 		if v.Differences > 0 {
 			result = fmt.Sprintf("%d mended: see docs/runbooks/cache-drift.md", v.Differences)
 		}
-		output.Row(w, string(v.Node), strconv.Itoa(v.Settings), fmt.Sprintf("%.1fms", v.Took), output.When(v.Next), result)
+		output.Row(w, string(v.Node), strconv.Itoa(v.Settings), fmt.Sprintf("%.1fms", v.Took), output.FormatTime(v.Next), result)
 		for _, d := range v.Drift {
 			output.Row(w, "", "", "", "", fmt.Sprintf("%s: %s %s", d.Kind, d.Type, d.ID))
 		}

@@ -39,5 +39,5 @@ func (q *Question) Ask(name, effect string, list ...any) error {
 	if !q.IsDue() {
 		return nil
 	}
-	return ConfirmName(q.cmd.Context(), q.App, output.Shown(fmt.Sprintf(effect, list...)), output.Shown(name), false)
+	return ConfirmName(q.cmd.Context(), q.App, output.Sanitize(fmt.Sprintf(effect, list...)), output.Sanitize(name), false)
 }

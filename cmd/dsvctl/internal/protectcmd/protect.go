@@ -101,7 +101,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Directory, list []str
 	defer clear(key)
 	p, err := protect.Add(ctx, r, key, prefixes, func(added dsv.Protected) error {
 		losses, err := o.losses(ctx, r, added)
-		o.app.Waiting.End()
+		o.app.Waiting.Stop()
 		if err := o.checkRotationRecords(ctx, r, added); err != nil {
 			return err
 		}
@@ -117,7 +117,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Directory, list []str
 	if err != nil {
 		return none, err
 	}
-	memory := protection.Memory{File: contexts.For(o.app.Getenv), Addr: r.Endpoints()}
+	memory := protection.Cache{File: contexts.For(o.app.Getenv), Addr: r.Endpoints()}
 	memory.Learn(p.Prefixes)
 	o.app.Note("Give each client the fingerprint, and a token from dsvctl token create --end-to-end.")
 	o.noteSeenValues(prefixes)

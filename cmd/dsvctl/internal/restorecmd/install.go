@@ -25,7 +25,7 @@ func (o *restoreOptions) runInstall(ctx context.Context) error {
 		return err
 	}
 	defer clear(key)
-	o.app.Waiting.End()
+	o.app.Waiting.Stop()
 	dir, err := restore.Open(restore.Options{Options: o.Options, Backups: o.Restore, Practice: o.Practice}, key, o.app.Steps())
 	if err != nil {
 		return err
@@ -54,7 +54,7 @@ func (o *restoreOptions) runInstall(ctx context.Context) error {
 		Machines:  machines,
 		Rollout:   *steps,
 		Confirm:   func() error { return o.confirm(deploy.HostsOf(dir.Machines())) },
-		Say:       func(format string, list ...any) { fmt.Fprintf(o.app.Steps(), format+"\n", list...) },
+		Printf:    func(format string, list ...any) { fmt.Fprintf(o.app.Steps(), format+"\n", list...) },
 	}
 	return r.Run(ctx)
 }
@@ -73,7 +73,7 @@ func (m restoreMachines) Inspect(ctx context.Context, host string) (machine.Insp
 	}
 	defer clear(archive)
 	in, err := m.ssh.Inspect(ctx, host, archive)
-	in.Obstacles = lists.Map(in.Obstacles, output.Shown)
+	in.Obstacles = lists.Map(in.Obstacles, output.Sanitize)
 	return in, err
 }
 

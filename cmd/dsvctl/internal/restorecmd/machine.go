@@ -40,7 +40,7 @@ func onThisMachine(a *cmdutil.App, c *cobra.Command, run func(*machine.Machine, 
 	c.Hidden = true
 	root := c.Flags().String("root", "/", "directory that stands for the machine")
 	c.RunE = func(_ *cobra.Command, list []string) error {
-		a.Waiting.End()
+		a.Waiting.Stop()
 		m, err := deploy.ThisMachine(a, *root)
 		if err != nil {
 			return err

@@ -136,7 +136,7 @@ func stateText(r rotate.Result) string { return strings.ReplaceAll(r.State, "_",
 func rotationTable(w io.Writer, report rotate.Report) {
 	output.Row(w, "SECRET", "STATE", "VERSION", "NEXT")
 	for _, r := range report.Secrets {
-		output.Row(w, r.Secret, stateText(r), display.Version(r.Version), output.When(r.Next))
+		output.Row(w, r.Secret, stateText(r), display.Version(r.Version), output.FormatTime(r.Next))
 	}
 }
 
@@ -179,7 +179,7 @@ func noteResult(a *cmdutil.App, r rotate.Result) {
 	}
 	for _, use := range r.Readers {
 		a.Note("warning: %s: %s has read version %d and no later one, last at %s. It may use that password, %s",
-			r.Secret, display.Caller(use.Caller, use.CallerName), use.Version, output.When(use.Last), consequence)
+			r.Secret, display.Caller(use.Caller, use.CallerName), use.Version, output.FormatTime(use.Last), consequence)
 	}
 	for _, warning := range r.Warnings {
 		a.Note("warning: %s: %s", r.Secret, warning)

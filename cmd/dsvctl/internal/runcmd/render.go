@@ -117,7 +117,7 @@ func (r *renderer) checkFlags(a *cmdutil.App, template string) error {
 
 func (r *renderer) load(ctx context.Context, a *cmdutil.App, name string) error {
 	in := secretio.InputOptions{AllowEmpty: true} // An empty template gets a better error below.
-	saved, err := in.Input(ctx, a, name, "a template", resolve.MaxFile)
+	saved, err := in.Input(ctx, a, name, "a template", resolve.MaxFileSize)
 	if err != nil {
 		return err
 	}
@@ -148,15 +148,15 @@ func (r *renderer) load(ctx context.Context, a *cmdutil.App, name string) error 
 }
 
 // fetcher returns the call that reads the template's secrets into the scope.
-func (r *renderer) fetcher(a *cmdutil.App, c *client.Client) fallback.Ask {
+func (r *renderer) fetcher(a *cmdutil.App, c *client.Client) fallback.FetchFunc {
 	return func(ctx context.Context) (resolve.Answer, error) {
-		return r.scope.Ask(ctx, c, a.Note, r.template.References())
+		return r.scope.FetchAnswer(ctx, c, a.Note, r.template.References())
 	}
 }
 
 // fill returns the text with the values that were read, and wipes these.
 func (r *renderer) fill(ctx context.Context, a *cmdutil.App) ([]byte, error) {
-	defer r.scope.Forget()
+	defer r.scope.Wipe()
 	values, faults := r.template.Values(r.scope.Lookup)
 	if len(faults) > 0 {
 		return nil, r.scope.Refuse(faults)
@@ -168,7 +168,7 @@ func (r *renderer) fill(ctx context.Context, a *cmdutil.App) ([]byte, error) {
 	if err == nil && len(faults) > 0 {
 		return nil, r.scope.Refuse(faults)
 	}
-	if warnings := r.template.Doubts(values); err == nil && !slices.Equal(warnings, r.warnings) {
+	if warnings := r.template.ReaderWarnings(values); err == nil && !slices.Equal(warnings, r.warnings) {
 		a.NoteLines("WARNING", warnings)
 		r.warnings = warnings
 	}
@@ -184,13 +184,13 @@ func (r *renderer) run(ctx context.Context, a *cmdutil.App, c *client.Client) er
 	if err != nil {
 		return err
 	}
-	if names := (run.Supply{}).WithToken(c); len(names) > 0 && r.command != "" {
+	if names := (run.Inputs{}).VariablesWithToken(c); len(names) > 0 && r.command != "" {
 		a.Note("WARNING: the command of --exec gets dsvctl's token in %s, and so all its rights: unset that", strings.Join(names, ", "))
 	}
 	var changes <-chan []byte
 	if r.watch {
 		f := run.Follower[[]byte]{
-			Current: text, Equal: bytes.Equal, Splay: r.splay, Stale: r.out.Name + " keeps the values that it has",
+			Current: text, Equal: bytes.Equal, Splay: r.splay, StaleNote: r.out.Name + " keeps the values that it has",
 			Read: func(ctx context.Context, notes io.Writer) ([]byte, error) {
 				if err := r.fallback.Renew(ctx, r.fetcher(a.WithStderr(notes), c)); err != nil {
 					return nil, err
@@ -208,7 +208,7 @@ func (r *renderer) run(ctx context.Context, a *cmdutil.App, c *client.Client) er
 	if err := secretio.WriteOut(ctx, a, &r.out, text); err != nil {
 		return err
 	}
-	a.Waiting.End()
+	a.Waiting.Stop()
 	if !r.watch {
 		return r.notify(ctx, a)
 	}

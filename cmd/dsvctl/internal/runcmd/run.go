@@ -150,7 +150,7 @@ func (r *runner) load(ctx context.Context, a *cmdutil.App, c *client.Client) err
 		if r.template, err = r.RunFile(ctx, a, c, name, r.only); err != nil {
 			return err
 		}
-		subject.Template = r.template.Was
+		subject.Template = r.template.Original
 	}
 	r.fallback, err = r.offline.Open(a, &r.ReadOptions, subject, name)
 	return err
@@ -167,7 +167,7 @@ func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, pas
 			}
 		}
 		e.InUse = r.inUse
-		return run.Ask(ctx, c, a.Note, e, r.allow)
+		return run.Fetch(ctx, c, a.Note, e, r.allow)
 	}
 	restore := func(earlier resolve.Answer) (err error) {
 		if r.template == nil {
@@ -186,7 +186,7 @@ func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, pas
 }
 
 func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv []string) error {
-	if _, err := run.Find(argv, run.Supply{}); err != nil && !slices.Contains(r.allow, "PATH") { // No secret is read in vain.
+	if _, err := run.Find(argv, run.Inputs{}); err != nil && !slices.Contains(r.allow, "PATH") { // No secret is read in vain.
 		return err
 	}
 	if err := r.load(ctx, a, c); err != nil {
@@ -205,11 +205,11 @@ func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv
 		}
 		defer remove()
 	}
-	first, err := run.Fill(a.Note, e, dir)
+	first, err := run.BuildInputs(a.Note, e, dir)
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
-	for _, name := range first.WithToken(c) {
+	for _, name := range first.VariablesWithToken(c) {
 		if !slices.Contains(r.allow, name) {
 			a.Note("WARNING: the program gets dsvctl's token in %[1]s, and so all its rights: unset that, or give --allow %[1]s if it is meant", name)
 		}
@@ -222,7 +222,7 @@ func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv
 		return program.Replace(first)
 	}
 	s := run.Supervisor{
-		Program: program, Streams: a.Streams(), Supply: first, Reload: run.SignalNamed(r.signal), Grace: r.grace, Note: a.Note,
+		Program: program, Streams: a.Streams(), Inputs: first, Reload: run.SignalNamed(r.signal), Grace: r.grace, Note: a.Note,
 		Mask: r.mask,
 	}
 	if r.watch {
@@ -232,30 +232,30 @@ func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv
 		}
 		defer stop()
 	}
-	a.Waiting.End()
+	a.Waiting.Stop()
 	code, err := s.Run(ctx)
 	return cmp.Or(err, error(exit.Error(code)))
 }
 
 // follower keeps the supply of e current.
-func (r *runner) follower(a *cmdutil.App, c *client.Client, e *resolve.File, first run.Supply, dir string) *run.Follower[run.Supply] {
+func (r *runner) follower(a *cmdutil.App, c *client.Client, e *resolve.File, first run.Inputs, dir string) *run.Follower[run.Inputs] {
 	passed := e // the last file whose values the program has got
-	read := func(ctx context.Context, notes io.Writer) (run.Supply, error) {
+	read := func(ctx context.Context, notes io.Writer) (run.Inputs, error) {
 		a := a.WithStderr(notes)
 		now, err := r.read(ctx, a, c, passed)
 		if err != nil {
-			return run.Supply{}, secretio.WithOutcome(err, notRestarted)
+			return run.Inputs{}, secretio.WithOutcome(err, notRestarted)
 		}
 		sources := now.Sources(now.Parsed.References())
-		next, err := run.Fill(a.Note, now, dir)
+		next, err := run.BuildInputs(a.Note, now, dir)
 		if err = cmp.Or(next.CheckAfter(first), err); err == nil {
 			passed = now
 			r.inUse = sources
 		}
 		return next, secretio.WithOutcome(err, notRestarted)
 	}
-	return &run.Follower[run.Supply]{
-		Current: first, Read: read, Equal: run.Supply.Equal, Splay: r.splay, Stale: run.KeepsValues, Note: a.Note, Report: a.ShowError,
+	return &run.Follower[run.Inputs]{
+		Current: first, Read: read, Equal: run.Inputs.Equal, Splay: r.splay, StaleNote: run.KeepsValuesNote, Note: a.Note, Report: a.ShowError,
 		Fallback: r.fallback, Secrets: e.Secrets(e.Parsed.References()),
 	}
 }

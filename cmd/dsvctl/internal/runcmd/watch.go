@@ -64,8 +64,8 @@ func (o *watchOptions) watch(ctx context.Context, a *cmdutil.App, w *run.Watcher
 	if err := w.Start(ctx); err != nil {
 		return err
 	}
-	a.Waiting.End()
-	if names := (run.Supply{}).WithToken(w.Client); len(names) > 0 && o.command != "" {
+	a.Waiting.Stop()
+	if names := (run.Inputs{}).VariablesWithToken(w.Client); len(names) > 0 && o.command != "" {
 		a.Note("WARNING: the command of --exec gets dsvctl's token in %s, and so all its rights: unset that", strings.Join(names, ", "))
 	}
 	lookup.NoteLeftOut(ctx, a, w.Client, w.Namespace.String(), o.recursive)
@@ -96,7 +96,7 @@ func printChange(a *cmdutil.App, change run.Change) error {
 		}
 		return a.Write(append([]byte("---\n"), document...))
 	}
-	line := fmt.Sprintf("%s %s %s:%s", output.When(change.Time), change.Event, cmp.Or(change.Namespace, "/"), change.Key)
+	line := fmt.Sprintf("%s %s %s:%s", output.FormatTime(change.Time), change.Event, cmp.Or(change.Namespace, "/"), change.Key)
 	if change.Version > 0 {
 		line += fmt.Sprintf(" version %d", change.Version)
 	}

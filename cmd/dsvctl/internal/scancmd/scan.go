@@ -62,7 +62,7 @@ Exit codes: 0 clean; 5 found; 6 nothing found, but a secret or file was not read
 		if err != nil {
 			return err
 		}
-		a.Waiting.End()
+		a.Waiting.Stop()
 		if err := scanInputs(cmd.Context(), a, scan, inputs); err != nil {
 			return err
 		}
@@ -110,7 +110,7 @@ func (o scanOptions) prepare(ctx context.Context, c *client.Client, namespaces [
 	var all []leaks.Version
 	for _, ns := range namespaces {
 		reader.AllowEmpty = areLayers && len(all) > 0
-		versions, err := reader.Namespace(ctx, strings.Trim(ns, "/"), o.recursive, o.old)
+		versions, err := reader.ReadNamespace(ctx, strings.Trim(ns, "/"), o.recursive, o.old)
 		if err != nil {
 			return nil, err
 		}
@@ -158,12 +158,12 @@ func printScan(a *cmdutil.App, namespaces []string, r leaks.Report) error {
 		return err
 	}
 	a.Note("searched %s for %s of %s: %d found",
-		output.Some(r.Files, "file"), output.Some(r.Values, "value"), strings.Join(namespaces, ", "), len(r.Findings)+r.Unlisted)
+		output.Pluralize(r.Files, "file"), output.Pluralize(r.Values, "value"), strings.Join(namespaces, ", "), len(r.Findings)+r.Unlisted)
 	if r.Unlisted > 0 {
-		a.Note("the list leaves out %s of the same values", output.Some(r.Unlisted, "further place"))
+		a.Note("the list leaves out %s of the same values", output.Pluralize(r.Unlisted, "further place"))
 	}
 	if r.Short > 0 {
-		a.Note("skipped %s under %d bytes", output.Some(r.Short, "value"), match.MinLength)
+		a.Note("skipped %s under %d bytes", output.Pluralize(r.Short, "value"), match.MinLength)
 	}
 	incomplete := display.WarnOfUnread(a.Note, r.Unread)
 	if len(r.Findings) > 0 {

@@ -54,13 +54,13 @@ func (d *dueDate) write(
 	ctx context.Context, a *cmdutil.App, c *client.Client, write writeFunc, p dsv.Path, value dsv.Secret, o client.WriteOptions,
 ) (dsv.Written, error) {
 	if o.Due = d.at.Time; !d.given {
-		o.Due = lifetime.CertificateEnd(value).Time
+		o.Due = lifetime.CertificateExpiry(value).Time
 	}
 	w, err := write(c, ctx, p, value, &o)
-	if lifetime.RefusesDue(err) && !d.given {
+	if lifetime.IsDueUnsupported(err) && !d.given {
 		o.Due = time.Time{}
 		if w, err = write(c, ctx, p, value, &o); err == nil {
-			a.Note(lifetime.NoDueDates)
+			a.Note(lifetime.NoDueDatesWarning)
 		}
 	}
 	if err != nil {
@@ -73,7 +73,7 @@ func (d *dueDate) write(
 	if d.given {
 		reported.Replaced.Due = dsv.Time{}
 	}
-	lifetime.TellDropped(a.Note, p.String(), reported)
+	lifetime.ReportDropped(a.Note, p.String(), reported)
 	return w, nil
 }
 
@@ -116,7 +116,7 @@ alert remind you of it.`,
 			}
 			defer live.Value.Wipe()
 			read = live.Position
-			if due.at = lifetime.CertificateEnd(live.Value); due.at.IsZero() {
+			if due.at = lifetime.CertificateExpiry(live.Value); due.at.IsZero() {
 				return cmdutil.Usage(p.String() + " has no certificate in PEM or DER: give the date")
 			}
 			if o.IfVersion == nil {
@@ -133,7 +133,7 @@ alert remind you of it.`,
 			if w.Due.IsZero() {
 				output.Row(out, p.String()+" has no due date")
 			} else {
-				output.Row(out, p.String()+" is due at "+output.When(w.Due))
+				output.Row(out, p.String()+" is due at "+output.FormatTime(w.Due))
 			}
 		})
 	})

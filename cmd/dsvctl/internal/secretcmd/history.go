@@ -114,7 +114,7 @@ func drawTimeline(w io.Writer, h dsv.History, now time.Time) {
 			if first.IsZero() {
 				first = iv.From
 				output.Row(w)
-				output.Row(w, "", fmt.Sprintf("%-*s%s", width-len("now"), output.When(first), "now"))
+				output.Row(w, "", fmt.Sprintf("%-*s%s", width-len("now"), output.FormatTime(first), "now"))
 			}
 			cell := func(t time.Time) int {
 				return min(max(int(width*t.Sub(first.Time).Seconds()/max(now.Sub(first.Time), 1).Seconds()), 0), width-1)

@@ -43,6 +43,6 @@ func (p *historyPage) cut(a *cmdutil.App, cmd *cobra.Command, versions []dsv.Ver
 		return versions, nil
 	}
 	older := len(versions) - int(limit)
-	a.Note("not shown: %s. Give --before %d for more, or --limit 0 for all", output.Some(older, "older version"), versions[older].Version)
+	a.Note("not shown: %s. Give --before %d for more, or --limit 0 for all", output.Pluralize(older, "older version"), versions[older].Version)
 	return versions[older:], nil
 }

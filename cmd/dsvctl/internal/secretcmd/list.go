@@ -162,7 +162,7 @@ func nameRows(w io.Writer, names []dsv.Name, withNamespace, withLabels bool) {
 		if withNamespace {
 			n.Key = n.Namespace + ":" + n.Key
 		}
-		line(n.Key, strconv.FormatUint(n.Version, 10), stateOfName(n), output.When(n.Expires), output.When(n.Due), n.Labels.String())
+		line(n.Key, strconv.FormatUint(n.Version, 10), stateOfName(n), output.FormatTime(n.Expires), output.FormatTime(n.Due), n.Labels.String())
 	}
 }
 

@@ -21,7 +21,7 @@ func confirmTrimming(q prompt.Question, change dsv.LimitsChange, name, affected 
 	if change.MaxVersions == nil || *change.MaxVersions == 0 {
 		return nil
 	}
-	kept := output.Some(int(*change.MaxVersions), "version")
+	kept := output.Pluralize(int(*change.MaxVersions), "version")
 	return q.Ask(name, "in %s, later writes may keep only %s of %s, and destroy the older ones", q.App.ClusterName(), kept, affected)
 }
 
@@ -50,13 +50,13 @@ func reportUnlock(ctx context.Context, note output.NoteFunc, c *client.Client, n
 	versions := 0
 	me, err := lookup.Rights(ctx, c)
 	if err == nil {
-		versions, err = transfer.DueForTrimming(ctx, c, me, ns, note)
+		versions, err = transfer.CountDueForTrimming(ctx, c, me, ns, note)
 	}
 	switch {
 	case err != nil:
 		note("WARNING: the lock is lifted, and later writes may trim versions: %v", err)
 	case versions > 0:
-		note("WARNING: the lock is lifted, and the next writes will trim %s. To keep those, raise --max-versions now", output.Some(versions, "version"))
+		note("WARNING: the lock is lifted, and the next writes will trim %s. To keep those, raise --max-versions now", output.Pluralize(versions, "version"))
 	default:
 		note("the lock is lifted, and the next writes will trim no version")
 	}

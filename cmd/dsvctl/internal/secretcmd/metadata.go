@@ -33,10 +33,10 @@ func secretMetadata(a *cmdutil.App) *cobra.Command {
 		}
 		return a.Print(m, func(w io.Writer) {
 			output.Row(w, "last version", strconv.FormatUint(m.LastVersion, 10))
-			output.Row(w, "created", output.When(m.Created))
-			output.Row(w, "updated", output.When(m.Updated))
+			output.Row(w, "created", output.FormatTime(m.Created))
+			output.Row(w, "updated", output.FormatTime(m.Updated))
 			if !m.Due.IsZero() {
-				output.Row(w, "due", output.When(m.Due))
+				output.Row(w, "due", output.FormatTime(m.Due))
 			}
 			for name, value := range m.Labels.All() {
 				output.Row(w, "label", name+"="+value)
@@ -167,7 +167,7 @@ func limitRows(w io.Writer, own, effective dsv.Limits) {
 		if n == 0 {
 			return "-"
 		}
-		return output.Count(n)
+		return output.FormatCount(n)
 	}
 	output.Row(w, "LIMIT", "SET HERE", "IN EFFECT")
 	output.Row(w, "max-versions", versions(own.MaxVersions), versions(effective.MaxVersions))

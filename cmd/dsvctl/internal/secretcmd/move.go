@@ -106,7 +106,7 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 	for _, warning := range m.Warnings {
 		a.Note("WARNING: %s", warning)
 	}
-	count := output.Some(len(m.Secrets), "secret")
+	count := output.Pluralize(len(m.Secrets), "secret")
 	if o.dryRun {
 		a.Note("would move %s", count)
 		return nil
@@ -130,7 +130,7 @@ func printMove(a *cmdutil.App, m *transfer.Move) error {
 		To       string `json:"to"`
 		Versions int    `json:"versions"`
 	}
-	plan := lists.Map(m.Secrets, func(s *transfer.Moved) planned {
+	plan := lists.Map(m.Secrets, func(s *transfer.MovedSecret) planned {
 		return planned{s.From.String(), s.Path.String(), len(s.History.Versions)}
 	})
 	return a.Print(map[string]any{"secrets": append([]planned{}, plan...), "warnings": append([]string{}, m.Warnings...)}, func(w io.Writer) {

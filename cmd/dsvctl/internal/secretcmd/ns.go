@@ -98,7 +98,7 @@ func nsLimits(a *cmdutil.App) *cobra.Command {
 
 // warnOfProtected warns if a list of a tree leaves out protected prefixes.
 func warnOfProtected(ctx context.Context, a *cmdutil.App, c *client.Client, tree string) error {
-	view, err := protection.Ask(ctx, c)
+	view, err := protection.Fetch(ctx, c)
 	lookup.WarnOfHidden(a, view, tree)
 	return err
 }

@@ -74,7 +74,7 @@ func secretDestroy(a *cmdutil.App) *cobra.Command {
 			return dsv.Written{}, cmdutil.Usage("name the versions with --versions, or give --all")
 		}
 		rotationRecords := transfer.RotationRecords{Client: c, Note: a.Note}
-		if err := rotationRecords.Tell(cmd.Context(), p); err != nil {
+		if err := rotationRecords.WarnBeforeDestroy(cmd.Context(), p); err != nil {
 			return dsv.Written{}, err
 		}
 		promptedAt, err := confirmLossOf(cmd, a, c, p, yes)
@@ -151,7 +151,7 @@ func printChanged(a *cmdutil.App, state string, versions *[]uint) func(dsv.Path,
 			text = fmt.Sprintf("version %d is %s", w.Version, state)
 		}
 		if !w.Expires.IsZero() {
-			text += ", expires " + output.When(w.Expires)
+			text += ", expires " + output.FormatTime(w.Expires)
 		}
 		return a.Print(w, func(out io.Writer) { output.Row(out, p.String()+" "+text) })
 	}

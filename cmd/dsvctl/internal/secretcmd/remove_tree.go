@@ -79,7 +79,7 @@ func (o *treeOptions) removeTree(a *cmdutil.App, cmd *cobra.Command, name string
 	if err != nil {
 		return err
 	}
-	count := output.Some(len(names), "secret")
+	count := output.Pluralize(len(names), "secret")
 	if o.dryRun {
 		a.Note("would %s %s", kind, count)
 		return nil

@@ -54,7 +54,7 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 				return err
 			}
 		}
-		a.Note("taking the value of version %d, of %s", old.Version, output.When(old.ValidFrom))
+		a.Note("taking the value of version %d, of %s", old.Version, output.FormatTime(old.ValidFrom))
 		warnIfCompromised(cmd.Context(), a, c, p, old.Version)
 		o := writeOptionsOf(carried.OfFound(old))
 		o.IfVersion = ifVersion()
@@ -62,16 +62,16 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 		case old.TTLSeconds > 0: // The limit gives the new version the whole time again.
 			o.Expires = time.Time{}
 		case old.Expires.After(time.Now()):
-			a.Note("note: the new version keeps the expiry of that value, at %s", output.When(old.Expires))
+			a.Note("note: the new version keeps the expiry of that value, at %s", output.FormatTime(old.Expires))
 		case !old.Expires.IsZero():
 			o.Expires = time.Time{}
-			a.Note("WARNING: that version has expired at %s, and the new one does not take over that expiry", output.When(old.Expires))
+			a.Note("WARNING: that version has expired at %s, and the new one does not take over that expiry", output.FormatTime(old.Expires))
 		}
 		w, err := unchangedSince(old.Position, (*client.Client).Update)(c, cmd.Context(), p, old.Value, o)
 		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted
 			w, err = unchangedSince(old.Position, (*client.Client).Create)(c, cmd.Context(), p, old.Value, o)
 		}
-		lifetime.TellDropped(a.Note, p.String(), w)
+		lifetime.ReportDropped(a.Note, p.String(), w)
 		return printWritten(a, p, w, err)
 	})
 	cmd.Flags().Uint64Var(&flags.version, "version", 0, "the value of this version")

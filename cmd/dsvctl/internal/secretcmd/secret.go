@@ -174,10 +174,10 @@ func printWritten(a *cmdutil.App, p dsv.Path, w dsv.Written, err error) error {
 			text += " unchanged"
 		}
 		if !w.Expires.IsZero() {
-			text += ", expires " + output.When(w.Expires)
+			text += ", expires " + output.FormatTime(w.Expires)
 		}
 		if !w.Due.IsZero() {
-			text += ", due " + output.When(w.Due)
+			text += ", due " + output.FormatTime(w.Due)
 		}
 		output.Row(out, text)
 	})

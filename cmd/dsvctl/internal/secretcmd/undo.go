@@ -45,19 +45,19 @@ func (o *rollbackOptions) ofNamespace(a *cmdutil.App, cmd *cobra.Command, c *cli
 	if err := r.Refusal(); err != nil {
 		return err
 	}
-	count := output.Some(len(r.Writes()), "secret")
+	count := output.Pluralize(len(r.Writes()), "secret")
 	switch n := len(r.Transactions()); {
 	case n == 0:
-		a.Note("nothing in %s is to be rolled back to %s", ns, output.When(at))
+		a.Note("nothing in %s is to be rolled back to %s", ns, output.FormatTime(at))
 		return nil
 	case n > 1:
 		a.Note("WARNING: this takes %d transactions, so programs may see a part of it. If it stops, repeat it with --at %s", n, at)
 	}
 	if o.dryRun {
-		a.Note("would roll back %s to %s", count, output.When(at))
+		a.Note("would roll back %s to %s", count, output.FormatTime(at))
 		return nil
 	}
-	effect := fmt.Sprintf("this rolls back %s to %s in %s", count, output.When(at), a.ClusterName())
+	effect := fmt.Sprintf("this rolls back %s to %s in %s", count, output.FormatTime(at), a.ClusterName())
 	if err := prompt.ConfirmName(ctx, a, effect, ns.String(), o.yes); err != nil {
 		return err
 	}
@@ -110,15 +110,15 @@ func (o *undeleteOptions) undeleteTree(a *cmdutil.App, cmd *cobra.Command, name 
 	}
 	err = printSteps(a, u.Steps, func(s transfer.Step) string {
 		d := u.Deletes[s.Path]
-		return "deleted at " + output.When(d.At) + " by " + cmp.Or(d.AuthorName, d.Author, "an unknown caller")
+		return "deleted at " + output.FormatTime(d.At) + " by " + cmp.Or(d.AuthorName, d.Author, "an unknown caller")
 	})
 	if err != nil {
 		return err
 	}
-	if u.Others > 0 {
-		a.Note("note: this leaves out %s that other deletes, a destroy or an expiry have ended", output.Some(u.Others, "secret"))
+	if u.Skipped > 0 {
+		a.Note("note: this leaves out %s that other deletes, a destroy or an expiry have ended", output.Pluralize(u.Skipped, "secret"))
 	}
-	count := output.Some(len(u.Writes()), "secret")
+	count := output.Pluralize(len(u.Writes()), "secret")
 	switch {
 	case len(u.Writes()) == 0:
 		a.Note("nothing in or below %s is to be undeleted; --since says how far back to look", name)
@@ -153,7 +153,7 @@ func printSteps(a *cmdutil.App, steps []transfer.Step, describe func(transfer.St
 			case s.Detail != "":
 				shown.Detail += "; " + s.Detail
 			case !s.Op.Expires.IsZero():
-				shown.Detail += "; expires " + output.When(s.Op.Expires)
+				shown.Detail += "; expires " + output.FormatTime(s.Op.Expires)
 			}
 		}
 		rows = append(rows, row{s.Path.NS.String(), shown})

@@ -22,7 +22,7 @@ type EnvOptions struct {
 
 // ReadEnv reads FILE or - and refuses it with all its faults.
 func (o *EnvOptions) ReadEnv(ctx context.Context, a *cmdutil.App, name string) (*resolve.File, error) {
-	text, err := o.InputText(ctx, a, name, "a .env file", resolve.MaxFile)
+	text, err := o.InputText(ctx, a, name, "a .env file", resolve.MaxFileSize)
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func (o *EnvOptions) ReadEnv(ctx context.Context, a *cmdutil.App, name string) (
 
 // ReadEnvToStore is ReadEnv for a command that stores the file's plain values.
 func (o *EnvOptions) ReadEnvToStore(ctx context.Context, a *cmdutil.App, name string) (*resolve.File, error) {
-	text, err := o.InputText(ctx, a, name, "a .env file", resolve.MaxFile)
+	text, err := o.InputText(ctx, a, name, "a .env file", resolve.MaxFileSize)
 	if err != nil {
 		return nil, err
 	}

@@ -83,7 +83,7 @@ func (o *EnvOptions) NamespaceFileAfter(
 	if err != nil {
 		return nil, err
 	}
-	e.Made, e.NS, e.Only = true, ns, only
+	e.Generated, e.NS, e.Only = true, ns, only
 	return e, nil
 }
 

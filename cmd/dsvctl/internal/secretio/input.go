@@ -184,7 +184,7 @@ func (o *InputOptions) Prompt(ctx context.Context, a *cmdutil.App, what, instead
 	}
 	value, err := terminal.Prompt{
 		Terminal: a.Stdin, Out: a.Stderr, Dumb: a.Getenv("TERM") == "dumb",
-		Question: "Value of " + what + " (not shown): ", Instead: instead,
+		Question: "Value of " + what + " (not shown): ", Alternative: instead,
 	}.Ask(ctx)
 	if err != nil {
 		return dsv.Secret{}, err

@@ -23,7 +23,7 @@ func NoteOverrides(ctx context.Context, a *cmdutil.App, c *client.Client, stored
 			}
 		}
 		for part := range slices.Chunk(keys, dsv.MaxBatchOps) {
-			scope.TellOverrides(ctx, c, a.Note, part)
+			scope.ReportOverrides(ctx, c, a.Note, part)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (o *OutFlags) Prepare(ctx context.Context, size int) (*outfile.File, error)
 		return nil, cmdutil.Usage("--mode must be like 600 or 640, and let the owner read and write")
 	}
 	if o.Mode == "" {
-		if err := outfile.Private(o.Name, ", or give --mode. The values that it has now are replaced"); err != nil {
+		if err := outfile.CheckPrivate(o.Name, ", or give --mode. The values that it has now are replaced"); err != nil {
 			return nil, err
 		}
 	}
@@ -92,8 +92,8 @@ func NoteAmbiguousLines(a *cmdutil.App, rendered []byte) {
 			a.Note("note: %s read these lines in another way: %s. --format writes for one program", who, strings.Join(list, ", "))
 		}
 	}
-	note("some programs", dotenv.Unlike(rendered))
-	note("docker --env-file or systemd", dotenv.UnlikeInServices(rendered))
+	note("some programs", dotenv.Incompatible(rendered))
+	note("docker --env-file or systemd", dotenv.IncompatibleInServices(rendered))
 }
 
 // MaskInGitHub writes the commands that make a runner of GitHub Actions hide values in its log.

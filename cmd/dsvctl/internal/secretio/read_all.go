@@ -58,7 +58,7 @@ func (o *ReadOptions) SelectNames(
 ) ([]string, error) {
 	layers := o.layersOf(ns)
 	if recursive {
-		if err := protection.CheckWhole(ctx, c, layers...); err != nil {
+		if err := protection.CheckNoneHidden(ctx, c, layers...); err != nil {
 			return nil, err
 		}
 	}
@@ -143,7 +143,7 @@ func (o *ReadOptions) getFrom(
 ) (p dsv.Path, found dsv.Found, err error) {
 	var overrides []resolve.Override
 	for _, layer := range slices.Backward(layers) {
-		if p, err = transfer.Under(layer, name); err == nil {
+		if p, err = transfer.ResolveName(layer, name); err == nil {
 			found, err = o.Get(ctx, a, c, p, 0)
 		}
 		if dsv.CodeOf(err) != dsv.CodeNotFound {
@@ -154,9 +154,9 @@ func (o *ReadOptions) getFrom(
 	}
 	switch {
 	case err == nil:
-		err = resolve.GiveWay(a.Note, overrides, p.NS)
+		err = resolve.CheckFallThrough(a.Note, overrides, p.NS)
 	case dsv.CodeOf(err) == dsv.CodeNotFound:
-		resolve.TellLeftOut(a.Note, overrides...)
+		resolve.ReportLeftOut(a.Note, overrides...)
 	}
 	return p, found, err
 }

@@ -63,13 +63,13 @@ func (o *ReadOptions) TakesLayers(a *cmdutil.App, cmd *cobra.Command) {
 func (o *ReadOptions) Get(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Path, version uint64) (dsv.Found, error) {
 	found, err := c.Get(ctx, p, &dsv.ReadOptions{Version: version, At: o.At.Time, Consistency: o.Consistency})
 	if found.NotFinal {
-		o.warned.Do(func() { a.Note(resolve.NotFinal) })
+		o.warned.Do(func() { a.Note(resolve.NotFinalWarning) })
 	}
 	if e, ok := errors.AsType[*dsv.Error](err); ok && e.Code == dsv.CodeNotFound && !o.At.IsZero() {
 		dated := *e // The secret may well exist now, so the message names the time that --at stood for.
-		dated.Detail = "the secret had no live version at " + output.When(dsv.Time{Time: o.At.Time})
+		dated.Detail = "the secret had no live version at " + output.FormatTime(dsv.Time{Time: o.At.Time})
 		if e.Gone != "" {
-			dated.Detail = "the secret that had this name at " + output.When(dsv.Time{Time: o.At.Time}) + " " + e.Gone.Phrase(e.MovedTo)
+			dated.Detail = "the secret that had this name at " + output.FormatTime(dsv.Time{Time: o.At.Time}) + " " + e.Gone.Phrase(e.MovedTo)
 		}
 		return found, &dated
 	}

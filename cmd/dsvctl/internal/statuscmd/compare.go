@@ -256,6 +256,6 @@ func answerLines(w io.Writer, s comparedStatus) {
 			offset += (p.Applied + 1) % dsv.LogPlaces
 		}
 		newest := slices.MaxFunc(m.Partitions, func(p, q dsv.PartitionStatus) int { return p.T.Compare(q.T.Time) })
-		output.Row(w, string(m.Node), strconv.Itoa(generationOf(m.Partitions)), output.Count(offset), output.When(newest.T), m.text)
+		output.Row(w, string(m.Node), strconv.Itoa(generationOf(m.Partitions)), output.FormatCount(offset), output.FormatTime(newest.T), m.text)
 	}
 }

@@ -122,7 +122,7 @@ func statusTable(w io.Writer, compared comparedStatus) {
 		if k.Reachable {
 			holds, generation = output.YesNo(k.Holds), strconv.FormatUint(k.Generation, 10)
 		}
-		output.Row(w, string(k.Keeper), output.YesNo(k.Reachable), holds, generation, output.When(k.LastSeen), cmp.Or(k.Problem, "-"), k.Addr)
+		output.Row(w, string(k.Keeper), output.YesNo(k.Reachable), holds, generation, output.FormatTime(k.LastSeen), cmp.Or(k.Problem, "-"), k.Addr)
 	}
 	display.DomainLines(w, s.Domains)
 }
@@ -145,8 +145,8 @@ func memberRow(w io.Writer, s dsv.Status, m dsv.MemberStatus) {
 			m.State, sealed = "silent", "?"
 		}
 	}
-	output.Row(w, name, m.State, sealed, output.Count(m.Position%dsv.LogPlaces), output.Count(m.Lag), output.Count(m.Shards), output.Count(m.Holes),
-		output.Count(m.Staged), mebibytes(m.DiskFree), rtt(m.RTT), output.When(m.LastSeen), cmp.Or(m.Software, "?"), m.Addr)
+	output.Row(w, name, m.State, sealed, output.FormatCount(m.Position%dsv.LogPlaces), output.FormatCount(m.Lag), output.FormatCount(m.Shards), output.FormatCount(m.Holes),
+		output.FormatCount(m.Staged), mebibytes(m.DiskFree), rtt(m.RTT), output.FormatTime(m.LastSeen), cmp.Or(m.Software, "?"), m.Addr)
 }
 
 // marginsText gives the margins of reads and of writes in words. Nodes of release 0.4 or earlier report only the first.
@@ -183,7 +183,7 @@ func logLine(w io.Writer, s dsv.Status) {
 		}
 	}
 	output.Row(w, fmt.Sprintf("log %s  brokers %s  partitions %d  records %s  behind %s  oldest wait %s  skipped %d  level %d",
-		state, strings.Join(s.Log.Brokers, ","), len(s.Partitions), output.Count(s.Log.Records), output.Count(behind), rtt(s.Log.OldestWait), s.Log.Void, s.Level))
+		state, strings.Join(s.Log.Brokers, ","), len(s.Partitions), output.FormatCount(s.Log.Records), output.FormatCount(behind), rtt(s.Log.OldestWait), s.Log.Void, s.Level))
 	for _, promise := range s.Log.RestsOnService {
 		output.Row(w, "  "+promise)
 	}

@@ -47,7 +47,7 @@ func watchStatus(ctx context.Context, a *cmdutil.App, c *client.Client) error {
 			return err
 		}
 		err = a.Print(view.value, func(w io.Writer) {
-			output.Row(w, output.When(dsv.Time{Time: time.Now()}))
+			output.Row(w, output.FormatTime(dsv.Time{Time: time.Now()}))
 			view.table(w)
 		})
 		if err != nil {

@@ -42,7 +42,7 @@ it. Child tokens cannot be listed.`,
 			return err
 		}
 		if file != nil {
-			defer file.Drop()
+			defer file.Discard()
 		}
 		r.Verbs = policyfile.ExpandVerbs(r.Verbs)
 		child, err := c.CreateChild(cmd.Context(), r)

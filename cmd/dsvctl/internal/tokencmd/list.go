@@ -63,7 +63,7 @@ func countTokens(ctx context.Context, a *cmdutil.App, c *client.Client, where []
 func tokenTable(a *cmdutil.App, w io.Writer, list []dsv.Token) {
 	date := func(t dsv.Time) string {
 		if a.Width() == 0 || t.IsZero() {
-			return output.When(t)
+			return output.FormatTime(t)
 		}
 		return t.UTC().Format("2006-01-02T15:04Z") // With seconds, 80 columns would take a third table.
 	}

@@ -77,7 +77,7 @@ token for one prefix:
 			return err
 		}
 		if file != nil {
-			defer file.Drop()
+			defer file.Discard()
 		}
 		t := auth.NewToken()
 		defer t.Secret.Wipe()
@@ -126,7 +126,7 @@ func prepareTokenFile(ctx context.Context, name string) (*outfile.File, error) {
 	if name == "" {
 		return nil, nil
 	}
-	if err := outfile.Private(name, ""); err != nil {
+	if err := outfile.CheckPrivate(name, ""); err != nil {
 		return nil, err
 	}
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && info.Size() > 0 && !outfile.Same(name, "/dev/stdout") {

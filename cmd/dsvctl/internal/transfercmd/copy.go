@@ -126,7 +126,7 @@ func (o *copyOptions) leaveExisting(ctx context.Context, target transfer.Target,
 	}
 	names, kept, err := target.Missing(ctx, names)
 	if len(kept) > 0 {
-		target.Note("leaving %s in %s alone", output.Some(len(kept), "secret"), target.Namespace)
+		target.Note("leaving %s in %s alone", output.Pluralize(len(kept), "secret"), target.Namespace)
 	}
 	return names, kept, err
 }

@@ -69,12 +69,12 @@ An export is not a backup: it has no history and is not encrypted.`,
 		if err != nil {
 			return err
 		}
-		if dated := all.Dated(attrs); dated > 0 && !o.withMetadata {
-			a.Note("note: the expiry or due date of %s is left out; --with-metadata keeps it in a YAML file", output.Some(dated, "secret"))
+		if dated := all.CountDated(attrs); dated > 0 && !o.withMetadata {
+			a.Note("note: the expiry or due date of %s is left out; --with-metadata keeps it in a YAML file", output.Pluralize(dated, "secret"))
 		}
-		if objects := all.Objects(attrs); objects > 0 && !o.withMetadata {
+		if objects := all.CountJSONObjects(attrs); objects > 0 && !o.withMetadata {
 			a.Note("note: after an import, Vault's clients would not see the fields of %s; --with-metadata keeps them in a YAML file",
-				output.Some(objects, "secret"))
+				output.Pluralize(objects, "secret"))
 		}
 		if isFolder {
 			if err := all.WriteFolder(filepath.Clean(to), a.Note); err != nil {
@@ -84,7 +84,7 @@ An export is not a backup: it has no history and is not encrypted.`,
 		}
 		var text []byte
 		if o.withMetadata {
-			text = all.EncodeWith(attrs)
+			text = all.EncodeWithAttributes(attrs)
 		} else if text, err = all.Encode(asYAML); err != nil {
 			return err
 		}
@@ -149,7 +149,7 @@ func writeExport(ctx context.Context, a *cmdutil.App, to string, text []byte, se
 		return err
 	}
 	secretio.WarnOfOutput(a, file)
-	a.Note("exporting %s", output.Some(secrets, "secret"))
+	a.Note("exporting %s", output.Pluralize(secrets, "secret"))
 	if err := file.Commit(text); err != nil || to == "-" {
 		return err
 	}

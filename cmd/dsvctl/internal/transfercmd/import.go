@@ -182,7 +182,7 @@ func (o *importOptions) readFile(ctx context.Context, a *cmdutil.App, in *transf
 	if o.format != "" && !slices.Contains(transfer.Formats, o.format) {
 		return cmdutil.Usage("--format must be one of " + strings.Join(transfer.Formats, ", "))
 	}
-	o.Screen = func(r io.Reader) io.Reader { return secretfile.Screen(r, name, secretfile.Format(o.format)) }
+	o.Screen = func(r io.Reader) io.Reader { return secretfile.CheckingReader(r, name, secretfile.Format(o.format)) }
 	text, err := o.InputText(ctx, a, name, "a file of names and values", secretfile.MaxSize)
 	if err != nil {
 		return err

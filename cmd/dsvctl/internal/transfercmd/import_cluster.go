@@ -70,7 +70,7 @@ func (o *importOptions) importCluster(ctx context.Context, a *cmdutil.App, c *cl
 	plan := map[string]any{"secrets": append([]transfer.SyncChange{}, s.Changes...)}
 	printErr := a.Print(plan, func(w io.Writer) {
 		for _, change := range s.Changes {
-			output.Row(w, change.State, change.Secret, output.Some(change.Versions, "new version"), output.Some(change.Destroyed, "destroyed version"))
+			output.Row(w, change.State, change.Secret, output.Pluralize(change.Versions, "new version"), output.Pluralize(change.Destroyed, "destroyed version"))
 		}
 	})
 	return cmp.Or(err, printErr)
@@ -97,5 +97,5 @@ func confirmPruning(ctx context.Context, q prompt.Question, trial transfer.Sync,
 		return nil
 	}
 	q.App.Note("--prune destroys versions of:\n  %s", strings.Join(affected, "\n  "))
-	return q.Ask(source, "pruning %s in %s cannot be undone", output.Some(len(affected), "secret"), q.App.ClusterName())
+	return q.Ask(source, "pruning %s in %s cannot be undone", output.Pluralize(len(affected), "secret"), q.App.ClusterName())
 }

@@ -63,7 +63,7 @@ func printHistoryPlan(a *cmdutil.App, h *transfer.HistoryImport) error {
 	plan := lists.Map(h.Secrets, func(s *migrate.Secret) planned { return planned{s.Path.String(), s.State, len(s.History.Versions)} })
 	return a.Print(map[string]any{"secrets": plan}, func(w io.Writer) {
 		for _, p := range plan {
-			output.Row(w, string(p.State), p.Secret, output.Some(p.Versions, "version"))
+			output.Row(w, string(p.State), p.Secret, output.Pluralize(p.Versions, "version"))
 		}
 	})
 }

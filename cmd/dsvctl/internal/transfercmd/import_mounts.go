@@ -33,7 +33,7 @@ func (o *importOptions) importMounts(ctx context.Context, a *cmdutil.App, c *cli
 				return err
 			}
 		}
-		if err := mount.Record(ctx, c, o.dryRun, a.Note); err != nil {
+		if err := mount.Create(ctx, c, o.dryRun, a.Note); err != nil {
 			return err
 		}
 	}

@@ -74,7 +74,7 @@ func (o *storeOptions) storeConfirmed(
 		return o.apply(ctx, a, target.Client, plan, kept)
 	}
 	a.Note("%s", strings.Join(replaced, "\n"))
-	if err := o.question.Ask(to, "this replaces %s in %s", output.Some(len(replaced), "value"), a.ClusterName()); err != nil {
+	if err := o.question.Ask(to, "this replaces %s in %s", output.Pluralize(len(replaced), "value"), a.ClusterName()); err != nil {
 		return err
 	}
 	target.Note = func(string, ...any) {} // The first check has given the warnings.

@@ -66,7 +66,7 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 	defer listener.Close()
 	console := relay.New(listener.Addr().String(), strings.TrimPrefix(u.app.ClusterName(), "the cluster "), c)
 	link := console.NewLink()
-	u.app.Waiting.End()
+	u.app.Waiting.Stop()
 	u.app.Note("The console acts as %s in %s.", me.Name, u.app.ClusterName())
 	u.app.Note("A link works once: Enter prints another, and Ctrl-C ends the console.")
 	fmt.Fprintln(u.app.Stdout, link)
@@ -100,7 +100,7 @@ func (u *uiRun) openPrivately(link string) (remove func()) {
 	file := filepath.Join(dir, "console.html")
 	page := `<!doctype html><meta http-equiv="refresh" content="0;url=` + html.EscapeString(link) + `">`
 	if os.WriteFile(file, []byte(page), 0o600) == nil {
-		run.Browser(u.app.Getenv, file)
+		run.OpenBrowser(u.app.Getenv, file)
 	}
 	return func() { _ = disk.RemoveAll(dir) }
 }

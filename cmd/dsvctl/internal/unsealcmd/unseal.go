@@ -57,7 +57,7 @@ problem; 7 all have.`,
 			case o.interval < 100*time.Millisecond:
 				return cmdutil.Usage("--interval must be at least 100ms")
 			case o.wait:
-				a.Waiting.End()
+				a.Waiting.Stop()
 				service := unseal.Service{Key: o.key, Note: a.Note, Interval: o.interval}
 				return service.Run(cmd.Context())
 			}

@@ -41,7 +41,7 @@ const (
 	minBackoff        = 200 * time.Millisecond
 	maxBackoff        = 4 * time.Second
 	vaultMaxRedirects = 5
-	vaultMaxAnswer    = 256 << 20
+	vaultMaxResponse  = 256 << 20
 	vaultMaxErrorText = 160
 )
 
@@ -52,7 +52,7 @@ type Client struct {
 	namespace    string
 	transport    http.RoundTripper
 	retryTimeout time.Duration // replaces the default timeouts if it is not 0
-	note         func(format string, list ...any)
+	note         func(format string, args ...any)
 
 	answered      atomic.Bool // some server has answered, with any status
 	isDSV         atomic.Bool // The server has answered as a node of DSV.
@@ -62,7 +62,7 @@ type Client struct {
 }
 
 // vaultResponse is the envelope of a response. Data is nil if there is none.
-type vaultAnswer struct {
+type vaultResponse struct {
 	Data   json.RawMessage
 	Errors []string
 
@@ -73,7 +73,7 @@ type vaultAnswer struct {
 	parsed bool // the body was empty or an object of JSON
 }
 
-func (a vaultAnswer) notFound() bool { return a.status == http.StatusNotFound }
+func (a vaultResponse) notFound() bool { return a.status == http.StatusNotFound }
 
 // Config is what [FromEnv] needs beside the variables of Vault.
 type Config struct {
@@ -81,7 +81,7 @@ type Config struct {
 	OwnAddrs     []string      // of the DSV cluster, which speaks Vault's protocol too
 	OwnCA        string        // the file with that cluster's CA certificate
 	RetryTimeout time.Duration // how long requests are retried; 0 for the defaults
-	Note         func(format string, list ...any)
+	Note         func(format string, args ...any)
 }
 
 // FromEnv returns a client that is configured by the environment variables of Vault's or OpenBao's own CLI.
@@ -136,13 +136,13 @@ func isHTTP(u *url.URL) bool { return (u.Scheme == "http" || u.Scheme == "https"
 
 // get reads a route below /v1/. It returns a response that has data, or Vault's own "not found".
 // Any other response is an error, after retries if the cause may be temporary.
-func (v *Client) get(ctx context.Context, route string, query url.Values) (vaultAnswer, error) {
+func (v *Client) get(ctx context.Context, route string, query url.Values) (vaultResponse, error) {
 	began := time.Now()
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		answer, err := v.follow(ctx, route, query)
 		if err == nil {
 			v.isDSV.Store(answer.header.Get("DSV-Code") != "")
-			err = v.refusal(route, answer)
+			err = v.responseError(route, answer)
 		}
 		if err == nil {
 			v.mu.Lock()
@@ -172,7 +172,7 @@ func (v *Client) stalledFor(began time.Time) time.Duration {
 	return min(time.Since(began), time.Since(v.succeededAt))
 }
 
-func (v *Client) retryTimeoutFor(answer vaultAnswer, retryAfter time.Duration) time.Duration {
+func (v *Client) retryTimeoutFor(answer vaultResponse, retryAfter time.Duration) time.Duration {
 	if answer.status == http.StatusTooManyRequests || retryAfter > 0 {
 		return cmp.Or(v.retryTimeout, rateLimitRetryTimeout)
 	}
@@ -193,7 +193,7 @@ func gaveUp(err error, tried, retryAfter time.Duration) error {
 }
 
 // isRetryable reports whether a request that failed may succeed later.
-func isRetryable(answer vaultAnswer, err error) bool {
+func isRetryable(answer vaultResponse, err error) bool {
 	if lost, ok := errors.AsType[*vaultUnreachable](err); ok {
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](lost.cause)
 		_, notTLS := errors.AsType[tls.RecordHeaderError](lost.cause)
@@ -220,7 +220,7 @@ func retryAfter(h http.Header) time.Duration {
 }
 
 // follow sends one request, and follows a standby's redirect to the active server.
-func (v *Client) follow(ctx context.Context, route string, query url.Values) (vaultAnswer, error) {
+func (v *Client) follow(ctx context.Context, route string, query url.Values) (vaultResponse, error) {
 	target := url.URL{Scheme: v.addr.Scheme, User: v.addr.User, Host: v.addr.Host}
 	target.Path, target.RawQuery = v.addr.Path+"/v1/"+route, query.Encode()
 	for range vaultMaxRedirects {
@@ -240,7 +240,7 @@ func (v *Client) follow(ctx context.Context, route string, query url.Values) (va
 		}
 		target = url.URL{Scheme: next.Scheme, Host: next.Host, Path: next.Path, RawQuery: target.RawQuery}
 	}
-	return vaultAnswer{}, vaultError("Vault redirects in a circle. Give the address of the active server")
+	return vaultResponse{}, vaultError("Vault redirects in a circle. Give the address of the active server")
 }
 
 func vaultError(detail string) error { return dsv.E(dsv.KindInternal, dsv.CodeInternal, detail) }
@@ -265,12 +265,12 @@ func (v *Client) header() http.Header {
 	return h
 }
 
-func (v *Client) send(ctx context.Context, target string, header http.Header) (vaultAnswer, error) {
+func (v *Client) send(ctx context.Context, target string, header http.Header) (vaultResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
 	if err != nil {
-		return vaultAnswer{}, err
+		return vaultResponse{}, err
 	}
 	req.Header = header
 	sender := http.Client{
@@ -279,15 +279,15 @@ func (v *Client) send(ctx context.Context, target string, header http.Header) (v
 	}
 	resp, err := sender.Do(req)
 	if err != nil {
-		return vaultAnswer{}, &vaultUnreachable{err}
+		return vaultResponse{}, &vaultUnreachable{err}
 	}
 	defer resp.Body.Close()
 	v.answered.Store(true)
-	body, err := io.ReadAll(io.LimitReader(resp.Body, vaultMaxAnswer))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, vaultMaxResponse))
 	if err != nil {
-		return vaultAnswer{}, &vaultUnreachable{err}
+		return vaultResponse{}, &vaultUnreachable{err}
 	}
-	answer := vaultAnswer{status: resp.StatusCode, header: resp.Header}
+	answer := vaultResponse{status: resp.StatusCode, header: resp.Header}
 	answer.parsed = len(bytes.TrimSpace(body)) == 0 || json.Unmarshal(body, &answer) == nil
 	if string(answer.Data) == "null" {
 		answer.Data = nil
@@ -297,7 +297,7 @@ func (v *Client) send(ctx context.Context, target string, header http.Header) (v
 
 // responseError returns the error that a response stands for, with Vault's own text, or nil.
 // The 404 of a proxy, or of a route that does not exist, is an error: it says nothing about a secret.
-func (v *Client) refusal(route string, answer vaultAnswer) error {
+func (v *Client) responseError(route string, answer vaultResponse) error {
 	switch {
 	case answer.status == http.StatusOK && answer.parsed && answer.Data != nil:
 		return nil

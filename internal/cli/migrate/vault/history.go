@@ -22,7 +22,7 @@ func (kv *vaultKV) history(ctx context.Context, path string) (migrate.History, e
 	if !kv.versioned {
 		h, err := vaultMetadata{Versions: map[uint64]vaultVersion{1: {Created: now}}}.history(now)
 		h.Undated = true
-		h.Keeps = 1
+		h.VersionsKept = 1
 		return h, err
 	}
 	route := kv.route("metadata/", path)
@@ -39,7 +39,7 @@ func (kv *vaultKV) history(ctx context.Context, path string) (migrate.History, e
 	if err := cmp.Or(malformed, err); err != nil {
 		return h, vaultError("Vault's answer for " + route + " cannot be imported: " + err.Error())
 	}
-	limit(&h, metadata.vaultLimits, kv.limits)
+	applyLimits(&h, metadata.vaultLimits, kv.limits)
 	return h, nil
 }
 
@@ -65,7 +65,7 @@ func (a vaultActor) author() string {
 	if a.Actor == "" {
 		return ""
 	}
-	name := "vault:" + strings.Join(strings.Fields(output.Shown(a.Actor)), " ")
+	name := "vault:" + strings.Join(strings.Fields(output.Sanitize(a.Actor)), " ")
 	return strings.ToValidUTF8(name[:min(len(name), dsv.MaxImportedAuthor)], "")
 }
 

@@ -48,7 +48,7 @@ func (kv *vaultKV) readLimits(ctx context.Context) (refusal, _ error) {
 }
 
 // applyLimits sets in h the effective limits of an entry, from its own and the mount's. mount is nil if it is unknown.
-func limit(h *migrate.History, own vaultLimits, mount *vaultLimits) {
+func applyLimits(h *migrate.History, own vaultLimits, mount *vaultLimits) {
 	known := *cmp.Or(mount, &vaultLimits{})
 	ttl := cmp.Or(own.DeleteAfter, known.DeleteAfter)
 	if known.DeleteAfter != 0 {
@@ -63,8 +63,8 @@ func limit(h *migrate.History, own vaultLimits, mount *vaultLimits) {
 	}
 	h.Limits.MaxVersions = max(own.MaxVersions, mount.MaxVersions)
 	h.MaxOfMount = own.MaxVersions == 0
-	h.Keeps = h.Limits.MaxVersions
-	if h.Keeps == 0 && len(h.Versions) <= defaultMaxVersions { // A source that keeps more versions has no such default.
-		h.Keeps = defaultMaxVersions
+	h.VersionsKept = h.Limits.MaxVersions
+	if h.VersionsKept == 0 && len(h.Versions) <= defaultMaxVersions { // A source that keeps more versions has no such default.
+		h.VersionsKept = defaultMaxVersions
 	}
 }

@@ -46,7 +46,7 @@ func (s *Source) Mount() Mount {
 	}
 	return Mount{
 		Path:     strings.TrimSuffix(s.kv.mount, "/"),
-		Folder:   strings.Trim(strings.TrimPrefix(s.chosen.Path+"/", s.kv.mount), "/"),
+		Folder:   strings.Trim(strings.TrimPrefix(s.selection.Path+"/", s.kv.mount), "/"),
 		Settings: settings,
 	}
 }

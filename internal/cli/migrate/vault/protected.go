@@ -21,7 +21,7 @@ func (v *Client) refuseProtected(ctx context.Context, folder string) error {
 		return err
 	}
 	if answer.status != http.StatusOK {
-		return v.refusal("whoami", answer)
+		return v.responseError("whoami", answer)
 	}
 	hidden := answer.Protected.Touching(dsv.EscapeSegment(strings.Trim(path.Join(v.namespace, folder), "/")))
 	if len(hidden) == 0 {

@@ -25,19 +25,19 @@ type Selection struct {
 
 // Source is a path of a KV engine. It is a [migrate.Source].
 type Source struct {
-	chosen  Selection
-	kv      *vaultKV
-	entries vaultEntries
+	selection Selection
+	kv        *vaultKV
+	entries   vaultEntries
 }
 
 // Open finds the engine of a selection.
-func (v *Client) Open(ctx context.Context, chosen Selection) (*Source, error) {
-	kv, err := v.openKV(ctx, chosen.Path)
+func (v *Client) Open(ctx context.Context, selection Selection) (*Source, error) {
+	kv, err := v.openKV(ctx, selection.Path)
 	if err == nil {
-		err = v.refuseProtected(ctx, chosen.Path)
+		err = v.refuseProtected(ctx, selection.Path)
 	}
 	var refusal error
-	if err == nil && chosen.History && kv.versioned {
+	if err == nil && selection.History && kv.versioned {
 		refusal, err = kv.readLimits(ctx)
 	}
 	if err != nil {
@@ -47,7 +47,7 @@ func (v *Client) Open(ctx context.Context, chosen Selection) (*Source, error) {
 		v.note("WARNING: the limits of the mount do not come, nor an entry's max_versions, since the mount may keep more. "+
 			"Give the token read on %sconfig. %v", kv.mount, refusal)
 	}
-	return &Source{chosen: chosen, kv: kv}, nil
+	return &Source{selection: selection, kv: kv}, nil
 }
 
 // ReadLimits makes [Source.History] include the limits of the mount, as far as the token may read them, even though the
@@ -93,7 +93,7 @@ type vaultEntries map[string]string
 
 // listVault finds the entries at and below a path.
 func (s *Source) listVault(ctx context.Context) (vaultEntries, error) {
-	base := strings.TrimPrefix(s.chosen.Path+"/", s.kv.mount)
+	base := strings.TrimPrefix(s.selection.Path+"/", s.kv.mount)
 	entries, err := s.vaultEntryAt(ctx, strings.TrimSuffix(base, "/"))
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (s *Source) listVault(ctx context.Context) (vaultEntries, error) {
 
 // vaultHas reports whether there is something to import at a path. With --history it need not be live.
 func (s *Source) vaultHas(ctx context.Context, path string) (bool, error) {
-	if s.chosen.History && s.kv.versioned {
+	if s.selection.History && s.kv.versioned {
 		h, err := s.kv.history(ctx, path)
 		return len(h.Versions) > 0, err
 	}
@@ -124,7 +124,7 @@ func (s *Source) vaultEntryAt(ctx context.Context, at string) (vaultEntries, err
 		s.kv.vault.note("note: an entry %s itself, if there is one, is left out: %v", s.kv.mount+at, err)
 	case err != nil:
 		return nil, err
-	case exists && !s.chosen.Skip(name):
+	case exists && !s.selection.Skip(name):
 		entries[name] = at
 	}
 	return entries, nil
@@ -152,9 +152,9 @@ func (s *Source) findVaultEntries(ctx context.Context, base string, entries vaul
 			switch {
 			case strings.HasSuffix(key, "/"):
 				queue = append(queue, folder+key)
-			case s.chosen.Skip(name):
+			case s.selection.Skip(name):
 			case entries[name] != "":
-				s.chosen.Fault(name, "would be the name of two entries: import the path above it")
+				s.selection.Fault(name, "would be the name of two entries: import the path above it")
 			default:
 				entries[name] = base + folder + key
 			}

@@ -81,11 +81,11 @@ func (t *Target) run(ctx context.Context, name, line string, input any) error {
 	if err := encoder.Encode(input); err != nil {
 		return err
 	}
-	var said output
+	var stderr output
 	cmd := run.ShellCommand(ctx, line)
 	cmd.Dir = t.dir
 	cmd.Stdin = &stdin
-	cmd.Stderr = &said
+	cmd.Stderr = &stderr
 	cmd.WaitDelay = time.Second
 	switch err := run.WithDescendants(cmd); {
 	case err == nil, errors.Is(err, exec.ErrWaitDelay):
@@ -93,7 +93,7 @@ func (t *Target) run(ctx context.Context, name, line string, input any) error {
 	case ctx.Err() != nil:
 		return fmt.Errorf("the command %s was killed: %w", name, ctx.Err())
 	default:
-		return fmt.Errorf("the command %s: %w%s", name, err, said.quote())
+		return fmt.Errorf("the command %s: %w%s", name, err, stderr.quote())
 	}
 }
 

@@ -35,10 +35,10 @@ type accounts struct {
 	dialect dialect
 }
 
-func (a *accounts) complete(dir string, d dialect, longestName int) error {
+func (a *accounts) complete(dir string, d dialect, maxNameLen int) error {
 	a.dialect = d
 	a.Host = cmp.Or(a.Host, "%")
-	return cmp.Or(a.SQL.Complete(dir, defaultPort, longestName), target.CheckName("user_host", a.Host, 255))
+	return cmp.Or(a.SQL.Complete(dir, defaultPort, maxNameLen), target.CheckName("user_host", a.Host, 255))
 }
 
 func hasCode(err error, codes ...uint16) bool {

@@ -23,7 +23,7 @@ const anyName = quotedName + `|[\pL\d_$]+`
 
 // accessPattern matches where a body uses a table, a procedure or a trigger's row.
 // It also matches comments and quoted text, in order to skip them.
-var access = lazy.Regexp(`(?is)/\*.*?\*/|(?:-- |#)[^\n]*|'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|` + quotedName +
+var accessPattern = lazy.Regexp(`(?is)/\*.*?\*/|(?:-- |#)[^\n]*|'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|` + quotedName +
 	`|\b(SET\s+NEW|NEW|OLD)\.|\b(INSERT|REPLACE|UPDATE|DELETE|FROM|JOIN|CALL)\b(?:\s+(?:LOW_PRIORITY|IGNORE|INTO|FROM)\b)*\s*` +
 	`(?:(` + anyName + `)\.)?(` + anyName + `)`)
 
@@ -40,7 +40,7 @@ func (o object) needs(tables map[[2]string]bool) (all rights) {
 	default:
 		all = rights{{privilege: "EXECUTE", kind: o.kind + " ", database: o.database, object: o.name}}
 	}
-	for _, match := range access().FindAllStringSubmatch(o.body, -1) {
+	for _, match := range accessPattern().FindAllStringSubmatch(o.body, -1) {
 		need := right{privilege: strings.ToUpper(match[2]), database: o.database, object: unquote(match[4])}
 		if match[3] != "" {
 			need.database = unquote(match[3])
@@ -119,9 +119,9 @@ func (a *accounts) checkDefiners(ctx context.Context, found *target.Findings, ne
 			breaks = current.canRead(ctx, o) // A view that already fails must not block the rotation.
 			missing = append(missing, right{database: o.database})
 		}
-		cure := current.rights.where(func(r right) bool { return !direct.allow(r) && slices.ContainsFunc(missing, r.reaches) })
-		if len(cure) > 0 {
-			found.Add(breaks, cure.grantTo(current.account+", "+next.account), "the %s %q fails for %s, since its definer %s has rights only through a role",
+		fix := current.rights.where(func(r right) bool { return !direct.allow(r) && slices.ContainsFunc(missing, r.covers) })
+		if len(fix) > 0 {
+			found.Add(breaks, fix.grantTo(current.account+", "+next.account), "the %s %q fails for %s, since its definer %s has rights only through a role",
 				strings.ToLower(o.kind), o.database+"."+o.name, next.name, current.name)
 		}
 	}

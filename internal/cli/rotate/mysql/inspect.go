@@ -34,12 +34,12 @@ func (u *user) query(ctx context.Context, width int, statement string) (all [][]
 	}
 	defer rows.Close()
 	row := make([]sql.NullString, width)
-	places := make([]any, width)
+	dest := make([]any, width)
 	for i := range row {
-		places[i] = &row[i]
+		dest[i] = &row[i]
 	}
 	for rows.Next() {
-		if err := rows.Scan(places...); err != nil {
+		if err := rows.Scan(dest...); err != nil {
 			return nil, err
 		}
 		all = append(all, lists.Map(row, func(value sql.NullString) string { return value.String }))
@@ -122,7 +122,7 @@ func (a *accounts) checkRole(in target.Inspection, next, current *user) (found t
 		}
 	}
 	if next.hasRole && len(next.rights) == 0 {
-		found.Add(in.Stranger != "", nil, "the role %s has no rights: grant it those that SHOW GRANTS lists for the program's user", a.Role)
+		found.Add(in.OriginalUser != "", nil, "the role %s has no rights: grant it those that SHOW GRANTS lists for the program's user", a.Role)
 	}
 	return found
 }
@@ -134,12 +134,12 @@ func compare(in target.Inspection, next, current *user) (found target.Findings) 
 		return !isAutomatic && !next.rights.allow(r)
 	})
 	if len(lost) > 0 && next.hasRole == current.hasRole {
-		found.Add(!in.Proven || len(next.rights) == 0, lost.grantTo(next.account), "%s lacks rights that %s has", next.name, current.name)
+		found.Add(!in.BothUsed || len(next.rights) == 0, lost.grantTo(next.account), "%s lacks rights that %s has", next.name, current.name)
 	}
 	for _, option := range current.options {
 		if !slices.Contains(next.options, option) {
-			cure := []string{"ALTER USER " + next.account + " " + option + ";"}
-			found.Add(!in.Proven, cure, "%s lacks the option %q of %s", next.name, option, current.name)
+			fix := []string{"ALTER USER " + next.account + " " + option + ";"}
+			found.Add(!in.BothUsed, fix, "%s lacks the option %q of %s", next.name, option, current.name)
 		}
 	}
 	return found

@@ -56,7 +56,7 @@ func parseGrant(line string) (all rights) {
 }
 
 // covers reports whether the scope of r includes the scope of other.
-func (r right) reaches(other right) bool {
+func (r right) covers(other right) bool {
 	if r.object != "" {
 		return r.kind == other.kind && r.database == other.database && strings.EqualFold(r.object, other.object)
 	}
@@ -80,7 +80,7 @@ func (r right) reaches(other right) bool {
 // A right on some columns counts as one on the whole table, to avoid false alarms.
 func (all rights) allow(need right) bool {
 	return slices.ContainsFunc(all, func(r right) bool {
-		return (r.privilege == need.privilege || r.privilege == allPrivileges) && r.reaches(need)
+		return (r.privilege == need.privilege || r.privilege == allPrivileges) && r.covers(need)
 	})
 }
 

@@ -52,7 +52,7 @@ func (a *accounts) copyRights(accounts string) string {
 func (a *accounts) copyOptions(accounts string) string {
 	require := "IF(ssl_type = '', '', ' REQUIRE SSL')"
 	switch {
-	case a.IsPlain():
+	case a.IsPlaintext():
 		require = "''"
 	case a.Cert != "":
 		require = "CASE ssl_type WHEN '' THEN '' WHEN 'ANY' THEN ' REQUIRE SSL' ELSE ' REQUIRE X509' END"

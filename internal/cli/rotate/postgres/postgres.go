@@ -20,7 +20,7 @@ import (
 
 const (
 	defaultPort = 5432
-	longestName = 63
+	maxNameLen  = 63
 
 	classRefused = "28" // of the SQLSTATEs for a login that is refused
 
@@ -39,7 +39,7 @@ type Target struct {
 
 // Complete checks the keys and fills in their defaults.
 func (t *Target) Complete(dir string) error {
-	return cmp.Or(t.SQL.Complete(dir, defaultPort, longestName), target.CheckName("database", t.Database, longestName))
+	return cmp.Or(t.SQL.Complete(dir, defaultPort, maxNameLen), target.CheckName("database", t.Database, maxNameLen))
 }
 
 // connect takes nothing from the PG* variables or from ~/.pgpass, which could send a password elsewhere.

@@ -64,29 +64,29 @@ func (t *Target) checkSettings(ctx context.Context, found *target.Findings, in t
 		if s.role == "" || all.effective(s.role, database, s.name) != &all[i] {
 			continue
 		}
-		isHarmless := reporting().MatchString(s.name) || in.Proven && tuning().MatchString(s.name)
+		isHarmless := reporting().MatchString(s.name) || in.BothUsed && tuning().MatchString(s.name)
 		matters := database == next.database && !isHarmless
 		has := all.effective(next.name, database, s.name)
 		want := all.effective(other, database, s.name)
 		switch {
-		case s.role == t.Role, s.role == in.Stranger && !slices.Contains(t.Pair, s.role):
-			if s.name != "role" && !has.isOwn() && (in.First || !want.isOwn()) && !isSame(ctx, next, has, &s) {
+		case s.role == t.Role, s.role == in.OriginalUser && !slices.Contains(t.Pair, s.role):
+			if s.name != "role" && !has.isRoleSpecific() && (in.First || !want.isRoleSpecific()) && !isSame(ctx, next, has, &s) {
 				found.Add(matters && in.First, []string{s.setFor(next.name), s.setFor(other)}, "%s lacks the setting %q of %q", next.name, s.name, s.role)
 			}
 		case in.First, reporting().MatchString(s.name):
 		case s.role == other && !isSame(ctx, next, has, want):
-			if has.isOwn() && has.database != "" {
+			if has.isRoleSpecific() && has.database != "" {
 				s.database = has.database // That one would override a setting for all databases.
 			}
 			found.Add(matters, []string{s.setFor(next.name)}, "%s lacks the setting %q of %s", next.name, s.name, other)
-		case s.role == next.name && s.name != "role" && !want.isOwn() && !isSame(ctx, current, want, has):
+		case s.role == next.name && s.name != "role" && !want.isRoleSpecific() && !isSame(ctx, current, want, has):
 			found.Add(matters, all.reset(s), "%s has the setting %q, which %s has not", next.name, s.name, other)
 		}
 	}
 	return err
 }
 
-func (s *setting) isOwn() bool { return s != nil && s.role != "" }
+func (s *setting) isRoleSpecific() bool { return s != nil && s.role != "" }
 
 // isSame reports whether two settings mean the same, as 5s and 5000 do.
 // If the server cannot compare them, they count as different.

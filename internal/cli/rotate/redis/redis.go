@@ -19,7 +19,7 @@ import (
 
 const (
 	defaultPort = 6379
-	longestName = 256
+	maxNameLen  = 256
 
 	noSuchPassword = "does not exist" // in the error for a rule that removes an unknown password
 )
@@ -47,7 +47,7 @@ func (t *Target) Complete(dir string) error {
 	case t.AdminPasswordFile == "":
 		return dsv.Invalid("admin_password_file", "is missing")
 	}
-	return cmp.Or(target.CheckName("user", t.User, longestName), t.Server.Complete(dir, defaultPort))
+	return cmp.Or(target.CheckName("user", t.User, maxNameLen), t.Server.Complete(dir, defaultPort))
 }
 
 // Users implements target.Target.
@@ -55,7 +55,7 @@ func (t *Target) Users() []string { return []string{t.User} }
 
 // hasErrorText reports whether err is a reply of the server that contains words.
 // The protocol has no error codes to compare.
-func says(err error, words string) bool {
+func hasErrorText(err error, words string) bool {
 	answer, ok := errors.AsType[client.Error](err)
 	return ok && strings.Contains(string(answer), words)
 }
@@ -76,7 +76,7 @@ func (t *Target) Test(ctx context.Context, c target.Credential) error {
 
 func (t *Target) login(ctx context.Context, address string, c target.Credential) error {
 	conn, err := t.connect(ctx, address, c)
-	if says(err, "WRONGPASS") {
+	if hasErrorText(err, "WRONGPASS") {
 		return target.Refused(err)
 	}
 	if err != nil {
@@ -122,7 +122,7 @@ func (t *Target) Set(ctx context.Context, c target.Change) error {
 			return err
 		})
 	})
-	if says(err, noSuchPassword) {
+	if hasErrorText(err, noSuchPassword) {
 		return target.Refused(errors.New("a server lacks the published password")) // The answer has the hash.
 	}
 	return err

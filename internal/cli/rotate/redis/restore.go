@@ -13,7 +13,7 @@ import (
 )
 
 // reconcileTimeout bounds the steps that follow adding a password. A worker takes them even after its own deadline.
-const settleTimeout = 30 * time.Second
+const reconcileTimeout = 30 * time.Second
 
 // Restore implements target.Volatile. A server that fails stops no other.
 func (t *Target) Restore(ctx context.Context, r target.Restoration) (warnings []string) {
@@ -22,7 +22,7 @@ func (t *Target) Restore(ctx context.Context, r target.Restoration) (warnings []
 		err := t.asAdmin(ctx, address, func(conn client.Conn) error { return server.run(ctx, conn) })
 		warnings = append(warnings, server.warnings...)
 		if err != nil {
-			warnings = append(warnings, target.At(address, err).Error())
+			warnings = append(warnings, target.WrapAddress(address, err).Error())
 		}
 	}
 	return warnings
@@ -39,13 +39,13 @@ type restorer struct {
 func (r *restorer) run(ctx context.Context, conn client.Conn) error {
 	// Always save, since the server does not show whether its working passwords are saved. In a legacy setup, a CONFIG
 	// REWRITE that the rotation file does not allow explicitly is put off until a password changes.
-	_, unsaved := r.target.save(ctx, conn, false)
-	if errors.Is(unsaved, errNoACLFile) {
+	_, saveErr := r.target.save(ctx, conn, false)
+	if errors.Is(saveErr, errNoACLFile) {
 		if !r.Legacy || r.target.ConfigRewrite != nil {
-			return unsaved
+			return saveErr
 		}
 		r.warnings = append(r.warnings, legacyWarning(r.address))
-		unsaved = nil
+		saveErr = nil
 	}
 	user, err := client.Values(client.DoContext(conn, ctx, "ACL", "GETUSER", r.target.User))
 	isMissing := errors.Is(err, client.ErrNil) // If the admin may not run GETUSER, assume that the user exists.
@@ -53,7 +53,7 @@ func (r *restorer) run(ctx context.Context, conn client.Conn) error {
 		r.warnings = append(r.warnings, fmt.Sprintf("%s: the user %q may run no command: give it rights with ACL SETUSER", r.address, r.target.User))
 	}
 	if err := r.target.login(ctx, r.address, r.Published); !errors.Is(err, target.ErrRefused) {
-		return errors.Join(unsaved, err)
+		return errors.Join(saveErr, err)
 	}
 	return r.add(ctx, conn, isMissing)
 }
@@ -87,18 +87,18 @@ func (r *restorer) add(ctx context.Context, conn client.Conn, isMissing bool) er
 	}
 	err = r.target.setUser(ctx, conn, rules...)
 	// The rules may have taken effect though the answer is lost, so the rest has a connection and a deadline of its own.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), settleTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reconcileTimeout)
 	defer cancel()
-	unsettled := r.target.asAdmin(ctx, r.address, func(conn client.Conn) error { return r.settle(ctx, conn, added) })
+	reconcileErr := r.target.asAdmin(ctx, r.address, func(conn client.Conn) error { return r.reconcile(ctx, conn, added) })
 	if r.target.login(ctx, r.address, r.Published) == nil {
 		r.warnings = append(r.warnings, r.address+" lacked the published password, which is restored. "+
 			"If each start replaces its users, logins fail there until the next pass")
 	}
-	return errors.Join(err, unsettled)
+	return errors.Join(err, reconcileErr)
 }
 
 // reconcile removes the added passwords that other workers have revoked meanwhile, and saves the rest.
-func (r *restorer) settle(ctx context.Context, conn client.Conn, added []target.Credential) error {
+func (r *restorer) reconcile(ctx context.Context, conn client.Conn, added []target.Credential) error {
 	valid, err := r.Valid(ctx)
 	if err != nil {
 		return fmt.Errorf("a restored password may have ended meanwhile, and then works until the next rotation: %w", err)
@@ -107,7 +107,7 @@ func (r *restorer) settle(ctx context.Context, conn client.Conn, added []target.
 		if slices.Contains(valid, c) {
 			continue
 		}
-		if err := r.target.setUser(ctx, conn, "!"+hash(c)); err != nil && !says(err, noSuchPassword) {
+		if err := r.target.setUser(ctx, conn, "!"+hash(c)); err != nil && !hasErrorText(err, noSuchPassword) {
 			return err
 		}
 	}

@@ -21,14 +21,14 @@ func legacyWarning(address string) string {
 
 // save makes a server save its users.
 // It reports whether that took a CONFIG REWRITE which is allowed only because the setup is a legacy one.
-func (t *Target) save(ctx context.Context, conn client.Conn, isLegacy bool) (unasked bool, _ error) {
+func (t *Target) save(ctx context.Context, conn client.Conn, isLegacy bool) (legacyRewrite bool, _ error) {
 	_, err := client.DoContext(conn, ctx, "ACL", "SAVE")
-	if says(err, "not configured to use an ACL file") {
+	if hasErrorText(err, "not configured to use an ACL file") {
 		_, err = client.DoContext(conn, ctx, "SENTINEL", "FLUSHCONFIG") // A Sentinel rewrites its file by itself anyway.
 	}
-	if says(err, "unknown command") {
-		unasked = isLegacy && t.ConfigRewrite == nil
-		if isAllowed := t.ConfigRewrite != nil && *t.ConfigRewrite; !isAllowed && !unasked {
+	if hasErrorText(err, "unknown command") {
+		legacyRewrite = isLegacy && t.ConfigRewrite == nil
+		if isAllowed := t.ConfigRewrite != nil && *t.ConfigRewrite; !isAllowed && !legacyRewrite {
 			return false, errNoACLFile
 		}
 		_, err = client.DoContext(conn, ctx, "CONFIG", "REWRITE")
@@ -36,7 +36,7 @@ func (t *Target) save(ctx context.Context, conn client.Conn, isLegacy bool) (una
 	if err != nil {
 		return false, fmt.Errorf("the server cannot save its users, so a restart would lose the password. Give it an aclfile that it may write: %w", err)
 	}
-	return unasked, nil
+	return legacyRewrite, nil
 }
 
 // Inspect implements target.Database. Only a save shows that a server can save, and it needs no further right.
@@ -46,8 +46,8 @@ func (t *Target) Inspect(ctx context.Context, in target.Inspection) (found targe
 	}
 	err = t.Each(func(address string) error {
 		return t.asAdmin(ctx, address, func(conn client.Conn) error {
-			unasked, err := t.save(ctx, conn, in.Legacy)
-			if unasked {
+			legacyRewrite, err := t.save(ctx, conn, in.Legacy)
+			if legacyRewrite {
 				found.Warn(legacyWarning(address))
 			}
 			return err

@@ -47,7 +47,7 @@ func isDown(err error) bool {
 func (s *SQL) AtPrimary(do func(address string) error) (warnings []string, _ error) {
 	var passed []error
 	for _, address := range s.Addresses {
-		err := At(address, do(address))
+		err := WrapAddress(address, do(address))
 		switch {
 		case isDown(err):
 			warnings = append(warnings, fmt.Sprintf("%v. It is taken for a former primary, and no password is tested there", err))
@@ -66,7 +66,7 @@ func (s *SQL) TestEach(login func(address string) error) error {
 	var down, refused error
 	hasPrimary := false
 	for _, address := range s.Addresses {
-		switch err := At(address, login(address)); {
+		switch err := WrapAddress(address, login(address)); {
 		case err == nil:
 			hasPrimary = true
 		case errors.Is(err, ErrReplica):

@@ -45,11 +45,11 @@ func (s *Server) Complete(dir string, defaultPort int) error {
 		return dsv.Invalid("addresses", "is missing: give a list like [db.example.com]")
 	case (s.Cert == "") != (s.Key == ""):
 		return dsv.Invalid("cert", "and key go together: give both or neither")
-	case s.IsPlain() && s.CA+s.Cert+s.ServerName != "":
+	case s.IsPlaintext() && s.CA+s.Cert+s.ServerName != "":
 		return dsv.Invalid("tls", "is false, so ca, cert, key and server_name have no effect: remove them")
 	case !slices.Contains([]string{"", verifyFull, verifyCA}, s.Verify):
 		return dsv.Invalid("verify", "must be full or ca")
-	case s.IsPlain() && s.Verify != "":
+	case s.IsPlaintext() && s.Verify != "":
 		return dsv.Invalid("verify", "has no effect while tls is false: remove one of them")
 	case s.Verify == verifyCA && s.CA == "":
 		return dsv.Invalid("verify", "is ca, so any public certificate would pass: name the server's own CA in the key ca")
@@ -81,8 +81,8 @@ func InDir(dir, name string) string {
 	return filepath.Join(dir, name)
 }
 
-// IsPlain reports whether connections go without TLS.
-func (s *Server) IsPlain() bool { return s.TLS != nil && !*s.TLS }
+// IsPlaintext reports whether connections go without TLS.
+func (s *Server) IsPlaintext() bool { return s.TLS != nil && !*s.TLS }
 
 // Endpoints implements a part of Database.
 func (s *Server) Endpoints() []string { return s.Addresses }
@@ -91,14 +91,14 @@ func (s *Server) Endpoints() []string { return s.Addresses }
 func (s *Server) Each(do func(address string) error) error {
 	for _, address := range s.Addresses {
 		if err := do(address); err != nil {
-			return At(address, err)
+			return WrapAddress(address, err)
 		}
 	}
 	return nil
 }
 
 // WrapAddress adds an address to an error. It returns nil for nil.
-func At(address string, err error) error {
+func WrapAddress(address string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -110,7 +110,7 @@ func At(address string, err error) error {
 
 // TLSFor returns the settings of a connection to an address, or nil for one without TLS.
 func (s *Server) TLSFor(address string) (*tls.Config, error) {
-	if s.IsPlain() {
+	if s.IsPlaintext() {
 		return nil, nil
 	}
 	config := &tls.Config{ServerName: s.ServerName, MinVersion: tls.VersionTLS12}
@@ -164,17 +164,17 @@ type SQL struct {
 }
 
 // Complete is like Server.Complete, and also checks the SQL keys. The database accepts names of up to maxLen bytes.
-func (s *SQL) Complete(dir string, defaultPort, longest int) error {
+func (s *SQL) Complete(dir string, defaultPort, maxLen int) error {
 	switch {
 	case len(s.Pair) != 2 || s.Pair[0] == s.Pair[1]:
 		return dsv.Invalid("users", "must name two users who take turns, like [app_a, app_b]")
-	case s.SendPassword && s.IsPlain():
+	case s.SendPassword && s.IsPlaintext():
 		return dsv.Invalid("send_password", "needs verified TLS, and tls is false: remove one of them")
 	case slices.Contains(s.Pair, s.Role):
 		return dsv.Invalid("role", "is one of the users: name a third role, which has the rights of both")
 	}
 	for _, name := range [][2]string{{"users[0]", s.Pair[0]}, {"users[1]", s.Pair[1]}, {"role", s.Role}} {
-		if err := CheckName(name[0], name[1], longest); err != nil {
+		if err := CheckName(name[0], name[1], maxLen); err != nil {
 			return err
 		}
 	}
@@ -191,12 +191,12 @@ func (s *SQL) Other(user string) string { return s.Pair[(slices.Index(s.Pair, us
 func (s *SQL) SendsPassword() bool { return s.SendPassword }
 
 // CheckName refuses a name that a server would cut short, or that a printed statement could not show.
-func CheckName(key, name string, longest int) error {
+func CheckName(key, name string, maxLen int) error {
 	switch {
 	case name == "":
 		return dsv.Invalid(key, "is missing")
-	case len(name) > longest:
-		return dsv.Invalid(key, fmt.Sprintf("is longer than %d bytes", longest))
+	case len(name) > maxLen:
+		return dsv.Invalid(key, fmt.Sprintf("is longer than %d bytes", maxLen))
 	case strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }):
 		return dsv.Invalid(key, "has a character that cannot be printed")
 	}

@@ -153,7 +153,7 @@ func SignedConfigs(t *testing.T) (top setup.Topology, first []byte, sign func(ch
 		t.Fatal(err)
 	}
 	keys := setup.NewKeys(&top)
-	if err := top.Found(keys); err != nil {
+	if err := top.SignFirstConfig(keys); err != nil {
 		t.Fatal(err)
 	}
 	first, err := base64.StdEncoding.DecodeString(top.Config)
