@@ -217,15 +217,15 @@ const mask = "[secret]"
 func SecretOf(b []byte) Secret { return Secret{b} }
 
 // initialBufferSize is the size of the first buffer of ReadSecret. Most secrets fit into it.
-const firstRead = 16 << 10
+const initialBufferSize = 16 << 10
 
 // ReadSecret reads r to its end, but at most limit bytes. The buffer grows only as bytes arrive, so the limit may be a
 // length that an untrusted sender announced. Outgrown buffers are wiped, and so are the bytes read before an error.
-func ReadSecret(r io.Reader, most int) (Secret, error) {
-	b := make([]byte, 0, min(most, firstRead))
-	for len(b) < most {
+func ReadSecret(r io.Reader, limit int) (Secret, error) {
+	b := make([]byte, 0, min(limit, initialBufferSize))
+	for len(b) < limit {
 		if len(b) == cap(b) {
-			grown := append(make([]byte, 0, min(most, 2*cap(b))), b...)
+			grown := append(make([]byte, 0, min(limit, 2*cap(b))), b...)
 			clear(b)
 			b = grown
 		}

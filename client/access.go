@@ -16,7 +16,7 @@ func (c *Client) Who(ctx context.Context, p dsv.Path) ([]dsv.Rights, error) {
 			Rights []dsv.Rights
 			Next   string
 		}
-		q := askAccess("who", p)
+		q := newAccessCall("who", p)
 		q.param("after", after)
 		if _, err := c.fetch(ctx, q, &page); err != nil {
 			return nil, err
@@ -32,7 +32,7 @@ func (c *Client) Who(ctx context.Context, p dsv.Path) ([]dsv.Rights, error) {
 // Explain returns what a subject may do with a secret, and why. The zero Subject is the client itself. To ask about any
 // other, the token needs the right observe. The secret need not exist.
 func (c *Client) Explain(ctx context.Context, p dsv.Path, who dsv.Subject) (rights dsv.Rights, err error) {
-	q := askAccess("explain", p)
+	q := newAccessCall("explain", p)
 	q.param("token", who.Token)
 	q.param("binding", who.Binding)
 	q.param("role", who.Role)
@@ -40,8 +40,8 @@ func (c *Client) Explain(ctx context.Context, p dsv.Path, who dsv.Subject) (righ
 	return rights, err
 }
 
-func askAccess(question string, p dsv.Path) *call {
-	q := reading("access "+question, http.MethodGet, p.String(), "/v1/access/"+question)
+func newAccessCall(route string, p dsv.Path) *call {
+	q := newReadCall("access "+route, http.MethodGet, p.String(), "/v1/access/"+route)
 	q.param("namespace", p.NS.String())
 	q.param("key", p.Key.String())
 	return q

@@ -18,7 +18,7 @@ func (c *Client) At(address string, node dsv.NodeID) (*Client, error) {
 
 	// The new client must not read the files or log in again: a file may be a pipe, and a JWT may be valid for only one
 	// login.
-	cfg.Token = dsv.SecretOf([]byte(c.token.held()))
+	cfg.Token = dsv.SecretOf([]byte(c.token.peek()))
 	cfg.TokenFile = ""
 	cfg.Login = nil
 	cfg.RootCAs = c.ca.transport().TLSClientConfig.RootCAs

@@ -61,9 +61,9 @@ func auditPage(route string, f dsv.AuditFilter, after string, limit int) *call {
 }
 
 func auditCall(route string, f dsv.AuditFilter, extraTime time.Duration) *call {
-	q := reading("audit", http.MethodGet, f.Namespace, "/v1/audit/"+route)
+	q := newReadCall("audit", http.MethodGet, f.Namespace, "/v1/audit/"+route)
 	q.extraTime = extraTime
-	q.overlaps = false
+	q.mayOverlap = false
 	q.param("namespace", f.Namespace)
 	q.param("key", f.Key)
 	q.param("caller", f.Caller)

@@ -43,7 +43,7 @@ type loginSource struct {
 	login func(context.Context, dsv.LoginRequest) (dsv.Login, error)
 	lease atomic.Pointer[lease]
 
-	turn     chan struct{} // guards the fields below; unlike a mutex, waiting for it can be canceled
+	lock     chan struct{} // guards the fields below; unlike a mutex, waiting for it can be canceled
 	failure  error
 	failedAt time.Time
 }
@@ -55,63 +55,63 @@ type lease struct {
 }
 
 func newLease(l dsv.Login, expiry time.Time) *lease {
-	life := time.Duration(l.TTL) * time.Second
-	return &lease{token: string(l.Token.Reveal()), renewAt: expiry.Add(-life / 3), expiry: expiry}
+	ttl := time.Duration(l.TTL) * time.Second
+	return &lease{token: string(l.Token.Reveal()), renewAt: expiry.Add(-ttl / 3), expiry: expiry}
 }
 
 func newLoginSource(cfg AutoLogin, login func(context.Context, dsv.LoginRequest) (dsv.Login, error)) *loginSource {
-	s := &loginSource{cfg: cfg, login: login, turn: make(chan struct{}, 1)}
+	s := &loginSource{cfg: cfg, login: login, lock: make(chan struct{}, 1)}
 	s.lease.Store(newLease(cfg.Resume, cfg.Resume.Expires.Time))
 	return s
 }
 
 func (s *loginSource) get(ctx context.Context) (string, error) {
-	held := s.lease.Load()
-	if !time.Now().Before(held.renewAt) && time.Now().Before(held.expiry) {
-		s.renew(ctx, held)
-		held = s.lease.Load()
+	current := s.lease.Load()
+	if !time.Now().Before(current.renewAt) && time.Now().Before(current.expiry) {
+		s.renew(ctx, current)
+		current = s.lease.Load()
 	}
-	if time.Now().Before(held.expiry) {
-		return held.token, nil
+	if time.Now().Before(current.expiry) {
+		return current.token, nil
 	}
-	return s.replace(ctx, held.token)
+	return s.replace(ctx, current.token)
 }
 
-func (s *loginSource) accepted(string) {}
+func (s *loginSource) noteAccepted(string) {}
 
-func (s *loginSource) held() string { return s.lease.Load().token }
+func (s *loginSource) peek() string { return s.lease.Load().token }
 
 // renew logs in before the token expires, unless another call is doing so. After a failure the old token stays in use.
-func (s *loginSource) renew(ctx context.Context, held *lease) {
+func (s *loginSource) renew(ctx context.Context, current *lease) {
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.lock <- struct{}{}:
+		defer func() { <-s.lock }()
 	default:
 		return
 	}
-	if s.lease.Load() != held {
+	if s.lease.Load() != current {
 		return
 	}
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/3) // The call itself needs the remaining time.
 	defer cancel()
 	if s.logIn(ctx) != nil {
-		backoff := min(maxRenewalBackoff, max(loginRetryInterval, time.Until(held.expiry)/4))
-		s.lease.Store(&lease{token: held.token, renewAt: time.Now().Add(backoff), expiry: held.expiry})
+		backoff := min(maxRenewalBackoff, max(loginRetryInterval, time.Until(current.expiry)/4))
+		s.lease.Store(&lease{token: current.token, renewAt: time.Now().Add(backoff), expiry: current.expiry})
 	}
 }
 
 func (s *loginSource) replace(ctx context.Context, refused string) (string, error) {
 	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
+	case s.lock <- struct{}{}:
+		defer func() { <-s.lock }()
 	case <-ctx.Done():
 		return "", &dsv.Error{
 			Kind: dsv.KindUnavailable, Code: CodeUnreachable, Op: "login", Detail: "did not end in time", Err: ctx.Err(),
 		}
 	}
-	if held := s.lease.Load(); held.token != refused {
-		return held.token, nil
+	if current := s.lease.Load(); current.token != refused {
+		return current.token, nil
 	}
 	if time.Since(s.failedAt) >= loginRetryInterval {
 		s.failure = s.logIn(ctx)
@@ -122,8 +122,8 @@ func (s *loginSource) replace(ctx context.Context, refused string) (string, erro
 			s.failedAt = time.Now()
 		}
 	}
-	own := *dsv.AsError(s.failure) // Callers modify the errors that they get.
-	return "", &own
+	errCopy := *dsv.AsError(s.failure) // Callers modify the errors that they get.
+	return "", &errCopy
 }
 
 // logIn logs in and stores the new lease. The caller holds s.lock.

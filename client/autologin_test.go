@@ -14,13 +14,13 @@ import (
 
 const someJWT = "e30.e30.c2ln"
 
-// gate gives tokens that are named by the number of the login, and last an hour.
-type gate struct {
+// fakeIssuer gives tokens that are named by the number of the login, and last an hour.
+type fakeIssuer struct {
 	logins       atomic.Int32
 	refuse, hang bool
 }
 
-func (g *gate) source() *loginSource {
+func (g *fakeIssuer) source() *loginSource {
 	return newLoginSource(AutoLogin{JWT: JWTText(someJWT)}, func(ctx context.Context, _ dsv.LoginRequest) (dsv.Login, error) {
 		n := g.logins.Add(1)
 		time.Sleep(10 * time.Millisecond)
@@ -53,7 +53,7 @@ func wantToken(t *testing.T, s *loginSource, calls int, want string) {
 
 func TestLoginIsSharedAndRenewedInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := new(gate).source()
+		s := new(fakeIssuer).source()
 		wantToken(t, s, 50, "1")
 		for n := 1; n < 100; n++ {
 			time.Sleep(39 * time.Minute)
@@ -71,7 +71,7 @@ func TestLoginIsSharedAndRenewedInTime(t *testing.T) {
 
 func TestTokenOutlastsFailedRenewals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := new(gate)
+		g := new(fakeIssuer)
 		s := g.source()
 		wantToken(t, s, 1, "1")
 		time.Sleep(50 * time.Minute)

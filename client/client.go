@@ -85,11 +85,11 @@ type Config struct {
 type Client struct {
 	cfg       Config // with its defaults
 	endpoints []string
-	current   atomic.Uint32 // index of the endpoint that answered last, where the next call begins
+	preferred atomic.Uint32 // index of the endpoint that answered last, where the next call begins
 	detector  *detector     // nil unless calls are hedged by default
 	token     credentials
 	ca        caReloader
-	connected connected // used only in end-to-end mode
+	holders   holdersCache // used only in end-to-end mode
 }
 
 // New returns a client for cfg, without connecting. It reports all faults of cfg at once, as one KindInvalid error.
@@ -101,49 +101,49 @@ func New(cfg Config) (*Client, error) {
 // newClient is New with the result of newTokenSource, which must run only once: the file may be a pipe.
 func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, error) {
 	var faults []dsv.Fault
-	bad := func(name, detail string) {
+	addFault := func(name, detail string) {
 		faults = append(faults, dsv.Fault{Name: name, Code: dsv.CodeInvalid, Detail: detail})
 	}
 	cfg.Timeout, cfg.AttemptTimeout = cmp.Or(cfg.Timeout, DefaultTimeout), cmp.Or(cfg.AttemptTimeout, DefaultAttemptTimeout)
 	c := &Client{cfg: cfg, token: token}
 	if len(cfg.Endpoints) == 0 {
-		bad("endpoints", "is empty: give at least one https://host:port")
+		addFault("endpoints", "is empty: give at least one https://host:port")
 	}
 	for i, s := range cfg.Endpoints {
-		e, detail := endpoint(s)
+		e, detail := parseEndpoint(s)
 		if detail != "" {
-			bad("endpoints", fmt.Sprintf("has an address, number %d, that %s", i+1, detail))
+			addFault("endpoints", fmt.Sprintf("has an address, number %d, that %s", i+1, detail))
 		}
 		c.endpoints = append(c.endpoints, e)
 	}
 	if tokenErr != nil {
-		bad(tokenErr.Field, tokenErr.Detail)
+		addFault(tokenErr.Field, tokenErr.Detail)
 	}
 	switch {
 	case cfg.Login == nil:
 	case cfg.Token.Len() > 0 || cfg.TokenFile != "":
-		bad("login", "is given with a token: use one of Token, TokenFile and Login")
+		addFault("login", "is given with a token: use one of Token, TokenFile and Login")
 	case cfg.Login.JWT == nil:
-		bad("login", "has no source of JWTs")
+		addFault("login", "has no source of JWTs")
 	case cfg.Fingerprint == "" && bytes.HasPrefix(cfg.Login.Resume.Token.Reveal(), []byte(dsv.EndToEndPrefix)):
-		bad("login", "resumes an end-to-end login, whose token is never sent: it needs the cluster's fingerprint")
+		addFault("login", "resumes an end-to-end login, whose token is never sent: it needs the cluster's fingerprint")
 	default:
 		c.token = newLoginSource(*cfg.Login, c.Login)
 	}
 	if fault := fingerprintFault(cfg); fault != "" {
-		bad("fingerprint", fault)
+		addFault("fingerprint", fault)
 	}
 	if cfg.Timeout < 0 || cfg.AttemptTimeout < 0 {
-		bad("timeout", "is negative")
+		addFault("timeout", "is negative")
 	}
 	roots, detail := rootsOf(cfg)
 	if detail != "" {
-		bad("ca", detail)
+		addFault("ca", detail)
 	}
 	if len(faults) > 0 {
-		return nil, faultsOf(faults)
+		return nil, joinFaults(faults)
 	}
-	c.ca.file, c.ca.node, c.ca.now = cfg.CAFile, cfg.Node, transport(roots, cfg.Node)
+	c.ca.file, c.ca.node, c.ca.current = cfg.CAFile, cfg.Node, newTransport(roots, cfg.Node)
 	hedgesByDefault := cfg.HedgeAfter == 0 && !cfg.Once && cfg.HTTPClient == nil
 	if hedgesByDefault && len(c.endpoints) > 1 {
 		c.detector = newDetector(c)
@@ -153,7 +153,7 @@ func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, er
 
 // Close closes the idle connections. The client stays usable.
 func (c *Client) Close() {
-	c.connected.close()
+	c.holders.close()
 	c.ca.transport().CloseIdleConnections()
 	if c.cfg.HTTPClient != nil {
 		c.cfg.HTTPClient.CloseIdleConnections()
@@ -162,10 +162,10 @@ func (c *Client) Close() {
 
 // newTransport returns a transport that keeps many connections to each node alive. Each carries one request at a time
 // (HTTP/1.1), which is the fastest way under load.
-func transport(roots *x509.CertPool, node dsv.NodeID) *http.Transport {
+func newTransport(roots *x509.CertPool, node dsv.NodeID) *http.Transport {
 	return &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}).DialContext,
-		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13, VerifyConnection: isNode(node), ClientSessionCache: tls.NewLRUClientSessionCache(64)},
+		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13, VerifyConnection: verifyNode(node), ClientSessionCache: tls.NewLRUClientSessionCache(64)},
 		TLSHandshakeTimeout: dialTimeout,
 		MaxIdleConns:        1024,
 		MaxIdleConnsPerHost: 256,
@@ -178,7 +178,7 @@ func transport(roots *x509.CertPool, node dsv.NodeID) *http.Transport {
 // verifyNode returns a check that refuses the certificate of a broker or a keeper, which comes from the same CA and may
 // name a node's host. If node is set, it also refuses the certificates of other nodes. The role and the name are in the
 // SPIFFE ID, spiffe://DOMAIN/dsv/CLUSTER/ROLE/NAME.
-func isNode(node dsv.NodeID) func(tls.ConnectionState) error {
+func verifyNode(node dsv.NodeID) func(tls.ConnectionState) error {
 	return func(s tls.ConnectionState) error {
 		for _, id := range s.PeerCertificates[0].URIs {
 			switch p := strings.Split(id.Path, "/"); {
@@ -199,10 +199,10 @@ type caReloader struct {
 	file string // "" if the CAs never change
 	node dsv.NodeID
 
-	mu     sync.Mutex
-	looked time.Time
-	text   []byte
-	now    *http.Transport
+	mu        sync.Mutex
+	checkedAt time.Time
+	text      []byte
+	current   *http.Transport
 }
 
 // caReloadInterval is the minimum time between two reads of the CA file.
@@ -211,20 +211,20 @@ const caReloadInterval = time.Second
 func (t *caReloader) transport() *http.Transport {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.file == "" || time.Since(t.looked) < caReloadInterval {
-		return t.now
+	if t.file == "" || time.Since(t.checkedAt) < caReloadInterval {
+		return t.current
 	}
-	t.looked = time.Now()
+	t.checkedAt = time.Now()
 	text, err := textfile.ReadBytes(t.file, textfile.MaxSize)
 	if roots := x509.NewCertPool(); err == nil && !bytes.Equal(text, t.text) && roots.AppendCertsFromPEM(textfile.PEM(text)) {
-		t.now.CloseIdleConnections()
-		t.text, t.now = text, transport(roots, t.node)
+		t.current.CloseIdleConnections()
+		t.text, t.current = text, newTransport(roots, t.node)
 	}
-	return t.now
+	return t.current
 }
 
 // parseEndpoint returns s as "https://host:port". Otherwise the second result says what is wrong with s.
-func endpoint(s string) (string, string) {
+func parseEndpoint(s string) (string, string) {
 	s = strings.TrimSpace(s)
 	if !strings.Contains(s, "://") {
 		s = "https://" + s
@@ -264,7 +264,7 @@ func rootsOf(cfg Config) (*x509.CertPool, string) {
 }
 
 // joinFaults returns one error that lists all faults.
-func faultsOf(faults []dsv.Fault) error {
+func joinFaults(faults []dsv.Fault) error {
 	if len(faults) == 1 {
 		return dsv.Invalid(faults[0].Name, faults[0].Detail)
 	}

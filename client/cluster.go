@@ -9,30 +9,30 @@ import (
 
 // Status asks one node for the state of the cluster as it sees it.
 func (c *Client) Status(ctx context.Context) (s dsv.Status, err error) {
-	q := reading("status", http.MethodGet, "", "/v1/cluster")
-	q.once = true
-	q.aboutOneNode = true
+	q := newReadCall("status", http.MethodGet, "", "/v1/cluster")
+	q.singleRound = true
+	q.nodeSpecific = true
 	_, err = c.fetch(ctx, q, &s)
 	return s, err
 }
 
 // Shards reports which nodes hold a shard of each version of a secret.
 func (c *Client) Shards(ctx context.Context, p dsv.Path) (s dsv.Shards, err error) {
-	_, err = c.fetch(ctx, read("shards", http.MethodGet, p, "/shards", nil), &s)
+	_, err = c.fetch(ctx, newSecretRead("shards", http.MethodGet, p, "/shards", nil), &s)
 	return s, err
 }
 
 // Operation returns the outcome of an operation. Nodes keep it for 24 hours by the log's clock. After that, the error
 // is KindGone with CodeForgotten.
 func (c *Client) Operation(ctx context.Context, id dsv.TxID) (o dsv.Outcome, err error) {
-	a, err := c.fetch(ctx, reading("operation", http.MethodGet, id.String(), "/v1/operations/"+id.String()), &o)
+	a, err := c.fetch(ctx, newReadCall("operation", http.MethodGet, id.String(), "/v1/operations/"+id.String()), &o)
 	o.Position = a.position
 	return o, err
 }
 
 // SettingScope returns the ids that the signature of a setting must cover. It needs no token.
 func (c *Client) SettingScope(ctx context.Context) (scope dsv.SettingScope, err error) {
-	_, err = c.fetch(ctx, reading("settings", http.MethodGet, "", "/v1/settings"), &scope)
+	_, err = c.fetch(ctx, newReadCall("settings", http.MethodGet, "", "/v1/settings"), &scope)
 	return scope, err
 }
 
@@ -52,7 +52,7 @@ func (c *Client) PutSetting(ctx context.Context, s dsv.Setting) (done dsv.Settin
 		})
 	}
 	q := &call{op: s.Type, name: s.ID, method: http.MethodPost, url: "/v1/settings", header: make(http.Header, 4)}
-	q.json(s)
+	q.setJSONBody(s)
 	_, err = c.fetch(ctx, q, &done)
 	return done, err
 }
@@ -61,7 +61,7 @@ func (c *Client) PutSetting(ctx context.Context, s dsv.Setting) (done dsv.Settin
 // old keepers stay active.
 func (c *Client) ReshareKeepers(ctx context.Context, k dsv.KeeperSet, sign Signer) error {
 	q := &call{op: "keepers reshare", method: http.MethodPut, url: "/v1/keepers", header: make(http.Header, 4)}
-	q.json(k)
+	q.setJSONBody(k)
 	return c.command(ctx, q, sign)
 }
 

@@ -33,7 +33,7 @@ func (c *Client) command(ctx context.Context, q *call, sign Signer) error {
 	conf.NextProtos = []string{"http/1.1"}
 	conn, err := (&tls.Dialer{Config: conf}).DialContext(ctx, "tcp", strings.TrimPrefix(endpoint, "https://"))
 	if err != nil {
-		return unreachable(q, endpoint, false, err)
+		return unreachableError(q, endpoint, false, err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -53,9 +53,9 @@ func (c *Client) command(ctx context.Context, q *call, sign Signer) error {
 		resp, err = http.ReadResponse(bufio.NewReader(conn), req)
 	}
 	if err != nil {
-		return unreachable(q, endpoint, true, err)
+		return unreachableError(q, endpoint, true, err)
 	}
-	if _, err := answerOf(q, endpoint, resp); err != nil {
+	if _, err := readResponse(q, endpoint, resp); err != nil {
 		return err
 	}
 	return nil

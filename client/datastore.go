@@ -31,7 +31,7 @@ func (c *Client) QueryTokens(ctx context.Context, query dsv.TokenQuery) (page ds
 	if slices.Contains(query.Where, "") {
 		return page, dsv.Invalid("where", "is empty")
 	}
-	q := listing("tokens", "/v1/tokens", "", &dsv.ListOptions{After: query.After, Limit: query.Limit})
+	q := newListCall("tokens", "/v1/tokens", "", &dsv.ListOptions{After: query.After, Limit: query.Limit})
 	for _, condition := range query.Where {
 		q.param("where", condition)
 	}
@@ -44,8 +44,8 @@ func (c *Client) QueryTokens(ctx context.Context, query dsv.TokenQuery) (page ds
 // client should have the address of that node alone. The error is KindConflict if the store is damaged.
 func (c *Client) VerifyStore(ctx context.Context) (report dsv.StoreReport, err error) {
 	for !report.Done && err == nil {
-		q := reading("store verify", http.MethodPost, "", "/v1/store/verify")
-		q.aboutOneNode = true
+		q := newReadCall("store verify", http.MethodPost, "", "/v1/store/verify")
+		q.nodeSpecific = true
 		if report.Reload > 0 {
 			q.param("reload", strconv.FormatUint(report.Reload, 10))
 		}

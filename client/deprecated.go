@@ -166,7 +166,7 @@ func (c *Client) sendWithHTTPClient(req *http.Request) (resp *http.Response, sen
 		GetConn: func(string) { traced = true },
 		GotConn: func(got httptrace.GotConnInfo) {
 			if conn, ok := got.Conn.(*tls.Conn); ok {
-				notANode = isNode(c.cfg.Node)(conn.ConnectionState())
+				notANode = verifyNode(c.cfg.Node)(conn.ConnectionState())
 			}
 			if notANode != nil {
 				refuse(notANode)

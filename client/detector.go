@@ -43,13 +43,13 @@ type detector struct {
 	c     *Client
 	nodes []nodeState // by endpoint
 
-	mu     sync.Mutex
-	usual  time.Duration // a moving average over the calls; 0 before the first
-	credit int           // the number of calls since a stuck one was last hedged
+	mu         sync.Mutex
+	avgLatency time.Duration // a moving average over the calls; 0 before the first
+	credit     int           // the number of calls since a stuck one was last hedged
 }
 
 type nodeState struct {
-	heard     atomic.Uint64 // counts the node's handshakes and responses
+	activity  atomic.Uint64 // counts the node's handshakes and responses
 	probing   chan struct{} // a lock, so that concurrent calls share one probe
 	hungUntil uint64        // the node counts as hung while activity is below this; probing guards it
 }
@@ -63,45 +63,45 @@ func newDetector(c *Client) *detector {
 }
 
 // trace returns hooks that note the progress of a try, and count it as activity of its node.
-func (d *detector) trace(f *flight) *httptrace.ClientTrace {
-	heard := &d.nodes[f.at].heard
+func (d *detector) trace(f *runningTry) *httptrace.ClientTrace {
+	activity := &d.nodes[f.index].activity
 	return &httptrace.ClientTrace{
 		GotConn: func(conn httptrace.GotConnInfo) {
 			f.connected.Store(true)
 			if !conn.Reused {
-				heard.Add(1)
+				activity.Add(1)
 			}
 		},
 		GotFirstResponseByte: func() {
-			f.answering.Store(true)
-			heard.Add(1)
+			f.responding.Store(true)
+			activity.Add(1)
 		},
 	}
 }
 
 // observeLatency adds a call that got its final response to the average latency and to the budget for hedges.
-func (d *detector) answered(took time.Duration) {
+func (d *detector) observeLatency(took time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	took = min(took, maxSuspectDelay)
-	d.usual = cmp.Or(d.usual, took)
-	d.usual += (took - d.usual) / 8
+	d.avgLatency = cmp.Or(d.avgLatency, took)
+	d.avgLatency += (took - d.avgLatency) / 8
 	d.credit = min(d.credit+1, callsPerHedge)
 }
 
 func (d *detector) suspectDelay() time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.usual == 0 {
+	if d.avgLatency == 0 {
 		return initialSuspectDelay
 	}
-	return min(max(2*d.usual, minSuspectDelay), maxSuspectDelay)
+	return min(max(2*d.avgLatency, minSuspectDelay), maxSuspectDelay)
 }
 
 func (d *detector) isNew() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.usual == 0
+	return d.avgLatency == 0
 }
 
 // spendCredit reports whether the budget allows the hedge of a stuck call.
@@ -117,25 +117,25 @@ func (d *detector) spendCredit() bool {
 
 // watch waits until one of the other endpoints is more likely to serve q than the endpoint of f, and returns it. It
 // checks at growing intervals, and returns false when ctx ends or q can no longer go to another node.
-func (d *detector) watch(ctx context.Context, q *call, f *flight, others []uint32) (uint32, bool) {
-	node := &d.nodes[f.at]
+func (d *detector) watch(ctx context.Context, q *call, f *runningTry, others []uint32) (uint32, bool) {
+	node := &d.nodes[f.index]
 	for wait := d.suspectDelay(); ; wait *= 2 {
-		heard := node.heard.Load()
-		silent := func() bool { return node.heard.Load() == heard }
-		if !sleep.For(ctx, wait) || f.connected.Load() && !q.overlaps {
+		activity := node.activity.Load()
+		silent := func() bool { return node.activity.Load() == activity }
+		if !sleep.For(ctx, wait) || f.connected.Load() && !q.mayOverlap {
 			return 0, false
 		}
 		if f.connected.Load() && d.isNew() {
 			continue // The node has just answered a handshake, and many programs may be starting together.
 		}
-		if at, ok := d.replaceIfHung(ctx, q, f, others, wait, silent); ok {
-			return at, true
+		if index, ok := d.replaceIfHung(ctx, q, f, others, wait, silent); ok {
+			return index, true
 		}
-		transfers := len(q.body) > smallBody || f.answering.Load() // A second try would take half of a slow link.
+		transfers := len(q.body) > smallBody || f.responding.Load() // A second try would take half of a slow link.
 		stuck := !transfers && time.Since(f.began) >= stuckFactor*d.suspectDelay()
 		if stuck && ctx.Err() == nil && d.spendCredit() {
-			if at, _, ok := d.findReady(ctx, q, others, func() bool { return true }); ok {
-				return at, true
+			if index, _, ok := d.findReady(ctx, q, others, func() bool { return true }); ok {
+				return index, true
 			}
 		}
 	}
@@ -143,9 +143,9 @@ func (d *detector) watch(ctx context.Context, q *call, f *flight, others []uint3
 
 // replaceIfHung returns a node that answers a probe while the node of f stays silent. Later calls begin at that node.
 func (d *detector) replaceIfHung(
-	ctx context.Context, q *call, f *flight, others []uint32, wait time.Duration, silent func() bool,
+	ctx context.Context, q *call, f *runningTry, others []uint32, wait time.Duration, silent func() bool,
 ) (uint32, bool) {
-	node := &d.nodes[f.at]
+	node := &d.nodes[f.index]
 	select {
 	case node.probing <- struct{}{}:
 		defer func() { <-node.probing }()
@@ -155,9 +155,9 @@ func (d *detector) replaceIfHung(
 	if !silent() {
 		return 0, false
 	}
-	heard := node.heard.Load()
-	current := d.c.current.Load()
-	if heard < node.hungUntil && slices.Contains(others, current) { // Another call has already found the node hung.
+	activity := node.activity.Load()
+	current := d.c.preferred.Load()
+	if activity < node.hungUntil && slices.Contains(others, current) { // Another call has already found the node hung.
 		return current, true
 	}
 	if f.connected.Load() { // Otherwise the handshake is the probe.
@@ -165,38 +165,38 @@ func (d *detector) replaceIfHung(
 		var probe sync.WaitGroup
 		defer probe.Wait()
 		defer cancel()
-		probe.Go(func() { _ = d.probe(ctx, f.at, "/livez") }) // Any response ends the silence.
+		probe.Go(func() { _ = d.probe(ctx, f.index, "/livez") }) // Any response ends the silence.
 		sleep.For(ctx, wait/2)
 	}
-	at, took, ok := d.findReady(ctx, q, others, silent)
+	index, took, ok := d.findReady(ctx, q, others, silent)
 	if !ok || !sleep.For(ctx, silenceFactor*took) || !silent() {
 		return 0, false
 	}
-	node.hungUntil = heard + 1
-	d.c.current.Store(at)
-	return at, true
+	node.hungUntil = activity + 1
+	d.c.preferred.Store(index)
+	return index, true
 }
 
 // findReady returns the first of the nodes that is ready to serve q, and how long its probe took. Each node gets twice
 // the timeout of the one before, so that a busy cluster gets few probes.
 func (d *detector) findReady(
 	ctx context.Context, q *call, nodes []uint32, needed func() bool,
-) (at uint32, took time.Duration, ok bool) {
+) (index uint32, took time.Duration, ok bool) {
 	route := "/readyz?for=write"
 	if q.read {
 		route = "/readyz?for=read"
 	}
 	timeout := probeTimeout
-	for _, at := range nodes {
+	for _, index := range nodes {
 		if ctx.Err() != nil || !needed() {
 			break
 		}
 		began := time.Now()
 		limited, cancel := context.WithTimeout(ctx, timeout)
-		err := d.probe(limited, at, route)
+		err := d.probe(limited, index, route)
 		cancel()
 		if err == nil {
-			return at, time.Since(began), true
+			return index, time.Since(began), true
 		}
 		timeout = min(2*timeout, d.c.cfg.AttemptTimeout)
 	}
@@ -204,8 +204,8 @@ func (d *detector) findReady(
 }
 
 // probe requests a health route, which needs no token.
-func (d *detector) probe(ctx context.Context, at uint32, route string) *dsv.Error {
-	q := reading("probe", http.MethodGet, "", route)
+func (d *detector) probe(ctx context.Context, index uint32, route string) *dsv.Error {
+	q := newReadCall("probe", http.MethodGet, "", route)
 	q.header.Set("User-Agent", d.c.userAgent())
-	return d.c.tryAt(httptrace.WithClientTrace(ctx, d.trace(&flight{at: at})), *q, at).err
+	return d.c.tryAt(httptrace.WithClientTrace(ctx, d.trace(&runningTry{index: index})), *q, index).err
 }

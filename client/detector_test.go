@@ -79,7 +79,7 @@ func timedClient(t *testing.T, cfg Config, nodes ...timedNode) (*Client, *timedC
 		t.Fatal(err)
 	}
 	if c.detector != nil {
-		c.detector.answered(working.call)
+		c.detector.observeLatency(working.call)
 	}
 	cluster := &timedCluster{nodes: nodes}
 	c.cfg.HTTPClient = &http.Client{Transport: cluster}

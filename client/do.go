@@ -21,52 +21,52 @@ import (
 const CodeUnreachable dsv.Code = "unreachable"
 
 // maxResponseSize is the most bytes that are read of a response body.
-const maxAnswer = 64 << 20
+const maxResponseSize = 64 << 20
 
 // call is one request, independent of the node that it is sent to.
 type call struct {
 	resent bool // the transport has resent the request by itself, after a reused connection broke
 
-	op     string // such as "create", for errors
-	name   string // namespace:key or another name, for errors
-	method string
-	url    string // path and query
-	header http.Header
-	body   []byte
-	read   bool // the call changes nothing
-	once   bool // the call asks for the present state, so each endpoint is tried at most once
+	op          string // such as "create", for errors
+	name        string // namespace:key or another name, for errors
+	method      string
+	url         string // path and query
+	header      http.Header
+	body        []byte
+	read        bool // the call changes nothing
+	singleRound bool // the call asks for the present state, so each endpoint is tried at most once
 
 	// mayOverlap means that two nodes may work on the call at once. Among the writes, this holds for single
 	// transactions, which the log decides once for each idempotency key. It does not hold for calls that take long by
 	// design.
-	overlaps bool
+	mayOverlap bool
 	// longPoll means that a node delays its response until something changes, so silence is no sign of a fault.
 	longPoll bool
 	// nodeSpecific means that each node answers about itself, so a faster node is no substitute for a slow one.
-	aboutOneNode bool
+	nodeSpecific bool
 	// refusalsNotStored means that the log keeps no refusal under the idempotency key. So the refusal of one try does
 	// not show the outcome of an earlier one.
-	forgetsRefusals bool
+	refusalsNotStored bool
 
 	extraTime time.Duration // is added to both timeouts
-	valuesFor dsv.Namespace // the namespace of the values in the body; zero if it cannot have any
+	valueNS   dsv.Namespace // the namespace of the values in the body; zero if it cannot have any
 
 	atHolders func(context.Context, Holders) error // replaces the request for an end-to-end client
 }
 
 // isIdempotent reports whether q is safe to send again even if an earlier try has taken effect.
-func (q *call) again() bool { return q.read || q.header["Idempotency-Key"] != nil }
+func (q *call) isIdempotent() bool { return q.read || q.header["Idempotency-Key"] != nil }
 
 // newReadCall returns a call that changes nothing, and so can always be retried. A POST may still start work at a node,
 // so the caller has to set mayOverlap for it.
-func reading(op, method, name, url string) *call {
+func newReadCall(op, method, name, url string) *call {
 	q := &call{op: op, name: name, method: method, url: url, header: make(http.Header, 4), read: true}
-	q.overlaps = method != http.MethodPost
+	q.mayOverlap = method != http.MethodPost
 	return q
 }
 
 // response is a successful (2xx) response of a node.
-type answer struct {
+type response struct {
 	status   int
 	header   http.Header
 	body     []byte
@@ -79,7 +79,7 @@ type Answered struct {
 	Endpoint  string // the endpoint that responded, as "https://host:port"; empty in end-to-end mode, where several have
 	Status    int
 	RequestID string
-	problem   bool // a node has sent this error, not a proxy
+	fromNode  bool // a node has sent this error, not a proxy
 }
 
 func (a *Answered) Error() string {
@@ -87,21 +87,21 @@ func (a *Answered) Error() string {
 		return "request " + a.RequestID
 	}
 	text := "HTTP " + strconv.Itoa(a.Status)
-	if !a.problem {
+	if !a.fromNode {
 		return strings.TrimSpace(text + " " + http.StatusText(a.Status))
 	}
 	return text + ", request " + a.RequestID
 }
 
 // try sends q to one node.
-func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *dsv.Error) {
+func (c *Client) try(ctx context.Context, endpoint string, q *call) (*response, *dsv.Error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.AttemptTimeout+q.extraTime)
 	defer cancel()
 	sent := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { q.resent, sent = q.resent || sent, true },
 	})
-	src := &source{b: q.body}
+	src := &requestBody{b: q.body}
 	defer src.stop()
 	req, err := http.NewRequestWithContext(ctx, q.method, endpoint+q.url, nil)
 	if err != nil {
@@ -109,7 +109,7 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 	}
 	if size := int64(len(q.body)); size > 0 {
 		req.Body, req.ContentLength = io.NopCloser(io.NewSectionReader(src, 0, size)), size
-		if q.again() { // This lets the transport itself retry after a reused connection has died.
+		if q.isIdempotent() { // This lets the transport itself retry after a reused connection has died.
 			req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(src, 0, size)), nil }
 		}
 	}
@@ -122,39 +122,39 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 		resp, err = sender.Do(req)
 	}
 	if err != nil {
-		return nil, unreachable(q, endpoint, sent, err)
+		return nil, unreachableError(q, endpoint, sent, err)
 	}
-	return answerOf(q, endpoint, resp)
+	return readResponse(q, endpoint, resp)
 }
 
 // noRedirect keeps the token from going to an address that the caller has not named.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // readResponse reads and closes resp. Anything but a 2xx response from a node is an error.
-func answerOf(q *call, endpoint string, resp *http.Response) (*answer, *dsv.Error) {
+func readResponse(q *call, endpoint string, resp *http.Response) (*response, *dsv.Error) {
 	defer resp.Body.Close()
 	b, err := readAll(resp)
 	if err != nil {
-		return nil, unreachable(q, endpoint, true, err)
+		return nil, unreachableError(q, endpoint, true, err)
 	}
 	if resp.StatusCode/100 != 2 || resp.Header.Get("DSV-Code") == "" {
-		return nil, refused(q, endpoint, resp, b)
+		return nil, errorFromResponse(q, endpoint, resp, b)
 	}
-	return newAnswer(resp.StatusCode, resp.Header, b), nil
+	return newResponse(resp.StatusCode, resp.Header, b), nil
 }
 
-func newAnswer(status int, header http.Header, body []byte) *answer {
+func newResponse(status int, header http.Header, body []byte) *response {
 	position, err := dsv.ParsePosition(header.Get("DSV-Position"))
 	if err != nil {
 		position.Offset = -1
 	}
 	lag, _ := strconv.ParseInt(header.Get("DSV-Lag"), 10, 64) // 0 where there is none
-	return &answer{status, header, body, position, time.Duration(lag) * time.Millisecond}
+	return &response{status, header, body, position, time.Duration(lag) * time.Millisecond}
 }
 
 // errorFromResponse returns the error in a response. A response without DSV-Code comes from a proxy, a login page or
 // another server, so its status says nothing about a secret.
-func refused(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Error {
+func errorFromResponse(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Error {
 	h := resp.Header
 	code := dsv.Code(h.Get("DSV-Code"))
 	e := dsv.E(dsv.KindOfStatus(resp.StatusCode), code, http.StatusText(resp.StatusCode))
@@ -180,13 +180,13 @@ func refused(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Er
 			"Have the proxy at "+endpoint+" pass paths unchanged: in nginx, remove the / at the end of proxy_pass")
 	}
 	e.Op, e.Path = q.op, q.name
-	e.Err = &Answered{Endpoint: endpoint, Status: resp.StatusCode, RequestID: h.Get("X-Request-Id"), problem: code != ""}
+	e.Err = &Answered{Endpoint: endpoint, Status: resp.StatusCode, RequestID: h.Get("X-Request-Id"), fromNode: code != ""}
 	return e
 }
 
 // unreachableError returns the error for a try that got no complete response. If a write was sent, its outcome is
 // unknown.
-func unreachable(q *call, endpoint string, sent bool, cause error) *dsv.Error {
+func unreachableError(q *call, endpoint string, sent bool, cause error) *dsv.Error {
 	e := dsv.E(dsv.KindUnavailable, CodeUnreachable, "no connection to "+endpoint)
 	if sent {
 		e.Detail = "no answer from " + endpoint
@@ -208,12 +208,12 @@ func readAll(resp *http.Response) ([]byte, error) {
 	if resp.StatusCode == http.StatusSwitchingProtocols { // The body is then the connection itself, and no context cancels a read of it.
 		return nil, errors.New("client: it wants to switch protocols")
 	}
-	most := maxAnswer + 1
-	if n := resp.ContentLength; n >= 0 && n <= maxAnswer {
-		most = int(n)
+	limit := maxResponseSize + 1
+	if n := resp.ContentLength; n >= 0 && n <= maxResponseSize {
+		limit = int(n)
 	}
-	b, err := dsv.ReadSecret(resp.Body, most)
-	if b.Len() > maxAnswer {
+	b, err := dsv.ReadSecret(resp.Body, limit)
+	if b.Len() > maxResponseSize {
 		err = errors.New("client: answer larger than 64 MiB")
 	}
 	return b.Reveal(), err
@@ -221,32 +221,32 @@ func readAll(resp *http.Response) ([]byte, error) {
 
 // requestBody is a request body that cannot be read after stop. The transport may still hold the body after the
 // response has arrived, while the caller wipes the bytes.
-type source struct {
+type requestBody struct {
 	mu sync.Mutex
 	b  []byte
 }
 
-func (s *source) stop() {
+func (s *requestBody) stop() {
 	s.mu.Lock()
 	s.b = nil
 	s.mu.Unlock()
 }
 
-func (s *source) ReadAt(p []byte, at int64) (int, error) {
+func (s *requestBody) ReadAt(p []byte, at int64) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return bytes.NewReader(s.b).ReadAt(p, at)
 }
 
 // fetch makes a call and decodes the JSON of its response into v. After an error it returns the zero response.
-func (c *Client) fetch(ctx context.Context, q *call, v any) (answer, error) {
+func (c *Client) fetch(ctx context.Context, q *call, v any) (response, error) {
 	a, err := c.do(ctx, q)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer clear(a.body) // it may hold a value
 	if err := json.Unmarshal(a.body, v); err != nil {
-		return answer{}, q.malformed(err)
+		return response{}, q.malformed(err)
 	}
 	return *a, nil
 }

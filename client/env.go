@@ -73,19 +73,19 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 	}
 	q := &call{op: "env", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/env", header: http.Header{"Content-Type": {"application/json"}}}
 	if q.read = !mayStore(r); !q.read {
-		c.meta(q, o)
+		c.setWriteHeaders(q, o)
 	}
 	if len(r.Values) > 0 || bytes.Contains(r.Text, []byte("enc(")) { // A dry run sends them too.
-		q.valuesFor = ns
+		q.valueNS = ns
 	}
-	q.overlaps = q.read
-	q.forgetsRefusals = true
+	q.mayOverlap = q.read
+	q.refusalsNotStored = true
 	q.flag("update", r.Update)
 	q.flag("dry_run", r.DryRun)
 	q.param("answer", r.Answer)
 	q.param("dialect", r.Dialect)
 	q.param("at", dsv.Time{Time: r.At}.String())
-	q.freshness(r.Consistency, nil)
+	q.setConsistency(r.Consistency, nil)
 	text, _ := json.Marshal(string(r.Text)) // a string always encodes
 	size := len(text) + 64
 	for _, v := range r.Values {

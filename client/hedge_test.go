@@ -48,10 +48,10 @@ func TestHedgedReads(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			q := reading(c.op, http.MethodGet, "", "/")
+			q := newReadCall(c.op, http.MethodGet, "", "/")
 			q.read = c.op != "put"
 			if c.op == "watch" {
-				q = watching("", "/")
+				q = newWatchCall("", "/")
 			}
 			began := time.Now()
 			_, err = client.do(t.Context(), q)

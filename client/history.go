@@ -13,32 +13,32 @@ import (
 // on which the token has the rights list and history.
 func (c *Client) NamespaceHistory(ctx context.Context, ns dsv.Namespace, o *dsv.HistoryOptions) (h dsv.NamespaceHistory, err error) {
 	o = cmp.Or(o, &dsv.HistoryOptions{})
-	q := reading("history", http.MethodGet, ns.String(), nsURL(ns)+"/history")
+	q := newReadCall("history", http.MethodGet, ns.String(), nsURL(ns)+"/history")
 	q.param("before", dsv.Time{Time: o.Before}.String())
 	q.param("since", dsv.Time{Time: o.Since}.String())
 	if o.Limit != 0 {
 		q.param("limit", strconv.Itoa(o.Limit))
 	}
-	q.freshness(o.Consistency, o.MinPosition)
-	h.Position, err = c.fetchPast(ctx, q, &h)
+	q.setConsistency(o.Consistency, o.MinPosition)
+	h.Position, err = c.fetchHistory(ctx, q, &h)
 	return h, err
 }
 
 // PlanRollback returns one page of the steps that would restore a namespace to its state at an earlier time. It changes
 // nothing: pass the operations of the steps to [Client.Batch]. The token needs the rights list and history.
 func (c *Client) PlanRollback(ctx context.Context, ns dsv.Namespace, o dsv.RollbackOptions) (p dsv.RollbackPlan, err error) {
-	q := reading("rollback", http.MethodGet, ns.String(), nsURL(ns)+"/rollback")
+	q := newReadCall("rollback", http.MethodGet, ns.String(), nsURL(ns)+"/rollback")
 	q.param("at", dsv.Time{Time: o.At}.String())
 	q.param("after", o.After)
-	q.freshness(o.Consistency, o.MinPosition)
-	p.Position, err = c.fetchPast(ctx, q, &p)
+	q.setConsistency(o.Consistency, o.MinPosition)
+	p.Position, err = c.fetchHistory(ctx, q, &p)
 	return p, err
 }
 
 // fetchHistory is fetch for the two routes above. They succeed even for an empty namespace, so "not found" means that
 // the node lacks the route.
-func (c *Client) fetchPast(ctx context.Context, q *call, into any) (dsv.Position, error) {
-	q.overlaps = false // A second node would take as long to read all versions.
+func (c *Client) fetchHistory(ctx context.Context, q *call, into any) (dsv.Position, error) {
+	q.mayOverlap = false // A second node would take as long to read all versions.
 	a, err := c.fetch(ctx, q, into)
 	if dsv.CodeOf(err) == dsv.CodeNotFound {
 		old := dsv.Invalid("", "for a whole namespace, this needs nodes of release 0.5 or later: upgrade them, or name a single secret")

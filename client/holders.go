@@ -87,14 +87,14 @@ func tokenFaultIn(endToEnd bool, token string) string {
 
 // holdersCache keeps the Holders of the token that was used last. Each Holders is derived from the previous one, so a
 // change of token never makes the client accept an older CONFIG.
-type connected struct {
+type holdersCache struct {
 	mu      sync.Mutex
 	token   string // "" if holders has no token, or is closed
 	holders Holders
 }
 
 // lastOrConnect returns the Holders that was used last. If there is none yet, it connects with token, which may be "".
-func (c *connected) last(cfg *Config, endpoints []string, token string) (Holders, error) {
+func (c *holdersCache) lastOrConnect(cfg *Config, endpoints []string, token string) (Holders, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.holders != nil {
@@ -104,11 +104,11 @@ func (c *connected) last(cfg *Config, endpoints []string, token string) (Holders
 }
 
 // connect replaces the cached Holders with one that knows nothing of the cluster yet. The caller holds c.mu.
-func (c *connected) connect(cfg *Config, endpoints []string, token string) (Holders, error) {
-	own := *cfg
-	own.Endpoints = endpoints
-	own.Token = dsv.SecretOf([]byte(token))
-	holders, err := cfg.Connect(own)
+func (c *holdersCache) connect(cfg *Config, endpoints []string, token string) (Holders, error) {
+	cfgCopy := *cfg
+	cfgCopy.Endpoints = endpoints
+	cfgCopy.Token = dsv.SecretOf([]byte(token))
+	holders, err := cfg.Connect(cfgCopy)
 	if err != nil {
 		return nil, err
 	}
@@ -117,8 +117,8 @@ func (c *connected) connect(cfg *Config, endpoints []string, token string) (Hold
 }
 
 // forToken returns the Holders of a token, and caches it.
-func (c *connected) as(cfg *Config, endpoints []string, token string) (Holders, error) {
-	if _, err := c.last(cfg, endpoints, token); err != nil {
+func (c *holdersCache) forToken(cfg *Config, endpoints []string, token string) (Holders, error) {
+	if _, err := c.lastOrConnect(cfg, endpoints, token); err != nil {
 		return nil, err
 	}
 	c.mu.Lock()
@@ -139,10 +139,10 @@ func (c *connected) as(cfg *Config, endpoints []string, token string) (Holders, 
 }
 
 // login logs in, and caches the Holders of the new pass, so that its first call finds the connections open.
-func (c *connected) login(ctx context.Context, cfg *Config, endpoints []string, r dsv.LoginRequest) (dsv.Login, error) {
+func (c *holdersCache) login(ctx context.Context, cfg *Config, endpoints []string, r dsv.LoginRequest) (dsv.Login, error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout)
 	defer cancel()
-	last, err := c.last(cfg, endpoints, "")
+	last, err := c.lastOrConnect(cfg, endpoints, "")
 	if err != nil {
 		return dsv.Login{}, err
 	}
@@ -163,7 +163,7 @@ func (c *connected) login(ctx context.Context, cfg *Config, endpoints []string, 
 }
 
 // replace closes the cached Holders, and caches another. The caller holds c.mu.
-func (c *connected) replace(token string, holders Holders) {
+func (c *holdersCache) replace(token string, holders Holders) {
 	if c.holders != nil {
 		c.holders.Close()
 	}
@@ -171,14 +171,14 @@ func (c *connected) replace(token string, holders Holders) {
 	c.holders = holders
 }
 
-func (c *connected) close() {
+func (c *holdersCache) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.replace("", c.holders)
 }
 
 // doAtHolders is doAs for an end-to-end client. doAs hands it every call of such a client, so none reaches a gateway.
-func (c *Client) doAtHolders(ctx context.Context, q *call, token string) (_ *answer, err error) {
+func (c *Client) doAtHolders(ctx context.Context, q *call, token string) (_ *response, err error) {
 	defer func() {
 		if err != nil {
 			named := *dsv.AsError(err)
@@ -189,7 +189,7 @@ func (c *Client) doAtHolders(ctx context.Context, q *call, token string) (_ *ans
 	if q.atHolders == nil && q.method != http.MethodGet {
 		return nil, ErrNeedsGateway
 	}
-	holders, err := c.connected.as(&c.cfg, c.endpoints, token)
+	holders, err := c.holders.forToken(&c.cfg, c.endpoints, token)
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +200,7 @@ func (c *Client) doAtHolders(ctx context.Context, q *call, token string) (_ *ans
 	if err != nil {
 		return nil, err
 	}
-	return newAnswer(http.StatusOK, header, body), nil
+	return newResponse(http.StatusOK, header, body), nil
 }
 
 // atHolders makes a call of an end-to-end client. op and name are for errors.

@@ -25,8 +25,8 @@ func (c *Client) Import(ctx context.Context, p dsv.Path, op dsv.Op, o *WriteOpti
 		body.Kind, body.Value = op.Kind, op.Value
 		return c.writeAtHolders(ctx, "import", p, body, o)
 	}
-	q := c.change("import", http.MethodPost, p, "/import", o)
-	q.valuesFor = p.NS
+	q := c.newSecretWrite("import", http.MethodPost, p, "/import", o)
+	q.valueNS = p.NS
 	return c.writeJSON(ctx, q, body, valueOf(op))
 }
 
@@ -39,7 +39,7 @@ func (c *Client) Import(ctx context.Context, p dsv.Path, op dsv.Op, o *WriteOpti
 // the import is already complete, the call adds nothing. Any other secret of that name gives CodeExists. The token
 // needs the rights import and history.
 func (c *Client) ImportHistory(ctx context.Context, p dsv.Path, ops []dsv.Op) (imported int, _ error) {
-	ops, err := closedHistory(ops)
+	ops, err := closeIntervals(ops)
 	if err != nil {
 		return 0, err
 	}
@@ -82,7 +82,7 @@ func importStep(op dsv.Op, have uint64) dsv.Op {
 }
 
 // closeIntervals checks ops, and returns a copy in which only a live last version has an open interval.
-func closedHistory(ops []dsv.Op) ([]dsv.Op, error) {
+func closeIntervals(ops []dsv.Op) ([]dsv.Op, error) {
 	last := uint64(0)
 	for _, op := range ops {
 		switch {

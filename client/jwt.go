@@ -97,7 +97,7 @@ func gitHubActions(getenv func(string) string, audience string) JWTSource {
 		req.Header.Set("Authorization", "Bearer "+getenv(gitHubTokenVariable))
 		backoff := gitHubMinBackoff
 		for attempt := 1; ; attempt++ {
-			jwt, transient, err := askGitHub(req)
+			jwt, transient, err := requestGitHubToken(req)
 			if !transient || attempt == gitHubAttempts || !sleep.For(ctx, backoff) {
 				return jwt, err
 			}
@@ -107,7 +107,7 @@ func gitHubActions(getenv func(string) string, audience string) JWTSource {
 }
 
 // requestGitHubToken sends one request for an ID token. transient reports whether a retry may succeed.
-func askGitHub(req *http.Request) (jwt dsv.Secret, transient bool, err error) {
+func requestGitHubToken(req *http.Request) (jwt dsv.Secret, transient bool, err error) {
 	resp, err := (&http.Client{CheckRedirect: noRedirect}).Do(req)
 	if err != nil {
 		return dsv.Secret{}, true, fmt.Errorf("asking GitHub for an ID token: %w", err)

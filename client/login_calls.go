@@ -20,7 +20,7 @@ func (c *Client) Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, erro
 		return dsv.Login{}, dsv.Invalid("jwt", "is longer than 16 KiB")
 	}
 	if c.EndToEnd() {
-		return c.connected.login(ctx, &c.cfg, c.endpoints, r)
+		return c.holders.login(ctx, &c.cfg, c.endpoints, r)
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
@@ -58,8 +58,8 @@ func (c *Client) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login
 			return h.CreateChild(ctx, r)
 		})
 	}
-	q := reading("token child", http.MethodPost, "", "/v1/token/children")
-	q.json(struct {
+	q := newReadCall("token child", http.MethodPost, "", "/v1/token/children")
+	q.setJSONBody(struct {
 		TTL   int64    `json:"ttl_seconds,omitempty"`
 		Roles []string `json:"roles,omitempty"`
 		Verbs []string `json:"verbs,omitempty"`
@@ -75,7 +75,7 @@ func (c *Client) LookupChild(ctx context.Context, ref dsv.TokenRef) (id dsv.Iden
 			return h.LookupChild(ctx, ref)
 		})
 	}
-	err = c.askAboutToken(ctx, "lookup", ref, &id)
+	err = c.postTokenRef(ctx, "lookup", ref, &id)
 	return id, err
 }
 
@@ -86,17 +86,17 @@ func (c *Client) RevokeChild(ctx context.Context, ref dsv.TokenRef) error {
 		_, err := c.do(ctx, &call{op: "token revoke", atHolders: func(ctx context.Context, h Holders) error { return h.RevokeChild(ctx, ref) }})
 		return err
 	}
-	return c.askAboutToken(ctx, "revoke", ref, nil)
+	return c.postTokenRef(ctx, "revoke", ref, nil)
 }
 
 // postTokenRef sends a request that names a token, and decodes the response into result unless that is nil.
-func (c *Client) askAboutToken(ctx context.Context, action string, ref dsv.TokenRef, result any) (err error) {
+func (c *Client) postTokenRef(ctx context.Context, action string, ref dsv.TokenRef, result any) (err error) {
 	text := string(ref.Token.Reveal())
 	if fault := tokenFault(text); fault != "" {
 		return dsv.Invalid("token", fault)
 	}
-	q := reading("token "+action, http.MethodPost, "", "/v1/token/children/"+action)
-	q.json(struct {
+	q := newReadCall("token "+action, http.MethodPost, "", "/v1/token/children/"+action)
+	q.setJSONBody(struct {
 		Token    string `json:"token,omitempty"`
 		Accessor string `json:"accessor,omitempty"`
 	}{text, ref.Accessor})
@@ -123,15 +123,15 @@ func (c *Client) RevokeSelf(ctx context.Context) error {
 func (c *Client) postCredential(ctx context.Context, url string, body map[string]string) (dsv.Login, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
-	q := reading("login", http.MethodPost, "", url)
-	q.overlaps = true
-	q.json(body)
+	q := newReadCall("login", http.MethodPost, "", url)
+	q.mayOverlap = true
+	q.setJSONBody(body)
 	defer clear(q.body)
 	return q.newToken(c.doAs(ctx, q, ""))
 }
 
 // newToken decodes the response to a call that creates a token, or returns err.
-func (q *call) newToken(a *answer, err error) (dsv.Login, error) {
+func (q *call) newToken(a *response, err error) (dsv.Login, error) {
 	if err != nil {
 		return dsv.Login{}, err
 	}

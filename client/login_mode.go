@@ -32,8 +32,8 @@ func (c *Client) checkOrdinaryJWT(ctx context.Context, jwt dsv.Secret) error {
 
 // hasEndToEndIssuer asks a node whether JWTs with these claims are for an end-to-end issuer.
 func (c *Client) hasEndToEndIssuer(ctx context.Context, issuer, audience string) (bool, error) {
-	q := reading("login", http.MethodGet, "", "/v1/login/mode?"+url.Values{"iss": {issuer}, "aud": {audience}}.Encode())
-	q.overlaps = true
+	q := newReadCall("login", http.MethodGet, "", "/v1/login/mode?"+url.Values{"iss": {issuer}, "aud": {audience}}.Encode())
+	q.mayOverlap = true
 	a, err := c.doAs(ctx, q, "")
 	if lacksRoute(err) {
 		return false, nil

@@ -12,7 +12,7 @@ import (
 // Metadata returns the labels, limits and due date of a secret. Of the options, only Consistency and MinPosition are
 // used. The token needs the right history.
 func (c *Client) Metadata(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (m dsv.Metadata, err error) {
-	a, err := c.fetch(ctx, read("metadata", http.MethodGet, p, "/metadata", o), &m)
+	a, err := c.fetch(ctx, newSecretRead("metadata", http.MethodGet, p, "/metadata", o), &m)
 	m.Position = a.position
 	level, _ := strconv.ParseUint(a.header.Get("DSV-Level"), 10, 32) // An older node sends none.
 	m.Level = uint32(level)
@@ -25,18 +25,18 @@ func (c *Client) SetMetadata(ctx context.Context, p dsv.Path, change dsv.Metadat
 	since := o.addTo(dsv.Op{}).IfUnchangedSince
 	others := *cmp.Or(o, &WriteOptions{})
 	others.IfUnchangedSince = nil
-	if others.givesOptions() {
+	if others.needsJSONBody() {
 		return dsv.Written{}, dsv.Invalid("options", "has fields that do not go with a change of metadata")
 	}
 	if c.EndToEnd() {
 		return c.writeAtHolders(ctx, "set metadata", p, dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &change, IfUnchangedSince: since}, o)
 	}
-	q := c.change("set metadata", http.MethodPatch, p, "/metadata", &others)
-	q.json(struct {
+	q := c.newSecretWrite("set metadata", http.MethodPatch, p, "/metadata", &others)
+	q.setJSONBody(struct {
 		dsv.MetadataChange
 		IfUnchangedSince string `json:"if_unchanged_since,omitempty"`
 	}{change, since})
-	return c.written(ctx, q)
+	return c.doWrite(ctx, q)
 }
 
 // DeleteVersions hides the values of versions until they are undeleted. If the live version is among them, the secret
@@ -57,9 +57,9 @@ func (c *Client) flagVersions(ctx context.Context, op string, p dsv.Path, versio
 	if c.EndToEnd() {
 		return c.writeAtHolders(ctx, op, p, o.addTo(dsv.Op{Kind: dsv.OpKind(op + "_versions"), Versions: ascending(versions)}), o)
 	}
-	q := c.change(op, http.MethodPost, p, "/"+op+"-versions", o)
-	q.json(o.addTo(dsv.Op{Versions: ascending(versions)}))
-	return c.written(ctx, q)
+	q := c.newSecretWrite(op, http.MethodPost, p, "/"+op+"-versions", o)
+	q.setJSONBody(o.addTo(dsv.Op{Versions: ascending(versions)}))
+	return c.doWrite(ctx, q)
 }
 
 // Purge destroys all versions of a secret, and removes its history, labels and limits. Its next version is 1.
@@ -67,14 +67,14 @@ func (c *Client) Purge(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.Wr
 	if c.EndToEnd() {
 		return c.writeAtHolders(ctx, "purge", p, o.addTo(dsv.Op{Kind: dsv.OpPurge}), o)
 	}
-	return c.written(ctx, c.change("purge", http.MethodPost, p, "/purge", o))
+	return c.doWrite(ctx, c.newSecretWrite("purge", http.MethodPost, p, "/purge", o))
 }
 
 // Limits returns the limits of a namespace. Of the options, only Consistency and MinPosition are used.
 func (c *Client) Limits(ctx context.Context, ns dsv.Namespace, o *dsv.ReadOptions) (l dsv.NamespaceLimits, err error) {
-	q := reading("limits", http.MethodGet, ns.String(), nsURL(ns)+"/limits")
+	q := newReadCall("limits", http.MethodGet, ns.String(), nsURL(ns)+"/limits")
 	o = cmp.Or(o, &dsv.ReadOptions{})
-	q.freshness(o.Consistency, o.MinPosition)
+	q.setConsistency(o.Consistency, o.MinPosition)
 	a, err := c.fetch(ctx, q, &l)
 	l.Position = a.position
 	return l, err
@@ -91,8 +91,8 @@ func (c *Client) SetLimits(
 		})
 	}
 	q := &call{op: "set limits", name: ns.String(), method: http.MethodPatch, url: nsURL(ns) + "/limits", header: http.Header{}}
-	c.meta(q, o)
-	q.json(change)
+	c.setWriteHeaders(q, o)
+	q.setJSONBody(change)
 	a, err := c.fetch(ctx, q, &l)
 	l.Position = a.position
 	return l, err

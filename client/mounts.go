@@ -13,7 +13,7 @@ const deleteMountTime = 50 * time.Second
 
 // Mounts returns the enabled mounts at and below a namespace ("" for all) in which the token has a right.
 func (c *Client) Mounts(ctx context.Context, below string) ([]dsv.Mount, error) {
-	q := reading("list mounts", http.MethodGet, below, "/v1/cluster/mounts")
+	q := newReadCall("list mounts", http.MethodGet, below, "/v1/cluster/mounts")
 	q.param("below", below)
 	var list dsv.Mounts
 	_, err := c.fetch(ctx, q, &list)
@@ -22,7 +22,7 @@ func (c *Client) Mounts(ctx context.Context, below string) ([]dsv.Mount, error) 
 
 // Mount returns the enabled mount that contains a namespace, or an error of KindNotFound.
 func (c *Client) Mount(ctx context.Context, ns dsv.Namespace) (m dsv.Mount, err error) {
-	_, err = c.fetch(ctx, reading("mount", http.MethodGet, ns.String(), nsURL(ns)+"/mount"), &m)
+	_, err = c.fetch(ctx, newReadCall("mount", http.MethodGet, ns.String(), nsURL(ns)+"/mount"), &m)
 	return m, err
 }
 
@@ -30,7 +30,7 @@ func (c *Client) Mount(ctx context.Context, ns dsv.Namespace) (m dsv.Mount, err 
 // rights read, list, create, update and destroy on all secrets in and below path.
 func (c *Client) CreateMount(ctx context.Context, path dsv.Namespace, settings dsv.MountChange) (m dsv.Mount, err error) {
 	q := c.mountCall("create mount", http.MethodPut, path)
-	q.json(settings)
+	q.setJSONBody(settings)
 	_, err = c.fetch(ctx, q, &m)
 	return m, err
 }
@@ -38,7 +38,7 @@ func (c *Client) CreateMount(ctx context.Context, path dsv.Namespace, settings d
 // UpdateMount changes the description or the lease times of a mount, raises its version, or marks it as adopted.
 func (c *Client) UpdateMount(ctx context.Context, path dsv.Namespace, change dsv.MountChange) (m dsv.Mount, err error) {
 	q := c.mountCall("update mount", http.MethodPatch, path)
-	q.json(change)
+	q.setJSONBody(change)
 	_, err = c.fetch(ctx, q, &m)
 	return m, err
 }
@@ -64,6 +64,6 @@ func (c *Client) Unmount(ctx context.Context, path dsv.Namespace) error {
 // write with an idempotency key.
 func (c *Client) mountCall(op, method string, path dsv.Namespace) *call {
 	q := &call{op: op, name: path.String(), method: method, url: nsURL(path) + "/mount", header: http.Header{}}
-	c.meta(q, nil)
+	c.setWriteHeaders(q, nil)
 	return q
 }

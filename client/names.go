@@ -12,7 +12,7 @@ import (
 
 // List returns one page of the names of the secrets in a namespace.
 func (c *Client) List(ctx context.Context, ns dsv.Namespace, o *dsv.ListOptions) (n dsv.Names, err error) {
-	a, err := c.fetch(ctx, listing(ns.String(), nsURL(ns)+"/secrets", "prefix", o), &n)
+	a, err := c.fetch(ctx, newListCall(ns.String(), nsURL(ns)+"/secrets", "prefix", o), &n)
 	n.Position, n.Lag = a.position, a.lag
 	if o != nil { // A node reads a label that has a comma or an operator as a selector too, which may match more.
 		n.Names = slices.DeleteFunc(n.Names, func(name dsv.Name) bool { return !name.Labels.Match(o.Labels) })
@@ -23,12 +23,12 @@ func (c *Client) List(ctx context.Context, ns dsv.Namespace, o *dsv.ListOptions)
 // Namespaces returns one page of the namespaces that have secrets and that the token may list. With o.Prefix, it
 // returns only that namespace and those below it.
 func (c *Client) Namespaces(ctx context.Context, o *dsv.ListOptions) (n dsv.Namespaces, err error) {
-	_, err = c.fetch(ctx, listing("", "/v1/ns", "below", o), &n)
+	_, err = c.fetch(ctx, newListCall("", "/v1/ns", "below", o), &n)
 	return n, err
 }
 
-func listing(name, url, prefix string, o *dsv.ListOptions) *call {
-	q := reading("list", http.MethodGet, name, url)
+func newListCall(name, url, prefix string, o *dsv.ListOptions) *call {
+	q := newReadCall("list", http.MethodGet, name, url)
 	o = cmp.Or(o, &dsv.ListOptions{})
 	q.param(prefix, o.Prefix)
 	q.param("after", o.After)
@@ -42,7 +42,7 @@ func listing(name, url, prefix string, o *dsv.ListOptions) *call {
 	for name, value := range o.Labels.All() {
 		q.param("label", name+"="+value)
 	}
-	q.freshness(o.Consistency, o.MinPosition)
+	q.setConsistency(o.Consistency, o.MinPosition)
 	return q
 }
 
@@ -60,7 +60,7 @@ func (c *Client) Changes(ctx context.Context, ns dsv.Namespace, prefix string, f
 
 // Watch is like Changes, but takes the whole previous result, or nil at first. It reports every expiry.
 func (c *Client) Watch(ctx context.Context, ns dsv.Namespace, prefix string, before *dsv.Changes) (got dsv.Changes, err error) {
-	q := watching(ns.String(), nsURL(ns)+"/watch")
+	q := newWatchCall(ns.String(), nsURL(ns)+"/watch")
 	q.header["Accept"] = []string{"application/json"}
 	q.param("prefix", prefix)
 	if before != nil {
@@ -75,7 +75,7 @@ func (c *Client) Watch(ctx context.Context, ns dsv.Namespace, prefix string, bef
 // WatchTree is Watch for a namespace and all below it, including those that do not exist yet; "" stands for all
 // namespaces. Begin without a cursor, which returns at once, and then pass the Cursor of the previous result.
 func (c *Client) WatchTree(ctx context.Context, below, cursor string) (got dsv.TreeChanges, err error) {
-	q := watching(below, "/v1/ns/watch")
+	q := newWatchCall(below, "/v1/ns/watch")
 	q.param("below", below)
 	q.param("cursor", cursor)
 	_, err = c.fetch(ctx, q, &got)
@@ -83,9 +83,9 @@ func (c *Client) WatchTree(ctx context.Context, below, cursor string) (got dsv.T
 }
 
 // newWatchCall returns a long poll: the node responds once something has changed.
-func watching(name, url string) *call {
-	q := reading("watch", http.MethodGet, name, url)
+func newWatchCall(name, url string) *call {
+	q := newReadCall("watch", http.MethodGet, name, url)
 	q.longPoll = true
-	q.overlaps = false
+	q.mayOverlap = false
 	return q
 }

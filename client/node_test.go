@@ -17,7 +17,7 @@ func TestOnlyThatNode(t *testing.T) {
 		good  bool
 	}{{"/dsv/c/node/n1", "", true}, {"/dsv/c/node/n1", "n1", true}, {"/dsv/c/node/n1", "n2", false}, {"/dsv/c/broker/n1", "n1", false}, {"/ingress", "n2", true}} {
 		cert := &x509.Certificate{URIs: []*url.URL{{Scheme: "spiffe", Host: "c", Path: c.shown}}}
-		if err := isNode(c.node)(tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}); (err == nil) != c.good {
+		if err := verifyNode(c.node)(tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}}); (err == nil) != c.good {
 			t.Errorf("%s for %q: %v", c.shown, c.node, err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 // WhoAmI returns the identity of the client's token, its rights and its expiry.
 func (c *Client) WhoAmI(ctx context.Context) (id dsv.Identity, err error) {
-	_, err = c.fetch(ctx, reading("whoami", http.MethodGet, "", "/v1/whoami"), &id)
+	_, err = c.fetch(ctx, newReadCall("whoami", http.MethodGet, "", "/v1/whoami"), &id)
 	return id, err
 }
 
@@ -22,7 +22,7 @@ func (c *Client) Policy(ctx context.Context) (dsv.Policy, error) {
 			dsv.Policy
 			Next string
 		}
-		if _, err := c.fetch(ctx, listing("policy", "/v1/policy", "", &dsv.ListOptions{After: after}), &page); err != nil {
+		if _, err := c.fetch(ctx, newListCall("policy", "/v1/policy", "", &dsv.ListOptions{After: after}), &page); err != nil {
 			return dsv.Policy{}, err
 		}
 		all.Roles = append(all.Roles, page.Roles...)

@@ -32,11 +32,11 @@ func (c Confirmation) Warning() string {
 }
 
 // checkBeforeValue calls Config.BeforeValue if q would send a value to a gateway.
-func (c *Client) maySend(ctx context.Context, q *call) error {
-	if c.cfg.BeforeValue == nil || c.EndToEnd() || q.valuesFor.IsZero() {
+func (c *Client) checkBeforeValue(ctx context.Context, q *call) error {
+	if c.cfg.BeforeValue == nil || c.EndToEnd() || q.valueNS.IsZero() {
 		return nil
 	}
-	err := c.cfg.BeforeValue(ctx, c, q.valuesFor)
+	err := c.cfg.BeforeValue(ctx, c, q.valueNS)
 	if e, ok := err.(*dsv.Error); ok {
 		named := *e
 		named.Op = q.op

@@ -28,7 +28,7 @@ func (c *Client) Raw(ctx context.Context, r RawRequest) (status int, body []byte
 	q.header = http.Header{"Accept": {"application/json"}}
 	if len(r.Body) > 0 {
 		q.header.Set("Content-Type", "application/json")
-		q.valuesFor = namespaceIn(r.Path)
+		q.valueNS = namespaceIn(r.Path)
 	}
 	if r.IdempotencyKey != "" {
 		q.header.Set("Idempotency-Key", r.IdempotencyKey)

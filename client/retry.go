@@ -29,10 +29,10 @@ const (
 
 // do sends q with the current token. If a node refuses that token and the token file or a new login has
 // another one, do sends q again with the new token.
-func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
+func (c *Client) do(ctx context.Context, q *call) (*response, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout+q.extraTime)
 	defer cancel()
-	if err := c.maySend(ctx, q); err != nil {
+	if err := c.checkBeforeValue(ctx, q); err != nil {
 		return nil, err
 	}
 	token, err := c.token.get(ctx)
@@ -41,7 +41,7 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	}
 	a, err := c.doAs(ctx, q, token)
 	if err == nil {
-		c.token.accepted(token)
+		c.token.noteAccepted(token)
 	}
 	if dsv.KindOf(err) != dsv.KindUnauthenticated { // After a try that may have taken effect, the kind is never this one.
 		return a, err
@@ -60,14 +60,14 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	}
 	q.header = q.header.Clone() // the transport may still hold the first request
 	if a, err = c.doAs(ctx, q, next); err == nil {
-		c.token.accepted(next)
+		c.token.noteAccepted(next)
 	}
 	return a, err
 }
 
 // doAs sends q to the preferred endpoint and, if that is safe, to the others, in rounds until one answers or the time
 // is over. All tries use the same token, because an idempotency key is scoped to one token.
-func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, error) {
+func (c *Client) doAs(ctx context.Context, q *call, token string) (*response, error) {
 	if c.EndToEnd() {
 		return c.doAtHolders(ctx, q, token)
 	}
@@ -78,14 +78,14 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, erro
 	if ns, ok := ambiguousNamespace(q.url); ok {
 		q.header.Set("X-DSV-Namespace", ns.String())
 	}
-	failed := failures{forgetsRefusals: q.forgetsRefusals}
+	failed := failures{refusalsNotStored: q.refusalsNotStored}
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		begin := time.Now()
 		a, more := c.round(ctx, q, &failed)
 		if a != nil {
 			return a, nil
 		}
-		if !more || c.cfg.Once || q.once {
+		if !more || c.cfg.Once || q.singleRound {
 			return nil, failed.err()
 		}
 		if c.cfg.Waiting != nil {
@@ -111,27 +111,27 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, erro
 func (c *Client) userAgent() string { return cmp.Or(c.cfg.UserAgent, "dsv-client") }
 
 // round sends q to each endpoint once, until one answers. more reports whether another round is safe and may help.
-func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answer, more bool) {
-	first := c.current.Load()
+func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *response, more bool) {
+	first := c.preferred.Load()
 	end, _ := ctx.Deadline()
 	failed.slowest = 0
 	for result := range c.tries(ctx, q, first) {
-		at, err := result.at, result.err
+		index, err := result.index, result.err
 		if err == nil {
-			if at != first {
-				c.current.Store(at)
+			if index != first {
+				c.preferred.Store(index)
 			}
-			return result.answer, false
+			return result.response, false
 		}
 		if result.resent && !q.read && (failed.unknown == nil || failed.hasOperation()) {
-			failed.add(unreachable(q, c.endpoints[at], true, io.ErrUnexpectedEOF), true)
+			failed.add(unreachableError(q, c.endpoints[index], true, io.ErrUnexpectedEOF), true)
 		}
-		again := c.harmless(q, err)
-		failed.add(err, again)
-		if err.Code == CodeUnreachable && !slices.Contains(failed.silent, c.endpoints[at]) {
-			failed.silent = append(failed.silent, c.endpoints[at])
+		retryable := c.safeToRetry(q, err)
+		failed.add(err, retryable)
+		if err.Code == CodeUnreachable && !slices.Contains(failed.silent, c.endpoints[index]) {
+			failed.silent = append(failed.silent, c.endpoints[index])
 		}
-		if ctx.Err() != nil || !again {
+		if ctx.Err() != nil || !retryable {
 			return nil, false
 		}
 		if err.Code != CodeUnreachable {
@@ -140,7 +140,7 @@ func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answe
 		if failed.hasOperation() && time.Until(end) < failed.slowest { // A try that is cut off would lose the operation's id.
 			return nil, false
 		}
-		more = more || !permanent(err)
+		more = more || !isPermanent(err)
 	}
 	return nil, more
 }
@@ -155,7 +155,7 @@ func sleepBeforeRetry(ctx context.Context, d, need time.Duration) bool {
 
 // failures collects the errors of the tries of one call.
 type failures struct {
-	forgetsRefusals bool // as in call
+	refusalsNotStored bool // as in call
 
 	last        *dsv.Error
 	answered    *dsv.Error // the last error that a node or a proxy responded with
@@ -175,7 +175,7 @@ func dropOperation(err *dsv.Error) {
 	err.Detail = "it is not known whether the write took effect, in this try or another one"
 }
 
-func (f *failures) add(err *dsv.Error, again bool) {
+func (f *failures) add(err *dsv.Error, retryable bool) {
 	if f.unknown != nil && err.Operation != "" && err.Kind == dsv.KindUnknownOutcome {
 		dropOperation(err)
 	}
@@ -183,8 +183,8 @@ func (f *failures) add(err *dsv.Error, again bool) {
 		dropOperation(f.unknown)
 	}
 	// These refusals say nothing about the outcome of an earlier try.
-	passing := f.unknown != nil && (f.forgetsRefusals || slices.Contains([]dsv.Kind{dsv.KindDiskFull, dsv.KindUnauthenticated, dsv.KindDenied, dsv.KindInvalid, dsv.KindTooLarge}, err.Kind))
-	if !again && !passing && err.Code != CodeUnreachable && err.Kind != dsv.KindInternal {
+	onlyThisTry := f.unknown != nil && (f.refusalsNotStored || slices.Contains([]dsv.Kind{dsv.KindDiskFull, dsv.KindUnauthenticated, dsv.KindDenied, dsv.KindInvalid, dsv.KindTooLarge}, err.Kind))
+	if !retryable && !onlyThisTry && err.Code != CodeUnreachable && err.Kind != dsv.KindInternal {
 		*f = failures{} // A node has given the final outcome, so the earlier errors no longer matter.
 	}
 	if _, refused := errors.AsType[*tls.CertificateVerificationError](err); refused {
@@ -220,25 +220,25 @@ func (f *failures) err() error {
 }
 
 // safeToRetry reports whether q may be sent again after err.
-func (c *Client) harmless(q *call, err *dsv.Error) bool {
+func (c *Client) safeToRetry(q *call, err *dsv.Error) bool {
 	if err.Code == CodeUnreachable {
-		return q.again() || err.Kind == dsv.KindUnavailable
+		return q.isIdempotent() || err.Kind == dsv.KindUnavailable
 	}
 	var a *Answered
 	if !errors.As(err, &a) {
 		return false
 	}
-	if !a.problem { // A proxy's error does not promise that the request had no effect.
-		return q.again() && slices.Contains([]int{429, 500, 502, 503, 504}, a.Status)
+	if !a.fromNode { // A proxy's error does not promise that the request had no effect.
+		return q.isIdempotent() && slices.Contains([]int{429, 500, 502, 503, 504}, a.Status)
 	}
 	if err.Kind == dsv.KindUnknownOutcome {
-		return !q.read && q.again() && !c.cfg.Once
+		return !q.read && q.isIdempotent() && !c.cfg.Once
 	}
 	return err.Kind == dsv.KindUnavailable || err.Kind == dsv.KindTooMany
 }
 
 // isPermanent reports whether err is a fault of an endpoint that will not go away by waiting.
-func permanent(err error) bool {
+func isPermanent(err error) bool {
 	_, refused := errors.AsType[*tls.CertificateVerificationError](err)
 	name, ok := errors.AsType[*net.DNSError](err)
 	return refused || ok && name.IsNotFound || errors.Is(err, http.ErrSchemeMismatch)

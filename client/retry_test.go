@@ -103,7 +103,7 @@ func TestWhatIsToldWhenTimeIsOver(t *testing.T) {
 }
 
 // A permanent fault fails a call at once, and so does a canceled context.
-func TestWhatTimeDoesNotMend(t *testing.T) {
+func TestPermanentFaultsFailAtOnce(t *testing.T) {
 	f := serve(t, good)
 	waited := func(cfg *client.Config) { cfg.Waiting = func(err error) { t.Errorf("it waits after %v", err) } }
 	known := newClient(t, waited, f)

@@ -41,7 +41,7 @@ type WriteOptions struct {
 }
 
 // needsJSONBody reports whether o has fields that only a JSON body can carry.
-func (o *WriteOptions) givesOptions() bool {
+func (o *WriteOptions) needsJSONBody() bool {
 	return o != nil && *o != WriteOptions{IfVersion: o.IfVersion, RequestedAt: o.RequestedAt, IdempotencyKey: o.IdempotencyKey}
 }
 
@@ -99,14 +99,14 @@ func (c *Client) write(ctx context.Context, op, method string, p dsv.Path, query
 	if c.EndToEnd() {
 		return c.writeAtHolders(ctx, op, p, o.addTo(dsv.Op{Kind: dsv.OpKind(op), Value: value}), o)
 	}
-	q := c.change(op, method, p, query, o)
-	q.valuesFor = p.NS
-	if o.givesOptions() {
+	q := c.newSecretWrite(op, method, p, query, o)
+	q.valueNS = p.NS
+	if o.needsJSONBody() {
 		return c.writeJSON(ctx, q, o.addTo(dsv.Op{}), valueOf(dsv.Op{Kind: dsv.OpPut, Value: value}))
 	}
 	q.header["Content-Type"] = []string{"application/octet-stream"}
 	q.body = value.Reveal()
-	return c.written(ctx, q)
+	return c.doWrite(ctx, q)
 }
 
 // writeJSON sends a write whose body has op and a value.
@@ -114,7 +114,7 @@ func (c *Client) writeJSON(ctx context.Context, q *call, op dsv.Op, value dsv.Se
 	q.header["Content-Type"] = []string{"application/json"}
 	q.body = dsv.AppendWithValue(nil, op, value)
 	defer clear(q.body)
-	return c.written(ctx, q)
+	return c.doWrite(ctx, q)
 }
 
 // Delete hides a secret by ending the interval of its current version. The history stays.
@@ -122,7 +122,7 @@ func (c *Client) Delete(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.W
 	if c.EndToEnd() {
 		return c.writeAtHolders(ctx, "delete", p, o.addTo(dsv.Op{Kind: dsv.OpDelete}), o)
 	}
-	return c.written(ctx, c.change("delete", http.MethodDelete, p, "", o))
+	return c.doWrite(ctx, c.newSecretWrite("delete", http.MethodDelete, p, "", o))
 }
 
 // Undelete brings the last version back.
@@ -130,7 +130,7 @@ func (c *Client) Undelete(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv
 	if c.EndToEnd() {
 		return c.writeAtHolders(ctx, "undelete", p, o.addTo(dsv.Op{Kind: dsv.OpUndelete}), o)
 	}
-	return c.written(ctx, c.change("undelete", http.MethodPost, p, "/undelete", o))
+	return c.doWrite(ctx, c.newSecretWrite("undelete", http.MethodPost, p, "/undelete", o))
 }
 
 // Destroy removes the shards of the named versions for good. An empty list is an error; see [Client.DestroyAll].
@@ -151,9 +151,9 @@ func (c *Client) destroy(ctx context.Context, p dsv.Path, which dsv.Op, o *Write
 		which.Kind = dsv.OpDestroy
 		return c.writeAtHolders(ctx, "destroy", p, o.addTo(which), o)
 	}
-	q := c.change("destroy", http.MethodPost, p, "/destroy", o)
-	q.json(o.addTo(which))
-	return c.written(ctx, q)
+	q := c.newSecretWrite("destroy", http.MethodPost, p, "/destroy", o)
+	q.setJSONBody(o.addTo(which))
+	return c.doWrite(ctx, q)
 }
 
 // ascending returns the versions as the API takes them: sorted, and each once.
@@ -162,21 +162,21 @@ func ascending(versions []uint64) []uint64 {
 }
 
 // newSecretWrite returns a call that writes one secret. It has a body only if o needs one.
-func (c *Client) change(op, method string, p dsv.Path, rest string, o *WriteOptions) *call {
+func (c *Client) newSecretWrite(op, method string, p dsv.Path, rest string, o *WriteOptions) *call {
 	q := &call{op: op, name: p.String(), method: method, url: secretURL(p) + rest, header: make(http.Header, 8)}
-	q.overlaps = true
+	q.mayOverlap = true
 	if o != nil && o.IfVersion != nil {
 		q.header["If-Match"] = []string{`"` + strconv.FormatUint(*o.IfVersion, 10) + `"`}
 	}
-	if o.givesOptions() {
-		q.json(o.addTo(dsv.Op{}))
+	if o.needsJSONBody() {
+		q.setJSONBody(o.addTo(dsv.Op{}))
 	}
-	c.meta(q, o)
+	c.setWriteHeaders(q, o)
 	return q
 }
 
 // setWriteHeaders gives a write its idempotency key and the time of the request.
-func (c *Client) meta(q *call, o *WriteOptions) {
+func (c *Client) setWriteHeaders(q *call, o *WriteOptions) {
 	o = cmp.Or(o, &WriteOptions{})
 	key := o.IdempotencyKey
 	if key == "" && !c.cfg.Once && !c.cfg.NoAutoKeys {
@@ -190,12 +190,12 @@ func (c *Client) meta(q *call, o *WriteOptions) {
 	}
 }
 
-func (q *call) json(v any) {
+func (q *call) setJSONBody(v any) {
 	q.header["Content-Type"] = []string{"application/json"}
 	q.body, _ = json.Marshal(v) // plain structs of ours always encode
 }
 
-func (c *Client) written(ctx context.Context, q *call) (w dsv.Written, err error) {
+func (c *Client) doWrite(ctx context.Context, q *call) (w dsv.Written, err error) {
 	a, err := c.do(ctx, q)
 	if err != nil {
 		return dsv.Written{}, err
@@ -218,17 +218,17 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 		return dsv.BatchResult{}, dsv.Invalid("options", "has a condition, which a batch would not check: give it to each operation")
 	}
 	q := &call{op: "batch", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/batch", header: http.Header{"Content-Type": {"application/json"}}}
-	q.overlaps = true
+	q.mayOverlap = true
 	q.read = len(ops) > 0 && ops[0].Kind == dsv.OpGet
 	if !q.read {
-		c.meta(q, o)
+		c.setWriteHeaders(q, o)
 	}
 	ops = slices.Clone(ops)
 	for i := range ops {
 		ops[i].Versions = ascending(ops[i].Versions)
 		ops[i].Value = valueOf(ops[i])
 		if ops[i].HasValue() {
-			q.valuesFor = ns
+			q.valueNS = ns
 		}
 	}
 	if c.EndToEnd() {
@@ -280,7 +280,7 @@ func (c *Client) Get(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.F
 		return c.readAtHolders(ctx, "get", p, o, true)
 	}
 	var f foundWire
-	a, err := c.fetch(ctx, read("get", http.MethodGet, p, "", o), &f)
+	a, err := c.fetch(ctx, newSecretRead("get", http.MethodGet, p, "", o), &f)
 	if err != nil {
 		return dsv.Found{}, err
 	}
@@ -293,7 +293,7 @@ func (c *Client) Head(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.
 	if c.EndToEnd() {
 		return c.readAtHolders(ctx, "head", p, o, false)
 	}
-	a, err := c.do(ctx, read("head", http.MethodHead, p, "", o))
+	a, err := c.do(ctx, newSecretRead("head", http.MethodHead, p, "", o))
 	if err != nil {
 		return dsv.Found{}, err
 	}
@@ -315,27 +315,27 @@ func (c *Client) Head(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.
 
 // History lists all versions of a secret, without values. Of the options, only Consistency and MinPosition are used.
 func (c *Client) History(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (h dsv.History, err error) {
-	a, err := c.fetch(ctx, read("history", http.MethodGet, p, "/versions", o), &h)
+	a, err := c.fetch(ctx, newSecretRead("history", http.MethodGet, p, "/versions", o), &h)
 	h.Position = a.position
 	return h, err
 }
 
 // newSecretRead returns a call that reads one secret.
-func read(op, method string, p dsv.Path, rest string, o *dsv.ReadOptions) *call {
-	q := reading(op, method, p.String(), secretURL(p)+rest)
+func newSecretRead(op, method string, p dsv.Path, rest string, o *dsv.ReadOptions) *call {
+	q := newReadCall(op, method, p.String(), secretURL(p)+rest)
 	o = cmp.Or(o, &dsv.ReadOptions{})
 	if o.Version != 0 {
 		q.param("version", strconv.FormatUint(o.Version, 10))
 	}
 	q.param("at", dsv.Time{Time: o.At}.String())
-	q.freshness(o.Consistency, o.MinPosition)
+	q.setConsistency(o.Consistency, o.MinPosition)
 	return q
 }
 
-func (q *call) freshness(how dsv.Consistency, from *dsv.Position) {
-	q.param("consistency", string(how))
-	if from != nil {
-		q.header["Dsv-Min-Position"] = []string{from.String()}
+func (q *call) setConsistency(consistency dsv.Consistency, minPosition *dsv.Position) {
+	q.param("consistency", string(consistency))
+	if minPosition != nil {
+		q.header["Dsv-Min-Position"] = []string{minPosition.String()}
 	}
 }
 

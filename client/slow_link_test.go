@@ -26,7 +26,7 @@ func TestASlowDownloadIsNotStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, cluster := timedClient(t, Config{}, working, working)
 		for range callsPerHedge {
-			c.detector.answered(working.call)
+			c.detector.observeLatency(working.call)
 		}
 		c.cfg.HTTPClient.Transport = slowDownloads{cluster}
 		if _, err := timedCall(t, c, "get"); err != nil || cluster.calls.Load() != 1 {

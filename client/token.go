@@ -35,15 +35,15 @@ type credentials interface {
 	// replace returns the token to send after a node has refused one. It may be that same token.
 	replace(ctx context.Context, refused string) (string, error)
 	// noteAccepted notes that a node has accepted a token.
-	accepted(token string)
+	noteAccepted(token string)
 	// peek returns the token in use, or "". It never logs in.
-	held() string
+	peek() string
 }
 
 // TokenIsIn reports whether text contains the token that the client currently uses. A program can use it to keep its
 // token out of the data that it passes on.
 func (c *Client) TokenIsIn(text string) bool {
-	token := c.token.held()
+	token := c.token.peek()
 	return token != "" && strings.Contains(text, token)
 }
 
@@ -58,8 +58,8 @@ type tokenSource struct {
 	readAt time.Time
 
 	// A login token or a child token has no fixed length, so only a node can tell whether it is complete.
-	whole   string // the last token that is known to be complete, unless a node has refused it since
-	doubted string // a text from the file that a node has refused before any node accepted it
+	lastComplete string // the last token that is known to be complete, unless a node has refused it since
+	rejected     string // a text from the file that a node has refused before any node accepted it
 }
 
 // newTokenSource reads the first token. A configuration without a token is valid.
@@ -82,37 +82,37 @@ func newTokenSource(cfg Config) (*tokenSource, *dsv.Error) {
 	if fault := tokenFaultIn(s.endToEnd, s.token); fault != "" {
 		return nil, dsv.Invalid("token", fault)
 	}
-	s.whole = s.token
+	s.lastComplete = s.token
 	return s, nil
 }
 
 func (s *tokenSource) get(context.Context) (string, error) { return s.current(), nil }
 
-func (s *tokenSource) held() string { return s.current() }
+func (s *tokenSource) peek() string { return s.current() }
 
-func (s *tokenSource) accepted(token string) {
+func (s *tokenSource) noteAccepted(token string) {
 	if s.file == "" {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if token == s.token {
-		s.whole = token
+		s.lastComplete = token
 	}
 }
 
 // fallBack notes that a node has refused a token. If that token may be incomplete, it returns the last complete one,
 // and otherwise "".
-func (s *tokenSource) goBack(refused string) string {
+func (s *tokenSource) fallBack(refused string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if refused == s.whole {
-		s.whole, s.doubted = "", ""
+	if refused == s.lastComplete {
+		s.lastComplete, s.rejected = "", ""
 	}
-	if s.whole != "" && refused == s.token {
-		s.token, s.doubted = s.whole, refused
+	if s.lastComplete != "" && refused == s.token {
+		s.token, s.rejected = s.lastComplete, refused
 	}
-	return s.whole
+	return s.lastComplete
 }
 
 // current returns the token to send, or "" if the client has none.
@@ -134,8 +134,8 @@ func (s *tokenSource) replace(ctx context.Context, refused string) (string, erro
 	if s.file == "" {
 		return refused, nil
 	}
-	if whole := s.goBack(refused); whole != "" {
-		return whole, nil
+	if lastComplete := s.fallBack(refused); lastComplete != "" {
+		return lastComplete, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, rewriteWait)
 	defer cancel()
@@ -168,13 +168,13 @@ func (s *tokenSource) reload() error {
 	}
 	bare := strings.TrimPrefix(token, dsv.EndToEndPrefix)
 	tooShort := len(bare) < tokenLength && len(s.token) >= tokenLength
-	begunAgain := len(token) < len(s.token) && strings.HasPrefix(s.token, token)
-	if tooShort || begunAgain || token == s.doubted { // The file is only half written.
+	isPrefixOfCurrent := len(token) < len(s.token) && strings.HasPrefix(s.token, token)
+	if tooShort || isPrefixOfCurrent || token == s.rejected { // The file is only half written.
 		return errors.New("has only a part of a token")
 	}
 	s.token = token
 	if len(bare) == tokenLength && !strings.HasPrefix(bare, chainPrefix) {
-		s.whole = token
+		s.lastComplete = token
 	}
 	return nil
 }

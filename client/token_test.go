@@ -212,7 +212,7 @@ func TestNoPartOfALongTokenReplacesAWholeOne(t *testing.T) {
 		call := func(text string) error {
 			writeToken(t, file, text)
 			c.token.(*tokenSource).readAt = time.Time{}
-			_, err := c.do(t.Context(), reading("get", http.MethodGet, "", "/v1/status"))
+			_, err := c.do(t.Context(), newReadCall("get", http.MethodGet, "", "/v1/status"))
 			return err
 		}
 		for _, n := range []int{3, 30, tokenLength, 200, 305} {

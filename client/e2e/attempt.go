@@ -46,7 +46,7 @@ type attempt struct {
 // After an error the attempt cannot take effect.
 func (a *attempt) prepare(ctx context.Context, w *request.Write, gateway dsv.NodeID, begun direct.BeginResponse) error {
 	if ctx.Err() != nil { // A staged write would make reads of its secrets use the log until it expires.
-		return errAgain
+		return errRetryNow
 	}
 	c := a.cluster
 	_, _ = rand.Read(a.preimage[:])
@@ -61,12 +61,12 @@ func (a *attempt) prepare(ctx context.Context, w *request.Write, gateway dsv.Nod
 	ofHolder := func(r *reply) bool { return slices.Contains(holders, r.from) }
 	got := a.t.s.gather(ctx, round{
 		members: members,
-		first:   len(members),
-		ask: func(i int, to member) *reply {
+		initial: len(members),
+		send: func(i int, to member) *reply {
 			defer clear(messages[i].body)
-			r := a.t.s.ask(ctx, to, messages[i])
+			r := a.t.s.send(ctx, to, messages[i])
 			if ofHolder(r) {
-				a.takeAck(r)
+				a.saveAck(r)
 			}
 			return r
 		},
@@ -74,21 +74,21 @@ func (a *attempt) prepare(ctx context.Context, w *request.Write, gateway dsv.Nod
 			got = got.where(ofHolder)
 			return lists.Count(got, (*reply).succeeded) >= c.Q.W || got.refusal(c.Q.K) != nil
 		},
-		lingers: func(got replies) bool {
+		startGrace: func(got replies) bool {
 			return lists.Count(got, func(r *reply) bool { return ofHolder(r) && !r.succeeded() }) > c.Q.N-c.Q.W
 		},
-		linger: extraWait,
+		grace: extraWait,
 	}).where(ofHolder)
 
 	acked := got.where((*reply).succeeded)
 	if len(acked) >= c.Q.W {
-		others := acked.missing(holders)
+		others := acked.notReplied(holders)
 		a.holders = append(slices.DeleteFunc(slices.Clone(holders), func(m member) bool { return slices.Contains(others, m) }), others...)
 		return nil
 	}
 	// Two kinds of refusals do not count: a conflict, which is only about this attempt's id, and one under another
 	// CONFIG, as a former holder gives it.
-	current := got.where(func(r *reply) bool { return r.under(c).status != http.StatusConflict })
+	current := got.where(func(r *reply) bool { return r.requireConfig(c).status != http.StatusConflict })
 	return cmp.Or(current.refusal(c.Q.K), tooFewForWrite(holders, got, c.Q.W))
 }
 
@@ -118,7 +118,7 @@ func (a *attempt) seal(w *request.Write, gateway dsv.NodeID, basis request.Basis
 
 // saveAck stores an acknowledgement under the rank of the member that sent it. It cannot verify the signature, since
 // only members know the keys of the stores.
-func (a *attempt) takeAck(r *reply) {
+func (a *attempt) saveAck(r *reply) {
 	ack := new(metapb.Ack)
 	if !r.decode(ack) {
 		return
@@ -147,22 +147,22 @@ func tooFewForWrite(holders []member, got replies, w int) error {
 func (a *attempt) commit(ctx context.Context) (verdict direct.Verdict, _ error) {
 	s, k := a.t.s, a.cluster.Q.K
 	outcome := a.t.post(direct.PathOutcome, direct.Outcome{Operation: a.tx.String(), Epoch: a.cluster.Epoch})
-	verdicts := func(got replies) replies { return got.where((*reply).succeeded).mostEqual() }
+	verdicts := func(got replies) replies { return got.where((*reply).succeeded).largestEqualSet() }
 	for backoff := minBackoff; ; backoff = min(3*backoff, maxBackoff) {
-		again := backoff > minBackoff
+		isRetry := backoff > minBackoff
 		got := s.gather(ctx, round{
-			members: a.holders,
-			first:   k,
-			hedge:   max(s.hedge(), commitHedge),
-			ask: func(i int, to member) *reply {
-				if i == 0 || i >= k || again {
-					return s.ask(ctx, to, a.commitMessage())
+			members:    a.holders,
+			initial:    k,
+			hedgeDelay: max(s.hedgeDelay(), commitHedge),
+			send: func(i int, to member) *reply {
+				if i == 0 || i >= k || isRetry {
+					return s.send(ctx, to, a.commitMessage())
 				}
-				return s.ask(ctx, to, outcome)
+				return s.send(ctx, to, outcome)
 			},
-			done:    func(got replies) bool { return len(verdicts(got)) >= k },
-			lingers: func(got replies) bool { return len(got) >= k },
-			linger:  extraWait + backoff,
+			done:       func(got replies) bool { return len(verdicts(got)) >= k },
+			startGrace: func(got replies) bool { return len(got) >= k },
+			grace:      extraWait + backoff,
 		})
 		equal := verdicts(got)
 		if len(equal) >= k && equal[0].decode(&verdict) && verdict.Tx == a.tx && verdict.Status.State.Final() {

@@ -22,39 +22,39 @@ const (
 	searchBackoff = 2 * time.Second
 	// maxUnusedIdle is the number of idle connections up to which a link accepts those that were opened in search of
 	// another member.
-	maxSpare = 8
+	maxUnusedIdle = 8
 )
 
 // balancerDetector finds out which of the client's endpoints are TCP load balancers.
-type fronts struct {
+type balancerDetector struct {
 	mu        sync.Mutex
-	byAddress map[string]*front
+	byAddress map[string]*endpointHistory
 }
 
 // endpointHistory is what the connections to one endpoint have shown.
-type front struct {
-	key      string // of the first connection
-	count    int
-	balances bool // a later connection had another key
-	claimed  bool // the address is reported as that member's own
+type endpointHistory struct {
+	key        string // of the first connection
+	count      int
+	isBalancer bool // a later connection had another key
+	claimed    bool // the address is reported as that member's own
 }
 
 // observe notes the key of a connection to an endpoint.
-func (f *fronts) saw(address, key string) {
+func (f *balancerDetector) observe(address, key string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.byAddress == nil {
-		f.byAddress = map[string]*front{}
+		f.byAddress = map[string]*endpointHistory{}
 	}
-	known := cmp.Or(f.byAddress[address], &front{key: key})
+	known := cmp.Or(f.byAddress[address], &endpointHistory{key: key})
 	known.count++
-	known.balances = known.balances || key != known.key
+	known.isBalancer = known.isBalancer || key != known.key
 	f.byAddress[address] = known
 }
 
 // claim notes that an address is reported as that of the member with a key. If the address shows a second key, it
 // counts as a balancer anyway.
-func (f *fronts) claim(address, key string) {
+func (f *balancerDetector) claim(address, key string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if known := f.byAddress[address]; known != nil && known.key == key {
@@ -63,11 +63,11 @@ func (f *fronts) claim(address, key string) {
 }
 
 // candidates returns the endpoints that are balancers, or may be.
-func (f *fronts) candidates() (addresses []string) {
+func (f *balancerDetector) candidates() (addresses []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for address, known := range f.byAddress {
-		if known.balances || !known.claimed && known.count < sameKeyLimit {
+		if known.isBalancer || !known.claimed && known.count < sameKeyLimit {
 			addresses = append(addresses, address)
 		}
 	}
@@ -76,17 +76,17 @@ func (f *fronts) candidates() (addresses []string) {
 
 // connect reaches the member at its own addresses or through a balancer, whichever succeeds first.
 func (l *link) connect(ctx context.Context) (*conn, error) {
-	if len(l.s.fronts.candidates()) == 0 {
+	if len(l.s.balancers.candidates()) == 0 {
 		return l.connectDirectly(ctx)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var own *conn
+	var directConn *conn
 	var err error
 	tried := make(chan struct{})
 	go func() {
 		defer close(tried)
-		if own, err = l.connectDirectly(ctx); err == nil {
+		if directConn, err = l.connectDirectly(ctx); err == nil {
 			cancel()
 		}
 	}()
@@ -100,10 +100,10 @@ func (l *link) connect(ctx context.Context) (*conn, error) {
 	}
 	<-tried
 	if found == nil {
-		return own, err
+		return directConn, err
 	}
-	if own != nil {
-		l.s.keepSpare(own)
+	if directConn != nil {
+		l.s.poolUnused(directConn)
 	}
 	return found, nil
 }
@@ -116,11 +116,11 @@ func (l *link) connectDirectly(ctx context.Context) (_ *conn, first error) {
 	for _, address := range addresses {
 		c, err := l.s.dial(ctx, address)
 		if err == nil && c.key == l.key {
-			l.reached(address)
+			l.markReached(address)
 			return c, nil
 		}
 		if err == nil {
-			l.s.keepSpare(c)
+			l.s.poolUnused(c)
 			err = fmt.Errorf("%s %w", address, errOtherKey)
 		}
 		first = cmp.Or(first, err)
@@ -131,18 +131,18 @@ func (l *link) connectDirectly(ctx context.Context) (_ *conn, first error) {
 // search connects to the balancers until it reaches the member, or another search has done so. It returns nil if it
 // fails.
 func (l *link) search(ctx context.Context) *conn {
-	if missed := l.missed.Load(); missed != nil && time.Since(*missed) < searchBackoff {
+	if failedAt := l.searchFailedAt.Load(); failedAt != nil && time.Since(*failedAt) < searchBackoff {
 		return nil
 	}
 	l.s.mu.Lock()
 	tries := triesPerMember * len(l.s.links)
 	l.s.mu.Unlock()
 	for range tries {
-		addresses := l.s.fronts.candidates()
+		addresses := l.s.balancers.candidates()
 		if len(addresses) == 0 || ctx.Err() != nil {
 			return nil
 		}
-		if c := l.take(); c != nil {
+		if c := l.takeIdle(); c != nil {
 			return c
 		}
 		address := addresses[rand.IntN(len(addresses))]
@@ -150,18 +150,18 @@ func (l *link) search(ctx context.Context) *conn {
 		if err != nil { // The balancer may have picked a member that is down.
 			continue
 		}
-		l.s.fronts.saw(address, c.key)
+		l.s.balancers.observe(address, c.key)
 		if c.key == l.key {
 			return c
 		}
-		l.s.keepSpare(c)
+		l.s.poolUnused(c)
 	}
-	l.missed.Store(new(time.Now()))
+	l.searchFailedAt.Store(new(time.Now()))
 	return nil
 }
 
 // poolUnused adds an unused connection to the link of the member whose key it has, or closes it.
-func (s *session) keepSpare(c *conn) {
+func (s *session) poolUnused(c *conn) {
 	s.mu.Lock()
 	l := s.links[c.key]
 	s.mu.Unlock()
@@ -171,5 +171,5 @@ func (s *session) keepSpare(c *conn) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.keep(c, maxSpare)
+	l.putIdle(c, maxUnusedIdle)
 }

@@ -17,7 +17,7 @@ import (
 func TestConnectSearchesABalancer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, own, _ := ed25519.GenerateKey(nil)
-		s := &session{tls: direct.ClientTLS(own), links: map[string]*link{}, fronts: new(fronts)}
+		s := &session{tls: direct.ClientTLS(own), links: map[string]*link{}, balancers: new(balancerDetector)}
 		var servers []*tls.Config
 		var links []*link
 		for range 4 {
@@ -37,14 +37,14 @@ func TestConnectSearchesABalancer(t *testing.T) {
 			go func() { _ = server.Handshake() }()
 			return near, nil
 		}
-		s.fronts.saw("balancer:1", links[0].key)
-		links[2].suggest("inside:1")
+		s.balancers.observe("balancer:1", links[0].key)
+		links[2].addAddressHint("inside:1")
 
 		began := time.Now()
 		if c, err := links[2].connect(t.Context()); err != nil || c.key != links[2].key || time.Since(began) != headStart {
 			t.Fatalf("after %v of simulated time: %v", time.Since(began), err)
 		}
-		if links[1].take() == nil {
+		if links[1].takeIdle() == nil {
 			t.Error("the connection to another member was not kept")
 		}
 		dials = 0

@@ -20,9 +20,9 @@ type member struct {
 
 func (m member) String() string { return cmp.Or(string(m.name), m.address) }
 
-func (m member) noteTrouble() {
+func (m member) markSuspect() {
 	if m.link != nil {
-		m.link.noteTrouble()
+		m.link.markSuspect()
 	}
 }
 
@@ -51,7 +51,7 @@ func (c *cluster) ranked(names []dsv.NodeID) []member {
 			members = append(members, member{name: name, rank: rank, link: l})
 		}
 	}
-	slices.SortFunc(members, func(a, b member) int { return cmp.Compare(a.link.troubled.Load(), b.link.troubled.Load()) })
+	slices.SortFunc(members, func(a, b member) int { return cmp.Compare(a.link.suspectedAt.Load(), b.link.suspectedAt.Load()) })
 	return members
 }
 
@@ -79,7 +79,7 @@ func (s *session) refresh(ctx context.Context, stale *cluster) (*cluster, error)
 	if c := s.active.Load(); c != stale {
 		return c, nil
 	}
-	v := &survey{s: s, votes: map[*link]string{}, reported: map[string]meta.Config{}}
+	v := &configDiscovery{s: s, votes: map[*link]string{}, reported: map[string]meta.Config{}}
 	conf, err := v.run(ctx)
 	if err != nil {
 		return nil, err

@@ -12,42 +12,42 @@ import (
 )
 
 // verdictOfKey returns the verdict that is stored under one of the caller's idempotency keys.
-func (s *session) keptUnder(ctx context.Context, ns dsv.Namespace, key string) (direct.Verdict, error) {
+func (s *session) verdictOfKey(ctx context.Context, ns dsv.Namespace, key string) (direct.Verdict, error) {
 	return agreed[direct.Verdict](ctx, s, ns, post(direct.PathKey, direct.Key{Namespace: ns.String(), IdempotencyKey: key}))
 }
 
 // keyState returns the state of one of the caller's idempotency keys.
-func (s *session) answered(ctx context.Context, ns dsv.Namespace, key string) (request.KeyState, error) {
+func (s *session) keyState(ctx context.Context, ns dsv.Namespace, key string) (request.KeyState, error) {
 	if key == "" {
 		return request.KeyUndecided, nil
 	}
-	first, err := s.keptUnder(ctx, ns, key)
+	first, err := s.verdictOfKey(ctx, ns, key)
 	return request.KeyStateOf(first.Status), err
 }
 
 // replay answers a repeated write from the verdict under its idempotency key, after comparing the values. As at a
 // gateway, a value is not compared if the caller may not read it, or if it is gone.
-func (t *transaction) repeat(ctx context.Context, first direct.Verdict) error {
-	valued := lists.FilterMap(t.Ops, func(op request.Op) (dsv.Path, bool) {
+func (t *transaction) replay(ctx context.Context, first direct.Verdict) error {
+	pathsWithValue := lists.FilterMap(t.Ops, func(op request.Op) (dsv.Path, bool) {
 		return dsv.Path{NS: t.NS, Key: op.Key}, op.Value.Reveal() != nil
 	})
-	mayRead, err := t.s.allowed(ctx, auth.Read, valued)
+	mayRead, err := t.s.allowed(ctx, auth.Read, pathsWithValue)
 	if err != nil {
-		return notCompared(err)
+		return notComparedError(err)
 	}
 	err = t.CheckReplay(first.Status, func(path dsv.Path, number uint64) (dsv.Secret, error) {
 		if !mayRead(path) {
 			return dsv.Secret{}, nil
 		}
-		asked := []direct.ReadQuery{{Key: path.Key.String(), Number: number, Shard: true}}
-		got, err := t.s.fetch(ctx, t.NS, direct.Read{Queries: asked, MinPosition: new(first.Position())})
-		if err == nil && dsv.CodeOf(got.answers[0].Err) == dsv.CodeDeleted {
-			err = got.answers[0].Err
+		queries := []direct.ReadQuery{{Key: path.Key.String(), Number: number, Shard: true}}
+		got, err := t.s.fetch(ctx, t.NS, direct.Read{Queries: queries, MinPosition: new(first.Position())})
+		if err == nil && dsv.CodeOf(got.results[0].Err) == dsv.CodeDeleted {
+			err = got.results[0].Err
 		}
 		if err != nil {
-			return dsv.Secret{}, notCompared(err)
+			return dsv.Secret{}, notComparedError(err)
 		}
-		return got.answers[0].Value, nil
+		return got.results[0].Value, nil
 	})
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func (t *transaction) repeat(ctx context.Context, first direct.Verdict) error {
 	return t.succeed(first)
 }
 
-func notCompared(cause error) error {
+func notComparedError(cause error) error {
 	return &dsv.Error{
 		Kind:   dsv.KindUnknownOutcome,
 		Code:   dsv.CodeOutcomeUnknown,
@@ -66,7 +66,7 @@ func notCompared(cause error) error {
 
 // findUnchanged returns the current version if the write would only duplicate it, and otherwise nil. Whatever
 // [request.ReadToCompare] leaves in doubt counts as different, and the log then decides.
-func (t *transaction) unchanged(ctx context.Context, begun direct.BeginResponse) (*request.Current, dsv.Position, error) {
+func (t *transaction) findUnchanged(ctx context.Context, begun direct.BeginResponse) (*request.Current, dsv.Position, error) {
 	op := t.Ops[0]
 	if t.compare == request.CompareNothing || begun.PaddedSize != shard.PaddedSize(op.Value.Len()) {
 		return nil, dsv.Position{}, nil
@@ -75,13 +75,13 @@ func (t *transaction) unchanged(ctx context.Context, begun direct.BeginResponse)
 	var found dsv.Found
 	err := request.ReadToCompare(ctx, func() bool { return begun.Trims }, func(ctx context.Context) (bool, error) {
 		got, err := t.s.fetch(ctx, t.NS, direct.Read{Queries: []direct.ReadQuery{{Key: op.Key.String(), Shard: true}}, Current: true})
-		defer request.Wipe(got.answers)
-		if err != nil || got.items[0].Current == nil || !t.compare.Unchanged(op, *got.items[0].Current, got.answers[0].Value) {
+		defer request.Wipe(got.results)
+		if err != nil || got.items[0].Current == nil || !t.compare.Unchanged(op, *got.items[0].Current, got.results[0].Value) {
 			return false, err
 		}
 		if !got.pending {
 			same = got.items[0].Current
-			found = got.answers[0].Found
+			found = got.results[0].Found
 		}
 		return got.pending, nil
 	})

@@ -10,7 +10,7 @@ import (
 )
 
 // report passes a CONFIG that k members have confirmed to Config.Confirmed, or else logs its warning.
-func (v *survey) report(active meta.Config) {
+func (v *configDiscovery) report(active meta.Config) {
 	pinned := v.s.pinned
 	c := client.Confirmation{Protected: slices.Clone(active.Protected)}
 	for fingerprint, conf := range v.reported {

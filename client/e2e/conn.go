@@ -18,20 +18,20 @@ import (
 )
 
 const (
-	dialTimeout = 2 * time.Second // for a connection with its handshake
-	maxHead     = 16 << 10        // in bytes
-	maxAnswer   = 64 << 20
+	dialTimeout     = 2 * time.Second // for a connection with its handshake
+	maxHeaderSize   = 16 << 10        // in bytes
+	maxResponseSize = 64 << 20
 )
 
 // conn is a connection to a peer that has proved that it has a key. It carries one request at a time. An http.Transport
 // cannot be used, because it chooses connections by address and not by key.
 type conn struct {
-	tls    *tls.Conn
-	key    string
-	budget io.LimitedReader
-	in     *bufio.Reader
-	out    *bufio.Writer
-	used   time.Time
+	tls     *tls.Conn
+	key     string
+	limited io.LimitedReader
+	in      *bufio.Reader
+	out     *bufio.Writer
+	used    time.Time
 }
 
 func (s *session) dial(ctx context.Context, address string) (*conn, error) {
@@ -49,8 +49,8 @@ func (s *session) dial(ctx context.Context, address string) (*conn, error) {
 		return nil, fmt.Errorf("TLS with %s: %w", address, err)
 	}
 	c.key = string(direct.PeerKey(new(c.tls.ConnectionState())))
-	c.budget.R = c.tls
-	c.in = bufio.NewReader(&c.budget)
+	c.limited.R = c.tls
+	c.in = bufio.NewReader(&c.limited)
 	c.out = bufio.NewWriter(c.tls)
 	return c, nil
 }
@@ -73,31 +73,31 @@ func (c *conn) exchange(req *http.Request) (resp *http.Response, err error) {
 	writeErr := req.Write(c.out)
 	flushErr := c.out.Flush()
 	sendErr := cmp.Or(writeErr, flushErr)
-	c.budget.N = maxHead
+	c.limited.N = maxHeaderSize
 	if resp, err = http.ReadResponse(c.in, req); err != nil {
 		return nil, cmp.Or(sendErr, err)
 	}
-	if resp.ContentLength < 0 || resp.ContentLength > maxAnswer {
+	if resp.ContentLength < 0 || resp.ContentLength > maxResponseSize {
 		return nil, errors.New("its answer has no length, or more than 64 MiB")
 	}
-	c.budget.N = resp.ContentLength
+	c.limited.N = resp.ContentLength
 	body, err := dsv.ReadSecret(resp.Body, int(resp.ContentLength))
-	resp.Body = wholeBody{bytes.NewBuffer(body.Reveal())}
+	resp.Body = bufferedBody{bytes.NewBuffer(body.Reveal())}
 	resp.Close = resp.Close || sendErr != nil
 	return resp, err
 }
 
 // bufferedBody is a response body whose bytes can be taken without a copy.
-type wholeBody struct{ *bytes.Buffer }
+type bufferedBody struct{ *bytes.Buffer }
 
-func (wholeBody) Close() error { return nil }
+func (bufferedBody) Close() error { return nil }
 
 // bodyOf returns the body of a response. Transport.Wrap may have replaced the bufferedBody.
 func bodyOf(resp *http.Response) ([]byte, error) {
 	defer resp.Body.Close()
-	if whole, ok := resp.Body.(wholeBody); ok {
-		return whole.Bytes(), nil
+	if buffered, ok := resp.Body.(bufferedBody); ok {
+		return buffered.Bytes(), nil
 	}
-	body, err := dsv.ReadSecret(resp.Body, maxAnswer)
+	body, err := dsv.ReadSecret(resp.Body, maxResponseSize)
 	return body.Reveal(), err
 }

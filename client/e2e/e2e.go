@@ -59,7 +59,7 @@ func (t Transport) newSession(cfg client.Config) *session {
 		cfg:        cfg,
 		transport:  t,
 		links:      map[string]*link{},
-		fronts:     new(fronts),
+		balancers:  new(balancerDetector),
 		refreshing: make(chan struct{}, 1),
 	}
 }
@@ -75,10 +75,10 @@ type session struct {
 	active     atomic.Pointer[cluster] // nil until k members have confirmed one
 	refreshing chan struct{}           // a lock; unlike a mutex, waiting for it can be canceled
 	pinned     *cluster                // the CONFIG of the fingerprint; nil until a node has supplied it; refreshing guards it
-	usual      atomic.Int64            // a moving average over the rounds
+	avgLatency atomic.Int64            // a moving average over the rounds
 	closed     atomic.Bool
-	groups     groups
-	fronts     *fronts // shared with its successors
+	batcher    getBatcher
+	balancers  *balancerDetector // shared with its successors
 
 	mu    sync.Mutex
 	links map[string]*link // by member key

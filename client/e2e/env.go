@@ -56,36 +56,36 @@ func (e envSecrets) auditDenied(ctx context.Context) {
 }
 
 // Read requests the caller's rights only after a refusal, to find the queries that caused it.
-func (e envSecrets) Read(ctx context.Context, ns dsv.Namespace, asked []request.ReadQuery, how dsv.Consistency) ([]request.ReadResult, error) {
-	answers, refusal := e.s.read(ctx, ns, asked, how)
+func (e envSecrets) Read(ctx context.Context, ns dsv.Namespace, queries []request.ReadQuery, consistency dsv.Consistency) ([]request.ReadResult, error) {
+	results, refusal := e.s.read(ctx, ns, queries, consistency)
 	if dsv.KindOf(refusal) != dsv.KindDenied {
-		return answers, refusal
+		return results, refusal
 	}
 	pathOf := func(q request.ReadQuery) dsv.Path { return dsv.Path{NS: ns, Key: q.Key} }
-	mayRead, err := e.s.allowed(ctx, auth.Read, lists.Map(asked, pathOf))
+	mayRead, err := e.s.allowed(ctx, auth.Read, lists.Map(queries, pathOf))
 	if err != nil {
 		return nil, err
 	}
 	isDenied := func(q request.ReadQuery) bool { return !mayRead(pathOf(q)) }
-	first := slices.IndexFunc(asked, isDenied)
+	first := slices.IndexFunc(queries, isDenied)
 	if first < 0 {
 		return nil, refusal
 	}
-	if rest := slices.DeleteFunc(slices.Clone(asked), isDenied); len(rest) > 0 {
-		if answers, err = e.s.read(ctx, ns, rest, how); err != nil {
+	if rest := slices.DeleteFunc(slices.Clone(queries), isDenied); len(rest) > 0 {
+		if results, err = e.s.read(ctx, ns, rest, consistency); err != nil {
 			return nil, err
 		}
 	}
-	for i, q := range asked {
+	for i, q := range queries {
 		if !isDenied(q) {
 			continue
 		}
-		answers = slices.Insert(answers, i, request.ReadResult{Err: auth.ErrDenied})
-		if q.Key != asked[first].Key && len(e.denied) < maxDenied { // The holders have audited the first.
+		results = slices.Insert(results, i, request.ReadResult{Err: auth.ErrDenied})
+		if q.Key != queries[first].Key && len(e.denied) < maxDenied { // The holders have audited the first.
 			e.denied[pathOf(q)] = true
 		}
 	}
-	return answers, nil
+	return results, nil
 }
 
 func (e envSecrets) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error) {
@@ -97,7 +97,7 @@ func (e envSecrets) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m
 }
 
 func (e envSecrets) Answered(ctx context.Context, ns dsv.Namespace, key string) (request.KeyState, error) {
-	return e.s.answered(ctx, ns, key)
+	return e.s.keyState(ctx, ns, key)
 }
 
 func (e envSecrets) Caller(ctx context.Context, secrets []dsv.Path) (envfile.Caller, error) {

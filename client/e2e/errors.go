@@ -21,7 +21,7 @@ const maxCause = 240
 func tooFew(members []member, got replies, need int) *dsv.Error {
 	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Need: need, RetryAfter: time.Second}
 	causes := map[string]string{}
-	for _, m := range got.missing(members) {
+	for _, m := range got.notReplied(members) {
 		causes[m.String()] = "it does not answer in time"
 	}
 	unreachable := len(causes)
@@ -62,7 +62,7 @@ func commonFailure(got replies, members int) *dsv.Error {
 	counts := map[dsv.Code]int{}
 	for _, r := range got {
 		known := slices.Contains(dsv.Codes(), dsv.CodeOf(r.failure))
-		if !known || !passing(r.failure) && dsv.KindOf(r.failure) != dsv.KindDiskFull {
+		if !known || !isTransient(r.failure) && dsv.KindOf(r.failure) != dsv.KindDiskFull {
 			continue
 		}
 		e := dsv.AsError(r.failure)
@@ -76,7 +76,7 @@ func commonFailure(got replies, members int) *dsv.Error {
 
 // withRequestID adds to an error the id under which the members have logged the request. It does not change an error
 // that already has a cause, or that is about unreachable members or the fingerprint.
-func ofRequest(err error, id string) error {
+func withRequestID(err error, id string) error {
 	e, ok := err.(*dsv.Error)
 	if !ok || e.Err != nil || e.Code == client.CodeUnreachable || e.Code == client.CodeFingerprint {
 		return err

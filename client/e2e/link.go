@@ -29,8 +29,8 @@ type link struct {
 	key string
 	// suspectedAt is when the member was last slow, wrong or unreachable. Members with the lowest values get requests
 	// first. The initial value is random, which spreads clients over the members.
-	troubled atomic.Int64
-	missed   atomic.Pointer[time.Time] // when a search through the balancers last failed
+	suspectedAt    atomic.Int64
+	searchFailedAt atomic.Pointer[time.Time] // when a search through the balancers last failed
 
 	mu        sync.Mutex
 	addresses []string // the one that has worked last comes first
@@ -44,15 +44,15 @@ func (s *session) linkTo(key string) *link {
 	defer s.mu.Unlock()
 	if s.links[key] == nil {
 		s.links[key] = &link{s: s, key: key}
-		s.links[key].troubled.Store(int64(rand.Int32()))
+		s.links[key].suspectedAt.Store(int64(rand.Int32()))
 	}
 	return s.links[key]
 }
 
-func (l *link) noteTrouble() { l.troubled.Store(time.Now().UnixNano()) }
+func (l *link) markSuspect() { l.suspectedAt.Store(time.Now().UnixNano()) }
 
 // addAddressHint adds an address. If there are too many, the oldest hint is dropped.
-func (l *link) suggest(address string) {
+func (l *link) addAddressHint(address string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !slices.Contains(l.addresses, address) {
@@ -87,7 +87,7 @@ func (l *link) admit() error {
 }
 
 func (l *link) send(req *http.Request) (*http.Response, error) {
-	if kept := l.take(); kept != nil {
+	if kept := l.takeIdle(); kept != nil {
 		resp, err := l.use(kept, req)
 		if err == nil {
 			return resp, nil
@@ -109,7 +109,7 @@ func (l *link) send(req *http.Request) (*http.Response, error) {
 }
 
 // markReached notes that the member has just proved its key at an address.
-func (l *link) reached(address string) {
+func (l *link) markReached(address string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	others := slices.DeleteFunc(l.addresses, func(a string) bool { return a == address })
@@ -130,13 +130,13 @@ func (l *link) use(c *conn, req *http.Request) (*http.Response, error) {
 		c.close()
 		return resp, nil
 	}
-	l.keep(c, maxIdle)
+	l.putIdle(c, maxIdle)
 	return resp, nil
 }
 
 // putIdle adds an idle connection, or closes it if the link has limit already. The caller holds l.mu.
-func (l *link) keep(c *conn, most int) {
-	if len(l.idle) >= most || l.s.closed.Load() {
+func (l *link) putIdle(c *conn, limit int) {
+	if len(l.idle) >= limit || l.s.closed.Load() {
 		c.close()
 		return
 	}
@@ -145,7 +145,7 @@ func (l *link) keep(c *conn, most int) {
 }
 
 // takeIdle returns the idle connection that was used last, or nil.
-func (l *link) take() *conn {
+func (l *link) takeIdle() *conn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for len(l.idle) > 0 && time.Since(l.idle[0].used) > idleTimeout {
@@ -182,8 +182,8 @@ func (e *endpoint) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	e.s.fronts.saw(e.address, c.key)
+	e.s.balancers.observe(e.address, c.key)
 	e.link = e.s.linkTo(c.key)
-	e.link.reached(e.address)
+	e.link.markReached(e.address)
 	return e.link.use(c, req)
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // extraEndorsementWait is how long a login waits for more endorsements than k.
-const spareWait = 100 * time.Millisecond
+const extraEndorsementWait = 100 * time.Millisecond
 
 var errSignature = dsv.LoginRefused(dsv.Fault{Code: dsv.ReasonSignature, Detail: "the JWT's signature is not one of its issuer"})
 
@@ -43,15 +43,15 @@ func (s *session) Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, cli
 	}
 	if err := l.s.retry(ctx, func(c *cluster) error { return l.try(ctx, c) }); err != nil {
 		l.s.Close()
-		return dsv.Login{}, nil, ofRequest(err, l.id)
+		return dsv.Login{}, nil, withRequestID(err, l.id)
 	}
 	made := l.terms.Login
 	made.Token = l.chain.EndToEndText(fresh.Secret)
 	made.Accessor = l.chain.AccessorText()
 	made.Expires = dsv.TimeOf(l.chain.ExpiresMicros())
 	made.TTL = max(1, int64(math.Round(time.Until(made.Expires.Time).Seconds())))
-	own := bytes.Clone(made.Token.Reveal()) // The caller may wipe its copy.
-	l.s.setToken(dsv.SecretOf(own), crypt.Must(auth.ParseSigner("", own)))
+	tokenCopy := bytes.Clone(made.Token.Reveal()) // The caller may wipe its copy.
+	l.s.setToken(dsv.SecretOf(tokenCopy), crypt.Must(auth.ParseSigner("", tokenCopy)))
 	return made, l.s, nil
 }
 
@@ -89,7 +89,7 @@ func (l *login) post(path string, q direct.Login) message {
 
 // withProof returns the request with a proof that the client has the JWT's signature. The proof is valid only for
 // boundTo.
-func (l *login) proved(c *cluster, boundTo []byte) direct.Login {
+func (l *login) withProof(c *cluster, boundTo []byte) direct.Login {
 	q := l.request
 	q.Key = l.issuerKey.Fingerprint[:]
 	q.Proof = l.issuerKey.Prove(l.jwt, l.signature, jwt.Context{Cluster: c.ClusterID, Pass: boundTo})
@@ -104,16 +104,16 @@ func (l *login) findKey(ctx context.Context, c *cluster) error {
 	votes := map[string]int{}
 	got := l.s.gather(ctx, round{
 		members: members,
-		first:   c.Q.K,
-		ask:     func(_ int, to member) *reply { return l.s.ask(ctx, to, m).under(c) },
+		initial: c.Q.K,
+		send:    func(_ int, to member) *reply { return l.s.send(ctx, to, m).requireConfig(c) },
 		done: func(got replies) bool {
 			l.countKeys(got[len(got)-1], votes, c.Q.K)
-			return l.issuerKey != nil || got.outdate(c)
+			return l.issuerKey != nil || got.showOtherConfig(c)
 		},
 		// An honest member may lack the newest key, so lying members must not be able to end the round by agreeing with
 		// it.
-		lingers: func(got replies) bool { return len(got.mostEqual()) >= c.Q.K },
-		linger:  extraWait,
+		startGrace: func(got replies) bool { return len(got.largestEqualSet()) >= c.Q.K },
+		grace:      extraWait,
 	})
 	refused := got.refusal(c.Q.K)
 	answers := got.where((*reply).succeeded)
@@ -128,8 +128,8 @@ func (l *login) findKey(ctx context.Context, c *cluster) error {
 		return tooFew(members, got, c.Q.K)
 	case !l.request.Refetch:
 		l.request.Refetch = true
-		return errAgain
-	case len(answers.mostEqual()) >= c.Q.K:
+		return errRetryNow
+	case len(answers.largestEqualSet()) >= c.Q.K:
 		return errSignature
 	}
 	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the nodes know different keys of the issuer: try again, or ask dsvctl status")
@@ -153,8 +153,8 @@ func (l *login) countKeys(r *reply, votes map[string]int, k int) {
 }
 
 func (l *login) agreeOnTerms(ctx context.Context, c *cluster) error {
-	m := l.post(direct.PathLoginTerms, l.proved(c, l.passKey[:]))
-	p := &poll{s: l.s, question: question{message: m}, rounds: l.polls, linger: extraWait}
+	m := l.post(direct.PathLoginTerms, l.withProof(c, l.passKey[:]))
+	p := &poll{s: l.s, quorumRequest: quorumRequest{message: m}, rounds: l.polls, grace: extraWait}
 	l.polls++
 	a, err := p.round(ctx, c)
 	if err != nil {
@@ -172,7 +172,7 @@ func (l *login) collectEndorsements(ctx context.Context, c *cluster) error {
 	}
 	pass.Key = l.passKey
 	pass.ExpiresMicros = time.Now().Add(l.terms.TTL).UnixMicro()
-	q := l.proved(c, pass.Bytes())
+	q := l.withProof(c, pass.Bytes())
 	q.Issuer = l.terms.Login.Issuer
 	q.Pass = pass.Bytes()
 	m := l.post(direct.PathLoginEndorse, q)
@@ -180,18 +180,18 @@ func (l *login) collectEndorsements(ctx context.Context, c *cluster) error {
 	var endorsements []auth.Endorsement
 	got := l.s.gather(ctx, round{
 		members: members,
-		first:   len(members),
-		ask:     func(_ int, to member) *reply { return l.s.ask(ctx, to, m).under(c) },
+		initial: len(members),
+		send:    func(_ int, to member) *reply { return l.s.send(ctx, to, m).requireConfig(c) },
 		done: func(got replies) bool {
 			if e, ok := l.endorsementIn(got[len(got)-1], c, q.Pass); ok {
 				endorsements = append(endorsements, e)
 			}
 			return len(endorsements) == c.Q.K+auth.SpareEndorsements
 		},
-		lingers: func(got replies) bool {
-			return len(endorsements) >= c.Q.K || got.refusal(c.Q.K) != nil || got.outdate(c)
+		startGrace: func(got replies) bool {
+			return len(endorsements) >= c.Q.K || got.refusal(c.Q.K) != nil || got.showOtherConfig(c)
 		},
-		linger: spareWait,
+		grace: extraEndorsementWait,
 	})
 	if len(endorsements) >= c.Q.K {
 		l.chain = auth.NewChain(auth.Chain{Pass: pass, Endorsements: endorsements})
@@ -199,7 +199,7 @@ func (l *login) collectEndorsements(ctx context.Context, c *cluster) error {
 	}
 	refused := got.refusal(c.Q.K)
 	if e := dsv.AsError(refused); e != nil && len(e.Faults) > 0 && e.Faults[0].Code == dsv.ReasonUnknownBinding {
-		return errAgain // The settings have changed since the members gave the terms.
+		return errRetryNow // The settings have changed since the members gave the terms.
 	}
 	return cmp.Or(refused, error(tooFew(members, got, c.Q.K)))
 }

@@ -66,7 +66,7 @@ func sendConnect(proxy net.Conn, user *url.Userinfo, address string) error {
 		return err
 	}
 	// The buffer cannot swallow any bytes of the member, since in TLS the client sends first.
-	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(proxy, maxHead)), req)
+	resp, err := http.ReadResponse(bufio.NewReader(io.LimitReader(proxy, maxHeaderSize)), req)
 	if err == nil && resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("it refuses a tunnel to %s with status %d", address, resp.StatusCode)
 	}

@@ -48,7 +48,7 @@ func (s *session) Query(ctx context.Context, target string, header http.Header) 
 	case "/v1/ns/{ns}/mount":
 		ns = meta.MountHome(ns)
 	}
-	a, err := s.agree(ctx, question{message: m, ns: ns})
+	a, err := s.agree(ctx, quorumRequest{message: m, ns: ns})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -82,11 +82,11 @@ func (a agreement) header(ns dsv.Namespace) http.Header {
 		if r.header.Get("Dsv-Position") != position {
 			position = ""
 		}
-		own, _ := strconv.Atoi(r.header.Get("Dsv-Lag")) // It is 0 where there is none.
-		lag = max(lag, own)
+		memberLag, _ := strconv.Atoi(r.header.Get("Dsv-Lag")) // It is 0 where there is none.
+		lag = max(lag, memberLag)
 	}
 	if !ns.IsZero() {
-		position = dsv.Position{Partition: a.cluster.partitionOf(ns), Offset: a.lowest()}.String()
+		position = dsv.Position{Partition: a.cluster.partitionOf(ns), Offset: a.lowestOffset()}.String()
 	}
 	return http.Header{"Dsv-Position": {position}, "Dsv-Lag": {strconv.Itoa(lag)}, "Dsv-Level": {fmt.Sprint(a.cluster.Level)}}
 }

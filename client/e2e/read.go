@@ -16,24 +16,24 @@ import (
 
 func (s *session) Read(ctx context.Context, p dsv.Path, o dsv.ReadOptions, value bool) (dsv.Found, error) {
 	q := direct.Read{
-		Queries:     []direct.ReadQuery{questionOf(request.ReadQuery{Key: p.Key, Version: o.Version, At: o.At, Value: value})},
+		Queries:     []direct.ReadQuery{queryOf(request.ReadQuery{Key: p.Key, Version: o.Version, At: o.At, Value: value})},
 		Consistency: o.Consistency,
 		Labels:      value,
 	}
 	if o.Consistency != dsv.Strict { // A strict read promises more than a minimum offset.
 		q.MinPosition = o.MinPosition
 	}
-	var answer request.ReadResult
+	var result request.ReadResult
 	var err error
 	if strict := cmp.Or(o.Consistency, dsv.Strict) == dsv.Strict && q.MinPosition == nil; strict && value && o.At.IsZero() {
-		answer, err = s.get(ctx, p.NS, q.Queries[0])
+		result, err = s.get(ctx, p.NS, q.Queries[0])
 	} else {
-		answer, err = s.fetchOne(ctx, p.NS, q)
+		result, err = s.fetchOne(ctx, p.NS, q)
 	}
-	if err = cmp.Or(err, answer.Err); err != nil {
+	if err = cmp.Or(err, result.Err); err != nil {
 		return dsv.Found{}, err
 	}
-	return answer.Found, nil
+	return result.Found, nil
 }
 
 func (s *session) fetchOne(ctx context.Context, ns dsv.Namespace, q direct.Read) (request.ReadResult, error) {
@@ -41,16 +41,16 @@ func (s *session) fetchOne(ctx context.Context, ns dsv.Namespace, q direct.Read)
 	if err != nil {
 		return request.ReadResult{}, err
 	}
-	return got.answers[0], nil
+	return got.results[0], nil
 }
 
 // read serves queries about a namespace from one snapshot. The caller wipes the values.
-func (s *session) read(ctx context.Context, ns dsv.Namespace, asked []request.ReadQuery, how dsv.Consistency) ([]request.ReadResult, error) {
-	got, err := s.fetch(ctx, ns, direct.Read{Queries: lists.Map(asked, questionOf), Consistency: how})
-	return got.answers, err
+func (s *session) read(ctx context.Context, ns dsv.Namespace, queries []request.ReadQuery, consistency dsv.Consistency) ([]request.ReadResult, error) {
+	got, err := s.fetch(ctx, ns, direct.Read{Queries: lists.Map(queries, queryOf), Consistency: consistency})
+	return got.results, err
 }
 
-func questionOf(q request.ReadQuery) direct.ReadQuery {
+func queryOf(q request.ReadQuery) direct.ReadQuery {
 	out := direct.ReadQuery{Key: q.Key.String(), Version: q.Version, Shard: q.Value}
 	if !q.At.IsZero() {
 		out.AtMicros = new(q.At.UnixMicro())
@@ -59,64 +59,64 @@ func questionOf(q request.ReadQuery) direct.ReadQuery {
 }
 
 // readState is one read with its results.
-type reading struct {
-	id        string // of the request
-	ns        dsv.Namespace
-	questions []direct.ReadQuery
+type readState struct {
+	id      string // of the request
+	ns      dsv.Namespace
+	queries []direct.ReadQuery
 
 	items   []direct.Item
-	answers []request.ReadResult
+	results []request.ReadResult
 	pending bool // a write may have been hidden, or may still be decided
 	err     error
 }
 
-func (s *session) fetch(ctx context.Context, ns dsv.Namespace, q direct.Read) (reading, error) {
+func (s *session) fetch(ctx context.Context, ns dsv.Namespace, q direct.Read) (readState, error) {
 	q.Namespace = ns.String()
 	m := post(direct.PathRead, q)
-	r := reading{id: m.id, ns: ns, questions: q.Queries}
-	asked := question{message: m, ns: ns, complete: r.complete}
+	r := readState{id: m.id, ns: ns, queries: q.Queries}
+	req := quorumRequest{message: m, ns: ns, complete: r.complete}
 	if slices.ContainsFunc(q.Queries, func(each direct.ReadQuery) bool { return each.Version > 0 }) {
 		q.SkipPuts = true
-		asked.skippingPuts = func() []byte { return direct.Encode(q) }
+		req.skipPutsBody = func() []byte { return direct.Encode(q) }
 	}
-	_, err := s.agree(ctx, asked)
+	_, err := s.agree(ctx, req)
 	return r, cmp.Or(err, r.err)
 }
 
 // complete builds the results from an agreement, and reports false if it needs more shards.
-func (r *reading) complete(a agreement) bool {
+func (r *readState) complete(a agreement) bool {
 	r.items = nil
-	if a.decode(&r.items) != nil || len(r.items) != len(r.questions) {
+	if a.decode(&r.items) != nil || len(r.items) != len(r.queries) {
 		r.err = errAgreedMalformed
 		return true
 	}
-	position := dsv.Position{Partition: a.cluster.partitionOf(r.ns), Offset: a.lowest()}
-	answers := make([]request.ReadResult, len(r.items))
+	position := dsv.Position{Partition: a.cluster.partitionOf(r.ns), Offset: a.lowestOffset()}
+	results := make([]request.ReadResult, len(r.items))
 	for i, item := range r.items {
-		answers[i].Found = item.Found
-		answers[i].Position = position
+		results[i].Found = item.Found
+		results[i].Position = position
 		r.err = nil
 		if item.Problem != nil {
-			answers[i].Err = ofRequest(item.Problem.AsError(item.Problem.Status), r.id)
-		} else if r.questions[i].Shard {
-			answers[i].Value, r.err = r.combine(a, i)
+			results[i].Err = withRequestID(item.Problem.AsError(item.Problem.Status), r.id)
+		} else if r.queries[i].Shard {
+			results[i].Value, r.err = r.combine(a, i)
 		}
 		if r.err != nil {
-			request.Wipe(answers)
+			request.Wipe(results)
 			return !errors.Is(r.err, shard.ErrTooFew)
 		}
 	}
-	r.answers = answers
-	r.joinProgress(a)
+	r.results = results
+	r.mergeProgress(a)
 	return true
 }
 
 // combine rebuilds the value of an item, bound to the name that was requested. It accepts the shard of any holder if it
 // matches the agreed digest.
-func (r *reading) combine(a agreement, index int) (dsv.Secret, error) {
+func (r *readState) combine(a agreement, index int) (dsv.Secret, error) {
 	const firstShard = 2 // of the parts
 	item, q := r.items[index], a.cluster.Q
-	key, keyErr := dsv.ParseKey(r.questions[index].Key)
+	key, keyErr := dsv.ParseKey(r.queries[index].Key)
 	set, setErr := dsv.ShareSetFromBytes(item.ShareSet)
 	if keyErr != nil || setErr != nil || len(item.Digests) != q.N {
 		return dsv.Secret{}, errAgreedMalformed
@@ -142,18 +142,18 @@ func (r *reading) combine(a agreement, index int) (dsv.Secret, error) {
 }
 
 // mergeProgress adds to the results the most cautious of the holders' reports of their own progress.
-func (r *reading) joinProgress(a agreement) {
-	r.pending = a.weak
+func (r *readState) mergeProgress(a agreement) {
+	r.pending = a.belowQuorum
 	for _, reply := range a.equal {
-		var own direct.Progress
-		if len(reply.parts) < 2 || direct.Decode(reply.parts[1], &own) != nil {
+		var progress direct.Progress
+		if len(reply.parts) < 2 || direct.Decode(reply.parts[1], &progress) != nil {
 			continue
 		}
-		r.pending = r.pending || own.Pending
-		for i := range r.answers {
-			answer := &r.answers[i]
-			answer.Lag = max(answer.Lag, own.Lag)
-			answer.NotFinal = answer.NotFinal || r.questions[i].AtMicros != nil && slices.Contains(own.NotFinal, i)
+		r.pending = r.pending || progress.Pending
+		for i := range r.results {
+			result := &r.results[i]
+			result.Lag = max(result.Lag, progress.Lag)
+			result.NotFinal = result.NotFinal || r.queries[i].AtMicros != nil && slices.Contains(progress.NotFinal, i)
 		}
 	}
 }

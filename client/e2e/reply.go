@@ -53,11 +53,11 @@ var (
 )
 
 // send sends a message to a member. It ignores the cancellation of ctx, since that would close the connection.
-func (s *session) ask(ctx context.Context, to member, m message) *reply {
-	return s.askThrough(ctx, to.link, to, m)
+func (s *session) send(ctx context.Context, to member, m message) *reply {
+	return s.sendVia(ctx, to.link, to, m)
 }
 
-func (s *session) askThrough(ctx context.Context, way http.RoundTripper, to member, m message) *reply {
+func (s *session) sendVia(ctx context.Context, transport http.RoundTripper, to member, m message) *reply {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.AttemptTimeout)
 	defer cancel()
 	method := http.MethodGet
@@ -80,9 +80,9 @@ func (s *session) askThrough(ctx context.Context, way http.RoundTripper, to memb
 		req.Header[direct.HeaderMinOffset] = []string{strconv.FormatInt(m.minOffset, 10)}
 	}
 	if s.transport.Wrap != nil {
-		way = s.transport.Wrap(to.name, way)
+		transport = s.transport.Wrap(to.name, transport)
 	}
-	resp, err := way.RoundTrip(req)
+	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return &reply{from: to, failure: err}
 	}
@@ -128,7 +128,7 @@ func (r *reply) refusal() error {
 }
 
 // requireConfig turns an answer into a failure unless it was given under the client's CONFIG.
-func (r *reply) under(c *cluster) *reply {
+func (r *reply) requireConfig(c *cluster) *reply {
 	lacksRoute := r.newRoute && r.status == http.StatusNotFound
 	if r.answered() && !lacksRoute && r.header.Get(direct.HeaderConfig) != c.id {
 		r.failure = errOtherConfig
@@ -166,7 +166,7 @@ func (all replies) where(keep func(*reply) bool) replies {
 }
 
 // largestEqualSet returns the largest set of equal answers.
-func (all replies) mostEqual() (most replies) {
+func (all replies) largestEqualSet() (most replies) {
 	for i, r := range all {
 		if len(all)-i <= len(most) {
 			break
@@ -180,7 +180,7 @@ func (all replies) mostEqual() (most replies) {
 
 // refusal returns the refusal on which k members agree, or nil.
 func (all replies) refusal(k int) error {
-	if equal := all.where(func(r *reply) bool { return !r.succeeded() }).mostEqual(); len(equal) >= k {
+	if equal := all.where(func(r *reply) bool { return !r.succeeded() }).largestEqualSet(); len(equal) >= k {
 		return equal[0].refusal()
 	}
 	return nil
@@ -188,7 +188,7 @@ func (all replies) refusal(k int) error {
 
 // showOtherConfig reports whether k members have another CONFIG than the client. A round then need not wait for more
 // replies.
-func (all replies) outdate(c *cluster) bool { return lists.Count(all, hasOtherConfig) >= c.Q.K }
+func (all replies) showOtherConfig(c *cluster) bool { return lists.Count(all, hasOtherConfig) >= c.Q.K }
 
 func hasOtherConfig(r *reply) bool { return r.failure == errOtherConfig }
 

@@ -11,7 +11,7 @@ func TestOnlyAMissingRouteCountsWithoutAConfig(t *testing.T) {
 		{status: http.StatusOK, newRoute: true}:       false,
 		{status: http.StatusNotFound}:                 false,
 	} {
-		if got := r.under(&cluster{id: "config"}).answered(); got != want {
+		if got := r.requireConfig(&cluster{id: "config"}).answered(); got != want {
 			t.Errorf("%d from a new route %v counts: %v", r.status, r.newRoute, got)
 		}
 	}

@@ -17,7 +17,7 @@ const (
 )
 
 // errRetryNow requests another try without a backoff, since the last one has made progress.
-var errAgain = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+var errRetryNow = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 	"the nodes do not agree in time: the secrets change all the time, or some nodes lag. Try again, or ask dsvctl status")
 
 // maxImmediateRetries is how many tries of one call may be followed by a retry without a backoff.
@@ -29,15 +29,15 @@ func (s *session) retry(ctx context.Context, try func(*cluster) error) error {
 	var last error
 	backoff := minBackoff
 	for n := 1; ; n++ {
-		again, err := s.tryOnce(ctx, try)
+		retryNow, err := s.tryOnce(ctx, try)
 		switch {
-		case !passing(err):
+		case !isTransient(err):
 			return err
 		case ctx.Err() != nil:
 			return cmp.Or(last, err) // The error of a try that was cut off is less useful.
 		}
 		last = err
-		if again && n <= maxImmediateRetries {
+		if retryNow && n <= maxImmediateRetries {
 			continue
 		}
 		if s.cfg.Once {
@@ -55,7 +55,7 @@ func (s *session) retry(ctx context.Context, try func(*cluster) error) error {
 
 // tryOnce calls try once. It fetches the active CONFIG before the first try, and again after a transient failure.
 // retryNow reports whether the next try needs no backoff.
-func (s *session) tryOnce(ctx context.Context, try func(*cluster) error) (again bool, err error) {
+func (s *session) tryOnce(ctx context.Context, try func(*cluster) error) (retryNow bool, err error) {
 	c := s.active.Load()
 	if c == nil {
 		if c, err = s.refresh(ctx, nil); err != nil {
@@ -63,8 +63,8 @@ func (s *session) tryOnce(ctx context.Context, try func(*cluster) error) (again 
 		}
 	}
 	err = try(c)
-	if err == errAgain || !passing(err) || ctx.Err() != nil {
-		return err == errAgain, err
+	if err == errRetryNow || !isTransient(err) || ctx.Err() != nil {
+		return err == errRetryNow, err
 	}
 	now, unconfirmed := s.refresh(ctx, c)
 	if dsv.CodeOf(unconfirmed) == client.CodeFingerprint {
@@ -74,7 +74,7 @@ func (s *session) tryOnce(ctx context.Context, try func(*cluster) error) (again 
 }
 
 // isTransient reports whether another try may succeed.
-func passing(err error) bool {
+func isTransient(err error) bool {
 	kind := dsv.KindOf(err)
 	return kind == dsv.KindTooMany || kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeFingerprint
 }

@@ -31,24 +31,24 @@ func (s *session) PutSetting(ctx context.Context, setting dsv.Setting) (done dsv
 		sent = true
 		members := c.ranked(c.Members)
 		need := max(c.Q.K, len(members)-(c.Q.K-1))
-		holds := func(got replies) bool { return lists.Count(got, (*reply).succeeded) >= need }
+		enoughApplied := func(got replies) bool { return lists.Count(got, (*reply).succeeded) >= need }
 		got := s.gather(ctx, round{
-			members: members,
-			first:   1, // It appends the setting, so that the others need not.
-			hedge:   maxHedge,
-			ask:     func(_ int, to member) *reply { return s.ask(ctx, to, m) },
-			done:    func(got replies) bool { return got.refusal(c.Q.K) != nil },
-			lingers: holds,
-			linger:  dialTimeout,
+			members:    members,
+			initial:    1, // It appends the setting, so that the others need not.
+			hedgeDelay: maxHedge,
+			send:       func(_ int, to member) *reply { return s.send(ctx, to, m) },
+			done:       func(got replies) bool { return got.refusal(c.Q.K) != nil },
+			startGrace: enoughApplied,
+			grace:      dialTimeout,
 		})
-		if !holds(got) {
+		if !enoughApplied(got) {
 			return cmp.Or(got.refusal(c.Q.K), error(tooFew(members, got, need)))
 		}
-		done.Missing = lists.Map(got.where((*reply).succeeded).missing(members), func(m member) dsv.NodeID { return m.name })
+		done.Missing = lists.Map(got.where((*reply).succeeded).notReplied(members), func(m member) dsv.NodeID { return m.name })
 		slices.Sort(done.Missing)
 		return nil
 	})
-	if sent && passing(err) {
+	if sent && isTransient(err) {
 		unknown := *dsv.AsError(err)
 		unknown.Kind = dsv.KindUnknownOutcome
 		return done, &unknown

@@ -21,43 +21,43 @@ func (s *session) shards(ctx context.Context, m message, ns dsv.Namespace, key s
 	err = s.retry(ctx, func(c *cluster) (err error) {
 		holders := c.holders(ns)
 		got := s.gather(ctx, round{
-			members: holders,
-			first:   len(holders),
-			ask:     func(_ int, to member) *reply { return s.ask(ctx, to, m).under(c) },
-			done:    func(got replies) bool { return got.refusal(c.Q.K) != nil },
-			lingers: func(got replies) bool { return slices.ContainsFunc(got, (*reply).succeeded) },
-			linger:  shardsWait,
+			members:    holders,
+			initial:    len(holders),
+			send:       func(_ int, to member) *reply { return s.send(ctx, to, m).requireConfig(c) },
+			done:       func(got replies) bool { return got.refusal(c.Q.K) != nil },
+			startGrace: func(got replies) bool { return slices.ContainsFunc(got, (*reply).succeeded) },
+			grace:      shardsWait,
 		})
 		if err := got.refusal(c.Q.K); err != nil {
 			return err
 		}
-		told := map[dsv.NodeID]dsv.Shards{}
+		reported := map[dsv.NodeID]dsv.Shards{}
 		for _, r := range got {
-			var own dsv.Shards
-			if r.decode(&own) {
-				told[r.from.name] = own
+			var shards dsv.Shards
+			if r.decode(&shards) {
+				reported[r.from.name] = shards
 			}
 		}
-		if len(told) == 0 || got.outdate(c) {
+		if len(reported) == 0 || got.showOtherConfig(c) {
 			return tooFew(holders, got, c.Q.K)
 		}
-		versions := joinShards(told, c.HoldersOf(ns), min(c.Q.K, len(told)))
+		versions := joinShards(reported, c.HoldersOf(ns), min(c.Q.K, len(reported)))
 		body, err = json.Marshal(dsv.Shards{Namespace: ns.String(), Key: key, Versions: versions})
 		return err
 	})
-	return nil, body, ofRequest(err, m.id)
+	return nil, body, withRequestID(err, m.id)
 }
 
 // joinShards returns the versions that at least need holders know, with the state that each holder reports for its own
 // shard.
-func joinShards(told map[dsv.NodeID]dsv.Shards, holders []dsv.NodeID, need int) []dsv.VersionShards {
+func joinShards(reported map[dsv.NodeID]dsv.Shards, holders []dsv.NodeID, need int) []dsv.VersionShards {
 	type version struct {
 		set    string
 		number uint64
 	}
 	states := map[version][]string{} // by rank
 	for rank, name := range holders {
-		for _, v := range told[name].Versions {
+		for _, v := range reported[name].Versions {
 			id := version{v.ShareSet, v.Version}
 			if states[id] == nil {
 				states[id] = make([]string, len(holders))

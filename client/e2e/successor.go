@@ -27,8 +27,8 @@ func (s *session) As(token dsv.Secret) (client.Holders, error) {
 func (s *session) successor(key ed25519.PrivateKey) *session {
 	next := s.transport.newSession(s.cfg)
 	next.tls = direct.ClientTLS(key)
-	next.fronts = s.fronts
-	next.usual.Store(s.usual.Load())
+	next.balancers = s.balancers
+	next.avgLatency.Store(s.avgLatency.Load())
 	if active := s.active.Load(); active != nil { // Once active is set, pinned no longer changes.
 		next.pinned = next.clusterOf(s.pinned.Config)
 		next.active.Store(next.clusterOf(active.Config))
@@ -38,7 +38,7 @@ func (s *session) successor(key ed25519.PrivateKey) *session {
 	s.mu.Unlock()
 	for memberKey, old := range links {
 		l := next.linkTo(memberKey)
-		l.troubled.Store(old.troubled.Load())
+		l.suspectedAt.Store(old.suspectedAt.Load())
 		old.mu.Lock()
 		l.addresses = slices.Clone(old.addresses)
 		old.mu.Unlock()

@@ -21,37 +21,37 @@ import (
 var errNotPinned = errors.New("it has no CONFIG with this fingerprint")
 
 // configDiscovery finds the active CONFIG. Its user holds session.refreshing.
-type survey struct {
+type configDiscovery struct {
 	s        *session
 	reported map[string]meta.Config // by fingerprint; each descends from the pinned one
 	votes    map[*link]string       // the fingerprint that each key has reported
 }
 
 // run queries the endpoints, and then the pinned members unless k of them have already confirmed a CONFIG.
-func (v *survey) run(ctx context.Context) (meta.Config, error) {
+func (v *configDiscovery) run(ctx context.Context) (meta.Config, error) {
 	s := v.s
-	question := message{target: direct.PathConfig}
+	configRequest := message{target: direct.PathConfig}
 	endpoints := lists.Map(s.cfg.Endpoints, endpointAt)
 	got := s.gather(ctx, round{
 		members: endpoints,
-		first:   len(endpoints),
-		ask: func(_ int, to member) *reply {
+		initial: len(endpoints),
+		send: func(_ int, to member) *reply {
 			e := &endpoint{s: s, address: to.address}
-			r := s.askThrough(ctx, e, to, question)
+			r := s.sendVia(ctx, e, to, configRequest)
 			r.from.link = e.link
 			return r
 		},
-		done:    v.take,
-		lingers: func(replies) bool { return s.pinned != nil },
-		linger:  extraWait,
+		done:       v.addReply,
+		startGrace: func(replies) bool { return s.pinned != nil },
+		grace:      extraWait,
 	})
 	if s.pinned == nil {
 		return meta.Config{}, noPinnedConfig(endpoints, got)
 	}
 	members := s.pinned.ranked(s.pinned.Members)
 	if v.active().Epoch == 0 {
-		ask := func(_ int, to member) *reply { return s.ask(ctx, to, question) }
-		got = s.gather(ctx, round{members: members, first: s.pinned.Q.K, ask: ask, done: v.take})
+		send := func(_ int, to member) *reply { return s.send(ctx, to, configRequest) }
+		got = s.gather(ctx, round{members: members, initial: s.pinned.Q.K, send: send, done: v.addReply})
 	}
 	conf := v.active()
 	if conf.Epoch == 0 {
@@ -59,7 +59,7 @@ func (v *survey) run(ctx context.Context) (meta.Config, error) {
 	}
 	for _, m := range members {
 		if v.votes[m.link] == "" { // The others have a connection already.
-			m.noteTrouble()
+			m.markSuspect()
 		}
 	}
 	return conf, nil
@@ -71,13 +71,13 @@ func endpointAt(text string) member {
 }
 
 // addReply counts the newest reply as a vote, and reports whether the active CONFIG is known.
-func (v *survey) take(got replies) bool {
+func (v *configDiscovery) addReply(got replies) bool {
 	r := got[len(got)-1]
-	var told direct.Cluster
-	if !r.decode(&told) {
+	var reported direct.Cluster
+	if !r.decode(&reported) {
 		return false
 	}
-	fingerprint, err := v.readChain(told.Configs)
+	fingerprint, err := v.readChain(reported.Configs)
 	if err != nil {
 		r.failure = err
 		return false
@@ -85,10 +85,10 @@ func (v *survey) take(got replies) bool {
 	v.votes[r.from.link] = fingerprint
 	for _, c := range []*cluster{v.s.pinned, v.s.clusterOf(v.reported[fingerprint])} {
 		for name, l := range c.links {
-			address := told.Addresses[name]
+			address := reported.Addresses[name]
 			if u, err := url.Parse("//" + address); err == nil && u.Host == address && u.Port() != "" {
-				l.suggest(address)
-				v.s.fronts.claim(address, l.key)
+				l.addAddressHint(address)
+				v.s.balancers.claim(address, l.key)
 			}
 		}
 	}
@@ -96,7 +96,7 @@ func (v *survey) take(got replies) bool {
 }
 
 // readChain verifies a chain of CONFIGs that includes the pinned one, and returns the fingerprint of the last.
-func (v *survey) readChain(chain [][]byte) (string, error) {
+func (v *configDiscovery) readChain(chain [][]byte) (string, error) {
 	configs := make([]*metapb.Config, len(chain))
 	for i, b := range chain {
 		configs[i] = new(metapb.Config)
@@ -126,7 +126,7 @@ func (v *survey) readChain(chain [][]byte) (string, error) {
 }
 
 // active returns the CONFIG that k pinned members have reported, or the zero one.
-func (v *survey) active() meta.Config {
+func (v *configDiscovery) active() meta.Config {
 	pinned := v.s.pinned
 	counts := map[string]int{}
 	for _, m := range pinned.ranked(pinned.Members) {
@@ -149,7 +149,7 @@ func noPinnedConfig(endpoints []member, got replies) error {
 }
 
 // unconfirmed returns why fewer than k pinned members have reported the same CONFIG.
-func (v *survey) unconfirmed(members []member, got replies) error {
+func (v *configDiscovery) unconfirmed(members []member, got replies) error {
 	k := v.s.pinned.Q.K
 	gone := lists.FilterMap(members, func(m member) (string, bool) { return m.String(), v.seemsGone(m, got) })
 	slices.Sort(gone)
@@ -168,7 +168,7 @@ func (v *survey) unconfirmed(members []member, got replies) error {
 
 // seemsGone reports whether a pinned member has not answered, and a later CONFIG lacks its key. The result only selects
 // the error, since no such CONFIG is confirmed.
-func (v *survey) seemsGone(m member, got replies) bool {
+func (v *configDiscovery) seemsGone(m member, got replies) bool {
 	if v.votes[m.link] != "" {
 		return false
 	}

@@ -43,7 +43,7 @@ func (s *session) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Logi
 }
 
 func (s *session) LookupChild(ctx context.Context, ref dsv.TokenRef) (id dsv.Identity, err error) {
-	err = s.about(ref, func(as *session, accessor string) (err error) {
+	err = s.withTokenSession(ref, func(as *session, accessor string) (err error) {
 		id, err = agreed[dsv.Identity](ctx, as, dsv.Namespace{}, post(direct.PathLookup, direct.Token{Accessor: accessor}))
 		return err
 	})
@@ -51,7 +51,7 @@ func (s *session) LookupChild(ctx context.Context, ref dsv.TokenRef) (id dsv.Ide
 }
 
 func (s *session) RevokeChild(ctx context.Context, ref dsv.TokenRef) error {
-	return s.about(ref, func(as *session, accessor string) error {
+	return s.withTokenSession(ref, func(as *session, accessor string) error {
 		return as.revoke(ctx, accessor)
 	})
 }
@@ -67,7 +67,7 @@ func (s *session) accessor() string {
 
 // withTokenSession calls do with the accessor of a token, and with a session that may act for that token. The text of a
 // token is never sent, so a token that is not a child of the client's gets a session of its own.
-func (s *session) about(ref dsv.TokenRef, do func(as *session, accessor string) error) error {
+func (s *session) withTokenSession(ref dsv.TokenRef, do func(as *session, accessor string) error) error {
 	switch {
 	case (ref.Token.Len() == 0) == (ref.Accessor == ""):
 		return request.ErrTokenRef
@@ -112,21 +112,21 @@ func (s *session) revoke(ctx context.Context, accessor string) error {
 		need := len(members) - (c.Q.K - 1)
 		got := s.gather(ctx, round{
 			members: members,
-			first:   len(members),
-			ask:     func(_ int, to member) *reply { return s.ask(ctx, to, m).under(c) },
+			initial: len(members),
+			send:    func(_ int, to member) *reply { return s.send(ctx, to, m).requireConfig(c) },
 			done: func(got replies) bool {
 				stored = stored || slices.ContainsFunc(got, (*reply).succeeded)
 				return false // Each further member that has the note makes up for one that lies.
 			},
-			lingers: func(got replies) bool { return lists.Count(got, hasNote) >= need || got.refusal(c.Q.K) != nil },
-			linger:  extraWait,
+			startGrace: func(got replies) bool { return lists.Count(got, hasNote) >= need || got.refusal(c.Q.K) != nil },
+			grace:      extraWait,
 		})
 		if lists.Count(got, hasNote) >= need {
 			return nil
 		}
 		return cmp.Or(got.refusal(c.Q.K), error(tooFew(members, got, need)))
 	})
-	if stored && passing(err) {
+	if stored && isTransient(err) {
 		unknown := *dsv.AsError(err)
 		unknown.Kind, unknown.Code = dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown
 		unknown.Detail += ". The token may work until the others have fetched the revocation"

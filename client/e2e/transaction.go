@@ -17,11 +17,11 @@ import (
 // transaction is one write of the caller, across all its attempts. tests/faults/model/e2e_write.pml is its model.
 type transaction struct {
 	request.Write
-	s       *session
-	asked   []dsv.Op
-	key     string // the idempotency key as the caller has given it
-	compare request.Comparison
-	doubted []dsv.NodeID // holders whose response to Begin has led to an invalid PREPARE
+	s            *session
+	requestedOps []dsv.Op
+	key          string // the idempotency key as the caller has given it
+	compare      request.Comparison
+	suspects     []dsv.NodeID // holders whose response to Begin has led to an invalid PREPARE
 
 	// A successful run sets these. A write that is skipped as unchanged has no verdict.
 	written []dsv.Written
@@ -34,22 +34,22 @@ func (t *transaction) run(ctx context.Context) error {
 	}
 	t.RequestID = cmp.Or(t.RequestID, rand.Text())
 	err := t.s.retry(ctx, func(c *cluster) error {
-		if err := request.CheckPositions(c.partitionOf(t.NS), t.asked...); err != nil {
+		if err := request.CheckPositions(c.partitionOf(t.NS), t.requestedOps...); err != nil {
 			return err
 		}
 		gateway, begun, err := t.begin(ctx, c)
 		if err != nil {
 			return err
 		}
-		if err = t.try(ctx, c, gateway.name, begun); passing(err) {
-			gateway.noteTrouble() // It may have lied, so another one begins the next attempt.
+		if err = t.try(ctx, c, gateway.name, begun); isTransient(err) {
+			gateway.markSuspect() // It may have lied, so another one begins the next attempt.
 		}
 		return err
 	})
 	if path, missing := t.MissingSecret(err); missing {
 		err = t.s.withGone(ctx, path, err)
 	}
-	return ofRequest(err, t.RequestID)
+	return withRequestID(err, t.RequestID)
 }
 
 // withGone adds to the "not found" of a write the reason that a read of that name gives, if the caller may read it.
@@ -58,8 +58,8 @@ func (s *session) withGone(ctx context.Context, path dsv.Path, notFound error) e
 		return notFound
 	}
 	_, err := s.Read(ctx, path, dsv.ReadOptions{}, false)
-	told := cmp.Or(dsv.AsError(err), new(dsv.Error))
-	return request.WithGone(notFound, told.Gone, told.MovedTo)
+	reported := cmp.Or(dsv.AsError(err), new(dsv.Error))
+	return request.WithGone(notFound, reported.Gone, reported.MovedTo)
 }
 
 func (t *transaction) post(path string, request any, parts ...[]byte) message {
@@ -75,14 +75,14 @@ func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun
 			return direct.Op{Kind: op.Kind, Key: op.Key.String(), Versions: op.Versions}
 		}),
 	})
-	holders := slices.DeleteFunc(c.holders(t.NS), func(m member) bool { return slices.Contains(t.doubted, m.name) })
+	holders := slices.DeleteFunc(c.holders(t.NS), func(m member) bool { return slices.Contains(t.suspects, m.name) })
 	got := t.s.gather(ctx, round{
 		members: holders,
-		first:   1,
-		ask:     func(_ int, to member) *reply { return t.s.ask(ctx, to, m).under(c) },
+		initial: 1,
+		send:    func(_ int, to member) *reply { return t.s.send(ctx, to, m).requireConfig(c) },
 		done: func(got replies) bool {
 			begun = direct.BeginResponse{}
-			return got[len(got)-1].decode(&begun) || got.refusal(c.Q.K) != nil || got.outdate(c)
+			return got[len(got)-1].decode(&begun) || got.refusal(c.Q.K) != nil || got.showOtherConfig(c)
 		},
 	})
 	if good := got.where((*reply).succeeded); len(good) > 0 {
@@ -98,19 +98,19 @@ func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, b
 	}
 	expired := t.CheckExpiries() // Only a repeated write may have an expiry in the past.
 	if t.key != "" && len(t.Checks) == 0 && (begun.KeyUsed || expired != nil) {
-		first, err := t.s.keptUnder(ctx, t.NS, t.key)
+		first, err := t.s.verdictOfKey(ctx, t.NS, t.key)
 		if err != nil {
 			return err
 		}
 		if first.Status.State != meta.TxNone {
-			return t.repeat(ctx, first)
+			return t.replay(ctx, first)
 		}
 	}
 	if expired != nil {
 		return expired
 	}
 	todo := t.Write
-	same, position, err := t.unchanged(ctx, begun)
+	same, position, err := t.findUnchanged(ctx, begun)
 	if err != nil {
 		return err
 	}
@@ -123,24 +123,24 @@ func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, b
 	}
 	a := &attempt{t: t, cluster: c}
 	if err := a.prepare(ctx, &todo, gateway, begun); err != nil {
-		return t.doubt(c, gateway, err)
+		return t.suspectGateway(c, gateway, err)
 	}
 	verdict, err := a.commit(ctx)
 	if err != nil {
 		return err
 	}
-	return t.settle(ctx, verdict)
+	return t.applyVerdict(ctx, verdict)
 }
 
 // suspectGateway handles an error of prepare. An invalid PREPARE may be the gateway's fault, so it returns errRetryNow
 // until k gateways, of which one is honest, have led to an invalid PREPARE.
-func (t *transaction) doubt(c *cluster, gateway dsv.NodeID, refusal error) error {
+func (t *transaction) suspectGateway(c *cluster, gateway dsv.NodeID, refusal error) error {
 	if dsv.KindOf(refusal) != dsv.KindInvalid {
 		return refusal
 	}
-	t.doubted = append(t.doubted, gateway)
-	if len(t.doubted) < c.Q.K {
-		return errAgain
+	t.suspects = append(t.suspects, gateway)
+	if len(t.suspects) < c.Q.K {
+		return errRetryNow
 	}
 	return refusal
 }
@@ -149,22 +149,22 @@ func (t *transaction) doubt(c *cluster, gateway dsv.NodeID, refusal error) error
 // sent.
 func (t *transaction) checkProtected(ctx context.Context, c *cluster) error {
 	refusal := auth.CheckEndToEndValue(c.Protected, t.NS)
-	if refusal == nil || !slices.ContainsFunc(t.asked, dsv.Op.HasValue) {
+	if refusal == nil || !slices.ContainsFunc(t.requestedOps, dsv.Op.HasValue) {
 		return nil
 	}
 	if now, err := t.s.refresh(ctx, c); err == nil && now.id != c.id {
-		return errAgain
+		return errRetryNow
 	}
 	return auth.WithoutExplained(refusal)
 }
 
 // applyVerdict ends an attempt with the verdict that k holders have reported.
-func (t *transaction) settle(ctx context.Context, v direct.Verdict) error {
+func (t *transaction) applyVerdict(ctx context.Context, v direct.Verdict) error {
 	st := v.Status
 	ours := st.Caller == t.Caller && st.Namespace == t.NS.String()
 	switch {
 	case !ours, st.Code == meta.CodeOvertaken:
-		return errAgain
+		return errRetryNow
 	case st.State == meta.TxCommitted:
 		return t.succeed(v)
 	case st.DuplicateOf.IsZero():
@@ -174,9 +174,9 @@ func (t *transaction) settle(ctx context.Context, v direct.Verdict) error {
 	}
 	first, err := agreed[direct.Verdict](ctx, t.s, dsv.Namespace{}, t.post(direct.PathOutcome, direct.Outcome{Operation: st.DuplicateOf.String()}))
 	if err != nil {
-		return notCompared(err)
+		return notComparedError(err)
 	}
-	return t.repeat(ctx, first)
+	return t.replay(ctx, first)
 }
 
 func (t *transaction) succeed(v direct.Verdict) error {

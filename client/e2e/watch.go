@@ -26,7 +26,7 @@ const (
 
 // watchResponse is one member's response to the watch of a namespace or of a tree. Its changes are only hints, since
 // the member may lie.
-type hints struct {
+type watchResponse struct {
 	Changes []dsv.Name `json:"changes"`
 	AsOf    dsv.Time   `json:"as_of"`
 	Cursor  string     `json:"cursor"`
@@ -36,21 +36,21 @@ type hints struct {
 }
 
 func (s *session) watch(ctx context.Context, m message, ns dsv.Namespace, prefix string) (http.Header, []byte, error) {
-	foreign := func(n dsv.Name) bool {
+	outOfScope := func(n dsv.Name) bool {
 		_, err := dsv.ParseKey(n.Key)
 		return err != nil || n.Namespace != "" || !strings.HasPrefix(n.Key, prefix)
 	}
-	all, err := s.pollChanges(ctx, m, ns, func(c *cluster, r *reply, h *hints) bool {
+	all, err := s.pollChanges(ctx, m, ns, func(c *cluster, r *reply, h *watchResponse) bool {
 		var err error
 		h.position, err = dsv.ParsePosition(r.header.Get("Dsv-Position"))
 		hasOffset := err == nil && h.position.Partition == c.partitionOf(ns) && h.AsOf.UnixMicro() > 0
-		return hasOffset && !slices.ContainsFunc(h.Changes, foreign)
+		return hasOffset && !slices.ContainsFunc(h.Changes, outOfScope)
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	lowest := slices.MinFunc(all, func(a, b hints) int { return cmp.Compare(a.position.Offset, b.position.Offset) })
-	earliest := slices.MinFunc(all, func(a, b hints) int { return a.AsOf.Compare(b.AsOf.Time) })
+	lowest := slices.MinFunc(all, func(a, b watchResponse) int { return cmp.Compare(a.position.Offset, b.position.Offset) })
+	earliest := slices.MinFunc(all, func(a, b watchResponse) int { return a.AsOf.Compare(b.AsOf.Time) })
 	body, err := json.Marshal(dsv.Changes{Changes: joinChanges(all), AsOf: earliest.AsOf})
 	return http.Header{"Dsv-Position": {lowest.position.String()}}, body, err
 }
@@ -60,14 +60,14 @@ func (s *session) watchTree(ctx context.Context, m message, below string) (http.
 	if err != nil {
 		return nil, nil, err
 	}
-	foreign := func(n dsv.Name) bool {
+	outOfScope := func(n dsv.Name) bool {
 		path, err := dsv.ParsePath(n.Namespace, n.Key)
 		return err != nil || !tree.Covers(path.NS)
 	}
-	all, err := s.pollChanges(ctx, m, dsv.Namespace{}, func(c *cluster, _ *reply, h *hints) bool {
+	all, err := s.pollChanges(ctx, m, dsv.Namespace{}, func(c *cluster, _ *reply, h *watchResponse) bool {
 		var err error
 		h.cursor, err = request.ParseTreeCursor(h.Cursor, c.Partitions)
-		return err == nil && h.cursor.AsOf > 0 && !slices.ContainsFunc(h.Changes, foreign)
+		return err == nil && h.cursor.AsOf > 0 && !slices.ContainsFunc(h.Changes, outOfScope)
 	})
 	if err != nil {
 		return nil, nil, err
@@ -82,17 +82,17 @@ func (s *session) watchTree(ctx context.Context, m message, below string) (http.
 
 // pollChanges returns the responses of k members, of which at least one is honest. accept parses the remaining fields
 // of a response, and reports whether it is valid.
-func (s *session) pollChanges(ctx context.Context, m message, ns dsv.Namespace, accept func(*cluster, *reply, *hints) bool) (all []hints, err error) {
+func (s *session) pollChanges(ctx context.Context, m message, ns dsv.Namespace, accept func(*cluster, *reply, *watchResponse) bool) (all []watchResponse, err error) {
 	err = s.retry(ctx, func(c *cluster) error {
 		all = nil
 		members := c.holders(ns)
 		got := s.gather(ctx, round{
-			members: members,
-			first:   c.Q.K,
-			hedge:   watchHedge,
-			ask:     func(_ int, to member) *reply { return s.ask(ctx, to, m).under(c) },
+			members:    members,
+			initial:    c.Q.K,
+			hedgeDelay: watchHedge,
+			send:       func(_ int, to member) *reply { return s.send(ctx, to, m).requireConfig(c) },
 			done: func(got replies) bool {
-				var h hints
+				var h watchResponse
 				switch r := got[len(got)-1]; {
 				case !r.succeeded():
 				case h.read(r.parts[0]) && accept(c, r, &h):
@@ -100,7 +100,7 @@ func (s *session) pollChanges(ctx context.Context, m message, ns dsv.Namespace, 
 				default:
 					r.failure = errMalformed
 				}
-				return len(all) == c.Q.K || got.refusal(c.Q.K) != nil || got.outdate(c)
+				return len(all) == c.Q.K || got.refusal(c.Q.K) != nil || got.showOtherConfig(c)
 			},
 		})
 		if len(all) == c.Q.K {
@@ -108,18 +108,18 @@ func (s *session) pollChanges(ctx context.Context, m message, ns dsv.Namespace, 
 		}
 		return cmp.Or(got.refusal(c.Q.K), error(tooFew(members, got, c.Q.K)))
 	})
-	return all, ofRequest(err, m.id)
+	return all, withRequestID(err, m.id)
 }
 
-func (h *hints) read(body []byte) bool {
+func (h *watchResponse) read(body []byte) bool {
 	const maxFields = 16 // of a change
 	return bytes.Count(body, []byte(",")) <= maxFields*maxChanges && json.Unmarshal(body, h) == nil
 }
 
 // joinChanges returns each secret that any member has named, with the description that most of them have given.
-func joinChanges(all []hints) []dsv.Name {
+func joinChanges(all []watchResponse) []dsv.Name {
 	joined := []dsv.Name{}
-	places := map[direct.Name]int{}
+	indexes := map[direct.Name]int{}
 	votes := map[dsv.Name]int{}
 	for _, h := range all {
 		for change := range lists.Set(h.Changes) {
@@ -127,8 +127,8 @@ func joinChanges(all []hints) []dsv.Name {
 		}
 		for _, change := range h.Changes {
 			name := direct.Name{Namespace: change.Namespace, Key: change.Key}
-			if i, known := places[name]; !known {
-				places[name] = len(joined)
+			if i, known := indexes[name]; !known {
+				indexes[name] = len(joined)
 				joined = append(joined, change)
 			} else if votes[change] > votes[joined[i]] {
 				joined[i] = change

@@ -22,14 +22,14 @@ func metaOf(o client.WriteOptions) request.Meta {
 }
 
 // deferToHolders allows everything, since the holders check the caller's rights.
-func byHolders(auth.Verb, dsv.Path) error { return nil }
+func deferToHolders(auth.Verb, dsv.Path) error { return nil }
 
 func (s *session) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, o client.WriteOptions) (dsv.Written, error) {
 	return s.write(ctx, ns, op, metaOf(o))
 }
 
 func (s *session) write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error) {
-	if err := cmp.Or(request.CheckFieldsOf(op), request.CheckWrite(ns, op, m, byHolders)); err != nil {
+	if err := cmp.Or(request.CheckFieldsOf(op), request.CheckWrite(ns, op, m, deferToHolders)); err != nil {
 		return dsv.Written{}, err
 	}
 	t, err := s.newTransaction(ctx, ns, []dsv.Op{op}, m)
@@ -62,15 +62,15 @@ func (s *session) batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m r
 			return dsv.BatchResult{}, dsv.AtIndex(err, i+1)
 		}
 	}
-	if err := request.CheckBatch(ns, ops, m, byHolders); err != nil {
+	if err := request.CheckBatch(ns, ops, m, deferToHolders); err != nil {
 		return dsv.BatchResult{}, err
 	}
 	if ops[0].Kind == dsv.OpGet {
-		answers, err := s.read(ctx, ns, request.QueriesOf(ops), dsv.Strict)
+		results, err := s.read(ctx, ns, request.QueriesOf(ops), dsv.Strict)
 		if err != nil {
 			return dsv.BatchResult{}, err
 		}
-		return request.BatchOf(ns, ops, answers)
+		return request.BatchOf(ns, ops, results)
 	}
 	t, err := s.newTransaction(ctx, ns, ops, m)
 	if err == nil {
@@ -109,7 +109,7 @@ func (s *session) newTransaction(ctx context.Context, ns dsv.Namespace, ops []ds
 	if err != nil {
 		return nil, err
 	}
-	return &transaction{s: s, Write: request.NewWrite(author, ns, ops, m), asked: ops, key: m.IdempotencyKey}, nil
+	return &transaction{s: s, Write: request.NewWrite(author, ns, ops, m), requestedOps: ops, key: m.IdempotencyKey}, nil
 }
 
 // authorFor returns the author of a write that sets max_versions on the limited paths. The author knows on which of

@@ -107,12 +107,12 @@ func (f *firstStart) start(t *testing.T, env []string, args ...string) *running 
 func (p *running) kill() {
 	if !p.ended {
 		_ = p.Process.Kill()
-		p.end()
+		p.wait()
 	}
 }
 
 // wait waits for the process to exit, and returns the exit code.
-func (p *running) end() int {
+func (p *running) wait() int {
 	_ = p.Wait()
 	p.ended = true
 	return p.ProcessState.ExitCode()
@@ -203,7 +203,7 @@ func TestBootstrapGivesUp(t *testing.T) {
 			})
 			began := time.Now()
 			p := f.start(t, []string{"DSV_BOOTSTRAP_KEEPER_TIMEOUT=2500ms"}, command, "--config", f.lay.NodeConfig("n1"))
-			if code := p.end(); code != 2 {
+			if code := p.wait(); code != 2 {
 				t.Errorf("exit code %d", code)
 			}
 			if took := time.Since(began); took < 2*time.Second {
@@ -253,7 +253,7 @@ func TestBootstrap(t *testing.T) {
 	keepers := []*running{f.keeper(t, 1), f.keeper(t, 2)}
 	demand := func(p *running, code int, texts ...string) {
 		t.Helper()
-		if got := p.end(); got != code {
+		if got := p.wait(); got != code {
 			t.Errorf("exit code %d, not %d", got, code)
 		}
 		for _, text := range texts {
@@ -303,7 +303,7 @@ func TestTwoBootstraps(t *testing.T) {
 	winners := 0
 	for i, p := range both {
 		other := both[1-i]
-		if code := p.end(); code != 0 {
+		if code := p.wait(); code != 0 {
 			t.Errorf("exit code %d", code)
 		}
 		if strings.Contains(p.said.String(), "every keeper has confirmed its share") {

@@ -74,7 +74,7 @@ func addContext(cmd *cobra.Command, c contexts.Context) {
 }
 
 // printEndToEndUsage prints how to reach the protected prefixes, and adds a context for them if addsContext is set.
-func tellEndToEnd(cmd *cobra.Command, c *dev.Cluster, addsContext bool) {
+func printEndToEndUsage(cmd *cobra.Command, c *dev.Cluster, addsContext bool) {
 	out := cmd.OutOrStdout()
 	fmt.Fprintf(out, "# protected: %v; for end-to-end mode, add to the exports:\n#   %s\n", c.Protected(), c.EndToEndExport())
 	if !addsContext {
@@ -90,14 +90,14 @@ func tellEndToEnd(cmd *cobra.Command, c *dev.Cluster, addsContext bool) {
 
 func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h hangups, addsContext bool) error {
 	log, level := node.NewLogger(t, cmd.ErrOrStderr())
-	asked := level.Level()
-	if asked == slog.LevelWarn { // Until all nodes are up, each would warn that it is sealed and reaches no other.
+	configuredLevel := level.Level()
+	if configuredLevel == slog.LevelWarn { // Until all nodes are up, each would warn that it is sealed and reaches no other.
 		level.Set(slog.LevelError)
 	}
 	opt.Logger = log
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
 	c, err := dev.Start(ctx, opt)
-	level.Set(asked)
+	level.Set(configuredLevel)
 	if running, ok := errors.AsType[*dev.RunningError](err); ok {
 		if len(opt.Protect) > 0 {
 			return dsv.Invalid("protect", "has done nothing, since another process runs this cluster: end that one first")
@@ -130,13 +130,13 @@ func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h han
 		addContext(cmd, c.Context())
 	}
 	if len(opt.Protect) > 0 {
-		tellEndToEnd(cmd, c, addsContext)
+		printEndToEndUsage(cmd, c, addsContext)
 	}
 	fmt.Fprintf(out, "# the console is at %s/ui/; dsvctl ui opens it signed in\n", c.Endpoints()[0])
 	fmt.Fprintln(out, "# dsvctl status; Ctrl-C ends the cluster")
 	node.OnHangup(ctx, h, opt.Logger, func() error { return nil }) // The nodes reload their files by themselves.
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping")
-	if asked == slog.LevelWarn { // The nodes would warn that they lose each other.
+	if configuredLevel == slog.LevelWarn { // The nodes would warn that they lose each other.
 		level.Set(slog.LevelError)
 	}
 	return c.Close()

@@ -55,31 +55,31 @@ func TestKeeperUnderAFlood(t *testing.T) {
 		}
 	}()
 
-	good := as(t, ca, "n1", "127.0.0.1")
+	good := nodeTransport(t, ca, "n1", "127.0.0.1")
 	share := strings.Repeat("s", 300)
-	if err := ask(t.Context(), good, http.MethodPut, addr, strings.NewReader(share)); err != nil {
+	if err := sendRequest(t.Context(), good, http.MethodPut, addr, strings.NewReader(share)); err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	var flood sync.WaitGroup
-	certificate := giant(t)
+	certificate := hugeCertificate(t)
 	for i := range 20 {
-		bad := as(t, ca, fmt.Sprint("bad", i), "127.0.0.2")
+		bad := nodeTransport(t, ca, fmt.Sprint("bad", i), "127.0.0.2")
 		for range 20 {
-			flood.Go(func() { silent(ctx, addr) })
+			flood.Go(func() { openIdleConnections(ctx, addr) })
 			flood.Go(func() {
 				for yieldBriefly(ctx) {
-					_ = ask(ctx, bad, http.MethodPut, addr, endless{ctx})
+					_ = sendRequest(ctx, bad, http.MethodPut, addr, endless{ctx})
 				}
 			})
 		}
-		flood.Go(func() { boast(ctx, addr, certificate) })
+		flood.Go(func() { sendHugeCertificate(ctx, addr, certificate) })
 	}
 	slowest := time.Duration(0)
 	for start := time.Now(); time.Since(start) < 3*time.Second; {
 		good.CloseIdleConnections() // it must get in again
 		began := time.Now()
-		for err := ask(ctx, good, http.MethodGet, addr, nil); err != nil; err = ask(ctx, good, http.MethodGet, addr, nil) { // as a node does
+		for err := sendRequest(ctx, good, http.MethodGet, addr, nil); err != nil; err = sendRequest(ctx, good, http.MethodGet, addr, nil) { // as a node does
 			if time.Since(began) > 20*time.Second {
 				t.Fatal(err)
 			}
@@ -114,8 +114,8 @@ func writeIdentity(t *testing.T, ca *identity.CA, role identity.Role, name, dir 
 	return f
 }
 
-// as returns a client with a node's certificate, whose connections come from an address.
-func as(t *testing.T, ca *identity.CA, name, from string) *http.Transport {
+// nodeTransport returns a client with a node's certificate, whose connections come from an address.
+func nodeTransport(t *testing.T, ca *identity.CA, name, from string) *http.Transport {
 	t.Helper()
 	id, err := identity.Load(writeIdentity(t, ca, identity.RoleNode, name, t.TempDir()))
 	if err != nil {
@@ -128,7 +128,7 @@ func dialer(from string) *net.Dialer {
 	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: 5 * time.Second}
 }
 
-func ask(ctx context.Context, client *http.Transport, method, addr string, body io.Reader) error {
+func sendRequest(ctx context.Context, client *http.Transport, method, addr string, body io.Reader) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, "https://"+addr+"/v1/share", body)
@@ -158,8 +158,8 @@ func yieldBriefly(ctx context.Context) bool {
 	}
 }
 
-// silent opens connections and waits until they are closed.
-func silent(ctx context.Context, addr string) {
+// openIdleConnections opens connections and waits until they are closed.
+func openIdleConnections(ctx context.Context, addr string) {
 	for yieldBriefly(ctx) {
 		if conn, err := dialer("127.0.0.2").DialContext(ctx, "tcp", addr); err == nil {
 			wait(ctx, conn)
@@ -175,7 +175,7 @@ func wait(ctx context.Context, conn net.Conn) {
 }
 
 // sendHugeCertificate connects with the oversized certificate c.
-func boast(ctx context.Context, addr string, c tls.Certificate) {
+func sendHugeCertificate(ctx context.Context, addr string, c tls.Certificate) {
 	for yieldBriefly(ctx) {
 		conn, err := dialer("127.0.0.2").DialContext(ctx, "tcp", addr)
 		if err != nil {
@@ -185,7 +185,7 @@ func boast(ctx context.Context, addr string, c tls.Certificate) {
 	}
 }
 
-func giant(t *testing.T) tls.Certificate {
+func hugeCertificate(t *testing.T) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

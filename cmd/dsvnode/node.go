@@ -15,7 +15,7 @@ import (
 
 func serveCommand(h hangups) *cobra.Command {
 	var check bool
-	c := onNode(&cobra.Command{
+	c := withNodeConfig(&cobra.Command{
 		Use:   "serve --config FILE",
 		Short: "Run a node",
 		Long: "Run a node. It answers 503 and says why until it has collected its root key from the keepers,\n" +
@@ -40,7 +40,7 @@ func serveCommand(h hangups) *cobra.Command {
 }
 
 func bootstrapCommand() *cobra.Command {
-	return onNode(&cobra.Command{
+	return withNodeConfig(&cobra.Command{
 		Use:   "bootstrap --config FILE",
 		Short: "Make the root key of a new node and give its keepers their shares",
 		Long: "Make the root key of a new node, give every keeper its share, and exit. `dsvnode serve` then gets the key\n" +
@@ -55,7 +55,7 @@ func bootstrapCommand() *cobra.Command {
 
 // withNodeConfig adds the flag --config to c, and makes run its body. run gets the node's configuration, loaded from
 // that file and the environment.
-func onNode(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg config.Config, world node.Environment) error) *cobra.Command {
+func withNodeConfig(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg config.Config, world node.Environment) error) *cobra.Command {
 	file := c.Flags().String("config", "", "configuration file of the node (YAML)")
 	_ = c.MarkFlagRequired("config")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -25,11 +25,11 @@ func catchHangups() hangups {
 }
 
 // envOr returns the value of an environment variable, or fallback if it is not set.
-func envOr(name, otherwise string) string {
+func envOr(name, fallback string) string {
 	if v, ok := os.LookupEnv(name); ok {
 		return v
 	}
-	return otherwise
+	return fallback
 }
 
 // identityFlags adds the flags for the TLS files. They take no defaults from the environment, because DSV_CA belongs to
