@@ -65,7 +65,7 @@ func newFirstStart(t *testing.T, keepers, threshold int) *firstStart {
 
 func keeperID(i int) dsv.NodeID { return dsv.NodeID(fmt.Sprintf("k%d", i)) }
 
-// output is what a process has said until now.
+// output is what a process has printed so far.
 type output struct {
 	mu sync.Mutex
 	b  bytes.Buffer
