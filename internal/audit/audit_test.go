@@ -135,7 +135,7 @@ func (w *world) tampering(t *testing.T) {
 	w.expect(t, 404, 2, w.token, get("loot", 1))
 	w.ctl(t, 0, "audit", "verify")
 
-	// n5 loses its records, and the others their copies of them. None may run meanwhile, since it would send them again.
+	// n5 loses its audit records, and the others their copies of them. None may run meanwhile, since it would send them again.
 	for node := range 5 {
 		must(t, w.Node(node).Kill())
 	}
@@ -182,7 +182,7 @@ func (w *world) cannotRecord(t *testing.T) {
 		}
 		has(t, w.ctl(t, 6, "status"), "n1(, n2)? cannot write (its|their) audit log", "audit-failing.md")
 	}
-	w.expect(t, 503, 0, w.token, get("busy", 2)) // No value is rebuilt without k records.
+	w.expect(t, 503, 0, w.token, get("busy", 2)) // No value is rebuilt without k audit records.
 	w.expect(t, 200, 0, w.token, "HEAD /v1/ns/busy/secrets/K2")
 	w.expect(t, 201, 0, w.token, `POST /v1/ns/busy/secrets/NEW {"text":"x"}`)
 	w.ctl(t, 7, "status")

@@ -6,7 +6,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// The second batch repeats one record, and makes another.
+// The second batch repeats one audit record, and makes another.
 func (w *world) batches(t *testing.T) {
 	w.store(t, "batched", 4)
 	program := w.issue(t, "program", "batched", "read")

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/need"
 )
 
-// All nodes share one ext4 that is full to the last byte, and get more records than their files can hold.
+// All nodes share one ext4 that is full to the last byte, and get more audit records than their files can hold.
 func TestReadsAreRecordedOnFullDisks(t *testing.T) {
 	long.Only(t)
 	need.Root(t)

@@ -43,7 +43,7 @@ func TestHistoryOutlastsReplacements(t *testing.T) {
 
 	for node := range w.Nodes() {
 		w.ctl(t, 0, "nodes", "may-stop", string(w.NodeID(node)), "--wait", "2m")
-		readAt(node) // Only the stop can send its record.
+		readAt(node) // Only the stop can send its audit record.
 		w.replaceDisk(t, node, w.Node(node).Stop)
 	}
 	allIsKept()
@@ -165,7 +165,7 @@ func (w *world) restore(t *testing.T, backups []string) *world {
 	t.Cleanup(func() { _ = c.Close() })
 	keys := crypt.Must(filepath.Glob(lay.PersonKey("*")))
 	eventually(t, func() error {
-		for _, key := range keys[:2] { // The exit code also tells of the nodes without a backup.
+		for _, key := range keys[:2] { // The exit code also reports the nodes without a backup.
 			_ = c.Ctl(ctx, "unseal", key, "--cluster", c.Layout().PeopleCluster()).Run()
 		}
 		out, err := c.Ctl(ctx, "log", "rebuild", "--dir", c.Layout().Dir, "--with", lay.OperatorKey(1), "--trust", "n1,n2,n3").CombinedOutput()
