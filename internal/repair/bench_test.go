@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// BenchmarkLostDirectory is how many lost shards a second a node makes again that starts with an
-// empty directory. All five nodes are in this process.
+// BenchmarkLostDirectory measures how many missing shards a node repairs per second after it starts with an empty
+// directory. All five nodes are in this process.
 func BenchmarkLostDirectory(b *testing.B) {
 	const batches = 80
 	c := core.New(b, core.Options{Repair: true, Disk: true, Partitions: 12})

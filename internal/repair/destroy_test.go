@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// A hostile coordinator names no last version in a destroy. With the signatures for that he could wait until
-// the token is revoked and the secret has a new value, and destroy that one too.
+// A hostile gateway names no last version in a destroy. With the signatures for that, it could wait until the token is
+// revoked and the secret has a new value, and destroy that one too.
 func TestADestroyMustNameTheLastVersion(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[1], "K", "old")

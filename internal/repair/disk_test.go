@@ -56,8 +56,8 @@ func TestNewDisk(t *testing.T) {
 	})
 }
 
-// A new disk that took the state from a new log, or from a backup, has no list of what it lacks. Until all
-// shards are checked it does not pass for filled.
+// A new disk that took its snapshot from a rebuilt log, or from a backup, has no list of its missing shards. Until all
+// shards are checked, it does not count as filled.
 func TestNewDiskWithAState(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		for i := range 20 {
@@ -81,9 +81,8 @@ func TestNewDiskWithAState(t *testing.T) {
 	})
 }
 
-// A new disk with most of its shards counts as filled when it gets no fuller: else a neighbour that
-// never comes back would keep the new machine out of every load balancer. It is not whole then, so no
-// other may be replaced.
+// A new disk with most of its shards counts as filled when it gets no fuller. Otherwise a neighbour that never comes
+// back would keep the new machine out of every load balancer. It is not in sync then, so no other may be replaced.
 func TestNewDiskWhileOthersAreAway(t *testing.T) {
 	long.Only(t)
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {

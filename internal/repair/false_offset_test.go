@@ -10,7 +10,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/faults"
 )
 
-// Kafka tells a node an older offset for its TICK. The barrier must not pass, or a strict read would be old.
+// Kafka reports too old an offset for a node's barrier record. The barrier must not pass, or a strict read would be
+// stale.
 func TestABarrierKnowsItsOwnTick(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
@@ -18,7 +19,7 @@ func TestABarrierKnowsItsOwnTick(t *testing.T) {
 		settle(c)
 		faults.SwallowProduce(c.Broker, n.Rep.Partitions.Applied(0)+1)
 		var other sync.WaitGroup
-		defer other.Wait() // The barrier may fail before that TICK has its answer.
+		defer other.Wait() // The barrier may fail before that record is acknowledged.
 		other.Go(func() {
 			time.Sleep(100 * time.Millisecond)
 			c.Tick(0)

@@ -9,8 +9,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// A holder with too little room for its shards bothers nobody, and makes them again when there is
-// room.
+// A holder with too little room for its shards bothers nobody, and repairs them when there is room.
 func TestHolderWithoutRoom(t *testing.T) {
 	long.Only(t)
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {

@@ -14,7 +14,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// With only k owners left, the heir gets a copy from its owner. Then the owner loses it, and gets it back. Nobody else gets one.
+// With only k holders left, the learner gets a copy from the holder that it replaces. Then that holder loses the shard,
+// and gets it back. Nobody else gets a copy.
 func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
 	var log advice
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
@@ -51,7 +52,7 @@ func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
 	})
 }
 
-// The owner that lacks a shard has an heir, which has not started. One of them must name the version.
+// The holder that lacks a shard has a learner, which has not started. One of them must name the version.
 func TestAnOwnerWithAnHeirNamesALostVersion(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		appoint(c, c.Nodes[0], c.Nodes[5])
@@ -70,7 +71,8 @@ func TestAnOwnerWithAnHeirNamesALostVersion(t *testing.T) {
 	})
 }
 
-// Two owners have new keys and intact disks. An owner and its heir are one helper, so too few are left, and nothing is lost yet.
+// Two holders have new keys and intact disks. A holder and its learner are one helper, so too few are left, and nothing
+// is lost yet.
 func TestAnOwnerAndItsHeirCountOnce(t *testing.T) {
 	var log advice
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
@@ -97,7 +99,7 @@ func TestAnOwnerAndItsHeirCountOnce(t *testing.T) {
 	}
 }
 
-// The heir has the k-th shard, and is off. Its owner lacks that shard, and must not take the version for lost.
+// The learner has the k-th shard, and is off. Its holder lacks that shard, and must not take the version for lost.
 func TestAnOwnerWaitsForItsHeir(t *testing.T) {
 	var log advice
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Disk: true, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
@@ -121,7 +123,7 @@ func TestAnOwnerWaitsForItsHeir(t *testing.T) {
 	})
 }
 
-// An owner has never joined, as after a restore. It may bring shards, so no version counts as lost.
+// A holder has never joined, as after a restore. It may bring shards, so no version counts as lost.
 func TestAnOwnerWaitsForAHolderThatNeverJoined(t *testing.T) {
 	var log advice
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Disk: true, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
@@ -155,7 +157,7 @@ func (a *advice) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// appoint makes a stranger the heir of an owner, and does not start it.
+// assignLearner makes a node that is not yet a member the learner of a holder, and does not start it.
 func appoint(c *core.Cluster, old, heir *core.Node) {
 	next, _, err := c.Invite(heir).Appoint(old.ID, heir.ID)
 	c.Must(err)

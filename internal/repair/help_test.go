@@ -68,7 +68,7 @@ func settle(c *core.Cluster) {
 	time.Sleep(3 * time.Second)
 }
 
-// done is how many shards all nodes have made again.
+// repairCount returns how many shards all nodes have repaired.
 func done(c *core.Cluster) (n int64) {
 	for _, x := range c.Nodes {
 		n += x.Repair.Done.Load()
@@ -91,7 +91,7 @@ func shards(c *core.Cluster, key string, version uint64) (out [][]byte) {
 	return out
 }
 
-// again waits until the shards of a first version are what they were.
+// awaitRepaired waits until the shards of a first version are what they were.
 func again(c *core.Cluster, key string, before [][]byte) {
 	c.T.Helper()
 	c.Eventually(time.Minute, func() error {
@@ -102,8 +102,8 @@ func again(c *core.Cluster, key string, before [][]byte) {
 	})
 }
 
-// all checks that every node holds that many rows of shards, and neither a
-// hole nor a staged row. It counts rows: lose goes behind the counters' backs.
+// all checks that every node holds that many rows of shards, and has neither a missing shard nor a staged row. It
+// counts rows, because lose bypasses the counters.
 func all(t *testing.T, c *core.Cluster, shards int) {
 	t.Helper()
 	c.Eventually(time.Minute, func() error {

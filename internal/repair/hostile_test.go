@@ -23,7 +23,7 @@ import (
 )
 
 // The mask key of one store gives no common secret with anybody, so all helpers beside it refuse.
-// That is not taken for their fault: the shard is made again without that store.
+// That is not taken for their fault: the shard is repaired without that store.
 func TestHelperWithoutSecret(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
@@ -80,8 +80,8 @@ func TestShardsOfAnotherSplit(t *testing.T) {
 	})
 }
 
-// Whoever may write leaves holes at one node for good: its shards belong to no value. The node names each
-// such version, and has all its shards again once they are destroyed.
+// Whoever may write can leave one node with missing shards for good, by sending it shards that belong to no value. The
+// node names each such version, and has all its shards again once those are destroyed.
 func TestHolesThatStay(t *testing.T) {
 	var log bytes.Buffer
 	bubble(t, core.Options{Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {

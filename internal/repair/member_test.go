@@ -103,7 +103,7 @@ func replaced(t *testing.T, late bool) {
 	})
 }
 
-// An heir that is off keeps nobody from writing, also after the disk of an owner was lost.
+// A learner that is off keeps nobody from writing, even after a holder has lost its disk.
 func TestAnHeirIsOff(t *testing.T) {
 	bubble(t, core.Options{Nodes: 5, Strangers: 1, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		wiped, heir := c.Nodes[0], c.Nodes[4]

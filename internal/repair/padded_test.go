@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// A hostile coordinator gives a padded size that is one off. The version would read well, and could never be repaired.
+// A hostile gateway gives a padded size that is one off. The version would read well, and could never be repaired.
 func TestAFalsePaddedSizeIsRefused(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")

@@ -22,8 +22,8 @@ import (
 
 var reads = flag.Int("reads", 2000, "reads of a healthy cluster")
 
-// A latest read with only k good shards left waits until one more is good. All lost ones are made
-// again: the very same bytes, without a record in the log.
+// A latest read with only k good shards left waits until one more is good. All missing ones are repaired to the very
+// same bytes, without a record in the log.
 func TestReadRepair(t *testing.T) {
 	for name, spoil := range map[string]func(store.Txn, []byte) error{
 		"missing": func(tx store.Txn, row []byte) error { _, err := tx.Delete(row); return err },
@@ -66,7 +66,7 @@ func asked(c *core.Cluster, count int) []int {
 	return nodes[:count]
 }
 
-// One hole of five is made again behind the read.
+// One missing shard of five is repaired in the background, after the read.
 func TestReadDoesNotWait(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		disk := c.Nodes[0].FillableDisk()
@@ -205,7 +205,7 @@ func TestRepairBesideDestroy(t *testing.T) {
 	})
 }
 
-// What too few others have is left alone for a day, and the rest is made again beside it.
+// What too few others have is left alone for a day, and the rest is repaired beside it.
 func TestWhatIsLostForGood(t *testing.T) {
 	long.Only(t)
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
@@ -302,7 +302,7 @@ func TestManyHolders(t *testing.T) {
 	})
 }
 
-// A holder that answers all but this question does not keep others from their shards.
+// A holder that answers all but this request does not keep others from their shards.
 func TestSilentHelper(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")

@@ -11,8 +11,9 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// A hostile node has spoiled the first node's shard, and is gone. That hole keeps it from being removed. So the version
-// must be named, which puts it off, once the hostile node has a new key; and not before, for a node may just be off.
+// A hostile node has spoiled the first node's shard, and is gone. That missing shard keeps it from being removed. So
+// the version must be named, which postpones its repair, once the hostile node has a new key. That must not happen
+// earlier, since a node may just be off.
 func TestASpoiledVersionIsNamedAfterATheft(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
@@ -31,7 +32,8 @@ func TestASpoiledVersionIsNamedAfterATheft(t *testing.T) {
 	})
 }
 
-// An owner has taken a spoiled shard, and so has no hole. Its heir can never make that shard, and must not wait for ever.
+// A holder has accepted a spoiled shard, and so misses none. Its learner can never rebuild that shard, and must not
+// wait for ever.
 func TestAnHeirCopiesASpoiledShard(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		old, heir := c.Nodes[0], c.Nodes[5]
@@ -44,7 +46,7 @@ func TestAnHeirCopiesASpoiledShard(t *testing.T) {
 	})
 }
 
-// The owner has lost such a shard, and has not noticed. Its heir must name the version.
+// The holder has lost such a shard, and has not noticed. Its learner must name the version.
 func TestAnHeirNamesASpoiledVersion(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		old, heir := c.Nodes[0], c.Nodes[5]
@@ -71,7 +73,7 @@ func spoiled(c *core.Cluster, of *core.Node) *core.Hand {
 	return h
 }
 
-// putOff waits a minute, and returns when a node asks again for its one hole.
+// nextRepairIn waits a minute, and returns how long it is until the node retries its one missing shard.
 func putOff(t *testing.T, n *core.Node) time.Duration {
 	t.Helper()
 	time.Sleep(time.Minute)

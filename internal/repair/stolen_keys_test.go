@@ -10,7 +10,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// The keys from w opened disks sign a change of any later secret, until one of these nodes has a new store (docs/design/threats-keys.md).
+// The keys from w compromised disks can sign a change of any later secret, until one of these nodes has a new store
+// (docs/design/threats-keys.md).
 func TestKeysOfOpenedDisksEndWithTheirStore(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		stolen := lists.Map(c.Nodes[:4], (*core.Node).Keys)
@@ -38,7 +39,8 @@ func TestKeysOfOpenedDisksEndWithTheirStore(t *testing.T) {
 	})
 }
 
-// Any node can seal a record as another's process. Only a MARK that a node has signed makes it write its state into the log.
+// Any node can seal a log record as another node's process. Only a MARK that a node has signed itself makes it write a
+// snapshot into the log.
 func TestAMarkUnderAnothersSeal(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")

@@ -17,7 +17,8 @@ import (
 // The kinds of messages between nodes.
 const stageKind, fetchKind, helpKind = 1, 3, 5
 
-// A hostile node says that a token is made, and keeps its record back. A revocation at another node ends it.
+// A hostile node claims that a token was created, and withholds its log record. A revocation at another node still
+// takes effect.
 func TestWithheldToken(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		tok, n := auth.NewToken(), c.Nodes[1]
@@ -38,7 +39,7 @@ func TestWithheldToken(t *testing.T) {
 	})
 }
 
-// A hostile holder answers pings, and never a stage. Coordinators must not keep the shards for it.
+// A hostile holder answers pings, but never a prepare. Gateways must not keep the shards for it.
 func TestWithheldAcknowledgements(t *testing.T) {
 	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
@@ -70,7 +71,7 @@ func TestWithheldAcknowledgements(t *testing.T) {
 	})
 }
 
-// One helper that answers late costs one question. Where most are slow, questions get smaller.
+// One helper that answers late costs one request. Where most are slow, requests get smaller.
 func TestSlowHelpers(t *testing.T) {
 	long.Only(t)
 	for name, x := range map[string]struct {
@@ -107,7 +108,8 @@ func TestSlowHelpers(t *testing.T) {
 	}
 }
 
-// Whoever held a node has the statements that callers made for its store. They open nothing once that has gone.
+// Whoever has compromised a node has the statements that callers made for its store. They give no access once that
+// store is gone.
 func TestStatementsEndWithTheirStore(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
