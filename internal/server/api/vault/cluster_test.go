@@ -22,7 +22,7 @@ import (
 // user calls the first node of a cluster in this process.
 type user struct {
 	url, token string
-	admin      string // the administrator's token
+	admin      string // the admin token
 	transport  *http.Transport
 	native     *client.Client
 }

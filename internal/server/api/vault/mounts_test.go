@@ -87,7 +87,7 @@ func testUnrecordedMountsStayApart(t *testing.T, u user) {
 	for asked, path := range map[string]string{"two": "db", "two/db": "db", "two/data/db": "db", "two/a": "a/db", "two/a%20b/.c": "a%20b/.c"} {
 		command(asked).want(t, "PUT two/data/"+path+anyData, 200, quiet)
 	}
-	// Parallel requests of one program: each connection opens with the question for another of its secrets.
+	// Parallel requests of one program: each connection opens with the mount lookup for another of its secrets.
 	for _, sibling := range []string{"two/db", "two/a/db"} {
 		command(sibling).want(t, "PUT two/data/shared"+anyData, 200, "")
 	}

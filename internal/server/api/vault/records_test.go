@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// rotated writes the secret NS:db and its record under kept, with the labels that a worker gives them.
+// rotated writes the secret NS:db and its rotation record under kept, with the labels that a worker gives them.
 func (u user) rotated(t *testing.T, ns string) (secret dsv.Path) {
 	t.Helper()
 	for name, label := range map[string]string{ns: attachment.RecordLabel, "kept/" + ns: attachment.Label} {
@@ -38,7 +38,7 @@ func testPurgesTakeRecordsAlong(t *testing.T, u user) {
 		u.want(t, "GET kept/"+ns+"/metadata/db", 404, "")
 	}
 
-	// A script for release 0.4 purges the record in a step of its own.
+	// A script for release 0.4 purges the rotation record in a step of its own.
 	for name, label := range map[string]string{"rot/old": attachment.RecordLabel, "rotation/rot/old": attachment.Label} {
 		u.want(t, "PUT "+name+"/data/db"+anyData, 200, "")
 		u.want(t, "PUT "+name+`/metadata/db {"custom_metadata":{"`+label+`":"rotation"}}`, 204, "")

@@ -223,7 +223,7 @@ func testPaging(t *testing.T, u user) {
 	}
 }
 
-// A listing is whole also where the coordinator needs several pages for it.
+// A listing is complete even where the gateway needs several pages for it.
 func testLargeFolders(t *testing.T, u user) {
 	long.Only(t)
 	const writers, each = 16, dsv.MaxList/16 + 1
