@@ -150,7 +150,7 @@ func (w *world) works(token dsv.Secret) {
 	}
 }
 
-// ended checks that every node refuses a token as a gateway, and as a holder whose gateway checks nothing.
+// wantRefused checks that every node refuses a token as a gateway, and as a holder whose gateway checks nothing.
 func (w *world) ended(token dsv.Secret, atHolders dsv.Kind) {
 	w.t.Helper()
 	for i, n := range w.Nodes {
@@ -167,7 +167,7 @@ func (w *world) signer(token dsv.Secret) *auth.Signer {
 	return s
 }
 
-// askHolder asks a holder about the secret, from the next node.
+// queryHolder asks a holder about the secret, from the next node.
 func (w *world) askHolder(i int, signer *auth.Signer) error {
 	from := w.Nodes[(i+1)%len(w.Nodes)]
 	g := from.Peers.Gather(w.t.Context(), []dsv.NodeID{w.Nodes[i].ID},

@@ -77,7 +77,7 @@ func TestAPrefixAdminLeavesOtherLoginsAlone(t *testing.T) {
 		logout := crypt.Must(auth.LogoutSetting(auth.LogoutTarget{Accessor: other.Accessor}, 0))
 		w.wantKind(w.put(lead, logout), dsv.KindDenied)
 
-		// Its grants outlive it, until an administrator deletes them.
+		// Its grants outlive it, until an admin deletes them.
 		w.Must(w.put(lead, auth.Revocation(lead.ID)))
 		w.wantKind(w.put(lead, crypt.Must(teamRole("shop:late"))), dsv.KindDenied)
 		w.works(team.Token)
