@@ -23,7 +23,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/servers"
 )
 
-// etcdctl returns a client for what an administrator of etcd does.
+// etcdctl returns a client for what an etcd admin does.
 func (s *site) etcdctl(t *testing.T) *clientv3.Client {
 	client, err := clientv3.New(clientv3.Config{Endpoints: s.client.Addresses, TLS: s.client.TLS("127.0.0.1"), Logger: zap.NewNop()})
 	must(t, err)
@@ -142,7 +142,7 @@ func TestEtcdUser(t *testing.T) {
 	asRoot := clientv3.Config{Endpoints: at.client.Addresses, TLS: at.client.TLS("127.0.0.1"), Username: "root", Password: "secret"}
 	root, err := clientv3.New(asRoot)
 	must(t, err)
-	do(root.UserChangePassword(ctx, "n1", "next")) // This ends the user's tokens.
+	do(root.UserChangePassword(ctx, "n1", "next")) // This revokes the user's tokens.
 	must(t, root.Close())
 	if _, err := at.tryConnect(t); !strings.Contains(fmt.Sprint(err), "password") {
 		t.Errorf("with the old password: %v", err)

@@ -75,7 +75,7 @@ func conformance(server *servers.Server) storetest.Backend {
 	return storetest.Backend{New: open, MaxKey: store.MaxPortableKey, Steps: long.Choose(60, 1500)}
 }
 
-// site is what one node has: a namespace, a key and a note.
+// site is what one node has: a namespace, a key and a clean mark.
 type site struct {
 	server *servers.Server
 	client driver.Config
