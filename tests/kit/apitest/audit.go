@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-// The audit log of this coordinator is empty and complete. Its queries are checked and authorized as real ones.
+// This gateway's audit log is empty and complete. Its queries are checked and authorized like real ones.
 
 var complete = dsv.AuditCoverage{
 	Complete:           true,
@@ -38,7 +38,7 @@ func (c *Gateway) AuditVerify(_ context.Context, s *coordinator.Session) (dsv.Au
 	return dsv.AuditChains{Chains: []dsv.AuditChain{}}, s.Authorize(coordinator.OnEverything(auth.Audit))
 }
 
-// RefusedCaller knows no token that has ended.
+// RefusedCaller returns no caller, because this gateway remembers no expired or revoked token.
 func (c *Gateway) RefusedCaller(dsv.Secret) audit.Caller { return audit.Caller{} }
 
 // ExplainRefusal has one answer for all tokens.

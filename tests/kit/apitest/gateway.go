@@ -46,7 +46,7 @@ type Gateway struct {
 	LastRead dsv.ReadOptions  // of the last Get or Head
 }
 
-// New is an empty gateway that knows nobody.
+// New returns an empty gateway that has no tokens.
 func New() *Gateway {
 	return &Gateway{secrets: map[dsv.Path][]version{}, tokens: map[string]*metapb.Token{}, done: map[string]dsv.Written{},
 		changed: map[dsv.Path]int64{}, calls: map[string]int{}, outcome: dsv.Committed}
@@ -94,29 +94,29 @@ func (c *Gateway) tokenSet() *auth.TokenSet {
 	return auth.NewTokenSet(1, grants)
 }
 
-// FailWith has f asked before every call by its name ("create", "get", …); an
-// error fails the call. nil ends it.
+// FailWith installs f, which runs before every call with that call's name ("create", "get", …). An error from f fails
+// the call. A nil f removes the hook.
 func (c *Gateway) FailWith(f func(op string) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fail = f
 }
 
-// SetState sets what Status answers.
+// SetStatus sets what Status returns.
 func (c *Gateway) SetState(s dsv.Status) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.state = s
 }
 
-// SetOutcome sets the state that Operation tells of every operation.
+// SetOutcome sets the state that Operation reports for every operation.
 func (c *Gateway) SetOutcome(state string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.outcome = state
 }
 
-// Count is how many calls of that name got through, "" for all.
+// Count returns how many calls with that name got through. The name "" counts all of them.
 func (c *Gateway) Count(op string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

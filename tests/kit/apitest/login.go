@@ -45,7 +45,7 @@ func (c *Gateway) CreateChild(ctx context.Context, _ *coordinator.Session, q dsv
 	return l, nil
 }
 
-// CreateChildFor gives every child a fixed end.
+// CreateChildFor gives every child token a fixed expiry.
 func (c *Gateway) CreateChildFor(ctx context.Context, s *coordinator.Session, q coordinator.ChildSpec) (dsv.Login, error) {
 	return c.CreateChild(ctx, s, dsv.ChildRequest{Life: q.Life.TTL})
 }

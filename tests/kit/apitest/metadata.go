@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/coordinator"
 )
 
-// Labels, limits and expiry are rules of the log, so their tests serve a real coordinator of package core.
+// Labels, limits and expiry are rules of the log, so their tests serve a real gateway of package core.
 var errNeedsLog = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "apitest keeps no labels, limits or expiries")
 
 func (c *Gateway) Entry(context.Context, *coordinator.Session, dsv.Path, uint64) (coordinator.Entry, error) {

@@ -15,7 +15,7 @@ func (c *Gateway) ListPolicy(context.Context, *coordinator.Session, string) (dsv
 	return dsv.Policy{Roles: []dsv.Role{}, Issuers: []dsv.Issuer{}, Bindings: []dsv.Binding{}}, "", err
 }
 
-// Who knows only the caller.
+// WhoCanAccess reports only the caller.
 func (c *Gateway) Who(ctx context.Context, s *coordinator.Session, p dsv.Path, _ string) ([]dsv.Rights, string, error) {
 	rights, err := c.Explain(ctx, s, p, dsv.Subject{})
 	return []dsv.Rights{rights}, "", err

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// Reply is an answer that was read whole.
+// Reply is a response whose body has been read in full.
 type Reply struct {
 	*http.Response
 	Text string // the body
