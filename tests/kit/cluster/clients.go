@@ -18,7 +18,7 @@ func (c *Cluster) Endpoint(i int) string {
 	return "https://" + c.opt.Machine.At(string(c.NodeID(i)), c.topo.Nodes[i].Ports.API)
 }
 
-// Endpoints are those of all nodes.
+// Endpoints returns the base URLs of all nodes.
 func (c *Cluster) Endpoints() (out []string) {
 	for i := range c.nodes {
 		out = append(out, c.Endpoint(i))
@@ -36,7 +36,7 @@ func (c *Cluster) Issue(ctx context.Context, cl *client.Client, r auth.Request) 
 	return t, c.Administer(ctx, cl, s)
 }
 
-// Administer signs a setting as the administrator and sends it through a client.
+// PutAdminSetting signs a setting with the admin token and sends it through a client.
 func (c *Cluster) Administer(ctx context.Context, cl *client.Client, s *metapb.Setting) error {
 	text, err := os.ReadFile(c.lay.AdminToken())
 	if err != nil {
@@ -61,12 +61,13 @@ func (c *Cluster) Token() (dsv.Secret, error) {
 	return dsv.SecretOf(bytes.TrimSpace(b)), err
 }
 
-// Client speaks to some nodes with the everyday token; none named is all.
+// Client returns a client of the given nodes that uses the everyday token. If none is given, it uses all nodes.
 func (c *Cluster) Client(nodes ...int) (*client.Client, error) {
 	return c.client(0, nodes)
 }
 
-// PatientClient is a Client that outlasts a busy machine, on which a node refuses writes whenever its broker stalls.
+// LongTimeoutClient is Client with a timeout that outlasts a busy machine, on which a node refuses writes whenever its
+// broker stalls.
 func (c *Cluster) PatientClient(nodes ...int) (*client.Client, error) {
 	return c.client(long.Patience, nodes)
 }

@@ -55,10 +55,9 @@ type Options struct {
 	Drain      time.Duration // api.drain of the nodes
 	// Configure, where set, may change the configuration file of node i before its first start.
 	Configure func(c *Cluster, i int) error
-	// Front, where set, is told of each port that processes use among
-	// themselves ("n1 peer", "n1 gossip" with UDP as well, "k1 keeper", and
-	// "broker" for each of them): the address that the others dial, and the
-	// one where the process listens. It stands between the two from then on.
+	// Front, if set, is called for each port that the processes use among themselves: "n1 peer", "n1 gossip" (which
+	// uses UDP as well), "k1 keeper", and "broker" for each broker. It gets the address that the others dial and the
+	// one at which the process listens, and must forward between the two from then on.
 	Front func(what, dialled, listens string) error
 	// CuttableLog puts a proxy before the brokers, embedded or real, for CutLog. It goes with neither Front nor Machine.
 	CuttableLog bool
@@ -70,9 +69,9 @@ type Options struct {
 	Run func(*exec.Cmd) ([]byte, error)
 }
 
-// Cluster is a running one.
+// Cluster is a running cluster of real processes.
 type Cluster struct {
-	told     string // by dsvctl init or restore
+	told     string // what dsvctl init or restore has printed
 	opt      Options
 	lay      setup.Layout
 	topo     setup.Topology
@@ -199,8 +198,8 @@ func (c *Cluster) carryBackups(ctx context.Context) error {
 // InitOutput returns what dsvctl init or dsvctl restore has printed.
 func (c *Cluster) InitOutput() string { return c.told }
 
-// Printed returns the arguments of the line "dsvctl COMMAND …" that dsvctl restore has printed, with value in the place
-// of placeholder.
+// PrintedArgs returns the arguments of the line "dsvctl COMMAND …" that dsvctl restore has printed, with placeholder
+// replaced by value.
 func (c *Cluster) Printed(command, placeholder, value string) []string {
 	_, rest, _ := strings.Cut(c.told, "\n   dsvctl "+command)
 	rest, _, _ = strings.Cut(rest, "\n")
@@ -216,7 +215,7 @@ func (c *Cluster) startAll() error {
 	return nil
 }
 
-// Off kills everything in the same moment, as a power cut does.
+// PowerOff kills all processes at the same moment, as a power cut does.
 func (c *Cluster) Off() error {
 	errs := make([]error, len(c.keepers)+len(c.nodes)+1)
 	var wg sync.WaitGroup
@@ -228,8 +227,8 @@ func (c *Cluster) Off() error {
 	return errors.Join(errs...)
 }
 
-// On is the end of Off: the log, the keepers and the nodes start. It does not
-// wait for the nodes, which may need people.
+// PowerOn undoes PowerOff: it starts the log, the keepers and the nodes. It does not wait for the nodes, which may need
+// custodians to unseal them.
 func (c *Cluster) On(ctx context.Context) error {
 	if err := c.StartLog(ctx); err != nil {
 		return err
@@ -349,7 +348,7 @@ func (c *Cluster) waitPort(ctx context.Context, addr string, p *Process) error {
 	})
 }
 
-// until asks again and again until f succeeds or the process has ended.
+// until retries f until it succeeds or the process has exited.
 func until(ctx context.Context, p *Process, f func() error) error {
 	for began := time.Now(); ; {
 		err := f()
@@ -398,8 +397,8 @@ func (c *Cluster) WaitReady(ctx context.Context, i int) error {
 	})
 }
 
-// Node and Keeper are processes by number from 0; Broker is nil with Kafka,
-// Kafka nil without.
+// Node and Keeper return a process by its number, counted from 0. Broker returns nil if the cluster uses Apache Kafka,
+// and Kafka returns nil if it does not.
 func (c *Cluster) Node(i int) *Process      { return c.nodes[i] }
 func (c *Cluster) Keeper(i int) *Process    { return c.keepers[i] }
 func (c *Cluster) Broker() *Process         { return c.broker }

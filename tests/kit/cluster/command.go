@@ -15,7 +15,7 @@ func (c *Cluster) Program(name string) string {
 	return filepath.Join(c.opt.Bin, name)
 }
 
-// Use has later commands, and later starts of all processes, run the programs of another folder.
+// Use makes later commands, and later starts of all processes, run the programs of another folder.
 func (c *Cluster) Use(bin string) {
 	c.opt.Bin = bin
 	for _, p := range slices.Concat(c.nodes, c.keepers) {
@@ -26,7 +26,7 @@ func (c *Cluster) Use(bin string) {
 	}
 }
 
-// Ctl is a dsvctl of the operator, ready to run.
+// Ctl returns a dsvctl command of the operator that is ready to run.
 func (c *Cluster) Ctl(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, c.Program("dsvctl"), args...)
 	cmd.Env = append(os.Environ(), "DSV_ADDR="+strings.Join(c.Endpoints(), ","), "DSV_CA="+c.lay.CACert(), "DSV_TOKEN_FILE="+c.lay.Token(), "DSV_ADMIN_TOKEN_FILE="+c.lay.AdminToken())

@@ -16,7 +16,7 @@ import (
 // no answer passes. It needs Options.CuttableLog.
 func (c *Cluster) CutLog(i int) error { return c.proxy.setCut(c.NodeID(i), true) }
 
-// HealLog is the end of CutLog. What was held back arrives late.
+// HealLog undoes CutLog. What was held back arrives late.
 func (c *Cluster) HealLog(i int) error { return c.proxy.setCut(c.NodeID(i), false) }
 
 // logProxy stands before the brokers. Kafka tells all clients the same addresses, so a node cannot have a proxy of its

@@ -116,8 +116,7 @@ func (c *Cluster) LogRunning() bool {
 	return true
 }
 
-// PauseLog stops every broker where it is: connections stand, nothing is
-// answered. ResumeLog lets those that run go on.
+// PauseLog freezes every broker: its connections stay open, but nothing is answered until ResumeLog.
 func (c *Cluster) PauseLog() error {
 	if c.broker != nil {
 		return c.broker.Pause()
@@ -129,7 +128,7 @@ func (c *Cluster) PauseLog() error {
 	return errors.Join(errs...)
 }
 
-// ResumeLog is the end of PauseLog; to a broker that runs it does nothing.
+// ResumeLog undoes PauseLog. It does nothing to a broker that is not paused.
 func (c *Cluster) ResumeLog() error {
 	if c.broker != nil {
 		return c.broker.Resume()

@@ -12,8 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// Newcomer returns what `dsvctl member` is told of a new node on this machine, and starts the node as soon as it
-// has its files.
+// PlanNodeWithStart is PlanNode, and also returns a function that starts the node as soon as it has its files.
 func (c *Cluster) Newcomer(id dsv.NodeID) (argument string, start func(context.Context) error, err error) {
 	argument, err = c.Admit(id)
 	p := c.nodes[len(c.nodes)-1]
@@ -25,7 +24,8 @@ func (c *Cluster) Newcomer(id dsv.NodeID) (argument string, start func(context.C
 	}, err
 }
 
-// Admit is Newcomer for a caller who starts the node himself. It is the last node from now on.
+// PlanNode reserves ports for a new node on this machine, and returns the argument that describes it to `dsvctl
+// member`. It is the cluster's last node from now on. The caller starts it.
 func (c *Cluster) Admit(id dsv.NodeID) (argument string, err error) {
 	port, err := freeBlock(3)
 	if err != nil {
@@ -36,7 +36,7 @@ func (c *Cluster) Admit(id dsv.NodeID) (argument string, err error) {
 	return fmt.Sprintf("%s=127.0.0.1:%d", id, port), nil
 }
 
-// Leave ends the process of a node that was removed, and forgets it.
+// RemoveNode kills the process of a node that is no longer a member, and forgets it.
 func (c *Cluster) Leave(id dsv.NodeID) error {
 	i := c.IndexOf(id)
 	err := c.nodes[i].Kill()

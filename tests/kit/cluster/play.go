@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Play is a list of steps, told in a line each.
+// Scenario is a list of steps. It prints one line for each step that has passed.
 type Play struct {
 	steps []step
 	noted string
@@ -17,15 +17,15 @@ type step struct {
 	do   func(context.Context) error
 }
 
-// Step adds one: what holds when do has ended without an error.
+// Step adds a step. Its name says what holds once do has returned nil.
 func (p *Play) Step(name string, do func(context.Context) error) {
 	p.steps = append(p.steps, step{name, do})
 }
 
-// Note puts figures behind the line of the step that runs.
+// Note appends figures to the line of the step that is running.
 func (p *Play) Note(format string, a ...any) { p.noted = ": " + fmt.Sprintf(format, a...) }
 
-// Run does one step after the other. It ends at the first that fails.
+// Run runs the steps in order, and stops at the first that fails.
 func (p *Play) Run(ctx context.Context) error {
 	began := time.Now()
 	for i, s := range p.steps {
@@ -38,7 +38,7 @@ func (p *Play) Run(ctx context.Context) error {
 	return nil
 }
 
-// Within asks again and again until f has nothing to say.
+// Retry calls f until it returns nil. Once limit has passed or ctx is done, it returns the last error.
 func Within(ctx context.Context, limit time.Duration, f func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -55,7 +55,8 @@ func Within(ctx context.Context, limit time.Duration, f func() error) error {
 	}
 }
 
-// again is when to ask once more. The longer a thing takes, the less often: the questions are work for the nodes too.
+// nextAttempt fires when it is time to retry. The pause grows with the time spent so far, because each attempt is work
+// for the nodes too.
 func again(began time.Time) <-chan time.Time {
 	return time.After(min(max(20*time.Millisecond, time.Since(began)/20), time.Second))
 }

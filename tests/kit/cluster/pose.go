@@ -13,14 +13,15 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 )
 
-// Question is what a command of the operator has asked of somebody who poses as a node.
+// OperatorRequest is the request that an operator's command has sent to somebody who impersonates a node.
 type Question struct {
 	Want      string
 	Partition dsv.Partition
 	conn      *tls.Conn
 }
 
-// Pose reads a question as a node does, and proves the member key of a seed to the one who has asked.
+// ImpersonateNode reads a request as a node does, and proves to its sender that it has the member key with the given
+// seed.
 func Pose(conn *tls.Conn, clusterID string, member dsv.Secret) (Question, error) {
 	q := Question{conn: conn}
 	if _, err := io.ReadFull(conn, make([]byte, 4)); err != nil {

@@ -31,7 +31,7 @@ type Process struct {
 	from int64 // the size of out at the last start
 }
 
-// Start starts the process; it must not run.
+// Start starts the process, which must not be running.
 func (p *Process) Start() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,10 +63,10 @@ func (p *Process) Start() error {
 	return nil
 }
 
-// Use has later starts run the dsvnode of another folder.
+// Use makes later starts run the dsvnode of another folder.
 func (p *Process) Use(bin string) { p.path = filepath.Join(bin, "dsvnode") }
 
-// With adds arguments for later starts.
+// AddArgs adds arguments for later starts.
 func (p *Process) With(args ...string) { p.args = append(p.args, args...) }
 
 // Setenv sets a variable for later starts.
@@ -92,14 +92,13 @@ func (p *Process) end(s syscall.Signal) error {
 	return err
 }
 
-// Kill is kill -9, and waits for the end.
+// Kill sends SIGKILL, and waits for the process to exit.
 func (p *Process) Kill() error { return p.end(syscall.SIGKILL) }
 
-// Stop is SIGTERM, and waits for the end.
+// Stop sends SIGTERM, and waits for the process to exit.
 func (p *Process) Stop() error { return p.end(syscall.SIGTERM) }
 
-// Pause is SIGSTOP, Resume SIGCONT. It returns when every thread stands, which
-// on a busy machine is some time after the signal.
+// Pause sends SIGSTOP. It returns once every thread has stopped, which on a busy machine is some time after the signal.
 func (p *Process) Pause() error {
 	done, err := p.signal(syscall.SIGSTOP)
 	if err != nil || done == nil {
@@ -117,7 +116,7 @@ func (p *Process) Pause() error {
 	return nil
 }
 
-// stands reports whether no thread of a process can run.
+// isStopped reports whether no thread of a process can run.
 func stands(pid int) bool {
 	tasks, err := filepath.Glob(filepath.Join("/proc", strconv.Itoa(pid), "task", "*", "stat"))
 	if err != nil {
@@ -135,13 +134,13 @@ func stands(pid int) bool {
 	return true
 }
 
-// Resume lets a paused process go on.
+// Resume sends SIGCONT, so that a paused process continues.
 func (p *Process) Resume() error { _, err := p.signal(syscall.SIGCONT); return err }
 
 // Hangup is SIGHUP: the process reads its files again.
 func (p *Process) Hangup() error { _, err := p.signal(syscall.SIGHUP); return err }
 
-// Running reports whether it runs, also paused.
+// Running reports whether the process exists, even if it is paused.
 func (p *Process) Running() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -170,13 +169,13 @@ func (p *Process) Exited() <-chan struct{} {
 	return p.done
 }
 
-// Said reports whether it has ever printed these words.
+// HasPrinted reports whether the process has ever printed these words.
 func (p *Process) Said(words string) bool {
 	b, _ := os.ReadFile(p.out)
 	return bytes.Contains(b, []byte(words))
 }
 
-// SinceStart is what it has printed since its last start.
+// OutputSinceStart returns what the process has printed since its last start.
 func (p *Process) SinceStart() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -184,7 +183,7 @@ func (p *Process) SinceStart() string {
 	return string(b[min(p.from, int64(len(b))):])
 }
 
-// Output is the end of what it has printed.
+// Output returns the tail of what the process has printed.
 func (p *Process) Output() string {
 	b, err := os.ReadFile(p.out)
 	if err != nil {

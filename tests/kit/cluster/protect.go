@@ -17,7 +17,7 @@ func (c *Cluster) Protect(ctx context.Context, prefixes ...string) (fingerprint 
 	return c.Fingerprint()
 }
 
-// Fingerprint returns that of the newest CONFIG which the operator's directory knows.
+// Fingerprint returns the fingerprint of the newest CONFIG that the cluster directory knows.
 func (c *Cluster) Fingerprint() (string, error) {
 	dir, err := setup.View(c.lay.Dir)
 	if err != nil {

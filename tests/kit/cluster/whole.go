@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// Whole returns the status of each node, or an error unless all are healthy and at rest: they have staged nothing,
-// lack no shard, and have applied the same records. Each client must speak to one node.
+// CheckInSync returns the status of each node, or an error unless all are healthy and at rest: they have nothing
+// staged, miss no shard, and have applied the same log records. Each client must speak to one node.
 func Whole(ctx context.Context, nodes []*client.Client) ([]dsv.Status, error) {
 	var all []dsv.Status
 	for i, node := range nodes {
@@ -30,7 +30,7 @@ func Whole(ctx context.Context, nodes []*client.Client) ([]dsv.Status, error) {
 	return all, nil
 }
 
-// Own returns what a node's status says about that node.
+// SelfStatus returns what a node's status reports about that node itself.
 func Own(s dsv.Status) dsv.MemberStatus {
 	for _, m := range s.Members {
 		if m.Node == s.Node {
