@@ -30,24 +30,24 @@ const brokerHost = "10.0.1.1"
 // partition, stores in memory.
 type Options struct {
 	Nodes       int
-	Strangers   int // of these nodes the last so many are no members yet, and not started
+	Strangers   int // so many of the last nodes are not members yet, and are not started
 	Quorum      dsv.Quorum
 	Partitions  int
-	Disk        bool   // Badger in directories of the test, and the log too: see CutShort
-	Level       uint32 // of records; 0 is the newest
+	Disk        bool   // Badger in directories of the test, and the log too: see RollBackLog
+	Level       uint32 // the format level of log records; 0 is the newest
 	StagedBytes int64
 	KeepLog     time.Duration
 	// Stopped leaves the nodes unstarted: a test starts those it wants.
 	Stopped bool
-	// Repair starts the scans of holes; read repair is always there.
+	// Repair starts the scans for missing shards. Read repair is always on.
 	Repair        bool
 	TriggerBuffer int
 	Timeout       time.Duration // of requests, default 4 s
-	// Log gets what the nodes say: os.Stderr, for looking into a failure.
+	// Log receives the nodes' log lines. Set it to os.Stderr to investigate a failure.
 	Log io.Writer
 }
 
-// Cluster is nodes around one log.
+// Cluster is a set of nodes that share one log.
 type Cluster struct {
 	T       testing.TB
 	Net     *memnet.Net // between nodes, and to the broker
@@ -140,7 +140,7 @@ func (c *Cluster) memberKeys() (keys [][]byte) {
 	return keys
 }
 
-// Config is what the log says.
+// Config returns the newest CONFIG that this Cluster has written to the log.
 func (c *Cluster) Config() meta.Config { return c.conf }
 
 // Members are the ids of all nodes.
@@ -162,7 +162,8 @@ func (c *Cluster) Grant(name string, verbs auth.Verb, prefixes ...string) (text 
 	return tok.Text(), tok.ID
 }
 
-// Signed is the record of a setting that the administrator has signed; the operator, if it makes an administrator.
+// Signed returns the log record of a setting, signed with the admin token. If the setting creates an admin token, the
+// operator signs it.
 func (c *Cluster) Signed(s *metapb.Setting) *metapb.Record {
 	c.Admin.Sign(auth.Scope(s, c.conf.Scope()), s)
 	appoints := func(verb string) bool { return verb == auth.Admin.String() || verb == auth.Manage.String() }
@@ -172,7 +173,7 @@ func (c *Cluster) Signed(s *metapb.Setting) *metapb.Record {
 	return &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}
 }
 
-// Signer speaks for who has a token, as the gateway of that caller does.
+// Signer returns a signer that acts for the caller with this token, as that caller's gateway does.
 func (c *Cluster) Signer(text dsv.Secret) *auth.Signer {
 	c.T.Helper()
 	tok, err := auth.ParseToken(text.Reveal())
@@ -183,14 +184,13 @@ func (c *Cluster) Signer(text dsv.Secret) *auth.Signer {
 // RevokeToken appends the removal of a token.
 func (c *Cluster) RevokeToken(id string) { c.Append(commitlog.Control, c.Signed(auth.Revocation(id))) }
 
-// LogConfig is that of a process on a host.
+// LogConfig returns the log configuration for a process on a host.
 func (c *Cluster) LogConfig(host string, inc dsv.Incarnation) commitlog.Config {
 	return commitlog.Config{Brokers: c.Broker.Addrs(), Dial: c.Net.DialFrom(host), Cluster: "test", ClusterID: c.conf.ClusterID,
 		Partitions: c.opt.Partitions, Key: c.key, Incarnation: inc, Logger: c.log}
 }
 
-// Append puts a record into the log under the hand's incarnation and returns
-// its offset.
+// Append appends a record to the log under the test's own incarnation, and returns its offset.
 func (c *Cluster) Append(p dsv.Partition, rec *metapb.Record) int64 {
 	c.T.Helper()
 	return c.AppendAs(c.raw, p, rec)
@@ -212,8 +212,8 @@ func (c *Cluster) AppendAs(l *commitlog.Log, p dsv.Partition, rec *metapb.Record
 	return r.offset
 }
 
-// OpenLog opens one more log under an incarnation, a stranger with the
-// cluster's log key; it ends with the test.
+// OpenLog opens one more log under an incarnation, as an outsider who has the cluster's log key. It is closed when the
+// test ends.
 func (c *Cluster) OpenLog(name string, inc dsv.Incarnation) *commitlog.Log {
 	l, err := commitlog.Open(context.Background(), c.LogConfig(name, inc))
 	c.Must(err)
@@ -221,12 +221,12 @@ func (c *Cluster) OpenLog(name string, inc dsv.Incarnation) *commitlog.Log {
 	return l
 }
 
-// RecreateTopic deletes the topic of a partition and makes it anew, empty.
+// RecreateTopic deletes the topic of a partition and creates it again, empty.
 func (c *Cluster) RecreateTopic(p dsv.Partition) {
 	c.Must(faults.RecreateTopic(c.Broker, "test", p))
 }
 
-// LoseRecords has the log lose a record that no node has read.
+// LoseRecords makes the log lose a record that no node has read.
 func (c *Cluster) LoseRecords(p dsv.Partition) {
 	c.T.Helper()
 	for i := range c.Nodes {
@@ -254,7 +254,8 @@ func (c *Cluster) startBroker() {
 	c.Must(err)
 }
 
-// CutShort has the log lose all that f writes to it, as when its disk is put back. The nodes have read it.
+// RollBackLog makes the log lose all that f writes to it, as when an old copy of its disk is put back. The nodes have
+// already read those records.
 func (c *Cluster) CutShort(f func()) {
 	c.T.Helper()
 	at, old := filepath.Join(c.dir, "log"), filepath.Join(c.dir, "old")
@@ -268,7 +269,7 @@ func (c *Cluster) CutShort(f func()) {
 	c.startBroker()
 }
 
-// Tick moves the clocks of a partition.
+// AppendBarrier appends a barrier, which advances the clocks of a partition, and returns its offset.
 func (c *Cluster) Tick(p dsv.Partition) int64 {
 	return c.Append(p, &metapb.Record{Version: 1, Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}})
 }
@@ -281,7 +282,7 @@ func (c *Cluster) Must(err error) {
 	}
 }
 
-// Eventually waits on simulated time until f has nothing to say.
+// Eventually waits on simulated time until f returns nil.
 func (c *Cluster) Eventually(limit time.Duration, f func() error) {
 	c.T.Helper()
 	end := time.Now().Add(limit)
@@ -314,7 +315,7 @@ func (c *Cluster) DelayLog(i int, d time.Duration) {
 // ResetLog breaks a node's connections to the log.
 func (c *Cluster) ResetLog(i int) { c.Net.Reset(c.Nodes[i].Host, brokerHost) }
 
-// Path makes a path from "namespace:key".
+// Path returns the path of a key in a namespace.
 func Path(ns, key string) dsv.Path {
 	p, err := dsv.ParsePath(ns, key)
 	if err != nil {

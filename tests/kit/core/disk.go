@@ -15,7 +15,7 @@ type Disk struct {
 	Full atomic.Bool // below half of it: nothing is written
 }
 
-// FillableDisk starts the node anew on a Disk.
+// FillableDisk restarts the node on a Disk.
 func (n *Node) FillableDisk() *Disk {
 	n.c.T.Helper()
 	n.Stop()
@@ -31,7 +31,7 @@ func (n *Node) hasRoom() bool {
 	return !ok || !d.Low.Load() && !d.Full.Load()
 }
 
-// Begin is the store's.
+// Begin implements store.Store.
 func (d *Disk) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
 	tx, err := d.Store.Begin(ctx, mode)
 	return diskTxn{tx, d, mode}, err

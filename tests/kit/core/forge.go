@@ -8,7 +8,7 @@ import (
 )
 
 // ForgeSettingsDigest does what an attacker must do who alters rows of tokens, since each start checks their digest.
-// It adds each row to the digest, or takes it out if it is in. kind is 't' for a token in force, and 'x' for a removed one.
+// It adds each row to the digest, or takes it out if it is in. kind is 't' for an active token, and 'x' for a removed one.
 func ForgeSettingsDigest(tx store.Txn, kind byte, rows ...[]byte) error {
 	key := []byte("rq")
 	sum, err := tx.Get(key)

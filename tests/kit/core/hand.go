@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Op is one operation of a transaction done by hand.
+// Op is one operation of a ManualTxn.
 type Op struct {
 	Kind      metapb.OpKind
 	Key       string
@@ -33,7 +33,7 @@ type Op struct {
 	known *uint64
 }
 
-// Hand is a transaction whose steps a test does itself, in any order.
+// ManualTxn is a transaction whose steps a test performs itself, in any order.
 type Hand struct {
 	c        *Cluster
 	Tx       dsv.TxID
@@ -49,11 +49,10 @@ type Hand struct {
 	acks     map[int]*metapb.Ack // by rank
 }
 
-// Gateway is who a hand's transactions say they are of, but those of BeginAs.
+// Gateway is the node that a ManualTxn names as its gateway, unless it comes from BeginAs.
 const Gateway = dsv.NodeID("n1")
 
-// Begin draws a transaction at the log clock of the first node that runs and
-// splits its values.
+// Begin creates a transaction at the log clock of the first running node, and splits its values into shards.
 func (c *Cluster) Begin(ns string, ops ...Op) *Hand {
 	c.T.Helper()
 	n, err := dsv.ParseNamespace(ns)
@@ -72,13 +71,13 @@ func (c *Cluster) running() *Node {
 	return nil
 }
 
-// BeginAt is Begin with a T0 of one's own.
+// BeginAt is Begin with a T0 that the caller chooses.
 func (c *Cluster) BeginAt(ns string, t0 int64, ops ...Op) *Hand {
 	c.T.Helper()
 	return c.begin(Gateway, ns, t0, ops...)
 }
 
-// BeginAs is Begin of another coordinator.
+// BeginAs is Begin for another gateway.
 func (c *Cluster) BeginAs(from dsv.NodeID, ns string, ops ...Op) *Hand {
 	c.T.Helper()
 	return c.begin(from, ns, c.Begin(ns).Tx.T0, ops...)
@@ -107,10 +106,10 @@ func (c *Cluster) begin(from dsv.NodeID, ns string, t0 int64, ops ...Op) *Hand {
 	return h
 }
 
-// Set is the share set of an operation.
+// Set returns the share set of an operation.
 func (h *Hand) Set(op int) dsv.ShareSet { return dsv.ShareSet{Tx: h.Tx, Op: uint16(op)} }
 
-// Shard is what the holder of a rank gets of an operation.
+// Shard returns the shard of an operation for the holder of a rank.
 func (h *Hand) Shard(op, rank int) []byte { return h.sealed[op].Shards[rank] }
 
 // Alter changes the shards of an operation, and their digests with them.
@@ -121,7 +120,7 @@ func (h *Hand) Alter(op int, f func(rank int, shard []byte)) {
 	}
 }
 
-// Prepare is what a coordinator would send.
+// Prepare returns the description of the transaction that a gateway would send.
 func (h *Hand) Prepare() *meta.Prepare {
 	p := &metapb.Prepare{Txid: h.Tx.Bytes(), Coordinator: string(h.from), Namespace: h.NS.String(), Caller: h.Caller, IdempotencyKey: h.Idem, Epoch: h.c.conf.Epoch}
 	p.Inherited = h.Limits
@@ -143,8 +142,8 @@ func (h *Hand) Prepare() *meta.Prepare {
 	return meta.ReadPrepare(b)
 }
 
-// StageRequest is what a node would be sent. A node that is no holder gets the
-// first holder's part.
+// PrepareRequest returns the request that node i would be sent. A node that is no holder gets the first holder's
+// shards.
 func (h *Hand) StageRequest(i int) replica.StageRequest {
 	q := replica.StageRequest{Prepare: h.Prepare(), From: h.from, Shards: make([][]byte, len(h.ops))}
 	for n, s := range h.sealed {
@@ -155,7 +154,7 @@ func (h *Hand) StageRequest(i int) replica.StageRequest {
 	return q
 }
 
-// TryStage stores the part of node i there and notes its acknowledgement.
+// TryPrepareAt prepares the transaction at node i, and keeps its acknowledgement.
 func (h *Hand) TryStage(i int) error {
 	ack, err := h.c.Nodes[i].Rep.Shards.Stage(context.Background(), h.StageRequest(i))
 	if err == nil {
@@ -164,7 +163,7 @@ func (h *Hand) TryStage(i int) error {
 	return err
 }
 
-// Stage is TryStage at several nodes, which must all accept.
+// PrepareAt is TryPrepareAt for several nodes, which must all accept.
 func (h *Hand) Stage(nodes ...int) *Hand {
 	h.c.T.Helper()
 	for _, i := range nodes {
@@ -175,12 +174,12 @@ func (h *Hand) Stage(nodes ...int) *Hand {
 	return h
 }
 
-// Ack acknowledges for node i, as a store of it that holds nothing.
+// Ack signs an acknowledgement for node i with the keys of s, without storing anything.
 func (h *Hand) Ack(i int, s proof.Store) {
 	h.acks[h.c.Nodes[i].Rank(h.NS)] = meta.Acknowledge(h.c.conf.ClusterID, s, h.Prepare().Digest)[0]
 }
 
-// CommitRecord names every acknowledgement so far.
+// CommitRecord returns a COMMIT with every acknowledgement so far.
 func (h *Hand) CommitRecord() *metapb.Record {
 	m := &metapb.Commit{Prepare: h.Prepare().Bytes, Preimage: h.Preimage}
 	for rank := range h.c.opt.Quorum.N {
@@ -198,13 +197,12 @@ func (h *Hand) Commit() int64 {
 	return h.c.Append(h.Tx.Partition, h.CommitRecord())
 }
 
-// Revoke revokes at node i.
+// Abort aborts the transaction at node i.
 func (h *Hand) Revoke(i int) error {
 	return h.c.Nodes[i].Rep.Shards.Abort(context.Background(), h.from, h.Tx)
 }
 
-// All runs the whole transaction at all holders that run and returns the
-// offset of its COMMIT.
+// PrepareAndCommit prepares the transaction at all running holders, appends its COMMIT, and returns that offset.
 func (h *Hand) All() int64 {
 	h.c.T.Helper()
 	for i, n := range h.c.Nodes {
@@ -215,7 +213,7 @@ func (h *Hand) All() int64 {
 	return h.Commit()
 }
 
-// Status is what a node knows of the transaction.
+// Status returns what node i knows of the transaction.
 func (h *Hand) Status(i int) (s meta.TxStatus) {
 	h.c.Nodes[i].View(func(tx store.Txn) (err error) {
 		s, err = meta.LookupTx(tx, h.Tx)
@@ -224,8 +222,7 @@ func (h *Hand) Status(i int) (s meta.TxStatus) {
 	return s
 }
 
-// Answer is what node i would tell a reader of an operation's key, with its
-// shard of that operation.
+// Fetch returns what node i would answer a reader of an operation's key, with its shard of that operation.
 func (h *Hand) Answer(i, op int) (replica.Answer, error) {
 	q := replica.FetchRequest{Path: Path(h.NS.String(), h.ops[op].Key), Set: h.Set(op)}
 	h.c.Nodes[i].View(func(tx store.Txn) error {

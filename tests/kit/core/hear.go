@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// Hear has each node ask the others once a second, as a whole node does, for some seconds.
+// ExchangeInfo makes each node request the Info of all others once a second, as a real node does, for some seconds.
 func (c *Cluster) Hear(seconds int) {
 	for range seconds {
 		time.Sleep(time.Second)
@@ -37,7 +37,7 @@ func (c *Cluster) Hear(seconds int) {
 	}
 }
 
-// Tell has a node hear this from the first other nodes, one each.
+// ObserveInfo makes the node observe these reports as if they came from the first other nodes, one from each.
 func (n *Node) Tell(said ...*wire.Info) {
 	from := map[dsv.NodeID]*wire.Info{}
 	for _, o := range n.c.Nodes {
@@ -48,8 +48,10 @@ func (n *Node) Tell(said ...*wire.Info) {
 	n.Rep.Sync.Observe(from)
 }
 
-// keepHearing is Hear for one process, until it ends. It begins once a transaction stays staged, which expires only on the
-// word of others. It leaves out who could stop a partition, also by being ahead: tests decide themselves when nodes hear of that. It sends no requests, since tests count them.
+// startInfoExchange does what ExchangeInfo does for one process, until end is called. It begins once a transaction
+// stays staged, because that expires only on the reports of others. It leaves out each report that could stop a
+// partition, including that of a node which is ahead: tests decide themselves when nodes learn of that. It sends no
+// requests, since tests count them.
 func (n *Node) keepHearing() (end func()) {
 	rep, peers, stop := n.Rep, n.Peers, make(chan struct{})
 	n.running.Store(rep)
@@ -83,7 +85,7 @@ func (n *Node) keepHearing() (end func()) {
 	return func() { n.running.Store(nil); close(stop); wg.Wait() }
 }
 
-// Spoil changes one bit of a record on the broker's disk, and mends the checksum.
+// CorruptLogRecord flips one bit of a record on the broker's disk, and corrects the checksum.
 func (c *Cluster) Spoil(topic string, at int64) {
 	c.CutShort(func() {
 		c.Must(filepath.WalkDir(filepath.Dir(c.T.TempDir()), func(path string, d fs.DirEntry, err error) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// NewStore draws the keys of a store.
+// NewStore generates the keys of a store.
 func NewStore() proof.Store {
 	seed := make([]byte, proof.SeedSize)
 	_, _ = rand.Read(seed)
@@ -18,7 +18,7 @@ func NewStore() proof.Store {
 	return s
 }
 
-// Keys are those of a node's store.
+// Keys returns the keys of the node's store.
 func (n *Node) Keys() (s proof.Store) {
 	n.View(func(tx store.Txn) error {
 		seeds, err := tx.Get([]byte("ri"))
@@ -30,9 +30,8 @@ func (n *Node) Keys() (s proof.Store) {
 	return s
 }
 
-// Replace appends a JOIN with which another store takes the place of a node's in partition 0,
-// as of a second process that runs as this node. It returns that store and the JOIN's
-// offset. change can give the store other keys.
+// ReplaceStore appends a JOIN by which another store replaces the node's in partition 0, as if a second process ran as
+// this node. It returns that store and the JOIN's offset. change can give the store other keys.
 func (c *Cluster) Replace(n *Node, change ...func(*proof.Store)) (proof.Store, int64) {
 	c.T.Helper()
 	var last uint64
@@ -53,14 +52,14 @@ func (c *Cluster) Replace(n *Node, change ...func(*proof.Store)) (proof.Store, i
 	return s, c.Append(0, &metapb.Record{Body: &metapb.Record_Join{Join: join}})
 }
 
-// NewKeys gives all members new keys, as for a cluster that is made again from backups.
+// NewKeys gives all members new keys, as for a cluster that is restored from backups.
 func (c *Cluster) NewKeys() [][]byte {
 	c.conf.Generation++
 	c.conf.MemberKeys = c.memberKeys()
 	return c.conf.MemberKeys
 }
 
-// Confirm is the node's confirmation of a state.
+// Confirm returns the node's confirmation of a snapshot.
 func (n *Node) Confirm(p dsv.Partition, place int64, sum []byte) *metapb.Confirm {
 	return meta.NewConfirm(n.c.conf.ClusterID, p, n.ID, place, sum, n.c.memberKey(n.ID))
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
-// Logged is one record as it lies in the log; Record is nil for a void one.
+// LogRecord is one record as it is stored in the log. Record is nil for a void one.
 type Logged struct {
 	Offset      int64
 	Incarnation dsv.Incarnation
@@ -51,8 +51,8 @@ func (c *Cluster) Records(p dsv.Partition) (out []commitlog.Record) {
 	return out
 }
 
-// Commits are the transactions of all COMMITs in a partition, in the order of the log. With
-// nodes, only those of their processes.
+// Commits returns the transactions of all COMMITs in a partition, in log order. If nodes are given, it returns only
+// those that their processes have appended.
 func (c *Cluster) Commits(p dsv.Partition, of ...*Node) (txs []dsv.TxID) {
 	c.T.Helper()
 	for _, x := range c.ReadLog(p) {
@@ -67,16 +67,16 @@ func (c *Cluster) Commits(p dsv.Partition, of ...*Node) (txs []dsv.TxID) {
 	return txs
 }
 
-// Settled waits until no running node holds anything staged.
+// WaitSettled waits until no running node holds anything staged.
 func (c *Cluster) Settled(limit time.Duration) {
 	c.T.Helper()
 	c.SettledBut(limit)
 }
 
-// SettledBut is Settled without some nodes.
+// WaitSettledExcept is WaitSettled that ignores some nodes.
 func (c *Cluster) SettledBut(limit time.Duration, but ...int) {
 	c.T.Helper()
-	// The last holder may not have begun its stage. Simulated time passes only after it has.
+	// The last holder may not have begun its prepare. Simulated time passes only after it has.
 	time.Sleep(time.Microsecond)
 	c.Eventually(limit, func() error {
 		for i, n := range c.Nodes {
@@ -91,9 +91,8 @@ func (c *Cluster) SettledBut(limit time.Duration, but ...int) {
 	})
 }
 
-// AllHold waits until every holder of a namespace has that many shards, the
-// other nodes none, and nobody a hole: a holder that came late is offered its
-// shards still.
+// WaitShards waits until every holder of a namespace has that many shards, the other nodes have none, and no node has a
+// missing shard. A holder that came late is still offered its shards.
 func (c *Cluster) AllHold(ns dsv.Namespace, shards int64) {
 	c.T.Helper()
 	c.Eventually(time.Minute, func() error {
@@ -110,7 +109,7 @@ func (c *Cluster) AllHold(ns dsv.Namespace, shards int64) {
 	})
 }
 
-// StatusOf is what a node knows of a transaction.
+// StatusOf returns what node i knows of a transaction.
 func (c *Cluster) StatusOf(i int, t dsv.TxID) (s meta.TxStatus) {
 	c.T.Helper()
 	c.Nodes[i].View(func(tx store.Txn) (err error) {
@@ -120,7 +119,7 @@ func (c *Cluster) StatusOf(i int, t dsv.TxID) (s meta.TxStatus) {
 	return s
 }
 
-// Final waits until a node knows the outcome of a transaction.
+// WaitOutcome waits until node i knows the outcome of a transaction.
 func (c *Cluster) Final(i int, t dsv.TxID) (s meta.TxStatus) {
 	c.T.Helper()
 	c.Eventually(time.Minute, func() error {

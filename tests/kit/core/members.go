@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Enforce signs the next CONFIG and appends it to some partitions.
+// ActivateConfig signs the next CONFIG and appends it to the given partitions.
 func (c *Cluster) Enforce(next meta.Config, to ...dsv.Partition) {
 	c.T.Helper()
 	pb, err := next.Sign(c.Operator, c.conf)
@@ -19,7 +19,7 @@ func (c *Cluster) Enforce(next meta.Config, to ...dsv.Partition) {
 	c.conf = next
 }
 
-// Invite returns the newest CONFIG with one more member.
+// ConfigWithMember returns the newest CONFIG with one more member.
 func (c *Cluster) Invite(n *Node) meta.Config {
 	return c.conf.Add(n.ID, c.memberKey(n.ID).Public().(ed25519.PublicKey))
 }

@@ -32,7 +32,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// Node is one member. What is behind the store's line exists while it runs.
+// Node is one member. Its components, from Log to Gateway, exist only while it runs.
 type Node struct {
 	Key ed25519.PrivateKey // its member key, if it has got a new one
 
@@ -57,11 +57,11 @@ type Node struct {
 	running    atomic.Pointer[replica.Replica] // Rep, for other goroutines
 	endHearing func()
 
-	// Lie changes what the node answers to others, if it is set.
+	// AlterResponse, if set, changes the node's responses to other nodes.
 	Lie Hook[func(kind byte, answer []byte) []byte]
-	// Sees gets what others ask of the node, if it is set.
+	// OnRequest, if set, is called with each request from another node.
 	Sees Hook[func(kind byte, request []byte)]
-	// Refuse is what the node answers to every fetch, if it is set.
+	// FetchError, if set, is the node's answer to every fetch.
 	Refuse Hook[error]
 	// Describe adds to what the node reports about itself, if it is set.
 	Describe Hook[func(*wire.Info)]
@@ -102,8 +102,7 @@ func (n *Node) Start() {
 	n.c.Must(n.Open(n.Config()))
 }
 
-// Open is Start with a configuration of one's own; an error means that nothing
-// runs.
+// Open is Start with a configuration that the caller chooses. After an error, nothing runs.
 func (n *Node) Open(rc replica.Config) error {
 	c := n.c
 	if n.Store == nil {
@@ -368,10 +367,10 @@ func (n *Node) dropStore() {
 	}
 }
 
-// Session is the caller who may do everything, at this node.
+// Session returns the session, at this node, of the caller who may do everything.
 func (n *Node) Session() *coordinator.Session { return n.As(n.c.Token) }
 
-// As is a caller by the text of its token.
+// As returns the session of the caller with this token.
 func (n *Node) As(token dsv.Secret) *coordinator.Session {
 	n.c.T.Helper()
 	s, err := n.Gateway.Auth.Authenticate(context.Background(), token)
@@ -384,7 +383,7 @@ func (n *Node) Put(path dsv.Path, value string) (dsv.Written, error) {
 	return n.Gateway.Secrets.Write(context.Background(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(value))}, coordinator.Meta{})
 }
 
-// Rank is the node's among the holders of a namespace, -1 if it is none.
+// Rank returns the node's rank among the holders of a namespace, or -1 if it is no holder.
 func (n *Node) Rank(ns dsv.Namespace) int {
 	for i, h := range n.c.Config().Holders(ns) {
 		if h == n.ID {
@@ -411,7 +410,7 @@ func (n *Node) View(f func(store.Txn) error) {
 	n.c.Must(n.Rep.Database.View(f))
 }
 
-// noProbe is a coordinator.Probe that knows nothing: these nodes have neither gossip nor keepers.
+// noProbe is a status.Probe that knows nothing: these nodes have neither gossip nor keepers.
 type noProbe struct{}
 
 func (noProbe) Members() []dsv.MemberStatus      { return nil }

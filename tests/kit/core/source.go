@@ -31,8 +31,8 @@ type replicaHost struct{ rep *replica.Replica }
 func (h replicaHost) Follows() bool                      { return !h.rep.Health.Has(health.LogLost) }
 func (replicaHost) NextLog(int) (recovery.Report, error) { return recovery.Report{}, nil }
 
-// FakeReplica is a recovery.Replica with which a test chooses what is asked of a true replica. Where a function is
-// nil, it answers as a healthy replica would.
+// FakeReplica is a recovery.Replica whose answers a test chooses. Where a function is nil, it answers as a healthy
+// replica would.
 type FakeReplica struct {
 	// Replica answers Config, Append, Leave and VerifyBackup. Without it, Config is read from Store.
 	Replica *replica.Replica
@@ -87,7 +87,7 @@ func (f FakeReplica) StopOf(p dsv.Partition) state.Stop {
 	return f.Stops(p)
 }
 
-// Whole implements recovery.Replica.
+// InSync implements recovery.Replica.
 func (f FakeReplica) Whole() bool { return !f.NotWhole }
 
 // Current implements recovery.Replica.
