@@ -26,7 +26,7 @@ func NewCaller(name string, key ed25519.PrivateKey) *Caller {
 // Close closes the connections.
 func (c *Caller) Close() { c.transport.CloseIdleConnections() }
 
-// Ask posts a body, or sends a GET if that is nil.
+// Send posts a body, or sends a GET if body is nil.
 func (c *Caller) Ask(ctx context.Context, url string, body []byte) (Answer, error) {
 	method := http.MethodPost
 	if body == nil {
@@ -40,14 +40,14 @@ func (c *Caller) Ask(ctx context.Context, url string, body []byte) (Answer, erro
 	return AnswerOf(c.transport.RoundTrip(req))
 }
 
-// Answer is a whole response.
+// Reply is a response whose body has been read in full.
 type Answer struct {
 	Status int
 	Header http.Header
 	Body   []byte
 }
 
-// AnswerOf reads the result of a round trip.
+// ReadReply reads the result of a round trip.
 func AnswerOf(resp *http.Response, err error) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
@@ -57,7 +57,7 @@ func AnswerOf(resp *http.Response, err error) (Answer, error) {
 	return Answer{resp.StatusCode, resp.Header, body}, err
 }
 
-// Response is the inverse of AnswerOf.
+// HTTPResponse is the inverse of ReadReply.
 func (a Answer) Response() *http.Response {
 	return &http.Response{StatusCode: a.Status, Header: a.Header.Clone(), Body: io.NopCloser(bytes.NewReader(a.Body))}
 }

@@ -19,13 +19,13 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// View is what a member tells anybody, with the last CONFIG in it.
+// View is what a member reports to an unauthenticated client, and the last CONFIG in that report.
 type View struct {
 	Told   direct.Cluster
 	Config meta.Config
 }
 
-// Look returns the view of the member at an endpoint. It needs no token.
+// FetchView returns the view of the member at an endpoint. It needs no token.
 func Look(ctx context.Context, endpoint, clusterID string) (v View, _ error) {
 	anybody := NewCaller("", NewKey())
 	defer anybody.Close()
@@ -43,8 +43,8 @@ func Look(ctx context.Context, endpoint, clusterID string) (v View, _ error) {
 // NewKey draws a key.
 func NewKey() ed25519.PrivateKey { return ed25519.NewKeyFromSeed(identity.NewKey().Reveal()) }
 
-// Impostors are servers on loopback that take the places of members, for a client that uses Dial. They report their
-// view, let a write begin, and keep what is staged without acknowledging it.
+// Impostors are servers on loopback that impersonate members, for a client that uses Dial. They report their view, let
+// a write begin, and keep each prepare request without acknowledging it.
 type Impostors struct {
 	view    View
 	servers []*httptest.Server
@@ -80,7 +80,7 @@ func (m *Impostors) Dial(ctx context.Context, network, address string) (net.Conn
 	return new(net.Dialer).DialContext(ctx, network, cmp.Or(m.routes[address], address))
 }
 
-// Stages returns the bodies of all requests to stage.
+// PrepareBodies returns the bodies of all prepare requests.
 func (m *Impostors) Stages() [][]byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
