@@ -63,7 +63,7 @@ func ways() map[string]func(*rand.Rand, []byte) []byte {
 	return map[string]func(*rand.Rand, []byte) []byte{"flip": flip, "head": head, "early": early, "cut": cut, "zero": zero, "hole": hole, "empty": none}
 }
 
-// Damages are all cases.
+// Damages returns all cases.
 func Damages() (all []Damage) {
 	add := func(files string, kill bool, how ...string) {
 		for _, x := range how {
@@ -94,12 +94,12 @@ func lastUsed(b []byte) int {
 	return n
 }
 
-// told is what a node says that cannot use what is on its disk, with what is to
-// be taken away. A flipped bit can make a store one of another version: that is to
-// be kept, but here it is known to be damaged.
+// refusalPattern matches what a node prints if it cannot use its disk, and captures the path to remove. A flipped bit
+// can make a store look like one of another version. Such a store should normally be kept, but here it is known to be
+// damaged.
 var told = regexp.MustCompile(`^dsvnode: .*(?: move (\S+/data/store) away| (\S+/data/root\.check) is damaged.* remove it| store in (\S+/data/store): .*another version of DSV)`)
 
-// Crash is an error if a process said what Go says when it crashes.
+// CheckNoCrash returns an error if the output of a process shows a crash of the Go runtime.
 func Crash(said string) error {
 	for _, crash := range []string{"panic:", "goroutine ", "SIGSEGV", "SIGBUS", "fatal error"} {
 		if at := strings.Index(said, crash); at >= 0 {
@@ -109,8 +109,8 @@ func Crash(said string) error {
 	return nil
 }
 
-// Refusal reads what a node said that has ended on a damaged disk. It must not have crashed, and its
-// last line must name what is to be taken away.
+// ParseRefusal reads the output of a node that has exited because of a damaged disk. The node must not have crashed,
+// and its last line must name the path to remove.
 func Refusal(said, dataDir string) (away, last string, err error) {
 	if err := Crash(said); err != nil {
 		return "", "", err

@@ -1,4 +1,4 @@
-// Package disk reads what lies on the disks of nodes and brokers, as a thief does who has the keys.
+// Package disk reads what lies on the disks of nodes and brokers, as an attacker with the keys would.
 // It also damages their files, and makes small disks that can be filled and frozen.
 package disk
 

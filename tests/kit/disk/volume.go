@@ -72,10 +72,10 @@ func (k *Volume) Freeze() error {
 	return command("fsfreeze", "--freeze", k.At)
 }
 
-// Thaw is the end of Freeze.
+// Thaw undoes Freeze.
 func (k *Volume) Thaw() error { return command("fsfreeze", "--unfreeze", k.At) }
 
-// Abort has the file system take no more writes until it is mounted again, as after an error of its disk.
+// Abort makes the file system refuse writes until it is mounted again, as after an error of its disk.
 func (k *Volume) Abort() error {
 	if !k.mounted {
 		return errors.New("the disk is not mounted")
