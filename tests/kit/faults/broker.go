@@ -27,7 +27,8 @@ func FailProduce(b *Broker, n int) {
 	b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.OutOfOrderSequenceNumber, Count: n})
 }
 
-// FetchErrors are errors of a fetch that tell of no loss. The client library hands the first two on, and hides the third.
+// FetchErrors are errors of a fetch that indicate no loss. The client library passes the first two on, and hides the
+// third.
 var FetchErrors = []*kerr.Error{kerr.UnknownServerError, kerr.UnknownTopicID, kerr.KafkaStorageError}
 
 // FailFetches answers each fetch with an error, until end is called.
@@ -35,7 +36,7 @@ func FailFetches(b *Broker, err *kerr.Error) (end func()) {
 	return refuse(b, err, kmsg.Fetch)
 }
 
-// HideTopics has the broker know no topic, as one that has just started, until end is called.
+// HideTopics makes the broker know no topic, like one that has just started, until end is called.
 func HideTopics(b *Broker) (end func()) {
 	return refuse(b, kerr.UnknownTopicOrPartition, kmsg.Metadata, kmsg.Fetch)
 }
@@ -49,7 +50,7 @@ func HideTopic(b *Broker, topics ...string) (end func()) {
 	return b.Fake().Fault(each...).Remove
 }
 
-// FailDescribeConfigs has the broker tell no settings of topics, until end is called.
+// FailDescribeConfigs makes the broker report no settings of topics, until end is called.
 func FailDescribeConfigs(b *Broker) (end func()) {
 	return refuse(b, kerr.UnknownServerError, kmsg.DescribeConfigs)
 }
@@ -63,7 +64,7 @@ func refuse(b *Broker, err *kerr.Error, requests ...kmsg.Key) (end func()) {
 	return b.Fake().Fault(kfake.Fault{Keys: requests, Err: err, Count: -1}).Remove
 }
 
-// Begin returns the offset of the oldest record that is left in a partition.
+// FirstOffset returns the offset of the oldest record that is left in a partition.
 func Begin(ctx context.Context, l *commitlog.Log, p dsv.Partition) (int64, error) {
 	spans, err := l.Spans(ctx, p)
 	if err != nil {
@@ -122,7 +123,7 @@ func Recreate(b *Broker, topic string) error {
 	return k.CreateTopic(topic, int32(partitions), settings)
 }
 
-// Alter changes a setting of a topic, as an administrator of Kafka could.
+// Alter changes a setting of a topic, as a Kafka admin could.
 func Alter(ctx context.Context, cfg commitlog.Config, topic, name, value string) error {
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(cfg.Brokers...), kgo.Dialer(cfg.Dial))
 	if err != nil {
@@ -133,7 +134,7 @@ func Alter(ctx context.Context, cfg commitlog.Config, topic, name, value string)
 	return err
 }
 
-// Ping asks the broker one question with a certificate.
+// Ping sends the broker one request with the given certificate.
 func Ping(ctx context.Context, b *commitlog.Broker, as *tls.Config) error {
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(b.Addrs()...), kgo.DialTLSConfig(as))
 	if err != nil {
@@ -143,7 +144,8 @@ func Ping(ctx context.Context, b *commitlog.Broker, as *tls.Config) error {
 	return kafka.Ping(ctx)
 }
 
-// Depose has the leader of a topic tell an old end, and neither take nor give records, until the result is called.
+// StaleLeader makes the leader of a topic report an old end offset, and neither accept nor serve records, until the
+// result is called.
 func Depose(b *Broker, topic string, end int64) func() {
 	var over atomic.Bool
 	f := b.Fake()
@@ -161,7 +163,7 @@ func Depose(b *Broker, topic string, end int64) func() {
 	return func() { over.Store(true); h.Remove() }
 }
 
-// GiveNoRecords answers each fetch as a broker does that is not the leader, until end is called.
+// FailFetchesAsNonLeader answers each fetch like a broker that is not the leader, until end is called.
 func GiveNoRecords(b *Broker) (end func()) {
 	return FailFetches(b, kerr.NotLeaderForPartition)
 }

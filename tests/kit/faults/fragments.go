@@ -6,7 +6,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// FillFragments makes the fragments that are nil of k others, as an attacker with his own program would.
+// FillFragments computes the fragments that are nil from k others, as an attacker's own program would.
 func FillFragments(q dsv.Quorum, byRank [][]byte) error {
 	code, err := reedsolomon.New(q.K, q.N-q.K)
 	if err != nil {

@@ -33,11 +33,11 @@ func StartBrokers(cfg commitlog.BrokerConfig, n int) (_ *Broker, err error) {
 	return b, nil
 }
 
-// Fake returns what the broker is made of.
+// Fake returns the kfake cluster that implements the broker.
 func (b *Broker) Fake() *kfake.Cluster { return b.fake }
 
-// Jump puts the broker's clock forward.
+// AdvanceClock puts the broker's clock forward.
 func (b *Broker) Jump(d time.Duration) { b.ahead.Add(int64(d)) }
 
-// CorrectClock undoes all jumps.
+// CorrectClock undoes all calls of AdvanceClock.
 func (b *Broker) CorrectClock() { b.ahead.Store(0) }
