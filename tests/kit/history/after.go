@@ -11,8 +11,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Settled is the history with what was learned later. settle is asked for each operation of unknown
-// outcome; it may answer Unknown again. Those without effect are left out.
+// Settled returns the history, completed with what was learned later. settle is called for each operation of unknown
+// outcome, and may return Unknown again. Operations without effect are left out.
 func (r *Recorder) Settled(settle func(Input) Output) *Recorder {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -28,7 +28,7 @@ func (r *Recorder) Settled(settle func(Input) Output) *Recorder {
 	return s
 }
 
-// Keep writes the history into a folder as name.txt. If a key cannot be explained within the
+// Save writes the history into a folder as name.txt. If a key cannot be explained within the
 // limit, porcupine's page of the first such key is name.html.
 func (r *Recorder) Keep(dir, name string, limit time.Duration) error {
 	r.mu.Lock()

@@ -28,8 +28,8 @@ func Random(r *rand.Rand, key string) Input {
 	return in
 }
 
-// Ask does one operation through a client that tries nothing twice. It returns what came of it, and
-// the client's error. An error that no request should meet counts as Unknown.
+// Execute runs one operation through a client that never retries. It returns the outcome and the client's error. An
+// error that no request should get counts as Unknown.
 func Ask(ctx context.Context, cl *client.Client, p dsv.Path, in Input) (Output, error) {
 	var err error
 	var wrote dsv.Written

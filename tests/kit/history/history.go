@@ -41,7 +41,7 @@ const (
 	Unknown          // 504, a broken connection: it may have happened
 )
 
-// Input is what was asked.
+// Input is a client's request.
 type Input struct {
 	Key     string
 	Kind    Kind
@@ -49,7 +49,7 @@ type Input struct {
 	Version uint64 // of GetVersion
 }
 
-// Output is what was told.
+// Output is the response that a client got.
 type Output struct {
 	Outcome Outcome
 	Version uint64
