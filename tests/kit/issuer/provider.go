@@ -12,8 +12,8 @@ import (
 	"sync"
 )
 
-// provider has the endpoints at which a person logs in. Whoever visits one is that person, and consents unless the
-// query has "deny". Codes and refresh tokens work once.
+// provider has the endpoints at which a user logs in. Whoever visits one is that user, and consents unless the query
+// has "deny". Codes and refresh tokens work once.
 type provider struct {
 	*Issuer
 	person Claims
@@ -22,7 +22,7 @@ type provider struct {
 	grants   map[string]url.Values // by code or refresh token: the request that it was given for
 }
 
-// ServePerson makes the issuer an OpenID provider with the code, device and refresh flows, for one person.
+// ServeUser makes the issuer an OpenID provider with the code, device and refresh flows, for one user.
 func (i *Issuer) ServePerson(person Claims) {
 	p := &provider{Issuer: i, person: person, grants: map[string]url.Values{}}
 	for pattern, serve := range map[string]http.HandlerFunc{
