@@ -25,7 +25,7 @@ type Options struct {
 	Libs     string   // folder of the jars, filled if it has none; "" is .kafka/libs of the module
 	BasePort int      // broker i (from 1) has BasePort+10i for plain text, +1 for TLS, +2 among controllers, +3 for SASL; 0 is free ports
 	TLSDir   string   // "" is no TLS; else a folder with ca.pem, cert.pem and key.pem (or .crt, .key), for 127.0.0.1
-	Behind   bool     // with BasePort: the TLS port is a proxy's, which passes on to Hidden of it
+	Behind   bool     // with BasePort: the TLS port is a proxy's, which forwards to PortBehindProxy
 	Heap     string   // "" is 384m
 	Java     []string // more flags for the JVM
 
@@ -42,10 +42,10 @@ type Options struct {
 	Settings func(broker int, dataDir string) ([]byte, error) `json:"-"`
 }
 
-// Machine tells the address of a machine, and how to start a process there.
+// Machine returns the address of a machine, and a function that starts a process there.
 type Machine func(name string) (host string, start func(*exec.Cmd) error)
 
-// Of is a call of m. Without one, everything runs on this machine.
+// Of calls m. If m is nil, everything runs on this machine.
 func (m Machine) Of(name string) (host string, start func(*exec.Cmd) error) {
 	if m == nil {
 		return "127.0.0.1", (*exec.Cmd).Start
@@ -53,7 +53,7 @@ func (m Machine) Of(name string) (host string, start func(*exec.Cmd) error) {
 	return m(name)
 }
 
-// At is a port of a machine.
+// At returns the address of a port on a machine.
 func (m Machine) At(name string, port int) string {
 	host, _ := m.Of(name)
 	return net.JoinHostPort(host, strconv.Itoa(port))
@@ -262,7 +262,7 @@ func (c *Cluster) addrs(port func(broker) int) []string {
 	return as
 }
 
-// Hidden is where a broker listens whose TLS port is a proxy's.
+// PortBehindProxy returns the port at which a broker listens if a proxy has its TLS port.
 func Hidden(tlsPort int) int { return tlsPort + 3 }
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -151,9 +151,8 @@ func (c *Cluster) Restart(ctx context.Context, i int) error {
 	return c.await(ctx, i)
 }
 
-// Pause stops broker i where it is (SIGSTOP): connections stand, nothing is
-// answered. It returns when every thread stands, which on a busy machine is some
-// time after the signal.
+// Pause freezes broker i with SIGSTOP: its connections stay open, but nothing is answered. It returns once every thread
+// has stopped, which on a busy machine is some time after the signal.
 func (c *Cluster) Pause(i int) error {
 	if err := c.send(i, syscall.SIGSTOP); err != nil {
 		return err
@@ -165,7 +164,7 @@ func (c *Cluster) Pause(i int) error {
 	return within(10*time.Second, b.stands, fmt.Sprintf("broker %d does not stop", i))
 }
 
-// stands reports whether no thread of the process can run.
+// isStopped reports whether no thread of the process can run.
 func (b broker) stands() bool {
 	tasks, err := filepath.Glob(filepath.Join("/proc", strconv.Itoa(b.PID), "task", "*", "stat"))
 	if err != nil || len(tasks) == 0 {
