@@ -30,7 +30,7 @@ const (
 
 // Options of Check.
 type Options struct {
-	// Patience is how long a node may be unavailable, or an operation pending.
+	// Timeout is how long a node may be unavailable, or an operation pending.
 	Patience time.Duration
 	// OneNode reads each secret through one node, and not through all.
 	OneNode bool

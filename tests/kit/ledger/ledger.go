@@ -15,10 +15,10 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// Fate is what a client was told about its request.
+// Result is the kind of answer that a client got to its request.
 type Fate int
 
-// The fates.
+// The results.
 const (
 	Acknowledged Fate = iota
 	Rejected          // 404, 409, 410 or 412: the state of the secret forbids the write.
@@ -28,7 +28,7 @@ const (
 	Unexpected        // No request should get this answer, and Check fails.
 )
 
-// FateOf classifies the error of a client.
+// ResultOf classifies the error of a client.
 func FateOf(err error) Fate {
 	if err == nil {
 		return Acknowledged
@@ -146,7 +146,7 @@ func isAbsent(err error) bool {
 	return err != nil && (dsv.KindOf(err) == dsv.KindNotFound || dsv.KindOf(err) == dsv.KindGone)
 }
 
-// Count returns the number of writes with a fate.
+// Count returns the number of writes with a result.
 func (l *Ledger) Count(f Fate) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

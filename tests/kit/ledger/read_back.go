@@ -11,10 +11,10 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// errNotYet marks an answer that is worth another question.
+// errNotYet marks an answer that is worth a retry.
 var errNotYet = errors.New("no final answer")
 
-// retry repeats a question while the node is unavailable. A wrong answer gets no second chance.
+// retry repeats a request while the node is unavailable. A wrong answer gets no second chance.
 func (c checker) retry(ctx context.Context, ask func() error) error {
 	deadline := time.Now().Add(c.Patience)
 	for {
