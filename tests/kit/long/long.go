@@ -47,5 +47,5 @@ func Choose[T any](short, full T) T {
 	return short
 }
 
-// Patience is how long a test on real time waits for something that takes a second on a quiet machine.
+// Timeout is how long a test on real time waits for something that takes a second on a quiet machine.
 const Patience = 90 * time.Second
