@@ -13,7 +13,7 @@
 // carries nothing, neither data nor the end of a connection nor the attempt to
 // open one; what was sent meanwhile arrives after the heal, as TCP's
 // retransmission would have it. So a half-open connection looks like silence,
-// and only the reader's own patience ends it. A crash of a host closes its
+// and only the reader's own timeout ends it. A crash of a host closes its
 // listeners and resets its connections; a peer behind a cut learns of the
 // reset at the heal.
 //

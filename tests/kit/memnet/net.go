@@ -33,7 +33,7 @@ type Net struct {
 	links     map[link]*linkState
 	conns     []*conn // oldest first: the order of a map would differ from run to run
 	ports     int
-	unruly    time.Duration // see Unruly
+	unruly    time.Duration // see DisturbPackets
 }
 
 type link struct{ from, to string }
@@ -145,8 +145,8 @@ func (n *Net) Crash(host string) {
 	n.changed.Broadcast()
 }
 
-// Abandon frees the addresses of a host for another process. The one before does not notice: it keeps
-// its connections, and its listeners get no more.
+// Abandon frees the addresses of a host for another process. The old process does not notice: it keeps its connections,
+// and its listeners get no new ones.
 func (n *Net) Abandon(host string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -23,9 +23,8 @@ type transport struct {
 	opens   func() time.Time // see awaitOpen
 }
 
-// Transport carries a memberlist at addr, "ip:port": streams are connections as
-// any other; packets take no time unless they are Unruly, and a cut, a full queue and an address where
-// nobody listens lose them.
+// Transport carries a memberlist at addr, "ip:port". Streams are ordinary connections. Packets take no time unless
+// DisturbPackets is on. They are lost on a cut link, at a full queue, and at an address where nobody listens.
 func (n *Net) Transport(addr string) (memberlist.Transport, error) {
 	l, err := n.Listen("mem", addr)
 	if err != nil {
@@ -97,7 +96,8 @@ func (t *transport) WriteTo(b []byte, to string) (time.Time, error) {
 	return now, nil
 }
 
-// Unruly loses a fifth of all packets, doubles a fifth, and delays each by up to most, so that they overtake each other. 0 ends that.
+// DisturbPackets drops a fifth of all packets, duplicates a fifth, and delays each by up to most, so that they overtake
+// each other. Zero turns it off.
 func (n *Net) Unruly(most time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
