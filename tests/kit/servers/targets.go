@@ -20,7 +20,7 @@ import (
 // Targets are the servers whose passwords rotate, by their keys in a rotation file.
 var Targets = []string{"postgres", "mysql", "mariadb", "redis", "valkey"}
 
-// administrator runs statements at one address. Without any, it only logs in.
+// adminFunc runs statements at one address. Without any, it only logs in.
 type administrator func(ctx context.Context, address, statements string) error
 
 // NewTarget starts one of Targets, which ends with the test. It skips the test unless DSV_TEST_ROTATION lists the name.
@@ -41,7 +41,7 @@ func NewTarget(tb testing.TB, name string) *Server {
 	return s.owned(tb, err)
 }
 
-// Administer runs statements as the administrator of a target, at each of its addresses.
+// ExecAsAdmin runs statements as the admin of a target, at each of its addresses.
 func (s *Server) Administer(ctx context.Context, statements string) error {
 	for _, address := range s.Config.Addresses {
 		if err := s.admin(ctx, address, statements); err != nil {
@@ -51,7 +51,7 @@ func (s *Server) Administer(ctx context.Context, statements string) error {
 	return nil
 }
 
-// Psql returns a command line that reaches the database of a PostgreSQL target as its administrator.
+// Psql returns a command line that reaches the database of a PostgreSQL target as its admin.
 func (s *Server) Psql() []string {
 	_, port, _ := net.SplitHostPort(s.Config.Addresses[0])
 	return []string{program("psql"), "-X", "-v", "ON_ERROR_STOP=1", "-h", s.dir, "-p", port, "-U", "postgres", "dsv"}
@@ -69,7 +69,7 @@ func (s *Server) setUpPostgresTarget() error {
 	)
 }
 
-// useMySQLAdmin has each start of the server create the administrator.
+// useMySQLAdmin has each start of the server create the admin user.
 func (s *Server) useMySQLAdmin() error {
 	s.Flags = []string{"--general-log", "--general-log-file=" + s.path("log")}
 	s.admin = func(ctx context.Context, address, statements string) error {
