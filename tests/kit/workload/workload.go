@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// SVID is an identity: its URI, and PEM of its certificate, its key and the authorities.
+// SVID is an identity: its URI, and its certificate, key and CAs in PEM.
 type SVID struct {
 	ID                string
 	Cert, Key, Bundle []byte
@@ -44,7 +44,7 @@ func Start(t testing.TB) (a *Agent, address string) {
 	return a, "unix://" + path
 }
 
-// Say gives the process these identities, in place of those from before.
+// SetSVIDs gives the process these identities, which replace the earlier ones.
 func (a *Agent) Say(list ...SVID) {
 	r := new(workload.X509SVIDResponse)
 	for _, s := range list {
