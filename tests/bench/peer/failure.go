@@ -32,7 +32,7 @@ const (
 type failover interface {
 	// newClient returns a client that knows all addresses.
 	newClient() (failoverClient, error)
-	// inject hits the node that new clients ask first. heal returns when the cluster is whole again.
+	// inject hits the node that new clients ask first. heal returns when the cluster is healthy again.
 	inject(f fault) (heal func(context.Context) error, err error)
 }
 
