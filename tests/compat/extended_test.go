@@ -134,7 +134,7 @@ func (written sample) read(t *testing.T, s site, tokenFile string) error {
 }
 
 // watchLogins has the old nodes give out tokens for a JWT and to a parent token, and revoke one of each. The check
-// is that these tokens stay as they are, and that the same steps still work. A JWT's token ends when most nodes are
+// is that these tokens stay as they are, and that the same steps still work. A JWT's token lapses when most nodes are
 // killed, so only tests/compat/upgrade can show that it lasts.
 func (old *oldCluster) watchLogins(t *testing.T) check {
 	t.Helper()

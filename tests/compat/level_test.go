@@ -146,7 +146,7 @@ func (old *oldCluster) continueBackups(t *testing.T, i int) string {
 	return old.backUpWith(t, release.Tree.Bin(t), i, folder)
 }
 
-// upgradeLog puts the tree's level in force. Status must warn of the backup jobs before, since there is no way back.
+// upgradeLog activates the tree's level. Status must warn of the backup jobs before, since there is no way back.
 // It must not warn if there is no level to raise.
 func (old *oldCluster) upgradeLog(t *testing.T) {
 	t.Helper()

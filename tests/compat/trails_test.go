@@ -7,11 +7,11 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// exposedCopy stands for a secret that an import has brought from a cluster with a theft.
+// exposedCopy stands for a secret that an import has brought from a cluster with a compromised node.
 const exposedCopy = "NS/copy:EXPOSED"
 
 // writeTrails moves a secret with the dsvctl in bin, and leaves what an import from another cluster would: limits with
-// a sync mark, and a version that a theft has exposed. The API does that without a second cluster and a theft.
+// a sync mark, and a version that a compromise has exposed. The API does that without a second cluster and a compromise.
 func (written *sample) writeTrails(t *testing.T, s site, bin string) {
 	t.Helper()
 	ctl := written.commands(t, s, bin)

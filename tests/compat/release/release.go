@@ -77,7 +77,7 @@ func (r *Release) HasLevel6() bool {
 }
 
 // HasLevel7 reports whether a supported release has locks, end-to-end issuers and attached rotation records, and what
-// came with them: trails of moves, imported marks of a theft, check digits in accessors, and practice restores.
+// came with them: trails of moves, imported marks of a compromise, check digits in accessors, and practice restores.
 func (r *Release) HasLevel7() bool {
 	return r.Level >= 7
 }

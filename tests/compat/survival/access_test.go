@@ -241,7 +241,7 @@ var accessLines = []line{
 		},
 		read: func(r *reader) {
 			r.try("parent", "child", "grandchild", "pass")
-			if len(r.policy().Bindings) == 0 && r.err == nil { // A restore has deleted it, and the operator makes it anew.
+			if len(r.policy().Bindings) == 0 && r.err == nil { // A restore has deleted it, and the operator creates it again.
 				r.set(auth.BindingSetting(r.bindingOf(r.name)))
 			}
 			_, err := r.api().Login(r.ctx, dsv.LoginRequest{Issuer: r.name, JWT: r.tokens["jwt"]})

@@ -80,7 +80,7 @@ var clusterLines = []line{
 		shows: []string{"practice: true"},
 	},
 	{
-		// No client sees these. They are right if each node is whole, follows the log and has the state of the others.
+		// No client sees these. They are right if each node is in sync, follows the log and has the state of the others.
 		name: "a whole copy on each node",
 		kinds: []string{
 			"record join", "record tick", "record mark", "record confirm", "record state",

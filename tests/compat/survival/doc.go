@@ -3,7 +3,7 @@
 //
 // A new kind of record, operation, setting or row needs a line: one value in secrets_test.go, access_test.go, delegation_test.go,
 // renewal_test.go, rotation_test.go, protected_test.go or cluster_test.go, with a write and a read. An event is one value in events_test.go. After either change, write the
-// manual's table anew:
+// manual's table again:
 //
 //	go test ./tests/compat/survival -run Manual -update
 //

@@ -15,7 +15,7 @@ var endToEndLoginLines = []line{
 		read: func(r *reader) {
 			p := r.policy()
 			r.note("issuers", p.Issuers, nil)
-			if len(p.Bindings) == 0 && r.err == nil { // A restore has deleted it, and the operator makes it anew.
+			if len(p.Bindings) == 0 && r.err == nil { // A restore has deleted it, and the operator creates it again.
 				r.set(auth.BindingSetting(r.endToEndBinding()))
 			}
 			direct := r.endToEnd(r.Endpoint(r.node))

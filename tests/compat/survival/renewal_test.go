@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/vaulttoken"
 )
 
-// The answers have each token's end, so a lost renewal shows even before the first end has come.
+// The answers have each token's expiry, so a lost renewal shows even before the first expiry has come.
 var renewalLines = []line{
 	{
 		name:  "renewals of child tokens",

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// patience is how long a step may take on a busy machine.
+// waitTimeout is how long a step may take on a busy machine.
 const patience = 90 * time.Second
 
 // site is a cluster with its operator and its clients. Its methods end the test at an error.
@@ -94,7 +94,7 @@ func (s *site) within(limit time.Duration, f func() error) error {
 	return cluster.Within(s.ctx, limit, f)
 }
 
-// connect makes the clients anew, for the present members.
+// connect creates new clients for the present members.
 func (s *site) connect() {
 	open := func(endpoints ...string) *client.Client {
 		c := s.clientOf(s.token, endpoints...)
