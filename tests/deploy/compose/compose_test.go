@@ -141,7 +141,7 @@ func testedKafka(t *testing.T) string {
 
 // testDoors: only loopback is published, no process may write to its image,
 // and each sees, read-only, what init made for its kind: nobody sees the
-// authority's key, the people's or the token.
+// CA's key, the custodians' keys or the token.
 func (c composed) testDoors(t *testing.T) {
 	for name, s := range c.Services {
 		for _, p := range s.Ports {

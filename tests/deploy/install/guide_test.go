@@ -92,7 +92,7 @@ func (s *site) typeGuide(commands []string) {
 	s.expect(0, "dsvctl secret get -n team/app GREETING", "hello")
 }
 
-// startKafka starts a Kafka with an authority of its own, and gives the workstation a login.
+// startKafka starts a Kafka with a CA of its own, and gives the workstation a login.
 func (s *site) startKafka() (address string) {
 	ca, err := identity.NewCA("corp", time.Hour)
 	must(s.t, err)

@@ -31,7 +31,7 @@ func testUpgrade(t *testing.T, deb string) {
 	s.expect(0, "dsvctl doctor --dir prod")
 	s.expect(0, aptUpgrade, "1 upgraded")
 	levelSince := build
-	if release.Latest().Level == meta.Level { // The log goes on naming the version that has put its level in force.
+	if release.Latest().Level == meta.Level { // The log goes on naming the version that has activated its level.
 		levelSince = regexp.QuoteMeta(release.Latest().Name + ".")
 	}
 	s.expect(0, "dsvctl log upgrade --dir prod --with prod/operator-1.key", fmt.Sprintf("level %d .* dsv %s", meta.Level, levelSince))
