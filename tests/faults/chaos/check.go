@@ -31,7 +31,7 @@ func (r *run) check(ctx context.Context, took time.Duration) error {
 	}
 	learned, err := r.readBack(ctx)
 	if err == nil {
-		err = r.noOrphans(ctx) // last: its restarts could mend what the other checks look for
+		err = r.noOrphans(ctx) // last: its restarts could repair what the other checks look for
 	}
 	if err != nil {
 		return err

@@ -28,7 +28,7 @@ const (
 // than the one before, and the times would grow exponentially.
 const fullLoadFor = 3 * time.Second
 
-// damage ends some nodes, harms their files and starts them. It is over when they are whole again.
+// damage ends some nodes, harms their files and starts them. It is over when they are in sync again.
 func (r *run) damage(ctx context.Context, f fault) error {
 	// The faults of other lanes may hold up every step here.
 	ctx, cancel := context.WithTimeout(ctx, *patience+max(0, time.Until(r.began.Add(r.Length))))
@@ -144,7 +144,7 @@ func putBack(rnd *rand.Rand, old, dir, files string) (string, error) {
 	return file, disk.Copy(old+file, dir+file)
 }
 
-// startDamaged starts nodes with damaged files. Each one becomes whole, or ends and says what to move
+// startDamaged starts nodes with damaged files. Each one gets in sync, or ends and says what to move
 // away. Then this does what docs/runbooks/disk-damaged.md says. No node may end twice.
 func (r *run) startDamaged(ctx context.Context, list []int) error {
 	before := map[int]int{}

@@ -168,7 +168,7 @@ func (p *plan) draw(only []string, length, longest time.Duration) error {
 			f := fault{At: at, For: between(r, 100*time.Millisecond, min(longest, length/2)), Kind: k.name, Nodes: r.Perm(nodes)[:pick(r, k.nodes)], Seed: r.Uint64()}
 			if k.name == "damage" {
 				f.For, f.Damage = 0, drawHarm(r)
-				at += 15 * time.Second // it lasts until the node is whole
+				at += 15 * time.Second // it lasts until the node is in sync
 			}
 			p.Faults = append(p.Faults, f)
 			at += f.For + between(r, calm/4, calm)

@@ -30,7 +30,7 @@ var (
 // longer is how much more time it gets for more secrets.
 func longer() time.Duration { return time.Duration(*secrets-enough) * 10 * time.Millisecond }
 
-// backup: the site burns down. What is left lay elsewhere: the backups of three nodes, two people's
+// backup: the site burns down. What is left lay elsewhere: the backups of three nodes, two custodians'
 // keys, and one of the operator's.
 func (d *drill) backup() {
 	backups := make([]string, 3)

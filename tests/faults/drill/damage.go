@@ -141,7 +141,7 @@ func (d *drill) damage() {
 	})
 }
 
-// settings: the control topic is cut short on the broker's disk, and the log is closed and made anew.
+// settings: the control topic is cut short on the broker's disk, and the log is closed and rebuilt.
 func (d *drill) settings() {
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored", d.store(enough))

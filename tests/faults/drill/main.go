@@ -1,5 +1,5 @@
 // Command drill plays an operator's bad days on a whole cluster of real
-// processes, and has it mended as the manual says (see README.md). It prints a line per
+// processes, and has it repaired as the manual says (see README.md). It prints a line per
 // step. At the end every secret that was ever acknowledged is read back and
 // compared, and no refused write may be there.
 //

@@ -22,7 +22,7 @@ import (
 
 // These two drills print figures for docs/design/performance.md. They need a quiet machine, so CI plays neither.
 
-// refill: a node starts with an empty disk, while a program reads.
+// repairEmptyDisk: a node starts with an empty disk, while a program reads.
 func (d *drill) refill() {
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored in batches", func(ctx context.Context) error {
@@ -47,7 +47,7 @@ func (d *drill) refill() {
 	d.Step("all nodes are back, and healthy", d.healthy)
 }
 
-// flood: a stranger and the least token hold connections to n1, while a program reads through it. The stranger
+// flood: an unauthenticated client and the least token hold connections to n1, while a program reads through it. The former
 // comes to each of its ports, and to a keeper. It fails if the p99 of reads doubles, or if memory is not flat.
 func (d *drill) flood() {
 	d.Step("nine processes are up", d.start)

@@ -28,7 +28,7 @@ func (d *drill) member() {
 	})
 }
 
-// uselessBackup: a node that was added owns no partition, so its backup has no shard.
+// uselessBackup: a node that was added holds no partition, so its backup has no shard.
 func (d *drill) uselessBackup(ctx context.Context) error {
 	warns := func(args ...string) (stdout string, _ error) {
 		var out, said bytes.Buffer

@@ -59,7 +59,7 @@ func (d *drill) sealed(ctx context.Context) error {
 	return d.refused(dsv.CodeSealed)(ctx)
 }
 
-// unseal are the steps of two of three people. Each has a key and nothing else.
+// unseal are the steps of two of three custodians. Each has a key and nothing else.
 func (d *drill) unseal() {
 	for _, name := range twoPeople {
 		d.Step("dsvctl unseal "+name+".key", func(ctx context.Context) error { return d.person(ctx, name) })
@@ -69,7 +69,7 @@ func (d *drill) unseal() {
 
 var twoPeople = []string{"person-1", "person-3"}
 
-// person gives the shares of one person to all nodes.
+// unsealAs gives the shares of one custodian to all nodes.
 func (d *drill) person(ctx context.Context, name string) error {
 	return cluster.Within(ctx, 30*time.Second, func() error {
 		table, err := d.ctl(ctx, "unseal", d.c.Layout().PersonKey(name))

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
-// rotate: nodes get new root keys. The keepers and the people open them with these.
+// rotate: nodes get new root keys. The keepers and the custodians unseal them with these.
 func (d *drill) rotate() {
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored", d.store(enough))
