@@ -119,8 +119,8 @@ func (w *world) changed(t *testing.T, args ...string) {
 	}
 }
 
-// TestCertificates: they are renewed and their authority is changed while requests go on.
-// When all have ended, nodes and keepers still give each other shares of root keys, and
+// TestCertificates: they are renewed and their CA is changed while requests go on.
+// When all have expired, nodes and keepers still give each other shares of root keys, and
 // nothing else works; renewed by the book, everything does.
 func TestCertificates(t *testing.T) {
 	long.Only(t)
@@ -215,7 +215,7 @@ func TestCertificates(t *testing.T) {
 	w.allSeeds(t)
 }
 
-// refuses spoils a file and mends it again. For that time n1 and n2 tell of it.
+// refuses spoils a file and restores it. For that time n1 and n2 tell of it.
 func (w *world) refuses(t *testing.T, path, warning string) {
 	t.Helper()
 	good, err := os.ReadFile(path)
@@ -238,7 +238,7 @@ func (w *world) refuses(t *testing.T, path, warning string) {
 	}
 }
 
-// trustAnew gives the clients the ca.crt of now.
+// reloadCA gives the clients the current ca.crt.
 func (w *world) trustAnew(t *testing.T) {
 	t.Helper()
 	for i := range w.at {

@@ -4,7 +4,7 @@
 // variable DSV_TEST_KAFKA set, on a real Apache Kafka.
 //
 // Two clusters are shared by all tests of a run. A test that breaks something
-// leaves it broken: the next one that asks for the cluster has it mended first
+// leaves it broken: the next one that asks for the cluster has it repaired first
 // (see shared and quiet). Each test has namespaces of its own.
 //
 // No test sleeps: each waits for a condition with a limit.

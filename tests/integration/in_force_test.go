@@ -22,7 +22,7 @@ func exitOf(t *testing.T, cmd *exec.Cmd) (string, int) {
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-// expectInForce runs a command at n1. It must say that its change is not in force if, and only if, the exit code is 6.
+// expectActive runs a command at n1. It must say that its change is not active if, and only if, the exit code is 6.
 func (w *world) expectInForce(t *testing.T, code int, line string) {
 	cmd := w.Ctl(t.Context(), strings.Fields(line)...)
 	cmd.Env = append(cmd.Env, "DSV_ADDR="+w.Endpoint(0), "XDG_CONFIG_HOME="+t.TempDir())

@@ -46,7 +46,7 @@ func (w *world) restartKeeper(t *testing.T, i int) {
 
 // TestKeepers: a keeper that lost everything is filled again by the nodes; a
 // node that cannot collect its shares stays sealed, says so, serves nothing,
-// never makes itself a new key over its old directory, and opens by itself as
+// never makes itself a new key over its old directory, and unseals by itself as
 // soon as it can.
 func TestKeepers(t *testing.T) {
 	long.Only(t)
@@ -59,7 +59,7 @@ func TestKeepers(t *testing.T) {
 	t.Run("one restarted empty is refilled", func(t *testing.T) {
 		w.restartKeeper(t, 0)
 		w.keepersFull(t)
-		// Its share counts: with another one gone a node still opens.
+		// Its share counts: with another one gone a node still unseals.
 		if err := w.Keeper(1).Kill(); err != nil {
 			t.Fatal(err)
 		}

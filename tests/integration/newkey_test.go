@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// A node gets a new key while it is off, Kafka loses that change, and the log is made anew. The node first reads
+// A node gets a new key while it is off, Kafka loses that change, and the log is rebuilt. The node first reads
 // the old log, which has its old key. It must find the new log all the same.
 func TestANewKeyThatOnlyTheNewLogHas(t *testing.T) {
 	long.Only(t)

@@ -97,14 +97,14 @@ func flip(c byte) string {
 
 func port(p int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(p)) }
 
-// strangersRefused: a connection without a certificate, and one with a
+// unauthenticatedRefused: a connection without a certificate, and one with a
 // certificate of this CA but the wrong role, ends before a byte of answer.
 func (w *world) strangersRefused(t *testing.T, what, addr string, peer bool) {
 	t.Helper()
 	roots := w.Roots()
 	refused := func(who string, cfg *tls.Config) {
 		t.Helper()
-		cfg.InsecureSkipVerify = true // the stranger believes anything
+		cfg.InsecureSkipVerify = true // this client accepts any certificate
 		conn, err := tls.DialWithDialer(&net.Dialer{Timeout: limit}, "tcp", addr, cfg)
 		if err != nil {
 			return

@@ -36,7 +36,7 @@ func testNoZombie(t *testing.T) {
 		switch kindOf(err) {
 		case dsv.KindNotFound:
 			return nil
-		case dsv.KindUnavailable: // it is not open yet
+		case dsv.KindUnavailable: // it does not serve yet
 			return err
 		}
 		t.Fatalf("it says %v", err)
@@ -88,7 +88,7 @@ func testDeleteNeedsQuorum(t *testing.T) {
 }
 
 // testReadYourWrite: at once after the answer, without any pause, every node
-// must tell the new version, by a strict read and by the position.
+// must tell the new version, by a strict read and by the offset.
 func testReadYourWrite(t *testing.T) {
 	w := shared(t)
 	p := pathOf(t, "original/8", "KEY")

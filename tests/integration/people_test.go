@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
-// ctl runs dsvctl as a person does, who has a file and nothing else, and demands an
+// ctl runs dsvctl as a custodian does, who has a file and nothing else, and demands an
 // exit code.
 func ctl(t *testing.T, code int, args ...string) string {
 	t.Helper()
@@ -57,7 +57,7 @@ func (w *world) powerCut(t *testing.T) {
 }
 
 // TestEverythingOff: after a power cut of all machines no process has a root key any
-// more. Two of three people bring every secret back, one after the other.
+// more. Two of three custodians bring every secret back, one after the other.
 func TestEverythingOff(t *testing.T) {
 	long.Only(t)
 	w := quiet(t)
@@ -74,7 +74,7 @@ func TestEverythingOff(t *testing.T) {
 	w.keepersFull(t)
 	w.allSeeds(t)
 
-	// Another person comes for the first one; the nodes run on.
+	// Another custodian replaces the first one; the nodes run on.
 	last := filepath.Join(w.Layout().Node(w.NodeID(w.Nodes()-1)), "people.pub")
 	earlier, err := os.ReadFile(last)
 	if err != nil {

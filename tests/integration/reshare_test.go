@@ -121,9 +121,9 @@ func freeAddr(t *testing.T) string {
 	return fmt.Sprint("127.0.0.1:", ports[0])
 }
 
-// TestKeepersThatLeadAstray: a stolen administrator's token sends all nodes to their own
-// keepers by way of the thief's machines, which then go away. A node that restarts is sealed,
-// and opens again without people once its list of keepers is deleted.
+// TestKeepersThatLeadAstray: a compromised admin token sends all nodes to their own
+// keepers by way of the attacker's machines, which then go away. A node that restarts is sealed,
+// and unseals again without custodians once its list of keepers is deleted.
 func TestKeepersThatLeadAstray(t *testing.T) {
 	long.Only(t)
 	w := quiet(t)

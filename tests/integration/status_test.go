@@ -65,7 +65,7 @@ func TestStatusThroughLossAndReturn(t *testing.T) {
 	if err := w.Node(4).Start(); err != nil {
 		t.Fatal(err)
 	}
-	w.healthy(t) // holes of writes it missed are refilled by itself
+	w.healthy(t) // it repairs the shards of the writes that it missed by itself
 	see(5)
 	if err := w.StopLog(); err != nil {
 		t.Fatal(err)

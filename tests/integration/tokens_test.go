@@ -14,7 +14,7 @@ import (
 
 // TestTokens: a token does what it names and nothing else, on every node; it
 // works through the node that made it the moment it is told, although the
-// holders may not have heard of it yet; and it ends everywhere.
+// holders may not have heard of it yet; and it is revoked everywhere.
 func TestTokens(t *testing.T) {
 	w := shared(t).patient(t)
 	for _, ns := range []string{"team-a", "team-a/app", "team-ab", "team-b", "other/team-a"} {
@@ -74,7 +74,7 @@ func TestTokens(t *testing.T) {
 				return nil
 			})
 		}
-		w.restartNode(t, 4) // and stays ended
+		w.restartNode(t, 4) // and stays revoked
 		if _, err := users[4].Get(t.Context(), pathOf(t, "team-a", "KEY"), nil); kindOf(err) != dsv.KindUnauthenticated {
 			t.Errorf("after a restart a token that ended gets %v", err)
 		}

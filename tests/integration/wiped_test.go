@@ -30,7 +30,7 @@ type wiped struct {
 func wipedValue(k int, v uint64) string { return fmt.Sprintf("key %d version %d", k, v) }
 
 // TestDirectoryDeleted: a node loses its whole directory. It must come back by
-// itself and be refilled, and no strict read, through it or others, may ever be
+// itself and be repaired, and no strict read, through it or others, may ever be
 // wrong meanwhile.
 func TestDirectoryDeleted(t *testing.T) {
 	long.Only(t)
@@ -62,7 +62,7 @@ func TestDirectoryDeleted(t *testing.T) {
 	back := time.Since(began)
 	holes := int64(0)
 	until(t, "reads and writes around the refilling", func() error {
-		err := d.full(t, &holes) // it is ready once it is refilled, so often no hole is seen
+		err := d.full(t, &holes) // it is ready once it is repaired, so often no missing shard is seen
 		if err == nil && time.Since(began) < 8*time.Second {
 			err = errors.New("too early")
 		}
@@ -119,7 +119,7 @@ func (d *wiped) writer(ctx context.Context, t *testing.T) {
 	}
 }
 
-// full is nil when all nodes have as many shards and none has a hole; holes is
+// full is nil when all nodes have as many shards and none has a missing shard; missing is
 // the most seen at the node that lost its directory.
 func (d *wiped) full(t *testing.T, holes *int64) error {
 	s, err := d.w.at[lostNode].Status(t.Context())
@@ -139,7 +139,7 @@ func (d *wiped) full(t *testing.T, holes *int64) error {
 	return nil
 }
 
-// counts: the refilled node is a holder like any other: with two others gone
+// counts: the repaired node is a holder like any other: with two others gone
 // every value is read through it.
 func (d *wiped) counts(t *testing.T) {
 	t.Helper()

@@ -39,7 +39,7 @@ type world struct {
 var house struct {
 	dir   string
 	busy  lazy // many secrets, any load
-	quiet lazy // few secrets, so that a directory that was lost is soon refilled
+	quiet lazy // few secrets, so that a directory that was lost is soon repaired
 }
 
 type lazy struct {
@@ -121,7 +121,7 @@ func (w *world) clientOf(i int, token dsv.Secret) (*client.Client, error) {
 		Timeout: limit, AttemptTimeout: limit, Once: true})
 }
 
-// shared is the busy cluster of five nodes, whole: every process runs, every
+// shared is the busy cluster of five nodes, intact: every process runs, every
 // node serves and reaches all others.
 func shared(t *testing.T) *world {
 	t.Helper()
@@ -183,7 +183,7 @@ func (w *world) tell(t *testing.T) {
 	})
 }
 
-// mend lets what is paused go on, starts what does not run, and waits until
+// repairCluster lets what is paused go on, starts what does not run, and waits until
 // every node reaches all others.
 func (w *world) mend(t *testing.T) {
 	t.Helper()
@@ -221,7 +221,7 @@ func (w *world) ensure(t *testing.T, p *cluster.Process) {
 	}
 }
 
-// whole waits until every node that runs reaches all nodes, and the log.
+// awaitConnected waits until every node that runs reaches all nodes, and the log.
 func (w *world) whole(t *testing.T) {
 	t.Helper()
 	for i := range w.Nodes() {
@@ -238,7 +238,7 @@ func (w *world) whole(t *testing.T) {
 	}
 }
 
-// healthy waits until every node says so: nobody is missing, no hole is left.
+// healthy waits until every node says so: no node and no shard is missing.
 func (w *world) healthy(t *testing.T) {
 	t.Helper()
 	for i := range w.Nodes() {
@@ -281,7 +281,7 @@ func secret(s string) dsv.Secret { return dsv.SecretOf([]byte(s)) }
 func text(f dsv.Found) string { return string(f.Value.Reveal()) }
 
 // seeds are old enough, whenever a test looks at them, that a shard that is
-// missing is a hole and no late arrival.
+// absent counts as missing, and not as a late arrival.
 const seeds = 20
 
 func seedValue(p dsv.Path) string { return "the value of " + p.String() }
