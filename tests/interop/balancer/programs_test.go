@@ -124,7 +124,7 @@ http {
 }
 `
 
-// issueCertificate gives the balancer a certificate of another authority than the cluster's.
+// issueCertificate gives the balancer a certificate of another CA than the cluster's.
 func (b *balancer) issueCertificate(t *testing.T) {
 	ca, err := identity.NewCA("company", 24*time.Hour)
 	must(t, err)

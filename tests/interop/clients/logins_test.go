@@ -128,7 +128,7 @@ func (l loginSite) hvac(t *testing.T) {
 	output(t, cmd)
 }
 
-// agent runs the guide's configuration. The agent must render a value that is written after its first token has ended.
+// agent runs the guide's configuration. The agent must render a value that is written after its first token has expired.
 func (l loginSite) agent(t *testing.T) {
 	l.bind(t, "jwt/agent --subject agent --ttl 6s")
 	l.must(t, "PUT", "secret/data/shop/db", `{"data":{"password":"before"}}`)

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
-// renewal lets the agent hold a periodic token for a Nomad task's claims. It must keep that token beyond its first end,
+// renewal lets the agent hold a periodic token for a Nomad task's claims. It must keep that token beyond its first expiry,
 // and through an update that widens the binding. After any other update, it must log in again.
 func (l loginSite) renewal(t *testing.T) {
 	const binding = "jwt/nomad --claim nomad_namespace=shop --claim nomad_job_id=web --period 15s"

@@ -20,7 +20,7 @@ import (
 // tools is the folder into which run.sh has installed the clients.
 var tools = os.Getenv("DSV_TEST_CLIENTS")
 
-// patience is how long anything may take on a busy machine.
+// waitTimeout is how long anything may take on a busy machine.
 const patience = 3 * time.Minute
 
 // server is DSV or OpenBao, as a client knows it.
@@ -52,7 +52,7 @@ func startDSV(t *testing.T) site {
 	return site{server{c.Endpoint(0), c.Layout().CACert(), string(token.Reveal()), transport}, c}
 }
 
-// dsvctl runs a command of the administrator, and returns its standard output.
+// dsvctl runs a command with the admin token, and returns its standard output.
 func (s site) dsvctl(t *testing.T, args ...string) string {
 	t.Helper()
 	return output(t, s.cluster.Ctl(t.Context(), args...))

@@ -40,7 +40,7 @@ const (
 	password = "p,ss=w rd"
 )
 
-// TestGuest: DSV on a Kafka that others run. It has its own authority, wants a login or its own
+// TestGuest: DSV on a Kafka that others run. It has its own CA, wants a login or its own
 // certificates, and its ACLs allow nothing that was not asked for. What is missing is named.
 func TestGuest(t *testing.T) {
 	if os.Getenv("DSV_TEST_KAFKA") == "" {
@@ -356,7 +356,7 @@ func file(t *testing.T, dir, name, text string) string {
 	return path
 }
 
-// authority writes into dir what a company's Kafka has: ca.crt, tls.crt and tls.key of the
+// writeCA writes into dir what a company's Kafka has: ca.crt, tls.crt and tls.key of the
 // brokers, and dsv.crt and dsv.key for us. None has a SPIFFE ID.
 func authority(t *testing.T, dir string) {
 	t.Helper()

@@ -27,7 +27,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
-// patience is how long a step may take on a busy machine.
+// waitTimeout is how long a step may take on a busy machine.
 const patience = 90 * time.Second
 
 // workerVerbs are those that the guide gives a worker.
