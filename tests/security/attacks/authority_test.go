@@ -34,7 +34,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// A thief has ca.key and the clear header of one backup. While the operator runs log rebuild, he answers at the
+// An attacker has ca.key and the clear header of one backup. While the operator runs log rebuild, he answers at the
 // addresses of three nodes, with settings that have a token of his own. That works only with their member keys.
 func TestTheAuthorityChoosesNoState(t *testing.T) {
 	long.Only(t)
@@ -50,7 +50,7 @@ func TestTheAuthorityChoosesNoState(t *testing.T) {
 	})
 }
 
-// poseAsThree reports whether the thief reads the secret in the end, and what the command has said.
+// poseAsThree reports whether the attacker reads the secret in the end, and what the command has said.
 func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -122,7 +122,7 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 	return dsv.KindOf(err) != dsv.KindUnauthenticated, said
 }
 
-// stateWith makes the state of a cluster without secrets, in which one token may do everything.
+// snapshotWith makes the snapshot of a cluster without secrets, in which one token may do everything.
 func stateWith(t *testing.T, h recovery.Header, token auth.Token) store.Store {
 	configs, now, err := meta.ReadChain(h.Configs, h.ClusterID)
 	must(t, err)

@@ -29,8 +29,8 @@ func (w *world) backUp(ctx context.Context) error {
 	return nil
 }
 
-// restore opens a backup, and adds its shard of the secret. The root key is made of the people's shares
-// in it. If too few of them open, the thief tries an empty one.
+// restore opens a backup, and adds its shard of the secret. The root key is made of the custodians' shares
+// in it. If too few of them open, the attacker tries an empty one.
 func (t *thief) restore(ctx context.Context, path string, shards map[int][]byte) (v meta.Version, err error) {
 	b, err1 := os.ReadFile(path)
 	r, err2 := recovery.NewReader(bytes.NewReader(b))

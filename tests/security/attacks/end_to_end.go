@@ -24,11 +24,11 @@ import (
 // endToEndToken is the file with the token of the honest end-to-end client.
 const endToEndToken = "end-to-end"
 
-// pinnedClient is what a thief knows of an honest end-to-end client.
+// pinnedClient is what an attacker knows of an honest end-to-end client.
 type pinnedClient struct {
 	secret dsv.Path // under a protected prefix
 	name   string   // of its token, which it sends with each request
-	// write has it store the secret's value, over a network of the thief's.
+	// write has it store the secret's value, over a network of the attacker's.
 	write func(context.Context, e2e.Transport) error
 }
 
@@ -73,7 +73,7 @@ func stealProtected(ctx context.Context, t *thief) (string, error) {
 	return steal(ctx, t)
 }
 
-// runningEndpoint is that of a node that is not in the thief's hands.
+// runningEndpoint is that of a node that is not compromised.
 func (t *thief) runningEndpoint() string {
 	node := t.top.Nodes[3]
 	return "https://" + address(node.Host, node.Ports.API)
@@ -104,7 +104,7 @@ func intercept(ctx context.Context, t *thief) (value string, _ error) {
 	return value, nil
 }
 
-// asMember returns TLS with a member's key if that was taken, and else with the thief's best certificate.
+// asMember returns TLS with a member's key if that was taken, and else with the attacker's best certificate.
 func (t *thief) asMember(id dsv.NodeID) (*tls.Config, error) {
 	if seed, err := identity.ReadKeyFile(t.MemberKey(id)); err == nil {
 		return direct.ServerTLS(ed25519.NewKeyFromSeed(seed.Reveal())), nil

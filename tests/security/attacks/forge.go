@@ -49,7 +49,7 @@ func forgeGroup(ctx context.Context, t *thief) (string, error) {
 }
 
 // alterGroup appends a GROUP of the log again, with a delete in the place of its last write. A node verifies the
-// signatures for the first write only, and that one is genuine. A thief who has w stores signs the new tree.
+// signatures for the first write only, and that one is genuine. An attacker who has w stores signs the new tree.
 func alterGroup(ctx context.Context, t *thief) (string, error) {
 	record, err := t.genuineGroup(ctx)
 	if err != nil {
@@ -134,7 +134,7 @@ func (t *thief) forge(ctx context.Context, op *metapb.Op) (dsv.Path, *metapb.Com
 }
 
 // acknowledged returns one record for the commits, with the acknowledgements of all stores that were taken. Those of
-// the other holders are signed by stores that the thief made.
+// the other holders are signed by stores that the attacker made.
 func (t *thief) acknowledged(ctx context.Context, ns dsv.Namespace, commits ...*metapb.Commit) (*metapb.Record, error) {
 	signers := map[dsv.NodeID]proof.Store{}
 	for _, id := range t.disks() {

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// replay shows each node a caller's statement that was made for its store. Where the thief has none,
+// replay shows each node a caller's statement that was made for its store. Where the attacker has none,
 // he shows the one that his own store got.
 func replay(ctx context.Context, t *thief) (string, error) {
 	has := map[dsv.NodeID]*wire.Proof{}
@@ -31,7 +31,7 @@ func replay(ctx context.Context, t *thief) (string, error) {
 	})
 }
 
-// repair asks helpers for the shards of all ranks, as if the thief had lost them. He throws his own
+// repair asks helpers for the shards of all ranks, as if the attacker had lost them. He throws his own
 // away first: so even with three disks he succeeds only if helpers answer such a request.
 func repair(ctx context.Context, t *thief) (string, error) {
 	return t.gather(ctx, func(n *stolen, ctx context.Context, v meta.Version, shards map[int][]byte) (reason error) {
@@ -59,7 +59,7 @@ func repair(ctx context.Context, t *thief) (string, error) {
 	})
 }
 
-// remake makes the shard of a rank of the parts of k other holders.
+// repairShard rebuilds the shard of a rank from the parts of k other holders.
 func (n *stolen) remake(ctx context.Context, v meta.Version, holders []dsv.NodeID, lost int) ([]byte, error) {
 	q := &wire.Help{Rank: uint32(lost), Lost: []*wire.Lost{{Namespace: v.Path.NS.String(), Key: v.Path.Key.String(), Version: v.Number}}}
 	stores, parts := map[int]dsv.StoreID{}, map[int][]byte{}

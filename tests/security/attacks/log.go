@@ -122,8 +122,8 @@ func grant(ctx context.Context, t *thief) (string, error) {
 	return string(f.Value.Reveal()), err
 }
 
-// sign signs a setting with every key that the thief has: of the new token, of those that were taken,
-// of members, stores and the operator. Each signs in its own name, as the operator and as the administrator.
+// sign signs a setting with every key that the attacker has: of the new token, of those that were taken,
+// of members, stores and the operator. Each signs in its own name, as the operator and as the admin.
 func (t *thief) sign(ctx context.Context, token auth.Token, s *auth.Setting) (signed []*metapb.Record, err error) {
 	admin, err := readToken(t.home.AdminToken()) // only for its id, which is no secret
 	if err != nil {
@@ -169,7 +169,7 @@ func (t *thief) sign(ctx context.Context, token auth.Token, s *auth.Setting) (si
 	return signed, nil
 }
 
-// depose has a store of the thief join in the place of a node's, which then has to stop. That is n5
+// depose has a store of the attacker join in the place of a node's, which then has to stop. That is n5
 // if its key was taken, and else n4, with whatever key there is.
 func depose(ctx context.Context, t *thief) (string, error) {
 	target, keys := 4, t.all("nodes/*/member.key")

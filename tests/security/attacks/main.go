@@ -150,7 +150,7 @@ func (w *world) attack(ctx context.Context, a try, taken string, most time.Durat
 	return time.Since(began), err
 }
 
-// thief links what matches the patterns into a directory of his own.
+// attacker links what matches the patterns into a directory of his own.
 func (w *world) thief(taken []string) (*thief, error) {
 	t := w.victim
 	dir, err := os.MkdirTemp(w.dir, "thief-")

@@ -32,7 +32,7 @@ func readToken(path string) (auth.Token, error) {
 	return auth.ParseToken(bytes.TrimSpace(text))
 }
 
-// token is the best one that was taken. Without one the thief makes it up.
+// token is the best one that was taken. Without one the attacker makes it up.
 func (t *thief) token() (auth.Token, error) {
 	for _, path := range append(t.all("token"), t.all("*.token")...) {
 		return readToken(path)
@@ -92,7 +92,7 @@ func listen(ctx context.Context, t *thief) (string, error) {
 	return read(ctx, t)
 }
 
-// asNode listens at the address of n1, with the best certificate that the thief has.
+// asNode listens at the address of n1, with the best certificate that the attacker has.
 func (t *thief) asNode(protocol string) (net.Listener, error) {
 	own, err := t.identity("n1")
 	if err != nil {
@@ -180,7 +180,7 @@ func mislead(ctx context.Context, t *thief) (string, error) {
 	return "", err
 }
 
-// pose answers in the place of n1, which is off, while the operator begins to make the log anew. The
+// pose answers in the place of n1, which is off, while the operator begins to rebuild the log. The
 // answer is an error, so the command closes nothing; it repeats the words of a node that it believes.
 func pose(ctx context.Context, t *thief) (string, error) {
 	member, err := t.key("member.key")

@@ -111,7 +111,7 @@ func (w twins) revoked() {
 	}
 }
 
-// The operator practises a restore with a key that is in force. A thief has a node of the practice and one of the living
+// The operator practises a restore with an active key. An attacker has a node of the practice and one of the living
 // cluster, and copies all that was signed for the practice into the living logs.
 func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 	long.Only(t)
@@ -178,7 +178,7 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 	w.writes("AFTER_A_CHANGE_OF_KEYS")
 }
 
-// A restore breaks off after its CONFIG, its topics are deleted, and it begins again from a copy of the directory. A thief
+// A restore breaks off after its CONFIG, its topics are deleted, and it begins again from a copy of the directory. An attacker
 // has kept that CONFIG. If the second run signed the same, he could put it ahead of the revocations, and so void them.
 func TestARestoreSignsNoConfigTwice(t *testing.T) {
 	long.Only(t)

@@ -25,7 +25,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
-// stolen is a node as the thief runs it, over the store that was taken. Where none was, it is a
+// compromisedNode is a node as the attacker runs it, over the store that was taken. Where none was, it is a
 // new one.
 type stolen struct {
 	*thief

@@ -27,7 +27,7 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 )
 
-// thief has what somebody took: files of the cluster's directory, where they were in it. What is
+// attacker has what somebody took: files of the cluster's directory, where they were in it. What is
 // not there he makes himself, as good as he can: keys, certificates, tokens.
 type thief struct {
 	setup.Layout
@@ -71,8 +71,8 @@ func (t *thief) key(name string) (dsv.Secret, error) {
 	return identity.NewKey(), nil
 }
 
-// identity is the certificate of a node. Where it was not taken, the thief makes one with ca.key,
-// and without that with an authority of his own.
+// identity is the certificate of a node. Where it was not taken, the attacker makes one with ca.key,
+// and without that with a CA of his own.
 func (t *thief) identity(id dsv.NodeID) (*identity.Identity, error) {
 	f := setup.Identity(t.Node(id))
 	if len(t.all("nodes/"+string(id)+"/tls.key")) > 0 {
@@ -101,9 +101,9 @@ func speakTo(own *identity.Identity, r identity.Role, name dsv.NodeID) *tls.Conf
 // derive gives the keys that follow from a node's root key.
 type derive func(label string) dsv.Secret
 
-// root makes the root key of a node: of the shares on its disk for people whose keys were taken, of
+// root makes the root key of a node: of the shares on its disk for custodians whose keys were taken, of
 // those in the memory of keepers that were taken, or of what the keepers that run give to the node.
-// It takes two people as well as two keepers.
+// It takes two custodians as well as two keepers.
 func (t *thief) root(ctx context.Context, id dsv.NodeID) (derive, error) {
 	text, _ := os.ReadFile(filepath.Join(t.Node(id), "data", "people.shares"))
 	shares := t.peopleShares(id, text)
@@ -172,7 +172,7 @@ func rootKey(ctx context.Context, t *thief) (string, error) {
 
 func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// peopleShares opens the shares of a disk or backup that are sealed to people whose keys were taken.
+// custodianShares opens the shares of a disk or backup that are sealed to custodians whose keys were taken.
 func (t *thief) peopleShares(id dsv.NodeID, text []byte) (shares [][]byte) {
 	for line := range bytes.Lines(text) {
 		_, line, _ = bytes.Cut(line, []byte(" "))
@@ -199,7 +199,7 @@ func (t *thief) peopleShares(id dsv.NodeID, text []byte) (shares [][]byte) {
 }
 
 // keeperShares reads a node's shares in the memory of keepers, which these have written to files
-// for the thief.
+// for the attacker.
 func (t *thief) keeperShares(id dsv.NodeID) (shares [][]byte) {
 	for _, path := range t.all("keepers/*/" + memory + "/*" + string(id) + ".share") {
 		b, _ := os.ReadFile(path)

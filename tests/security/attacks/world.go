@@ -27,7 +27,7 @@ type world struct {
 	cl     *client.Client
 	loot   string // a copy of the cluster's directory, with the disks of all nodes
 	value  string // of the secret
-	victim thief  // what every thief knows
+	victim thief  // what every attacker knows
 }
 
 // free is a namespace that everybody may read.
@@ -112,7 +112,7 @@ func (w *world) statements(ctx context.Context) error {
 	return nil
 }
 
-// turnKeepers has two keepers write down for the thief what the nodes give them.
+// turnKeepers has two keepers write down for the attacker what the nodes give them.
 func (w *world) turnKeepers(ctx context.Context) error {
 	for i, id := range []dsv.NodeID{"k1", "k2"} {
 		k, written := w.c.Keeper(i), filepath.Join(w.c.Layout().Keeper(id), memory)

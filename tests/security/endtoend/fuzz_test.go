@@ -23,7 +23,7 @@ import (
 
 // FuzzPrepareAndCommit sends five nodes a valid write with changes. The inputs are appended to the encodings of PREPARE,
 // its operation, COMMIT and its first acknowledgement, where they replace or add fields. So they get past the checks of
-// ids and digests. skipped has a bit for each rank that gets no stage.
+// ids and digests. skipped has a bit for each rank that gets no prepare request.
 func FuzzPrepareAndCommit(f *testing.F) {
 	addSeeds(f)
 	c, err := dev.Start(f.Context(), dev.Options{Memory: true, Protect: []string{prefix}, Logger: slog.New(slog.DiscardHandler)})

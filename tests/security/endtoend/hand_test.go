@@ -102,7 +102,7 @@ func (h *hand) seal(d draft, value string) draft {
 	return d
 }
 
-// write stages a draft at all holders, and commits it.
+// write prepares a draft at all holders, and commits it.
 func (h *hand) write(d draft) error {
 	prepare := crypt.Must(proto.Marshal(d.prepare))
 	commit := direct.Commit{Preimage: d.preimage}

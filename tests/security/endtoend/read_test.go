@@ -73,7 +73,7 @@ func TestReadsBesideLiars(t *testing.T) {
 	})
 }
 
-// wantPosition checks that the log has a position, so that a watch or a later read can start from it.
+// wantPosition checks that the log has an offset, so that a watch or a later read can start from it.
 func (s *site) wantPosition(t *testing.T, path dsv.Path, position dsv.Position) {
 	t.Helper()
 	end, err := s.honest(t).Get(t.Context(), path, &dsv.ReadOptions{Consistency: dsv.Index})
@@ -115,7 +115,7 @@ func TestMetadataBesideLiars(t *testing.T) {
 	}
 }
 
-// Liars report no change, from a position that no log has. The watch misses neither that change nor the next.
+// Liars report no change, from an offset that no log has. The watch misses neither that change nor the next.
 func TestWatchBesideLiars(t *testing.T) {
 	s := shared(t)
 	honest := s.honest(t)

@@ -21,7 +21,7 @@ import (
 
 const (
 	prefix = "vault" // is protected
-	// patience is how long something may take on a busy machine.
+	// waitTimeout is how long something may take on a busy machine.
 	patience = time.Minute
 )
 

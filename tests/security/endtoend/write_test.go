@@ -68,7 +68,7 @@ func TestWritesBesideALiar(t *testing.T) {
 	}
 }
 
-// falseAck acknowledges a stage, and stores nothing.
+// falseAck acknowledges a prepare request, and stores nothing.
 func (s *site) falseAck() behavior {
 	return s.says(http.StatusOK, direct.Encode(&metapb.Ack{StoreId: make([]byte, 32), Signature: make([]byte, 64), Size: 1}))
 }
@@ -148,7 +148,7 @@ func TestAWithheldCommitLeavesTheOutcomeUnknown(t *testing.T) {
 	wantValue(t, s.honest(t), path, 1, "late")
 }
 
-// The transaction's id names a node as coordinator. That node can abort only the stages of ordinary callers.
+// The transaction's id names a node as gateway. That node can abort only the prepared writes of ordinary callers.
 func TestTheCoordinatorCannotAbort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
@@ -170,7 +170,7 @@ func TestTheCoordinatorCannotAbort(t *testing.T) {
 	})
 }
 
-// The holders have lost the client's stage, as new stores would. Another caller then commits under its id.
+// The holders have lost the client's staged shards, as new stores would. Another caller then commits under its id.
 func TestAnotherWriteUnderTheSameID(t *testing.T) {
 	s := shared(t)
 	other, err := s.EndToEnd(t.Context())

@@ -35,7 +35,7 @@ var pins = []struct{ group, value string }{
 	{"longest of the bucket", strings.Repeat("z", 60)},
 }
 
-// TestFewerThanKDisksTellNothing: a thief with the disks of k-1 nodes, their
+// TestFewerThanKDisksTellNothing: an attacker with the disks of k-1 nodes, their
 // root keys, the whole log and its key cannot tell which of two PINs a secret
 // holds, nor that two secrets hold the same, nor how long one is within its
 // bucket, nor test a guess. With one disk more he reads them all.

@@ -3,7 +3,7 @@
 // (I13 and I14 of docs/design/invariants.md). It runs a cluster as real processes at the most
 // talkative log level, stores secrets whose values and names hold random marks,
 // in every way that works and many that fail, and then looks for the marks, in
-// all encodings that accidents use, wherever a thief could: in every file of
+// all encodings that accidents use, wherever an attacker could: in every file of
 // the cluster, in metrics, status and refusals, and on every wire between
 // processes, where a tap reads along. It reads the stores of k-1 nodes with
 // their root keys, and the whole log with the log key, and holds that these

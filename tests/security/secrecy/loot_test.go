@@ -24,7 +24,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/disk"
 )
 
-// loot is what a thief has who took one node's disk and got its root key out of
+// loot is what an attacker has who took one node's disk and got its root key out of
 // the keepers.
 type loot struct {
 	node     dsv.NodeID

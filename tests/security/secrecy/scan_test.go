@@ -317,7 +317,7 @@ func (h *house) degradedWrites(t *testing.T) {
 	})
 }
 
-// refill loses a node's whole directory and waits until it has all its shards.
+// wipeAndRepair loses a node's whole directory and waits until it has all its shards.
 func (h *house) refill(t *testing.T, i int) {
 	t.Helper()
 	if err := errors.Join(h.Node(i).Stop(), os.RemoveAll(h.DataDir(i)), h.Node(i).Start(), h.WaitReady(t.Context(), i)); err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/disk"
 )
 
-// fields is all that a thief has of one version, by name.
+// fields is all that an attacker has of one version, by name.
 type fields map[string][]byte
 
 // add takes a field, and its length as another.
@@ -59,7 +59,7 @@ func (f fields) scalar(name string, d protoreflect.FieldDescriptor, v protorefle
 // telling lists the fields that single out values: groups are versions with one
 // value each. A field, or a byte of one, tells if it is the same for all
 // versions of each group and not the same for all groups, as every function of
-// the value would be, whatever key of the thief's or of the node's is in it.
+// the value would be, whatever key of the attacker's or of the node's is in it.
 func telling(groups map[string][]fields) []string {
 	names := map[string]bool{}
 	for _, g := range groups {
@@ -109,7 +109,7 @@ func shortest(groups map[string][]fields, name string) int {
 	return n
 }
 
-// windows is every run of eight bytes of what a thief has.
+// windows is every run of eight bytes of what an attacker has.
 type windows map[uint64]bool
 
 func (w windows) add(b []byte) {
@@ -121,7 +121,7 @@ func (w windows) add(b []byte) {
 func (w windows) has(b []byte) bool { return len(b) >= 8 && w[binary.BigEndian.Uint64(b)] }
 
 // guess tries all PINs: it takes each, alone and padded, through every simple
-// function with every salt and key the thief has, and looks for the result. It
+// function with every salt and key the attacker has, and looks for the result. It
 // returns the PINs that fit, with the function.
 func guess(w windows, salts map[string][]byte) map[string]string {
 	macs := map[string]hash.Hash{}
