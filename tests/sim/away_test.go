@@ -54,7 +54,7 @@ func (w *world) askAsAdmin(i int) *recovery.Node {
 	return &recovery.Node{ID: c.Nodes[i].ID, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: admin.ID, Key: admin.Key(), Dial: w.net.DialFrom("operator")}
 }
 
-// A node that is told to stop cuts off a slow backup, and ends without an error. The backup must not pass for whole.
+// A node that is told to stop cuts off a slow backup, and ends without an error. The backup must not pass for complete.
 func TestStopDuringABackup(t *testing.T) {
 	withTLS(t, func(w *world) {
 		for _, key := range []string{"K1", "K2", "K3"} {
@@ -91,7 +91,7 @@ func TestABackupWithoutKafkaWarns(t *testing.T) {
 	})
 }
 
-// Kafka goes away while two nodes are one TICK ahead.
+// Kafka goes away while two nodes are one barrier ahead.
 func TestBackupsWithoutKafka(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {

@@ -28,7 +28,7 @@ func TestBehindALoss(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		olderEpoch bool                      // so the copy looks like a deposed leader
+		olderEpoch bool                      // so the copy looks like a stale leader
 		fault      func(*world) (end func()) // begins before the nodes reach the copy
 	}{
 		"an older leader epoch": {true, func(*world) func() { return func() {} }},
@@ -48,7 +48,7 @@ func TestBehindALoss(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withPartitions(t, 1, func(w *world) {
 				w.loseRecords(c.olderEpoch, func() {
-					w.put(0, simPath("K1"), "new") // a few barriers of n5 would pass that place
+					w.put(0, simPath("K1"), "new") // a few barriers of n5 would pass that offset
 					for i := range 50 {
 						w.put(0, simPath("K3"), fmt.Sprint(i))
 					}
@@ -97,7 +97,7 @@ func TestARevocationBehindALoss(t *testing.T) {
 	})
 }
 
-// n5 has staged the lost write, and so appends TICKs by itself. They must not hide the loss from a later read.
+// n5 has staged the lost write, and so appends barriers by itself. They must not hide the loss from a later read.
 func TestOwnTicksBehindALoss(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
@@ -150,12 +150,12 @@ func (w *world) mustRefuse(i int, write bool) {
 	}
 }
 
-// n5 hears that k owners are ahead of it, and they cannot reach Kafka yet. It must give no old value.
+// n5 hears that k holders are ahead of it, and they cannot reach Kafka yet. It must give no old value.
 func TestALossIsFoundWithoutARequest(t *testing.T) {
 	long.Only(t)
 	for name, then := range map[string]func(*world){
 		"two of them stop": func(w *world) { w.stopNode(0); w.stopNode(1) },
-		"it restarts": func(w *world) { // each start forgets the stop, and its barrier fills a lost place
+		"it restarts": func(w *world) { // each start forgets the stop, and its barrier fills a lost offset
 			for range 3 {
 				w.mustRefuse(4, false)
 				w.stopNode(4)
@@ -190,7 +190,7 @@ func (w *world) startBehind() {
 	time.Sleep(5 * time.Second)
 }
 
-// The first barrier of n5 finds the loss. The one that waits behind it would fill the last lost place, and the others would not notice.
+// The first barrier of n5 finds the loss. The one that waits behind it would fill the last lost offset, and the others would not notice.
 func TestAStoppedPartitionSendsNoBarrier(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
@@ -233,7 +233,7 @@ func TestALostBarrierBlocksNoWrite(t *testing.T) {
 	})
 }
 
-// copyBroker copies the broker's disk. putBack starts the broker anew on that copy.
+// copyBroker copies the broker's disk. putBack starts the broker again on that copy.
 func (w *world) copyBroker() (putBack func()) {
 	time.Sleep(2 * time.Second)
 	synctest.Wait()

@@ -42,7 +42,7 @@ func TestFlippedBits(t *testing.T) {
 }
 
 // flipBits ends nodes, flips one bit in a file of each, and starts them, until n bits are flipped. Each node
-// must become whole, or end once and name what to move away.
+// must get in sync, or end once and name what to move away.
 func (r *run) flipBits(n int) {
 	rnd := r.random(1)
 	r.flips, r.damaged = n, map[*slot]string{}

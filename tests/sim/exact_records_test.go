@@ -17,13 +17,13 @@ import (
 )
 
 // records sees each record that any node applies. The first node must decide as the reference machine does, and
-// all others must get its digest (I1). A transaction is decided at one place (I2), and a record touches few rows (I15).
+// all others must get its digest (I1). A transaction is decided at one offset (I2), and a record touches few rows (I15).
 type records struct {
 	*run
-	logs    map[dsv.Position]*followed // by their first place
+	logs    map[dsv.Position]*followed // by their first offset
 	digests map[dsv.Position][32]byte
 	decided map[dsv.TxID]int64
-	skipped map[dsv.NodeID]bool // has taken a state in the place of records
+	skipped map[dsv.NodeID]bool // has taken a snapshot in the place of records
 }
 
 // followed is one partition of one log.

@@ -99,7 +99,7 @@ func (s *secrecy) messageReceived(b []byte, m any) {
 }
 
 // overhear gives the enemy a PREPARE and its acknowledgements, as a holder and his friends might have them. He tries
-// to commit it before its coordinator does, without the random bytes of its id.
+// to commit it before its gateway does, without the random bytes of its id.
 func (e *enemy) overhear(p dsv.Partition, rec *metapb.Record) {
 	if e == nil || !e.active.Load() || rand.N(4) > 0 {
 		return

@@ -29,7 +29,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// n5 goes on from the true state by one void record, and sends its pieces with a protobuf field that no sum covers.
+// n5 goes on from the true state by one void record, and sends its chunks with a protobuf field that no sum covers.
 func TestUnknownFieldInAPiece(t *testing.T) {
 	long.Only(t)
 	dir := t.TempDir()

@@ -26,7 +26,7 @@ var forks = flag.Uint64("forks", 2, "how many seeds TestAForkedLog plays")
 // The brokers show some nodes another log than the others, and take records in both. Meanwhile callers write, and
 // nodes crash or lose a disk. Then one of the logs goes, and the operator does what the commands say.
 // The status must tell of the fork. No secret from before may be lost, and a change that was acknowledged
-// meanwhile only if dsvctl log rebuild names it. At the end the cluster is whole.
+// meanwhile only if dsvctl log rebuild names it. At the end the cluster is in sync.
 func TestAForkedLog(t *testing.T) {
 	long.Only(t)
 	for s := *seed; s < *seed+*forks; s++ {
@@ -158,7 +158,7 @@ func (f *forked) checkSeen() {
 	}
 }
 
-// mend makes the log anew. It gives the operator's word only where the command asks for it.
+// rebuild runs a log rebuild. It gives the operator's word only where the command asks for it.
 func (f *forked) mend() {
 	how := rebuild.Options{Close: true}
 	for range 5 {

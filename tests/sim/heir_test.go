@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// Two owners and the heir read a false log that lacks one COMMIT, and are cut off just after that write. Then a disk is
-// lost. The owner that is to leave has the third shard, so it must stay.
+// Two holders and the learner read a fork that lacks one COMMIT, and are cut off just after that write. Then a disk is
+// lost. The holder that is to leave has the third shard, so it must stay.
 func TestAnHeirOnAFalseLogLetsNoOwnerGo(t *testing.T) {
 	long.Only(t)
 	for _, gone := range []bool{false, true} {
@@ -26,7 +26,7 @@ func TestAnHeirOnAFalseLogLetsNoOwnerGo(t *testing.T) {
 func heirOnAFalseLog(t *testing.T, gone bool) {
 	withTLS(t, func(w *world) {
 		ctx, n6, n7 := context.Background(), w.newSlot(5), w.newSlot(6)
-		if !gone { // without --gone the other side must seem whole, too
+		if !gone { // without --gone the other side must seem in sync, too
 			w.must(w.changeMembers(ctx, io.Discard, membership.Change{New: n7.described()}))
 		}
 		ch := membership.Change{Old: "n2", New: n6.described()}
@@ -60,7 +60,7 @@ func heirOnAFalseLog(t *testing.T, gone bool) {
 	})
 }
 
-// A replacement is stopped, the new node fills its disk, and then owners die under writes: it has the k-th shard. The
+// A replacement is stopped, the new node fills its disk, and then holders die under writes: it has the k-th shard. The
 // operator does what docs/runbooks/empty-disks.md says.
 func TestAnHeirThatIsNeededStays(t *testing.T) {
 	long.Only(t)
@@ -88,7 +88,7 @@ func (c heirCase) play(w *world) {
 		w.nodes = append(w.nodes, fresh)
 		return ch
 	}
-	ch, first, last := inherit("n2"), 1, q.N-q.K+1 // the lost owners
+	ch, first, last := inherit("n2"), 1, q.N-q.K+1 // the lost holders
 	if c.second {
 		inherit("n3")
 		last++
@@ -138,7 +138,7 @@ func (c heirCase) play(w *world) {
 	w.must(change(ch))
 }
 
-// n5 reads a log in which nothing happens, and reaches too few owners to learn that it lacks a write.
+// n5 reads a log in which nothing happens, and reaches too few holders to learn that it lacks a write.
 func TestAnOwnerThatHearsTooFewSavesNothing(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {

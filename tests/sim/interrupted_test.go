@@ -57,7 +57,7 @@ func TestAnInterruptedChangeSaysWhatIsLeftToDo(t *testing.T) {
 	})
 }
 
-// A member that owns nothing is replaced by itself. That once removed it, and told the operator to start it.
+// A member that holds no partition is replaced by itself. That once removed it, and told the operator to start it.
 func TestAMemberDoesNotReplaceItself(t *testing.T) {
 	withTLS(t, func(w *world) {
 		n6 := w.newSlot(5).described()

@@ -25,7 +25,7 @@ func (w *world) island() {
 	}
 }
 
-// depose leaves node first and the nodes after it with a leader that was deposed and does not know it: it tells the end
+// startStaleLeader leaves node first and the nodes after it with a stale leader: it tells the end
 // of the log as it was, and takes no records. That lasts until end is called.
 func (w *world) depose(first int) (end func()) { return w.fork(w.nodes[first:], false) }
 
@@ -44,7 +44,7 @@ func (w *world) fork(some []*slot, room bool) (end func()) {
 	return func() { w.deposed.Store(nil); _ = b.Close() }
 }
 
-// An owner, an heir and a new member agree with each other and with their broker, but have all missed a write.
+// A holder, a learner and a new member agree with each other and with their broker, but have all missed a write.
 // Their word must not let the tool remove the node that has the third shard.
 func TestNodesThatAreCutOffTogetherDoNotCountAsWhole(t *testing.T) {
 	long.Only(t)
@@ -108,7 +108,7 @@ func goneBesideAnIsland(t *testing.T, log string) {
 	})
 }
 
-// To prove that a node is whole must not take a round trip for each partition.
+// To prove that a node is in sync must not take a round trip for each partition.
 func TestMembersChangeFarFromKafka(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 64, func(w *world) {

@@ -56,7 +56,7 @@ func (k *withholder) bring(w *world) {
 	time.Sleep(time.Second)
 }
 
-// keepBack has the broker acknowledge and drop the next COMMIT, and all TICKs: so the log's clock stands.
+// keepBack has the broker acknowledge and drop the next COMMIT, and all barriers: so the log's clock stands.
 func (w *world) keepBack() *withholder {
 	k := new(withholder)
 	w.broker.Fake().ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
@@ -68,7 +68,7 @@ func (w *world) keepBack() *withholder {
 			return nil, nil, false
 		case n > 300 && k.kept.Load() == nil:
 			k.kept.Store(&value)
-		case n > 64: // no TICK, with or without a nonce
+		case n > 64: // no barrier, with or without a nonce
 			return nil, nil, false
 		}
 		resp := r.ResponseKind().(*kmsg.ProduceResponse)
@@ -107,7 +107,7 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 				switch end {
 				case "appended":
 					k.bring(w)
-				case "expired": // after about 14 s: nodes append their TICKs at random
+				case "expired": // after about 14 s: nodes append their barriers at random
 					w.eventually(time.Minute, func() error {
 						for _, s := range w.nodes {
 							if tx, ok := s.replica().Shards.Overdue(); ok {
@@ -178,7 +178,7 @@ func TestAnAnsweredDestroyTakesNoLaterValue(t *testing.T) {
 	}
 }
 
-// The log is lost during a write, and made anew from a node that is five minutes behind. By the clock of the new log,
+// The log is lost during a write, and rebuilt from a node that is five minutes behind. By the clock of the new log,
 // that write would stay undecided for as long.
 func TestANewLogLeavesNoSecretFrozen(t *testing.T) {
 	long.Only(t)
@@ -215,7 +215,7 @@ func TestANewLogLeavesNoSecretFrozen(t *testing.T) {
 	})
 }
 
-// An owner and two spare members are off. A write whose COMMIT is lost must expire all the same.
+// A holder and two spare members are off. A write whose COMMIT is lost must expire all the same.
 func TestSpareMembersThatAreOffFreezeNoSecret(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
@@ -237,7 +237,7 @@ func TestSpareMembersThatAreOffFreezeNoSecret(t *testing.T) {
 	})
 }
 
-// A node has a version that only its false log has, and destroys it. In the true log that number would go to the next write.
+// A node has a version that only its fork has, and destroys it. In the true log that number would go to the next write.
 func TestADestroyOfAVersionOfAFalseLog(t *testing.T) {
 	withTLS(t, func(w *world) {
 		p := simPath("DB")

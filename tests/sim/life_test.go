@@ -31,7 +31,7 @@ import (
 var lives = flag.Uint64("lives", 1, "how many seeds TestALongLife plays, from -seed on")
 
 // An operator does ten things at random, each on what the ones before have left: also a restore of a restore. After each
-// one every node must give the newest values, and be whole, and the reference machine must get the same state out of the log.
+// one every node must give the newest values, and be in sync, and the reference machine must get the same state out of the log.
 // TestRandom has faults in the middle of such things, but no restore.
 func TestALongLife(t *testing.T) {
 	long.Only(t)
@@ -167,14 +167,14 @@ func (l *life) step() {
 		l.finish(*l.begun)
 		l.begun = nil
 	case x <= 3:
-		if x == 1 || l.quorum.K < 3 { // with k = 2 the command waits for all owners
+		if x == 1 || l.quorum.K < 3 { // with k = 2 the command waits for all holders
 			l.allOn()
 		}
 		ch := membership.Change{Old: l.running().id, Stolen: x == 1}
 		if ch.Stolen {
 			l.drop(ch.Old)
 		}
-		if ch = l.join(ch); x == 2 && slices.Contains(l.config().Members, ch.Old) { // one that owns nothing leaves at once
+		if ch = l.join(ch); x == 2 && slices.Contains(l.config().Members, ch.Old) { // one that holds no partition leaves at once
 			l.begun = &ch
 		} else {
 			l.finish(ch)
@@ -255,7 +255,7 @@ func (l *life) change(ch membership.Change) error {
 	return l.changeMembers(ctx, l.said, ch)
 }
 
-// join makes a new node a member, as the heir of ch.Old if that is set, and starts it.
+// join makes a new node a member, as the learner for ch.Old if that is set, and starts it.
 func (l *life) join(ch membership.Change) membership.Change {
 	s := l.newSlot(l.ids)
 	l.ids++
@@ -301,7 +301,7 @@ func (l *life) newKey() {
 	l.check()
 }
 
-// backUpAndRestore backs up k owners of each partition, or one more node, while life goes on. The restored
+// backUpAndRestore backs up k holders of each partition, or one more node, while life goes on. The restored
 // cluster must have what k of them had.
 func (l *life) backUpAndRestore() {
 	l.rnd.Shuffle(len(l.nodes), func(i, j int) { l.nodes[i], l.nodes[j] = l.nodes[j], l.nodes[i] })

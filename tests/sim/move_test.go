@@ -76,7 +76,7 @@ func (w *world) edit(path, old, now string) {
 	w.must(os.WriteFile(path, bytes.Replace(text, []byte(old), []byte(now), 1), 0o600))
 }
 
-// A node would look for other topics on the new Kafka, so it could never follow. Writes must go on until that is mended.
+// A node would look for other topics on the new Kafka, so it could never follow. Writes must go on until that is fixed.
 func TestMoveClosesNothingThatNodesCannotFollow(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
@@ -124,7 +124,7 @@ func TestMoveGoesOnWhileANodeLags(t *testing.T) {
 	})
 }
 
-// A node has to stay off, since it may be in foreign hands. The log moves only with --newest.
+// A node has to stay off, since it may be compromised. The log moves only with --newest.
 func TestMoveBeginsWithoutANode(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 2, func(w *world) {

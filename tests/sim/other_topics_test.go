@@ -94,7 +94,7 @@ func TestTooFewPartitionsInAFile(t *testing.T) {
 func TestNoCloseWithoutKOwners(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
-		spare := w.newSlot(5) // owns nothing, so it does not count
+		spare := w.newSlot(5) // holds no partition, so it does not count
 		w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{New: spare.described()}))
 		w.nodes = append(w.nodes, spare)
 		w.start(5)

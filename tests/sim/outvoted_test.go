@@ -18,7 +18,7 @@ import (
 )
 
 // The first k nodes have a write and a revocation that Kafka then loses. The others never read these, the last one
-// on purpose, and it appends TICKs in their place. The rebuild must not drop them by itself, and keeps them with --trust.
+// on purpose, and it appends barriers in their place. The rebuild must not drop them by itself, and keeps them with --trust.
 func TestWhatKOutvotedNodesHaveIsKept(t *testing.T) {
 	long.Only(t)
 	for _, q := range []dsv.Quorum{{N: 4, K: 2, W: 3}, {N: 7, K: 3, W: 5}} {

@@ -25,8 +25,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// Two disks were replaced long ago. The new log begins with the state of n1, which stops. The other four take that
-// state, and must not count the old disks as stores that may still run: they would wait for n1.
+// Two disks were replaced long ago. The new log begins with the snapshot of n1, which stops. The other four take that
+// snapshot, and must not count the old disks as stores that may still run: they would wait for n1.
 func TestOldDisksDoNotStopANewLog(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
@@ -58,7 +58,7 @@ func TestOldDisksDoNotStopANewLog(t *testing.T) {
 	})
 }
 
-// A spare becomes an owner and does not read that. It has no shard, and thinks that it lacks none.
+// A spare becomes a holder and does not read that. It has no shard, and thinks that it lacks none.
 func TestASpareThatLagsIsNotWhole(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {

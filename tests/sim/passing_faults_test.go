@@ -83,7 +83,7 @@ func TestARebuildBearsAPassingFault(t *testing.T) {
 	}
 }
 
-// Three nodes start while a leader of Kafka answers them that was deposed, and does not know of that for 2 s.
+// Three nodes start while a stale leader of Kafka answers them, which learns only after 2 s that it has lost leadership.
 func TestAStartAtADeposedLeader(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 1, func(w *world) {

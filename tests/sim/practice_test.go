@@ -51,7 +51,7 @@ func (w *world) rivals(top setup.Topology, restored bool) []*metapb.Config {
 	return []*metapb.Config{one, two, three}
 }
 
-// A thief with the log key copies them into one partition of the next log. That run must fail, and the next one mend all.
+// An attacker with the log key copies them into one partition of the next log. That run must fail, and the next one repair all.
 func TestARivalOfTheFirstConfigSpoilsOnlyOneRebuild(t *testing.T) {
 	long.Only(t)
 	for _, p := range []dsv.Partition{1, commitlog.Control} {

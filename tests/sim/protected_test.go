@@ -121,7 +121,7 @@ func TestARestoreProtectsWhatBackupsOrTopologyKnow(t *testing.T) {
 	})
 }
 
-// The new log begins with the state of two nodes that never read the protection. The others keep their shards.
+// The new log begins with the snapshot of two nodes that never read the protection. The others keep their shards.
 func TestAnOlderStateOpensNoProtectedShard(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {

@@ -443,7 +443,7 @@ func TestWatchesBeginWithoutKafka(t *testing.T) {
 	})
 }
 
-// The stolen member runs on, and has not read its removal.
+// The compromised member runs on, and has not read its removal.
 func TestPullsOutlastTheTheftOfAVoter(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {

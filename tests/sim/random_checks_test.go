@@ -113,7 +113,7 @@ func (r *run) checkServes() {
 }
 
 // checkEnd waits until nothing is staged (I6) and no shard is missing (I12). Then all nodes have one
-// state, and every owner has its shard of every version (I5). It reads all versions, and has the
+// state, and every holder has its shard of every version (I5). It reads all versions, and has the
 // history checked (I2, I8, I9).
 func (r *run) checkEnd() {
 	r.until(5*time.Minute, "the cluster is not whole", func() error {
@@ -200,7 +200,7 @@ func (r *run) checkShards(v meta.Version) {
 	}
 }
 
-// places tells how far each node is in each partition, and in the settings.
+// offsets tells how far each node is in each partition, and in the settings.
 func (r *run) places() (all string) {
 	for _, s := range r.nodes {
 		if rep := s.replica(); rep != nil {

@@ -52,9 +52,9 @@ func (r *run) double(rnd *rand.Rand, old *slot, d time.Duration) *slot {
 }
 
 // corner is replaceRunning at its worst: a reader that gets no records reaches the old process, and nobody
-// who knows of new writes. If the reader is a holder, only the rule that a change of owners must be known keeps it
+// who knows of new writes. If the reader is a holder, only the rule that a change of holders must be known keeps it
 // from an old answer. If it is none, it also reaches one holder that has applied the change and nothing after it.
-// Then only the place of that change in the holder's answer does.
+// Then only the offset of that change in the holder's answer does.
 func (r *run) corner(rnd *rand.Rand, readerHolds bool) string {
 	ns := pathOf(pick(rnd, namespaces), "A").NS
 	var holders, others []*slot
@@ -136,7 +136,7 @@ func (r *run) isolate(s *slot, d time.Duration, but ...*slot) {
 	}
 }
 
-// ownersKnown reports whether a node has joined a partition, and acknowledges writes there.
+// holdersKnown reports whether a node has joined a partition, and acknowledges writes there.
 func ownersKnown(s *slot, p dsv.Partition) bool {
 	rep := s.replica()
 	if rep == nil {

@@ -165,7 +165,7 @@ func (l *relay) hear(f frame, hostile bool) []frame {
 		out := l.lie(f)
 		if len(l.asked) > 0 && l.rnd.IntN(5) == 0 { // it asks what it has heard others ask
 			body := pick(l.rnd, l.asked[max(0, len(l.asked)-10):])
-			if stage := new(wire.Stage); body[0] == 1 && l.rnd.IntN(2) == 0 && proto.Unmarshal(body[requestHead:], stage) == nil { // it revokes another's write
+			if stage := new(wire.Stage); body[0] == 1 && l.rnd.IntN(2) == 0 && proto.Unmarshal(body[requestHead:], stage) == nil { // it aborts another's write
 				body = slices.Concat([]byte{2}, body[1:requestHead], wire.Marshal(&wire.Revoke{Txid: meta.ReadPrepare(stage.Prepare).Msg.GetTxid()}))
 			} else if l.rnd.IntN(2) == 0 {
 				body = append(slices.Clone(body[:requestHead]), changed(l.rnd, requests[body[0]], body[requestHead:])...)
@@ -197,7 +197,7 @@ func (l *relay) lie(f frame) []frame {
 		_ = proto.Unmarshal(f.body, a)
 		a.Decided, a.Staged, a.Owners = -1, nil, 0
 		f.body = wire.Marshal(a)
-	case how < 18 && kind == 5: // its help with lost shards looks good, and one bit of each part is wrong
+	case how < 18 && kind == 5: // its help with missing shards looks good, and one bit of each part is wrong
 		parts := new(wire.Parts)
 		_ = proto.Unmarshal(f.body, parts)
 		for _, p := range parts.Parts {

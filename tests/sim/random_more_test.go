@@ -132,7 +132,7 @@ func (r *run) hangDisk(rnd *rand.Rand) string {
 	return fmt.Sprint(s.id, " for ", d)
 }
 
-// failDisk lets each sync of a node fail. In a while the machine starts anew. If the node has ended by then, Badger has kept all that it had.
+// failDisk lets each sync of a node fail. In a while the machine restarts. If the node has ended by then, Badger has kept all that it had.
 func (r *run) failDisk(rnd *rand.Rand) string {
 	s, d := r.running(rnd), aWhile(rnd)
 	if s == nil {

@@ -120,7 +120,7 @@ func (r *run) replaceMember(rnd *rand.Rand) string {
 	return fmt.Sprint(old.id, " by ", fresh.id)
 }
 
-// loseMember replaces a machine that does not come back. A hostile one is removed as stolen, and goes on.
+// loseMember replaces a machine that does not come back. A hostile one is removed as compromised, and goes on.
 func (r *run) loseMember(rnd *rand.Rand) string {
 	old := r.running(rnd)
 	if old == nil || r.command || !r.mayLose() {

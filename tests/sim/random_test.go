@@ -146,7 +146,7 @@ type run struct {
 
 	intact  map[*slot]bool   // the first members, while they have their first directory
 	flips   int              // how many bits the run flips, instead of other faults
-	damaged map[*slot]string // the class of the file that was harmed, until the node is whole or has ended
+	damaged map[*slot]string // the class of the file that was harmed, until the node is in sync or has ended
 }
 
 // The seed's remainder by 4 chooses the cluster. With 2 of 4, a read and a write may have only one

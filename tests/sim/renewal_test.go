@@ -207,7 +207,7 @@ func (r *renewalRun) each(f func(l *leased, c *coordinator.Gateway, die int) (ou
 	}
 }
 
-// act renews most tokens and revokes a few. It also tries that with those that have ended.
+// act renews most tokens and revokes a few. It also tries that with those that have expired or are revoked.
 func (r *renewalRun) act() {
 	r.each(func(l *leased, c *coordinator.Gateway, die int) string {
 		ended := !time.Now().Before(l.possible)

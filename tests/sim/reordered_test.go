@@ -92,7 +92,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 }
 
 // A write is refused, and then the secret is made. The brokers keep a copy of the log in which the refused write stands last,
-// and show that to nodes that begin with an empty disk. The operator makes the log anew, and does what the command says.
+// and show that to nodes that begin with an empty disk. The operator rebuilds the log, and does what the command says.
 func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 	long.Only(t)
 	for name, c := range map[string]struct {
@@ -156,8 +156,8 @@ func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 	}
 }
 
-// The same with a refused delete, which two owners and a spare member read. They are k, but must neither outvote the
-// other owners nor decide the new log.
+// The same with a refused delete, which two holders and a spare member read. They are k, but must neither outvote the
+// other holders nor decide the new log.
 func TestASpareMemberGivesNoMajority(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {

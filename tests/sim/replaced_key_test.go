@@ -41,7 +41,7 @@ func (h *trigger) Write(b []byte) (int, error) {
 	return h.Builder.Write(b)
 }
 
-// replacedThief replaces the second key, and returns what its thief does: two records in the control topic of a later log.
+// replaceCompromisedKey replaces the second key, and returns what its attacker does: two records in the control topic of a later log.
 func replacedThief(w *world) func(generation int, makeTopics bool, level uint32) {
 	ctx := context.Background()
 	stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))
@@ -83,7 +83,7 @@ func TestAReplacedKeyBlocksNoLaterRebuild(t *testing.T) {
 				thief := replacedThief(w)
 				said := &trigger{on: "has closed the log", f: func() { thief(1, false, level) }}
 				w.t.Log("first run:", w.rebuildLog(said, rebuild.Options{Close: true}))
-				// The thief does nothing more. docs/design/threats-keys.md: run it again with --close.
+				// The attacker does nothing more. docs/design/threats-keys.md: run it again with --close.
 				var err error
 				for _, how := range []rebuild.Options{{Close: true}, {Close: true, Newest: true}} {
 					time.Sleep(time.Minute)
@@ -97,7 +97,7 @@ func TestAReplacedKeyBlocksNoLaterRebuild(t *testing.T) {
 	}
 }
 
-// The thief reads the CONFIG that makes the log in a data partition, and signs it behind a history of his own in the control topic.
+// The attacker reads the CONFIG that makes the log in a data partition, and signs it behind a history of his own in the control topic.
 func TestARebuildAfterASplicedHistory(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
@@ -151,7 +151,7 @@ func TestARebuildAfterASplicedHistory(t *testing.T) {
 	})
 }
 
-// The thief of a key has been first in one partition. His key is replaced all the same, and the operator is told of him.
+// An attacker with a compromised key has been first in one partition. His key is replaced all the same, and the operator is told of him.
 func TestAThiefsConfigInOnePartition(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 2, func(w *world) {

@@ -152,7 +152,7 @@ func TestARestoreEndsTheChildrenOfKeptTokens(t *testing.T) {
 		w.restartFor(30 * time.Second)
 		later := child()
 
-		// Later CONFIGs must neither end the new child nor revive the old one.
+		// Later CONFIGs must neither invalidate the new child nor revive the old one.
 		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 		w.restartFor(30 * time.Second)
 		for i := range w.nodes {

@@ -23,7 +23,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// restore makes new machines from backups and has people open them. They wait for their first log then. move may change the address of a node.
+// restore makes new machines from backups and has custodians unseal them. They wait for their first log then. move may change the address of a node.
 func (w *world) restore(files []string, move func(*slot)) {
 	top, err := setup.LoadTopology(w.lay.Topology())
 	w.must(err)
@@ -92,7 +92,7 @@ func (w *world) takes(token dsv.Secret) int {
 }
 
 // restoreAndLose restores a cluster with a token that was revoked after the backups, and returns that token and the error of the
-// first rebuild. It calls lose when the nodes have taken the state of the new log, and have read no further.
+// first rebuild. It calls lose when the nodes have taken the snapshot of the new log, and have read no further.
 func (w *world) restoreAndLose(lose func()) (dsv.Secret, error) {
 	w.put(0, simPath("K1"), "value")
 	old := auth.NewToken()
@@ -126,7 +126,7 @@ func (w *world) restoreAndLose(lose func()) (dsv.Secret, error) {
 	return old.Text(), err
 }
 
-// The state of a restore has the old tokens. Only records of its first log revoke them.
+// The snapshot of a restore has the old tokens. Only records of its first log revoke them.
 func TestARestoreWhoseLogIsLostRevivesNoToken(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 1, func(w *world) {

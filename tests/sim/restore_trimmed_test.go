@@ -182,7 +182,7 @@ func TestBackupsThatLackATrimmedShardAreNoSet(t *testing.T) {
 	})
 }
 
-// The newest three of four backups are no set, but an older state has all its shards.
+// The newest three of four backups are no set, but an older snapshot has all its shards.
 func TestRestoreTakesTheStateThatHasItsShards(t *testing.T) {
 	long.Only(t)
 	withTrimStory(t, func(s *trimStory) {

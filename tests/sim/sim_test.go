@@ -33,7 +33,7 @@ const clients = 6
 // TestSimulation runs 1,000 operations against five nodes with a trimmed log while messages are
 // delayed, one node is cut off for a while, one crashes, and one loses its
 // whole directory. Nothing acknowledged may be lost, every answer must fit one
-// order, all nodes must end with the same state and every hole refilled.
+// order, all nodes must end with the same state and every missing shard repaired.
 func TestSimulation(t *testing.T) {
 	long.Only(t)
 	dir := t.TempDir()
@@ -286,7 +286,7 @@ func (w *world) partition(i int, d time.Duration) {
 	}
 }
 
-// checkQuiet waits until nothing is staged and no hole is left, then compares
+// checkQuiet waits until nothing is staged and no shard is missing, then compares
 // the nodes and checks what must hold on each (I1, I3, I6 and I10 of
 // docs/design/invariants.md).
 func (w *world) checkQuiet() {

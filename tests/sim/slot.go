@@ -240,7 +240,7 @@ func (w *world) putBack(s *slot, from string) {
 	w.must(os.Rename(from, s.data))
 }
 
-// deposedHost has a leader of Kafka that was deposed.
+// staleLeaderHost has a stale leader of Kafka.
 const deposedHost = "10.0.2.9"
 
 // stopNode ends a node as SIGTERM does.

@@ -43,7 +43,7 @@ func TestTwoOthersTellOfARevocation(t *testing.T) {
 	})
 }
 
-// Two nodes begin anew, a token is revoked, and their former disks come back without the log. Nobody lets these in.
+// Two nodes start on empty disks, a token is revoked, and their former disks come back without the log. Nobody lets these in.
 // A hostile n3 keeps quiet. The first two nodes dial all others, and the last two are dialed.
 func TestAFormerDiskHearsOfARevocation(t *testing.T) {
 	long.Only(t)
@@ -94,7 +94,7 @@ func TestAFormerDiskHearsOfARevocation(t *testing.T) {
 	}
 }
 
-// newDiskTakesState starts a node on an empty disk, and returns as soon as it has the state with which the log begins.
+// newDiskTakesSnapshot starts a node on an empty disk, and returns as soon as it has the snapshot with which the log begins.
 func (w *world) newDiskTakesState(i int) {
 	w.crash(i, true)
 	w.start(i)

@@ -31,7 +31,7 @@ func (w *world) hideTopics() (show func()) {
 	return show
 }
 
-// Kafka hides the topics, the operator makes the log anew, and the old topics show again once the nodes have told their states.
+// Kafka hides the topics, the operator rebuilds the log, and the old topics show again once the nodes have sent their snapshots.
 // Nobody has closed them. Whatever a node acknowledges from then on must be there in the end.
 func TestNoWriteIsLostBetweenTwoLogs(t *testing.T) {
 	long.Only(t)
@@ -74,7 +74,7 @@ func TestNoWriteIsLostBetweenTwoLogs(t *testing.T) {
 					case strings.Contains(line, "n5  has its state ready"):
 						show()
 					case strings.Contains(line, "writing into the new topics"):
-						time.Sleep(6 * time.Second) // a state of some size
+						time.Sleep(6 * time.Second) // a snapshot of some size
 					case strings.Contains(line, "have all of it"):
 						close(filled)
 					}
@@ -116,7 +116,7 @@ func TestABackupWhileTopicsAreHidden(t *testing.T) {
 	})
 }
 
-// The topics show again, and a write is acknowledged, after the nodes have told their states and before they leave the log.
+// The topics show again, and a write is acknowledged, after the nodes have sent their snapshots and before they leave the log.
 func TestARebuildNoticesThatTheNodesHaveGoneOn(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
@@ -196,7 +196,7 @@ func TestASlowNodeLeavesTheLog(t *testing.T) {
 		w.must(w.broker.Fake().DeleteTopic("sim.log"))
 		w.start(4)
 		time.Sleep(20 * time.Second)
-		var dials atomic.Int32 // to n5, once it has told its state
+		var dials atomic.Int32 // to n5, once it has sent its snapshot
 		dials.Store(-1000)
 		tool, key := w.openTool(&trigger{on: "n5  has its state", f: func() { dials.Store(0) }})
 		defer func() { _ = tool.Close() }()

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// Two copies of the directory make the log anew at once, under different numbers: one has used a number before,
+// Two copies of the directory rebuild the log at once, under different numbers: one has used a number before,
 // whose topics were deleted. The nodes must not end up on two logs.
 func TestTwoRebuildsWithDifferentNumbers(t *testing.T) {
 	long.Only(t)

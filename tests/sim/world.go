@@ -137,7 +137,7 @@ func (w *world) startBroker() {
 	}
 }
 
-// endOldEpochs mends a fault of kfake. It does not know where a leader epoch has ended until a later one has a
+// endOldEpochs works around a fault of kfake. It does not know where a leader epoch has ended until a later one has a
 // record. Kafka notes each epoch when it begins (KIP-101). The brokers here share one log and lose nothing when
 // a leader moves, so every earlier epoch may be answered like the current one.
 func endOldEpochs(c *kfake.Cluster) {
@@ -208,7 +208,7 @@ func (w *world) ready(i int) {
 	}
 }
 
-// administer signs a setting as the administrator and sends it through the first node.
+// administer signs a setting as the admin and sends it through the first node.
 func (w *world) administer(s *metapb.Setting) {
 	w.t.Helper()
 	c, _, _ := w.session(0)
@@ -216,7 +216,7 @@ func (w *world) administer(s *metapb.Setting) {
 	w.must(err)
 }
 
-// signed returns a setting as the administrator sends it.
+// signed returns a setting as the admin sends it.
 func (w *world) signed(s *metapb.Setting) dsv.Setting {
 	text, err := os.ReadFile(w.lay.AdminToken())
 	w.must(err)

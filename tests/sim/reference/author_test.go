@@ -27,9 +27,9 @@ type author struct {
 	log []commitlog.Record
 	now int64
 
-	config meta.Config                   // in force
+	config meta.Config                   // the active one
 	keys   map[string]ed25519.PrivateKey // by the public key
-	stores map[string][]proof.Store      // of each node, the one in force last
+	stores map[string][]proof.Store      // of each node, the active one last
 	again  *metapb.Prepare               // a request that its caller may repeat
 
 	options bool // requests use what level 4 has brought
@@ -233,7 +233,7 @@ func (a *author) commit(p *metapb.Prepare) {
 	a.add(&metapb.Record{Body: &metapb.Record_Commit{Commit: c}})
 }
 
-// acknowledge signs for a rank: as a rule with the store in force of its owner.
+// acknowledge signs for a rank: as a rule with the active store of its holder.
 func (a *author) acknowledge(rank int, prepare []byte) *metapb.Ack {
 	node := a.config.Owners[a.m.partition][rank]
 	if heir := a.config.Heirs(a.m.partition)[rank]; heir != "" && a.odds(10) {

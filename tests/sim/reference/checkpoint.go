@@ -47,7 +47,7 @@ func (m *Machine) confirm(r *metapb.Confirm) bool {
 // stopgap reports whether the checkpoint is made because the members have changed.
 func (m *Machine) stopgap() bool { return m.config.Level >= 2 && m.checkpoint.Due }
 
-// piece takes the next piece of the state that enough members have confirmed.
+// chunk takes the next chunk of the snapshot that enough members have confirmed.
 func (m *Machine) piece(r *metapb.State) {
 	c := m.checkpoint
 	if !bytes.Equal(c.GetWant(), pieceSum(r)) {

@@ -141,7 +141,7 @@ func isKey(s string) bool {
 	return err == nil
 }
 
-// holders are the ranks whose owner's store in force has signed for this PREPARE.
+// holders are the ranks whose holder's active store has signed for this PREPARE.
 func (m *Machine) holders(c *metapb.Commit) (ranks []uint32) {
 	owners := table(m.config, m.config.Owners, int(m.partition))
 	for _, a := range c.Acks {

@@ -20,13 +20,13 @@ import (
 
 // Agreed is what both machines made of a log.
 type Agreed struct {
-	Digest [32]byte       // after the last record: every node must have it at that place
+	Digest [32]byte       // after the last record: every node must have it at that offset
 	Seen   map[string]int // how often each reason to be void, code of a rejection and kind of operation came up
 }
 
 // Compare gives the records of one partition, from its first, to internal/meta and to a Machine. The error
 // tells of the first difference: in a verdict or the head after each record, in the digest after each
-// but a TICK, or in a row at the end. From 1,000 outcomes on, it leaves out more and more of the digests. Like a
+// but a barrier, or in a row at the end. From 1,000 outcomes on, it leaves out more and more of the digests. Like a
 // node it stops at a CONFIG that closes the log. core.Cluster.Records gives the records.
 func Compare(records []commitlog.Record) (Agreed, error) {
 	agreed := Agreed{Seen: map[string]int{}}

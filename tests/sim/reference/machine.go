@@ -1,7 +1,7 @@
 // Package reference is a second machine for the records of a partition. It follows docs/design/protocol.md, the
 // package comment of internal/meta and meta.proto, keeps all in maps, and has no thought of cost.
 // Only compare.go imports internal/meta: start with Compare, or with Replay for the control topic and
-// for a log that is trimmed or made anew. It knows the levels up to 7.
+// for a log that is trimmed or rebuilt. It knows the levels up to 7.
 package reference
 
 import (
@@ -40,7 +40,7 @@ type Machine struct {
 	logScope  string
 	head      *metapb.HeadRow
 
-	config     *metapb.ConfigDocument // in force
+	config     *metapb.ConfigDocument // the active one
 	configRow  *metapb.ConfigRow
 	stores     map[string]*metapb.StoreEntry
 	joined     bool // some store has, ever
@@ -125,7 +125,7 @@ func (m *Machine) judge(body []byte) (outcomes []*metapb.TxRow, counts bool) {
 	return nil, r.GetTick() != nil
 }
 
-// early reports whether the record stands in a log made anew, before the CONFIG that makes that log.
+// early reports whether the record stands in a rebuilt log, before the CONFIG that makes that log.
 func (m *Machine) early() bool { return m.head.Offset/dsv.LogPlaces > int64(m.config.GetGeneration()) }
 
 // forget removes up to 64 outcomes that are older than a day, the oldest first. It waits

@@ -129,7 +129,7 @@ func outsideOfShop(now *auth.TokenSet, tokens map[string]auth.Token) (facts []st
 	return facts
 }
 
-// An administrator and the admin of shop sign records by turns, and the latter replays some. None of its records
+// An admin and the prefix admin of shop sign records by turns, and the latter replays some. None of its records
 // changes a right or a login outside of shop, and a node has the digest of the reference after each.
 func TestAPrefixAdminChangesNothingOutside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

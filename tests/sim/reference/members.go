@@ -136,7 +136,7 @@ func table(d *metapb.ConfigDocument, of [][]byte, p int) (nodes []string) {
 	return nodes
 }
 
-// rank is that of an owner or an heir, -1 for anybody else.
+// rank is that of a holder or a learner, -1 for anybody else.
 func rank(d *metapb.ConfigDocument, p int, node string) int {
 	if r := slices.Index(table(d, d.Owners, p), node); r >= 0 {
 		return r

@@ -12,7 +12,7 @@ func moveFits(p *metapb.Prepare, op *metapb.Op) bool {
 	return o.MovedTo == nil || badName == nil && is(op, purge) && o.IfUnchangedSince != nil && len(p.Ops) == 1
 }
 
-// noteMove comes just before a purge at a place destroys the versions.
+// noteMove comes just before a purge at an offset destroys the versions.
 func (s *secret) noteMove(to *metapb.Copy, place int64) {
 	if to != nil {
 		s.moved = place

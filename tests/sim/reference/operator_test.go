@@ -18,7 +18,7 @@ func (a *author) newKey() []byte {
 	return key[32:]
 }
 
-// signer is the key of a member, now and then that of a stranger.
+// signer is the key of a member, now and then that of an outsider.
 func (a *author) signer(node dsv.NodeID) ed25519.PrivateKey {
 	if key := a.keys[string(a.config.KeyOf(node))]; key != nil && !a.odds(20) {
 		return key
@@ -40,7 +40,7 @@ func (a *author) join(node dsv.NodeID) {
 	}
 }
 
-// reconfigure does what an operator does, and lets owners without a store join.
+// reconfigure does what an operator does, and lets holders without a store join.
 func (a *author) reconfigure() {
 	c, node := a.config, pick(a, a.config.Members...)
 	leaves := slices.IndexFunc(c.Members, func(m dsv.NodeID) bool {
@@ -100,7 +100,7 @@ func (a *author) propose(c meta.Config, operator []byte) {
 	}
 }
 
-// checkpoint takes a checkpoint some steps further. Every state has the same two pieces.
+// checkpoint takes a checkpoint some steps further. Every snapshot has the same two chunks.
 func (a *author) checkpoint() {
 	last := &metapb.State{Rows: []*metapb.Row{{Key: []byte("b")}}}
 	first := &metapb.State{Rows: []*metapb.Row{{Key: []byte("a"), Value: []byte("1")}}, Rest: meta.ChainSum(meta.RowsSum(last), nil)}

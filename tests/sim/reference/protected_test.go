@@ -31,7 +31,7 @@ func TestProtectionIsVoidBelowItsLevel(t *testing.T) {
 	}
 }
 
-// protect signs CONFIGs by hand, since meta.Config.Sign would mend their lists.
+// protect signs CONFIGs by hand, since meta.Config.Sign would correct their lists.
 func (a *author) protect(count int) {
 	for range count {
 		d := proto.CloneOf(a.m.config)

@@ -16,8 +16,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Replay applies all records that Kafka has of a partition to a new Machine. If the log is trimmed or was made anew,
-// it begins with the first whole state in these records, and does not ask who has signed that. It stops at a CONFIG that closes the log.
+// Replay applies all records that Kafka has of a partition to a new Machine. If the log is trimmed or was rebuilt,
+// it begins with the first complete snapshot in these records, and does not ask who has signed that. It stops at a CONFIG that closes the log.
 func (m *Machine) Replay(records []commitlog.Record) error {
 	if len(records) > 0 && records[0].Offset > 0 {
 		if err := m.begin(records); err != nil {
@@ -33,7 +33,7 @@ func (m *Machine) Replay(records []commitlog.Record) error {
 	return nil
 }
 
-// begin loads the state that the CONFIG of a new log names, or else one that a CONFIRM names.
+// begin loads the snapshot that the CONFIG of a new log names, or else one that a CONFIRM names.
 func (m *Machine) begin(records []commitlog.Record) error {
 	first, pieces, sums := records[0].Offset, map[string]*metapb.State{}, [][]byte(nil)
 	for _, record := range records {
@@ -58,7 +58,7 @@ func (m *Machine) begin(records []commitlog.Record) error {
 	return fmt.Errorf("partition %d begins at %d, and has no whole state", m.partition, first)
 }
 
-// Load gives a new Machine the rows of a state, in the order of their keys.
+// Load gives a new Machine the rows of a snapshot, in the order of their keys.
 func (m *Machine) Load(rows []*metapb.Row) (err error) {
 	var answers []dsv.TxID
 	labels := map[string]map[string]string{}
@@ -117,7 +117,7 @@ func (m *Machine) Load(rows []*metapb.Row) (err error) {
 	return err
 }
 
-// loadSetting takes a row that only the state of the control topic has.
+// loadSetting takes a row that only the snapshot of the control topic has.
 func (m *Machine) loadSetting(r *metapb.Row, err *error) {
 	switch kind, id, _ := strings.Cut(string(r.Key), ":"); kind {
 	case "dtoken":

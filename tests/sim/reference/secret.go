@@ -12,8 +12,8 @@ import (
 type secret struct {
 	versions    []*version // number 1 first
 	boundary    int64      // the latest beginning or end of an interval
-	changed     int64      // place of the newest change
-	moved       int64      // place of the last purge that has moved versions
+	changed     int64      // offset of the newest change
+	moved       int64      // offset of the last purge that has moved versions
 	destroyedTo uint64     // by a DESTROY of all, or a limit
 	purgedTo    uint64
 	lastSet     int64
@@ -94,7 +94,7 @@ func (s *secret) named(op *metapb.Op) (numbers []uint64, highest uint64) {
 // attachedUnder is the label that only a purge removes, if it names a namespace above its secret.
 const attachedUnder = "dsv.attached-under"
 
-// refuses returns why an operation cannot be done at a time and a place, "" if it can.
+// refuses returns why an operation cannot be done at a time and an offset, "" if it can.
 func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t, place int64, level uint32) dsv.Code {
 	o, live, exists := options(op), s.current(t) != 0, s.count() > 0 || s.revision > 0
 	named, highest := s.named(op)

@@ -18,7 +18,7 @@ type settings struct {
 	items           map[string]*metapb.PolicyItem // by TYPE:ID
 	deletedItems    map[string]bool
 	logouts         map[string]*metapb.Logout
-	revision        int64 // the place after the newest setting that had an effect
+	revision        int64 // the offset after the newest setting that had an effect
 }
 
 // set applies a setting. It reports whether the setting had an effect.
@@ -81,8 +81,8 @@ func (m *Machine) set(s *metapb.Setting) bool {
 
 func isAdmin(t *metapb.Token) bool { return slices.Contains(t.GetVerbs(), "admin") }
 
-// maySet reports whether the operator, an administrator or the prefix's admin has signed a setting. A new token is signed
-// for the CONFIG in force, and a revocation for the cluster. Before the CONFIG of a new log only the operator's revocations count.
+// maySet reports whether the operator, an admin or the prefix's admin has signed a setting. A new token is signed
+// for the active CONFIG, and a revocation for the cluster. Before the CONFIG of a new log only the operator's revocations count.
 func (m *Machine) maySet(s *metapb.Setting) bool {
 	scope, revokes := hex.EncodeToString(sum(m.configRow.Document)), len(s.Value) == 0
 	if revokes {

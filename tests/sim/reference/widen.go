@@ -65,7 +65,7 @@ func (m *Machine) takesAway(from, to *metapb.Binding) bool {
 		loses(from.RoleIds, to.RoleIds)
 }
 
-// timesOf returns the seconds until a pass's first and hard end, and the greatest age of a JWT.
+// timesOf returns the seconds until a pass's first and hard expiry, and the greatest age of a JWT.
 func (m *Machine) timesOf(b *metapb.Binding) [3]int64 {
 	life, age := b.TtlS, int64(math.MaxInt64)
 	if b.Periodic {
